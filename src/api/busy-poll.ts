@@ -1,3 +1,4 @@
+import { performance } from "node:perf_hooks";
 import { limits } from "../protocol/limits.ts";
 import type { SocketCounters } from "./server-counters.ts";
 

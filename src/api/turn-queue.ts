@@ -1,3 +1,4 @@
+import { performance } from "node:perf_hooks";
 import { limits } from "../protocol/limits.ts";
 
 /** Runs a function once the event loop has come round, and tells the time. */

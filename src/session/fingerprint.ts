@@ -17,15 +17,24 @@ export interface HashKey {
   readonly low: number;
 }
 
-/** These numbers are part of the fingerprint's definition: append only. */
-const componentSeeds = {
-  life: 0x1b873593,
-  floor: 0x2c1b3c6d,
-  expiry: 0x38495ab5,
-  attribute: 0x4cf5ad43,
-} as const;
+export type Component = "life" | "floor" | "expiry" | "attribute";
 
-export type Component = keyof typeof componentSeeds;
+/**
+ * These numbers are part of the fingerprint's definition: append only. A lookup in an object by a
+ * name that varies would take as long as the hash.
+ */
+function seedOf(component: Component): number {
+  switch (component) {
+    case "life":
+      return 0x1b873593;
+    case "floor":
+      return 0x2c1b3c6d;
+    case "expiry":
+      return 0x38495ab5;
+    case "attribute":
+      return 0x4cf5ad43;
+  }
+}
 
 /**
  * Hashes a session id. The hash is its place in the digest trie, and the seed of its component
@@ -59,8 +68,9 @@ export function hashComponent(
 ): Hash64 {
   // There are two mixers, each seeded with its half of the hashed id. So names that collide in both
   // for one session are as rare as 64 bits make them, and do not collide for another session.
-  let high = idHash.high ^ componentSeeds[component];
-  let low = idHash.low + componentSeeds[component];
+  const seed = seedOf(component);
+  let high = idHash.high ^ seed;
+  let low = (idHash.low + seed) | 0;
   for (let index = 0; index < name.length; index++) {
     const unit = name.charCodeAt(index);
     high = Math.imul(high ^ unit, 0x5bd1e995);

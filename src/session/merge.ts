@@ -47,26 +47,22 @@ export function merge(
     state.life = delta.life;
     merged = "content";
   }
-  const { length } = state.attributes;
   const indexes = delta.attributes.length > scannedMax ? indexesOf(state.attributes) : undefined;
   for (const attribute of delta.attributes) {
     if (mergeAttribute(state, attribute, idHash, fingerprint, indexes)) merged = "content";
   }
-  // A growing array has room for sixteen more entries, which a million records would keep for
-  // nothing.
-  if (state.attributes.length > length) state.attributes = state.attributes.slice();
   return merged;
 }
 
 function raiseFloor(state: SessionState, floor: Stamp, idHash: Hash64, fingerprint: Hash64): void {
   swap(fingerprint, idHash, "floor", "", state.floor, floor);
   state.floor = floor;
-  let kept = 0;
+  const kept: Attribute[] = [];
   for (const attribute of state.attributes) {
-    if (compareStamps(attribute.stamp, floor) >= 0) state.attributes[kept++] = attribute;
+    if (compareStamps(attribute.stamp, floor) >= 0) kept.push(attribute);
     else xorInto(fingerprint, hashComponent(idHash, "attribute", attribute.name, attribute.stamp));
   }
-  state.attributes.length = kept;
+  state.attributes = kept;
 }
 
 /**

@@ -1,4 +1,4 @@
-import { isUtf8 } from "node:buffer";
+import { Buffer, isUtf8 } from "node:buffer";
 import { TextCache } from "../base/text-cache.ts";
 
 /** A native method of Buffer that its type declarations leave out; half the cost of `toString`. */

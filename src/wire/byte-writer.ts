@@ -55,8 +55,8 @@ export class ByteWriter {
     let rest = value;
     if (value >= sevensMax) {
       // Integers of 32 bits are written faster than larger numbers.
-      const low = value % sevensMax;
-      rest = (value - low) / sevensMax;
+      const low = value & (sevensMax - 1);
+      rest = Math.floor(value / sevensMax);
       for (let shift = 0; shift < 28; shift += 7) {
         this.#buffer[this.position++] = ((low >>> shift) & 127) | 128;
       }
@@ -71,15 +71,16 @@ export class ByteWriter {
     const start = this.position + 1;
     // Ids and names are short and nearly always ASCII, for which this loop is faster than a native
     // call.
+    const buffer = this.#buffer;
     let index = 0;
     for (; index < value.length; index++) {
       const unit = value.charCodeAt(index);
       if (unit >= 128) break;
-      this.#buffer[start + index] = unit;
+      buffer[start + index] = unit;
     }
-    const bytes = index === value.length ? index : this.#buffer.write(value, start, "utf8");
+    const bytes = index === value.length ? index : buffer.write(value, start, "utf8");
     assert(bytes <= 255, "text has at most 255 octets");
-    this.#buffer[start - 1] = bytes;
+    buffer[start - 1] = bytes;
     this.position = start + bytes;
   }
 

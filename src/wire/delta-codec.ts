@@ -148,7 +148,7 @@ class Packer implements DeltaPacker {
     const backwards = stamp.time < this.#time;
     const distance = backwards ? this.#time - stamp.time : stamp.time - this.#time;
     const tagChanged = stamp.tag !== this.#tag;
-    const low = distance % 32;
+    const low = distance & stampLowBits;
     const more = distance >= 32;
     const head = low | (backwards ? stampBackwards : 0) | (tagChanged ? stampTagChanged : 0);
     this.#writer.u8(more ? head | 128 : head);

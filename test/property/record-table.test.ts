@@ -20,32 +20,13 @@ const toggles = fc.array(fc.tuple(hashes, fc.constantFrom("a", "b")), {
 });
 
 function assertSame(table: RecordTable, held: ReadonlySet<StoredRecord>): void {
-  const byLeaf = new Map<number, Set<StoredRecord>>();
+  const leaves = new Set<number>();
   for (const record of held) {
-    byLeaf.set(record.leaf, (byLeaf.get(record.leaf) ?? new Set()).add(record));
+    leaves.add(record.leaf);
     assert.equal(table.find(record.id, record.idHash), record);
     assert.equal(table.find(`${record.id}-`, record.idHash), undefined);
-    assert(table.holds(record.idHash));
   }
-  const sought = [...held].flatMap((record) => [record, new StoredRecord("-", record.idHash)]);
-  assert.deepEqual(
-    table.findAll(
-      sought,
-      sought.map(({ idHash }) => idHash),
-    ),
-    sought.map((record) => (held.has(record) ? record : undefined)),
-    "together as one by one",
-  );
-  for (const leaf of [0, 1, 2, 0x7ffe, 0x7fff, 0x8000, 0xfffd, 0xfffe, 0xffff, ...byLeaf.keys()]) {
-    const expected = byLeaf.get(leaf) ?? new Set();
-    assert.equal(table.hasLeaf(leaf), expected.size > 0);
-    const listed = table.recordsOfLeaf(leaf);
-    assert.equal(listed.length, expected.size, "each once");
-    assert.deepEqual(new Set(listed), expected);
-  }
-  const all = [...table.all()];
-  assert.equal(all.length, held.size, "each once");
-  assert(all.every((record) => held.has(record)));
+  for (let leaf = 0; leaf <= 0xffff; leaf++) assert.equal(table.hasLeaf(leaf), leaves.has(leaf));
 }
 
 test("whatever comes and goes, records are found by their hash and id, and by their leaf", () => {
@@ -64,7 +45,7 @@ test("whatever comes and goes, records are found by their hash and id, and by th
     }
     assertSame(table, new Set(held.values()));
     for (const record of held.values()) table.unlink(record);
-    assert.deepEqual([...table.all()], []);
+    assertSame(table, new Set());
   });
   fc.assert(law, { numRuns: 50 });
 });

@@ -61,13 +61,13 @@ const dataModel: readonly PlantedBug[] = [
   {
     name: "the digest does not cover attributes",
     file: "session/fingerprint.js",
-    find: "let high = idHash.high ^ componentSeeds[component];",
+    find: "let high = idHash.high ^ seed;",
     replace: `if (component === "attribute") {
         scratch.high = 0;
         scratch.low = 0;
         return scratch;
     }
-    let high = idHash.high ^ componentSeeds[component];`,
+    let high = idHash.high ^ seed;`,
     why: "replicas that differ below the newest stamp look equal and stay different",
   },
   {

@@ -20,16 +20,16 @@ const nodeCount = 69_905;
  * trees).
  */
 export class DigestTrie {
-  readonly #high = new Int32Array(nodeCount);
-  readonly #low = new Int32Array(nodeCount);
+  /** The two halves of each hash lie together, so that a change waits for memory only once. */
+  readonly #halves = new Int32Array(2 * nodeCount);
 
   /** Adds a fingerprint that was absent, or removes one that was present: XOR does both. */
   toggle(leaf: number, fingerprint: Hash64): void {
     assert(leaf >= 0 && leaf < leafCount, "a leaf number is in range");
     for (let level = leafLevel; level >= 0; level--) {
-      const node = (levelOffsets[level] as number) + (leaf >>> (4 * (leafLevel - level)));
-      this.#high[node] = (this.#high[node] as number) ^ fingerprint.high;
-      this.#low[node] = (this.#low[node] as number) ^ fingerprint.low;
+      const at = placeOf(level, leaf >>> (4 * (leafLevel - level)));
+      (this.#halves[at] as number) ^= fingerprint.high;
+      (this.#halves[at + 1] as number) ^= fingerprint.low;
     }
   }
 
@@ -38,20 +38,20 @@ export class DigestTrie {
   }
 
   hashOf({ level, prefix }: TrieRange): Hash64 {
-    const node = (levelOffsets[level] as number) + prefix;
-    return { high: this.#high[node] as number, low: this.#low[node] as number };
+    const at = placeOf(level, prefix);
+    return { high: this.#halves[at] as number, low: this.#halves[at + 1] as number };
   }
 
   /** The hashes of a node's 16 children: high, low, high, low, … */
   children(level: number, prefix: number): number[] {
     assert(level < leafLevel, "leaves have no children");
-    const first = (levelOffsets[level + 1] as number) + prefix * 16;
-    const halves: number[] = [];
-    for (let node = first; node < first + 16; node++) {
-      halves.push(this.#high[node] as number, this.#low[node] as number);
-    }
-    return halves;
+    const first = placeOf(level + 1, prefix * 16);
+    return [...this.#halves.subarray(first, first + 2 * 16)];
   }
+}
+
+function placeOf(level: number, prefix: number): number {
+  return 2 * ((levelOffsets[level] as number) + prefix);
 }
 
 /** The leaves below a node, or the leaf of a record, as [first, end). */

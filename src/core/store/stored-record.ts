@@ -80,11 +80,6 @@ export class StoredRecord implements SessionState {
     return newest;
   }
 
-  /** Whether the hashed id has these halves. */
-  hasHash(high: number, low: number): boolean {
-    return this.idHash.low === low && this.idHash.high === high;
-  }
-
   /** The leaf of the digest trie that it belongs to: the first four hex digits of the hashed id. */
   get leaf(): number {
     return this.idHash.high >>> 16;
