@@ -38,7 +38,7 @@ export class Arguments {
 
   clear(): void {
     // One long command must not keep its memory for good.
-    if (this.#starts.length > keptMax) {
+    if (this.#count > keptMax) {
       this.#starts = [];
       this.#ends = [];
     }
@@ -86,9 +86,19 @@ export class Arguments {
     return this.raw(index).toUpperCase();
   }
 
-  /** Calls `find` with the place of an argument in memory. */
-  at<T>(index: number, find: (buffer: Buffer, start: number, end: number) => T): T {
-    return find(this.#buffer, this.#startOf(index), this.#endOf(index));
+  /** The first byte of the command's name. */
+  get initial(): number {
+    return this.#buffer[this.#startOf(0)] as number;
+  }
+
+  /** Whether the command has this name in whatever case. `name`: small letters only. */
+  isNamed(name: string): boolean {
+    if (this.bytesOf(0) !== name.length) return false;
+    const start = this.#startOf(0);
+    for (let at = 0; at < name.length; at++) {
+      if (((this.#buffer[start + at] as number) | 0x20) !== name.charCodeAt(at)) return false;
+    }
+    return true;
   }
 
   /** The first argument as a text, which is the key of most commands. */

@@ -3,7 +3,7 @@ import { limits } from "../protocol/limits.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Channels } from "./channels.ts";
 import type { ClientState, Transaction } from "./client-state.ts";
-import type { Call, Command } from "./command.ts";
+import { type Call, type Command, oneKey } from "./command.ts";
 import { findCommand } from "./command-table.ts";
 import { KeyEvents } from "./key-events.ts";
 import { Keyspace } from "./keyspace.ts";
@@ -69,7 +69,10 @@ export class CommandRunner {
         if (its !== undefined) keys.push(...(keysOf(its, queued) ?? []));
       }
     }
-    if (this.#mustFetch(keys, fetched)) return false;
+    if (keys.some(this.#isUnknown)) {
+      this.#fetch(keys, fetched);
+      return false;
+    }
     this.#run(command, args, keys, client);
     return true;
   }
@@ -118,22 +121,20 @@ export class CommandRunner {
     return keys;
   }
 
-  /** Whether this node cannot answer for all of these keys by itself. */
-  #mustFetch(keys: readonly string[], fetched: (known: boolean) => void): boolean {
-    const service = this.#service;
-    const isUnknown = (key: string) => !service.knows(key);
-    if (!keys.some(isUnknown)) return false;
-    const unknown = keys.filter(isUnknown);
+  /** Whether this node cannot answer for a key by itself. */
+  readonly #isUnknown = (key: string): boolean => !this.#service.knows(key);
+
+  #fetch(keys: readonly string[], fetched: (known: boolean) => void): void {
+    const unknown = keys.filter(this.#isUnknown);
     let open = unknown.length;
     let allKnown = true;
     for (const key of unknown) {
-      service.fetch(key, undefined, (known) => {
+      this.#service.fetch(key, undefined, (known) => {
         allKnown &&= known;
         open -= 1;
         if (open === 0) fetched(allKnown);
       });
     }
-    return true;
   }
 
   #queue(transaction: Transaction, args: Arguments): void {
@@ -170,15 +171,23 @@ function hasArity({ arity }: Command, count: number): boolean {
 
 /** The keys that a command names; undefined: one of them can be no session's id. */
 function keysOf({ keys: places }: Command, args: Arguments): string[] | undefined {
+  if (places === oneKey) {
+    const key = keyAt(args, 1);
+    return key === undefined ? undefined : [key];
+  }
   const keys: string[] = [];
   if (places === undefined) return keys;
   const [first, last, step] = places;
   const end = last < 0 ? args.count + last : Math.min(last, args.count - 1);
   for (let index = first; index <= end; index += step) {
-    const bytes = args.bytesOf(index);
-    const key = bytes > limits.sessionIdBytesMax ? undefined : args.text(index);
-    if (key === undefined || key === "") return undefined;
+    const key = keyAt(args, index);
+    if (key === undefined) return undefined;
     keys.push(key);
   }
   return keys;
+}
+
+function keyAt(args: Arguments, index: number): string | undefined {
+  const bytes = args.bytesOf(index);
+  return bytes === 0 || bytes > limits.sessionIdBytesMax ? undefined : args.text(index);
 }

@@ -97,6 +97,8 @@ export class CommandStream {
     if (this.#taken < this.#ahead.length) return this.#ahead[this.#taken++];
     this.#ahead = [];
     this.#taken = 1;
+    // A client that sends one command at a time always gets the same one, which stays in the cache.
+    if (this.#expected === 0) this.#place = 0;
     const first = this.#cutOne();
     if (first === undefined || this.unread === 0) return first;
     this.#ahead.push(first);

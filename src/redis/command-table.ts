@@ -1,4 +1,3 @@
-import { TextCache } from "../base/text-cache.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Command } from "./command.ts";
 import { channelCommands } from "./commands/channels.ts";
@@ -35,8 +34,8 @@ const commandCommand: Command = {
 };
 
 const all: readonly Command[] = [
-  ...connectionCommands,
   ...stringCommands,
+  ...connectionCommands,
   ...keyCommands,
   ...expiryCommands,
   ...hashCommands,
@@ -48,22 +47,15 @@ const all: readonly Command[] = [
   commandCommand,
 ];
 
-const byName = new Map(
-  all.flatMap((command) => [
-    [command.name, command],
-    [command.name.toUpperCase(), command],
-  ]),
+/** The commands by the lowest five bits of their first letter, which are the same in either case. */
+const byInitial = Array.from({ length: 32 }, (_, bits) =>
+  all.filter(({ name }) => (name.charCodeAt(0) & 31) === bits),
 );
-
-const names = new TextCache();
 
 /** The command that the first argument names, in whatever case. */
 export function findCommand(args: Arguments): Command | undefined {
-  const name = args.at(0, (buffer, start, end) => names.find(buffer, start, end)) ?? keepName(args);
-  return byName.get(name) ?? byName.get(name.toLowerCase());
-}
-
-function keepName(args: Arguments): string {
-  const name = args.raw(0);
-  return args.at(0, (buffer, start, end) => names.keep(name, buffer, start, end));
+  for (const command of byInitial[args.initial & 31] as Command[]) {
+    if (args.isNamed(command.name)) return command;
+  }
+  return undefined;
 }
