@@ -1,6 +1,5 @@
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
-import type { SessionService } from "../api/service.ts";
 import { OperatorError } from "../base/operator-error.ts";
 import type { CoreEvent } from "../core/outbox.ts";
 import { Driver, type DriverOptions } from "../net/driver.ts";
@@ -28,6 +27,7 @@ import { boundMemory, memoryRoom, processMemory } from "./memory-room.ts";
 import { guardNetwork } from "./network-guard.ts";
 import { NodeKeys, reloadNodeKeys } from "./node-keys.ts";
 import { makeSessionDisk } from "./session-disk.ts";
+import { sessionService } from "./session-service.ts";
 import { StoryTeller } from "./session-story.ts";
 import { StateJobs } from "./state-jobs.ts";
 import { collectStats, type StatsSources } from "./stats.ts";
@@ -141,43 +141,6 @@ function once(act: () => Promise<void>): () => Promise<void> {
   return () => {
     acting ??= act();
     return acting;
-  };
-}
-
-/** The replica's commands at the present time; whatever writes wakes the driver. */
-function sessionService(
-  driver: Driver,
-  teller: StoryTeller,
-  about: Pick<SessionService, "hello" | "stats" | "reloadKeys" | "exportState" | "importState">,
-): SessionService {
-  const { replica } = driver;
-  const written = <T>(outcome: T): T => {
-    driver.wake();
-    return outcome;
-  };
-  return {
-    ...about,
-    knows: (id, write) => replica.knows(id, write),
-    mayCreate: (id) => replica.phase !== "joining" && !replica.store.lacks(id),
-    knowsAll: () => replica.phase !== "joining",
-    fetch: (id, write, done) => driver.fetch(id, write, done),
-    confirm: (id, ack, done) => driver.confirm(id, ack, done),
-    prefetch: (sought) => replica.store.prefetch(sought),
-    get: (id) => replica.get(id, driver.now()),
-    read: (id) => replica.read(id, driver.now()),
-    create: (id, attributes, lifetime) =>
-      written(replica.create(id, attributes, lifetime, driver.now())),
-    set: (id, attributes, lifetime) => written(replica.set(id, attributes, lifetime, driver.now())),
-    patch: (id, set, unset, ifStamp) =>
-      written(replica.patch(id, set, unset, driver.now(), ifStamp)),
-    touch: (id, idleMs) => written(replica.touch(id, idleMs, driver.now())),
-    destroy: (id) => written(replica.destroy(id, driver.now())),
-    rotate: (id, newId) => written(replica.rotate(id, newId, driver.now())),
-    destroyAll: (owner, except) => written(replica.destroyAll(owner, except, driver.now())),
-    observe: (observer) => teller.observe(observer),
-    why: (id, done) => void teller.tell(id).then((story) => done({ ...story })),
-    list: (query) => replica.list(query, driver.now()),
-    count: () => replica.store.live.size,
   };
 }
 

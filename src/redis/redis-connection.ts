@@ -142,7 +142,8 @@ export class RedisConnection implements ClientState, Replier {
     else {
       const before = counters.requests;
       busyPoll.arrived();
-      this.#work();
+      // The first replies leave early, so that the client works on them while the rest is served.
+      this.#work(limits.localRepliesPerWrite);
       busyPoll.served(counters.requests - before);
     }
     const { heldBytes } = this.#commands;

@@ -64,7 +64,7 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
       print,
     ),
   local: () => benchLocal({ repeats: quick ? 1 : 5, gets: quick ? 10_000 : 200_000 }, print),
-  redis: () => benchRedis({ repeats: quick ? 1 : 5, requests: quick ? 10_000 : 40_000 }, print),
+  redis: () => benchRedis({ repeats: quick ? 1 : 9, requests: quick ? 10_000 : 40_000 }, print),
   crowd: () => benchCrowd({ seconds: quick ? 1 : 10 }, print),
   express: () => benchExpress({ repeats: quick ? 1 : 5, seconds: quick ? 1 : 4 }, print),
   sealing: () => benchSealing({ repeats: quick ? 1 : 5, updates: replication.updates }, print),

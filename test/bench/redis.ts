@@ -63,10 +63,11 @@ export async function benchRedis(
         }
       }
     }
-    for (const command of ["get", "set"]) {
+    // Writes come first, so that reads find their keys.
+    for (const command of ["set", "get"]) {
       for (const pipeline of [1, 16]) {
         const asks = [ours, redis.socket].map(
-          (socket) => () => redisBenchmark(socket, command, pipeline, options.requests),
+          (socket) => () => redisBenchmark(socket, command, pipeline, 5 * options.requests),
         );
         const subject = `redis-benchmark, ${command}, -P ${pipeline}`;
         results.push(await compare(subject, asks as [Ask, Ask], options.repeats, print));
