@@ -16,6 +16,7 @@ import { Misses } from "./misses.ts";
 import type { Refusal } from "./refusals.ts";
 import type { Replier, ReplyBurst } from "./reply-burst.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
+import { readChunks } from "./socket-reader.ts";
 
 /** The parts that all connections share. */
 export interface RedisSurroundings {
@@ -88,7 +89,7 @@ export class RedisConnection implements ClientState, Replier {
     this.misses = new Misses(surroundings.misses);
     this.#outflow = new Outflow(socket, surroundings);
     this.#commands = new CommandStream((commands) => surroundings.runner.prefetch(commands));
-    socket.on("data", (chunk: Buffer) => this.#receive(chunk));
+    readChunks(socket, (chunk) => this.#receive(chunk));
     // This has to come before the stream's own listener, which ends the other direction as well.
     socket.prependListener("end", () => this.#work(Number.MAX_SAFE_INTEGER));
     socket.on("drain", () => this.#drained());
