@@ -36,6 +36,9 @@ export interface RecordReader {
   /** The memory in which the record lies, and all that the places below refer to. */
   readonly bytes: Uint8Array;
   readonly isAlive: boolean;
+  /** The stamp times of life and floor; 0: there is none. */
+  readonly lifeTime: number;
+  readonly floorTime: number;
   /** The ends of the session; see `Life` and `Expiry`. */
   readonly absoluteDeadlineMs: number;
   readonly idleMs: number;

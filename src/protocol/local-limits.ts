@@ -121,8 +121,8 @@ export const localLimits = {
   redisPagesMax: 256,
   /** Hashes and sets that are begun on several nodes within this time are one. */
   redisTogetherMs: 10_000,
-  /** How many sessions a client is remembered to have been told of that they do not exist. */
-  redisMissesMax: 1_024,
+  /** Of so many sessions it is remembered what a client was told. */
+  redisReadSetMax: 1_024,
   listPageMax: 1_000,
   listScanMax: 20_000,
 } as const;

@@ -1,7 +1,7 @@
 import type { Stamp } from "../session/stamp.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Subscriber } from "./channels.ts";
-import type { Misses } from "./misses.ts";
+import type { ReadSet } from "./read-set.ts";
 
 /** Commands that a client sends between MULTI and EXEC. */
 export interface Transaction {
@@ -19,7 +19,7 @@ export interface ClientState extends Subscriber {
   transaction: Transaction | undefined;
   /** The keys that it watches, with their last write when it began; undefined: there was none. */
   readonly watched: Map<string, Stamp | undefined>;
-  readonly misses: Misses;
+  readonly readSet: ReadSet;
   /** What it is subscribed to. */
   readonly channels: Set<string>;
   readonly patterns: Set<string>;

@@ -55,7 +55,8 @@ export function keyOf({ keys }: Call): string {
 /** Looks a key up for a client, and notes if it is told that there is none. */
 export function findFor({ keyspace, client }: Call, key: string): SessionView | undefined {
   const found = keyspace.find(key);
-  client.misses.note(key, found !== undefined);
+  if (found === undefined) client.readSet.missed(key);
+  else client.readSet.forget(key);
   return found;
 }
 

@@ -3,8 +3,8 @@ import type { Lifetime, NamedValue, SessionView, WriteOutcome } from "../core/co
 import type { RecordReader } from "../protocol/delta-codec.ts";
 import { limits } from "../protocol/limits.ts";
 import { ownerName, type Value } from "../session/record.ts";
-import { mayBeginAgain } from "./logout-rule.ts";
-import type { Misses } from "./misses.ts";
+import { mayBeginAgain, reuseOf } from "./logout-rule.ts";
+import type { ReadSet } from "./read-set.ts";
 import type { Refusal } from "./refusals.ts";
 import { emptyText } from "./stored-value.ts";
 
@@ -117,9 +117,13 @@ export class Keyspace {
    * Finds a string where it lies, without making one: the value of the attribute that the record
    * has read last. It is valid until the next command.
    */
-  locateString(key: string): RecordReader | "empty" | "otherKind" | undefined {
+  locateString(key: string, readSet: ReadSet): RecordReader | "empty" | "otherKind" | undefined {
     const record = this.#service.read(key)?.record;
-    if (record === undefined) return undefined;
+    if (record === undefined) {
+      readSet.missed(key);
+      return undefined;
+    }
+    readSet.read(key, record);
     let isEmpty = true;
     for (let left = record.count; left > 0; left--) {
       record.next();
@@ -131,19 +135,35 @@ export class Keyspace {
   }
 
   /** Sets a key to this string, whatever it held; `idleMs` 0: for ever. */
-  setString(key: string, value: Value, idleMs: number, misses: Misses): Refusal | undefined {
-    if (value !== emptyText || !misses.has(key)) {
-      return this.#set(key, [{ name: stringName, value }], lifetimeOf(idleMs), misses);
+  setString(key: string, value: Value, idleMs: number, readSet: ReadSet): Refusal | undefined {
+    if (this.#isBegunAnew(key, readSet)) return this.#dropLate();
+    if (value !== emptyText || !readSet.hasMissed(key)) {
+      return this.#set(key, [{ name: stringName, value }], lifetimeOf(idleMs), readSet);
     }
     // PHP stores an empty session when it has found none, which may just be on its way from a peer.
-    // Without an attribute it removes nothing.
-    const { refusal } = this.#service.create(key, [], lifetimeOf(idleMs, togetherMs));
-    return refusal === "exists" ? undefined : refusal && refusalOf[refusal];
+    // Without an attribute it removes nothing, and a tombstone stays.
+    if (this.#service.read(key) !== undefined) return undefined;
+    return this.#refusal(this.#service.set(key, [], lifetimeOf(idleMs, togetherMs)));
+  }
+
+  /**
+   * Whether the session that a client has read has ended, and another one has its id. A later start
+   * alone does not say so: two nodes may start one session together.
+   */
+  #isBegunAnew(key: string, readSet: ReadSet): boolean {
+    const read = readSet.versionOf(key);
+    if (read === undefined) return false;
+    const held = this.#service.read(key)?.record;
+    return held !== undefined && held.lifeTime > read.lifeTime && held.floorTime > read.floorTime;
+  }
+
+  #dropLate(): undefined {
+    this.#counters.lateWrites += 1;
   }
 
   /** Makes a hash where there is no key. Another node may do so at the same time. */
-  beginHash(key: string, fields: readonly NamedValue[], misses: Misses): Refusal | undefined {
-    return this.#set(key, fields, lifetimeOf(0, togetherMs), misses);
+  beginHash(key: string, fields: readonly NamedValue[], readSet: ReadSet): Refusal | undefined {
+    return this.#set(key, fields, lifetimeOf(0, togetherMs), readSet);
   }
 
   /**
@@ -154,21 +174,24 @@ export class Keyspace {
     key: string,
     attributes: readonly NamedValue[],
     lifetime: Lifetime,
-    misses: Misses,
+    readSet: ReadSet,
   ): Refusal | undefined {
-    const { applied, refusal } = this.#service.set(key, attributes, lifetime);
-    if (refusal !== undefined) return refusalOf[refusal];
-    if (applied) return undefined;
-    if (mayBeginAgain(key, misses)) {
-      return this.#refusal(this.#service.create(key, attributes, lifetime));
+    let outcome = this.#service.set(key, attributes, lifetime);
+    if (!outcome.applied && outcome.refusal === undefined) {
+      if (!mayBeginAgain(key, readSet.hasMissed(key))) return this.#dropLate();
+      // What slow requests have written on other nodes since a logout must not show again.
+      const anew = reuseOf(key) === undefined ? lifetime : { ...lifetime, togetherMs: undefined };
+      outcome = this.#service.create(key, attributes, anew);
     }
-    this.#counters.lateWrites += 1;
-    return undefined;
+    readSet.wrote(key, outcome);
+    return this.#refusal(outcome);
   }
 
-  createString(key: string, value: Value, idleMs: number): Refusal | undefined {
+  createString(key: string, value: Value, idleMs: number, readSet: ReadSet): Refusal | undefined {
     const attributes = [{ name: stringName, value }];
-    return this.#refusal(this.#service.create(key, attributes, lifetimeOf(idleMs)));
+    const outcome = this.#service.create(key, attributes, lifetimeOf(idleMs));
+    readSet.wrote(key, outcome);
+    return this.#refusal(outcome);
   }
 
   /** Makes a page of a set. Another node may do so at the same time. */

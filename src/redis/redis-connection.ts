@@ -12,7 +12,7 @@ import type { ClientState, Transaction } from "./client-state.ts";
 import type { CommandRunner } from "./command-runner.ts";
 import { CommandStream } from "./command-stream.ts";
 import { endSubscriptions } from "./commands/connection.ts";
-import { Misses } from "./misses.ts";
+import { ReadSet } from "./read-set.ts";
 import type { Refusal } from "./refusals.ts";
 import type { Replier, ReplyBurst } from "./reply-burst.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
@@ -22,7 +22,7 @@ import { readChunks } from "./socket-reader.ts";
 export interface RedisSurroundings {
   readonly runner: CommandRunner;
   readonly channels: Channels;
-  /** Keys that clients were told do not exist; see `Misses`. */
+  /** Keys that clients were told do not exist; see `ReadSet`. */
   readonly misses: Set<string>;
   /** The memory for replies. It is empty whenever no connection is at work. */
   readonly reply: ReplyWriter;
@@ -60,7 +60,7 @@ export class RedisConnection implements ClientState, Replier {
   isResp3 = false;
   transaction: Transaction | undefined;
   readonly watched = new Map<string, Stamp | undefined>();
-  readonly misses: Misses;
+  readonly readSet: ReadSet;
   readonly channels = new Set<string>();
   readonly patterns = new Set<string>();
   /** Messages of its channels that wait for its turn. */
@@ -86,7 +86,7 @@ export class RedisConnection implements ClientState, Replier {
     const { connections, counters } = surroundings;
     this.#socket = socket;
     this.#surroundings = surroundings;
-    this.misses = new Misses(surroundings.misses);
+    this.readSet = new ReadSet(surroundings.misses);
     this.#outflow = new Outflow(socket, surroundings);
     this.#commands = new CommandStream((commands) => surroundings.runner.prefetch(commands));
     readChunks(socket, (chunk) => this.#receive(chunk));

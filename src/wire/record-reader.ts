@@ -7,6 +7,8 @@ import type { RecordReader } from "../protocol/delta-codec.ts";
 export class PackedRecordReader implements RecordReader {
   bytes: Uint8Array = new Uint8Array(0);
   isAlive = false;
+  lifeTime = 0;
+  floorTime = 0;
   absoluteDeadlineMs = 0;
   idleMs = 0;
   idleDeadlineMs = 0;
@@ -47,8 +49,10 @@ export class PackedRecordReader implements RecordReader {
     this.#at += 2 + (bytes[this.#at + 1] as number);
     this.isAlive = (flags & 2) > 0;
     if (flags & 1) this.#write();
+    this.lifeTime = flags & 1 ? this.#time : 0;
     this.absoluteDeadlineMs = flags & 4 ? this.#varint() : 0;
     if (flags & 8) this.#write();
+    this.floorTime = flags & (8 | 16) ? this.#time : 0;
     this.idleMs = 0;
     this.idleDeadlineMs = 0;
     if (flags & 32) {

@@ -45,7 +45,7 @@ function write(
   if (found === undefined && isTooLate(key, fields)) return created;
   const refusal =
     found === undefined
-      ? keyspace.beginHash(key, fields, client.misses)
+      ? keyspace.beginHash(key, fields, client.readSet)
       : keyspace.patch(key, found, fields, []);
   return refusal ?? created;
 }

@@ -48,7 +48,7 @@ const addIfNew: Script = (call) => {
   const key = keyOf(call);
   if (keyspace.find(key) !== undefined) return reply.integer(0);
   const idleMs = idleMsOf(Number(given(call, 2)) * 1_000 || 1);
-  const refusal = keyspace.createString(key, call.args.value(4), idleMs);
+  const refusal = keyspace.createString(key, call.args.value(4), idleMs, call.client.readSet);
   if (refusal === undefined) reply.ok();
   else reply.refuse(refusal);
 };

@@ -30,9 +30,7 @@ function refuseTimeout({ args, reply }: Call, refusal: Refusal): void {
 /** The command that matters most for speed: its value is copied from the store to the reply. */
 function get(call: Call): void {
   const { client, keyspace, reply } = call;
-  const key = keyOf(call);
-  const record = keyspace.locateString(key);
-  client.misses.note(key, record !== undefined);
+  const record = keyspace.locateString(keyOf(call), client.readSet);
   if (record === undefined) reply.null();
   else if (record === "otherKind") reply.refuse("wrongType");
   else if (record === "empty") reply.bulk("");
@@ -77,7 +75,7 @@ const set: Run = (call) => {
   const { args, client, keyspace, reply } = call;
   const key = keyOf(call);
   if (args.count === 3) {
-    replyOk(call, keyspace.setString(key, args.value(2), 0, client.misses));
+    replyOk(call, keyspace.setString(key, args.value(2), 0, client.readSet));
     return;
   }
   const options = readSetOptions(call);
@@ -102,8 +100,8 @@ function write(call: Call, key: string, idleMs: number, isNew: boolean): Refusal
     return undefined;
   }
   const value = args.value(2);
-  if (!isNew) return keyspace.setString(key, value, idleMsOf(idleMs), client.misses);
-  return keyspace.createString(key, value, idleMsOf(idleMs));
+  if (!isNew) return keyspace.setString(key, value, idleMsOf(idleMs), client.readSet);
+  return keyspace.createString(key, value, idleMsOf(idleMs), client.readSet);
 }
 
 /** SETEX and PSETEX, whose time stands before the value. */
@@ -112,7 +110,7 @@ function setWithTime(unit: "EX" | "PX"): Command["run"] {
     const { args, client, keyspace } = call;
     const idleMs = readExpiry(args, unit, 2);
     if (typeof idleMs === "string") return refuseTimeout(call, idleMs);
-    replyOk(call, keyspace.setString(keyOf(call), args.value(3), idleMsOf(idleMs), client.misses));
+    replyOk(call, keyspace.setString(keyOf(call), args.value(3), idleMsOf(idleMs), client.readSet));
   };
 }
 
@@ -120,7 +118,9 @@ function setIfNew(call: Call): void {
   const { args, keyspace, reply } = call;
   const key = keyOf(call);
   const isThere = keyspace.find(key) !== undefined;
-  const refusal = isThere ? undefined : keyspace.createString(key, args.value(2), 0);
+  const refusal = isThere
+    ? undefined
+    : keyspace.createString(key, args.value(2), 0, call.client.readSet);
   if (refusal === undefined) reply.integer(isThere ? 0 : 1);
   else reply.refuse(refusal);
 }
@@ -156,7 +156,7 @@ const setMany: Run = (call) => {
   if (args.count % 2 === 0) return refuseCount(call);
   let refusal: Refusal | undefined;
   for (const [index, key] of keys.entries()) {
-    refusal ??= keyspace.setString(key, args.value(2 * index + 2), 0, client.misses);
+    refusal ??= keyspace.setString(key, args.value(2 * index + 2), 0, client.readSet);
   }
   replyOk(call, refusal);
 };
@@ -164,7 +164,7 @@ const setMany: Run = (call) => {
 /** Stores a text in place of the one that was found, for as long as that had to live. */
 function replace(call: Call, found: SessionView | undefined, value: Value): Refusal | undefined {
   const idleMs = found === undefined ? 0 : remainingMs(found);
-  return call.keyspace.setString(keyOf(call), value, idleMs, call.client.misses);
+  return call.keyspace.setString(keyOf(call), value, idleMs, call.client.readSet);
 }
 
 function append(call: Call, found: SessionView | undefined): void {
@@ -237,7 +237,7 @@ export const stringCommands: readonly Command[] = [
     run: on("string", (call, found) => {
       const { args, client, keyspace, reply } = call;
       const old = found && stringOf(found);
-      const refusal = keyspace.setString(keyOf(call), args.value(2), 0, client.misses);
+      const refusal = keyspace.setString(keyOf(call), args.value(2), 0, client.readSet);
       if (refusal === undefined) replyValue(call, old);
       else reply.refuse(refusal);
     }),
