@@ -10,19 +10,26 @@ import { RedisStore } from "connect-redis";
 import { Cookie, type SessionData } from "express-session";
 import { createClient } from "redis";
 import { LibraryProcess, type SessionLibrary } from "../support/library-process.ts";
-import { ProcessCluster } from "../support/sidecar-process.ts";
+import { RedisSite } from "../support/redis-site.ts";
+import { eventually } from "../support/sidecar-process.ts";
 
 interface Opened extends SessionLibrary {
   close(): unknown;
 }
 
+type Both = readonly [SessionLibrary, SessionLibrary];
+
 interface Subject {
   readonly name: string;
   /** Whether the library uses the id that a browser sends, though its session has ended. */
   readonly usesIdsAgain: boolean;
+  /** A request holds a lock, so that no other one can save its session meanwhile. */
+  readonly locks?: true;
   /** Undefined: what it needs is there. */
   missing(): string | undefined;
   open(socket: string): Opened | Promise<Opened>;
+  /** What only this library can do. */
+  readonly more?: (site: RedisSite, both: Both) => Promise<void>;
 }
 
 const scripts = fileURLToPath(new URL("../../../test/cluster/redis-libraries/", import.meta.url));
@@ -43,10 +50,6 @@ function script(name: string, program: string, ...more: readonly string[]): Subj
   return (socket) => new LibraryProcess(program, [join(scripts, name), socket, ...more]);
 }
 
-/** What takes minutes, since much has to be fetched or compiled first, is tried on demand. */
-const slow = process.env.SESSIONCAST_TEST_LIBRARIES === "all";
-const isSlow = "this takes long; SESSIONCAST_TEST_LIBRARIES=all tries it";
-
 /** Makes a folder from a script of a language that wants its packages beside it. */
 function folderOf(name: string, file: string): string {
   const folder = join(directory, name);
@@ -61,7 +64,7 @@ function nodeStore(name: string, ...packages: readonly string[]): Subject {
   return {
     name: packages.join(" with "),
     usesIdsAgain: false,
-    missing: () => (slow ? failureOf("npm", ...install, folder(), ...packages) : isSlow),
+    missing: () => failureOf("npm", ...install, folder(), ...packages),
     open: (socket) =>
       new LibraryProcess(process.execPath, [join(folder(), "node-stores.mjs"), socket, name]),
   };
@@ -76,7 +79,7 @@ function springSession(name: string, isIndexed: "0" | "1"): Subject {
     missing: () => {
       const pom = join(scripts, "spring", "pom.xml");
       const target = `-DoutputDirectory=${join(folder(), "lib")}`;
-      return slow ? failureOf("mvn", ...fetch, "-f", pom, target) : isSlow;
+      return failureOf("mvn", ...fetch, "-f", pom, target);
     },
     open: (socket) => {
       const classes = ["-cp", join(folder(), "lib", "*"), join(folder(), "Sessions.java")];
@@ -110,6 +113,7 @@ function expressStore(store: RedisStore, close: () => unknown): Opened {
       return `id-${created}`;
     },
     set,
+    touch: (id) => store.touch(id, sessionOf("")),
     open: get,
     save: set,
     destroy: (id) => store.destroy(id),
@@ -136,6 +140,7 @@ const subjects: readonly Subject[] = [
   },
   {
     name: "phpredis with locking",
+    locks: true,
     usesIdsAgain: true,
     missing: () => failureOf("php", "-r", "new Redis;"),
     open: script("phpredis.php", "php", "1"),
@@ -174,19 +179,20 @@ const subjects: readonly Subject[] = [
     missing: () => {
       const folder = folderOf("scs", "scs.go");
       const go = (...argv: string[]) => failureOf("go", "-C", folder, ...argv);
-      return slow ? (go("mod", "init", "sessions") ?? go("mod", "tidy") ?? go("build")) : isSlow;
+      // Without optimisation it is compiled sooner.
+      return (
+        go("mod", "init", "sessions") ??
+        go("mod", "tidy") ??
+        go("build", "-gcflags=all=-N -l -dwarf=false")
+      );
     },
     open: (socket) => new LibraryProcess(join(directory, "scs", "sessions"), [socket]),
   },
   springSession("Spring Session", "0"),
-  springSession("Spring Session, indexed", "1"),
+  { ...springSession("Spring Session, indexed", "1"), more: findAndListen },
 ];
 
-async function useBoth(
-  cluster: ProcessCluster,
-  [one, two]: readonly [SessionLibrary, SessionLibrary],
-  usesIdsAgain: boolean,
-): Promise<void> {
+async function useBoth({ cluster }: RedisSite, [one, two]: Both, usesIdsAgain: boolean) {
   const id = await one.create("ada");
   // PHP stores an empty session if it reads one too early, so each change has to arrive first.
   await cluster.converged();
@@ -205,21 +211,75 @@ async function useBoth(
   assert.equal(await two.get(id), usesIdsAgain ? "linus" : "none");
 }
 
+/** The page after a logout saves a session with the old cookie, and then the slow request ends. */
+async function saveAfterNextPage({ cluster }: RedisSite, [one, two]: Both, usesIdsAgain: boolean) {
+  const id = await one.create("ada");
+  await cluster.converged();
+  await one.open(id);
+  await two.destroy(id);
+  await two.set(id, "guest");
+  await cluster.converged();
+  await one.save(id, "late");
+  await cluster.converged();
+  const user = usesIdsAgain ? "guest" : "none";
+  assert.deepEqual([await one.get(id), await two.get(id)], [user, user]);
+}
+
+/** The time of a session is cut short from outside, in place of waiting for it. */
+async function touchAndExpire(site: RedisSite, [one, two]: Both) {
+  const admin = await site.connect(0);
+  const keys = async () =>
+    ((await admin.ask("KEYS", "*")) as { items: readonly unknown[] }).items.map(String);
+  const others = await keys();
+  const id = await one.create("ada");
+  const key = (await keys()).find((name) => !others.includes(name) && !/:(index|expir)/.test(name));
+  assert(key !== undefined);
+  const secondsLeft = async () =>
+    (await site.settled("TTL", key)).map((reply) => Number(String(reply).slice(1)));
+  assert(Math.min(...(await secondsLeft())) > 600, "the library has set an end");
+  await admin.ask("EXPIRE", key, "600");
+  assert(Math.max(...(await secondsLeft())) <= 600);
+  await two.touch(id);
+  assert(Math.min(...(await secondsLeft())) > 600, "a touch moves the end on both nodes");
+  assert.equal(await one.get(id), "ada");
+  await admin.ask("PEXPIRE", key, "1");
+  await eventually(async () => Math.max(...(await secondsLeft())) === -2, "the session ends");
+  assert.deepEqual([await one.get(id), await two.get(id)], ["none", "none"]);
+}
+
+/** Spring finds the sessions of a user, and the apps of both nodes learn of their ends. */
+async function findAndListen(site: RedisSite, both: Both) {
+  const [one, two] = both as readonly [LibraryProcess, LibraryProcess];
+  const [first, idle] = await Promise.all([one.create("edsger"), two.create("edsger")]);
+  const ended = await one.ask("rotate", first);
+  await site.cluster.converged();
+  for (const app of [one, two]) {
+    const found = (await app.ask("find", "edsger")).slice(1, -1).split(", ");
+    assert.deepEqual(found.sort(), [ended, idle].sort());
+  }
+  await two.destroy(ended);
+  await (await site.connect(0)).ask("PEXPIRE", `spring:session:sessions:expires:${idle}`, "1");
+  for (const app of [one, two]) {
+    for (const event of [`SessionDeletedEvent ${ended}`, `SessionExpiredEvent ${idle}`]) {
+      await eventually(async () => (await app.ask("events")).includes(event), event);
+    }
+    assert.equal(await app.ask("find", "edsger"), "[]");
+    assert(
+      !(await app.ask("events")).includes(`SessionDeletedEvent ${first}`),
+      "a new id is no logout",
+    );
+  }
+}
+
 describe("session libraries made for Redis", () => {
-  let cluster: ProcessCluster;
-  const sockets = ["one", "two"].map((node) => join(directory, `${node}.redis`));
+  let site: RedisSite;
 
   before(async () => {
-    cluster = await ProcessCluster.open();
-    const nodes = sockets.map((socket, index) =>
-      cluster.add(`node-${index}`, { SESSIONCAST_LOCAL_REDIS_SOCKET: socket }).start(),
-    );
-    await Promise.all(nodes);
-    await cluster.converged();
+    site = await RedisSite.start(2);
   });
 
   after(async () => {
-    await cluster.close();
+    await site.close();
     rmSync(directory, { recursive: true, force: true });
   });
 
@@ -230,14 +290,16 @@ describe("session libraries made for Redis", () => {
     assert.deepEqual(named.sort(), subjects.map(({ name }) => name).sort());
   });
 
-  for (const { name, usesIdsAgain, missing, open } of subjects) {
+  for (const { name, usesIdsAgain, locks, missing, open, more } of subjects) {
     test(name, async (t) => {
       const reason = missing();
       if (reason !== undefined) return t.skip(reason);
-      const [one = "", two = ""] = sockets;
-      const both = [await open(one), await open(two)] as const;
+      const both = [await open(site.socketOf(0)), await open(site.socketOf(1))] as const;
       t.after(() => Promise.all(both.map((library) => library.close())));
-      await useBoth(cluster, both, usesIdsAgain);
+      await useBoth(site, both, usesIdsAgain);
+      if (!locks) await saveAfterNextPage(site, both, usesIdsAgain);
+      await touchAndExpire(site, both);
+      await more?.(site, both);
     });
   }
 });

@@ -39,6 +39,33 @@ const transcripts: Readonly<Record<string, string>> = {
     get sess:1
     scan 0 MATCH sess:* COUNT 100
     del sess:1`,
+  phpredis: `
+    GET PHPREDIS_SESSION:1
+    SETEX PHPREDIS_SESSION:1 3600 <>
+    GET PHPREDIS_SESSION:1
+    SETEX PHPREDIS_SESSION:1 3600 user|s:3:"ada";
+    GET PHPREDIS_SESSION:1
+    EXPIRE PHPREDIS_SESSION:1 3600
+    DEL PHPREDIS_SESSION:1`,
+  "Flask-Session": `
+    HELLO 3
+    CLIENT SETINFO LIB-NAME redis-py
+    SET session:1 <msgpack> EX 3600
+    GET session:1
+    DEL session:1
+    GET session:1`,
+  "redis-cli": `
+    PING
+    SET sess:1 <binary>
+    TTL sess:1
+    TTL sess:none
+    EXPIRE sess:1 1000
+    KEYS sess:*
+    KEYS sess:none*
+    SCAN 0 MATCH sess:* COUNT 50
+    DEL sess:1
+    HELLO 3
+    GET sess:1`,
   "phpredis with locking": `
     SET PHPREDIS_SESSION:1_LOCK host|1 NX PX 10000
     SET PHPREDIS_SESSION:1_LOCK host|2 NX PX 10000

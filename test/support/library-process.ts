@@ -8,6 +8,8 @@ export interface SessionLibrary {
   /** The user of a session; `none`: there is no session. */
   get(id: string): Promise<string>;
   set(id: string, user: string): Promise<unknown>;
+  /** A request extends a session, and changes nothing. */
+  touch(id: string): Promise<unknown>;
   /** A request reads a session, and saves it only later. */
   open(id: string): Promise<unknown>;
   save(id: string, user: string): Promise<unknown>;
@@ -30,18 +32,19 @@ export class LibraryProcess implements SessionLibrary {
     this.#lines = createInterface(this.#child.stdout);
   }
 
-  create = (user: string) => this.#ask("create", "-", user);
-  get = (id: string) => this.#ask("get", id);
-  set = (id: string, user: string) => this.#ask("set", id, user);
-  open = (id: string) => this.#ask("open", id);
-  save = (id: string, user: string) => this.#ask("save", id, user);
-  destroy = (id: string) => this.#ask("destroy", id);
+  create = (user: string) => this.ask("create", "-", user);
+  get = (id: string) => this.ask("get", id);
+  set = (id: string, user: string) => this.ask("set", id, user);
+  touch = (id: string) => this.ask("touch", id);
+  open = (id: string) => this.ask("open", id);
+  save = (id: string, user: string) => this.ask("save", id, user);
+  destroy = (id: string) => this.ask("destroy", id);
 
   close(): void {
     this.#child.kill("SIGKILL");
   }
 
-  #ask(...words: readonly string[]): Promise<string> {
+  ask(...words: readonly string[]): Promise<string> {
     return new Promise((resolve, reject) => {
       const failed = () => reject(new Error(`the library has ended: ${this.#errors}`));
       this.#lines.once("line", (line) => {

@@ -34,6 +34,8 @@ for line in sys.stdin:
             session.save()
         except UpdateError:
             pass
+    if verb == "touch":
+        session.save()
     if verb == "open":
         opened = session
     if verb == "destroy":

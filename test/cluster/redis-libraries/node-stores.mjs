@@ -41,6 +41,7 @@ const openers = {
     return {
       get: (id) => store.get(id),
       set: (id, session) => store.set(id, session),
+      touch: (id, session) => store.touch(id, session),
       destroy: (id) => store.destroy(id),
     };
   },
@@ -55,6 +56,7 @@ for await (const line of createInterface(process.stdin)) {
   if (["create", "set", "save"].includes(verb)) {
     await store.set(id, { cookie: { originalMaxAge: 3_600_000 }, user });
   }
+  if (verb === "touch") await (store.touch ?? store.set)(id, await store.get(id));
   if (verb === "destroy") await store.destroy(id);
   process.stdout.write(`${verb === "create" ? id : found}\n`);
 }

@@ -5,7 +5,7 @@ Predis\Autoloader::register();
 ini_set("session.use_cookies", "0");
 ini_set("session.cache_limiter", "");
 ob_start();
-$client = new Predis\Client(["scheme" => "unix", "path" => $argv[1]], ["prefix" => "session:"]);
+$client = new Predis\Client(["scheme" => "unix", "path" => $argv[1]], ["prefix" => "PHPREDIS_SESSION:"]);
 (new Predis\Session\Handler($client, ["gc_maxlifetime" => 3600]))->register();
 
 while (($line = fgets(STDIN)) !== false) {

@@ -41,6 +41,8 @@ func main() {
 		switch verb {
 		case "open":
 			opened = session
+		case "touch":
+			manager.Commit(session)
 		case "destroy":
 			manager.Destroy(session)
 		case "create", "set", "save":

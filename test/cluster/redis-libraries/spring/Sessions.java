@@ -1,3 +1,4 @@
+import java.time.Instant;
 import java.util.Scanner;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
@@ -61,6 +62,10 @@ public class Sessions {
             answer = "ended";
           }
           if (words[0].equals("create")) answer = session.getId();
+        }
+        case "touch" -> {
+          session.setLastAccessedTime(Instant.now());
+          sessions.save(session);
         }
         case "find" -> answer = String.valueOf(
             ((FindByIndexNameSessionRepository<?>) sessions).findByPrincipalName(words[1]).keySet());
