@@ -1,4 +1,3 @@
-import { performance } from "node:perf_hooks";
 import type { Now } from "../base/now.ts";
 import type { OperatorError } from "../base/operator-error.ts";
 import { Prng } from "../base/prng.ts";

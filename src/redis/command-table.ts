@@ -47,7 +47,7 @@ const all: readonly Command[] = [
   commandCommand,
 ];
 
-/** The commands by the lowest five bits of their first letter, which are the same in either case. */
+/** The commands by the lowest five bits of their first letter, which both cases share. */
 const byInitial = Array.from({ length: 32 }, (_, bits) =>
   all.filter(({ name }) => (name.charCodeAt(0) & 31) === bits),
 );

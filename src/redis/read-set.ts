@@ -12,7 +12,7 @@ type Version = Pick<RecordReader, "lifeTime" | "floorTime">;
  */
 export class ReadSet {
   readonly #own = new Map<string, Version | "missing">();
-  /** What any client of this node has missed, for libraries that read and write by different ones. */
+  /** What any client of this node has missed, for libraries with a pool of connections. */
   readonly #shared: Set<string>;
 
   constructor(shared: Set<string>) {
