@@ -32,8 +32,6 @@ export interface Outbox {
 /** An outbox that knows how many datagrams one to the group becomes, and how large it may be. */
 export interface GroupOutbox extends Outbox {
   readonly fanOut: number;
-  /** No peer was heard, or for so long that all were forgotten. */
-  readonly isAlone: boolean;
   /** The size that reaches every peer that is up. */
   readonly datagramBytes: number;
 }

@@ -23,7 +23,6 @@ export class RecordingOutbox implements GroupOutbox {
   /** What the network has not taken, as the test says. */
   backlogBytes = 0;
   fanOut = 1;
-  isAlone = false;
   datagramBytes: number = limits.datagramBytesUsual;
   datagramBytesMax: number = limits.datagramBytesUsual;
 

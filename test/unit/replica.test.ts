@@ -102,7 +102,8 @@ test("what grew on two sides of a partition beyond any single write reaches a jo
 });
 
 test("a write is due at once, and the tick after it sends it", () => {
-  const lone = withReadyPeer();
+  const lone = new LoneReplica();
+  lone.settle();
   lone.replica.create("s", value, byDefault, lone.now);
   assert.equal(lone.replica.deadline(), Number.NEGATIVE_INFINITY);
   lone.tick();
@@ -111,21 +112,21 @@ test("a write is due at once, and the tick after it sends it", () => {
 });
 
 test("after data the heartbeats climb a ladder, then come twice a second", () => {
-  const lone = withReadyPeer();
+  const lone = new LoneReplica();
+  lone.settle();
   lone.replica.create("s", value, byDefault, lone.now);
   lone.tick();
   const sentMs = lone.nowMs;
   lone.outbox.takeSent();
   const beatsMs: number[] = [];
   while (beatsMs.length < 40 && lone.nowMs < sentMs + 6_000) {
-    lone.nowMs = Math.max(lone.nowMs, lone.replica.deadline());
+    lone.nowMs = lone.replica.deadline();
     lone.tick();
-    for (const { to, frames } of lone.outbox.takeSent()) {
-      const [frame] = frames;
-      if (to !== undefined || frame?.tag !== Tag.heartbeat) continue;
-      assert.equal(frame.sequence, 1);
+    for (const { sequence } of lone.outbox.framesOf(Tag.heartbeat)) {
+      assert.equal(sequence, 1);
       beatsMs.push(lone.nowMs - sentMs);
     }
+    lone.outbox.takeSent();
   }
   let stepMs = 0;
   for (const rungMs of limits.heartbeatLadderMs) {
@@ -134,20 +135,6 @@ test("after data the heartbeats climb a ladder, then come twice a second", () =>
   }
   const later = beatsMs.filter((beatMs) => beatMs > stepMs);
   assert(later.length >= 8 && later.length <= 11, `${later}`);
-});
-
-test("while there is no peer nothing is sent, and whoever comes compares", () => {
-  const lone = new LoneReplica();
-  lone.settle();
-  lone.outbox.takeSent();
-  lone.replica.create("s", value, byDefault, lone.now);
-  lone.tick();
-  assert.deepEqual([lone.outbox.framesOf(Tag.delta), lone.replica.pending], [[], false]);
-  lone.receive(peerHeartbeat());
-  lone.replica.create("t", value, byDefault, lone.now);
-  lone.pass(limits.mismatchMs);
-  assert.equal(onlyOf(lone.outbox.framesOf(Tag.delta)).sequence, 1);
-  assert.notEqual(lone.outbox.framesOf(Tag.digest).length, 0);
 });
 
 /** Every kind of trouble that keeps a replica busy, in any order. */
@@ -613,7 +600,7 @@ test("a delta whose session is already over is counted and not taken in", () => 
   assert.equal(lone.replica.store.recordCount, 0);
 });
 
-test("a node without peers leaves at once: it says good-bye", () => {
+test("a node without peers leaves at once: it sends what is unsent and says good-bye", () => {
   const lone = new LoneReplica();
   lone.settle();
   lone.replica.create("s", value, byDefault, lone.now);
@@ -622,6 +609,7 @@ test("a node without peers leaves at once: it says good-bye", () => {
   lone.tick();
   const tags = lone.outbox.sent.map(({ to, frames }) => [to, onlyOf(frames).tag]);
   assert.deepEqual(tags, [
+    [undefined, Tag.delta],
     [undefined, Tag.heartbeat],
     [undefined, Tag.leave],
     [undefined, Tag.leave],

@@ -24,7 +24,6 @@ export class Group implements GroupOutbox {
   readonly #counters: Counters;
   #copies: readonly Address[] = [];
   #datagramBytes: number = limits.datagramBytesUsual;
-  #isAlone = true;
 
   constructor(mode: GossipMode, outbox: Outbox, counters: Counters) {
     this.#mode = mode;
@@ -73,10 +72,6 @@ export class Group implements GroupOutbox {
     return this.#datagramBytes;
   }
 
-  get isAlone(): boolean {
-    return this.#isAlone;
-  }
-
   /**
    * Begins or ends the copies to a peer whom this node's multicast does not reach. Only nodes in
    * multicast mode look for missing multicast, so a node in unicast mode asks for copies in return.
@@ -97,15 +92,13 @@ export class Group implements GroupOutbox {
     const all = this.#mode === "unicast";
     const copies: Address[] = [];
     let datagramBytes = Number.POSITIVE_INFINITY;
-    this.#isAlone = true;
     for (const { state, reachability, address, path } of peers.all()) {
-      this.#isAlone = false;
       if (state !== "up") continue;
       datagramBytes = Math.min(datagramBytes, path.datagramBytes);
       if (all || nowMs < reachability.copiesUntilMs) copies.push(address);
     }
     this.#copies = copies;
-    const isKnown = datagramBytes < Number.POSITIVE_INFINITY;
-    this.#datagramBytes = isKnown ? datagramBytes : limits.datagramBytesUsual;
+    const isAlone = datagramBytes === Number.POSITIVE_INFINITY;
+    this.#datagramBytes = isAlone ? limits.datagramBytesUsual : datagramBytes;
   }
 }

@@ -166,13 +166,11 @@ export class OutgoingStream {
   /**
    * Sends what the rate allows, many deltas to a datagram, the longest waiting first. The rest
    * stays dirty. Returns whether anything was sent. After a slice the event loop turns, so that
-   * sending never keeps a node from receiving. While there is no peer, nothing is sent: whoever
-   * comes compares its state with this node's.
+   * sending never keeps a node from receiving.
    */
   flush(nowMs: number): boolean {
     const before = this.#sequence;
-    const { fanOut, datagramBytes, isAlone } = this.#outbox;
-    if (isAlone) this.#skip();
+    const { fanOut, datagramBytes } = this.#outbox;
     // A larger datagram counts as several, since it takes as much of a receiver's buffer.
     const share = Math.max(1, fanOut) * Math.max(1, datagramBytes / limits.datagramBytesUsual);
     this.#resumeMs = Number.NEGATIVE_INFINITY;
@@ -197,14 +195,6 @@ export class OutgoingStream {
   /** Whether this node has written more than it may send, for longer than repair would need. */
   isBehind(nowMs: number): boolean {
     return nowMs >= this.#behindSinceMs + limits.mismatchMs;
-  }
-
-  #skip(): void {
-    this.#train = undefined;
-    for (let record = this.#dirty.first; record !== undefined; record = this.#dirty.first) {
-      this.#clean(record);
-    }
-    this.#groups.clear();
   }
 
   #sendNext(nowMs: number): void {
