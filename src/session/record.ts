@@ -100,10 +100,12 @@ export function deltaSince(state: SessionState, since: Stamp): SessionDelta {
   for (const attribute of state.attributes) {
     if (isFresh(attribute.stamp, since)) attributes.push(attribute);
   }
+  // A start that leaves room for those of other nodes has a floor before its own stamp.
+  const isOfStart = isFresh(life.stamp, since) && floor.time > 0 && floor.time < life.stamp.time;
   return {
     id: state.id,
     life: isFresh(life.stamp, since) ? life : undefined,
-    floor: isFresh(floor, since) ? floor : undefined,
+    floor: isFresh(floor, since) || isOfStart ? floor : undefined,
     attributes,
     expiry: isFresh(expiry.stamp, since) ? expiry : undefined,
   };

@@ -1,7 +1,10 @@
 /** A session that several nodes start at the same time, as clients of Redis do with hashes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Tag } from "../../src/protocol/frames.ts";
 import { limits } from "../../src/protocol/limits.ts";
+import { wholeDelta } from "../../src/session/record.ts";
+import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { created, type LoneReplica, withReadyPeer } from "../support/lone-replica.ts";
 
 const togetherMs = 10_000;
@@ -35,6 +38,15 @@ test("what a peer has put in a moment before stays, whichever part of it comes f
   other.receiveDeltas(1, { ...whole, life: undefined, floor: undefined });
   assert.deepEqual(namesOf(other), []);
   assert.deepEqual(start(other), ["a", "own"]);
+});
+
+test("peers are sent all of it, so that nothing is left to repair", () => {
+  const lone = withReadyPeer();
+  start(lone);
+  lone.tick();
+  const sent = lone.outbox.framesOf(Tag.delta).flatMap(({ block }) => deltaCodec.decode(block));
+  const held = lone.replica.store.peek("s");
+  assert.deepEqual(sent, [held && wholeDelta(held)]);
 });
 
 test("what was destroyed or has ended before does not", () => {
