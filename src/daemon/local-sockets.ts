@@ -56,6 +56,8 @@ async function open(
     busyPollMicros: local.busyPollMicros,
     clientsMax: Math.max(1, Math.min(limits.localClientsMax, files)),
     heldBytesMax: limits.localHeldBytesMax / sharers,
+    // One client has to be paused before it holds all that there is, or it would be dropped.
+    backlogBytesMax: limits.localBacklogBytesMax / sharers,
   };
   const apps = await startServer({
     ...forApps,

@@ -71,6 +71,8 @@ export class RedisConnection implements ClientState, Replier {
   readonly #commands: CommandStream;
   readonly #outflow: Outflow;
   #isEnding = false;
+  /** The client has gone. What was read from it still runs, as a logout may be among it. */
+  #isClosed = false;
   /** The client has to read before it is served further. */
   #isPaused = false;
   /** Its commands wait for their turn. */
@@ -131,7 +133,9 @@ export class RedisConnection implements ClientState, Replier {
   }
 
   end(): void {
+    this.#isEnding = true;
     this.#socket.destroy();
+    if (this.#isClosed) this.#release();
   }
 
   #receive(chunk: Buffer): void {
@@ -183,7 +187,10 @@ export class RedisConnection implements ClientState, Replier {
 
   /** The replies were sent. */
   #goOn(more: boolean): void {
-    if (this.#isEnding) this.#finish();
+    if (this.#isClosed) {
+      if (this.#isEnding || (!more && this.#waiting === undefined)) this.#release();
+      else if (more) this.#yield();
+    } else if (this.#isEnding) this.#finish();
     else if (!this.#outflow.hasRoom) this.#pause();
     else if (more) this.#yield();
   }
@@ -229,7 +236,7 @@ export class RedisConnection implements ClientState, Replier {
 
   readonly #whenFetched = (known: boolean): void => {
     this.#fetched = known;
-    if (!this.#socket.destroyed) this.#surroundings.turns.add(this.#takeTurn);
+    if (!this.#isEnding) this.#surroundings.turns.add(this.#takeTurn);
   };
 
   readonly #takeTurn = (): void => {
@@ -291,10 +298,17 @@ export class RedisConnection implements ClientState, Replier {
     connections.delete(this);
     counters.clientsDropped += 1;
     log("client_dropped", { reason, backlogBytes: this.heldBytes });
-    this.#socket.destroy();
+    this.end();
   }
 
   #closed(): void {
+    const more = this.#isYielding || this.#isPaused;
+    this.#isClosed = true;
+    this.#isPaused = false;
+    this.#goOn(more);
+  }
+
+  #release(): void {
     const { busyPoll, channels, connections, turns } = this.#surroundings;
     endSubscriptions(this, channels);
     turns.delete(this.#takeTurn);

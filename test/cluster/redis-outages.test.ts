@@ -1,5 +1,6 @@
 /** What clients of Redis get from nodes that die, have little room, or end all sessions in time. */
 import { strict as assert } from "node:assert";
+import { connect } from "node:net";
 import { test } from "node:test";
 import { createClient } from "redis";
 import { encodeCommand } from "../support/redis-replies.ts";
@@ -58,4 +59,19 @@ test("a crowd of bots does not push out a session in use, and somebody is told",
   const stats = await node?.stats();
   assert((stats?.store.evicted ?? 0) > 0);
   assert.match(String(stats?.warnings), /no room/);
+});
+
+test("a lone client that asks for more than may wait is paused, and gets all of it", async (t) => {
+  const site = await RedisSite.start(1);
+  t.after(() => site.close());
+  await (await site.connect(0)).ask("SET", "large", "x".repeat(100_000));
+  const client = connect(site.socketOf(0));
+  t.after(() => client.destroy());
+  client.write("GET large\r\n".repeat(400));
+  let left = 400 * ("$100000\r\n\r\n".length + 100_000);
+  for await (const chunk of client) {
+    left -= (chunk as Buffer).length;
+    if (left === 0) break;
+  }
+  assert.equal(left, 0);
 });

@@ -309,3 +309,15 @@ for (const [backlogBytesMax, bytes] of [
     assert.equal(await client.next(), "+PONG");
   });
 }
+
+test("what a client has sent runs, though it goes without reading a reply", async (t) => {
+  const { server } = await serveRedis(t);
+  const hasty = await connected(t, server.path);
+  await hasty.ask("PING");
+  hasty.write(`${"INCR n\r\n".repeat(1_000)}SUBSCRIBE news\r\n`);
+  hasty.close();
+  await eventually(() => server.clients === 0, "the connection is gone");
+  const client = await connected(t, server.path);
+  assert.equal(await client.ask("GET", "n"), "1000");
+  assert.equal(await client.ask("PUBLISH", "news", "anybody?"), ":0");
+});
