@@ -122,7 +122,9 @@ export const localLimits = {
   /** Hashes and sets that are begun on several nodes within this time are one. */
   redisTogetherMs: 10_000,
   /** Of so many sessions it is remembered what a client was told. */
-  redisReadSetMax: 1_024,
+  redisReadSetMax: 64,
+  /** The same for all clients together, of sessions that were missing. */
+  redisMissesMax: 16_384,
   listPageMax: 1_000,
   listScanMax: 20_000,
 } as const;

@@ -20,7 +20,7 @@ const neverAgain = [
 ];
 
 /** These go on with the id that the browser sent: PHP, CodeIgniter, Symfony. */
-const php = /^(?:PHPREDIS_SESSION:|ci_session:|sf_s)/;
+const php = /^(?:PHPREDIS_SESSION:|ci_session:|sf_s[\w,-]{22})/;
 /** So does Laravel, which keeps its sessions in its cache. An SHA-1 there is no session's id. */
 const laravel = /_cache_?:(?![0-9a-f]{40})[A-Za-z0-9]{40}$/;
 /**

@@ -3,6 +3,8 @@ import type { RecordReader } from "../protocol/delta-codec.ts";
 import { limits } from "../protocol/limits.ts";
 import { reuseOf } from "./logout-rule.ts";
 
+const { redisMissesMax, redisReadSetMax } = limits;
+
 /** When a session was begun, and when its content was last replaced. */
 type Version = Pick<RecordReader, "lifeTime" | "floorTime">;
 
@@ -23,14 +25,15 @@ export class ReadSet {
   missed(key: string): void {
     this.forget(key);
     const reuse = reuseOf(key);
-    if (reuse === "byConnection") trim(this.#own.set(key, "missing"));
-    else if (reuse === "byPool") trim(this.#shared.add(key));
+    if (reuse === "byConnection") trim(this.#own.set(key, "missing"), redisReadSetMax);
+    else if (reuse === "byPool") trim(this.#shared.add(key), redisMissesMax);
   }
 
   /** The client is given a string, which it may save again. */
   read(key: string, { lifeTime, floorTime }: Version): void {
     this.forget(key);
-    if (reuseOf(key) === "byConnection") trim(this.#own.set(key, { lifeTime, floorTime }));
+    if (reuseOf(key) !== "byConnection") return;
+    trim(this.#own.set(key, { lifeTime, floorTime }), redisReadSetMax);
   }
 
   /** The client has saved a whole session, and so knows of it up to that write. */
@@ -55,6 +58,6 @@ export class ReadSet {
   }
 }
 
-function trim(keys: Set<string> | Map<string, unknown>): void {
-  if (keys.size > limits.redisReadSetMax) keys.delete(keys.keys().next().value as string);
+function trim(keys: Set<string> | Map<string, unknown>, sizeMax: number): void {
+  if (keys.size > sizeMax) keys.delete(keys.keys().next().value as string);
 }

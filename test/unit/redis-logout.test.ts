@@ -15,7 +15,11 @@ async function loggedIn(t: test.TestContext, key: string) {
   return { ...served, slow, quick };
 }
 
-for (const key of ["PHPREDIS_SESSION:a", "sf_sa", `app_cache_:${"aZ".repeat(20)}`]) {
+for (const key of [
+  "PHPREDIS_SESSION:a",
+  `sf_s${"a".repeat(26)}`,
+  `app_cache_:${"aZ".repeat(20)}`,
+]) {
   for (const page of ["", "token"]) {
     test(`${key}: the login page saves "${page}" under the old id`, async (t) => {
       const { server, slow, quick } = await loggedIn(t, key);
@@ -60,12 +64,13 @@ test("who has begun a session, and saves it again after its logout, is late, too
   assert.equal(await quick.ask("GET", key), null);
 });
 
-test("an entry of Laravel's cache under an SHA-1 is no session", async (t) => {
-  const key = `app_cache_:${"a0".repeat(20)}`;
-  const { slow, quick } = await loggedIn(t, key);
-  await quick.ask("DEL", key);
-  await slow.ask("SET", key, "again");
-  assert.equal(await quick.ask("GET", key), "again");
+test("keys that only resemble those of Laravel and Symfony can be made again", async (t) => {
+  for (const key of [`app_cache_:${"a0".repeat(20)}`, "sf_settings"]) {
+    const { slow, quick } = await loggedIn(t, key);
+    await quick.ask("DEL", key);
+    await slow.ask("SET", key, "again");
+    assert.equal(await quick.ask("GET", key), "again");
+  }
 });
 
 test("Flask's session stays ended, though another request has looked for it", async (t) => {
