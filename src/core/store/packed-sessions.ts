@@ -15,8 +15,8 @@ const partMark = 1 << 31;
 /** Says that the distance is in seconds. */
 const secondsMark = 1 << 30;
 const distanceMax = secondsMark - 1;
-/** This covers a usual session. Of a longer one the processor itself loads what follows. */
-const prefetchedBytes = 448;
+/** The processor itself loads what follows. */
+const prefetchedBytes = 128;
 
 /**
  * All sessions that were not destroyed, packed outside the heap. A record is packed like a delta of
