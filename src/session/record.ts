@@ -100,8 +100,8 @@ export function deltaSince(state: SessionState, since: Stamp): SessionDelta {
   for (const attribute of state.attributes) {
     if (isFresh(attribute.stamp, since)) attributes.push(attribute);
   }
-  // A start that leaves room for those of other nodes has a floor before its own stamp.
-  const isOfStart = isFresh(life.stamp, since) && floor.time > 0 && floor.time < life.stamp.time;
+  // A start that leaves room for those of other nodes has an earlier floor without a writer.
+  const isOfStart = isFresh(life.stamp, since) && floor.time > 0 && floor.tag === 0;
   return {
     id: state.id,
     life: isFresh(life.stamp, since) ? life : undefined,
