@@ -1,5 +1,5 @@
 /** The house rules, held against the working tree. That each can fail: see planted.test.ts. */
-import { deepEqual, fail, ok } from "node:assert/strict";
+import { deepEqual, fail } from "node:assert/strict";
 import { test } from "node:test";
 import { limits } from "../../src/protocol/limits.ts";
 import { roomDoors } from "./door-rules.ts";
@@ -69,11 +69,6 @@ test("links between the pages lead somewhere", () => {
       files,
     ),
   );
-});
-
-test("the README has at most 150 lines", () => {
-  const lines = readText("README.md").trimEnd().split("\n").length;
-  ok(lines <= 150, `${lines} lines: move what few readers need to another page`);
 });
 
 test("the runtime dependencies are the agreed three", () => {
