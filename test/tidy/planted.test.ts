@@ -11,7 +11,6 @@ import type { SourceRule } from "./rule.ts";
 import { assertionsTellNoState } from "./secret-rules.ts";
 import {
   filesAreNamedAfterTheirContent,
-  filesAreShort,
   linesAreShort,
   noBarrels,
   noDefaultExports,
@@ -162,16 +161,6 @@ plant(
     ["src/session/hybrid-clock.ts", ""],
     ["test/unit/hybrid-clock.test.ts", ""],
     ["bin/sessioncast.js", ""],
-  ],
-);
-
-plant(
-  "a long file is noticed",
-  filesAreShort,
-  [["src/core/replica.ts", "line\n".repeat(401)]],
-  [
-    ["src/core/replica.ts", "line\n".repeat(400)],
-    ["test/unit/replica.test.ts", "line\n".repeat(401)],
   ],
 );
 

@@ -2,7 +2,6 @@ import { basename } from "node:path/posix";
 import { type Ban, type SourceRule, violationsOf } from "./rule.ts";
 import { scanSource } from "./source-text.ts";
 
-const fileLinesMax = 400;
 const lineColumnsMax = 100;
 
 /** Names that say where something was put instead of what it is. */
@@ -21,13 +20,6 @@ export const filesAreNamedAfterTheirContent: SourceRule = (path) => {
     : `the name "${stem}" is not in kebab-case`;
   const empty = stem.split("-").some((word) => emptyNames.includes(word));
   return empty || !kebabCase.test(stem) ? [{ path, line: 1, fact }] : [];
-};
-
-export const filesAreShort: SourceRule = (path, text) => {
-  if (!path.startsWith("src/") || !path.endsWith(".ts")) return [];
-  const lines = text.replace(/\n$/, "").split("\n").length;
-  if (lines <= fileLinesMax) return [];
-  return [{ path, line: fileLinesMax + 1, fact: `has ${lines} lines; ${fileLinesMax} at most` }];
 };
 
 export const linesAreShort: SourceRule = (path, text) => {

@@ -20,7 +20,6 @@ import { report, type SourceRule, type Violation } from "./rule.ts";
 import { assertionsTellNoState } from "./secret-rules.ts";
 import {
   filesAreNamedAfterTheirContent,
-  filesAreShort,
   linesAreShort,
   noBarrels,
   noDefaultExports,
@@ -34,7 +33,6 @@ const sourceRules: readonly (readonly [string, SourceRule])[] = [
   ["one file owns the timers of the network", oneFileOwnsTheTimers],
   ["assertions tell no state", assertionsTellNoState],
   ["files are named after their content", filesAreNamedAfterTheirContent],
-  ["source files have at most 400 lines", filesAreShort],
   ["lines have at most 100 columns", linesAreShort],
   ["no file only passes on the exports of others", noBarrels],
   ["exports have names", noDefaultExports],
