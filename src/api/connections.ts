@@ -1,8 +1,12 @@
 import { limits } from "../protocol/limits.ts";
 import type { SocketCounters } from "./server-counters.ts";
 
-/** A connection, as far as it matters for who must go when all together hold too much. */
+/** What a client has shown itself to be: an app uses sessions, a monitor has only read stats. */
+export type ClientRole = "unknown" | "monitor" | "app";
+
+/** A connection, as far as the set of all connections needs to know it. */
 interface Holder {
+  readonly role: ClientRole;
   /** Bytes held in memory for it: incomplete requests, and replies and events that wait. */
   readonly heldBytes: number;
   /**
@@ -25,6 +29,7 @@ export class Connections {
   readonly #all = new Set<Holder>();
   /** How much more may come before the total has to be counted again. */
   #roomBytes: number;
+  #appLeftMs = Number.NEGATIVE_INFINITY;
 
   constructor(counters: SocketCounters, clientsMax: number, heldBytesMax: number) {
     this.#counters = counters;
@@ -43,6 +48,12 @@ export class Connections {
     return sum;
   }
 
+  /** Whether a client that may be an app is connected, or an app was a moment ago, as PHP is. */
+  get hasApps(): boolean {
+    if (performance.now() < this.#appLeftMs + limits.lingerQuietMs) return true;
+    return [...this.#all].some(({ role }) => role !== "monitor");
+  }
+
   get isFull(): boolean {
     return this.#all.size >= this.#clientsMax;
   }
@@ -59,6 +70,7 @@ export class Connections {
   }
 
   delete(connection: Holder): void {
+    if (connection.role === "app") this.#appLeftMs = performance.now();
     this.#all.delete(connection);
   }
 

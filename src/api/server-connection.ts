@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import { limits } from "../protocol/limits.ts";
 import type { BusyPoll } from "./busy-poll.ts";
 import type { ChangeFeed, Subscription } from "./change-feed.ts";
-import type { Connections } from "./connections.ts";
+import type { ClientRole, Connections } from "./connections.ts";
 import { nameOf, type RefusalReason, Verb } from "./messages.ts";
 import type { MsgpackWriter } from "./msgpack-writer.ts";
 import { Outflow } from "./outflow.ts";
@@ -48,6 +48,7 @@ type State = "open" | "paused" | "refused";
  */
 export class ServerConnection implements Caller {
   readonly subscription: Subscription;
+  role: ClientRole = "unknown";
   readonly #socket: Socket;
   readonly #surroundings: ConnectionSurroundings;
   readonly #requests: RequestStream;
@@ -222,6 +223,10 @@ export class ServerConnection implements Caller {
   #serve(request: Request | BadRequest): void {
     this.#surroundings.counters.requests += 1;
     this.#lastVerb = request.verb;
+    if (this.role !== "app") {
+      if ("id" in request) this.role = "app";
+      else if (request.verb === Verb.stats) this.role = "monitor";
+    }
     if (request.verb !== 0 && this.#greeted && request.verb !== Verb.hello) {
       this.#surroundings.handler.handle(request, this);
     } else this.#serveUnusual(request);

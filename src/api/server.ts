@@ -52,6 +52,8 @@ export interface LocalServer {
   readonly clientsMax: number;
   /** Whether no further client can stay. */
   readonly isCrowded: boolean;
+  /** See `Connections.hasApps`. */
+  readonly hasApps: boolean;
   readonly counters: ServerCounters;
   /** Bytes of requests, replies and events that wait, of all clients together. */
   readonly backlogBytes: number;
@@ -110,6 +112,9 @@ export async function startServer(options: ServerOptions): Promise<LocalServer> 
     },
     get clients() {
       return connections.count;
+    },
+    get hasApps() {
+      return connections.hasApps;
     },
     get isCrowded() {
       return connections.isNearlyFull;

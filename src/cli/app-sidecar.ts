@@ -45,6 +45,11 @@ export class AppSidecar {
     if (this.#child.connected) this.#child.disconnect();
   }
 
+  /** A supervisor is ending the app, so that the sidecar should linger once it is stopped. */
+  noteTermination(): void {
+    if (this.#child.connected) this.#child.send("SIGTERM", () => {});
+  }
+
   kill(): void {
     this.#child.kill("SIGKILL");
   }

@@ -32,6 +32,7 @@ export async function runApp(
   for (const name of otherSignals) process.on(name, pass);
   for (const name of endingSignals) {
     process.on(name, () => {
+      if (app !== undefined && name === "SIGTERM") sidecar.noteTermination();
       if (app !== undefined) pass(name);
       else if (own.push(name) === 1) sidecar.stop();
       else sidecar.kill();

@@ -49,7 +49,8 @@ export async function serveUntil(
   const end = await Promise.race([stopped, sidecar.failed]);
   if (typeof end !== "string") log.error("failed", { code: end.code });
   else log.info("stopping", { signal: end });
-  await sidecar.close();
+  // A supervisor sends SIGTERM, and to the app as well. Whoever presses Ctrl-C is waiting.
+  await sidecar.close(end === "SIGTERM");
   if (typeof end !== "string") throw end;
   log.info("stopped");
 }

@@ -48,7 +48,9 @@ export function formatStory(story: Fields, shown: ShownStory): string {
   return [printable(headingOf(story, shown)), ...table].join("\n");
 }
 
-function headingOf({ state, ended, movedTo, node, sinceMs }: Fields, shown: ShownStory): string {
+function headingOf(story: Fields, shown: ShownStory): string {
+  const { state, ended, movedTo, node, nodes, sinceMs } = story;
+  const silent = textsOf(recordOf(nodes).silent).join(", ");
   const { isFull, nowMs } = shown;
   const id = shownId(shown.id, isFull);
   const { atMs, by } = recordOf(ended);
@@ -65,6 +67,7 @@ function headingOf({ state, ended, movedTo, node, sinceMs }: Fields, shown: Show
         : `${id} was destroyed ${when} on ${where}: by a logout or a command, or by a change of ` +
             "its id, if that session has ended, too";
     default:
+      if (silent !== "") return `no node in reach knows ${id}: it may live on ${silent}`;
       return (
         `no node has heard of ${id} since ${formatTime(numberOf(sinceMs), nowMs)}: it ended ` +
         `before, or there was none. From then on ${node} remembers`

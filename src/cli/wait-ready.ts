@@ -1,7 +1,7 @@
 import { OperatorError } from "../base/operator-error.ts";
 import { numberOf, recordOf } from "../monitor/report-fields.ts";
 import { withClient } from "./client-session.ts";
-import { count, formatDuration } from "./format.ts";
+import { count, formatDuration, printable } from "./format.ts";
 import { waitWhile } from "./patience.ts";
 import { isPassing } from "./report-error.ts";
 
@@ -25,8 +25,9 @@ export async function waitUntilReady({ socket, timeoutMs, pid }: WaitOptions): P
 
 async function whyNotReady(socket: string | undefined): Promise<string | undefined> {
   try {
-    const { state, sessions } = await withClient(socket, (client) => client.stats());
+    const { state, sessions, waitsFor } = await withClient(socket, (client) => client.stats());
     if (state === "ready") return undefined;
+    if (typeof waitsFor === "string") return `the sidecar is ${state}: ${printable(waitsFor)}`;
     const held = count(numberOf(recordOf(sessions).count), "session");
     return `the sidecar is ${state} and has ${held} so far`;
   } catch (error) {

@@ -87,6 +87,13 @@ export class Counters {
     isolations: 0,
     namesTaken: 0,
     tableFull: 0,
+    /** Pages of member lists. */
+    listsSent: 0,
+    listsReceived: 0,
+    /** Members in such lists that were not greeted, because too many are unmet. */
+    rumoursDropped: 0,
+    /** Commands that were refused because fewer nodes than the minimum were in reach. */
+    belowMinimum: 0,
   };
   /** Authentic datagrams and frames that were not acted upon. */
   readonly guard = {

@@ -1,5 +1,6 @@
 import { unreachable } from "../base/assert.ts";
 import type { Now } from "../base/now.ts";
+import { announcement } from "../protocol/features.ts";
 import {
   type Absent,
   type Confirm,
@@ -47,6 +48,8 @@ export interface FrameTakers {
   phase(): Phase;
   /** Whether it answers comparisons. */
   compares(): boolean;
+  /** Whether it is joining, and has signs of members that it has not met. */
+  isSearching(): boolean;
   /** This node's present heartbeat. */
   heartbeat(): Heartbeat;
 }
@@ -66,10 +69,13 @@ export class Dispatch {
 
   take(peer: Peer, frame: Frame, now: Now): void {
     this.#now = now;
-    if (!peer.trusted) {
-      this.#takeUntrusted(peer, frame);
-      return;
-    }
+    // The features of a boot never change, so even a recording tells them truly.
+    if (frame.tag === Tag.chunk && frame.transfer === paddingTransfer) peer.features = frame.index;
+    else if (peer.trusted) this.#takeTrusted(peer, frame, now);
+    else this.#takeUntrusted(peer, frame);
+  }
+
+  #takeTrusted(peer: Peer, frame: Frame, now: Now): void {
     const { monotonicMs } = now;
     const to = this.#to;
     switch (frame.tag) {
@@ -97,8 +103,7 @@ export class Dispatch {
         if (this.#compares()) to.puller.pull(peer, frame.ranges, monotonicMs);
         return;
       case Tag.chunk:
-        if (frame.transfer !== paddingTransfer)
-          this.#count(to.puller.onChunk(peer, frame, monotonicMs));
+        this.#count(to.puller.onChunk(peer, frame, monotonicMs));
         return;
       case Tag.credit:
         this.#onCredit(peer, frame);
@@ -178,15 +183,25 @@ export class Dispatch {
       case Tag.vouch:
         this.#count(to.membership.failureDetector.onVouch(peer, frame, monotonicMs));
         return;
+      case Tag.askMembers:
+        to.membership.gossip.onAsk(peer, frame, to.isSearching());
+        return;
+      case Tag.members:
+        this.#count(to.membership.gossip.onMembers(peer, frame, monotonicMs));
+        return;
       default:
         unreachable(frame);
     }
   }
 
-  /** The time in the heartbeat shows the peer how late others come. */
+  /**
+   * The time in the heartbeat shows the peer how late others come. The features are for a peer that
+   * has forgotten this node, and gets no new probes from it.
+   */
   #answerPing(peer: Peer, nonce: number): void {
     const ack = { tag: Tag.ack, nonce } as const;
-    this.#outbox.unicast(peer.source, peer.trusted ? [ack, this.#to.heartbeat()] : [ack]);
+    const frames = peer.trusted ? [ack, this.#to.heartbeat(), announcement()] : [ack];
+    this.#outbox.unicast(peer.source, frames);
   }
 
   #onAck(peer: Peer, nonce: number): void {

@@ -47,6 +47,7 @@ export type CoreEvent =
    */
   | { readonly event: "peer_moved"; readonly peer: PeerName; readonly to: Address }
   | { readonly event: "peer_suspected" | "peer_heard_again"; readonly peer: PeerName }
+  | { readonly event: "waiting_for_apps"; readonly leftMs: number }
   | { readonly event: "handing_over"; readonly sessions: number; readonly to: readonly string[] }
   | { readonly event: "sessions_left_behind"; readonly sessions: number }
   | { readonly event: "time_followed"; readonly byMs: number; readonly records: number };

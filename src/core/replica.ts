@@ -22,6 +22,7 @@ import { Dispatch } from "./dispatch.ts";
 import { Intake } from "./intake.ts";
 import { Departure } from "./membership/departure.ts";
 import { type GossipMode, Group } from "./membership/group.ts";
+import type { Linger } from "./membership/handover.ts";
 import { HeartbeatSchedule } from "./membership/heartbeat-schedule.ts";
 import { Membership } from "./membership/membership.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
@@ -98,7 +99,7 @@ export class Replica {
     this.store = new Store(options, codec, counters);
     const heartbeat = (hello: boolean) => this.#heartbeat(hello);
     const self = { boot, name, tag: tagOf(boot), heartbeat, keeper: this.store.records };
-    this.#membership = new Membership(self, this.mode, prng, outbox, counters);
+    this.#membership = new Membership(self, options, prng, outbox, counters);
     // Sending: writes leave as numbered deltas, as fast as the pacer allows.
     this.#heartbeats = new HeartbeatSchedule(prng);
     this.#pacer = new Pacer(options.rateBytesPerSecondMax ?? limits.rateBytesPerSecondDefault);
@@ -139,7 +140,7 @@ export class Replica {
       this.#antiEntropy.suspect(peer, this.#now.monotonicMs),
     );
     this.#refill = new Refill(this.store, this.#puller, counters);
-    this.join = new Join(this.store, this.#puller, this.restoration, outbox, prng);
+    this.join = new Join(this, this.#puller, outbox, prng);
     this.fetcher = new Fetcher(this.store, prng, outbox, counters);
     this.store.onEvicted = (id) => this.fetcher.askAnew(id);
     this.#departure = new Departure(boot, outbox, options.handoverMs);
@@ -147,7 +148,11 @@ export class Replica {
     this.#sweep = new Sweep(this.store, this.restoration, this.peers, this.#gaps);
     this.#agreement = new TimeAgreement(this, this.#clock, this.#heartbeats, outbox);
     // Last, since it passes frames to all other parts.
-    this.#dispatch = new Dispatch(
+    this.#dispatch = this.#makeDispatch();
+  }
+
+  #makeDispatch(): Dispatch {
+    return new Dispatch(
       {
         peers: this.peers,
         membership: this.#membership,
@@ -161,11 +166,12 @@ export class Replica {
         fetcher: this.fetcher,
         confirmations: this.#confirmations,
         phase: () => this.phase,
+        isSearching: () => this.join.isSearching,
         compares: () => this.#compares,
         heartbeat: () => this.#heartbeat(false),
       },
-      outbox,
-      counters,
+      this.#group,
+      this.counters,
     );
   }
 
@@ -177,8 +183,8 @@ export class Replica {
   }
 
   /** The node is told to stop. It serves its clients until another one has everything. */
-  handOver(now: Now): void {
-    this.#departure.handOver(now.monotonicMs);
+  handOver(now: Now, linger?: Linger): void {
+    this.#departure.handOver(now.monotonicMs, linger);
   }
 
   get mayLeave(): boolean {
@@ -199,6 +205,23 @@ export class Replica {
   /** Makes this node known to peers that its multicast may not reach. */
   get greeter(): Membership["greeter"] {
     return this.#membership.greeter;
+  }
+
+  get discovery(): Membership["discovery"] {
+    return this.#membership.discovery;
+  }
+
+  get evidence(): Membership["evidence"] {
+    return this.#membership.evidence;
+  }
+
+  /** Returns the configured names to look up now. Each outcome goes to `discovery.resolved`. */
+  takeLookups({ monotonicMs }: Now): string[] {
+    const { discovery } = this;
+    if (!discovery.seeds.areConfigured) return [];
+    const isUrgent = this.state !== "ready" || this.#departure.isStopping;
+    const intervalMs = isUrgent ? limits.seedSearchMs : discovery.lookupIntervalMs(monotonicMs);
+    return discovery.seeds.takeDue(intervalMs, monotonicMs);
   }
 
   /** Takes in one datagram. `source`: the address of its sender's unicast socket. */
@@ -274,7 +297,7 @@ export class Replica {
 
   /** Whether a command can be answered now, from a state with `write`. If not, `fetch` it first. */
   knows(id: string, write?: Stamp): boolean {
-    if (this.store.lacks(id) || this.join.isDoubtful) return false;
+    if (this.store.lacks(id) || this.join.isDoubtful || !this.evidence.hasMinimum) return false;
     // The search comes last: this node is nearly always ready, and knows as much as its peers.
     const mayBeElsewhere = this.join.phase !== "ready" || this.peers.mayKnowMore;
     if (mayBeElsewhere && !this.store.has(id) && !this.fetcher.isAbsent(id)) return false;
@@ -284,9 +307,11 @@ export class Replica {
     return record !== undefined && showsWrite(record, write);
   }
 
-  /** Returns a ticket for `Outbox.fetched`; undefined: too many are under way. */
+  /** Returns a ticket for `Outbox.fetched`; undefined: too many wait, or nodes are too few. */
   fetch(id: string, write: Stamp | undefined, now: Now): number | undefined {
-    return this.fetcher.start(id, write, now.monotonicMs);
+    if (this.evidence.hasMinimum) return this.fetcher.start(id, write, now.monotonicMs);
+    this.counters.membership.belowMinimum += 1;
+    return undefined;
   }
 
   /** Sends what is pending, and does what is due. */
@@ -304,6 +329,7 @@ export class Replica {
     this.#gaps.tick(monotonicMs);
     this.#puller.tick(monotonicMs);
     this.join.tick(this.peers, monotonicMs);
+    if (!this.evidence.hasMinimum) this.fetcher.failAll();
     this.fetcher.isDoubtful = this.join.isDoubtful;
     this.fetcher.tick(this.peers, this.join.phase === "joining", monotonicMs);
     this.#antiEntropy.isRejoining = this.join.isComparing;
@@ -345,6 +371,15 @@ export class Replica {
 
   get phase(): Phase {
     return this.#departure.phaseOf(this.join.phase);
+  }
+
+  /**
+   * The phase that clients and probes see. A node below the minimum of nodes is not ready for them,
+   * but stays a donor for its peers.
+   */
+  get state(): Phase {
+    const { phase } = this;
+    return phase === "ready" && !this.evidence.hasMinimum ? "joining" : phase;
   }
 
   /** A node that joins without a state of its own pulls everything, and compares nothing. */

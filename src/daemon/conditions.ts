@@ -3,6 +3,7 @@ import type { Driver } from "../net/driver.ts";
 import { limits } from "../protocol/limits.ts";
 import { clockWarnings } from "./clock-warnings.ts";
 import type { Configuration } from "./configuration.ts";
+import { discoveryWarnings } from "./discovery-warnings.ts";
 import { Growth } from "./growth.ts";
 import { MissingNodes } from "./missing-nodes.ts";
 import { narrowWarnings, pathWarnings, unheardWarnings } from "./peer-reachability.ts";
@@ -11,6 +12,7 @@ import { peerWarnings } from "./peer-warnings.ts";
 import { Restarts } from "./restarts.ts";
 import { fullnessWarnings, storeWarnings } from "./store-warnings.ts";
 import { Strangers } from "./strangers.ts";
+import { uplinkWarnings } from "./uplink.ts";
 import type { Warning, Warnings } from "./warnings.ts";
 
 /** All that may become wrong while a node called `node` runs. */
@@ -21,9 +23,11 @@ export function watchConditions(
   { gossip, sessions }: Configuration,
 ): void {
   const { replica } = driver;
+  warnings.watch(() => uplinkWarnings(gossip, driver));
   warnings.watch((nowMs) => floodWarnings(driver, nowMs));
   warnings.watch(() => clockWarnings(replica, driver.now()));
   warnings.watch(() => joinWarnings(driver));
+  warnings.watch((nowMs) => discoveryWarnings(replica, gossip.nodesMin, nowMs));
   warnings.watch(() => storeWarnings(replica));
   warnings.watch(() => fullnessWarnings(replica, sessions));
   warnings.watch(() => membershipWarnings(replica, node));
@@ -36,7 +40,8 @@ export function watchConditions(
   const missing = new MissingNodes();
   warnings.watch((nowMs) => {
     const address = driver.transport?.address ?? "";
-    const there = { gossip, peers: replica.peers.all(), address, interfaces: networkInterfaces };
+    const peers = [...replica.peers.all()].filter((peer) => !replica.discovery.isRetired(peer));
+    const there = { gossip, peers, address, interfaces: networkInterfaces };
     return missing.look(there, nowMs);
   });
   const restarts = new Restarts();

@@ -36,12 +36,18 @@ export interface Configuration {
     readonly redisSocket: string;
     /** How long to stay awake for the next request of clients that ask without a pause. */
     readonly busyPollMicros: number;
+    /** How long after SIGTERM the node waits at most for its apps to leave, or for a successor. */
+    readonly lingerMs: number;
   };
   readonly gossip: {
     readonly mode: GossipMode;
     readonly peers: readonly string[];
     /** How many nodes there should be, with this one; 0: that is not known. */
     readonly nodesExpected: number;
+    /** With fewer nodes in reach, this one included, the node serves no sessions. */
+    readonly nodesMin: number;
+    /** How long a node that starts waits at most for members that may exist. */
+    readonly discoveryMs: number;
     readonly group: string;
     readonly port: number;
     readonly interface: string;
@@ -116,6 +122,11 @@ export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationVa
   "local.statsSocketMode": mode({ default: "0660", ownerOnly: "0600", pattern: socketModes }),
   "local.redisSocket": path({ emptyMeans: "none", bytesMax: socketPathBytesMax }),
   "local.busyPollMicros": integer({ default: 50, min: 0, max: 10_000 }),
+  "local.lingerMs": duration({
+    default: limits.lingerMsDefault,
+    min: 0,
+    max: limits.durationMsMax,
+  }),
   "gossip.mode": choice({ default: "multicast", choices: gossipModes }),
   "gossip.peers": list({
     allowed: `at most ${limits.seedsMax} of "host", "host:port", "[IPv6 address]:port"`,
@@ -123,6 +134,12 @@ export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationVa
     accept: (peer) => readHostPort(peer, 1) !== undefined,
   }),
   "gossip.nodesExpected": integer({ default: 0, min: 0, max: limits.peersMax + 1 }),
+  "gossip.nodesMin": integer({ default: 1, min: 0, max: limits.peersMax + 1 }),
+  "gossip.discoveryMs": duration({
+    default: limits.discoveryMsDefault,
+    min: 0,
+    max: limits.durationMsMax,
+  }),
   "gossip.group": text({
     default: "239.255.83.67",
     allowed: "a multicast address (224.0.0.0 to 239.255.255.255, or of IPv6, such as ff15::5343)",

@@ -29,8 +29,12 @@ export function logCoreEvent(log: Log, event: CoreEvent, isOnDisk = false): void
     case "time_followed":
       log.info(event.event, { byMs: event.byMs, records: event.records });
       return;
+    case "waiting_for_apps":
+      log.info(event.event, { leftMs: Math.round(event.leftMs) });
+      return;
     case "handing_over":
-      log.info(event.event, { sessions: event.sessions, to: event.to.join(" ") });
+      if (event.to.length === 0) log.info("waiting_for_successor", { sessions: event.sessions });
+      else log.info(event.event, { sessions: event.sessions, to: event.to.join(" ") });
       return;
     case "sessions_left_behind":
       if (isOnDisk) log.info("sessions_on_disk", { sessions: event.sessions });

@@ -14,7 +14,7 @@ export function standingOf({ state, suspicion, lastHeardMs }: Peer): Standing {
 /** What is wrong with who is there. */
 export function membershipWarnings(replica: Replica, ownName: string): Warning[] {
   const warnings: Warning[] = [];
-  if (replica.isolated) {
+  if (replica.isolated && replica.discovery.unreachable().length > 0) {
     const text = "no peer is heard: look at this node's own network";
     warnings.push({ code: "isolated", text });
   }

@@ -11,6 +11,7 @@ import { Directory } from "../disk/directory.ts";
 import { DiskKeeper } from "../disk/disk-keeper.ts";
 import { DiskLog } from "../disk/disk-log.ts";
 import { lacksRanges, withoutOutdated } from "../disk/file-names.ts";
+import { MemberFile } from "../disk/member-file.ts";
 import { type FileReport, lastBlocks, readFiles } from "../disk/restore.ts";
 import type { Driver } from "../net/driver.ts";
 import { limits } from "../protocol/limits.ts";
@@ -55,6 +56,7 @@ export class SessionDisk {
   readonly #directory: Directory;
   readonly #diskLog: DiskLog;
   readonly #keeper: DiskKeeper;
+  readonly #members: MemberFile;
   #ring: Keyring;
   #lock: SocketLock | undefined;
   #hasRead = false;
@@ -81,6 +83,8 @@ export class SessionDisk {
     const wake = () => this.#keeper.wake();
     this.#diskLog = new DiskLog({ store, codec: deltaCodec, flushMs, newSealer, wake });
     this.#keeper = new DiskKeeper(this.#diskLog, this.#directory, () => driver.now());
+    const seal = (content: Buffer) => newSealer().seal(content, driver.now().wallMs, true);
+    this.#members = new MemberFile(this.#directory, seal);
   }
 
   /** Begins to take back what is there. The node does not get ready before it has that. */
@@ -97,6 +101,18 @@ export class SessionDisk {
   /** All stamps have changed: what is on disk does not fit any more. */
   renew(): void {
     if (this.#lock !== undefined) this.#diskLog.renew();
+    this.#members.invalidate();
+    this.noteMembers();
+  }
+
+  /** Call it when the members may have changed. */
+  noteMembers(): void {
+    if (!this.#isClosed) void this.#writeMembers();
+  }
+
+  async #writeMembers(): Promise<void> {
+    if (this.#lock === undefined || !this.#hasRead) return;
+    await this.#members.write(this.#options.driver.replica.evidence.membersToRecall());
   }
 
   /** Writes everything anew under the key that seals now. */
@@ -121,6 +137,7 @@ export class SessionDisk {
   /** Call it every few seconds. */
   look(): readonly Warning[] {
     if (this.#lock?.isHeld() === false) this.#lost();
+    this.noteMembers();
     this.#options.driver.replica.keys = this.keys;
     const { path } = this.#options;
     const { reports, outdated } = this.#trouble;
@@ -152,6 +169,7 @@ export class SessionDisk {
     this.#isClosed = true;
     clearTimeout(this.#retry);
     await this.#working;
+    await this.#writeMembers();
     await this.#keeper.close();
     this.#lock?.release();
   }
@@ -186,6 +204,8 @@ export class SessionDisk {
   async #restore(found: Awaited<ReturnType<Directory["list"]>>): Promise<void> {
     const { driver, cluster } = this.#options;
     const opener = new BlockOpener(this.#ring, cluster);
+    driver.replica.evidence.recall(await this.#members.read(opener));
+    this.#members.invalidate();
     this.#hasRead = true;
     const isPartial = lacksRanges(found.map(({ name }) => name));
     this.#trouble = { ...this.#trouble, isPartial };

@@ -44,8 +44,8 @@ export function sessionService(
   return {
     ...about,
     knows: (id, write) => replica.knows(id, write),
-    mayCreate: (id) => replica.phase !== "joining" && !replica.store.lacks(id),
-    knowsAll: () => replica.phase !== "joining",
+    mayCreate: (id) => replica.state !== "joining" && !replica.store.lacks(id),
+    knowsAll: () => replica.state !== "joining",
     fetch: (id, write, done) => driver.fetch(id, write, done),
     confirm: (id, ack, done) => driver.confirm(id, ack, done),
     prefetch: (sought) => {

@@ -25,7 +25,7 @@ export interface SessionStory {
   readonly ended?: Mark;
   /** The session that it has become, under another id. */
   readonly movedTo?: string | undefined;
-  /** The names of the nodes that have this of it, and of those that have not answered. */
+  /** The names of the nodes that have this of it, and of those that are silent or unreachable. */
   readonly nodes: Readonly<Record<Holding | "silent", readonly string[]>>;
   /** This node, which remembers all that has expired since then. */
   readonly node: string;
@@ -85,7 +85,7 @@ export class StoryTeller {
   }
 
   async #askAll(id: string, here: Holding): Promise<SessionStory["nodes"]> {
-    const { peers, fetcher } = this.#driver.replica;
+    const { peers, fetcher, discovery } = this.#driver.replica;
     const question = fetcher.census.open(id);
     let pauseMs: number = limits.fetchRetryMs;
     while (question && fetcher.census.ask(question, peers.up()) && pauseMs < limits.fetchMsMax) {
@@ -103,7 +103,11 @@ export class StoryTeller {
     for (const peer of peers.up()) {
       nodes[question?.answers.get(peer) ?? "silent"].push(peer.name);
     }
-    return nodes;
+    const unreachable = discovery.unreachable();
+    const named = new Set(unreachable.map(({ address }) => address));
+    const unnamed = discovery.unanswered().filter((address) => !named.has(address));
+    const silent = new Set([...nodes.silent, ...unreachable.map(({ name }) => name), ...unnamed]);
+    return { ...nodes, silent: [...silent] };
   }
 
   /** As this node has it, with all that the others have just told. */

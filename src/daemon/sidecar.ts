@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { OperatorError } from "../base/operator-error.ts";
+import type { Linger } from "../core/membership/handover.ts";
 import type { CoreEvent } from "../core/outbox.ts";
 import { Driver, type DriverOptions } from "../net/driver.ts";
 import type { ChosenInterface } from "../net/interface-choice.ts";
@@ -31,7 +32,7 @@ import { sessionService } from "./session-service.ts";
 import { StoryTeller } from "./session-story.ts";
 import { StateJobs } from "./state-jobs.ts";
 import { collectStats, type StatsSources } from "./stats.ts";
-import { chooseUplink, familyOf, uplinkOptions, uplinkWarnings } from "./uplink.ts";
+import { chooseUplink, familyOf, uplinkOptions } from "./uplink.ts";
 import { readVersion } from "./version.ts";
 import { type Condition, type Warning, Warnings } from "./warnings.ts";
 
@@ -41,8 +42,11 @@ export interface Sidecar extends LocalSocketPaths {
   readonly failed: Promise<OperatorError>;
   /** Reads the key file again; logs what came of it. */
   reloadKeys(): void;
-  /** Leaves the cluster, gives the socket back; the same promise however often called. */
-  close(): Promise<void>;
+  /**
+   * Leaves the cluster and gives the socket back. `lingers`: it first waits for its apps to leave,
+   * and for a successor. Further calls return the same promise.
+   */
+  close(lingers?: boolean): Promise<void>;
 }
 
 /**
@@ -77,6 +81,7 @@ export async function startSidecar(options: {
   const onEvent = (event: CoreEvent) => {
     if (event.event === "peer_up") teller.met(event.peer);
     if (event.event === "time_followed" && event.records > 0) disk?.renew();
+    disk?.noteMembers();
     logCoreEvent(log, event, disk?.isKeeping);
   };
   const room = boundMemory(driver.replica.store.memory, configuration.sessions);
@@ -102,7 +107,7 @@ export async function startSidecar(options: {
       disk?.rekey(material);
     });
   const service = sessionService(driver, teller, {
-    hello: () => ({ version, node, cluster, state: driver.replica.phase }),
+    hello: () => ({ version, node, cluster, state: driver.replica.state }),
     stats: () => collectStats(sources),
     reloadKeys,
     ...new StateJobs(driver, cluster, keys),
@@ -117,16 +122,15 @@ export async function startSidecar(options: {
   warnings.watch(() => [...ofNetwork, ...faultWarnings(configuration)]);
   warnings.watch(() => [...socketWarnings(local), ...lostSocketWarnings(sockets)]);
   warnings.watch(() => [...clientWarnings(sockets), ...(disk?.look() ?? [])]);
-  warnings.watch(() => uplinkWarnings(gossip, driver));
   watchConditions(warnings, driver, node, configuration);
   for (const condition of conditions) warnings.watch(condition);
   const look = () => warnings.look(driver.now().monotonicMs);
   look();
   const looking = setInterval(look, limits.warningsEveryMs).unref();
   log.info("started", { node, cluster, socket: paths.socketPath, interface: chosen.address });
-  const close = once(async () => {
+  const close = once(async (lingers) => {
     // Its clients are served as long as it must stay anyway.
-    await driver.handOver();
+    await driver.handOver(lingers ? lingerOf(configuration, sockets) : undefined);
     clearInterval(looking);
     await closeLocalSockets(sockets);
     await driver.close();
@@ -135,11 +139,19 @@ export async function startSidecar(options: {
   return { ...paths, node, failed, reloadKeys, close };
 }
 
+function lingerOf({ local, gossip }: Configuration, { apps, redis }: LocalSockets): Linger {
+  return {
+    ms: local.lingerMs,
+    expectsSuccessor: gossip.peers.length > 0,
+    hasApps: () => [apps, redis].some((server) => server?.hasApps),
+  };
+}
+
 /** A function that does it once, and returns the same promise each time. */
-function once(act: () => Promise<void>): () => Promise<void> {
+function once(act: Sidecar["close"]): Sidecar["close"] {
   let acting: Promise<void> | undefined;
-  return () => {
-    acting ??= act();
+  return (lingers) => {
+    acting ??= act(lingers);
     return acting;
   };
 }
@@ -173,6 +185,9 @@ function driverOptions(
       tombstoneRetentionMs: sessions.tombstoneRetentionMs,
       stubsMax: memoryRoom(processMemory(), sessions).stubsMax,
       mode: gossip.mode,
+      seeds: gossip.peers,
+      discoveryMs: gossip.discoveryMs,
+      nodesMin: gossip.nodesMin,
       handoverMs: gossip.handoverMs,
       rateBytesPerSecondMax: gossip.rateBytesPerSecondMax,
       idleMsDefault: sessions.idleMs,
@@ -180,7 +195,6 @@ function driverOptions(
     },
     uplink: uplinkOptions(gossip, chosen),
     seeds: {
-      peers: gossip.peers,
       portDefault: gossip.port,
       family: familyOf(gossip),
       lookup: systemLookup,

@@ -2,6 +2,8 @@ import type { Now } from "../base/now.ts";
 import type { Peer } from "../core/membership/peer.ts";
 import type { Store } from "../core/store/store.ts";
 import type { Driver } from "../net/driver.ts";
+import { featureNames } from "../protocol/features.ts";
+import { describeSearch } from "./discovery-warnings.ts";
 import type { EventLoopDelayMs } from "./event-loop-delay.ts";
 import type { ExpiredSessions } from "./expired-sessions.ts";
 import { showFingerprint } from "./key-file-text.ts";
@@ -43,13 +45,17 @@ export function collectStats(sources: StatsSources): Record<string, unknown> {
     node: sources.node,
     cluster: sources.cluster,
     ...(sources.keys && { keys: { ...describeKeys(replica), older: sources.keys.older } }),
-    state: replica.phase,
+    state: replica.state,
+    waitsFor: describeSearch(replica),
     uptimeMs: Math.round(now.monotonicMs - sources.startedMs),
     sessions: describeSessions(store),
     peers: [...replica.peers.all()].map((peer) => ({
       ...describePeer(peer, now),
       ...(replica.mode === "multicast" ? describeReachability(peer, now.monotonicMs) : {}),
     })),
+    unreachable: replica.discovery
+      .unreachable()
+      .map(({ name, address }) => ({ node: name, address })),
     digest: hex(store.trie.root.high) + hex(store.trie.root.low),
     warnings: warnings.map(({ text }) => text),
     /** What each of these is called in the log. */
@@ -134,6 +140,7 @@ function describePeer(peer: Peer, now: Now): Record<string, unknown> {
     phase: peer.phase,
     ...describeKeys(peer),
     boot: peer.boot,
+    features: featureNames(peer.features ?? 0),
     lastHeardMs: Math.round(now.monotonicMs - peer.lastHeardMs),
     records: peer.count,
     stubs: peer.stubs,

@@ -36,7 +36,7 @@ export async function readFiles(
   return reports;
 }
 
-async function readFile(
+export async function readFile(
   directory: Directory,
   name: string,
   opener: BlockOpener,

@@ -2,6 +2,7 @@ import type { Now } from "../base/now.ts";
 import type { OperatorError } from "../base/operator-error.ts";
 import { Prng } from "../base/prng.ts";
 import type { AckRequest } from "../core/commands.ts";
+import type { Linger } from "../core/membership/handover.ts";
 import type { Via } from "../core/membership/reachability.ts";
 import type { Address, CoreEvent, Outbox } from "../core/outbox.ts";
 import { Replica } from "../core/replica.ts";
@@ -30,8 +31,8 @@ export interface DriverOptions {
   /** Undefined: datagrams are not sealed. */
   readonly keyring: Keyring | undefined;
   readonly uplink: Omit<UplinkOptions, "onMoved">;
-  /** The configured peers. */
-  readonly seeds: Omit<SeedResolverOptions, "onSeeds">;
+  /** How the configured peers are resolved. */
+  readonly seeds: SeedResolverOptions;
   readonly onEvent: (event: CoreEvent) => void;
   /** Another process has this one's boot id. Nothing more is sent under it. */
   readonly onCloned: () => void;
@@ -66,6 +67,7 @@ export class Driver implements Outbox {
   #inputs = 0;
   #timer: NodeJS.Timeout | undefined;
   #timerAtMs = Number.POSITIVE_INFINITY;
+  #lookupsDueMs = Number.NEGATIVE_INFINITY;
   #closed = false;
   #closing: Promise<void> | undefined;
   #onLeft = (): void => {};
@@ -96,7 +98,7 @@ export class Driver implements Outbox {
       narrow: (hosts) => this.#uplink?.narrow(hosts) ?? false,
       widen: () => this.#uplink?.widen(),
     });
-    this.seeds = new SeedResolver({ ...options.seeds, onSeeds: () => this.#seed() });
+    this.seeds = new SeedResolver(options.seeds);
   }
 
   static async start(options: DriverOptions): Promise<Driver> {
@@ -107,12 +109,11 @@ export class Driver implements Outbox {
 
   /** Opens the sockets and joins the cluster. */
   async open(): Promise<void> {
-    await this.#awaitSeeds();
     this.#uplink = await Uplink.open(this.#uplinkOptions, (bytes, source, via) =>
       this.#receive(bytes, source, via),
     );
     this.replica.start(this.now());
-    this.#seed();
+    this.wake();
   }
 
   /** The time of the cluster, which the replica follows. */
@@ -222,11 +223,11 @@ export class Driver implements Outbox {
   }
 
   /** Resolves when another node has everything, or when waiting for that is of no use. */
-  handOver(): Promise<void> {
+  handOver(linger?: Linger): Promise<void> {
     return new Promise((resolve) => {
       this.#onHandedOver = resolve;
       if (this.#closed) resolve();
-      this.replica.handOver(this.now());
+      this.replica.handOver(this.now(), linger);
       this.wake();
     });
   }
@@ -242,37 +243,22 @@ export class Driver implements Outbox {
     return this.#closing;
   }
 
-  /**
-   * Waits for the addresses of the first greeting. A name server that is away delays no start for
-   * long.
-   */
-  async #awaitSeeds(): Promise<void> {
-    let patience: NodeJS.Timeout | undefined;
-    const enough = new Promise<void>((resolve) => {
-      patience = setTimeout(resolve, limits.seedResolveMsMax);
-    });
-    this.seeds.tick(this.now().monotonicMs);
-    await Promise.race([this.seeds.resolve(), enough]);
-    clearTimeout(patience);
-  }
-
-  /**
-   * Passes the configured addresses on, without this node's own, since one list may serve all
-   * nodes.
-   */
-  #seed(): void {
-    const own = this.#uplink?.address;
-    if (own === undefined) return;
-    const others = this.seeds.addresses.filter((address) => address !== own);
-    this.replica.greeter.setSeeds(others, this.now().monotonicMs);
-    this.wake();
+  #lookUp(names: readonly string[]): void {
+    for (const name of names) {
+      void this.seeds.resolve(name, this.#uplink?.address ?? "").then((addresses) => {
+        this.replica.discovery.resolved(name, addresses, this.now().monotonicMs);
+        this.wake();
+      });
+    }
   }
 
   /** Peers know this node at its former address, and names may resolve differently from here. */
   #onMoved(): void {
-    void this.seeds.resolve();
-    this.#seed();
-    this.replica.greeter.hurry(this.replica.peers, this.now().monotonicMs);
+    const { discovery, greeter, peers } = this.replica;
+    const { monotonicMs } = this.now();
+    this.#lookUp(discovery.seeds.takeDue(0, monotonicMs));
+    greeter.hurry(peers, monotonicMs);
+    this.wake();
   }
 
   #encode(frames: readonly Frame[]): Buffer {
@@ -343,7 +329,10 @@ export class Driver implements Outbox {
     if (this.#closed || this.#uplink === undefined) return;
     const now = this.now();
     this.replica.tick(now);
-    this.seeds.tick(now.monotonicMs);
+    if (now.monotonicMs >= this.#lookupsDueMs) {
+      this.#lookupsDueMs = now.monotonicMs + limits.seedLookMs;
+      this.#lookUp(this.replica.takeLookups(now));
+    }
     this.shield.tick(now.monotonicMs, this.#memberHosts);
     this.#uplink.tick(now.monotonicMs, this.#isAlone);
     if (this.replica.mayLeave) this.#onHandedOver?.();

@@ -1,90 +1,58 @@
 import { lookup } from "node:dns";
 import type { Address } from "../core/outbox.ts";
-import { limits } from "../protocol/limits.ts";
-import { canonicalHost, formatAddress, type HostPort, isIpv6, readHostPort } from "./address.ts";
-import type { Family } from "./interface-choice.ts";
+import { canonicalHost, formatAddress, isIpv6, parseAddress, readHostPort } from "./address.ts";
+import { type Family, isLoopback } from "./interface-choice.ts";
 
 export interface SeedResolverOptions {
-  /** The configured names and addresses, with or without a port. */
-  readonly peers: readonly string[];
   readonly portDefault: number;
   readonly family: Family;
   /** Returns all addresses of a name; rejects if there are none. */
   readonly lookup: (name: string, family: Family) => Promise<readonly string[]>;
-  /** Called each time that all names were resolved; see `addresses`. */
-  readonly onSeeds: () => void;
   /** Called once for each name that fails, until it has been resolved again. */
   readonly onFailure: (peer: string, reason: string) => void;
 }
 
-/**
- * Resolves the configured peers to addresses, again and again, since the names of services follow
- * their instances. A name that cannot be resolved keeps its last addresses. So a name server that
- * is away for a while changes nothing, and stops no start.
- */
+/** Resolves configured peers to addresses. The core says when; see `Seeds`. */
 export class SeedResolver {
   readonly counters = { lookups: 0, failures: 0 };
-  /** The addresses that the last look-up found. */
-  addresses: readonly Address[] = [];
   readonly #options: SeedResolverOptions;
-  readonly #peers: readonly (HostPort & { readonly peer: string })[];
-  readonly #known = new Map<string, readonly string[]>();
   readonly #failing = new Set<string>();
-  #resolving: Promise<void> | undefined;
-  #dueMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: SeedResolverOptions) {
     this.#options = options;
-    this.#peers = options.peers.flatMap((peer) => {
-      const read = readHostPort(peer, options.portDefault);
-      return read === undefined ? [] : [{ ...read, peer }];
-    });
   }
 
-  /** Resolves the names again if it is time to. */
-  tick(nowMs: number): void {
-    if (nowMs < this.#dueMs) return;
-    this.#dueMs = nowMs + limits.seedResolveEveryMs;
-    void this.resolve();
-  }
-
-  /** Only one look-up runs at a time, so a resolver that hangs is not asked again. */
-  resolve(): Promise<void> {
-    this.#resolving ??= this.#resolve().finally(() => {
-      this.#resolving = undefined;
-    });
-    return this.#resolving;
-  }
-
-  async #resolve(): Promise<void> {
-    if (this.#peers.length === 0) return;
-    await Promise.all(this.#peers.map(({ peer, host }) => this.#find(peer, host)));
-    const addresses = this.#peers.flatMap(({ host, port }) =>
-      (this.#known.get(host) ?? []).map((found) => formatAddress(found, port)),
-    );
-    this.addresses = [...new Set(addresses)];
-    this.#options.onSeeds();
-  }
-
-  async #find(peer: string, host: string): Promise<void> {
+  /**
+   * Returns the addresses of a peer, or undefined if the lookup fails. This node's own address is
+   * left out, since one list may serve all nodes.
+   */
+  async resolve(peer: string, own: Address): Promise<Address[] | undefined> {
     try {
-      this.#known.set(host, await this.#addressesOf(host));
+      const addresses = await this.#addressesOf(peer, own);
       this.#failing.delete(peer);
+      return addresses.filter((address) => address !== own).sort();
     } catch (error) {
       this.counters.failures += 1;
-      if (this.#failing.has(peer)) return;
+      const reason = error instanceof Error ? error.message : String(error);
+      if (!this.#failing.has(peer)) this.#options.onFailure(peer, reason);
       this.#failing.add(peer);
-      this.#options.onFailure(peer, error instanceof Error ? error.message : String(error));
+      return undefined;
     }
   }
 
-  async #addressesOf(host: string): Promise<readonly string[]> {
-    const { family } = this.#options;
+  async #addressesOf(peer: string, own: Address): Promise<Address[]> {
+    const { family, portDefault } = this.#options;
+    const { host, port } = readHostPort(peer, portDefault) ?? { host: peer, port: portDefault };
     const literal = isIpv6(host) ? "IPv6" : /^[\d.]+$/.test(host) ? "IPv4" : undefined;
-    if (literal === family) return [canonicalHost(host)];
+    if (literal === family) return [formatAddress(canonicalHost(host), port)];
     if (literal !== undefined) throw new Error(`it is ${literal}, and the interface is ${family}`);
     this.counters.lookups += 1;
-    return await this.#options.lookup(host, family);
+    const hosts = await this.#options.lookup(host, family);
+    // Debian and Ubuntu resolve a host's own name to 127.0.1.1, where this node does not listen.
+    const self = parseAddress(own);
+    const isOwn = (found: string) =>
+      isLoopback(found) && !isLoopback(self.host) && port === self.port;
+    return hosts.map((found) => (isOwn(found) ? own : formatAddress(found, port)));
   }
 }
 

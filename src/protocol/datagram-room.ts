@@ -1,3 +1,4 @@
+import type { Member } from "./frames.ts";
 import { framesBytesOf, limits } from "./limits.ts";
 
 /**
@@ -34,6 +35,17 @@ export function digestNodesOf(datagramBytes: number): number {
 /** The ranges of a WANT. An OFFER would have room for a few more. */
 export function rangesOf(datagramBytes: number): number {
   return Math.min(limits.rangesPerFrameMax, Math.floor((bodyBytesOf(datagramBytes) - 6) / 5));
+}
+
+/** The first of these members, as many as a MEMBERS frame has room for. */
+export function membersThatFit(members: readonly Member[], datagramBytes: number): Member[] {
+  let room = bodyBytesOf(datagramBytes) - 6;
+  return members.slice(0, limits.membersPerFrameMax).filter(({ name, address }) => {
+    const text = name + address;
+    // A UTF-16 unit takes at most three bytes of UTF-8.
+    room -= 15 + text.length + 2 * text.replace(/[ -~]/g, "").length;
+    return room >= 0;
+  });
 }
 
 /** The body of a single frame, without its tag and length. */

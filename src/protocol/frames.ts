@@ -3,7 +3,7 @@ import type { Hash64 } from "../session/fingerprint.ts";
 /**
  * The frames that peers send each other. A datagram carries several. The numbers are the protocol:
  * ONLY APPEND, never renumber or reuse. An unknown number makes a datagram invalid, so a new frame
- * needs a new protocol version. PROTOCOL.md has the layouts.
+ * needs a feature (see features.ts). PROTOCOL.md has the layouts.
  */
 export const Tag = {
   heartbeat: 1,
@@ -30,6 +30,8 @@ export const Tag = {
   suspect: 22,
   pingRequest: 23,
   vouch: 24,
+  askMembers: 25,
+  members: 26,
 } as const;
 
 export const protocolVersion = 2;
@@ -226,8 +228,8 @@ export interface Chunk {
 }
 
 /**
- * This number names no transfer: its chunks pad a datagram whose size is being probed. Nodes that
- * do not know that answer them like any chunk for which they have not asked.
+ * This number names no transfer: its chunks pad a datagram whose size is being probed, and announce
+ * features. Nodes that do not know that answer them like any chunk for which they have not asked.
  */
 export const paddingTransfer = 0;
 
@@ -339,6 +341,36 @@ export interface Vouch {
   readonly boot: BootId;
 }
 
+/**
+ * "Which members do you know, after this boot id?" A node sends it by unicast to each peer that
+ * comes up with the feature `members`, and repeats it until MEMBERS answers.
+ */
+export interface AskMembers {
+  readonly tag: typeof Tag.askMembers;
+  readonly nonce: number;
+  readonly after: BootId;
+}
+
+/** A node that the sender has verified, and that has not left. */
+export interface Member {
+  readonly boot: BootId;
+  readonly name: string;
+  /** Where it has answered: "host:port", with IPv6 "[host]:port". */
+  readonly address: string;
+  readonly isReachable: boolean;
+}
+
+/** "These are the next members, in the order of their boot ids." The receiver greets new ones. */
+export interface Members {
+  readonly tag: typeof Tag.members;
+  readonly nonce: number;
+  /** Whether further members did not fit the datagram. */
+  readonly more: boolean;
+  /** Whether the sender is joining, and has signs of members that it has not met. */
+  readonly isSearching: boolean;
+  readonly members: readonly Member[];
+}
+
 /** The frames that tell who is there and which paths work. */
 export type MembershipFrame =
   | Heartbeat
@@ -348,7 +380,9 @@ export type MembershipFrame =
   | Copies
   | Suspect
   | PingRequest
-  | Vouch;
+  | Vouch
+  | AskMembers
+  | Members;
 
 export type Frame =
   | MembershipFrame

@@ -192,6 +192,10 @@ export const limits = {
   heirSilentMs: 600,
   /** How long such a node waits at most, unless the configuration says otherwise. */
   handoverMsDefault: 120_000,
+  /** How long it serves its apps after SIGTERM. With the leaving that follows, this fits 30 s. */
+  lingerMsDefault: 20_000,
+  /** An app that connects for each request has left when it has not done so for this long. */
+  lingerQuietMs: 1_000,
   /** A difference between two nodes that is older than this is not due to writes on their way. */
   underWayMs: 3_000,
   pingAfterMs: 900,
@@ -241,7 +245,7 @@ export const limits = {
   greetMsMax: 20_000,
   /** The same for configured peers that are not up. These are greeted for ever. */
   seedGreetMs: 60,
-  seedGreetMsMax: 5_000,
+  seedGreetMsMax: 1_000,
   seedsMax: 1_024,
   /** How many ports a sidecar tries if others of its host have the first ones. */
   neighbourPortsMax: 16,
@@ -249,9 +253,33 @@ export const limits = {
   interfaceLookMs: 1_000,
   /** For how many hosts a node remembers whether they are on its network. */
   originsKeptMax: 1_024,
-  /** How often the names of configured peers are resolved, and how long a start waits for that. */
+
+  // Discovery: how nodes find the members of their cluster.
+  /** How often names are resolved: by a node that is alone, joins or stops... */
+  seedSearchMs: 1_000,
+  /** ...while members are new or missing... */
+  seedWatchMs: 5_000,
+  /** ...and otherwise. */
   seedResolveEveryMs: 30_000,
-  seedResolveMsMax: 2_000,
+  /** How often the shell asks which names are due. */
+  seedLookMs: 100,
+  /** A node with configured peers starts alone no sooner, so that others can greet it twice. */
+  seedAloneMs: 2_500,
+  /** How long a node waits for members that may exist. DNS caches keep an answer for 30 s. */
+  discoveryMsDefault: 45_000,
+  /** How long a joining node waits for a member that it has just heard of. */
+  introductionMs: 2_000,
+  /** When an unanswered question for members is first repeated; the time doubles... */
+  membersRetryMs: 25,
+  /** ...up to this one, after which a peer that lists unmet members is also asked again. */
+  membersAgainMs: 1_000,
+  /** How often a node asks some peer for its members while nothing changes. */
+  membersEveryMs: 30_000,
+  membersPerFrameMax: 128,
+  /** An unmet member is forgotten when no peer has listed it for this long. */
+  rumourMs: 4_000,
+  /** The longest address: IPv6 with a zone and a port. */
+  addressBytesMax: 69,
 
   // Paths: how large a datagram reaches each peer.
   /** How long the first probe waits for an answer; each further try waits twice as long... */

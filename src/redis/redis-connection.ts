@@ -55,6 +55,7 @@ let lastId = 0;
  * not read is not read from either; see `ServerConnection`, whose rules are the same.
  */
 export class RedisConnection implements ClientState, Replier {
+  readonly role = "app";
   readonly id = ++lastId;
   name = "";
   isResp3 = false;

@@ -41,6 +41,8 @@ export interface RedisServer {
   readonly clients: number;
   readonly clientsMax: number;
   readonly isCrowded: boolean;
+  /** See `Connections.hasApps`. */
+  readonly hasApps: boolean;
   readonly backlogBytes: number;
   readonly counters: RedisCounters;
   /** Gives the path back and ends all connections. */
@@ -87,6 +89,9 @@ export async function startRedisServer(options: RedisServerOptions): Promise<Red
     counters,
     get fault() {
       return listener.fault;
+    },
+    get hasApps() {
+      return connections.hasApps;
     },
     get isCrowded() {
       return connections.isFull;

@@ -1,5 +1,12 @@
 import { unreachable } from "../base/assert.ts";
-import { type Heartbeat, type MembershipFrame, type Phase, Tag } from "../protocol/frames.ts";
+import {
+  type Heartbeat,
+  type Member,
+  type Members,
+  type MembershipFrame,
+  type Phase,
+  Tag,
+} from "../protocol/frames.ts";
 import { limits } from "../protocol/limits.ts";
 import type { ByteReader } from "./byte-reader.ts";
 import type { ByteWriter } from "./byte-writer.ts";
@@ -28,6 +35,13 @@ export function writeMembership(writer: ByteWriter, frame: MembershipFrame): voi
       writer.u32(frame.nonce);
       writer.hex(frame.boot);
       return;
+    case Tag.askMembers:
+      writer.u32(frame.nonce);
+      writer.hex(frame.after);
+      return;
+    case Tag.members:
+      writeMembers(writer, frame);
+      return;
     default:
       unreachable(frame);
   }
@@ -50,6 +64,10 @@ export function readMembership(reader: ByteReader, tag: number): MembershipFrame
     case Tag.pingRequest:
     case Tag.vouch:
       return { tag, nonce: reader.u32(), boot: reader.hex(12) };
+    case Tag.askMembers:
+      return { tag, nonce: reader.u32(), after: reader.hex(12) };
+    case Tag.members:
+      return readMembers(reader);
     default:
       return undefined;
   }
@@ -75,7 +93,7 @@ function readHeartbeat(reader: ByteReader): Heartbeat | undefined {
   const name = reader.text();
   const phase = phases[reader.u8()];
   if (phase === undefined) return undefined;
-  if (name.length === 0 || name.length > limits.nodeNameBytesMax) return undefined;
+  if (!isNodeName(name)) return undefined;
   const flags = reader.u8();
   if (flags > 1) return undefined;
   const rest = {
@@ -110,4 +128,48 @@ function readKeys(reader: ByteReader): number[] | undefined {
   const count = reader.u8();
   if (count > limits.keysMax) return undefined;
   return Array.from({ length: count }, () => reader.u32());
+}
+
+function isNodeName(name: string): boolean {
+  return name.length > 0 && name.length <= limits.nodeNameBytesMax;
+}
+
+function writeMembers(writer: ByteWriter, frame: Members): void {
+  writer.u32(frame.nonce);
+  writer.u8((frame.more ? 1 : 0) | (frame.isSearching ? 2 : 0));
+  writer.u8(frame.members.length);
+  for (const { boot, isReachable, name, address } of frame.members) {
+    writer.hex(boot);
+    writer.u8(isReachable ? 1 : 0);
+    writer.text(name);
+    writer.text(address);
+  }
+}
+
+function readMembers(reader: ByteReader): Members | undefined {
+  const nonce = reader.u32();
+  const flags = reader.u8();
+  const count = reader.u8();
+  if (flags > 3 || count > limits.membersPerFrameMax) return undefined;
+  const members: Member[] = [];
+  for (let index = 0; index < count; index++) {
+    const boot = reader.hex(12);
+    const state = reader.u8();
+    const name = reader.text();
+    const address = reader.text();
+    if (state > 1 || !isNodeName(name) || !isAddress(address)) return undefined;
+    members.push({ boot, name, address, isReachable: state === 1 });
+  }
+  return {
+    tag: Tag.members,
+    nonce,
+    more: (flags & 1) !== 0,
+    isSearching: (flags & 2) !== 0,
+    members,
+  };
+}
+
+/** The socket refuses and counts a host that is not numeric. It never looks one up. */
+function isAddress(address: string): boolean {
+  return address.length <= limits.addressBytesMax && /^[!-~]+:\d{1,5}$/.test(address);
 }

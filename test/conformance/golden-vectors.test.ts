@@ -112,7 +112,7 @@ test("every kind of frame has a vector", () => {
   for (const [name, tag] of Object.entries(Tag)) assert(covered.has(tag), `no vector of ${name}`);
 });
 
-test("the numbers of frames are those of protocol version 1", () => {
+test("the numbers of frames never change", () => {
   assert.deepEqual(Object.entries(Tag), [
     ["heartbeat", 1],
     ["leave", 2],
@@ -138,5 +138,7 @@ test("the numbers of frames are those of protocol version 1", () => {
     ["suspect", 22],
     ["pingRequest", 23],
     ["vouch", 24],
+    ["askMembers", 25],
+    ["members", 26],
   ]);
 });

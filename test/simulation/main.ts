@@ -3,14 +3,16 @@
  *
  *     npm run sim -- --seed 17 [--trace]       one run
  *     npm run sim -- --runs 1000 [--from 1]    seeds 1 to 1000
+ *     npm run sim -- --runs 1000 --deploys     deploys with new addresses and late DNS
  *
  * `--nodes K` overrides the number of nodes; `--disks` gives each node a disk, and `--wide` jumbo
  * frames; `--keep-going` runs on after a failure; `--json` prints one line a run. The exit code
  * names the first failure: 127 something was thrown, 128 no convergence, 129 a broken invariant.
  */
 import { parseArgs } from "node:util";
+import { Deploys, drawDeploy } from "./deploys.ts";
 import { drawOptions, type SimulationOptions } from "./options.ts";
-import { type Outcome, runSeed } from "./run.ts";
+import { failureOf, type Outcome, runSeed } from "./run.ts";
 import { exitCodes } from "./violation.ts";
 
 function parse() {
@@ -22,6 +24,7 @@ function parse() {
       nodes: { type: "string" },
       disks: { type: "boolean", default: false },
       wide: { type: "boolean", default: false },
+      deploys: { type: "boolean", default: false },
       trace: { type: "boolean", default: false },
       json: { type: "boolean", default: false },
       "keep-going": { type: "boolean", default: false },
@@ -33,6 +36,7 @@ function parse() {
     nodes: values.nodes === undefined ? undefined : whole(values.nodes, "nodes"),
     disks: values.disks,
     wide: values.wide,
+    deploys: values.deploys,
     single: values.seed !== undefined,
     trace: values.trace,
     json: values.json,
@@ -69,8 +73,25 @@ function status({ options, failure, hash, simulatedMs, datagrams, statistics }: 
   ].join("  ");
 }
 
+function runDeploys({ first, runs, keepGoing }: ReturnType<typeof parse>): number {
+  let code = 0;
+  for (let seed = first; seed < first + runs && (code === 0 || keepGoing); seed++) {
+    const options = drawDeploy(seed);
+    try {
+      new Deploys(options).run();
+      print(`${JSON.stringify(options)}  ok`);
+    } catch (error) {
+      const { kind, rule, detail } = failureOf(error);
+      print(`${JSON.stringify(options)}  ${rule}: ${detail}`);
+      code ||= exitCodes[kind];
+    }
+  }
+  return code;
+}
+
 function main(): number {
   const wishes = parse();
+  if (wishes.deploys) return runDeploys(wishes);
   let code = 0;
   let failed: Outcome | undefined;
   for (let run = 0; run < wishes.runs; run++) {

@@ -45,7 +45,7 @@ export function runSeed(
   };
 }
 
-function failureOf(error: unknown): Failure {
+export function failureOf(error: unknown): Failure {
   if (error instanceof Violation) {
     return { kind: error.kind, rule: error.rule, detail: error.detail };
   }

@@ -23,8 +23,8 @@ export const idleBytesPerSecondMax = 300;
 const idleBytesPerSecondAndWay = 195;
 /** And there for the seals of two heartbeats a second, and the names of the keys in them. */
 const idleSealBytesPerSecondAndWay = 40;
-/** And to each configured peer that is away: a sealed heartbeat every five seconds. */
-const idleBytesPerSecondAndSeedAway = 40;
+/** And to each configured peer that is away: a sealed heartbeat a second, as the manual says. */
+const idleBytesPerSecondAndSeedAway = 120;
 
 /** And to each peer behind a narrow path: once a minute it is seen whether that has widened. */
 const idleBytesPerSecondAndNarrow = 350;

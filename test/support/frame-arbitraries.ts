@@ -147,6 +147,22 @@ export const frames: fc.Arbitrary<Frame> = fc.oneof(
   fields({ tag: fc.constant(Tag.suspect), boot: bootIds }),
   fields({ tag: fc.constant(Tag.pingRequest), nonce: u32, boot: bootIds }),
   fields({ tag: fc.constant(Tag.vouch), nonce: u32, boot: bootIds }),
+  fields({ tag: fc.constant(Tag.askMembers), nonce: u32, after: bootIds }),
+  fields({
+    tag: fc.constant(Tag.members),
+    nonce: u32,
+    more: fc.boolean(),
+    isSearching: fc.boolean(),
+    members: fc.array(
+      fields({
+        boot: bootIds,
+        name: textOf(limits.nodeNameBytesMax),
+        address: fc.constantFrom("192.0.2.1:45883", "[2001:db8::1]:1", "[fe80::1%eth0]:65535"),
+        isReachable: fc.boolean(),
+      }),
+      { maxLength: 8 },
+    ),
+  }),
   leaves,
 );
 

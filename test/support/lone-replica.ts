@@ -108,6 +108,7 @@ export class LoneReplica {
     this.outbox.sent.push(...before);
     receive([{ tag: Tag.ack, nonce: peer.challenge }]);
     peer.path = knownPath();
+    peer.features ??= 0;
   }
 
   /** From somebody who is heard and never answers a ping. */

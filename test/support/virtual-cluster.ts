@@ -1,6 +1,7 @@
 import { strict as assert } from "node:assert";
 import type { Now } from "../../src/base/now.ts";
 import { Prng } from "../../src/base/prng.ts";
+import type { Linger } from "../../src/core/membership/handover.ts";
 import type { Via } from "../../src/core/membership/reachability.ts";
 import type { Address, CoreEvent, Outbox } from "../../src/core/outbox.ts";
 import { Replica } from "../../src/core/replica.ts";
@@ -53,6 +54,8 @@ export class VirtualCluster {
   multicasts: (from: number, to: number) => boolean = () => true;
   /** The largest datagram that passes, its seal included; replaced by tests to narrow links. */
   passes: (from: number, to: number) => number = () => limits.datagramBytesMax;
+  /** What DNS tells a node about a name; undefined is a failure. Tests replace it. */
+  resolve: (name: string, asker: number) => readonly Address[] | undefined = () => undefined;
   /** The largest datagram that hosts send in one piece. */
   datagramBytesMax: number = limits.datagramBytesUsual;
   datagrams = 0;
@@ -71,9 +74,14 @@ export class VirtualCluster {
       jitterMs: 0.2,
       ...options.faults,
     };
-    for (let index = 0; index < options.nodes; index++) {
-      this.nodes.push(new VirtualNode(this, index));
-    }
+    for (let index = 0; index < options.nodes; index++) this.add();
+  }
+
+  /** Adds a host with a new name and address, on which nothing runs yet. */
+  add(): VirtualNode {
+    const node = new VirtualNode(this, this.nodes.length);
+    this.nodes.push(node);
+    return node;
   }
 
   startAll(): void {
@@ -191,6 +199,10 @@ export class VirtualNode implements Outbox {
     this.wake();
   }
 
+  knows({ address }: VirtualNode): boolean {
+    return [...this.replica.peers.up()].some((peer) => peer.address === address);
+  }
+
   get digest(): string {
     const { high, low } = this.replica.store.trie.root;
     return `${high >>> 0}:${low >>> 0}`;
@@ -245,9 +257,9 @@ export class VirtualNode implements Outbox {
   }
 
   /** Like SIGTERM: serves its clients until it has handed over, then leaves and is gone. */
-  leave(): void {
+  leave(linger?: Linger): void {
     this.#isToLeave = true;
-    this.replica.handOver(this.now);
+    this.replica.handOver(this.now, linger);
     this.wake();
   }
 
@@ -264,6 +276,7 @@ export class VirtualNode implements Outbox {
       this.kill();
       return;
     }
+    this.#lookUp(this.#replica);
     // A little later, as the sum is rounded, and what is not quite due would be asked for again.
     const sleptMs = this.#sleptMs && this.#sleptMs + 0.001;
     const dueMs = Math.max(this.#replica.deadline() + sleptMs, this.#cluster.nowMs);
@@ -275,6 +288,17 @@ export class VirtualNode implements Outbox {
       this.#timerAtMs = Number.POSITIVE_INFINITY;
       this.wake();
     });
+  }
+
+  #lookUp(replica: Replica): void {
+    for (const name of replica.takeLookups(this.now)) {
+      this.#cluster.queue.push(this.#cluster.nowMs + 1, () => {
+        if (this.#replica !== replica) return;
+        const others = this.#cluster.resolve(name, this.index)?.filter((at) => at !== this.address);
+        replica.discovery.resolved(name, others, this.now.monotonicMs);
+        this.wake();
+      });
+    }
   }
 
   deliver(bytes: Buffer, from: number, via: Via): void {

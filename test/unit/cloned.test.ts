@@ -35,6 +35,7 @@ async function startDriver(t: TestContext, boot: BootId, greets: Address[]): Pro
     cluster: clusterIdentity("default", material.identity),
     keyring: new Keyring(material),
     replica: {
+      seeds: greets,
       name: `driver-${boot}`,
       bytesMax: 1 << 24,
       countMax: 1_000,
@@ -57,7 +58,6 @@ async function startDriver(t: TestContext, boot: BootId, greets: Address[]): Pro
       faultDropRate: 0,
     },
     seeds: {
-      peers: greets,
       portDefault: 1,
       family: "IPv4",
       lookup: async (name) => [name],

@@ -66,6 +66,7 @@ function otherValueOf(key: ConfigurationKey): string {
   if (key === "gossip.faultDropRate") return "0.25";
   if (key === "gossip.ttl") return "77";
   if (key === "gossip.nodesExpected") return "7";
+  if (key === "gossip.nodesMin") return "4";
   if (key === "local.busyPollMicros") return "777";
   if (key === "local.socketMode") return "0600";
   if (key === "local.statsSocketMode") return "0640";

@@ -329,7 +329,7 @@ test("configured peers that are up are not greeted; others are, ever more rarely
   assert.equal(greetings("seed:1"), 2);
   lone.pass(60_000);
   const many = greetings("seed:1");
-  assert.equal(many > 12 && many < 22, true, `${many} greetings in a minute`);
+  assert.equal(many, 62, "one a second, after the first few");
   lone.replica.greeter.setSeeds([peerAddress], lone.now.monotonicMs);
   lone.receive(peerHeartbeat({ hello: true }));
   lone.pass(1_000);

@@ -2,7 +2,7 @@ import { type BootId, type Phase, Tag } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Outbox } from "../outbox.ts";
 import type { Store } from "../store/store.ts";
-import { Handover } from "./handover.ts";
+import { Handover, type Linger } from "./handover.ts";
 import type { PeerTable } from "./peer-table.ts";
 
 /**
@@ -28,8 +28,12 @@ export class Departure {
   }
 
   /** Begins the handover. Clients are served until `mayBegin`. */
-  handOver(nowMs: number): void {
-    this.#handover.begin(nowMs);
+  handOver(nowMs: number, linger?: Linger): void {
+    this.#handover.begin(nowMs, linger);
+  }
+
+  get isStopping(): boolean {
+    return this.#handover.hasBegun;
   }
 
   get mayBegin(): boolean {

@@ -12,15 +12,12 @@ interface Seed {
 }
 
 /**
- * Makes this node known to peers that its multicast may not reach. These are the configured peers;
- * peers that are down, which may think the same of this node; and peers that seem not to know it,
- * because they neither greet nor answer, or greet again and again. Each gets a heartbeat by unicast
- * that asks for one in return, at growing intervals. A peer that has never proved its address gets
- * none. One whose multicast was missing is also called by name in the group, since its address may
- * have changed.
- *
- * Nodes exchange no lists of members. Without multicast each needs the addresses of all, which one
- * DNS name can give. Nodes that miss each other still converge through the digests of the others.
+ * Makes this node known to peers that its multicast may not reach. These are the addresses that
+ * `Discovery` finds; peers that are down, which may think the same of this node; and peers that
+ * seem not to know it, because they neither greet nor answer, or greet again and again. Each gets a
+ * heartbeat by unicast that asks for one in return, at growing intervals. A peer that has never
+ * proved its address gets none. One whose multicast was missing is also called by name in the
+ * group, since its address may have changed.
  */
 export class Greeter {
   readonly #outbox: Outbox;
@@ -36,7 +33,7 @@ export class Greeter {
     this.#heartbeat = heartbeat;
   }
 
-  /** Sets the addresses to which the configured peers resolve now; new ones are greeted at once. */
+  /** Sets the addresses at which there should be members; new ones are greeted at once. */
   setSeeds(addresses: readonly Address[], nowMs: number): void {
     const seeds = new Map<Address, Seed>();
     for (const address of addresses) {

@@ -5,12 +5,24 @@ import type { Store } from "../store/store.ts";
 import type { Peer } from "./peer.ts";
 import type { PeerTable } from "./peer-table.ts";
 
+/** How a node lingers after a supervisor has told it to stop. */
+export interface Linger {
+  /** How long at most the node waits for its apps to leave, and looks for a successor. */
+  readonly ms: number;
+  /** Whether a node that this one has not met may come, because peers are configured. */
+  readonly expectsSuccessor: boolean;
+  hasApps(): boolean;
+}
+
 /**
  * Decides when a node that was told to stop may leave. Sessions that only it holds would be lost,
  * so it waits for an heir: a ready peer that stays and has everything that this node has. In a
  * rolling restart all peers may be joining at that moment, with this node as their only source. If
  * all nodes are told to stop at once, one of them waits a little for the first that is started
  * again.
+ *
+ * A node may linger first. Its apps get the same signal, and have requests to finish. And the pod
+ * that replaces it may not have started yet.
  */
 export class Handover {
   readonly #self: BootId;
@@ -21,6 +33,9 @@ export class Handover {
   #dueMs = Number.POSITIVE_INFINITY;
   /** The record count of each ready peer when it last grew, and since when it has stood still. */
   readonly #progress = new Map<Peer, { count: number; sinceMs: number }>();
+  /** Set until the apps have left, or their time is over. */
+  #linger: Linger | undefined;
+  #seekUntilMs = Number.NEGATIVE_INFINITY;
   #isOver = false;
   #isLast = false;
 
@@ -31,8 +46,14 @@ export class Handover {
     this.#outbox = outbox;
   }
 
-  begin(nowMs: number): void {
-    if (this.#begunMs < Number.POSITIVE_INFINITY) return;
+  get hasBegun(): boolean {
+    return this.#begunMs < Number.POSITIVE_INFINITY;
+  }
+
+  begin(nowMs: number, linger?: Linger): void {
+    if (this.hasBegun) return;
+    this.#linger = linger;
+    if (linger?.expectsSuccessor) this.#seekUntilMs = nowMs + linger.ms;
     this.#begunMs = nowMs;
     this.#toldMs = nowMs + limits.handoverQuietMs - limits.handoverTellMs;
     this.#dueMs = nowMs;
@@ -55,6 +76,7 @@ export class Handover {
   tick(peers: PeerTable, store: Store, nowMs: number): void {
     if (nowMs < this.#begunMs) return;
     this.#dueMs = nowMs + limits.handoverLookMs;
+    if (this.#servesApps(nowMs)) return;
     const others = [...peers.all()];
     this.#isLast = !others.some((peer) => isLeaving(peer) && peer.boot < this.#self);
     const sessions = store.live.size;
@@ -65,9 +87,25 @@ export class Handover {
     const awaited = others.filter((peer) => this.#mayBecomeHeir(peer, nowMs));
     const isLate = nowMs >= this.#begunMs + this.#patienceMs;
     const wasOver = this.#isOver;
-    this.#isOver = isLate || awaited.length === 0;
+    this.#isOver = isLate || (awaited.length === 0 && nowMs >= this.#seekUntilMs);
     if (!this.#isOver) this.#tell(awaited, sessions, nowMs);
     else if (!wasOver) this.#outbox.notify({ event: "sessions_left_behind", sessions });
+  }
+
+  #servesApps(nowMs: number): boolean {
+    const leftMs = this.#begunMs + (this.#linger?.ms ?? 0) - nowMs;
+    if (leftMs <= 0 || !this.#linger?.hasApps()) {
+      this.#linger = undefined;
+      return false;
+    }
+    if (this.#isTimeToTell(nowMs)) this.#outbox.notify({ event: "waiting_for_apps", leftMs });
+    return true;
+  }
+
+  #isTimeToTell(nowMs: number): boolean {
+    if (nowMs < this.#toldMs + limits.handoverTellMs) return false;
+    this.#toldMs = nowMs;
+    return true;
   }
 
   /**
@@ -88,8 +126,7 @@ export class Handover {
   }
 
   #tell(awaited: readonly Peer[], sessions: number, nowMs: number): void {
-    if (nowMs < this.#toldMs + limits.handoverTellMs) return;
-    this.#toldMs = nowMs;
+    if (!this.#isTimeToTell(nowMs)) return;
     const names = awaited.map(({ name, address }) => name || address);
     this.#outbox.notify({ event: "handing_over", sessions, to: [...new Set(names)] });
   }

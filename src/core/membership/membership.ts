@@ -2,14 +2,18 @@ import type { Prng } from "../../base/prng.ts";
 import { type BootId, type Datagram, type Heartbeat, Tag } from "../../protocol/frames.ts";
 import type { Counters } from "../counters.ts";
 import type { Address, Outbox } from "../outbox.ts";
+import { Discovery } from "./discovery.ts";
+import { Evidence, type EvidenceOptions } from "./evidence.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import { Greeter } from "./greeter.ts";
 import type { GossipMode } from "./group.ts";
+import { MemberGossip } from "./member-gossip.ts";
 import { MulticastMonitor } from "./multicast-monitor.ts";
 import { PathProbing } from "./path-probing.ts";
 import type { Peer } from "./peer.ts";
 import { PeerTable } from "./peer-table.ts";
 import type { Via } from "./reachability.ts";
+import { Seeds } from "./seeds.ts";
 
 /** The identity of a node, and its present heartbeat. */
 export interface Speaker {
@@ -18,9 +22,16 @@ export interface Speaker {
   heartbeat(hello: boolean): Heartbeat;
 }
 
+export interface MembershipOptions extends EvidenceOptions {
+  /** Default: multicast. */
+  readonly mode?: GossipMode;
+  /** The configured peers, as names for the shell to look up; see `Replica.takeLookups`. */
+  readonly seeds?: readonly string[];
+}
+
 /**
- * The parts of membership: the table of peers, failure detection, and the search for paths to
- * peers.
+ * The parts of membership: the table of peers, discovery, failure detection, and the search for
+ * paths to peers.
  */
 export class Membership {
   readonly peers: PeerTable;
@@ -28,16 +39,31 @@ export class Membership {
   readonly paths: PathProbing;
   readonly #reception: MulticastMonitor | undefined;
   readonly greeter: Greeter;
+  readonly discovery: Discovery;
+  readonly gossip: MemberGossip;
+  readonly evidence: Evidence;
   readonly #counters: Counters;
 
-  constructor(speaker: Speaker, mode: GossipMode, prng: Prng, outbox: Outbox, counters: Counters) {
+  constructor(
+    speaker: Speaker,
+    options: MembershipOptions,
+    prng: Prng,
+    outbox: Outbox,
+    counters: Counters,
+  ) {
     this.#counters = counters;
     this.peers = new PeerTable(speaker, prng, outbox, counters);
     const self = { boot: speaker.boot, heartbeat: () => speaker.heartbeat(false) };
     this.failureDetector = new FailureDetector(self, prng, this.peers, outbox, counters);
     this.paths = new PathProbing(prng, outbox, counters);
-    this.#reception = mode === "multicast" ? new MulticastMonitor(outbox, counters) : undefined;
+    this.#reception =
+      options.mode === "unicast" ? undefined : new MulticastMonitor(outbox, counters);
     this.greeter = new Greeter(outbox, counters, () => speaker.heartbeat(true));
+    const { peers, greeter, failureDetector } = this;
+    const seeds = new Seeds(options.seeds ?? []);
+    this.discovery = new Discovery(speaker, { seeds, peers, greeter, failureDetector }, counters);
+    this.gossip = new MemberGossip(peers, this.discovery, prng, outbox, counters);
+    this.evidence = new Evidence(peers, this.discovery, options);
   }
 
   /** Registers a datagram with its peer. Undefined: it is not new, or the peer table is full. */
@@ -68,8 +94,11 @@ export class Membership {
     this.peers.tick(nowMs);
     this.failureDetector.tick(nowMs);
     this.#reception?.tick(this.peers, nowMs);
+    this.discovery.tick(nowMs);
     this.greeter.tick(this.peers, nowMs);
     this.paths.tick(this.peers, nowMs);
+    this.gossip.tick(nowMs);
+    this.evidence.tick(nowMs);
   }
 
   get dueMs(): number {
@@ -79,6 +108,7 @@ export class Membership {
       this.#reception?.dueMs ?? Number.POSITIVE_INFINITY,
       this.greeter.dueMs(this.peers),
       this.paths.dueMs(this.peers),
+      this.gossip.dueMs,
     );
   }
 }

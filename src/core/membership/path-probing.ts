@@ -1,5 +1,6 @@
 import type { Prng } from "../../base/prng.ts";
-import { paddingTransfer, Tag } from "../../protocol/frames.ts";
+import { announcement } from "../../protocol/features.ts";
+import { Tag } from "../../protocol/frames.ts";
 import { framesBytesOf, limits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Outbox } from "../outbox.ts";
@@ -138,10 +139,7 @@ export class PathProbing {
     const nonce = this.#prng.uint53();
     peer.path.probes.set(nonce, datagramBytes);
     this.#counters.paths.probesSent += 1;
-    const bytes = new Uint8Array(framesBytesOf(datagramBytes) - probeFixedBytes);
-    this.#outbox.unicast(peer.address, [
-      { tag: Tag.ping, nonce },
-      { tag: Tag.chunk, transfer: paddingTransfer, index: 0, last: false, bytes },
-    ]);
+    const padding = announcement(framesBytesOf(datagramBytes) - probeFixedBytes);
+    this.#outbox.unicast(peer.address, [{ tag: Tag.ping, nonce }, padding]);
   }
 }

@@ -3,6 +3,7 @@ import { type BootId, type Heartbeat, Tag } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Address, Outbox } from "../outbox.ts";
+import { ListRequest } from "./list-request.ts";
 import { Path } from "./path.ts";
 import { Peer } from "./peer.ts";
 import type { Via } from "./reachability.ts";
@@ -134,7 +135,7 @@ export class PeerTable {
       peer.lingers = true;
       return false;
     }
-    this.#admit(peer);
+    this.#admit(peer, nowMs);
     return true;
   }
 
@@ -246,7 +247,7 @@ export class PeerTable {
     this.#outbox.unicast(peer.source, [{ tag: Tag.ping, nonce: peer.challenge }]);
   }
 
-  #admit(peer: Peer): void {
+  #admit(peer: Peer, nowMs: number): void {
     const restarted = this.#settleName(peer);
     peer.state = "up";
     peer.address = peer.source;
@@ -257,6 +258,7 @@ export class PeerTable {
     peer.unansweredSinceMs = Number.POSITIVE_INFINITY;
     peer.suspicion = new SuspicionState();
     peer.path = new Path();
+    peer.listRequest = new ListRequest(nowMs);
     this.#outbox.notify({ event: restarted ? "peer_restarted" : "peer_up", peer: peer.who });
   }
 

@@ -1,5 +1,6 @@
 import { hostOf } from "../../base/host-of.ts";
 import type { Prng } from "../../base/prng.ts";
+import { Feature } from "../../protocol/features.ts";
 import type { BootId, Phase } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
@@ -9,6 +10,7 @@ import { Feedback } from "../stream/feedback.ts";
 import { IncomingStream } from "../stream/incoming-stream.ts";
 import { Reassembly } from "../stream/reassembly.ts";
 import { PeerClock } from "../time/peer-clock.ts";
+import { ListRequest } from "./list-request.ts";
 import { Path } from "./path.ts";
 import { Reachability } from "./reachability.ts";
 import { ReplayWindow } from "./replay-window.ts";
@@ -103,6 +105,11 @@ export class Peer {
   readonly reachability = new Reachability();
   /** Replaced by a new one when the peer comes up. */
   path = new Path();
+  listRequest = new ListRequest(0);
+  /** The features that it has announced, or undefined until it has. */
+  features: number | undefined;
+  /** Its address, if the configured names have listed that; see `Discovery.isRetired`. */
+  listedAddress: Address | undefined;
   /** How well it receives this node's stream. */
   readonly feedback = new Feedback();
   readonly incoming: IncomingStream;
@@ -124,6 +131,20 @@ export class Peer {
    */
   get trusted(): boolean {
     return this.state === "up" || this.lingers;
+  }
+
+  supports(feature: number): boolean {
+    return ((this.features ?? 0) & feature) !== 0;
+  }
+
+  /**
+   * Whether it has verified this node, and has listed its members if it can. A node announces its
+   * features only to peers that it has verified.
+   */
+  get isIntroduced(): boolean {
+    return this.supports(Feature.members)
+      ? this.listRequest.isAnswered
+      : this.features !== undefined;
   }
 
   /** Either side may lack what the other has, so they should compare soon. */

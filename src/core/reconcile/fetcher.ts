@@ -235,6 +235,11 @@ export class Fetcher {
     }
   }
 
+  /** Ends all fetches without an answer, since the peers that are left cannot give one. */
+  failAll(): void {
+    for (const fetch of this.#byKey.values()) this.#end(fetch, false);
+  }
+
   get dueMs(): number {
     let { dueMs } = this.#negativeCache;
     for (const fetch of this.#byKey.values()) dueMs = Math.min(dueMs, fetch.askDueMs);

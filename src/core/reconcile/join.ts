@@ -3,6 +3,8 @@ import type { Prng } from "../../base/prng.ts";
 import { rangesOf } from "../../protocol/datagram-room.ts";
 import type { Phase } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
+import type { Evidence } from "../membership/evidence.ts";
+import type { GossipMode } from "../membership/group.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
@@ -12,8 +14,17 @@ import { apartAmong, donorsAmong, partsAmong, unreachableAmong } from "./donors.
 import type { IncomingTransfer } from "./incoming-transfer.ts";
 import type { Puller } from "./puller.ts";
 import { joinRangeCount, RangeQueue } from "./range-queue.ts";
+import { Shortfall } from "./shortfall.ts";
 
 export type ReadyReason = "in_sync" | "together" | "alone";
+
+/** The parts of the replica that a join needs. */
+interface Node {
+  readonly store: Store;
+  readonly restoration: Restoration;
+  readonly evidence: Evidence;
+  readonly mode: GossipMode;
+}
 
 /**
  * How a node that starts becomes ready. It asks who is there and pulls the whole state from the
@@ -29,16 +40,25 @@ export type ReadyReason = "in_sync" | "together" | "alone";
  *
  * If no complete node is left, the joining nodes give each other what they have: so the sessions
  * that the last full node gave away before its restart are not lost. A node that hears of no
- * sessions starts alone. One that hears of sessions and cannot get them goes on trying, and reports
- * it. A join has no time limit, since ready means that a node can answer for every session. If it
- * gave up, it would deny sessions that its peers have, and those would be lost when the peers
- * restart.
+ * sessions starts alone, once `Evidence` allows it. One that hears of sessions and cannot get them
+ * goes on trying, and reports it. That has no time limit, since ready means that a node can answer
+ * for every session. If it gave up, it would deny sessions that its peers have, and those would be
+ * lost when the peers restart.
  */
 export class Join {
   readonly #store: Store;
   readonly #puller: Puller;
   readonly #restoration: Restoration;
+  readonly #evidence: Evidence;
   readonly #outbox: Outbox;
+  /**
+   * Without multicast a member sends its writes only to nodes that it knows. A transfer that began
+   * before all members know this node could miss such a write.
+   */
+  #mayPull: boolean;
+  /** The ready peers with records that this join has seen. */
+  readonly #donors = new Set<Peer>();
+  #shortfall: Shortfall | undefined;
   #phase: Phase = "joining";
   #startedMs = 0;
   #startedWallMs = 0;
@@ -65,7 +85,14 @@ export class Join {
   /** The peers that have completed a transfer. */
   readonly #givers = new Set<Peer>();
 
-  constructor(store: Store, puller: Puller, restoration: Restoration, outbox: Outbox, prng: Prng) {
+  constructor(
+    { store, restoration, evidence, mode }: Node,
+    puller: Puller,
+    outbox: Outbox,
+    prng: Prng,
+  ) {
+    this.#evidence = evidence;
+    this.#mayPull = mode === "multicast";
     this.#store = store;
     this.#restoration = restoration;
     this.#puller = puller;
@@ -75,6 +102,7 @@ export class Join {
   }
 
   start({ monotonicMs, wallMs }: Now): void {
+    this.#evidence.start(monotonicMs);
     this.#startedMs = monotonicMs;
     this.#tickedMs = monotonicMs;
     this.#startedWallMs = wallMs;
@@ -87,6 +115,22 @@ export class Join {
    */
   get stalledOn(): readonly Peer[] {
     return this.#stalledOn;
+  }
+
+  /** Whether the join has made no progress for so long that an operator should look. */
+  isStalled(nowMs: number): boolean {
+    return nowMs >= this.#advancedMs + limits.joinStalledMs;
+  }
+
+  /** Whether this node may have signs of unmet members. Its disk names some once it is read. */
+  get isSearching(): boolean {
+    if (this.#phase !== "joining") return false;
+    return this.#restoration.isOpen || this.#evidence.doubts() !== undefined;
+  }
+
+  /** What the join did not get, or undefined if nothing is known to be missing. */
+  get shortfall(): Shortfall | undefined {
+    return this.#shortfall;
   }
 
   get phase(): Phase {
@@ -125,6 +169,7 @@ export class Join {
   }
 
   tick(peers: PeerTable, nowMs: number): void {
+    if (this.#shortfall?.isOver(nowMs)) this.#shortfall = undefined;
     if (this.#phase !== "joining") return;
     // A process that was suspended asks anew who is there, and what they have.
     if (nowMs >= this.#tickedMs + limits.ownPauseMsMin) {
@@ -134,6 +179,9 @@ export class Join {
     this.#tickedMs = nowMs;
     const donors = donorsAmong(peers);
     const parts = donors.length === 0 ? partsAmong(peers) : [];
+    for (const donor of donors) this.#donors.add(donor);
+    const introducedMs = this.#evidence.introducedMs();
+    this.#mayPull ||= donors.length + parts.length > 0 && nowMs >= introducedMs;
     // What is read from the disk need not be pulled.
     const isReading = this.#restoration.isOpen;
     if (!isReading && !this.#compares(peers, nowMs)) this.#pullFrom(donors, parts, nowMs);
@@ -145,22 +193,28 @@ export class Join {
       peers.overlookedMs + limits.throttledMs,
       this.#startedMs + limits.throttledMsMax,
     );
-    const soonestMs = Math.max(this.#aloneMs, overlookedMs);
+    const soonestMs = Math.max(this.#aloneMs, overlookedMs, this.#evidence.searchedMs());
     const mayHaveSources =
       nowMs < soonestMs || sources.length + unreachable.length + apart.length > 0;
     const reason = this.#verdict(donors, parts, mayHaveSources);
-    const isEarly = nowMs < this.#notBeforeMs;
+    const isEarly = nowMs < Math.max(this.#notBeforeMs, introducedMs);
     if (reason !== undefined && !isEarly && !this.#waitsForRestoration(reason)) {
+      this.#shortfall = this.#findShortfall(reason, nowMs);
       this.#ready(reason);
       return;
     }
-    this.#noteStall([...sources, ...unreachable], nowMs);
-    this.#verdictDueMs = this.#nextVerdictMs([...donors, ...parts], soonestMs, nowMs);
+    this.#stalledOn = this.isStalled(nowMs) ? [...sources, ...unreachable] : [];
+    this.#verdictDueMs = this.#nextVerdictMs(
+      [...donors, ...parts],
+      [soonestMs, introducedMs],
+      nowMs,
+    );
   }
 
   /** Whether the transfer was one of the join's. If so, its ranges are done or wait again. */
   ended(transfer: IncomingTransfer, completed: boolean, nowMs: number): boolean {
     const queue = this.#transfers.get(transfer);
+    this.#shortfall?.received(transfer.changes);
     if (queue === undefined) return false;
     this.#transfers.delete(transfer);
     // Records that were refused because the clocks differ are asked for again.
@@ -215,6 +269,7 @@ export class Join {
   }
 
   #pullFrom(donors: readonly Peer[], parts: readonly Peer[], nowMs: number): void {
+    if (!this.#mayPull) return;
     for (const donor of donors) this.#pull(donor, this.#lacking, nowMs);
     if (nowMs < this.#aloneMs || this.#lacking.hasUnderWay) return;
     for (const peer of parts) this.#pull(peer, this.#partOf(peer), nowMs);
@@ -269,14 +324,14 @@ export class Join {
    * When to look again. While transfers run, what they bring leads to the next look; see
    * `Puller.dueMs`.
    */
-  #nextVerdictMs(sources: readonly Peer[], soonestMs: number, nowMs: number): number {
+  #nextVerdictMs(sources: readonly Peer[], waitsMs: readonly number[], nowMs: number): number {
     let dueMs = Number.POSITIVE_INFINITY;
     const consider = (atMs: number) => {
       if (atMs > nowMs) dueMs = Math.min(dueMs, atMs);
     };
     consider(this.#aloneMs);
     consider(this.#notBeforeMs);
-    consider(soonestMs);
+    for (const atMs of waitsMs) consider(atMs);
     consider(this.#advancedMs + limits.joinStalledMs);
     for (const { donorPauseUntilMs } of sources) consider(donorPauseUntilMs);
     return dueMs;
@@ -290,15 +345,25 @@ export class Join {
     this.#phase = "ready";
     this.#stalledOn = [];
     this.#parts.clear();
+    this.#donors.clear();
+    this.#evidence.conclude(reason === "in_sync");
     if (this.#givers.size === 1) for (const peer of this.#givers) peer.sync.reached();
     this.#givers.clear();
     this.#outbox.notify({ event: "ready", reason, sessions: this.#store.live.size });
   }
 
   /**
-   * Notes the peers for which the join has waited in vain for so long that an operator should look.
+   * Compares this node with the fullest donor that has gone. A node that is in sync with another
+   * donor may have a little less, since sessions have expired meanwhile.
    */
-  #noteStall(sources: readonly Peer[], nowMs: number): void {
-    this.#stalledOn = nowMs < this.#advancedMs + limits.joinStalledMs ? [] : sources;
+  #findShortfall(reason: ReadyReason, nowMs: number): Shortfall | undefined {
+    const gone = [...this.#donors].filter(({ state }) => state !== "up");
+    const [fullest] = gone.sort((left, right) => right.count - left.count);
+    if (fullest === undefined) return undefined;
+    const held = this.#store.recordCount + this.#store.stubs.size;
+    const share = reason === "in_sync" ? limits.donorSharePercent / 100 : 1;
+    return held < Math.floor(fullest.count * share)
+      ? new Shortfall(fullest, held, nowMs)
+      : undefined;
   }
 }

@@ -1,0 +1,167 @@
+import { Feature } from "../../protocol/features.ts";
+import type { BootId, Member } from "../../protocol/frames.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Counters } from "../counters.ts";
+import type { Address } from "../outbox.ts";
+import type { FailureDetector } from "./failure-detector.ts";
+import type { Greeter } from "./greeter.ts";
+import type { Peer } from "./peer.ts";
+import type { PeerTable } from "./peer-table.ts";
+import type { Seeds } from "./seeds.ts";
+
+/** A member that a peer has listed, and that is not up here. */
+interface Rumour {
+  readonly member: Member;
+  /** When a peer first listed it, and when last. */
+  readonly firstMs: number;
+  readonly lastMs: number;
+}
+
+interface Parts {
+  readonly seeds: Seeds;
+  readonly peers: PeerTable;
+  readonly greeter: Greeter;
+  readonly failureDetector: FailureDetector;
+}
+
+/**
+ * Compares who should be there with who is. Addresses come from the configured names and from the
+ * member lists of peers. Either kind is only greeted: whoever answers has to prove that it lives,
+ * like any other peer.
+ *
+ * Silence cannot tell a dead member from one behind a partition. So a member that fell silent
+ * without leaving counts as unreachable until it is back, another node has its name or address, the
+ * configured names have dropped its address, or the peer table forgets it.
+ */
+export class Discovery {
+  readonly seeds: Seeds;
+  readonly #self: { readonly boot: BootId; readonly name: string };
+  readonly #peers: PeerTable;
+  readonly #greeter: Greeter;
+  readonly #failureDetector: FailureDetector;
+  readonly #counters: Counters;
+  readonly #rumours = new Map<BootId, Rumour>();
+
+  constructor(
+    self: { readonly boot: BootId; readonly name: string },
+    { seeds, peers, greeter, failureDetector }: Parts,
+    counters: Counters,
+  ) {
+    this.#self = self;
+    this.seeds = seeds;
+    this.#peers = peers;
+    this.#greeter = greeter;
+    this.#failureDetector = failureDetector;
+    this.#counters = counters;
+  }
+
+  /** Takes the addresses of a name without this node's own, or undefined if the lookup failed. */
+  resolved(name: string, addresses: readonly Address[] | undefined, nowMs: number): void {
+    const before = this.seeds.listed;
+    if (!this.seeds.answer(name, addresses, nowMs)) return;
+    for (const peer of this.#peers.all()) {
+      if (before.has(peer.address)) peer.listedAddress = peer.address;
+    }
+    this.#greetAll(nowMs);
+  }
+
+  /** How often a node that neither joins nor stops looks up its names. */
+  lookupIntervalMs(nowMs: number): number {
+    const reached = [...this.#peers.all()].filter((peer) => this.#isReached(peer));
+    // Only the names lead to new members that have met nobody but peers without member lists.
+    const isGossiped =
+      reached.length > 0 && reached.every((peer) => peer.supports(Feature.members));
+    if (!isGossiped) return limits.seedSearchMs;
+    const isChanging =
+      reached.some(({ enteredMs }) => nowMs < enteredMs + limits.seedResolveEveryMs) ||
+      this.unreachable().length + this.unanswered().length + this.seeds.unresolved.length > 0;
+    return isChanging ? limits.seedWatchMs : limits.seedResolveEveryMs;
+  }
+
+  /** Takes members that a peer has listed. Returns whether any of them is not up here. */
+  learn(members: readonly Member[], nowMs: number): boolean {
+    const strangers = members.filter((member) => this.#isStranger(member));
+    for (const member of strangers) {
+      const known = this.#rumours.get(member.boot);
+      if (known !== undefined || this.#rumours.size < limits.peersMax) {
+        this.#rumours.set(member.boot, { member, firstMs: known?.firstMs ?? nowMs, lastMs: nowMs });
+      } else this.#counters.membership.rumoursDropped += 1;
+    }
+    if (strangers.length > 0) this.#greetAll(nowMs);
+    return strangers.length > 0;
+  }
+
+  tick(nowMs: number): void {
+    const { size } = this.#rumours;
+    if (size === 0) return;
+    for (const [boot, { member, lastMs }] of this.#rumours) {
+      if (nowMs >= lastMs + limits.rumourMs || !this.#isStranger(member))
+        this.#rumours.delete(boot);
+    }
+    if (this.#rumours.size < size) this.#greetAll(nowMs);
+  }
+
+  /** The members that this node has met itself. Rumours are not passed on, so they die out. */
+  members(): Member[] {
+    return [...this.#peers.all()]
+      .filter((peer) => this.#isMember(peer))
+      .map((peer) => ({ ...peer.who, isReachable: this.#isReached(peer) }));
+  }
+
+  /** The members that this node does not reach, including those that only its peers have met. */
+  unreachable(): Member[] {
+    const rumoured = [...this.#rumours.values()].flatMap(({ member, firstMs, lastMs }) =>
+      !member.isReachable || lastMs >= firstMs + limits.downAfterMs ? [member] : [],
+    );
+    const met = this.members().filter(({ isReachable }) => !isReachable);
+    return [...new Map([...met, ...rumoured].map((member) => [member.name, member])).values()];
+  }
+
+  /** The number of nodes in reach, with this one. */
+  get nodesInReach(): number {
+    let count = 1;
+    for (const peer of this.#peers.all()) if (this.#isReached(peer)) count += 1;
+    return count;
+  }
+
+  /** The addresses that have been listed since `sinceMs`, and where no member is known. */
+  unanswered(sinceMs = Number.POSITIVE_INFINITY): Address[] {
+    const met = [...this.#peers.all()].filter(({ wasUp }) => wasUp);
+    const answered = new Set(met.map(({ address }) => address));
+    return [...this.seeds.listed].flatMap(([address, listedMs]) =>
+      listedMs <= sinceMs && !answered.has(address) ? [address] : [],
+    );
+  }
+
+  /** The members that peers reach and this node does not, each with when it first heard of it. */
+  unmet(): Rumour[] {
+    return [...this.#rumours.values()].filter(({ member }) => member.isReachable);
+  }
+
+  /** Whether the configured names have listed the peer and no longer do: it was taken away. */
+  isRetired({ state, address, listedAddress }: Peer): boolean {
+    return state !== "up" && address === listedAddress && !this.seeds.listed.has(address);
+  }
+
+  #isMember(peer: Peer): boolean {
+    return peer.wasUp && !peer.replaced && peer.phase !== "leaving" && !this.isRetired(peer);
+  }
+
+  /** A node that hears nobody keeps its peers up for longer, but does not reach them. */
+  #isReached({ state }: Peer): boolean {
+    return state === "up" && !this.#failureDetector.isolated;
+  }
+
+  #isStranger({ boot, name, isReachable }: Member): boolean {
+    if (boot === this.#self.boot || name === this.#self.name) return false;
+    const peer = this.#peers.get(boot);
+    if (peer === undefined) return true;
+    if (peer.state === "up" || peer.phase === "leaving" || peer.replaced) return false;
+    return isReachable || !peer.wasUp;
+  }
+
+  #greetAll(nowMs: number): void {
+    const rumoured = [...this.#rumours.values()].map(({ member }) => member.address);
+    this.#greeter.setSeeds([...rumoured, ...this.seeds.listed.keys()], nowMs);
+  }
+}

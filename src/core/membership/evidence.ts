@@ -1,0 +1,127 @@
+import { limits } from "../../protocol/limits.ts";
+import type { Address } from "../outbox.ts";
+import type { Discovery } from "./discovery.ts";
+import type { PeerTable } from "./peer-table.ts";
+
+export interface EvidenceOptions {
+  /** How long a node waits at most for members that may exist. */
+  readonly discoveryMs?: number;
+  /** With fewer nodes in reach, this one included, a node serves no sessions. */
+  readonly nodesMin?: number;
+}
+
+/** The signs that there are members which this node has not met. */
+export interface Doubts {
+  /** Configured names that do not resolve. */
+  readonly names: readonly string[];
+  /** Addresses from the configuration or from peers, at which nobody has answered. */
+  readonly addresses: readonly Address[];
+  /** Members that still ran when this node stopped, so that its disk may be out of date. */
+  readonly survivors: readonly string[];
+}
+
+/**
+ * Decides whether a joining node knows enough of the cluster to become ready. Silence is no proof
+ * that there are no sessions. A ready member settles the question, since it lists all others. A
+ * joining member does not: two new pods may have found each other and none of the old ones.
+ *
+ * Without a ready member, a node waits while it or a peer has doubts. Peers report only their own
+ * doubts, so the nodes of a first deploy cannot wait for each other in a circle. The wait is
+ * bounded, because a listed node may never come.
+ */
+export class Evidence {
+  readonly #peers: PeerTable;
+  readonly #discovery: Discovery;
+  readonly #discoveryMs: number;
+  readonly #nodesMin: number;
+  readonly #survivors = new Set<string>();
+  #startedMs = 0;
+  /** When to look next whether the doubts that outlasted the wait are gone. */
+  #reviewMs = 0;
+  #state: "searching" | "found" | "timed_out" = "searching";
+
+  constructor(peers: PeerTable, discovery: Discovery, options: EvidenceOptions) {
+    this.#peers = peers;
+    this.#discovery = discovery;
+    this.#discoveryMs = options.discoveryMs ?? limits.discoveryMsDefault;
+    this.#nodesMin = options.nodesMin ?? 1;
+  }
+
+  start(nowMs: number): void {
+    this.#startedMs = nowMs;
+  }
+
+  /** Takes what `membersToRecall` was when this node last ran. */
+  recall(names: readonly string[]): void {
+    if (this.#state === "searching") for (const name of names) this.#survivors.add(name);
+  }
+
+  /** The names of the members that may go on if this node stops now. */
+  membersToRecall(): string[] {
+    const present = this.#discovery.members().map(({ name }) => name);
+    const awaited = this.#state === "searching" ? this.#survivors : [];
+    return [...new Set([...present, ...awaited])].sort();
+  }
+
+  tick(nowMs: number): void {
+    if (this.#state === "searching") {
+      const up = [...this.#peers.up()];
+      if (up.some((peer) => peer.phase === "ready" && peer.isIntroduced)) this.#state = "found";
+    } else if (this.#state === "timed_out" && nowMs >= this.#reviewMs) {
+      this.#reviewMs = nowMs + limits.seedSearchMs;
+      const isOld = nowMs >= this.#timeoutMs + limits.peerForgetMs;
+      if (isOld || this.doubts() === undefined) this.#state = "found";
+    }
+  }
+
+  /** What this node waits for, or has waited for in vain. Undefined if there is nothing. */
+  doubts(): Doubts | undefined {
+    if (this.#state === "found") return undefined;
+    const discovery = this.#discovery;
+    const up = new Set([...this.#peers.up()].map(({ name }) => name));
+    const names = discovery.seeds.unresolved;
+    const unmet = discovery.unmet().map(({ member }) => member.address);
+    const addresses = [...new Set([...discovery.unanswered(), ...unmet])];
+    const survivors = [...this.#survivors].filter((name) => !up.has(name));
+    const isDoubtful = names.length + addresses.length + survivors.length > 0;
+    return isDoubtful ? { names, addresses, survivors } : undefined;
+  }
+
+  /** The names of the joining peers whose doubts this node shares. */
+  searchingPeers(): string[] {
+    if (this.#state !== "searching") return [];
+    return [...this.#peers.up()].flatMap(({ name, listRequest }) =>
+      listRequest.isSearching ? [name] : [],
+    );
+  }
+
+  /** The time until which to wait for all members to know this node, and for it to know them. */
+  introducedMs(): number {
+    const unmet = this.#discovery.unmet().map(({ firstMs }) => firstMs);
+    const open = [...this.#peers.up()].filter(({ isIntroduced }) => !isIntroduced);
+    const sinceMs = Math.max(...unmet, ...open.map(({ listRequest }) => listRequest.upSinceMs));
+    return sinceMs + limits.introductionMs;
+  }
+
+  /** The time from which this node may conclude that no ready member has sessions. */
+  searchedMs(): number {
+    if (!this.hasMinimum) return Number.POSITIVE_INFINITY;
+    if (this.doubts() !== undefined || this.searchingPeers().length > 0) return this.#timeoutMs;
+    if (this.#state === "found" || !this.#discovery.seeds.areConfigured) return this.#startedMs;
+    // A member that the names no longer list may be about to find this node.
+    return Math.min(this.#timeoutMs, this.#startedMs + limits.seedAloneMs);
+  }
+
+  /** The node has become ready. `isInSync`: a ready member has given it everything. */
+  conclude(isInSync: boolean): void {
+    this.#state = isInSync || this.doubts() === undefined ? "found" : "timed_out";
+  }
+
+  get hasMinimum(): boolean {
+    return this.#nodesMin <= 1 || this.#discovery.nodesInReach >= this.#nodesMin;
+  }
+
+  get #timeoutMs(): number {
+    return this.#startedMs + this.#discoveryMs;
+  }
+}

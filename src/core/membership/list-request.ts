@@ -1,0 +1,27 @@
+import type { BootId } from "../../protocol/frames.ts";
+import { limits } from "../../protocol/limits.ts";
+
+/** This boot id comes before all others, so a list that follows it begins at its start. */
+export const listStart: BootId = "0".repeat(24);
+
+/** How far this node has come in asking one peer for its members, since that peer came up. */
+export class ListRequest {
+  readonly upSinceMs: number;
+  dueMs: number;
+  retryMs: number = limits.membersRetryMs;
+  /** The nonce of the open question, or undefined if none is open. */
+  nonce: number | undefined;
+  /** The last member that the pages so far have named. */
+  after: BootId = listStart;
+  /** Whether these pages name a member that is not up here. */
+  hasStrangers = false;
+  /** Whether a whole list has come. */
+  isAnswered = false;
+  /** What the peer said last; see `Members`. */
+  isSearching = false;
+
+  constructor(nowMs: number) {
+    this.upSinceMs = nowMs;
+    this.dueMs = nowMs;
+  }
+}

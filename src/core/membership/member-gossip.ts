@@ -1,0 +1,106 @@
+import type { Prng } from "../../base/prng.ts";
+import { membersThatFit } from "../../protocol/datagram-room.ts";
+import { Feature } from "../../protocol/features.ts";
+import { type AskMembers, type Member, type Members, Tag } from "../../protocol/frames.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Counters } from "../counters.ts";
+import type { Outbox } from "../outbox.ts";
+import type { Discovery } from "./discovery.ts";
+import { listStart } from "./list-request.ts";
+import type { Peer } from "./peer.ts";
+import type { PeerTable } from "./peer-table.ts";
+
+/**
+ * Exchanges member lists, as the push/pull of memberlist does. A node asks each peer that comes up
+ * for its members, and greets those that are new to it. Nothing has to be broadcast: of two nodes
+ * that have a peer in common, the later one finds the earlier in that peer's list.
+ *
+ * A peer is asked again soon while it lists somebody who is not up here. Otherwise a node asks
+ * about one peer in `membersEveryMs`, however many there are.
+ */
+export class MemberGossip {
+  readonly #peers: PeerTable;
+  readonly #discovery: Discovery;
+  readonly #prng: Prng;
+  readonly #outbox: Outbox;
+  readonly #counters: Counters;
+  #dueMs = Number.POSITIVE_INFINITY;
+
+  constructor(
+    peers: PeerTable,
+    discovery: Discovery,
+    prng: Prng,
+    outbox: Outbox,
+    counters: Counters,
+  ) {
+    this.#peers = peers;
+    this.#discovery = discovery;
+    this.#prng = prng;
+    this.#outbox = outbox;
+    this.#counters = counters;
+  }
+
+  get dueMs(): number {
+    return this.#dueMs;
+  }
+
+  tick(nowMs: number): void {
+    this.#dueMs = Number.POSITIVE_INFINITY;
+    for (const peer of this.#peers.all()) {
+      if (peer.state !== "up" || !peer.supports(Feature.members)) continue;
+      if (nowMs >= peer.listRequest.dueMs) this.#ask(peer, nowMs);
+      this.#dueMs = Math.min(this.#dueMs, peer.listRequest.dueMs);
+    }
+  }
+
+  /** Answers with one page of the list. Whoever asks understands the answer. */
+  onAsk(peer: Peer, { nonce, after }: AskMembers, isSearching: boolean): void {
+    const rest = this.#discovery.members().filter(({ boot }) => boot > after && boot !== peer.boot);
+    rest.sort((left, right) => (left.boot < right.boot ? -1 : 1));
+    const members = membersThatFit(rest, peer.path.datagramBytes);
+    const more = members.length < rest.length;
+    this.#counters.membership.listsSent += 1;
+    this.#outbox.unicast(peer.address, [{ tag: Tag.members, nonce, more, isSearching, members }]);
+  }
+
+  /** Takes a page. Returns false if it answers no open question. */
+  onMembers(peer: Peer, { nonce, more, isSearching, members }: Members, nowMs: number): boolean {
+    const request = peer.listRequest;
+    if (nonce !== request.nonce) return false;
+    this.#counters.membership.listsReceived += 1;
+    request.nonce = undefined;
+    request.retryMs = limits.membersRetryMs;
+    request.isSearching = isSearching;
+    const local = members.map((member) => onLinkOf(peer, member));
+    if (this.#discovery.learn(local, nowMs)) request.hasStrangers = true;
+    const last = members.at(-1)?.boot ?? listStart;
+    if (more && last > request.after) {
+      request.after = last;
+      request.dueMs = nowMs;
+      return true;
+    }
+    const calmMs = limits.membersEveryMs * [...this.#peers.up()].length;
+    request.dueMs = nowMs + (request.hasStrangers || isSearching ? limits.membersAgainMs : calmMs);
+    request.after = listStart;
+    request.hasStrangers = false;
+    request.isAnswered = true;
+    return true;
+  }
+
+  #ask({ address, listRequest: request }: Peer, nowMs: number): void {
+    request.nonce ??= this.#prng.uint32();
+    request.dueMs = nowMs + request.retryMs;
+    request.retryMs = Math.min(request.retryMs * 2, limits.membersAgainMs);
+    const { nonce, after } = request;
+    this.#outbox.unicast(address, [{ tag: Tag.askMembers, nonce, after }]);
+  }
+}
+
+const zonePattern = /%[^\]]*/;
+
+/** The zone of a link-local IPv6 address names an interface of the sender, which differs here. */
+function onLinkOf(sender: Peer, member: Member): Member {
+  const [zone] = zonePattern.exec(sender.address) ?? [];
+  if (zone === undefined) return member;
+  return { ...member, address: member.address.replace(zonePattern, () => zone) };
+}

@@ -1,0 +1,34 @@
+import { limits } from "../../protocol/limits.ts";
+import type { Peer } from "../membership/peer.ts";
+
+/**
+ * What a join did not get because its donor went away. The figure is an estimate, from the number
+ * of records in that donor's last heartbeat.
+ */
+export class Shortfall {
+  readonly donor: Peer;
+  readonly expected: number;
+  #missing: number;
+  readonly #untilMs: number;
+
+  constructor(donor: Peer, held: number, nowMs: number) {
+    this.donor = donor;
+    this.expected = donor.count + donor.stubs;
+    this.#missing = this.expected - held;
+    this.#untilMs = nowMs + limits.peerForgetMs;
+  }
+
+  get missing(): number {
+    return this.#missing;
+  }
+
+  /** Anti-entropy has brought records, for instance from the disk of the restarted donor. */
+  received(records: number): void {
+    this.#missing -= records;
+  }
+
+  isOver(nowMs: number): boolean {
+    const isBack = this.donor.state === "up" && !this.donor.sync.mayKnowMore;
+    return isBack || this.#missing <= 0 || nowMs >= this.#untilMs;
+  }
+}

@@ -1,0 +1,65 @@
+import type { BlockOpener } from "./block-seal.ts";
+import type { Directory } from "./directory.ts";
+import { codeOf, readFile } from "./restore.ts";
+
+const fileName = "members";
+const partName = "members.part";
+
+/** Seals content as a file of one block. */
+export type SealFile = (content: Buffer) => Buffer;
+
+/**
+ * The file that names the members which run beside this node. After a restart these may have
+ * changes that the directory lacks. FORMAT.md has the format.
+ */
+export class MemberFile {
+  readonly #directory: Directory;
+  readonly #seal: SealFile;
+  #wanted = "";
+  #written: string | undefined;
+  #writing: Promise<void> | undefined;
+
+  constructor(directory: Directory, seal: SealFile) {
+    this.#directory = directory;
+    this.#seal = seal;
+  }
+
+  /** Returns no names if the file is missing or does not open. */
+  async read(opener: BlockOpener): Promise<string[]> {
+    let text = "";
+    await readFile(this.#directory, fileName, opener, ({ content }) => {
+      text = Buffer.from(content).toString();
+    });
+    return text.split("\n").filter((name) => name !== "");
+  }
+
+  /** Replaces the file if the names have changed. After a failure the next call tries again. */
+  write(names: readonly string[]): Promise<void> {
+    this.#wanted = names.join("\n");
+    this.#writing ??= this.#replace().finally(() => {
+      this.#writing = undefined;
+    });
+    return this.#writing;
+  }
+
+  /** The file is gone or needs another key, so the next `write` replaces it in any case. */
+  invalidate(): void {
+    this.#written = undefined;
+  }
+
+  async #replace(): Promise<void> {
+    try {
+      while (this.#written !== this.#wanted) {
+        this.#written = this.#wanted;
+        const bytes = this.#seal(Buffer.from(this.#wanted));
+        await this.#directory.perform({ kind: "remove", files: [partName] });
+        await this.#directory.perform({ kind: "append", file: partName, bytes, sync: true });
+        await this.#directory.perform({ kind: "rename", file: partName, to: fileName });
+      }
+    } catch (error) {
+      // This throws what is no error of the system. The journal reports faults of the device.
+      codeOf(error);
+      this.invalidate();
+    }
+  }
+}

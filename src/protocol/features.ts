@@ -1,0 +1,27 @@
+import { type Chunk, paddingTransfer, Tag } from "./frames.ts";
+
+/**
+ * What a node understands beyond the frames that all nodes of this protocol version know. An
+ * unknown frame makes a whole datagram invalid, so a frame of a feature goes only to peers that
+ * have announced the feature. The bits are the protocol: ONLY APPEND, never reuse one.
+ */
+export const Feature = {
+  /** The frames `askMembers` and `members`. */
+  members: 1,
+} as const;
+
+const ownFeatures: number = Feature.members;
+
+/**
+ * A padding chunk, whose index announces the features of this node. Nodes without features ignore
+ * that field, and send 0 in it.
+ */
+export function announcement(paddingBytes = 0): Chunk {
+  const bytes = new Uint8Array(paddingBytes);
+  return { tag: Tag.chunk, transfer: paddingTransfer, index: ownFeatures, last: false, bytes };
+}
+
+/** The names of those of the features that this release knows. */
+export function featureNames(features: number): string[] {
+  return Object.entries(Feature).flatMap(([name, bit]) => ((features & bit) === 0 ? [] : [name]));
+}

@@ -1,0 +1,89 @@
+import type { Prng } from "../../src/base/prng.ts";
+import type { VirtualNode } from "../support/virtual-cluster.ts";
+import { oneOf } from "./chance.ts";
+import { hold } from "./violation.ts";
+
+interface Visitor {
+  readonly id: string;
+  isIn: boolean;
+  nextMs: number;
+}
+
+/** Replication is asynchronous, so a visitor's requests are this far apart. */
+const thinkMs = 300;
+/** Only the latest visitors come back, since their sessions are the ones at risk. */
+const activeMax = 20;
+const lifetime = { idleMs: undefined, absoluteMs: undefined };
+
+/** Visitors who log in, come back on any pod, and log out. Each knows what it has to find. */
+export class Visitors {
+  readonly #prng: Prng;
+  readonly #all: Visitor[] = [];
+  readonly #waiting = new Map<Visitor, { pod: VirtualNode; ticket: number | undefined }>();
+
+  constructor(prng: Prng) {
+    this.#prng = prng;
+  }
+
+  /** Whether a request waits for this pod's peers. */
+  waitAt(pod: VirtualNode): boolean {
+    return [...this.#waiting.values()].some((request) => request.pod === pod);
+  }
+
+  /** Ends the requests whose fetch has ended, and sends one more to one of these pods. */
+  step(pods: readonly VirtualNode[], nowMs: number): void {
+    for (const [visitor, { pod, ticket }] of this.#waiting) {
+      const isKnown = ticket !== undefined && pod.running && pod.fetches.get(ticket);
+      if (isKnown === undefined) continue;
+      hold(isKnown, "no-request-fails", () => `${pod.address} cannot tell of ${visitor.id}`);
+      this.#waiting.delete(visitor);
+      this.#serve(visitor, pod, nowMs);
+    }
+    if (pods.length === 0) return;
+    const pod = oneOf(this.#prng, pods);
+    const isServing = pod.running && pod.replica.state === "ready";
+    hold(isServing, "no-request-fails", () => `${pod.address} has left its app`);
+    if (this.#all.length === 0 || this.#prng.chance(0.1)) this.#logIn(pod, nowMs);
+    else this.#request(oneOf(this.#prng, this.#all.slice(-activeMax)), pod, nowMs);
+  }
+
+  checkAll(pods: readonly VirtualNode[], nowMs: number): void {
+    for (const visitor of this.#all.filter(({ nextMs }) => nextMs <= nowMs)) {
+      for (const pod of pods) check(visitor, pod, nowMs);
+    }
+  }
+
+  #logIn(pod: VirtualNode, nowMs: number): void {
+    const id = `visitor-${this.#all.length}`;
+    pod.replica.create(id, [{ name: "cart", value: "x".repeat(2_000) }], lifetime, pod.now);
+    this.#all.push({ id, isIn: true, nextMs: nowMs + thinkMs });
+    pod.wake();
+  }
+
+  #request(visitor: Visitor, pod: VirtualNode, nowMs: number): void {
+    if (nowMs < visitor.nextMs || this.#waiting.has(visitor)) return;
+    if (pod.replica.knows(visitor.id)) this.#serve(visitor, pod, nowMs);
+    else {
+      this.#waiting.set(visitor, {
+        pod,
+        ticket: pod.replica.fetch(visitor.id, undefined, pod.now),
+      });
+      pod.wake();
+    }
+  }
+
+  #serve(visitor: Visitor, pod: VirtualNode, nowMs: number): void {
+    check(visitor, pod, nowMs);
+    visitor.nextMs = nowMs + thinkMs;
+    if (!visitor.isIn || !this.#prng.chance(0.2)) return;
+    pod.replica.destroy(visitor.id, pod.now);
+    visitor.isIn = false;
+    pod.wake();
+  }
+}
+
+function check({ id, isIn }: Visitor, pod: VirtualNode, nowMs: number): void {
+  const isFound = pod.replica.get(id, pod.now) !== undefined;
+  const rule = isIn ? "nobody-is-logged-out" : "no-logout-is-ignored";
+  hold(isFound === isIn, rule, () => `${id} on ${pod.address} at ${nowMs} ms`);
+}
