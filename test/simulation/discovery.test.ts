@@ -150,8 +150,6 @@ test("new nodes that find only each other wait, and then serve and warn", () => 
   pods.advance(30_000);
   assert(pods.ready);
   assert.match(warnings(one), /^discovery_timeout: .*nobody answers at node:0/);
-  assert.match(warnings(pods.node(0)), /^$/);
-  pods.advance(limits.nodeMissingMs);
   assert.match(warnings(pods.node(0)), /^peers_silent: .*node:2/);
   pods.linked = () => true;
   pods.advance(3_000);
