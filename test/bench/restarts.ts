@@ -50,7 +50,7 @@ export async function benchRestarts(
     for (let restart = 0; restart < restarts; restart++) {
       const node = cluster.nodes[restart % nodeCount] as SidecarProcess;
       const startMs = performance.now();
-      await node.kill("SIGTERM");
+      await node.kill();
       await node.launch();
       seconds.push((performance.now() - startMs) / 1_000);
     }

@@ -139,7 +139,7 @@ test("files of another cluster are left alone, and named", async (context) => {
   await warnsOf(other, /cannot read the sessions in .*of another cluster/);
   await filled(other, 4);
   await site.written(other);
-  await other.kill("SIGTERM");
+  await other.kill();
   for (const name of before) assert(readdirSync(directory).includes(name));
   assert.equal(await (await (await node.start()).client()).count(), 3);
 });
@@ -149,7 +149,7 @@ test("a directory that was copied to another host is taken over there", async (c
   const node = await site.add("app-1").start();
   await filled(node, 3);
   await site.written(node);
-  await node.kill("SIGTERM");
+  await node.kill();
   const files = readdirSync(site.directoryOf("app-1")).filter((name) => name !== "lock");
   for (const name of files) {
     cpSync(join(site.directoryOf("app-1"), name), join(site.directoryOf("app-2"), name));
@@ -191,7 +191,7 @@ test("a missing key is named, and its files wait for it", async (context) => {
   await node.start();
   await warnsOf(node, new RegExp(`cannot read .*: add the key ${old} to the key file as open`));
   await site.written(node);
-  await node.kill("SIGTERM");
+  await node.kill();
   cpSync(site.keys.path("both"), site.keys.path("app-1"));
   await node.start();
   assert.equal(await (await node.client()).count(), 3);

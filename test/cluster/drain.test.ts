@@ -25,6 +25,6 @@ test("a node that was drained under load may stop: the other has every write", a
   assert.equal(drained.stderr, "");
   assert.equal(drained.stdout, "one may stop: two has all 200 sessions, too\n");
   await writer.stop();
-  assert.equal(await one.kill("SIGTERM"), 0);
+  assert.equal(await one.kill(), 0);
   assert.deepEqual(await writer.lackedBy(await two.client()), []);
 });

@@ -23,7 +23,7 @@ test("a log that may not grow any more costs lines, and the log says how many", 
     truncateSync(log);
     const isTold = () => /^\S+ warn log_lines_lost lines=\d+ code=EFBIG$/m.test(read(log));
     await eventually(isTold, "the log tells of lost lines");
-    assert.equal(await node.kill("SIGTERM"), 0, read(log));
+    assert.equal(await node.kill(), 0, read(log));
   } finally {
     await cluster.close();
   }
@@ -37,7 +37,7 @@ test("neither output need take anything", { skip: withoutFull }, async () => {
     const full = ["sh", "-c", 'exec "$@" >/dev/full 2>&1', "sh"];
     const node = await cluster.add("one", {}, full).start();
     await assertServes(node);
-    assert.equal(await node.kill("SIGTERM"), 0);
+    assert.equal(await node.kill(), 0);
   } finally {
     await cluster.close();
   }
@@ -55,7 +55,7 @@ test("apps find the sidecar again after its socket was removed", async () => {
     assert.deepEqual((await early.get("session"))?.attributes, { user: "ada" });
     await late.close();
     assert.match(node.log, / warn socket_made_again socket=/);
-    assert.equal(await node.kill("SIGTERM"), 0, node.log);
+    assert.equal(await node.kill(), 0, node.log);
     assert.equal(existsSync(node.socket), false);
   } finally {
     await cluster.close();
@@ -73,7 +73,7 @@ test("a heap that is smaller than all sessions is enough, since they lie outside
     assert.deepEqual((await client.get("session-0"))?.attributes, { value });
     const { sessions } = await node.stats();
     assert.deepEqual([sessions.count, sessions.stubs], [100_000, 0]);
-    assert.equal(await node.kill("SIGTERM"), 0, node.log);
+    assert.equal(await node.kill(), 0, node.log);
   } finally {
     await cluster.close();
   }

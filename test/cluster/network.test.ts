@@ -417,7 +417,7 @@ test("a cluster goes over to unicast and back, node by node", { skip }, async (t
   let written = 0;
   for (const mode of ["multicast", "unicast", "multicast"]) {
     for (const [index, host] of lab.hosts.entries()) {
-      await running[index]?.kill("SIGTERM");
+      await running[index]?.kill();
       const environment = {
         SESSIONCAST_GOSSIP_MODE: mode,
         SESSIONCAST_GOSSIP_PEERS: peers,

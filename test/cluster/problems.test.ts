@@ -65,7 +65,7 @@ const troubles: readonly Trouble[] = [
       };
       return cluster.add("three", environment, second.prefix).start();
     },
-    mend: ({ cluster }) => cluster.nodes.at(-1)?.kill("SIGTERM"),
+    mend: ({ cluster }) => cluster.nodes.at(-1)?.kill(),
   },
   {
     code: "multicast_lost",

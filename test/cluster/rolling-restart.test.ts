@@ -32,7 +32,7 @@ for (const nodes of [2, 3]) {
         await Promise.all(
           Array.from({ length: 100 }, () => writer?.create(`new-${written++}`, { index })),
         );
-        assert.equal(await node.kill("SIGTERM"), 0, node.log);
+        assert.equal(await node.kill(), 0, node.log);
         await node.launch();
       }
       await cluster.converged(sessions + written);
@@ -47,7 +47,7 @@ test("sidecars that are all restarted at once lose nothing", async () => {
   try {
     await Promise.all(
       cluster.nodes.map(async (node) => {
-        assert.equal(await node.kill("SIGTERM"), 0, node.log);
+        assert.equal(await node.kill(), 0, node.log);
         await node.launch();
       }),
     );
@@ -62,7 +62,7 @@ test("the last sidecar says how many sessions end with it", async () => {
   try {
     const node = await cluster.add("only").start();
     await (await node.client()).create("s", {});
-    assert.equal(await node.kill("SIGTERM"), 0);
+    assert.equal(await node.kill(), 0);
     assert.match(node.log, /warn sessions_left_behind sessions=1 remedy=/);
   } finally {
     await cluster.close();

@@ -70,7 +70,7 @@ test("no session id and no value is in what sidecars write, count and refuse", a
     await one.start();
     await one.kill("SIGSEGV");
     await eventually(() => two.log.includes(" peer_down "), "it is missed");
-    await two.kill("SIGTERM");
+    await two.kill();
     // A process may have ended before all that it wrote is read.
     const hasCrashed = /E_UNEXPECTED\)\nTypeError\n {4}at process/;
     await eventually(() => hasCrashed.test(one.log), "the crash is told");

@@ -73,7 +73,7 @@ test("monitoring sees stats and peers, and no session", async () => {
     assert.equal(local.refusals.verbForbidden, before + refused.length);
     assert.deepEqual((await client.get(id))?.attributes, { [secret]: secret });
 
-    assert.equal(await one.kill("SIGTERM"), 0, one.log);
+    assert.equal(await one.kill(), 0, one.log);
     assert.equal(existsSync(statsSocket) || existsSync(one.socket), false);
   } finally {
     await cluster.close();

@@ -61,7 +61,7 @@ for (const { name, settings, told } of mistakes) {
     const { stdout } = await runCommand(["stats", "--socket", one.socket]);
     assert.match(stdout, /; 1 warning:\n {2}datagrams from [\s\S]*\(datagrams_refused\)\n\n/);
 
-    await wrong.kill("SIGTERM");
+    await wrong.kill();
     const two = await cluster.add("two", right).start();
     for (const node of [one, two]) {
       await eventually(async () => {

@@ -189,8 +189,11 @@ export class SidecarProcess {
     this.#child?.kill(signal);
   }
 
-  /** Resolves with the exit code (null after a signal) when the process is gone. */
-  async kill(signal: NodeJS.Signals): Promise<number | null> {
+  /**
+   * Resolves with the exit code (null after a signal) when the process is gone. The default is an
+   * orderly stop that does not wait for apps, since tests keep their clients connected.
+   */
+  async kill(signal: NodeJS.Signals = "SIGINT"): Promise<number | null> {
     const child = this.#child;
     await this.#client?.close();
     this.#client = undefined;
