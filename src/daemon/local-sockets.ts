@@ -34,6 +34,12 @@ export async function openLocalSockets(
     readonly log: Log;
   },
 ): Promise<LocalSocketPaths> {
+  if (options.local.insecureDirectory) {
+    // This is no lasting warning: the mode of an emptyDir is fixed, so nobody could ever clear it.
+    const text =
+      "local.insecureDirectory: others may be able to put another socket in place of ours";
+    options.log.warn("insecure_directory", { text });
+  }
   try {
     return await open(sockets, options);
   } catch (error) {
@@ -99,10 +105,9 @@ export async function closeLocalSockets({ apps, stats, redis }: LocalSockets): P
   await Promise.all([apps?.close(), stats?.close(), redis?.close()]);
 }
 
-export function socketWarnings({ insecureDirectory }: Configuration["local"]): Warning[] {
-  if (!insecureDirectory) return [];
-  const text = "local.insecureDirectory: others may be able to put another socket in place of ours";
-  return [{ code: "insecure_directory", text }];
+/** No setting of the sockets causes a lasting warning. */
+export function socketWarnings(_local: Configuration["local"]): Warning[] {
+  return [];
 }
 
 /** What was removed and cannot be made again; open connections go on. */

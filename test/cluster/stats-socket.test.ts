@@ -92,7 +92,7 @@ test("a directory in which anybody could replace the socket stops the start", as
 
     const one = cluster.add("one", { SESSIONCAST_LOCAL_INSECURE_DIRECTORY: "true" });
     await one.start();
-    assert.match((await one.stats()).warnings.join("\n"), /local\.insecureDirectory/);
+    assert.doesNotMatch((await one.stats()).warnings.join("\n"), /local\.insecureDirectory/);
     assert.match(one.log, /local\.insecureDirectory/);
   } finally {
     await cluster.close();
