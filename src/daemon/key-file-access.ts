@@ -1,5 +1,5 @@
 import { accessSync, constants, realpathSync, type Stats } from "node:fs";
-import { dirname } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { OperatorError } from "../base/operator-error.ts";
 import { shellWord } from "../base/shell-word.ts";
 
@@ -14,6 +14,8 @@ export interface OpenedKeyFile {
   readonly found: Pick<Stats, "isFile" | "mode" | "uid">;
   /** Whether it lies where the service manager puts credentials; see `isCredential`. */
   readonly credential: boolean;
+  /** Set if the file is in a secret volume of Kubernetes; see `isInSecretVolume`. */
+  readonly secretVolume?: { readonly gid: number } | undefined;
 }
 
 /** Throws OperatorError: E_KEY_FILE (no file), E_KEY_MODE (not private). */
@@ -30,12 +32,15 @@ export function requirePrivate(file: OpenedKeyFile, accepts: (owner: number) => 
       `Give it to the user that runs the sidecar: chown ${userId()} ${shellWord(path)}`,
     );
   }
-  if ((found.mode & othersMask & ~maskOfList(file)) === 0) return;
+  if ((found.mode & othersMask & ~maskOfList(file) & ~maskOfPod(file)) === 0) return;
   const mode = (found.mode & 0o777).toString(8).padStart(4, "0");
+  const remedy = file.secretVolume
+    ? "Set defaultMode: 0440 on the volume and fsGroup on the pod"
+    : `Run chmod 600 ${shellWord(path)}`;
   throw new OperatorError(
     "E_KEY_MODE",
     `the key file ${path} is open to others than its owner (mode ${mode})`,
-    `Run chmod 600 ${shellWord(path)}, and change the keys if somebody may have read them`,
+    `${remedy}, and change the keys if somebody may have read them`,
   );
 }
 
@@ -45,6 +50,30 @@ export function requirePrivate(file: OpenedKeyFile, accepts: (owner: number) => 
  */
 function maskOfList({ found, credential }: OpenedKeyFile): number {
   return credential && found.uid === 0 ? groupRead : 0;
+}
+
+/**
+ * The files of a Kubernetes secret belong to root, so `fsGroup` is the only private way to let the
+ * sidecar read them. Only containers that mount the volume can use that group's permission.
+ */
+function maskOfPod({ found, secretVolume }: OpenedKeyFile): number {
+  if (secretVolume === undefined || found.uid !== 0) return 0;
+  return process.getgroups?.().includes(secretVolume.gid) ? groupRead : 0;
+}
+
+/**
+ * Recognises the layout of the kubelet: the files are in a directory "..<time>", to which the link
+ * "..data" beside it leads. A read-only mount would prove less: systemd's ProtectSystem= makes
+ * all of /etc one. `real` is the path of the file without links.
+ */
+export function isInSecretVolume(real: string): boolean {
+  const version = directoriesTo(real).findLast((directory) => basename(directory).startsWith(".."));
+  if (version === undefined) return false;
+  try {
+    return realpathSync(join(dirname(version), "..data")) === version;
+  } catch {
+    return false;
+  }
 }
 
 /**

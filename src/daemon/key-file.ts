@@ -22,6 +22,7 @@ import { shellWord } from "../base/shell-word.ts";
 import { limits } from "../protocol/limits.ts";
 import {
   isCredential,
+  isInSecretVolume,
   isTrusted,
   mayEdit,
   remedyOfDenied,
@@ -99,7 +100,8 @@ function readSecret(
   try {
     const found = fstatSync(descriptor);
     const credential = isCredential(real, credentialsDirectory);
-    requirePrivate({ path, found, credential }, accepts);
+    const secretVolume = isInSecretVolume(real) ? { gid: found.gid } : undefined;
+    requirePrivate({ path, found, credential, secretVolume }, accepts);
     return { path, real, text: readWhole(path, descriptor), found };
   } finally {
     closeSync(descriptor);
