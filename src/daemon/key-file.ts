@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import {
   closeSync,
   constants,
+  existsSync,
   fchmodSync,
   fchownSync,
   fstatSync,
@@ -30,6 +31,7 @@ import {
 } from "./key-file-access.ts";
 import { type Edited, newKeyFile } from "./key-file-edit.ts";
 import { type KeyFileContent, parseKeyFile } from "./key-file-text.ts";
+import { syncDirectory } from "./sync-directory.ts";
 import { readText } from "./text-file.ts";
 
 const ownMode = 0o600;
@@ -52,6 +54,7 @@ export function readKeyFile(path: string, credentialsDirectory?: string): KeyFil
  */
 export function createKeyFile(path: string): Edited {
   const made = newKeyFile();
+  const changed = directoriesChangedBy(resolve(path));
   try {
     makeWithMode(ownDirectoryMode, () => mkdirSync(dirname(resolve(path)), { recursive: true }));
   } catch (cause) {
@@ -59,10 +62,18 @@ export function createKeyFile(path: string): Edited {
   }
   try {
     writePrivate(path, made.text);
+    for (const directory of changed) syncDirectory(directory);
   } catch (cause) {
     throw codeOf(cause) === "EEXIST" ? exists(path, cause) : unwritable(path, cause);
   }
   return made;
+}
+
+/** The directories that get a new entry when this path is created with its missing parents. */
+function directoriesChangedBy(path: string): string[] {
+  const parent = dirname(path);
+  if (parent === path) return [];
+  return existsSync(parent) ? [parent] : [parent, ...directoriesChangedBy(parent)];
 }
 
 /**
@@ -165,6 +176,7 @@ function replaceFile(secret: Secret, text: string): void {
     unlinkSync(temporary);
     throw cause;
   }
+  syncDirectory(dirname(real));
 }
 
 /** What somebody else has put there meanwhile was not read, and would be lost. */

@@ -1,7 +1,9 @@
 import { open, rename, unlink } from "node:fs/promises";
+import { dirname } from "node:path";
 import type { InferredOptionTypes, Options } from "yargs";
 import { OperatorError } from "../../base/operator-error.ts";
 import type { StateStream } from "../../client/state-stream.ts";
+import { syncDirectory } from "../../daemon/sync-directory.ts";
 import { socketOption } from "../client-session.ts";
 import type { Command } from "../command.ts";
 import { count, formatSize } from "../format.ts";
@@ -81,6 +83,7 @@ async function writeFile(stream: StateStream, path: string): Promise<void> {
       await file.close();
     }
     await rename(part, path);
+    syncDirectory(dirname(path));
   } catch (error) {
     await unlink(part).catch(() => {});
     throw unwritable(path, error);

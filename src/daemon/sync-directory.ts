@@ -1,0 +1,17 @@
+import { closeSync, fsyncSync, openSync } from "node:fs";
+
+/** The directory may be written but not read, or its file system cannot sync directories. */
+const unsupported = new Set(["EACCES", "EPERM", "EINVAL", "ENOTSUP", "EISDIR", "EBADF"]);
+
+/** Makes a new or renamed entry survive a power cut, which syncing the file alone does not. */
+export function syncDirectory(path: string): void {
+  let descriptor: number | undefined;
+  try {
+    descriptor = openSync(path, "r");
+    fsyncSync(descriptor);
+  } catch (error) {
+    if (!unsupported.has((error as NodeJS.ErrnoException).code ?? "")) throw error;
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor);
+  }
+}
