@@ -1,4 +1,5 @@
 import { networkInterfaces } from "node:os";
+import { OperatorError } from "../base/operator-error.ts";
 import { isIpv6, parseAddress } from "../net/address.ts";
 import type { Driver, DriverOptions } from "../net/driver.ts";
 import {
@@ -6,10 +7,13 @@ import {
   chooseInterface,
   type Family,
   followInterface,
+  type Interfaces,
+  isIpv6Only,
   isLoopback,
 } from "../net/interface-choice.ts";
 import type { Configuration } from "./configuration.ts";
 import { guardNetwork } from "./network-guard.ts";
+import { isIpv4Address } from "./numeric-address.ts";
 import type { Warning } from "./warnings.ts";
 
 type Gossip = Configuration["gossip"];
@@ -17,7 +21,25 @@ type Sockets = Pick<Driver, "transport" | "networkTrouble">;
 
 /** The interface as configured; throws an OperatorError if there is none. */
 export function chooseUplink(gossip: Gossip): ChosenInterface {
-  return chooseInterface(gossip.interface, networkInterfaces(), familyOf(gossip));
+  const interfaces = networkInterfaces();
+  const family = familyOf(gossip, interfaces);
+  try {
+    return chooseInterface(gossip.interface, interfaces, family);
+  } catch (error) {
+    throw family === "IPv4" && isIpv6Only(gossip.interface, interfaces) ? lacksIpv4(gossip) : error;
+  }
+}
+
+function lacksIpv4(gossip: Gossip): OperatorError {
+  const [conflict, remedy] =
+    gossip.mode === "unicast"
+      ? ["gossip.peers has IPv4 addresses", "List names or IPv6 addresses in gossip.peers"]
+      : [
+          `gossip.group ${gossip.group} is IPv4`,
+          "Set gossip.group to an IPv6 group such as ff15::5343, or gossip.mode to unicast",
+        ];
+  const fact = `gossip.interface "${gossip.interface}" has only IPv6, and ${conflict}`;
+  return new OperatorError("E_INTERFACE", fact, remedy);
 }
 
 /** How the node is on the network, beginning on this interface. */
@@ -32,7 +54,9 @@ export function uplinkOptions(gossip: Gossip, chosen: ChosenInterface): DriverOp
     faultDropRate: gossip.faultDropRate,
     interfaces: networkInterfaces,
     follow: (used, interfaces) => {
-      const next = followInterface(used, gossip.interface, interfaces, familyOf(gossip));
+      // A node that loses its address for a while must stay in the family of its peers.
+      const family = isIpv6(chosen.address) ? "IPv6" : "IPv4";
+      const next = followInterface(used, gossip.interface, interfaces, family);
       // What may stay on this machine only does so also when its interface changes.
       guardNetwork(gossip, next);
       return next;
@@ -40,10 +64,19 @@ export function uplinkOptions(gossip: Gossip, chosen: ChosenInterface): DriverOp
   };
 }
 
-/** That of the group; without one, that of the interface as it is named. */
-export function familyOf(gossip: Gossip): Family {
-  const telling = gossip.mode === "unicast" ? gossip.interface : gossip.group;
-  return isIpv6(telling) ? "IPv6" : "IPv4";
+/**
+ * The address family with which a node starts: that of the multicast group, or else of the
+ * interface. IPv4 is preferred. It is required if peers are listed by IPv4 address, so that a host
+ * whose DHCP lease is late does not start where it can reach nobody.
+ */
+export function familyOf(
+  gossip: Pick<Gossip, "mode" | "group" | "interface" | "peers">,
+  interfaces: Interfaces = networkInterfaces(),
+): Family {
+  if (gossip.mode !== "unicast") return isIpv6(gossip.group) ? "IPv6" : "IPv4";
+  if (isIpv6(gossip.interface)) return "IPv6";
+  const needsIpv4 = gossip.peers.some((peer) => isIpv4Address(peer.replace(/:\d+$/, "")));
+  return !needsIpv4 && isIpv6Only(gossip.interface, interfaces) ? "IPv6" : "IPv4";
 }
 
 /** What keeps this node and its peers from reaching each other, as far as it can be seen here. */

@@ -87,6 +87,19 @@ export function followInterface(
   return next === undefined ? chooseInterface(setting, interfaces, family) : chosen(next);
 }
 
+/**
+ * Whether `auto` or the name of an interface leads to a network by IPv6 only. Link-local addresses
+ * do not count: every interface has one of IPv6, and some IPv6 pods get one of IPv4 for egress.
+ */
+export function isIpv6Only(setting: string, interfaces: Interfaces): boolean {
+  const has = (family: Family) =>
+    candidatesOf(interfaces, family).some(({ name, address, internal }) => {
+      const isMeant = setting === "auto" ? !internal : name === setting;
+      return isMeant && !isLinkLocal(address) && !address.startsWith("169.254.");
+    });
+  return has("IPv6") && !has("IPv4");
+}
+
 function chosen({ name, address, loopback }: Candidate): ChosenInterface {
   return { name, address, loopback };
 }

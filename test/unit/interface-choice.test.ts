@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { NetworkInterfaceInfo } from "node:os";
 import { test } from "node:test";
 import { OperatorError } from "../../src/base/operator-error.ts";
+import { familyOf } from "../../src/daemon/uplink.ts";
 import { chooseInterface, type Family } from "../../src/net/interface-choice.ts";
 
 function v4(address: string, internal = false): NetworkInterfaceInfo {
@@ -107,4 +108,16 @@ test("over IPv6 the loopback interface has its own address", () => {
   assert.deepEqual(chooseInterface("loopback", { eth0, lo }, "IPv6"), expected);
   assert.deepEqual(chooseInterface("0::1", { eth0, lo }, "IPv6"), expected);
   assert.deepEqual(chooseInterface("loopback", {}, "IPv6"), expected);
+});
+
+test("unicast takes IPv6 only where IPv4 leads nowhere", () => {
+  const gossip = { mode: "unicast", group: "239.1.1.1", interface: "auto", peers: [] } as const;
+  const pod = { lo, eth0: [v6("fe80::1"), v6("fd00::1")] };
+  assert.equal(familyOf(gossip, pod), "IPv6");
+  assert.equal(familyOf(gossip, { ...pod, v4if0: [v4("169.254.172.2")] }), "IPv6");
+  assert.equal(familyOf({ ...gossip, interface: "eth0" }, { ...pod, eth1 }), "IPv6");
+  assert.equal(familyOf(gossip, { ...pod, eth1 }), "IPv4");
+  assert.equal(familyOf(gossip, { lo, eth0: [v6("fe80::1")] }), "IPv4");
+  assert.equal(familyOf({ ...gossip, interface: "loopback" }, pod), "IPv4");
+  assert.equal(familyOf({ ...gossip, peers: ["10.0.0.2:1"] }, pod), "IPv4");
 });
