@@ -72,6 +72,14 @@ test("the memory of the unit fits the default of sessions.bytesMax", () => {
   assert.equal(room.stubsMax, stubsMax);
 });
 
+test("the unit leaves /proc/meminfo readable", () => {
+  assert.equal(settingOf(service, "ProcSubset"), "all");
+});
+
+test("a restart does not wait for apps to disconnect", () => {
+  assert.equal(settingOf(service, "RestartKillSignal"), "SIGINT");
+});
+
 test("a node that stops has the time that it may wait for its peers", () => {
   const [, seconds] = /^(\d+)s$/.exec(settingOf(service, "TimeoutStopSec")) ?? [];
   assert(Number(seconds) * 1_000 > schema["gossip.handoverMs"].default);
