@@ -1,5 +1,5 @@
 import type { Family, Sample } from "./open-metrics.ts";
-import { presentPeers } from "./present-peers.ts";
+import { isUp, memberKey, presentPeers, unreachableMembers } from "./present-peers.ts";
 import type { Report } from "./problems.ts";
 import { type Fields, numberOf, recordOf } from "./report-fields.ts";
 
@@ -125,18 +125,22 @@ function ofProcess({ cpuMicros, eventLoopDelayMs, datagrams }: Fields): Family[]
 
 function ofPeers(stats: Fields): Family[] {
   // A series may appear only once, and a node that starts again and again has several entries.
-  const peers = new Map(presentPeers(stats).map((peer) => [`${peer.node} ${peer.address}`, peer]));
+  const peers = new Map(presentPeers(stats).map((peer) => [memberKey(peer), peer]));
+  const unreachable = [...(unreachableMembers(stats)?.values() ?? [])];
+  const labelsOf = ({ node, address }: Fields) => ({
+    peer: String(node),
+    address: String(address),
+  });
   const each = (name: string, help: string, measure: (peer: Fields) => number) => {
     const samples = [...peers.values()].map((peer) => {
-      const labels = { peer: String(peer.node), address: String(peer.address) };
-      return { labels, value: measure(peer) };
+      return { labels: labelsOf(peer), value: measure(peer) };
     });
     return gauge(`peer_${name}`, help, samples);
   };
   return [
     each("up", "Whether this node hears the peer.", ({ state }) => (state === "up" ? 1 : 0)),
-    each("multicast", "Whether the peer's multicast arrives here.", ({ multicast }) => {
-      return multicast === false ? 0 : 1;
+    each("multicast", "Whether the peer's multicast arrives here.", (peer) => {
+      return isUp(peer) && peer.multicast === true ? 1 : 0;
     }),
     each("missed_ratio", "Share of what this node sent lately that the peer missed.", (peer) => {
       return numberOf(peer.missedShare);
@@ -144,5 +148,10 @@ function ofPeers(stats: Fields): Family[] {
     each("sessions_equal", "Whether the peer has the same sessions at this moment.", (peer) => {
       return peer.digest === stats.digest ? 1 : 0;
     }),
+    gauge(
+      "member_unreachable",
+      "1 for each member of the cluster that this node cannot reach.",
+      unreachable.map((member) => ({ labels: labelsOf(member), value: 1 })),
+    ),
   ];
 }

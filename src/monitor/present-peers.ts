@@ -13,3 +13,14 @@ export function presentPeers(stats: Fields): readonly Fields[] {
 export function isUp({ state }: Fields): boolean {
   return state === "up";
 }
+
+/** Identifies a node across `peers` and `unreachable`; a new pod may reuse a name or an address. */
+export function memberKey({ node, address }: Fields): string {
+  return `${node} ${address}`;
+}
+
+/** The unreachable members by `memberKey`, or undefined if the sidecar is too old to list them. */
+export function unreachableMembers({ unreachable }: Fields): Map<string, Fields> | undefined {
+  if (!Array.isArray(unreachable)) return undefined;
+  return new Map(unreachable.map(recordOf).map((member) => [memberKey(member), member]));
+}

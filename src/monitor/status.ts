@@ -1,5 +1,5 @@
 import type { Charts } from "./history.ts";
-import { isUp, presentPeers } from "./present-peers.ts";
+import { isUp, memberKey, presentPeers, unreachableMembers } from "./present-peers.ts";
 import type { Problem, Report } from "./problems.ts";
 import { type Fields, numberOf, recordOf } from "./report-fields.ts";
 
@@ -30,6 +30,9 @@ interface Link {
   readonly name: string;
   readonly address: string;
   readonly state: string;
+  /** Whether the node misses this member. Older sidecars do not say. */
+  readonly isUnreachable?: boolean;
+  /** 0 for a member that is not in the node's peer table. */
   readonly lastHeardMs: number;
   readonly isHeardBy: Way;
   readonly hearsBy: Way;
@@ -58,8 +61,20 @@ export function statusOf(
     clients: numberOf(recordOf(stats.local).clients),
     residentBytes: numberOf(recordOf(stats.memory).residentBytes),
   };
-  const peers = presentPeers(stats).map((peer) => linkOf(peer, stats));
-  return { node, problems, peers, charts, everyMs };
+  return { node, problems, peers: linksOf(stats), charts, everyMs };
+}
+
+function linksOf(stats: Fields): Link[] {
+  const peers = presentPeers(stats);
+  const unreachable = unreachableMembers(stats);
+  if (unreachable === undefined) return peers.map((peer) => linkOf(peer, stats));
+  const known = new Set(peers.map(memberKey));
+  const unmet = [...unreachable.values()]
+    .filter((member) => !known.has(memberKey(member)))
+    .map((member) => ({ ...member, state: "down" }));
+  return [...unmet, ...peers].map((peer) => {
+    return { ...linkOf(peer, stats), isUnreachable: unreachable.has(memberKey(peer)) };
+  });
 }
 
 function linkOf(peer: Fields, { paths }: Fields): Link {

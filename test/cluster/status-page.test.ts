@@ -37,7 +37,7 @@ test("the page shows a killed node", { skip }, async (t) => {
   assert.match(await page.locator("#problems").innerText(), /no_key/);
   await two.kill("SIGKILL");
   await page.getByText(/^silent for/).waitFor();
-  assert.match(await page.locator("#figures").innerText(), /Nodes\s+1 of 2/);
+  await page.locator("#figures").getByText("1 of 2", { exact: true }).waitFor();
 });
 
 const markup = '<img src=x onerror="document.title=1"><b>';
@@ -56,4 +56,30 @@ test("foreign texts stay texts, and 50 nodes fit a phone", { skip }, async (t) =
     .locator("html")
     .evaluate((html) => ({ scrollWidth: html.scrollWidth }));
   assert.ok(scrollWidth <= 360, `${scrollWidth} px wide`);
+});
+
+test("pods have whole names and plain states, and only unreachable ones alarm", {
+  skip,
+}, async (t) => {
+  const pod = (end: string, state: string) => {
+    const node = `storefront-checkout-production-6c9f7d8b54-${end}`;
+    return { node, address: `${end}:1`, state, phase: "ready" };
+  };
+  const peers = [pod("aaaaa", "up"), pod("bbbbb", "down")];
+  const unreachable: object[] = [];
+  const page = await pageOf(t, () => ({ peers, unreachable, paths: { mode: "unicast" } }), 360);
+  const cut = await page
+    .locator("#peers strong")
+    .evaluateAll((names) => names.filter((name) => name.scrollWidth > name.clientWidth).length);
+  assert.equal(cut, 0);
+  assert.match(await page.locator("#peers").innerText(), /aaaaa\s+connected.*bbbbb\s+gone/s);
+  assert.equal(await page.locator("#verdict").innerText(), "All is well");
+  assert.equal(await page.locator(".critical:not(#charts *), .warning").count(), 0);
+  assert.match(await page.locator("#figures").innerText(), /Nodes\s+2 of 2/);
+
+  unreachable.push(pod("bbbbb", "down"), pod("ccccc", "down"));
+  await page.getByText("ccccc").waitFor();
+  const alarms = await page.locator("#peers .critical").allInnerTexts();
+  assert.deepEqual(alarms, ["unreachable", "unreachable"]);
+  assert.match(await page.locator("#figures").innerText(), /Nodes\s+2 of 4/);
 });

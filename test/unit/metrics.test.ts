@@ -57,6 +57,59 @@ test("each series appears once, whatever names peers have", () => {
   assert.equal(new Set(series).size, series.length, text);
 });
 
+function samplesOf(name: string, stats: Record<string, unknown>) {
+  return metricsOf({ stats, problems: [] }).find((family) => family.name === name)?.samples;
+}
+
+test("multicast arrives only from a live peer in multicast mode", () => {
+  const peers = [
+    { node: "a", state: "down" },
+    { node: "b", state: "down", multicast: true },
+    { node: "c", state: "up" },
+    { node: "d", state: "up", multicast: false },
+    { node: "e", state: "up", multicast: true },
+  ];
+  const values = samplesOf("sessioncast_peer_multicast", { peers })?.map(({ value }) => value);
+  assert.deepEqual(values, [0, 0, 0, 0, 1]);
+});
+
+test("each unreachable member is one series, also if it never was a peer", () => {
+  const member = { node: "b", address: "10.0.0.2:1" };
+  assert.deepEqual(samplesOf("sessioncast_member_unreachable", { unreachable: [member, member] }), [
+    { labels: { peer: "b", address: member.address }, value: 1 },
+  ]);
+  assert.deepEqual(samplesOf("sessioncast_member_unreachable", {}), []);
+});
+
+test("each rate of the dashboard spans four scrapes at the default interval of a minute", () => {
+  const dashboard = JSON.parse(readFileSync(join(config, "grafana-dashboard.json"), "utf8"));
+  const rates = textsUnder("expr", dashboard).filter((expr) => expr.includes("rate("));
+  assert(rates.length > 0);
+  for (const expr of rates) assert(Number(/\[(\d+)m\]/.exec(expr)?.[1]) >= 4, expr);
+});
+
+test("a replaced pod raises no alarm, although it stays a peer that is down", { skip }, (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "sessioncast-rules-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const series = {
+    'sessioncast_peer_up{peer="old"}': "1 0+0x30",
+    'sessioncast_member_unreachable{peer="old"}': "_ 1 stale",
+    'sessioncast_warning{code="members_unreachable",severity="critical"}': "_ 1 stale",
+    'sessioncast_ready{instance="old"}': "1 0 stale",
+    'up{job="sessioncast",instance="old"}': "1 1 0 stale",
+  };
+  const expr = 'count_over_time(ALERTS{alertstate="firing"}[30m])';
+  const replaced = {
+    interval: "1m",
+    input_series: Object.entries(series).map(([series, values]) => ({ series, values })),
+    promql_expr_test: [{ expr, eval_time: "30m", exp_samples: [] }],
+  };
+  const file = join(directory, "test.json");
+  const rules = join(config, "prometheus-alerts.yaml");
+  writeFileSync(file, JSON.stringify({ rule_files: [rules], tests: [replaced] }));
+  assert.equal(promtool(["test", "rules", file]), "");
+});
+
 /** Rules for a while in which something is wrong, and what Prometheus has to say then. */
 const alarms = [
   ["sessioncast_up", "1 0 0 0 0", "SessioncastDown", "3m", "critical"],
