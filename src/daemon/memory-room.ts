@@ -47,11 +47,12 @@ export function memoryRoom(
   { heapBytes, totalBytes }: ProcessMemory,
   { stubsMax }: Pick<Configuration["sessions"], "stubsMax">,
 ): MemoryRoom {
-  const heap = Math.min(heapBytes, limits.heapBytesMax);
+  const heap = Math.min(heapBytes, limits.heapBytesMax, heapBudget(totalBytes));
   const tracked = Math.floor((heap - limits.heapBytesMin) / limits.trackedBytes);
   const outside = totalBytes - heap - limits.memoryOutsideHeapBytes;
   // Stubs are worth less than the sessions that there would be room for instead.
-  const stubs = Math.max(limits.stubsMaxMin, Math.floor(outside / 3 / limits.stubBytes));
+  const shared = outside - limits.storeBytesBeforeStubs;
+  const stubs = Math.max(limits.stubsMaxMin, Math.floor(shared / 3 / limits.stubBytes));
   const stubsRoom = Math.min(stubsMax, stubs);
   const storeBytes = outside - stubsRoom * limits.stubBytes;
   return {
@@ -59,6 +60,15 @@ export function memoryRoom(
     stubsMax: stubsRoom,
     trackedMax: Math.min(limits.trackedMax, Math.max(limits.trackedMaxMin, tracked)),
   };
+}
+
+/**
+ * V8's limit says little about a small container: it is 259 MiB in one of 256 MiB. The heap stays
+ * far below that while few copies are tracked, so it gets what it needs there, and half of any
+ * further memory.
+ */
+function heapBudget(totalBytes: number): number {
+  return limits.smallHeapBytes + Math.max(0, totalBytes - limits.smallContainerBytes) / 2;
 }
 
 const mebi = 1_048_576;

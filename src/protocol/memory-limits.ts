@@ -8,6 +8,12 @@ export const memoryLimits = {
   heapBytesMin: 134_217_728,
   /** ...and an entry of those lists. */
   trackedBytes: 120,
+  /** In a container of up to this size, V8 keeps its young generation small... */
+  smallContainerBytes: 268_435_456,
+  /** ...and the heap of a busy sidecar stays below this, garbage included. */
+  smallHeapBytes: 58_720_256,
+  /** The store gets this much memory before stubs get a share. */
+  storeBytesBeforeStubs: 58_720_256,
   /** The memory of a stub, with the larger table to which a growing one is copied. */
   stubBytes: 48,
   /** Lower bounds, however little memory there is. */

@@ -62,3 +62,9 @@ test("the smallest container has some room", () => {
   const { storeBytesMin, stubsMaxMin, trackedMaxMin } = limits;
   assert.deepEqual([storeBytes, stubsMax, trackedMax], [storeBytesMin, stubsMaxMin, trackedMaxMin]);
 });
+
+test("a container of 256 MiB has room for 64 MiB of sessions and their tombstones", () => {
+  // Node's default limit for the heap is larger than such a container.
+  const { storeBytes } = given(259, 256).room;
+  assert(storeBytes >= 72 * mebi, `${storeBytes / mebi} MiB`);
+});
