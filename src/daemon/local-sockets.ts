@@ -105,11 +105,6 @@ export async function closeLocalSockets({ apps, stats, redis }: LocalSockets): P
   await Promise.all([apps?.close(), stats?.close(), redis?.close()]);
 }
 
-/** No setting of the sockets causes a lasting warning. */
-export function socketWarnings(_local: Configuration["local"]): Warning[] {
-  return [];
-}
-
 /** What was removed and cannot be made again; open connections go on. */
 export function lostSocketWarnings({ apps, stats, redis }: LocalSockets): Warning[] {
   const warnings: Warning[] = [];

@@ -21,7 +21,6 @@ import {
   type LocalSockets,
   lostSocketWarnings,
   openLocalSockets,
-  socketWarnings,
 } from "./local-sockets.ts";
 import type { Log } from "./log.ts";
 import { boundMemory, memoryRoom, processMemory } from "./memory-room.ts";
@@ -120,7 +119,7 @@ export async function startSidecar(options: {
     throw error;
   });
   warnings.watch(() => [...ofNetwork, ...faultWarnings(configuration)]);
-  warnings.watch(() => [...socketWarnings(local), ...lostSocketWarnings(sockets)]);
+  warnings.watch(() => lostSocketWarnings(sockets));
   warnings.watch(() => [...clientWarnings(sockets), ...(disk?.look() ?? [])]);
   watchConditions(warnings, driver, node, configuration);
   for (const condition of conditions) warnings.watch(condition);
