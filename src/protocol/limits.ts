@@ -273,11 +273,13 @@ export const limits = {
   membersRetryMs: 25,
   /** ...up to this one, after which a peer that lists unmet members is also asked again. */
   membersAgainMs: 1_000,
+  /** When a peer is asked again about an unmet member that it does not reach either. */
+  membersWatchMs: 15_000,
   /** How often a node asks some peer for its members while nothing changes. */
   membersEveryMs: 30_000,
   membersPerFrameMax: 128,
-  /** An unmet member is forgotten when no peer has listed it for this long. */
-  rumourMs: 4_000,
+  /** An unmet member is forgotten when no list has named it this long after one was due. */
+  rumourGraceMs: 3_000,
   /** The longest address: IPv6 with a zone and a port. */
   addressBytesMax: 69,
 

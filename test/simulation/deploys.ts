@@ -80,7 +80,7 @@ export class Deploys {
       else this.#roll(kind === "surge one" ? 1 : Number.POSITIVE_INFINITY);
     }
     this.#until(() => this.#cluster.live.length === this.#ready.length, "leaving-ends");
-    this.#pass(limits.rumourMs);
+    this.#pass(limits.downAfterMs + limits.membersAgainMs);
     this.#visitors.checkAll(this.#ready, this.#cluster.nowMs);
   }
 

@@ -233,7 +233,7 @@ test("both sides of a partition, and new nodes, name the other side until it lea
     for (const pod of near) assert.match(warnings(pod), /^members_unreachable: node-2 [^\n]*$/);
   }
   pods.publish(...near);
-  pods.advance(limits.seedWatchMs + limits.rumourMs + 1_000);
+  pods.advance(limits.seedWatchMs + limits.membersWatchMs + limits.rumourGraceMs);
   assert.deepEqual(near.map(warnings), ["", "", ""]);
 });
 

@@ -71,6 +71,8 @@ const roomy = { count: 1_000_000, bytes: 1 << 28, tombstones: 100_000, stubs: 10
 const idleMsDefault = 1_800_000;
 /** How long a node that is told to stop waits for an heir at most. */
 export const handoverMs = 20_000;
+/** How long a node waits for members that may exist. Most runs are shorter than the default. */
+const discoveryMs = 3_000;
 const keyOf = (fill: number) => Buffer.alloc(keyBytes, fill);
 const [secret, first, second] = [keyOf(1), keyOf(2), keyOf(3)];
 const rings = {
@@ -91,6 +93,8 @@ export class SimNode implements Outbox {
   #moves = 0;
   #timerAtMs = Number.POSITIVE_INFINITY;
   #rotated = false;
+  /** The members that its disk names. */
+  #survivors: readonly string[] = [];
   /** Told to stop it first waits for somebody who has everything. */
   #end: "handing over" | "leaving" | undefined;
   bytesSent = 0;
@@ -237,6 +241,8 @@ export class SimNode implements Outbox {
         mode: this.#isUnicast ? "unicast" : "multicast",
         rateBytesPerSecondMax: this.#rateMax,
         handoverMs,
+        discoveryMs,
+        seeds: options.paths.seeds ? ["all"] : [],
       },
       deltaCodec,
       this,
@@ -271,6 +277,7 @@ export class SimNode implements Outbox {
     trace.note(nowMs, "start", this.index, boot);
     this.#world.onStart(this);
     this.disk?.start(this.#life);
+    replica.evidence.recall(this.#survivors);
     replica.start(this.now);
     this.resolveSeeds();
     this.wake();
@@ -282,7 +289,7 @@ export class SimNode implements Outbox {
     if (!options.paths.seeds) return;
     // As the driver: a node does not greet itself.
     const others = nodes.filter((node) => node !== this).map(({ address }) => address);
-    this.#life?.replica.greeter.setSeeds(others, this.now.monotonicMs);
+    this.#life?.replica.discovery.resolved("all", others, this.now.monotonicMs);
   }
 
   /** Its interface gets another address; the sockets are open there at once. */
@@ -344,6 +351,7 @@ export class SimNode implements Outbox {
 
   #stop(): void {
     if (this.#life !== undefined) this.#world.onEnd(this.#life.boot);
+    if (this.disk && this.#life) this.#survivors = this.#life.replica.evidence.membersToRecall();
     this.disk?.stop();
     this.#life = undefined;
     this.#end = undefined;

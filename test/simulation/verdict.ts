@@ -281,7 +281,7 @@ export function checkIdleTraffic(
 ): void {
   const forSeals = demands.options.seal === null ? 0 : idleSealBytesPerSecondAndWay;
   const perWay = idleBytesPerSecondAndWay + forSeals;
-  const away = demands.nodes.filter(({ serving }) => !serving).length;
+  const away = demands.nodes.filter(({ serving, foreign }) => !serving || foreign).length;
   const forSeeds = demands.options.paths.seeds ? away * idleBytesPerSecondAndSeedAway : 0;
   for (const node of correctNodes(demands.nodes)) {
     const then = before.get(node);

@@ -12,6 +12,8 @@ import type { Seeds } from "./seeds.ts";
 /** A member that a peer has listed, and that is not up here. */
 interface Rumour {
   readonly member: Member;
+  /** The one peer that is asked again about it. */
+  readonly source: Peer;
   /** When a peer first listed it, and when last. */
   readonly firstMs: number;
   readonly lastMs: number;
@@ -78,25 +80,32 @@ export class Discovery {
     return isChanging ? limits.seedWatchMs : limits.seedResolveEveryMs;
   }
 
-  /** Takes members that a peer has listed. Returns whether any of them is not up here. */
-  learn(members: readonly Member[], nowMs: number): boolean {
-    const strangers = members.filter((member) => this.#isStranger(member));
-    for (const member of strangers) {
+  /** Takes members that a peer has listed. Returns after what time to ask it again about them. */
+  learn(source: Peer, members: readonly Member[], nowMs: number): number {
+    let againMs = Number.POSITIVE_INFINITY;
+    for (const member of members.filter((listed) => this.#isStranger(listed))) {
       const known = this.#rumours.get(member.boot);
-      if (known !== undefined || this.#rumours.size < limits.peersMax) {
-        this.#rumours.set(member.boot, { member, firstMs: known?.firstMs ?? nowMs, lastMs: nowMs });
-      } else this.#counters.membership.rumoursDropped += 1;
+      if (known === undefined && this.#rumours.size >= limits.peersMax) {
+        this.#counters.membership.rumoursDropped += 1;
+      } else if (known === undefined || known.source === source || member.isReachable) {
+        const firstMs = known?.firstMs ?? nowMs;
+        this.#rumours.set(member.boot, { member, source, firstMs, lastMs: nowMs });
+        againMs = Math.min(againMs, refreshMsOf(member));
+      }
     }
-    if (strangers.length > 0) this.#greetAll(nowMs);
-    return strangers.length > 0;
+    if (againMs < Number.POSITIVE_INFINITY) this.#greetAll(nowMs);
+    return againMs;
   }
 
   tick(nowMs: number): void {
     const { size } = this.#rumours;
     if (size === 0) return;
-    for (const [boot, { member, lastMs }] of this.#rumours) {
-      if (nowMs >= lastMs + limits.rumourMs || !this.#isStranger(member))
-        this.#rumours.delete(boot);
+    for (const [boot, { member, source, lastMs }] of this.#rumours) {
+      const isExpired = nowMs >= lastMs + refreshMsOf(member) + limits.rumourGraceMs;
+      if (isExpired || !this.#isStranger(member)) this.#rumours.delete(boot);
+      // The rumour has only lost its source, and another peer may confirm it.
+      if (!isExpired || source.state === "up") continue;
+      for (const { listRequest } of this.#peers.up()) listRequest.dueMs = nowMs;
     }
     if (this.#rumours.size < size) this.#greetAll(nowMs);
   }
@@ -161,7 +170,12 @@ export class Discovery {
   }
 
   #greetAll(nowMs: number): void {
-    const rumoured = [...this.#rumours.values()].map(({ member }) => member.address);
+    const rumoured = this.unmet().map(({ member }) => member.address);
     this.#greeter.setSeeds([...rumoured, ...this.seeds.listed.keys()], nowMs);
   }
+}
+
+/** A dead member is listed for up to an hour, which must not cost an idle cluster much. */
+function refreshMsOf({ isReachable }: Member): number {
+  return isReachable ? limits.membersAgainMs : limits.membersWatchMs;
 }

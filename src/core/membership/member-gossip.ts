@@ -72,17 +72,19 @@ export class MemberGossip {
     request.retryMs = limits.membersRetryMs;
     request.isSearching = isSearching;
     const local = members.map((member) => onLinkOf(peer, member));
-    if (this.#discovery.learn(local, nowMs)) request.hasStrangers = true;
+    request.againMs = Math.min(request.againMs, this.#discovery.learn(peer, local, nowMs));
     const last = members.at(-1)?.boot ?? listStart;
     if (more && last > request.after) {
       request.after = last;
       request.dueMs = nowMs;
       return true;
     }
-    const calmMs = limits.membersEveryMs * [...this.#peers.up()].length;
-    request.dueMs = nowMs + (request.hasStrangers || isSearching ? limits.membersAgainMs : calmMs);
+    // Jitter keeps a node from asking all peers at once, which it has met at once.
+    const calmMs =
+      limits.membersEveryMs * (1 + 2 * this.#prng.fraction() * [...this.#peers.up()].length);
+    request.dueMs = nowMs + Math.min(request.againMs, isSearching ? limits.membersAgainMs : calmMs);
     request.after = listStart;
-    request.hasStrangers = false;
+    request.againMs = Number.POSITIVE_INFINITY;
     request.isAnswered = true;
     return true;
   }
