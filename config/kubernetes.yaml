@@ -1,0 +1,159 @@
+# An app with a sidecar in each pod, for Kubernetes 1.30 or later. Put in the names of your two
+# images, and make the secret first. KUBERNETES.md beside this file explains both.
+
+# The name by which sidecars find each other.
+apiVersion: v1
+kind: Service
+metadata:
+  name: shop-sessioncast
+spec:
+  clusterIP: None
+  # A sidecar has to find its peers before it can become ready, and while it stops.
+  publishNotReadyAddresses: true
+  ipFamilyPolicy: PreferDualStack
+  selector: { app: shop }
+  ports:
+    - { name: gossip, port: 45883, protocol: UDP }
+---
+# The name by which requests reach the app, in ready pods only.
+apiVersion: v1
+kind: Service
+metadata:
+  name: shop
+spec:
+  selector: { app: shop }
+  ports:
+    - { name: http, port: 80, targetPort: http }
+---
+# Sessions are only in the memory of the pods, so evictions must not take all pods at once.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: shop
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app: shop }
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: shop
+spec:
+  replicas: 3
+  strategy:
+    type: RollingUpdate
+    # An old pod stops only when a new one has all sessions.
+    rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }
+  selector:
+    matchLabels: { app: shop }
+  template:
+    metadata:
+      labels: { app: shop }
+    spec:
+      # 5 s of preStop, 4 s for the app to end, 15 s for the handover, and 6 s to leave the cluster.
+      terminationGracePeriodSeconds: 30
+      # A Service named sessioncast would add SESSIONCAST_ variables, which the sidecar refuses.
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        # Through this group the sidecar may read the key, and the app may use the socket.
+        fsGroup: 1000
+        seccompProfile: { type: RuntimeDefault }
+      # The loss of one machine should not take all copies of the sessions.
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: { app: shop }
+          matchLabelKeys: [pod-template-hash]
+      initContainers:
+        - name: sessioncast
+          image: registry.example/sessioncast:1
+          # This makes it a native sidecar, which starts before the app and stops after it.
+          restartPolicy: Always
+          args: [start]
+          # Settings are variables, so that probes and `kubectl exec` have them, too.
+          env:
+            - { name: SESSIONCAST_CLUSTER, value: shop }
+            - { name: SESSIONCAST_SOCKET, value: /run/sessioncast/sessioncast.sock }
+            # Every user may write to an emptyDir, but only these two containers mount it.
+            - { name: SESSIONCAST_LOCAL_INSECURE_DIRECTORY, value: "true" }
+            - { name: SESSIONCAST_GOSSIP_MODE, value: unicast }
+            - { name: SESSIONCAST_GOSSIP_PEERS, value: shop-sessioncast }
+            - { name: SESSIONCAST_GOSSIP_INTERFACE, value: auto }
+            - { name: SESSIONCAST_GOSSIP_KEY_FILE, value: /run/secrets/sessioncast/key }
+            # This is the usual net.core.rmem_max, which a pod cannot raise.
+            - { name: SESSIONCAST_GOSSIP_RECEIVE_BUFFER_BYTES, value: "212992" }
+            # Both count from the sidecar's SIGTERM, and have to fit the grace period.
+            - { name: SESSIONCAST_GOSSIP_HANDOVER_MS, value: 15s }
+            - { name: SESSIONCAST_LOCAL_LINGER_MS, value: 15s }
+            - { name: SESSIONCAST_SESSIONS_BYTES_MAX, value: 128MiB }
+          ports:
+            - { name: gossip, containerPort: 45883, protocol: UDP }
+          # The app starts when this passes. It has to outlast gossip.discoveryMs and the join.
+          startupProbe:
+            exec: { command: [sessioncast, health, --ready] }
+            periodSeconds: 1
+            timeoutSeconds: 5
+            failureThreshold: 300
+          readinessProbe:
+            exec: { command: [sessioncast, health, --ready] }
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 2
+          # A restart costs this pod's copy of the sessions, so this probe is patient.
+          livenessProbe:
+            exec: { command: [sessioncast, health] }
+            periodSeconds: 20
+            timeoutSeconds: 10
+            failureThreshold: 3
+          # Probes and commands are Node processes that count against the same limit.
+          # A CPU limit would stall the sidecar, and with it each request of the app.
+          resources:
+            requests: { cpu: 100m, memory: 512Mi }
+            limits: { memory: 512Mi }
+          securityContext:
+            runAsUser: 1000
+            runAsGroup: 1000
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: socket, mountPath: /run/sessioncast }
+            - { name: key, mountPath: /run/secrets/sessioncast, readOnly: true }
+      containers:
+        # Your app. On SIGTERM it has to finish its requests and exit.
+        - name: app
+          image: registry.example/shop:1
+          env:
+            - { name: SESSIONCAST_SOCKET, value: /run/sessioncast/sessioncast.sock }
+          ports:
+            - { name: http, containerPort: 3000 }
+          readinessProbe:
+            tcpSocket: { port: http }
+            periodSeconds: 2
+          lifecycle:
+            # Load balancers still send requests for a moment after the pod was deleted.
+            preStop:
+              sleep: { seconds: 5 }
+          resources:
+            requests: { cpu: 100m, memory: 128Mi }
+          securityContext:
+            # Any user but root will do.
+            runAsUser: 1001
+            runAsGroup: 1001
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: socket, mountPath: /run/sessioncast }
+      volumes:
+        - name: socket
+          emptyDir: {}
+        - name: key
+          secret:
+            secretName: shop-sessioncast
+            # This is 0440. Versions of YAML disagree on how to write an octal number.
+            defaultMode: 288
