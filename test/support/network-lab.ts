@@ -47,7 +47,7 @@ const acceptAddresses = "echo 0 > /proc/sys/net/ipv6/conf/default/accept_dad";
  * or changed on the machine's own network. Faults are rules of nftables on what arrives at a host.
  */
 export class NetworkLab {
-  readonly hosts: readonly LabHost[];
+  readonly hosts: LabHost[] = [];
   readonly #name: string;
 
   constructor(hosts: number) {
@@ -55,25 +55,31 @@ export class NetworkLab {
     labs += 1;
     this.#name = `scl${process.pid}n${labs}`;
     const bridge = `${this.#name}b`;
-    this.hosts = Array.from({ length: hosts }, (_, index) => {
-      const namespace = `${this.#name}h${index}`;
-      return {
-        namespace,
-        interface: "eth0",
-        address: `198.18.83.${index + 1}`,
-        address6: `fd00:5343::${index + 1}`,
-        prefix: ["ip", "netns", "exec", namespace],
-      };
-    });
     try {
       ip("netns", "add", bridge);
       ip("-n", bridge, "link", "add", "br0", "type", "bridge", "mcast_snooping", "0");
       ip("-n", bridge, "link", "set", "br0", "up");
-      for (const host of this.hosts) this.#add(host);
+      while (this.hosts.length < hosts) this.addHost();
     } catch (error) {
       this.remove();
       throw error;
     }
+  }
+
+  /** Adds a host with addresses that no host of this lab has had before. */
+  addHost(): LabHost {
+    const index = this.hosts.length;
+    const namespace = `${this.#name}h${index}`;
+    const host = {
+      namespace,
+      interface: "eth0",
+      address: `198.18.83.${index + 1}`,
+      address6: `fd00:5343::${index + 1}`,
+      prefix: ["ip", "netns", "exec", namespace],
+    };
+    this.hosts.push(host);
+    this.#add(host);
+    return host;
   }
 
   /** This share of what arrives is lost, at every host. */
@@ -96,6 +102,11 @@ export class NetworkLab {
   /** A firewall that lets in what is sent to this UDP port, and no answers to others. */
   admitOnly(port: number, host: LabHost): void {
     this.#drop(host, `udp dport != ${port} drop`);
+  }
+
+  /** Drops datagrams to this UDP port of the host, so that senders get no refusal. */
+  block(port: number, host: LabHost): void {
+    this.#drop(host, `udp dport ${port} drop`);
   }
 
   /** Packets of more octets are lost on their way to this host and from it, and nobody is told. */

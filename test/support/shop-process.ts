@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
-import { request as httpRequest, type IncomingHttpHeaders } from "node:http";
+import { request as httpRequest, type IncomingHttpHeaders, type RequestOptions } from "node:http";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 
@@ -54,6 +54,12 @@ export interface Page {
   readonly cart: string[] | null;
 }
 
+export interface Site {
+  readonly origin: string;
+  /** A Unix socket to connect to instead, which reaches an app in another network namespace. */
+  readonly socketPath?: string;
+}
+
 interface Answer {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
@@ -75,18 +81,19 @@ export class Browser {
     return [...this.#cookies].map(([name, value]) => `${name}=${value}`).join("; ");
   }
 
-  async get(site: { readonly origin: string }): Promise<Page> {
+  async get(site: Site): Promise<Page> {
     return (await this.#succeed(site, "GET", "/")) as Page;
   }
 
-  post(site: { readonly origin: string }, path: string): Promise<unknown> {
+  post(site: Site, path: string): Promise<unknown> {
     return this.#succeed(site, "POST", path);
   }
 
   /** Whatever the status of the answer is. */
-  async send(site: { readonly origin: string }, method: string, path: string): Promise<Answer> {
+  async send(site: Site, method: string, path: string): Promise<Answer> {
     const headers = this.cookie === "" ? {} : { cookie: this.cookie };
-    const answer = await visit(site.origin, method, path, headers, this.#localAddress);
+    const route = { localAddress: this.#localAddress, socketPath: site.socketPath };
+    const answer = await visit(site.origin, method, path, headers, route);
     for (const set of answer.headers["set-cookie"] ?? []) {
       const [name = "", value = ""] = (set.split(";")[0] ?? "").split(/=(.*)/s);
       this.#cookies.set(name, value);
@@ -94,7 +101,7 @@ export class Browser {
     return answer;
   }
 
-  async #succeed(site: { readonly origin: string }, method: string, path: string) {
+  async #succeed(site: Site, method: string, path: string) {
     const { status, body } = await this.send(site, method, path);
     if (body === undefined) throw new Error(`${method} ${path} broke off`);
     assert.equal(status, 200, `${method} ${path}: ${JSON.stringify(body)}`);
@@ -108,9 +115,9 @@ export async function visit(
   method: string,
   path: string,
   headers: Record<string, string> = {},
-  localAddress?: string,
+  route: Pick<RequestOptions, "localAddress" | "socketPath"> = {},
 ): Promise<Answer> {
-  const request = httpRequest(origin + path, { method, headers, localAddress, agent: false });
+  const request = httpRequest(origin + path, { method, headers, ...route, agent: false });
   request.end();
   const [response] = await once(request, "response");
   const body = await text(response).catch(() => undefined);
