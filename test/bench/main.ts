@@ -1,6 +1,7 @@
 import { parseArgs } from "node:util";
 import { benchAppUpdates } from "./app-updates.ts";
 import { benchCrowd } from "./crowd.ts";
+import { benchDeploys } from "./deploys.ts";
 import { benchDisk } from "./disk.ts";
 import { benchExpress } from "./express.ts";
 import { benchFlood } from "./flood.ts";
@@ -20,7 +21,8 @@ import { benchSealing } from "./sealing.ts";
  * `--quick` only shows that the bench runs. With `--json` the last line is one object.
  * `replication --loss 0.1` holds a cluster that loses a tenth of all datagrams against one that
  * loses none; `memory` and `reconcile` take `--sessions 10000000`; `overload --seconds 30` offers
- * ten times what may be sent, for so long.
+ * ten times what may be sent, for so long. `deploys` takes `--checkout DIRECTORY` to run the
+ * sidecar of another built checkout, and `--deploys 4,5` to run only those.
  */
 const { values, positionals } = parseArgs({
   options: {
@@ -31,6 +33,8 @@ const { values, positionals } = parseArgs({
     seconds: { type: "string" },
     restarts: { type: "string" },
     sessions: { type: "string" },
+    checkout: { type: "string" },
+    deploys: { type: "string" },
   },
   allowPositionals: true,
 });
@@ -85,6 +89,11 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
         sessions: quick ? 20_000 : 200_000,
         restarts: Number(values.restarts ?? (quick ? 3 : 200)),
       },
+      print,
+    ),
+  deploys: () =>
+    benchDeploys(
+      { quick, checkout: values.checkout, numbers: values.deploys?.split(",").map(Number) },
       print,
     ),
   disk: () =>
