@@ -90,7 +90,7 @@ spec:
             # Both count from the sidecar's SIGTERM, and have to fit the grace period.
             - { name: SESSIONCAST_GOSSIP_HANDOVER_MS, value: 15s }
             - { name: SESSIONCAST_LOCAL_LINGER_MS, value: 15s }
-            - { name: SESSIONCAST_SESSIONS_BYTES_MAX, value: 128MiB }
+            - { name: SESSIONCAST_SESSIONS_BYTES_MAX, value: 100MiB }
           ports:
             - { name: gossip, containerPort: 45883, protocol: UDP }
           # The app starts when this passes. It has to outlast gossip.discoveryMs and the join.
