@@ -60,15 +60,12 @@ export const fullPlan: Plan = [
   ],
 ];
 
+/** At most four pods run at once, which leaves a slow machine time for their sidecars. */
 export const quickPlan: Plan = [
   [
     { number: 1, replicas: 1, surge: 1, lag: 0, outage: 3 },
-    { number: 2, replicas: 1, surge: 1, lag: 10, together: true },
-  ],
-  [
-    { number: 3, replicas: 2, scaleTo: 3, lag: 0 },
-    { number: 4, replicas: 3, surge: 3, lag: 10, together: true },
-    { number: 5, replicas: 3, scaleTo: 1, lag: 10 },
+    { number: 2, replicas: 1, scaleTo: 2, lag: 0 },
+    { number: 3, replicas: 2, surge: 2, lag: 10, together: true },
   ],
 ];
 

@@ -15,6 +15,8 @@ interface User {
   /** Keeps its cookie after the logout, as a thief of the cookie would. */
   readonly browser: Browser;
   isLoggedIn: boolean;
+  /** When and where the user last logged in or out. */
+  since?: string;
 }
 
 export class Tally {
@@ -113,7 +115,7 @@ export class Visitors {
     const fault = (kind: keyof Tally, detail = "") => {
       this.#tally[kind] += 1;
       this.#users.delete(user);
-      const request = `${user.name} ${method} ${path} on ${pod?.name}`;
+      const request = `${user.name} (since ${user.since}) ${method} ${path} on ${pod?.name}`;
       this.faults.push(`${new Date().toISOString()} ${kind}: ${request} ${detail}`);
     };
     this.#tally.requests += 1;
@@ -122,6 +124,7 @@ export class Visitors {
       const { status, body } = await user.browser.send(pod, method, path);
       if (status !== 200) throw new Error(`status ${status}, ${body}`);
       if (body === undefined) throw new Error("the answer broke off");
+      if (method === "POST") user.since = `${new Date().toISOString()} on ${pod.name}`;
       if ((body as Page).user === (user.isLoggedIn ? user.name : null)) return;
       fault(user.isLoggedIn ? "loggedOut" : "logoutsIgnored");
     } catch (error) {

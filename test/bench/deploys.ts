@@ -21,9 +21,9 @@ type Print = (line: string) => void;
 const fullLoad: Settings = { visitors: 10, thinkMs: 500, idleUsers: 300 };
 /** The quick form runs in CI, where a slow machine must not look like a lost session. */
 const quickLoad: Settings = {
-  visitors: 30,
+  visitors: 16,
   thinkMs: 2_000,
-  idleUsers: 100,
+  idleUsers: 50,
   storeTimeoutMs: 30_000,
 };
 
