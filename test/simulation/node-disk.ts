@@ -1,5 +1,6 @@
 import type { Now } from "../../src/base/now.ts";
 import type { Prng } from "../../src/base/prng.ts";
+import { isPlausible, type Written } from "../../src/core/time/cluster-time.ts";
 import { readHead } from "../../src/disk/block-head.ts";
 import { BlockScanner, type ScannedBlock } from "../../src/disk/block-scanner.ts";
 import { BlockOpener, BlockSealer } from "../../src/disk/block-seal.ts";
@@ -27,14 +28,26 @@ export interface DiskShell {
   at(atMs: number, run: () => void): void;
 }
 
+/** A start from files that another host wrote, so that two clocks measure the downtime. */
+interface MovedStart {
+  readonly atMs: number;
+  /** The cluster time that follows from the two clocks, less the simulation's time. */
+  readonly offsetMs: number;
+  /** The processes that had joined by then, and so knew the cluster time. */
+  readonly joined: readonly Life[];
+}
+
 /** The disk of one host, which outlives its processes; the product's own code writes to it. */
 export class NodeDisk {
+  readonly movedStarts: MovedStart[] = [];
   #files = new MemoryDisk();
   readonly #options: DiskOptions;
   readonly #shell: DiskShell;
   readonly #node: SimNode;
   readonly #prng: Prng;
   readonly #seals = new Set<string>();
+  /** The times in the blocks that this host wrote. */
+  readonly #ownTimes = new Set<string>();
   #log: DiskLog | undefined;
   /** What the device had of all sessions when nothing was pending; undefined: that is not known. */
   #durable: ReadonlyMap<string, ModelSession> | undefined;
@@ -105,11 +118,14 @@ export class NodeDisk {
       });
     }
     const other = this.#shell.nodes[this.#prng.below(this.#shell.nodes.length)]?.disk;
-    if (this.#prng.chance(strays) && other !== undefined) {
-      this.#forget(() => {
-        this.#files = other.#files.copy();
-      });
-    }
+    if (this.#prng.chance(strays) && other !== undefined) this.copyFrom(other);
+  }
+
+  /** Replaces the directory with a copy of another host's. */
+  copyFrom(other: NodeDisk): void {
+    this.#forget(() => {
+      this.#files = other.#files.copy();
+    });
   }
 
   /** Who loses what a disk said to have cannot be expected to have it. */
@@ -121,11 +137,24 @@ export class NodeDisk {
   #read({ replica: { restoration } }: Life, names: readonly string[]): void {
     const blocks = names.flatMap((name) => [...this.#blocksOf(name)]);
     const [last] = [...blocks].sort((left, right) => right.wallMs - left.wallMs);
-    if (last !== undefined) restoration.goOn(last, this.#node.now);
+    if (last !== undefined) {
+      if (!this.#ownTimes.has(timesOf(last))) this.#noteMovedStart(last);
+      restoration.goOn(last, this.#node.now);
+    }
     for (const { content, wallMs } of blocks) {
       const isRead = content.length === 0 || restoration.take(content, wallMs, this.#node.now);
       hold(isRead, "blocks-are-valid", () => `${this.#node.label} cannot read its disk`);
     }
+  }
+
+  #noteMovedStart({ wallMs, machineMs }: Written): void {
+    const { nowMs, nodes } = this.#shell;
+    const shownMs = this.#node.clock.at(nowMs).wallMs;
+    if (!isPlausible(machineMs) || !isPlausible(shownMs)) return;
+    const offsetMs = wallMs + Math.max(0, shownMs - machineMs) - nowMs;
+    const running = nodes.flatMap(({ life, foreign }) => (foreign ? [] : (life ?? [])));
+    const joined = running.filter(({ replica }) => replica.phase !== "joining");
+    this.movedStarts.push({ atMs: nowMs, offsetMs, joined });
   }
 
   *#blocksOf(name: string): Generator<ScannedBlock> {
@@ -182,10 +211,15 @@ export class NodeDisk {
       const fact = () => `${this.#node.label} seals two blocks alike`;
       hold(!this.#seals.has(seal), "no-nonce-comes-twice", fact);
       this.#seals.add(seal);
+      this.#ownTimes.add(timesOf(head));
     }
   }
 
   get #now(): Now {
     return this.#node.now;
   }
+}
+
+function timesOf({ wallMs, machineMs }: Written): string {
+  return `${wallMs} ${machineMs}`;
 }

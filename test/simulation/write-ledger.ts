@@ -28,7 +28,10 @@ const movesMax = 20;
 
 interface Use {
   readonly expiry: Cell;
-  untilMs: number;
+  readonly atMs: number;
+  /** The cluster time at the use, less the simulation's time. */
+  readonly offsetMs: number;
+  readonly untilMs: number;
 }
 
 /** What clients did, seen from above all nodes: which promises follow from it, and by when. */
@@ -47,7 +50,7 @@ export class WriteLedger {
   note(node: SimNode, id: string, delta: SessionDelta | undefined, applied: boolean): void {
     const model = node.life?.stores?.known(id);
     // What ends a session is no use of it.
-    if (applied && model?.alive === true && node.correct) this.#noteUse(id, model);
+    if (applied && model?.alive === true && node.correct) this.#noteUse(node, id, model);
     if (delta === undefined) return;
     this.writes += 1;
     if (this.#shell.options.profile === "gentle") this.#demandDelivery(node, id, delta);
@@ -70,21 +73,32 @@ export class WriteLedger {
     if (expiry?.time !== use.expiry.time || expiry.tag !== use.expiry.tag) return;
     const { absoluteDeadlineMs } = model;
     if (absoluteDeadlineMs > 0 && wallMs >= absoluteDeadlineMs) return;
-    const fact = () => `${node.label} hides ${id} ${use.untilMs - nowMs} ms early`;
-    hold(nowMs >= use.untilMs - slackMs, "uses-elsewhere-are-granted", fact);
+    const earlyMs = use.untilMs - nowMs - this.#agedByMoveMs(use, wallMs);
+    const fact = () => `${node.label} hides ${id} ${earlyMs} ms early`;
+    hold(earlyMs <= slackMs, "uses-elsewhere-are-granted", fact);
   }
 
-  #noteUse(id: string, model: ModelSession): void {
+  /**
+   * A directory that moves to a host whose clock is ahead ages its sessions by the difference (see
+   * "When all nodes are off" in the manual). That counts only for nodes that follow the resulting
+   * time, and only if no process is left that knew better.
+   */
+  #agedByMoveMs(use: Use, wallMs: number): number {
+    const { nowMs, nodes } = this.#shell;
+    const followed = nodes
+      .flatMap(({ disk }) => disk?.movedStarts ?? [])
+      .filter(({ atMs }) => atMs > use.atMs)
+      .filter(({ offsetMs }) => Math.abs(nowMs + offsetMs - wallMs) <= slackMs)
+      .filter(({ joined }) => !nodes.some(({ life }) => life && joined.includes(life)));
+    return Math.max(0, ...followed.map(({ offsetMs }) => offsetMs - use.offsetMs));
+  }
+
+  #noteUse(node: SimNode, id: string, model: ModelSession): void {
     const expiry = model.cells.get(expiryKey);
     const { idleMs } = model.idle;
     if (expiry === undefined || idleMs === 0) return;
-    const untilMs = this.#shell.nowMs + idleMs;
-    const use = this.#uses.get(id);
-    if (use?.expiry.time === expiry.time && use.expiry.tag === expiry.tag) {
-      use.untilMs = Math.max(use.untilMs, untilMs);
-    } else {
-      this.#uses.set(id, { expiry, untilMs });
-    }
+    const atMs = this.#shell.nowMs;
+    this.#uses.set(id, { expiry, atMs, offsetMs: node.now.wallMs - atMs, untilMs: atMs + idleMs });
   }
 
   /** Loss alone must not keep a write from any node for longer than repair takes. */
