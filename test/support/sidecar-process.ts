@@ -15,6 +15,7 @@ export const binPath = fileURLToPath(new URL("../../../bin/sessioncast.js", impo
 /** The part of `stats` that tests look at. */
 export interface Stats {
   readonly pid: number;
+  readonly version: string;
   readonly node: string;
   readonly state: string;
   readonly digest: string;
@@ -33,6 +34,7 @@ export interface Stats {
     readonly rejected: Record<string, number>;
   };
   readonly warnings: readonly string[];
+  readonly warningCodes: readonly string[];
   readonly keys?: { readonly uses: string; readonly opens: readonly string[] };
   readonly naks: Record<string, number>;
   readonly pacing: Record<string, number>;
@@ -103,6 +105,8 @@ export class SidecarProcess {
   log = "";
   /** What it wrote to its standard output. */
   printed = "";
+  /** The program that the next start runs, which may be that of another release. */
+  bin = binPath;
   readonly #cluster: ProcessCluster;
   readonly #environment: Record<string, string>;
   readonly #prefix: readonly string[];
@@ -141,7 +145,7 @@ export class SidecarProcess {
 
   #spawn(): ChildProcess {
     const { name, port } = this.#cluster;
-    const [program = "", ...argv] = [...this.#prefix, process.execPath, binPath, "start"];
+    const [program = "", ...argv] = [...this.#prefix, process.execPath, this.bin, "start"];
     const child = spawn(program, argv, {
       stdio: ["ignore", "pipe", "pipe"],
       env: {

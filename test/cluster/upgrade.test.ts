@@ -1,0 +1,146 @@
+/** A rolling upgrade from the previous release to this checkout, and the rollback, under load. */
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
+import type { Client } from "../../src/client/connect.ts";
+import { readVersion } from "../../src/daemon/version.ts";
+import { DiskSite } from "../support/disk-site.ts";
+import { buildRelease, withoutCommit } from "../support/old-release.ts";
+import {
+  binPath,
+  eventually,
+  freeUdpPort,
+  type SidecarProcess,
+} from "../support/sidecar-process.ts";
+
+const previous = { commit: "7bb69f0", version: "0.1.0" };
+const skip = withoutCommit(previous.commit);
+/** A slow or small host raises these with any release. A join that never ends still fails. */
+const hostWarnings = new Set(["join_stalled", "memory_short", "receive_buffer_small"]);
+const buildDirectory = mkdtempSync(join(tmpdir(), "sessioncast-release-"));
+let previousBin = "";
+
+before(() => {
+  if (!skip) previousBin = buildRelease(previous.commit, buildDirectory);
+});
+after(() => rmSync(buildDirectory, { recursive: true }));
+
+/** Users behind a load balancer. Each logs in and updates a cart, and some log out. */
+class Users {
+  /** The acknowledged attributes of each session, or undefined after its logout. */
+  readonly expected = new Map<string, object | undefined>();
+  #turn = 0;
+
+  /** Sends requests to these nodes until `work` is done. */
+  async during(nodes: readonly SidecarProcess[], work: () => Promise<unknown>): Promise<void> {
+    const clients = await Promise.all(nodes.map((node) => node.client()));
+    let isDone = false;
+    const load = async () => {
+      while (!isDone) {
+        await this.#visit(() => clients[this.#turn++ % clients.length] as Client);
+        // This limits the rate, so that a starting sidecar gets its share of the processor.
+        await pause(10);
+      }
+    };
+    const worked = work().finally(() => {
+      isDone = true;
+    });
+    // Both must have ended before a failed test cleans up, or `work` could start a sidecar later.
+    for (const result of await Promise.allSettled([worked, load()])) {
+      if (result.status === "rejected") throw result.reason;
+    }
+  }
+
+  async #visit(nextClient: () => Client): Promise<void> {
+    const user = this.expected.size;
+    const id = `user-${user}`;
+    const { stamp } = await nextClient().create(id, { user });
+    const client = nextClient();
+    assert(await client.get(id, { atLeast: stamp }), `${id} is logged in on the next node`);
+    // Some carts are larger than a datagram.
+    const cart = id.padEnd(user % 10 === 0 ? 10_000 : 1_000, "x");
+    await client.patch(id, { set: { cart } });
+    this.expected.set(id, { user, cart });
+    if (user % 4 !== 3) return;
+    // An old session, which the disk of a stopped node still has.
+    const oldId = `user-${user >> 1}`;
+    await nextClient().destroy(oldId);
+    this.expected.set(oldId, undefined);
+  }
+
+  async assertHeldBy(node: SidecarProcess): Promise<void> {
+    const client = await node.client();
+    for (const [id, attributes] of this.expected) {
+      assert.deepEqual((await client.get(id))?.attributes, attributes, `${id} on ${node.node}`);
+    }
+  }
+}
+
+async function addNodes(site: DiskSite, mode: string): Promise<SidecarProcess[]> {
+  // Without directories, sessions survive only if the releases hand them to each other.
+  if (mode === "multicast") {
+    return ["a", "b", "c"].map((name) => site.cluster.add(name, site.keys.environment(name)));
+  }
+  const ports = new Set<number>();
+  while (ports.size < 3) ports.add(await freeUdpPort());
+  return [...ports].map((port, index) =>
+    site.add(`node-${index}`, {
+      SESSIONCAST_GOSSIP_MODE: mode,
+      SESSIONCAST_GOSSIP_PORT: String(port),
+      SESSIONCAST_GOSSIP_PEERS: [...ports].map((each) => `127.0.0.1:${each}`).join(),
+    }),
+  );
+}
+
+async function assertHealthy(node: SidecarProcess): Promise<void> {
+  const { version, datagrams, warningCodes } = await node.stats();
+  assert.equal(version, node.bin === binPath ? readVersion() : previous.version);
+  assert.equal(datagrams.rejected.bad_frame ?? 0, 0, `${node.node} (${version}) counts bad_frame`);
+  const logged = node.log.match(/(?<=^\S+ (?:warn|error) )\w+/gm) ?? [];
+  const raised = [...warningCodes, ...logged].filter((code) => !hostWarnings.has(code));
+  assert.deepEqual(raised, [], node.log);
+}
+
+async function allHaveMet(nodes: readonly SidecarProcess[]): Promise<void> {
+  await eventually(async () => {
+    for (const node of nodes) await assertHealthy(node);
+    const all = await Promise.all(nodes.map((node) => node.stats()));
+    return all.every(({ peers }) => peers.filter(({ state }) => state === "up").length === 2);
+  }, "each node sees the other two");
+}
+
+for (const mode of ["unicast", "multicast"]) {
+  test(`a rolling upgrade and its rollback lose nothing: ${mode}`, { skip }, async (context) => {
+    assert.notEqual(readVersion(), previous.version);
+    const site = await DiskSite.open();
+    context.after(() => site.close());
+    const nodes = await addNodes(site, mode);
+    for (const node of nodes) node.bin = previousBin;
+    await Promise.all(nodes.map((node) => node.start()));
+    await allHaveMet(nodes);
+    const users = new Users();
+
+    for (const bin of [binPath, previousBin]) {
+      for (const node of nodes) {
+        const others = nodes.filter((other) => other !== node);
+        await users.during(others, async () => {
+          assert.equal(await node.kill("SIGTERM"), 0, node.log);
+          node.bin = bin;
+          await node.start();
+          await allHaveMet(nodes);
+        });
+        const enough = users.expected.size + 20;
+        await users.during(nodes, () =>
+          eventually(() => users.expected.size >= enough, "users visit all nodes"),
+        );
+        await site.cluster.converged();
+        for (const each of nodes) await assertHealthy(each);
+      }
+      await Promise.all(nodes.map((node) => users.assertHeldBy(node)));
+    }
+    context.diagnostic(`${users.expected.size} users`);
+  });
+}
