@@ -18,8 +18,16 @@ import {
 
 const previous = { commit: "7bb69f0", version: "0.1.0" };
 const skip = withoutCommit(previous.commit);
-/** A slow or small host raises these with any release. A join that never ends still fails. */
-const hostWarnings = new Set(["join_stalled", "memory_short", "receive_buffer_small"]);
+/**
+ * A small host raises these with any release, or a join from disk that takes long under load. A
+ * join that never ends, or a peer that never comes up, still fails the test.
+ */
+const hostWarnings = new Set([
+  "join_stalled",
+  "peer_unreached",
+  "memory_short",
+  "receive_buffer_small",
+]);
 const buildDirectory = mkdtempSync(join(tmpdir(), "sessioncast-release-"));
 let previousBin = "";
 
@@ -112,6 +120,22 @@ async function allHaveMet(nodes: readonly SidecarProcess[]): Promise<void> {
   }, "each node sees the other two");
 }
 
+/** Nodes of this release must gossip with each other, and know which peers cannot. */
+async function upgradedNodesGossip(nodes: readonly SidecarProcess[]): Promise<void> {
+  const upgraded = nodes.filter(({ bin }) => bin === binPath);
+  for (const node of upgraded) {
+    const expected = upgraded.filter((other) => other !== node).map((other) => other.node);
+    await eventually(async () => {
+      const { peers, membership } = await node.stats();
+      const able = peers.filter(
+        ({ state, features }) => state === "up" && features?.includes("members"),
+      );
+      const names = able.map((peer) => peer.node).sort();
+      return names.join() === expected.join() && (membership.listsReceived ?? 0) >= names.length;
+    }, `${node.node} gossips with [${expected}]`);
+  }
+}
+
 for (const mode of ["unicast", "multicast"]) {
   test(`a rolling upgrade and its rollback lose nothing: ${mode}`, { skip }, async (context) => {
     assert.notEqual(readVersion(), previous.version);
@@ -127,11 +151,12 @@ for (const mode of ["unicast", "multicast"]) {
       for (const node of nodes) {
         const others = nodes.filter((other) => other !== node);
         await users.during(others, async () => {
-          assert.equal(await node.kill("SIGTERM"), 0, node.log);
+          assert.equal(await node.kill(), 0, node.log);
           node.bin = bin;
           await node.start();
           await allHaveMet(nodes);
         });
+        await upgradedNodesGossip(nodes);
         const enough = users.expected.size + 20;
         await users.during(nodes, () =>
           eventually(() => users.expected.size >= enough, "users visit all nodes"),

@@ -26,6 +26,7 @@ export interface Stats {
     readonly lastHeardMs: number;
     readonly address: string;
     readonly datagramBytes: number;
+    readonly features?: readonly string[];
     readonly multicast?: boolean;
     readonly multicastFault?: string;
   }[];
