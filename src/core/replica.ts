@@ -219,8 +219,8 @@ export class Replica {
   takeLookups({ monotonicMs }: Now): string[] {
     const { discovery } = this;
     if (!discovery.seeds.areConfigured) return [];
-    const isUrgent = this.state !== "ready" || this.#departure.isStopping;
-    const intervalMs = isUrgent ? limits.seedSearchMs : discovery.lookupIntervalMs(monotonicMs);
+    const isCalm = this.state === "ready" && !this.#departure.isStopping && discovery.isGossiped;
+    const intervalMs = isCalm ? limits.seedResolveEveryMs : limits.seedSearchMs;
     return discovery.seeds.takeDue(intervalMs, monotonicMs);
   }
 

@@ -76,7 +76,8 @@ function isUnreached(peer: Peer, now: Now): boolean {
   const isPresent = Math.abs(peer.clock.aheadMs(now) ?? 0) < limits.recordingMs;
   if (!isHeard || !isPresent || replaced || phase === "leaving") return false;
   const answersNot = monotonicMs >= unansweredSinceMs + limits.unansweredMs;
-  return answersNot || reachability.greetings >= limits.greetingsMax;
+  // A peer that joins with sessions from its disk greets ten times a second, to get digests.
+  return answersNot || (phase === "ready" && reachability.greetings >= limits.greetingsMax);
 }
 
 function nameAndSource({ name, source }: Peer): string {

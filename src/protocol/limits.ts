@@ -257,10 +257,8 @@ export const limits = {
   // Discovery: how nodes find the members of their cluster.
   /** How often names are resolved: by a node that is alone, joins or stops... */
   seedSearchMs: 1_000,
-  /** ...while members are new or missing... */
-  seedWatchMs: 5_000,
-  /** ...and otherwise. */
-  seedResolveEveryMs: 30_000,
+  /** ...and otherwise. A newcomer whose own lookups fail must be found before its wait ends. */
+  seedResolveEveryMs: 5_000,
   /** How often the shell asks which names are due. */
   seedLookMs: 100,
   /** A node with configured peers starts alone no sooner, so that others can greet it twice. */

@@ -34,6 +34,8 @@ async function site(t: { after(run: () => Promise<void>): void }, mode: (typeof 
         SESSIONCAST_GOSSIP_MODE: mode,
         SESSIONCAST_GOSSIP_PORT: String(port),
         SESSIONCAST_GOSSIP_PEERS: peers,
+        // The first node starts while the listed others are not there yet.
+        SESSIONCAST_GOSSIP_DISCOVERY_MS: "1s",
       }),
     };
     return cluster.add(`host-${index}`, environment, prefix);

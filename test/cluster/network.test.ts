@@ -421,6 +421,8 @@ test("a cluster goes over to unicast and back, node by node", { skip }, async (t
       const environment = {
         SESSIONCAST_GOSSIP_MODE: mode,
         SESSIONCAST_GOSSIP_PEERS: peers,
+        // The first node starts while the listed others are not there yet.
+        ...(written === 0 && { SESSIONCAST_GOSSIP_DISCOVERY_MS: "0" }),
         SESSIONCAST_GOSSIP_INTERFACE: host.address,
         SESSIONCAST_GOSSIP_INSECURE_PLAINTEXT: "true",
       };

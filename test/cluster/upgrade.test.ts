@@ -18,16 +18,8 @@ import {
 
 const previous = { commit: "7bb69f0", version: "0.1.0" };
 const skip = withoutCommit(previous.commit);
-/**
- * A small host raises these with any release, or a join from disk that takes long under load. A
- * join that never ends, or a peer that never comes up, still fails the test.
- */
-const hostWarnings = new Set([
-  "join_stalled",
-  "peer_unreached",
-  "memory_short",
-  "receive_buffer_small",
-]);
+/** A slow or small host raises these with any release. A join that never ends still fails. */
+const hostWarnings = new Set(["join_stalled", "memory_short", "receive_buffer_small"]);
 const buildDirectory = mkdtempSync(join(tmpdir(), "sessioncast-release-"));
 let previousBin = "";
 
@@ -60,6 +52,11 @@ class Users {
     for (const result of await Promise.allSettled([worked, load()])) {
       if (result.status === "rejected") throw result.reason;
     }
+  }
+
+  visited(count: number): Promise<void> {
+    const total = this.expected.size + count;
+    return eventually(() => this.expected.size >= total, `${count} more users have visited`);
   }
 
   async #visit(nextClient: () => Client): Promise<void> {
@@ -109,7 +106,9 @@ async function assertHealthy(node: SidecarProcess): Promise<void> {
   assert.equal(datagrams.rejected.bad_frame ?? 0, 0, `${node.node} (${version}) counts bad_frame`);
   const logged = node.log.match(/(?<=^\S+ (?:warn|error) )\w+/gm) ?? [];
   const raised = [...warningCodes, ...logged].filter((code) => !hostWarnings.has(code));
-  assert.deepEqual(raised, [], node.log);
+  // On a slow host the previous release takes the greetings of any join from disk for a firewall.
+  const unexpected = raised.filter((code) => node.bin === binPath || code !== "peer_unreached");
+  assert.deepEqual(unexpected, [], node.log);
 }
 
 async function allHaveMet(nodes: readonly SidecarProcess[]): Promise<void> {
@@ -153,14 +152,15 @@ for (const mode of ["unicast", "multicast"]) {
         await users.during(others, async () => {
           assert.equal(await node.kill(), 0, node.log);
           node.bin = bin;
-          await node.start();
-          await allHaveMet(nodes);
+          node.log = "";
+          await node.launch();
+          await users.visited(20);
         });
+        // Under endless load, a join from disk can compare digests for ten seconds.
+        await site.cluster.converged();
+        await allHaveMet(nodes);
         await upgradedNodesGossip(nodes);
-        const enough = users.expected.size + 20;
-        await users.during(nodes, () =>
-          eventually(() => users.expected.size >= enough, "users visit all nodes"),
-        );
+        await users.during(nodes, () => users.visited(20));
         await site.cluster.converged();
         for (const each of nodes) await assertHealthy(each);
       }

@@ -100,11 +100,16 @@ test("nodes without multicast find each other over IPv6", { skip: withoutIpv6 },
   liveTogether(loopbackIpv6),
 );
 
-test("a peer that cannot be resolved is logged once and stops no start", async () => {
+test("a peer that cannot be resolved is logged once and only delays the start", async () => {
   const cluster = await ProcessCluster.open();
   try {
-    const peers = { SESSIONCAST_GOSSIP_PEERS: "nowhere.invalid" };
+    const peers = {
+      SESSIONCAST_GOSSIP_PEERS: "nowhere.invalid",
+      SESSIONCAST_GOSSIP_DISCOVERY_MS: "2s",
+    };
     const one = await cluster.add("one", peers).start();
+    assert((await one.stats()).warningCodes.includes("discovery_timeout"));
+    await eventually(() => one.log.includes("peer_not_resolved"), "the lookup has failed");
     const lines = one.log.split("\n").filter((line) => line.includes("peer_not_resolved"));
     assert.equal(lines.length, 1, one.log);
     assert.match(lines[0] ?? "", /peer=nowhere\.invalid/);

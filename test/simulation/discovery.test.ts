@@ -112,7 +112,7 @@ test("each name is looked up on its own, and a failure keeps the last answer", (
   assert.deepEqual([...seeds.listed], [["b:1", 2_000]]);
 });
 
-test("a settled node looks its names up rarely, and one that stops every second", () => {
+test("a settled node looks its names up every 5 s, and one that stops every second", () => {
   const pods = new Pods(2);
   pods.advance(60_000);
   let lookups = 0;
@@ -121,10 +121,11 @@ test("a settled node looks its names up rarely, and one that stops every second"
     return ["node:0", "node:1"];
   };
   pods.advance(60_000);
-  assert.equal(lookups, 2);
+  assert(lookups >= 11 && lookups <= 12, `${lookups} lookups`);
+  lookups = 0;
   pods.node(0).leave({ ...linger, hasApps: () => true });
   pods.advance(10_000);
-  assert(lookups >= 11, `${lookups} lookups`);
+  assert(lookups >= 9, `${lookups} lookups`);
 });
 
 test("a node whose name fails is not ready, and has the sessions once it resolves", () => {
@@ -233,8 +234,48 @@ test("both sides of a partition, and new nodes, name the other side until it lea
     for (const pod of near) assert.match(warnings(pod), /^members_unreachable: node-2 [^\n]*$/);
   }
   pods.publish(...near);
-  pods.advance(limits.seedWatchMs + limits.membersWatchMs + limits.rumourGraceMs);
+  pods.advance(limits.seedResolveEveryMs + 1_000);
   assert.deepEqual(near.map(warnings), ["", "", ""]);
+});
+
+test("the alarm outlives all nodes that have met the member, until its address answers", () => {
+  const pods = new Pods(2);
+  pods.node(0).kill();
+  for (const index of [1, 2]) {
+    pods.advance(4_000);
+    const next = pods.launch();
+    pods.publish(pods.node(0), pods.node(index), next);
+    pods.advance(1_000);
+    pods.node(index).leave();
+    pods.advance(30_000);
+    assert.match(warnings(next), /^members_unreachable: node-0 /);
+  }
+  pods.node(0).start();
+  pods.advance(2_000);
+  assert.equal(warnings(pods.node(3)), "");
+});
+
+test("a pod that dies before DNS lists it is missed for a minute only", () => {
+  const pods = new Pods(2);
+  const brief = pods.launch();
+  pods.advance(1_000);
+  brief.kill();
+  pods.advance(limits.nodeMissingMs - 1_000);
+  assert.match(warnings(pods.node(0)), /^members_unreachable: node-2 /);
+  pods.advance(2_000);
+  assert.equal(warnings(pods.node(0)), "");
+});
+
+test("a node whose own lookups fail is found in time, though DNS lists it 30 s late", () => {
+  const pods = new Pods(2);
+  pods.logIn(5);
+  pods.advance(65_000);
+  const listedMs = pods.nowMs + 30_000;
+  const next = pods.launch();
+  const listed = () => pods.nodes.slice(0, pods.nowMs < listedMs ? 2 : 3).map((pod) => pod.address);
+  pods.resolve = (_, asker) => (asker === next.index ? undefined : listed());
+  assert(pods.advanceUntil(() => pods.ready, limits.discoveryMsDefault));
+  assert.equal(next.replica.store.live.size, 5);
 });
 
 test("below the minimum a node is not ready and answers for no session", () => {

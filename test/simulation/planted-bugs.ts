@@ -825,9 +825,9 @@ const discovery: readonly PlantedBug[] = [
   {
     name: "discovery: a pod that has left DNS is still missed",
     file: "core/membership/discovery.js",
-    find: " && !this.isRetired(peer)",
+    find: "!this.isRetired(peer) && ",
     replace: "",
-    why: "each replaced pod raises an alarm for an hour",
+    why: "each replaced pod raises an alarm",
     test: "discovery",
   },
   {

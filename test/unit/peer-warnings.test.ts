@@ -143,3 +143,14 @@ test("a cluster under writes, with losses and a restart, has nothing to warn of"
   cluster.node(1).start();
   assert.deepEqual(watched.pass(minute), []);
 });
+
+test("many greetings are no sign of a firewall while the peer joins", () => {
+  const { cluster } = started(2, 0);
+  cluster.advance(2_000);
+  const [peer] = cluster.node(0).replica.peers.all();
+  assert(peer);
+  peer.reachability.greetings = limits.greetingsMax;
+  assert.equal(peerWarnings([peer], cluster.now)[0]?.code, "peer_unreached");
+  peer.phase = "joining";
+  assert.deepEqual(peerWarnings([peer], cluster.now), []);
+});

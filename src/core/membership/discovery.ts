@@ -43,6 +43,7 @@ export class Discovery {
   readonly #failureDetector: FailureDetector;
   readonly #counters: Counters;
   readonly #rumours = new Map<BootId, Rumour>();
+  #nowMs = 0;
 
   constructor(
     self: { readonly boot: BootId; readonly name: string },
@@ -67,17 +68,10 @@ export class Discovery {
     this.#greetAll(nowMs);
   }
 
-  /** How often a node that neither joins nor stops looks up its names. */
-  lookupIntervalMs(nowMs: number): number {
+  /** Whether new members would be learned by gossip, so that names need no frequent lookups. */
+  get isGossiped(): boolean {
     const reached = [...this.#peers.all()].filter((peer) => this.#isReached(peer));
-    // Only the names lead to new members that have met nobody but peers without member lists.
-    const isGossiped =
-      reached.length > 0 && reached.every((peer) => peer.supports(Feature.members));
-    if (!isGossiped) return limits.seedSearchMs;
-    const isChanging =
-      reached.some(({ enteredMs }) => nowMs < enteredMs + limits.seedResolveEveryMs) ||
-      this.unreachable().length + this.unanswered().length + this.seeds.unresolved.length > 0;
-    return isChanging ? limits.seedWatchMs : limits.seedResolveEveryMs;
+    return reached.length > 0 && reached.every((peer) => peer.supports(Feature.members));
   }
 
   /** Takes members that a peer has listed. Returns after what time to ask it again about them. */
@@ -90,18 +84,20 @@ export class Discovery {
       } else if (known === undefined || known.source === source || member.isReachable) {
         const firstMs = known?.firstMs ?? nowMs;
         this.#rumours.set(member.boot, { member, source, firstMs, lastMs: nowMs });
-        againMs = Math.min(againMs, refreshMsOf(member));
+        if (!this.#isConfirmed(member)) againMs = Math.min(againMs, refreshMsOf(member));
       }
     }
-    if (againMs < Number.POSITIVE_INFINITY) this.#greetAll(nowMs);
+    this.#greetAll(nowMs);
     return againMs;
   }
 
   tick(nowMs: number): void {
+    this.#nowMs = nowMs;
     const { size } = this.#rumours;
     if (size === 0) return;
     for (const [boot, { member, source, lastMs }] of this.#rumours) {
-      const isExpired = nowMs >= lastMs + refreshMsOf(member) + limits.rumourGraceMs;
+      const isOld = nowMs >= lastMs + refreshMsOf(member) + limits.rumourGraceMs;
+      const isExpired = isOld && !this.#isConfirmed(member);
       if (isExpired || !this.#isStranger(member)) this.#rumours.delete(boot);
       // The rumour has only lost its source, and another peer may confirm it.
       if (!isExpired || source.state === "up") continue;
@@ -110,7 +106,13 @@ export class Discovery {
     if (this.#rumours.size < size) this.#greetAll(nowMs);
   }
 
-  /** The members that this node has met itself. Rumours are not passed on, so they die out. */
+  /** What peers are told. Other rumours are not passed on, so that they die out. */
+  list(): Member[] {
+    const rumoured = [...this.#rumours.values()].map(({ member }) => member);
+    return [...this.members(), ...rumoured.filter((member) => this.#isConfirmed(member))];
+  }
+
+  /** The members that this node has met itself. */
   members(): Member[] {
     return [...this.#peers.all()]
       .filter((peer) => this.#isMember(peer))
@@ -153,7 +155,21 @@ export class Discovery {
   }
 
   #isMember(peer: Peer): boolean {
-    return peer.wasUp && !peer.replaced && peer.phase !== "leaving" && !this.isRetired(peer);
+    if (!peer.wasUp || peer.replaced || peer.phase === "leaving") return false;
+    return peer.state === "up" || (!this.isRetired(peer) && !this.#wasNeverListed(peer));
+  }
+
+  /** Whether the names list all peers but this one, long after it fell silent. */
+  #wasNeverListed({ address, lastHeardMs }: Peer): boolean {
+    const { areConfigured, listed, unresolved } = this.seeds;
+    if (!areConfigured || unresolved.length > 0 || listed.has(address)) return false;
+    const isLong = this.#nowMs >= lastHeardMs + limits.nodeMissingMs;
+    return isLong && [...this.#peers.up()].every((peer) => listed.has(peer.address));
+  }
+
+  /** The names still list this unreachable member, so the alarm outlives the nodes that met it. */
+  #isConfirmed({ isReachable, address }: Member): boolean {
+    return !isReachable && this.seeds.listed.has(address);
   }
 
   /** A node that hears nobody keeps its peers up for longer, but does not reach them. */
@@ -161,8 +177,10 @@ export class Discovery {
     return state === "up" && !this.#failureDetector.isolated;
   }
 
-  #isStranger({ boot, name, isReachable }: Member): boolean {
+  #isStranger({ boot, name, address, isReachable }: Member): boolean {
     if (boot === this.#self.boot || name === this.#self.name) return false;
+    const replaces = (other: Peer) => other.name === name || other.address === address;
+    if (!isReachable && [...this.#peers.up()].some(replaces)) return false;
     const peer = this.#peers.get(boot);
     if (peer === undefined) return true;
     if (peer.state === "up" || peer.phase === "leaving" || peer.replaced) return false;

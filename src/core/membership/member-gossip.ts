@@ -55,7 +55,7 @@ export class MemberGossip {
 
   /** Answers with one page of the list. Whoever asks understands the answer. */
   onAsk(peer: Peer, { nonce, after }: AskMembers, isSearching: boolean): void {
-    const rest = this.#discovery.members().filter(({ boot }) => boot > after && boot !== peer.boot);
+    const rest = this.#discovery.list().filter(({ boot }) => boot > after && boot !== peer.boot);
     rest.sort((left, right) => (left.boot < right.boot ? -1 : 1));
     const members = membersThatFit(rest, peer.path.datagramBytes);
     const more = members.length < rest.length;
