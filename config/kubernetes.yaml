@@ -96,9 +96,9 @@ spec:
           # The app starts when this passes. It has to outlast gossip.discoveryMs and the join.
           startupProbe:
             exec: { command: [sessioncast, health, --ready] }
-            periodSeconds: 1
+            periodSeconds: 2
             timeoutSeconds: 5
-            failureThreshold: 300
+            failureThreshold: 150
           readinessProbe:
             exec: { command: [sessioncast, health, --ready] }
             periodSeconds: 5
