@@ -19,7 +19,10 @@ export type SocketUse =
   | { readonly kind: "gone" }
   | { readonly kind: "unknown"; readonly cause: NodeJS.ErrnoException };
 
-export function probeSocket(path: string): Promise<SocketUse> {
+export function probeSocket(
+  path: string,
+  timeoutMs: number = limits.localProbeMsMax,
+): Promise<SocketUse> {
   return new Promise((resolve) => {
     const socket = connect(path);
     let connected = false;
@@ -29,7 +32,7 @@ export function probeSocket(path: string): Promise<SocketUse> {
       resolve(use);
     };
     // A frozen owner accepts without answering. It is still the owner.
-    const timer = setTimeout(() => finish(live(undefined)), limits.localProbeMsMax);
+    const timer = setTimeout(() => finish(live(undefined)), timeoutMs);
     socket.on("error", (cause: NodeJS.ErrnoException) => {
       // EAGAIN: as many connections wait to be accepted as the system allows.
       if (connected || cause.code === "EAGAIN") finish(live(undefined));
@@ -43,6 +46,12 @@ export function probeSocket(path: string): Promise<SocketUse> {
     });
     socket.on("close", () => finish(live(undefined)));
   });
+}
+
+/** The state of the sidecar at this path, or undefined if none answers. */
+export async function probeState(path: string): Promise<string | undefined> {
+  const use = await probeSocket(path, limits.healthProbeMsMax);
+  return use.kind === "live" ? use.state : undefined;
 }
 
 function askWho(socket: Socket, answered: (report: ReadonlyMap<string, string>) => void): void {

@@ -1,12 +1,11 @@
 import { clientSocketPath } from "../api/socket-path.ts";
-import { probeSocket } from "../api/socket-probe.ts";
+import { probeState } from "../api/socket-probe.ts";
 import { expandPath } from "../api/typed-path.ts";
 
 /** Whether a sidecar answers, and with `ready` whether it has all sessions. */
 export async function isHealthy(socket: string | undefined, ready: boolean): Promise<boolean> {
-  const use = await probeSocket(socket ? expandPath(socket) : clientSocketPath());
-  if (use.kind !== "live" || use.state === undefined) return false;
-  return !ready || use.state === "ready";
+  const state = await probeState(socket ? expandPath(socket) : clientSocketPath());
+  return ready ? state === "ready" : state !== undefined;
 }
 
 /**

@@ -36,6 +36,8 @@ export const localLimits = {
   localSocketLinksMax: 40,
   /** A socket file's owner that has not said hello by then is frozen, but still its owner. */
   localProbeMsMax: 500,
+  /** How long `health` waits. A failed liveness probe kills a sidecar that may only be busy. */
+  healthProbeMsMax: 4_000,
   /** How often the server checks that its socket file is still there; if not, it is made again. */
   localSocketLookMs: 1_000,
   /** How deep reports may nest, which stops one that refers to itself. */

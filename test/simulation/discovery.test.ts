@@ -195,6 +195,16 @@ test("a join that loses its last donor says how much is missing, until that arri
   assert.equal(warnings(next), "");
 });
 
+test("a donor that answers late does not send its window again for each repeated credit", () => {
+  const pods = new Pods(1);
+  pods.logIn(500);
+  pods.faults.delayMs = 100;
+  pods.launch();
+  assert(pods.advanceUntil(() => pods.ready, 20_000));
+  const { chunksSent } = pods.node(0).replica.counters.reconcile;
+  assert(chunksSent < 750, `${chunksSent} chunks for 500 sessions of 1 kB`);
+});
+
 test("a node serves its apps after the signal until they leave, or the time is over", () => {
   const pods = new Pods(3);
   const appLeavesMs = pods.nowMs + 5_000;

@@ -1,13 +1,16 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import { type TestContext, test } from "node:test";
+import { isHealthy } from "../../src/cli/health-probe.ts";
 import { runCommand } from "../support/command-line.ts";
 import { serveFake, socketPathFor } from "../support/local-server.ts";
 
 /** Exit codes of `health` and `health --ready`, which say nothing. */
 async function healthOf(socket: string): Promise<(number | null)[]> {
-  const alive = await runCommand(["health", "--socket", socket]);
-  const ready = await runCommand(["health", "--ready"], { SESSIONCAST_SOCKET: socket });
+  const [alive, ready] = await Promise.all([
+    runCommand(["health", "--socket", socket]),
+    runCommand(["health", "--ready"], { SESSIONCAST_SOCKET: socket }),
+  ]);
   for (const { stdout, stderr } of [alive, ready]) assert.equal(stdout + stderr, "");
   return [alive.code, ready.code];
 }
@@ -17,6 +20,15 @@ test("a sidecar that is joining lives, and is not ready", async (t) => {
   assert.deepEqual(await healthOf(path), [0, 0]);
   service.state = "joining";
   assert.deepEqual(await healthOf(path), [0, 1]);
+});
+
+test("a busy sidecar that answers after three seconds is healthy", async (t) => {
+  const { path } = await serveFake(t);
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const health = isHealthy(path, true);
+  t.mock.timers.tick(3_000);
+  t.mock.timers.reset();
+  assert.equal(await health, true);
 });
 
 test("neither a missing sidecar nor a silent process is healthy", async (t: TestContext) => {

@@ -14,6 +14,7 @@ interface SentChunk {
   /** The largest datagram allowed when the chunk was cut. */
   readonly datagramBytes: number;
   sentMs: number;
+  isResent: boolean;
 }
 
 /**
@@ -38,7 +39,7 @@ export class OutgoingTransfer {
   #nextIndex = 0;
   #windowEnd = 0;
   #finished = false;
-  #lastNext = -1;
+  #lastCredit: Credit | undefined;
 
   constructor(id: number, ranges: readonly TrieRange[], source: TransferSource, nowMs: number) {
     this.id = id;
@@ -65,21 +66,32 @@ export class OutgoingTransfer {
 
   /** Undefined: a missing chunk no longer passes the path. */
   #resend(credit: Credit, path: Path, nowMs: number): Chunk[] | undefined {
-    // There was no progress since the last credit, and no chunk is named as missing: the last
-    // chunks were lost, unseen by the receiver.
-    const stuck = credit.next === this.#lastNext && credit.missing.length === 0;
-    this.#lastNext = credit.next;
-    const indexes = stuck ? [...this.#sent.keys()] : credit.missing;
     const chunks: Chunk[] = [];
-    for (const index of indexes) {
+    for (const index of this.#lost(credit)) {
       const sent = this.#sent.get(index);
       if (sent === undefined || nowMs - sent.sentMs < limits.transferLingerMs) continue;
       if (sent.datagramBytes > path.datagramBytes) return undefined;
       path.doubt(nowMs, sent.datagramBytes);
       sent.sentMs = nowMs;
+      sent.isResent = true;
       chunks.push(sent.chunk);
     }
     return chunks;
+  }
+
+  /**
+   * The chunks that count as lost. A receiver repeats its credit while nothing comes, which may
+   * mean that this node is slow. A window for each repeat would make it slower still. So a repeat
+   * gets one chunk, like TCP's tail loss probe, and the next credit tells what is really missing.
+   */
+  #lost(credit: Credit): readonly number[] {
+    const { next, missing } = credit;
+    const last = this.#lastCredit;
+    this.#lastCredit = credit;
+    if (next !== last?.next) return missing;
+    if (missing.length === 0) return [this.#nextIndex - 1];
+    if (missing.length !== last.missing.length) return missing;
+    return missing.filter((index, place) => place === 0 || !this.#sent.get(index)?.isResent);
   }
 
   #cut(datagramBytes: number, nowMs: number): Chunk {
@@ -107,7 +119,7 @@ export class OutgoingTransfer {
       last: this.#finished,
       bytes: bytes.subarray(0, filled),
     };
-    this.#sent.set(this.#nextIndex, { chunk, datagramBytes, sentMs: nowMs });
+    this.#sent.set(this.#nextIndex, { chunk, datagramBytes, sentMs: nowMs, isResent: false });
     this.#nextIndex += 1;
     return chunk;
   }
