@@ -13,9 +13,8 @@ interface Holder {
    * When its client had last read everything, by a clock that is never set; Infinity: it has now.
    */
   readonly behindSinceMs: number;
-  /** Ends the connection, since all together hold too much. */
-  crowdOut(): void;
-  end(): void;
+  drop(reason: string): void;
+  destroy(): void;
 }
 
 /**
@@ -74,8 +73,8 @@ export class Connections {
     this.#all.delete(connection);
   }
 
-  endAll(): void {
-    for (const connection of this.#all) connection.end();
+  destroyAll(): void {
+    for (const connection of this.#all) connection.destroy();
   }
 
   /** More bytes are held for some client. */
@@ -100,7 +99,7 @@ export class Connections {
         if (held <= targetBytes) break;
         held -= holder.heldBytes;
         this.#counters.clientsCrowdedOut += 1;
-        holder.crowdOut();
+        holder.drop("total client buffer limit exceeded");
       }
     }
     this.#roomBytes = this.#heldBytesMax - held;

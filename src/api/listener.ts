@@ -87,7 +87,8 @@ export class Listener {
 }
 
 async function listen(options: ListenerOptions): Promise<[Server, SocketPath]> {
-  const server = createServer(options.onConnection);
+  // A client that has ended its side still gets the replies that are due.
+  const server = createServer({ allowHalfOpen: true }, options.onConnection);
   const held = await takeSocketPath(server, options.path, options.access);
   // Once it listens, an error is a failed accept: the system is short of something. It would fail
   // again at once, without end, so nothing is accepted until the next check.

@@ -1,6 +1,8 @@
 import { unreachable } from "../base/assert.ts";
 import type { AckRequest, Refusal, WriteOutcome } from "../core/commands.ts";
 import type { Subscription } from "./change-feed.ts";
+import type { Connection } from "./connection.ts";
+import { fetchThenRun } from "./fetch-then-run.ts";
 import { type RefusalReason, Verb } from "./messages.ts";
 import type { MsgpackWriter } from "./msgpack-writer.ts";
 import {
@@ -39,25 +41,13 @@ const reasonOf: Readonly<Record<Refusal, RefusalReason>> = {
   bad_id: "idInvalid",
 };
 
-/**
- * Writes a reply. `wasHeld`: it comes later than it was due, because the client had too much to
- * read.
- */
-export type LateReply = (wasHeld: boolean) => void;
-
 /** The client whose requests are handled. */
 export interface Caller {
-  /**
-   * Calls a function that writes a reply outside of its request's turn: now, or once there is room
-   * for it, unless the client has gone.
-   */
-  later(write: LateReply): void;
+  readonly connection: Connection;
   readonly subscription: Subscription;
 }
 
-const nothing: readonly string[] = [];
 const noneDestroyed: AllDestroyed = { count: 0, stamp: undefined, complete: true };
-const atOnce = (write: () => void) => write();
 
 /** Passes valid requests to the service, and writes the replies. */
 export class RequestHandler {
@@ -97,44 +87,27 @@ export class RequestHandler {
       this.refuse(request.requestId, "verbForbidden");
       return;
     }
-    const unknown = this.#unknownSessions(request);
-    if (unknown.length === 0) {
-      this.#handle(request, caller);
-      return;
-    }
-    const write = request.verb === Verb.get ? request.atLeast : undefined;
-    let open = unknown.length;
-    let known = true;
-    for (const id of unknown) {
-      this.#service.fetch(id, write, (isKnown) => {
-        known &&= isKnown;
-        open -= 1;
-        if (open > 0) return;
-        caller.later((wasHeld) => {
-          // This node may have lost the session again since it was fetched.
-          if (wasHeld) this.handle(request, caller);
-          else this.#fetched(request, known, caller);
-        });
-      });
-    }
+    if (!("id" in request) || this.#knows(request)) this.#handle(request, caller);
+    else this.#fetchThenHandle(request, caller);
   }
 
-  /** The sessions that must be fetched before the request can be answered truthfully. */
-  #unknownSessions(request: ServiceRequest): readonly string[] {
-    if (!("id" in request)) return nothing;
+  #fetchThenHandle(request: GetRequest | WriteRequest, caller: Caller): void {
     const write = request.verb === Verb.get ? request.atLeast : undefined;
+    const ids = request.verb === Verb.rotate ? [request.id, request.newId] : [request.id];
+    fetchThenRun(this.#service, caller.connection, ids, write, (isKnown) => {
+      if (isKnown) this.#handle(request, caller);
+      else this.refuse(request.requestId, write === undefined ? "stillJoining" : "writeNotHere");
+    });
+  }
+
+  /** Whether the request can be answered without asking peers. */
+  #knows(request: GetRequest | WriteRequest): boolean {
     const service = this.#service;
-    const isCreated = request.verb === Verb.create && service.mayCreate(request.id);
-    const isKnown = isCreated || service.knows(request.id, write);
-    if (request.verb !== Verb.rotate) return isKnown ? nothing : [request.id];
-    return [request.id, request.newId].filter((id) => !service.knows(id));
-  }
-
-  #fetched(request: ServiceRequest, known: boolean, caller: Caller): void {
-    if (known) this.#handle(request, caller);
-    else if (request.verb === Verb.get && request.atLeast !== undefined) {
-      this.refuse(request.requestId, "writeNotHere");
-    } else this.refuse(request.requestId, "stillJoining");
+    if (request.verb === Verb.get) return service.knows(request.id, request.atLeast);
+    if (request.verb === Verb.create && service.mayCreate(request.id)) return true;
+    return (
+      service.knows(request.id) && (request.verb !== Verb.rotate || service.knows(request.newId))
+    );
   }
 
   #handle(request: ServiceRequest, caller: Caller): void {
@@ -181,7 +154,7 @@ export class RequestHandler {
         break;
       case Verb.destroyAll:
         if (this.#knowsAll(requestId)) {
-          this.#destroyAll(request, caller, atOnce, noneDestroyed);
+          this.#destroyAll(request, caller.connection, noneDestroyed);
         }
         break;
       case Verb.watch:
@@ -190,8 +163,9 @@ export class RequestHandler {
         this.#feed(request, caller.subscription);
         break;
       case Verb.why:
+        caller.connection.defer();
         service.why(request.about, (story) => {
-          caller.later(() => encodeReportReply(writer, requestId, story));
+          caller.connection.reply(() => encodeReportReply(writer, requestId, story));
         });
         break;
       case Verb.stats:
@@ -262,12 +236,7 @@ export class RequestHandler {
    * Ends the sessions of an owner in parts, so that no other client waits however many there are.
    * It ends all of them, even if the client has gone.
    */
-  #destroyAll(
-    request: DestroyAllRequest,
-    caller: Caller,
-    reply: (write: () => void) => void,
-    before: AllDestroyed,
-  ): void {
+  #destroyAll(request: DestroyAllRequest, connection: Connection, before: AllDestroyed): void {
     const { requestId, owner, except } = request;
     const outcome = this.#service.destroyAll(owner, except);
     const sum = {
@@ -275,8 +244,13 @@ export class RequestHandler {
       stamp: outcome.stamp ?? before.stamp,
       complete: outcome.complete,
     };
-    if (!outcome.more) reply(() => encodeDestroyAllReply(this.#writer, requestId, sum));
-    else setImmediate(() => this.#destroyAll(request, caller, (write) => caller.later(write), sum));
+    const isFirst = before === noneDestroyed;
+    const write = () => encodeDestroyAllReply(this.#writer, requestId, sum);
+    if (outcome.more) {
+      if (isFirst) connection.defer();
+      setImmediate(() => this.#destroyAll(request, connection, sum));
+    } else if (isFirst) write();
+    else connection.reply(write);
   }
 
   #feed(request: FeedRequest, subscription: Subscription): void {
@@ -305,8 +279,9 @@ export class RequestHandler {
     const { requestId } = request;
     const id = request.verb === Verb.rotate ? request.newId : request.id;
     const waits = this.#service.confirm(id, ack, (peers) => {
-      caller.later(() => encodeWriteReply(this.#writer, requestId, outcome, peers));
+      caller.connection.reply(() => encodeWriteReply(this.#writer, requestId, outcome, peers));
     });
-    if (!waits) this.refuse(requestId, "acksTooMany");
+    if (waits) caller.connection.defer();
+    else this.refuse(requestId, "acksTooMany");
   }
 }

@@ -142,7 +142,7 @@ function lingerOf({ local, gossip }: Configuration, { apps, redis }: LocalSocket
   return {
     ms: local.lingerMs,
     expectsSuccessor: gossip.peers.length > 0,
-    hasApps: () => [apps, redis].some((server) => server?.hasApps),
+    hasApps: () => [apps, redis].some((server) => server?.connections.hasApps),
   };
 }
 

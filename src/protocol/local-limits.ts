@@ -49,6 +49,9 @@ export const localLimits = {
    * After this many small requests of one client, or fewer large ones, the others have their turn.
    */
   localRequestsPerTurnMax: 72,
+  /** This many bytes, or this many attributes, take as long as one small request. */
+  localBytesPerRequest: 2_048,
+  localAttributesPerRequest: 8,
   /** After this time the event loop goes round, however many clients wait for a turn. */
   localTurnsMs: 1,
   /** After this many replies the first leave, so that the client need not wait for all. */

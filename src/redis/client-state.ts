@@ -1,3 +1,4 @@
+import type { Connection } from "../api/connection.ts";
 import type { Stamp } from "../session/stamp.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Subscriber } from "./channels.ts";
@@ -23,6 +24,7 @@ export interface ClientState extends Subscriber {
   /** What it is subscribed to. */
   readonly channels: Set<string>;
   readonly patterns: Set<string>;
-  /** Ends the connection once everything was sent. */
-  quit(): void;
+  readonly connection: Connection;
+  /** Whether a command waits for its sessions, and the next ones with it. */
+  isBlocked: boolean;
 }

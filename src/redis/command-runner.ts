@@ -1,3 +1,4 @@
+import { fetchThenRun } from "../api/fetch-then-run.ts";
 import type { SessionService } from "../api/service.ts";
 import { limits } from "../protocol/limits.ts";
 import type { Arguments } from "./arguments.ts";
@@ -40,55 +41,47 @@ export class CommandRunner {
     this.#service.prefetch(commands);
   }
 
-  /**
-   * Runs a command and writes its reply. False: peers are asked for sessions first, and `fetched`
-   * is called when they have answered. Then call `finish`.
-   */
-  run(args: Arguments, client: ClientState, fetched: (known: boolean) => void): boolean {
+  /** Runs a command and writes its reply. If peers are asked first, the client is blocked. */
+  run(args: Arguments, client: ClientState): void {
     const command = findCommand(args);
     const { transaction } = client;
     if (command === undefined || !hasArity(command, args.count)) {
       this.#refuseUnknown(args, command);
       if (transaction !== undefined) transaction.isBroken = true;
-      return true;
+      return;
     }
     const isSubscriber = client.channels.size + client.patterns.size > 0 && !client.isResp3;
     if (isSubscriber && command.isForSubscribers !== true) {
       this.#reply.refuse("subscriberOnly");
-      return true;
+      return;
     }
     if (transaction !== undefined && command.isNotQueued !== true) {
       this.#queue(transaction, args);
-      return true;
+      return;
     }
     const keys = this.#keysOf(command, args);
-    if (keys === undefined) return true;
+    if (keys === undefined) return;
     if (command.name === "exec" && transaction !== undefined) {
       for (const queued of transaction.queue) {
         const its = findCommand(queued);
         if (its !== undefined) keys.push(...(keysOf(its, queued) ?? []));
       }
     }
-    if (keys.some(this.#isUnknown)) {
-      this.#fetch(keys, fetched);
-      return false;
-    }
-    this.#run(command, args, keys, client);
-    return true;
+    if (keys.some(this.#isUnknown)) this.#fetchThenRun(args, keys, client);
+    else this.#run(command, args, keys, client);
   }
 
-  /** Runs a command whose sessions were fetched; `known`: peers could tell. */
-  finish(args: Arguments, client: ClientState, known: boolean): void {
-    const command = findCommand(args);
-    const keys = command && this.#keysOf(command, args);
-    if (command === undefined || keys === undefined) return;
-    if (known) {
-      this.#run(command, args, keys, client);
-      return;
-    }
-    // Whatever became of EXEC, its client believes that the transaction has ended.
-    client.transaction = undefined;
-    this.#reply.refuse("stillJoining");
+  #fetchThenRun(args: Arguments, keys: readonly string[], client: ClientState): void {
+    client.isBlocked = true;
+    fetchThenRun(this.#service, client.connection, keys, undefined, (isKnown) => {
+      client.isBlocked = false;
+      if (isKnown) this.#runQueued(args, client);
+      else {
+        // Whatever became of EXEC, its client believes that the transaction has ended.
+        client.transaction = undefined;
+        this.#reply.refuse("stillJoining");
+      }
+    });
   }
 
   #run(command: Command, args: Arguments, keys: readonly string[], client: ClientState): void {
@@ -112,7 +105,9 @@ export class CommandRunner {
   }
 
   readonly #runQueued = (args: Arguments, client: ClientState): void => {
-    this.finish(args, client, true);
+    const command = findCommand(args);
+    const keys = command && this.#keysOf(command, args);
+    if (command !== undefined && keys !== undefined) this.#run(command, args, keys, client);
   };
 
   #keysOf(command: Command, args: Arguments): string[] | undefined {
@@ -123,19 +118,6 @@ export class CommandRunner {
 
   /** Whether this node cannot answer for a key by itself. */
   readonly #isUnknown = (key: string): boolean => !this.#service.knows(key);
-
-  #fetch(keys: readonly string[], fetched: (known: boolean) => void): void {
-    const unknown = keys.filter(this.#isUnknown);
-    let open = unknown.length;
-    let allKnown = true;
-    for (const key of unknown) {
-      this.#service.fetch(key, undefined, (known) => {
-        allKnown &&= known;
-        open -= 1;
-        if (open === 0) fetched(allKnown);
-      });
-    }
-  }
 
   #queue(transaction: Transaction, args: Arguments): void {
     const { queue } = transaction;

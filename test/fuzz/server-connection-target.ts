@@ -2,17 +2,10 @@
 import assert from "node:assert/strict";
 import type { Socket } from "node:net";
 import { setImmediate as turn } from "node:timers/promises";
-import { BusyPoll } from "../../src/api/busy-poll.ts";
-import { ChangeFeed } from "../../src/api/change-feed.ts";
-import { Connections } from "../../src/api/connections.ts";
 import { MsgpackReader } from "../../src/api/msgpack-reader.ts";
-import { MsgpackWriter } from "../../src/api/msgpack-writer.ts";
 import { decodeReplyHead, type ReplyHead } from "../../src/api/reply-codec.ts";
-import { RequestHandler } from "../../src/api/request-handler.ts";
-import { ServerConnection } from "../../src/api/server-connection.ts";
+import { LocalServer } from "../../src/api/server.ts";
 import { createServerCounters } from "../../src/api/server-counters.ts";
-import { TurnQueue } from "../../src/api/turn-queue.ts";
-import { localVersions } from "../../src/api/versions.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { FakeSocket } from "../support/fake-socket.ts";
@@ -46,6 +39,7 @@ class Scene {
   readonly pace: Pace;
   readonly socket: FakeSocket;
   readonly counters = createServerCounters();
+  isRefused = false;
   readonly #lone = new LoneReplica({ countMax: 50 });
   readonly #waits: ReplicaService;
 
@@ -55,28 +49,18 @@ class Scene {
     this.socket = new FakeSocket(kind === "at once", (octets) => this.#checkWrite(octets));
     this.#lone.settle();
     this.#waits = new ReplicaService(this.#lone);
-    const { service } = this.#waits;
-    const { counters } = this;
-    const writer = new MsgpackWriter();
-    const connections = new Connections(counters, 8, limits.localHeldBytesMax);
-    const connection = new ServerConnection(this.socket as unknown as Socket, {
-      handler: new RequestHandler(service, writer, counters),
-      feed: new ChangeFeed((observer) => service.observe(observer), counters),
-      writer,
-      counters,
-      busyPoll: new BusyPoll(0, counters),
-      connections,
-      turns: new TurnQueue(),
-      versions: localVersions,
-      requestsPerTurnMax: limits.localRequestsPerTurnMax,
+    const server = new LocalServer({
+      path: "",
+      service: this.#waits.service,
+      counters: this.counters,
       backlogBytesMax,
       // Who never reads is cut off soon; who does, however slowly, is never waited for in vain.
       backlogMsMax: kind === "never" ? 1 : limits.localBacklogMsMax,
-      helloMsMax: limits.localHelloMsMax,
-      shortStayMsMax: limits.localShortStayMsMax,
-      log: () => {},
+      log: (event) => {
+        this.isRefused ||= event === "client_refused";
+      },
     });
-    connections.add(connection);
+    server.accept(this.socket as unknown as Socket);
   }
 
   async play(pieces: Iterable<Buffer>): Promise<void> {
@@ -103,9 +87,9 @@ class Scene {
       this.#lone.tick();
       await this.#turn();
       if (pace.kind !== "never") socket.read(socket.writableLength);
-      const isStalled = pace.kind === "never" && socket.writableLength > 0 && !socket.ended;
+      const isStalled = pace.kind === "never" && socket.writableLength > 0 && !this.isRefused;
       const isQuiet = writes === socket.writes && this.#waits.waits === 0 && !isStalled;
-      isOver = socket.destroyed || (isQuiet && !socket.isPaused());
+      isOver = socket.destroyed || (isQuiet && socket.ended);
     }
     socket.emit("close");
   }
@@ -174,8 +158,8 @@ async function serve(input: Buffer): Promise<Features> {
  * Every request has its reply, or the connection has said why it ends. Only who never reads is cut
  * off, if there is anything to read.
  */
-function judge(input: Buffer, { pace, socket, counters }: Scene): Features {
-  const isStalled = pace.kind === "never" && socket.writableLength > 0 && !socket.ended;
+function judge(input: Buffer, { pace, socket, counters, isRefused }: Scene): Features {
+  const isStalled = pace.kind === "never" && socket.writableLength > 0 && !isRefused;
   assert.equal(counters.clientsDropped, isStalled ? 1 : 0);
   assert.equal(socket.destroyed, counters.clientsDropped > 0);
   const asked = plainFrames(streamOf(input), limits.localFrameBytesMax);
@@ -184,10 +168,10 @@ function judge(input: Buffer, { pace, socket, counters }: Scene): Features {
   const answers = heads.filter(({ isEvent }) => !isEvent);
   assert(answers.length <= asked.length + 1);
   if (pace.kind === "never") assert.equal(answers.length, 0);
-  else if (socket.ended) assert(answers.at(-1)?.error !== undefined, "it says why");
+  else if (isRefused) assert(answers.at(-1)?.error !== undefined, "it says why");
   else assert.equal(answers.length, asked.length);
   const refusals = heads.map(({ error }) => error?.code ?? "done");
-  return [...refusals, ...counted(counters), `ended ${socket.ended}`];
+  return [...refusals, ...counted(counters), `ended ${isRefused}`];
 }
 
 const server: FuzzTarget = {

@@ -73,7 +73,11 @@ test("who holds most of what all may hold together goes first, and is named", as
   assert.equal(server.counters.clientsCrowdedOut, 1);
   const [[event, { backlogBytes = 0, ...fields }] = ["", {}]] = lines;
   assert.equal(event, "client_dropped");
-  assert.deepEqual(fields, { socket: path, reason: "all hold too much", lastAsked: "get" });
+  assert.deepEqual(fields, {
+    socket: path,
+    reason: "total client buffer limit exceeded",
+    lastAsked: "get",
+  });
   assert(Number(backlogBytes) > 4_000_000);
   most.socket.resume();
   await most.closed;

@@ -162,7 +162,7 @@ export const connectionCommands: readonly Command[] = [
     isNotQueued: true,
     run: ({ client, reply }) => {
       reply.ok();
-      client.quit();
+      client.connection.close();
     },
   },
   {

@@ -1,9 +1,11 @@
 import { Buffer } from "node:buffer";
+import { readSync } from "node:fs";
 import type { Socket } from "node:net";
+import { limits } from "../protocol/limits.ts";
 
 /** Where Node keeps the option `onread` of a socket. */
 interface SocketInternals {
-  readonly _handle?: { useUserBuffer?(buffer: Buffer): void };
+  readonly _handle?: { readonly fd?: number; useUserBuffer?(buffer: Buffer): void };
   [option: symbol]: unknown;
 }
 
@@ -25,6 +27,11 @@ const loopedMax = 64;
 export function readChunks(socket: Socket, receive: (chunk: Buffer) => void): void {
   socket.on("data", receive);
   const internals = socket as unknown as SocketInternals;
+  const destroy = socket._destroy;
+  socket._destroy = (error, done) => {
+    if (error) readRest(internals._handle?.fd ?? -1, receive);
+    destroy.call(socket, error, done);
+  };
   const symbols = Object.getOwnPropertySymbols(socket);
   const buffer = symbols.find(({ description }) => description === "kBuffer");
   const callback = symbols.find(({ description }) => description === "kBufferCb");
@@ -33,6 +40,22 @@ export function readChunks(socket: Socket, receive: (chunk: Buffer) => void): vo
   internals[buffer] = incoming;
   internals[callback] = (bytes: number) => receive(copyIncoming(bytes));
   internals._handle.useUserBuffer(incoming);
+}
+
+/**
+ * Node closes a socket as soon as a write fails, and the requests that the kernel still holds would
+ * be lost. The socket does not block, and the kernel holds less than the bound.
+ */
+function readRest(descriptor: number, receive: (chunk: Buffer) => void): void {
+  for (let total = 0, bytes = 0; total < limits.localFrameBytesMax; total += bytes) {
+    try {
+      bytes = readSync(descriptor, incoming);
+    } catch {
+      return;
+    }
+    if (bytes === 0) return;
+    receive(copyIncoming(bytes));
+  }
 }
 
 function copyIncoming(bytes: number): Buffer {
