@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { OperatorError } from "../base/operator-error.ts";
-import type { LoadedConfiguration } from "../daemon/configuration.ts";
-import { printError } from "./output.ts";
+import type { LoadedConfiguration } from "../configuration/configuration.ts";
+import { printError } from "./output/output.ts";
 import { waitUntilReady } from "./wait-ready.ts";
 
 const program = fileURLToPath(new URL("sidecar-process.js", import.meta.url));

@@ -1,5 +1,5 @@
 import type { InferredOptionTypes, Options } from "yargs";
-import type { LoadedConfiguration } from "../daemon/configuration.ts";
+import type { LoadedConfiguration } from "../configuration/configuration.ts";
 import { socketOption } from "./client-session.ts";
 
 /** Texts throughout: the schema judges them, with the same words as for the environment. */
@@ -50,7 +50,7 @@ export type ConfigurationArguments = InferredOptionTypes<typeof configurationOpt
 export async function loadFromArguments(
   argv: ConfigurationArguments,
 ): Promise<LoadedConfiguration> {
-  const { loadConfiguration } = await import("../daemon/configuration.ts");
+  const { loadConfiguration } = await import("../configuration/configuration.ts");
   return loadConfiguration({
     file: argv.config,
     environment: process.env,

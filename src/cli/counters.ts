@@ -1,5 +1,5 @@
-import { formatBytes, formatDuration, printable } from "./format.ts";
-import { formatPairs } from "./table.ts";
+import { formatBytes, formatDuration, printable } from "./output/format.ts";
+import { formatPairs } from "./output/table.ts";
 
 /** What `stats` prints is whatever the sidecar counts: no list here that could fall behind it. */
 export type Counters = Readonly<Record<string, unknown>>;

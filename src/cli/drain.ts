@@ -2,7 +2,7 @@ import { OperatorError } from "../base/operator-error.ts";
 import { isUp, presentPeers } from "../monitor/present-peers.ts";
 import { type Fields, numberOf, recordOf } from "../monitor/report-fields.ts";
 import { withClient } from "./client-session.ts";
-import { count, formatDuration, printable } from "./format.ts";
+import { count, formatDuration, printable } from "./output/format.ts";
 import { waitWhile } from "./patience.ts";
 
 /**

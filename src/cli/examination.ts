@@ -1,13 +1,13 @@
-import type { LoadedConfiguration } from "../daemon/configuration.ts";
+import type { LoadedConfiguration } from "../configuration/configuration.ts";
 import { isUp, presentPeers } from "../monitor/present-peers.ts";
 import { askReport, type Problem, problemOf, problemOfError } from "../monitor/problems.ts";
 import { codeOf } from "../monitor/remedies.ts";
 import { type Fields, recordOf } from "../monitor/report-fields.ts";
 import { withClient } from "./client-session.ts";
-import { count, printable } from "./format.ts";
+import { count, printable } from "./output/format.ts";
+import { wrap } from "./output/wrap.ts";
 import { formatHeading } from "./overview.ts";
 import { isPassing } from "./report-error.ts";
-import { wrap } from "./wrap.ts";
 
 /** What `doctor` has found. */
 export interface Examination {

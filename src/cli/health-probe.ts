@@ -1,6 +1,6 @@
-import { clientSocketPath } from "../api/socket-path.ts";
-import { probeState } from "../api/socket-probe.ts";
-import { expandPath } from "../api/typed-path.ts";
+import { expandPath } from "../files/typed-path.ts";
+import { clientSocketPath } from "../local/socket/socket-path.ts";
+import { probeState } from "../local/socket/socket-probe.ts";
 
 /** Whether a sidecar answers, and with `ready` whether it has all sessions. */
 export async function isHealthy(socket: string | undefined, ready: boolean): Promise<boolean> {

@@ -25,7 +25,7 @@ import { statsCommand } from "./commands/stats.ts";
 import { waitCommand } from "./commands/wait.ts";
 import { watchCommand } from "./commands/watch.ts";
 import { whyCommand } from "./commands/why.ts";
-import { handleOutputErrors } from "./output.ts";
+import { handleOutputErrors } from "./output/output.ts";
 import { plainArguments } from "./plain-words.ts";
 import { reportCrashes, reportError } from "./report-error.ts";
 import { discreet, UsageError } from "./usage-error.ts";

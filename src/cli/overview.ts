@@ -1,10 +1,10 @@
 import { isUp, presentPeers } from "../monitor/present-peers.ts";
 import { type Fields, numberOf, recordOf, textsOf } from "../monitor/report-fields.ts";
-import { count, formatDuration, formatSize, printable } from "./format.ts";
-import { formatPeers } from "./peer-table.ts";
-import { formatPairs } from "./table.ts";
+import { count, formatDuration, formatSize, printable } from "./output/format.ts";
+import { formatPeers } from "./output/peer-table.ts";
+import { formatPairs } from "./output/table.ts";
+import { wrap } from "./output/wrap.ts";
 import { warningTexts } from "./warnings.ts";
-import { wrap } from "./wrap.ts";
 
 const columnsMax = 80;
 /** Of warnings and peers together, so that all of it fits a terminal of 30 lines. */

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { formatDuration } from "./format.ts";
-import { printError } from "./output.ts";
+import { formatDuration } from "./output/format.ts";
+import { printError } from "./output/output.ts";
 
 const lookEveryMs = 200;
 /** Who waits for longer is told why, and then as often. */

@@ -1,8 +1,8 @@
 import { traceOf } from "../base/error-trace.ts";
 import { OperatorError } from "../base/operator-error.ts";
 import { codeOf, isSessioncastError, remedyOf } from "../monitor/remedies.ts";
-import { printable } from "./format.ts";
-import { printError } from "./output.ts";
+import { printable } from "./output/format.ts";
+import { printError } from "./output/output.ts";
 import { UsageError } from "./usage-error.ts";
 
 /**

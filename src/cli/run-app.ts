@@ -4,7 +4,7 @@ import { constants } from "node:os";
 import { isatty } from "node:tty";
 import { OperatorError } from "../base/operator-error.ts";
 import { shellWord } from "../base/shell-word.ts";
-import type { LoadedConfiguration } from "../daemon/configuration.ts";
+import type { LoadedConfiguration } from "../configuration/configuration.ts";
 import { AppSidecar } from "./app-sidecar.ts";
 import { reportError } from "./report-error.ts";
 

@@ -1,16 +1,16 @@
 import { writeSync } from "node:fs";
 import { isatty } from "node:tty";
 import { shellWord } from "../base/shell-word.ts";
-import type { Configuration, LoadedConfiguration } from "../daemon/configuration.ts";
+import type { Configuration, LoadedConfiguration } from "../configuration/configuration.ts";
 import type { LocalSocketPaths } from "../daemon/local-sockets.ts";
 import { createLog, formatLine } from "../daemon/log.ts";
 import { LogOutput } from "../daemon/log-output.ts";
 import type { Sidecar } from "../daemon/sidecar.ts";
 import { readVersion } from "../daemon/version.ts";
 import { commandName } from "./command-name.ts";
-import { count } from "./format.ts";
-import { printIfPossible } from "./output.ts";
-import { formatPairs } from "./table.ts";
+import { count } from "./output/format.ts";
+import { printIfPossible } from "./output/output.ts";
+import { formatPairs } from "./output/table.ts";
 
 /**
  * Runs until SIGTERM or SIGINT, which leave the cluster first, so that peers need not find out.

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import type { Options } from "yargs";
-import { printable } from "./format.ts";
+import { printable } from "./output/format.ts";
 
 /** Session ids are bearer secrets, and what a command prints ends up on screens and in logs. */
 export const fullOption = {

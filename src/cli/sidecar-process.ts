@@ -5,8 +5,8 @@
  * So the parent says in a message if it was SIGTERM that ended the app.
  */
 import { once } from "node:events";
-import type { LoadedConfiguration } from "../daemon/configuration.ts";
-import { handleOutputErrors } from "./output.ts";
+import type { LoadedConfiguration } from "../configuration/configuration.ts";
+import { handleOutputErrors } from "./output/output.ts";
 import { reportCrashes, reportError } from "./report-error.ts";
 import { serveUntil } from "./run-sidecar.ts";
 

@@ -1,8 +1,8 @@
 import { type Fields, numberOf, recordOf, textsOf } from "../monitor/report-fields.ts";
-import { formatDuration, printable } from "./format.ts";
-import { formatEnd } from "./session-output.ts";
+import { formatDuration, printable } from "./output/format.ts";
+import { formatEnd } from "./output/session-output.ts";
+import { formatPairs } from "./output/table.ts";
 import { idField, shownId } from "./short-id.ts";
-import { formatPairs } from "./table.ts";
 
 /** Express signs ids, and marks signed ones: `s:<id>.<signature>`, in a header as `s%3A...`. */
 export function idOfCookie(typed: string): string {

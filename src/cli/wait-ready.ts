@@ -1,7 +1,7 @@
 import { OperatorError } from "../base/operator-error.ts";
 import { numberOf, recordOf } from "../monitor/report-fields.ts";
 import { withClient } from "./client-session.ts";
-import { count, formatDuration, printable } from "./format.ts";
+import { count, formatDuration, printable } from "./output/format.ts";
 import { waitWhile } from "./patience.ts";
 import { isPassing } from "./report-error.ts";
 

@@ -1,5 +1,5 @@
 import { type Fields, textsOf } from "../monitor/report-fields.ts";
-import { printable } from "./format.ts";
+import { printable } from "./output/format.ts";
 
 /** Each with the name that the log has for it, which is missing from older sidecars. */
 export function warningTexts({ warnings, warningCodes }: Fields): readonly string[] {

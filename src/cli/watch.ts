@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { outputClosed, watchReader } from "./output.ts";
+import { outputClosed, watchReader } from "./output/output.ts";
 
 const watchEveryMs = 1_000;
 /** The longest that a timer takes; nobody watches for weeks. */

@@ -1,8 +1,8 @@
 import { EventEmitter } from "node:events";
-import { decodeInvalidations } from "../api/event-codec.ts";
-import { Verb } from "../api/messages.ts";
-import type { MsgpackReader } from "../api/msgpack-reader.ts";
-import type { MsgpackWriter } from "../api/msgpack-writer.ts";
+import { decodeInvalidations } from "../local/protocol/event-codec.ts";
+import { Verb } from "../local/protocol/messages.ts";
+import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
+import type { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
 import {
   decodeCountReply,
   decodeDestroyAllReply,
@@ -10,7 +10,7 @@ import {
   decodeNilReply,
   decodeReportReply,
   decodeWriteReply,
-} from "../api/reply-codec.ts";
+} from "../local/protocol/reply-codec.ts";
 import {
   encodeDestroy,
   encodeDestroyAll,
@@ -23,7 +23,7 @@ import {
   encodeStore,
   encodeTouch,
   type PackedAttribute,
-} from "../api/request-encoder.ts";
+} from "../local/protocol/request-encoder.ts";
 import { limits } from "../protocol/limits.ts";
 import { Connection } from "./connection.ts";
 import { malformedReply } from "./errors.ts";

@@ -1,11 +1,11 @@
 import { connect, type Socket } from "node:net";
-import { FrameSplitter } from "../api/framing.ts";
-import { MsgpackReader } from "../api/msgpack-reader.ts";
-import { MsgpackWriter } from "../api/msgpack-writer.ts";
-import { decodeReplyHead, decodeReportReply } from "../api/reply-codec.ts";
-import { encodeHello, encodeTrack } from "../api/request-encoder.ts";
-import { clientSocketPath } from "../api/socket-path.ts";
-import { commonVersion, localVersions, versionMismatch } from "../api/versions.ts";
+import { FrameSplitter } from "../local/protocol/framing.ts";
+import { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
+import { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
+import { decodeReplyHead, decodeReportReply } from "../local/protocol/reply-codec.ts";
+import { encodeHello, encodeTrack } from "../local/protocol/request-encoder.ts";
+import { commonVersion, localVersions, versionMismatch } from "../local/protocol/versions.ts";
+import { clientSocketPath } from "../local/socket/socket-path.ts";
 import { limits } from "../protocol/limits.ts";
 import { errorOfReply, malformedReply, SessioncastError, timedOut, unavailable } from "./errors.ts";
 import { helloRequestId, PendingRequests, trackRequestId } from "./pending-requests.ts";

@@ -1,5 +1,5 @@
-import { ErrorCode } from "../api/messages.ts";
 import { traceOf } from "../base/error-trace.ts";
+import { ErrorCode } from "../local/protocol/messages.ts";
 
 /**
  * - `SESSIONCAST_INVALID`: an argument is not allowed, or a value cannot be packed or unpacked;

@@ -1,5 +1,5 @@
 import { LRUCache } from "lru-cache";
-import { MsgpackReader } from "../api/msgpack-reader.ts";
+import { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { limits } from "../protocol/limits.ts";
 import { deepFreeze } from "./deep-freeze.ts";
 import { checkNames, countOption, type Size, sizeOption } from "./option-values.ts";
@@ -34,7 +34,7 @@ interface Entry {
 
 /**
  * Copies of sessions in the app's own process. The sidecar tells of each change of one that was
- * read (see api/change-feed.ts), so a copy is behind by the time that this takes, and a read of it
+ * read (see local/native/change-feed.ts), so a copy is behind by the time that this takes, and a read of it
  * costs no system call. A sidecar that is stopped tells nothing: copies count only for a second
  * after it was last heard of, and go with the connection.
  */

@@ -1,5 +1,5 @@
-import { requestIdMax } from "../api/messages.ts";
-import type { MsgpackReader } from "../api/msgpack-reader.ts";
+import { requestIdMax } from "../local/protocol/messages.ts";
+import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { type SessioncastError, timedOut } from "./errors.ts";
 
 export interface PendingRequest<T = unknown> {

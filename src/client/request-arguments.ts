@@ -1,4 +1,4 @@
-import { Verb } from "../api/messages.ts";
+import { Verb } from "../local/protocol/messages.ts";
 import type {
   encodeDestroyAll,
   encodeList,
@@ -6,7 +6,7 @@ import type {
   encodeStore,
   encodeTouch,
   WriteExtras,
-} from "../api/request-encoder.ts";
+} from "../local/protocol/request-encoder.ts";
 import { limits } from "../protocol/limits.ts";
 import { invalid } from "./errors.ts";
 import { checkNames, countOption, durationOption, wrongOption } from "./option-values.ts";

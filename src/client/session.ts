@@ -1,5 +1,5 @@
-import type { MsgpackReader } from "../api/msgpack-reader.ts";
-import { decodeGetReply } from "../api/reply-codec.ts";
+import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
+import { decodeGetReply } from "../local/protocol/reply-codec.ts";
 import { stampText } from "./stamp-text.ts";
 import { setOwn, unpackValue } from "./values.ts";
 

@@ -1,5 +1,5 @@
-import { expandPath, pathFault } from "../api/typed-path.ts";
 import { showValue } from "../base/shown-text.ts";
+import { expandPath, pathFault } from "../files/typed-path.ts";
 import { invalid } from "./errors.ts";
 
 /**

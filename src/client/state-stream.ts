@@ -1,6 +1,6 @@
-import { decodeExportReply } from "../api/reply-codec.ts";
-import { encodeExport, encodeImport } from "../api/request-encoder.ts";
-import type { StatePiece } from "../api/service.ts";
+import type { StatePiece } from "../local/protocol/reply-codec.ts";
+import { decodeExportReply } from "../local/protocol/reply-codec.ts";
+import { encodeExport, encodeImport } from "../local/protocol/request-encoder.ts";
 import { limits } from "../protocol/limits.ts";
 import { decodeReport } from "./client.ts";
 import { Connection } from "./connection.ts";

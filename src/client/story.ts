@@ -1,4 +1,4 @@
-import { encodeWhy } from "../api/request-encoder.ts";
+import { encodeWhy } from "../local/protocol/request-encoder.ts";
 import { decodeReport } from "./client.ts";
 import { Connection } from "./connection.ts";
 

@@ -14,7 +14,7 @@ const secretBytes = 32;
 /**
  * Bearer tokens. What belongs to one is a session whose id is a hash of it: who sees ids, values or
  * the memory of a node has no token that could be used, and a look-up by hash takes a time that
- * tells nothing of it. See api/TOKENS.md.
+ * tells nothing of it. See local/protocol/TOKENS.md.
  */
 export class Tokens {
   readonly #client: Client;

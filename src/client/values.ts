@@ -1,5 +1,5 @@
 import { Packr, Unpackr } from "msgpackr";
-import type { PackedAttribute } from "../api/request-encoder.ts";
+import type { PackedAttribute } from "../local/protocol/request-encoder.ts";
 import { limits } from "../protocol/limits.ts";
 import { invalid, SessioncastError } from "./errors.ts";
 import { shown } from "./option-values.ts";

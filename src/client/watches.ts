@@ -1,8 +1,8 @@
-import { decodeWatchEvents } from "../api/event-codec.ts";
-import { EventKind } from "../api/messages.ts";
-import type { MsgpackReader } from "../api/msgpack-reader.ts";
-import { decodeNilReply, decodeUnwatchReply } from "../api/reply-codec.ts";
-import { encodeUnwatch, encodeWatch } from "../api/request-encoder.ts";
+import { decodeWatchEvents } from "../local/protocol/event-codec.ts";
+import { EventKind } from "../local/protocol/messages.ts";
+import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
+import { decodeNilReply, decodeUnwatchReply } from "../local/protocol/reply-codec.ts";
+import { encodeUnwatch, encodeWatch } from "../local/protocol/request-encoder.ts";
 import { limits } from "../protocol/limits.ts";
 import type { Connection } from "./connection.ts";
 import { SessioncastError } from "./errors.ts";

@@ -17,6 +17,7 @@ import {
   Tag,
 } from "../protocol/frames.ts";
 import type { Counters } from "./counters.ts";
+import type { Fetcher } from "./fetch/fetcher.ts";
 import type { Intake } from "./intake.ts";
 import type { Group } from "./membership/group.ts";
 import type { Membership } from "./membership/membership.ts";
@@ -25,7 +26,6 @@ import type { PeerTable } from "./membership/peer-table.ts";
 import type { Outbox } from "./outbox.ts";
 import type { AntiEntropy } from "./reconcile/anti-entropy.ts";
 import type { Donor } from "./reconcile/donor.ts";
-import type { Fetcher } from "./reconcile/fetcher.ts";
 import type { Puller } from "./reconcile/puller.ts";
 import type { Refill } from "./reconcile/refill.ts";
 import type { Confirmations } from "./stream/confirmations.ts";

@@ -1,5 +1,5 @@
 import type { BootId, Frame } from "../protocol/frames.ts";
-import type { ReadyReason } from "./reconcile/join.ts";
+import type { ReadyReason } from "./lifecycle/join.ts";
 
 /** The address of a node's unicast socket: "host:port", with IPv6 "[host]:port". */
 export type Address = string;

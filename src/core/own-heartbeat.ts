@@ -1,6 +1,6 @@
 import { wholeMs } from "../base/now.ts";
 import { type Heartbeat, type Phase, Tag } from "../protocol/frames.ts";
-import type { Restoration } from "./restoration.ts";
+import type { Restoration } from "./lifecycle/restoration.ts";
 import type { Store } from "./store/store.ts";
 import type { ClusterTime } from "./time/cluster-time.ts";
 

@@ -1,7 +1,7 @@
 import { stampWallMs } from "../session/stamp.ts";
+import type { Fetcher } from "./fetch/fetcher.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
 import type { Donor } from "./reconcile/donor.ts";
-import type { Fetcher } from "./reconcile/fetcher.ts";
 import type { Puller } from "./reconcile/puller.ts";
 import type { Confirmations } from "./stream/confirmations.ts";
 import type { OutgoingStream } from "./stream/outgoing-stream.ts";

@@ -16,13 +16,17 @@ import type {
   PackedView,
   SessionView,
   WriteOutcome,
-} from "./commands.ts";
+} from "./commands/commands.ts";
+import { Sessions } from "./commands/sessions.ts";
 import { Counters } from "./counters.ts";
 import { Dispatch } from "./dispatch.ts";
+import { Fetcher } from "./fetch/fetcher.ts";
 import { Intake } from "./intake.ts";
-import { Departure } from "./membership/departure.ts";
+import { Departure } from "./lifecycle/departure.ts";
+import type { Linger } from "./lifecycle/handover.ts";
+import { Join } from "./lifecycle/join.ts";
+import { Restoration } from "./lifecycle/restoration.ts";
 import { type GossipMode, Group } from "./membership/group.ts";
-import type { Linger } from "./membership/handover.ts";
 import { HeartbeatSchedule } from "./membership/heartbeat-schedule.ts";
 import { Membership } from "./membership/membership.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
@@ -31,14 +35,10 @@ import type { Address, Outbox } from "./outbox.ts";
 import { ownHeartbeat } from "./own-heartbeat.ts";
 import { AntiEntropy } from "./reconcile/anti-entropy.ts";
 import { Donor } from "./reconcile/donor.ts";
-import { Fetcher } from "./reconcile/fetcher.ts";
-import { Join } from "./reconcile/join.ts";
 import { Puller } from "./reconcile/puller.ts";
 import { Refill } from "./reconcile/refill.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
 import { bufferReport, pacingReport } from "./replica-report.ts";
-import { Restoration } from "./restoration.ts";
-import { Sessions } from "./sessions.ts";
 import { Store } from "./store/store.ts";
 import { Confirmations } from "./stream/confirmations.ts";
 import { Gaps } from "./stream/gaps.ts";

@@ -1,7 +1,7 @@
 import type { Now } from "../base/now.ts";
 import { limits } from "../protocol/limits.ts";
+import type { Restoration } from "./lifecycle/restoration.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
-import type { Restoration } from "./restoration.ts";
 import { Retention } from "./retention.ts";
 import type { Store } from "./store/store.ts";
 import type { Gaps } from "./stream/gaps.ts";

@@ -1,14 +1,14 @@
 import { readFileSync } from "node:fs";
-import { statsVerbs } from "../api/messages.ts";
-import { type LocalServer, type ServerOptions, startServer } from "../api/server.ts";
-import type { SessionService } from "../api/service.ts";
-import { observedBySeveral } from "../api/shared-observer.ts";
-import { daemonSocketPath } from "../api/socket-path.ts";
+import type { Configuration } from "../configuration/configuration.ts";
+import { type LocalServer, type ServerOptions, startServer } from "../local/native/server.ts";
+import { statsVerbs } from "../local/protocol/messages.ts";
+import { type RedisServer, startRedisServer } from "../local/redis/redis-server.ts";
+import type { SessionService } from "../local/service.ts";
+import { observedBySeveral } from "../local/shared-observer.ts";
+import { daemonSocketPath } from "../local/socket/socket-path.ts";
 import { limits } from "../protocol/limits.ts";
-import { type RedisServer, startRedisServer } from "../redis/redis-server.ts";
-import type { Configuration } from "./configuration.ts";
+import type { Warning } from "./health/warnings.ts";
 import type { Log } from "./log.ts";
-import type { Warning } from "./warnings.ts";
 
 /** The servers that are open: for apps, for monitoring, and for clients of Redis. */
 export interface LocalSockets {

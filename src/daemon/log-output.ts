@@ -1,5 +1,5 @@
 import { limits } from "../protocol/limits.ts";
-import type { Warning } from "./warnings.ts";
+import type { Warning } from "./health/warnings.ts";
 
 export interface LogOutputOptions {
   /** As writeSync does: returns how many octets were taken, and throws when none can be. */

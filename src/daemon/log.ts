@@ -1,5 +1,5 @@
 import { escapeUnseen } from "../base/shown-text.ts";
-import { type LogLevel, logLevels } from "./configuration-schema.ts";
+import { type LogLevel, logLevels } from "../configuration/configuration-schema.ts";
 
 export type LogFields = Readonly<Record<string, string | number | boolean>>;
 

@@ -1,9 +1,9 @@
 import { freemem, totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
+import type { Configuration } from "../configuration/configuration.ts";
 import type { StoreMemory } from "../core/store/capacity.ts";
 import { limits } from "../protocol/limits.ts";
-import type { Configuration } from "./configuration.ts";
-import type { Warning } from "./warnings.ts";
+import type { Warning } from "./health/warnings.ts";
 
 /** What this process may have at most. */
 export interface ProcessMemory {

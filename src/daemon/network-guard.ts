@@ -1,9 +1,9 @@
 import { OperatorError } from "../base/operator-error.ts";
 import { shellWord } from "../base/shell-word.ts";
+import type { Configuration } from "../configuration/configuration.ts";
+import { defaultKeyFile } from "../keys/key-file.ts";
 import type { ChosenInterface } from "../net/interface-choice.ts";
-import type { Configuration } from "./configuration.ts";
-import { defaultKeyFile } from "./key-file.ts";
-import type { Warning } from "./warnings.ts";
+import type { Warning } from "./health/warnings.ts";
 
 /** Whoever has a user on this machine has its loopback, too, whatever the socket's mode. */
 const keylessWarning: Warning = {

@@ -1,8 +1,8 @@
-import type { KeyNames } from "../api/service.ts";
 import { OperatorError } from "../base/operator-error.ts";
+import { readKeyFile } from "../keys/key-file.ts";
+import { type KeyFileContent, nameOfKey } from "../keys/key-file-text.ts";
+import type { KeyNames } from "../local/service.ts";
 import type { KeyMaterial } from "../wire/keyring.ts";
-import { readKeyFile } from "./key-file.ts";
-import { type KeyFileContent, nameOfKey } from "./key-file-text.ts";
 import type { Log } from "./log.ts";
 
 /** The keys of this node, as its file had them when it was read last. */

@@ -1,9 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import type { SocketAccess } from "../api/socket-access.ts";
-import { holdSocketLock, type SocketLock } from "../api/socket-lock.ts";
 import { OperatorError } from "../base/operator-error.ts";
+import type { Configuration } from "../configuration/configuration.ts";
 import { saltBytes } from "../disk/block-head.ts";
 import type { ScannedBlock } from "../disk/block-scanner.ts";
 import { BlockOpener, BlockSealer } from "../disk/block-seal.ts";
@@ -13,6 +12,9 @@ import { DiskLog } from "../disk/disk-log.ts";
 import { lacksRanges, withoutOutdated } from "../disk/file-names.ts";
 import { MemberFile } from "../disk/member-file.ts";
 import { type FileReport, lastBlocks, readFiles } from "../disk/restore.ts";
+import { defaultKeyFile } from "../keys/key-file.ts";
+import type { SocketAccess } from "../local/socket/socket-access.ts";
+import { holdSocketLock, type SocketLock } from "../local/socket/socket-lock.ts";
 import type { Driver } from "../net/driver.ts";
 import { limits } from "../protocol/limits.ts";
 import { deltaCodec } from "../wire/delta-codec.ts";
@@ -22,12 +24,15 @@ import {
   type KeyMaterial,
   Keyring,
 } from "../wire/keyring.ts";
-import type { Configuration } from "./configuration.ts";
-import { type DiskTrouble, diskWarnings, isUnread, needsRewriting } from "./disk-warnings.ts";
-import { defaultKeyFile } from "./key-file.ts";
+import {
+  type DiskTrouble,
+  diskWarnings,
+  isUnread,
+  needsRewriting,
+} from "./health/disk-warnings.ts";
+import type { Warning } from "./health/warnings.ts";
 import type { Log } from "./log.ts";
 import type { NodeKeys } from "./node-keys.ts";
-import type { Warning } from "./warnings.ts";
 
 export interface SessionDiskOptions {
   readonly path: string;

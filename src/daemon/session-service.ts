@@ -1,5 +1,5 @@
-import type { SessionService } from "../api/service.ts";
 import type { Now } from "../base/now.ts";
+import type { SessionService } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
 import type { StoryTeller } from "./session-story.ts";
 

@@ -1,6 +1,6 @@
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
+import type { Holding } from "../core/fetch/census.ts";
 import type { PeerName } from "../core/outbox.ts";
-import type { Holding } from "../core/reconcile/census.ts";
 import type { Observer } from "../core/store/change.ts";
 import { deadlinesOf, expiresAtMs, isVisible } from "../core/store/lifetime.ts";
 import type { Driver } from "../net/driver.ts";

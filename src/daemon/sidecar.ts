@@ -1,7 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { OperatorError } from "../base/operator-error.ts";
-import type { Linger } from "../core/membership/handover.ts";
+import { type Configuration, resolveNodeName } from "../configuration/configuration.ts";
+import type { Linger } from "../core/lifecycle/handover.ts";
 import type { CoreEvent } from "../core/outbox.ts";
 import { Driver, type DriverOptions } from "../net/driver.ts";
 import type { ChosenInterface } from "../net/interface-choice.ts";
@@ -10,10 +11,10 @@ import type { BootId } from "../protocol/frames.ts";
 import { limits } from "../protocol/limits.ts";
 import { clusterIdentity, type KeyMaterial, Keyring } from "../wire/keyring.ts";
 import { newBootId } from "./boot-id.ts";
-import { watchConditions } from "./conditions.ts";
-import { type Configuration, resolveNodeName } from "./configuration.ts";
 import { logCoreEvent } from "./core-log.ts";
 import { watchEventLoop } from "./event-loop-delay.ts";
+import { watchConditions } from "./health/conditions.ts";
+import { type Condition, type Warning, Warnings } from "./health/warnings.ts";
 import {
   clientWarnings,
   closeLocalSockets,
@@ -33,7 +34,6 @@ import { StateJobs } from "./state-jobs.ts";
 import { collectStats, type StatsSources } from "./stats.ts";
 import { chooseUplink, familyOf, uplinkOptions } from "./uplink.ts";
 import { readVersion } from "./version.ts";
-import { type Condition, type Warning, Warnings } from "./warnings.ts";
 
 export interface Sidecar extends LocalSocketPaths {
   readonly node: string;

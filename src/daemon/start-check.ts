@@ -1,19 +1,19 @@
 import { accessSync, constants, existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname, resolve } from "node:path";
-import { type SocketAccess, unusable } from "../api/socket-access.ts";
-import { prepareDirectory } from "../api/socket-directory.ts";
-import { findStale } from "../api/socket-file.ts";
-import { daemonSocketPath } from "../api/socket-path.ts";
 import { OperatorError } from "../base/operator-error.ts";
+import { type LoadedConfiguration, resolveNodeName } from "../configuration/configuration.ts";
+import { type SocketAccess, unusable } from "../local/socket/socket-access.ts";
+import { prepareDirectory } from "../local/socket/socket-directory.ts";
+import { findStale } from "../local/socket/socket-file.ts";
+import { daemonSocketPath } from "../local/socket/socket-path.ts";
 import { openTransport } from "../net/udp-transport.ts";
-import { type LoadedConfiguration, resolveNodeName } from "./configuration.ts";
+import type { Warning } from "./health/warnings.ts";
 import { accessOf } from "./local-sockets.ts";
 import { guardNetwork } from "./network-guard.ts";
 import { NodeKeys } from "./node-keys.ts";
 import { guardDisk } from "./session-disk.ts";
 import { chooseUplink, uplinkOptions, uplinkWarnings } from "./uplink.ts";
-import type { Warning } from "./warnings.ts";
 
 /** A warning, or an error that keeps a sidecar from starting. */
 export interface Finding {

@@ -1,14 +1,15 @@
 import { randomBytes } from "node:crypto";
-import type { SessionService, StatePiece, StateReport } from "../api/service.ts";
 import { saltBytes } from "../disk/block-head.ts";
 import { BlockScanner, type ScannedBlock } from "../disk/block-scanner.ts";
 import { BlockOpener, BlockSealer } from "../disk/block-seal.ts";
 import { walkState } from "../disk/state-walk.ts";
+import { showFingerprint } from "../keys/key-file-text.ts";
+import type { StatePiece } from "../local/protocol/reply-codec.ts";
+import type { SessionService, StateReport } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
 import { limits } from "../protocol/limits.ts";
 import { deltaCodec } from "../wire/delta-codec.ts";
 import { clusterIdentity, Keyring } from "../wire/keyring.ts";
-import { showFingerprint } from "./key-file-text.ts";
 import type { NodeKeys } from "./node-keys.ts";
 
 interface ExportJob {

@@ -1,18 +1,18 @@
 import type { Now } from "../base/now.ts";
 import type { Peer } from "../core/membership/peer.ts";
 import type { Store } from "../core/store/store.ts";
+import { showFingerprint } from "../keys/key-file-text.ts";
 import type { Driver } from "../net/driver.ts";
 import { featureNames } from "../protocol/features.ts";
-import { describeSearch } from "./discovery-warnings.ts";
 import type { EventLoopDelayMs } from "./event-loop-delay.ts";
 import type { ExpiredSessions } from "./expired-sessions.ts";
-import { showFingerprint } from "./key-file-text.ts";
+import { describeSearch } from "./health/discovery-warnings.ts";
+import { describeReachability } from "./health/peer-reachability.ts";
+import { standingOf } from "./health/peer-standing.ts";
+import type { Warnings } from "./health/warnings.ts";
 import type { LocalSockets } from "./local-sockets.ts";
 import type { NodeKeys } from "./node-keys.ts";
-import { describeReachability } from "./peer-reachability.ts";
-import { standingOf } from "./peer-standing.ts";
 import type { SessionDisk } from "./session-disk.ts";
-import type { Warnings } from "./warnings.ts";
 
 export interface StatsSources {
   readonly version: string;

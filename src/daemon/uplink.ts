@@ -1,5 +1,7 @@
 import { networkInterfaces } from "node:os";
 import { OperatorError } from "../base/operator-error.ts";
+import type { Configuration } from "../configuration/configuration.ts";
+import { isIpv4Address } from "../configuration/numeric-address.ts";
 import { isIpv6, parseAddress } from "../net/address.ts";
 import type { Driver, DriverOptions } from "../net/driver.ts";
 import {
@@ -11,10 +13,8 @@ import {
   isIpv6Only,
   isLoopback,
 } from "../net/interface-choice.ts";
-import type { Configuration } from "./configuration.ts";
+import type { Warning } from "./health/warnings.ts";
 import { guardNetwork } from "./network-guard.ts";
-import { isIpv4Address } from "./numeric-address.ts";
-import type { Warning } from "./warnings.ts";
 
 type Gossip = Configuration["gossip"];
 type Sockets = Pick<Driver, "transport" | "networkTrouble">;

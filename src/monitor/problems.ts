@@ -1,6 +1,6 @@
 import { OperatorError } from "../base/operator-error.ts";
 import type { Client } from "../client/connect.ts";
-import { type Severity, severityOf } from "../daemon/warning-codes.ts";
+import { type Severity, severityOf } from "../daemon/health/warning-codes.ts";
 import { isSessioncastError, remedyOf } from "./remedies.ts";
 import { type Fields, textsOf } from "./report-fields.ts";
 

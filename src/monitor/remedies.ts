@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
-import { socketCandidates } from "../api/socket-path.ts";
 import { shellWord } from "../base/shell-word.ts";
+import { socketCandidates } from "../local/socket/socket-path.ts";
 
 /** An error of the client library. */
 export interface CodedError extends Error {

@@ -1,8 +1,8 @@
 import type { Now } from "../base/now.ts";
 import type { OperatorError } from "../base/operator-error.ts";
 import { Prng } from "../base/prng.ts";
-import type { AckRequest } from "../core/commands.ts";
-import type { Linger } from "../core/membership/handover.ts";
+import type { AckRequest } from "../core/commands/commands.ts";
+import type { Linger } from "../core/lifecycle/handover.ts";
 import type { Via } from "../core/membership/reachability.ts";
 import type { Address, CoreEvent, Outbox } from "../core/outbox.ts";
 import { Replica } from "../core/replica.ts";

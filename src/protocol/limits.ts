@@ -354,7 +354,7 @@ export const limits = {
   /** A flood is over if the group was not narrowed again for this long. */
   floodOverMs: 5_000,
 
-  // Warnings about lasting conditions; see `daemon/warnings.ts`.
+  // Warnings about lasting conditions; see `daemon/health/warnings.ts`.
   /** How often conditions are checked. */
   warningsEveryMs: 2_000,
   /** After this absence the log calls a warning over; the time doubles whenever it comes back... */

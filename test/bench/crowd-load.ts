@@ -4,8 +4,8 @@
  */
 import { once } from "node:events";
 import { connect as connectSocket } from "node:net";
-import { Verb } from "../../src/api/messages.ts";
 import { type Client, connect } from "../../src/client/connect.ts";
+import { Verb } from "../../src/local/protocol/messages.ts";
 import { frameOf, helloFrame } from "../support/raw-client.ts";
 
 export type CrowdKind = "large patches" | "lists" | "nothing is read" | "watches are not read";

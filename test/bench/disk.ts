@@ -1,6 +1,6 @@
 import { performance } from "node:perf_hooks";
 import type { Client } from "../../src/client/connect.ts";
-import { addKey, useKey } from "../../src/daemon/key-file-edit.ts";
+import { addKey, useKey } from "../../src/keys/key-file-edit.ts";
 import { DiskSite, diskOf } from "../support/disk-site.ts";
 import { eventually, type SidecarProcess } from "../support/sidecar-process.ts";
 import { benchDiskRoom } from "./disk-room.ts";

@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { pack, unpack } from "msgpackr";
-import { FrameSplitter } from "../../src/api/framing.ts";
-import { Status, Verb } from "../../src/api/messages.ts";
+import { FrameSplitter } from "../../src/local/protocol/framing.ts";
+import { Status, Verb } from "../../src/local/protocol/messages.ts";
 import { frameOf, helloFrame } from "../support/raw-client.ts";
 
 /** What replication is measured with: sessions with one attribute that is set in turn. */

@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { addKey, retireKey, useKey } from "../../src/daemon/key-file-edit.ts";
+import { addKey, retireKey, useKey } from "../../src/keys/key-file-edit.ts";
 import { DiskSite, diskOf, withoutMounts } from "../support/disk-site.ts";
 import { eventually, type SidecarProcess } from "../support/sidecar-process.ts";
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { heldKeys } from "../../src/cli/key-holders.ts";
 import { nextStep } from "../../src/cli/key-rotation.ts";
-import { addKey, retireKey, useKey } from "../../src/daemon/key-file-edit.ts";
+import { addKey, retireKey, useKey } from "../../src/keys/key-file-edit.ts";
 import { runCommand } from "../support/command-line.ts";
 import { KeyFiles, writeKeys } from "../support/key-files.ts";
 import { LoadWriter } from "../support/load-writer.ts";

@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { pathFaultWords } from "../../src/daemon/peer-reachability.ts";
+import { pathFaultWords } from "../../src/daemon/health/peer-reachability.ts";
 import { LoadWriter } from "../support/load-writer.ts";
 import { NetworkLab, withoutLab, withoutThrottle } from "../support/network-lab.ts";
 import {

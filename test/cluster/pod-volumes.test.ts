@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { chmodSync, chownSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { createKeyFile, readKeyFile } from "../../src/daemon/key-file.ts";
+import { createKeyFile, readKeyFile } from "../../src/keys/key-file.ts";
 import { runCommand } from "../support/command-line.ts";
 import { ProcessCluster } from "../support/sidecar-process.ts";
 

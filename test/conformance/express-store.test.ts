@@ -9,8 +9,8 @@ import {
   type SessioncastStoreOptions,
   type StoredSession,
 } from "../../src/adapters/express.ts";
-import { startServer } from "../../src/api/server.ts";
 import { createClient } from "../../src/client/connect.ts";
+import { startServer } from "../../src/local/native/server.ts";
 import { CookieJar } from "../support/cookie-jar.ts";
 import { FakeService } from "../support/fake-service.ts";
 import { serveFake, socketPathFor } from "../support/local-server.ts";

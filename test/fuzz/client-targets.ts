@@ -1,12 +1,17 @@
 import assert from "node:assert/strict";
+import { SessioncastError } from "../../src/client/errors.ts";
+import { NearCache } from "../../src/client/near-cache.ts";
+import { decodeSession } from "../../src/client/session.ts";
+import { packAttributes, unpackReport, unpackValue } from "../../src/client/values.ts";
+import type { ListPage, SessionView } from "../../src/core/commands/commands.ts";
 import {
   decodeInvalidations,
   decodeWatchEvents,
   encodeInvalidations,
   encodeWatchEvents,
-} from "../../src/api/event-codec.ts";
-import { MsgpackReader } from "../../src/api/msgpack-reader.ts";
-import type { MsgpackWriter } from "../../src/api/msgpack-writer.ts";
+} from "../../src/local/protocol/event-codec.ts";
+import { MsgpackReader } from "../../src/local/protocol/msgpack-reader.ts";
+import type { MsgpackWriter } from "../../src/local/protocol/msgpack-writer.ts";
 import {
   decodeCountReply,
   decodeDestroyAllReply,
@@ -25,13 +30,8 @@ import {
   encodeReportReply,
   encodeUnwatchReply,
   encodeWriteReply,
-} from "../../src/api/reply-codec.ts";
-import { readHello } from "../../src/api/socket-probe.ts";
-import { SessioncastError } from "../../src/client/errors.ts";
-import { NearCache } from "../../src/client/near-cache.ts";
-import { decodeSession } from "../../src/client/session.ts";
-import { packAttributes, unpackReport, unpackValue } from "../../src/client/values.ts";
-import type { ListPage, SessionView } from "../../src/core/commands.ts";
+} from "../../src/local/protocol/reply-codec.ts";
+import { readHello } from "../../src/local/socket/socket-probe.ts";
 import { packedView } from "../support/packed-view.ts";
 import { written } from "./server-targets.ts";
 import { type Features, type FuzzTarget, sized } from "./target.ts";

@@ -1,7 +1,7 @@
 /** What a client of the Redis protocol sends: cut into commands, and served. */
 import assert from "node:assert/strict";
 import { setImmediate as turn } from "node:timers/promises";
-import { CommandStream } from "../../src/redis/command-stream.ts";
+import { CommandStream } from "../../src/local/redis/command-stream.ts";
 import { LoneReplica } from "../support/lone-replica.ts";
 import { redisConnection } from "../support/redis-connection.ts";
 import { allReplies, encodeCommand } from "../support/redis-replies.ts";

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import type { Socket } from "node:net";
 import { setImmediate as turn } from "node:timers/promises";
-import { MsgpackReader } from "../../src/api/msgpack-reader.ts";
-import { decodeReplyHead, type ReplyHead } from "../../src/api/reply-codec.ts";
-import { LocalServer } from "../../src/api/server.ts";
-import { createServerCounters } from "../../src/api/server-counters.ts";
 import { Prng } from "../../src/base/prng.ts";
+import { LocalServer } from "../../src/local/native/server.ts";
+import { createServerCounters } from "../../src/local/native/server-counters.ts";
+import { MsgpackReader } from "../../src/local/protocol/msgpack-reader.ts";
+import { decodeReplyHead, type ReplyHead } from "../../src/local/protocol/reply-codec.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { FakeSocket } from "../support/fake-socket.ts";
 import { LoneReplica } from "../support/lone-replica.ts";

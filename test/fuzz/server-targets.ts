@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
-import { FrameSplitter } from "../../src/api/framing.ts";
-import { Verb } from "../../src/api/messages.ts";
-import { MsgpackReader } from "../../src/api/msgpack-reader.ts";
-import { MsgpackWriter } from "../../src/api/msgpack-writer.ts";
-import { decodeRequest } from "../../src/api/request-decoder.ts";
+import { Prng } from "../../src/base/prng.ts";
+import type { NamedValue } from "../../src/core/commands/commands.ts";
+import { FrameSplitter } from "../../src/local/protocol/framing.ts";
+import { Verb } from "../../src/local/protocol/messages.ts";
+import { MsgpackReader } from "../../src/local/protocol/msgpack-reader.ts";
+import { MsgpackWriter } from "../../src/local/protocol/msgpack-writer.ts";
+import { decodeRequest } from "../../src/local/protocol/request-decoder.ts";
 import {
   encodeDestroy,
   encodeDestroyAll,
@@ -21,10 +23,8 @@ import {
   encodeUnwatch,
   encodeWatch,
   encodeWhy,
-} from "../../src/api/request-encoder.ts";
-import type { BadRequest, Request } from "../../src/api/requests.ts";
-import { Prng } from "../../src/base/prng.ts";
-import type { NamedValue } from "../../src/core/commands.ts";
+} from "../../src/local/protocol/request-encoder.ts";
+import type { BadRequest, Request } from "../../src/local/protocol/requests.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { ownerName } from "../../src/session/record.ts";
 import { type FuzzTarget, sized } from "./target.ts";

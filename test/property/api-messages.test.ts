@@ -7,11 +7,16 @@ import {
   decodeWatchEvents,
   encodeInvalidations,
   encodeWatchEvents,
-} from "../../src/api/event-codec.ts";
-import { FrameSplitter } from "../../src/api/framing.ts";
-import { EventKind, type RefusalReason, refusals, Verb } from "../../src/api/messages.ts";
-import { MsgpackReader } from "../../src/api/msgpack-reader.ts";
-import { MsgpackWriter } from "../../src/api/msgpack-writer.ts";
+} from "../../src/local/protocol/event-codec.ts";
+import { FrameSplitter } from "../../src/local/protocol/framing.ts";
+import {
+  EventKind,
+  type RefusalReason,
+  refusals,
+  Verb,
+} from "../../src/local/protocol/messages.ts";
+import { MsgpackReader } from "../../src/local/protocol/msgpack-reader.ts";
+import { MsgpackWriter } from "../../src/local/protocol/msgpack-writer.ts";
 import {
   decodeCountReply,
   decodeGetReply,
@@ -24,8 +29,8 @@ import {
   encodeListReply,
   encodeRefusal,
   encodeWriteReply,
-} from "../../src/api/reply-codec.ts";
-import { decodeRequest } from "../../src/api/request-decoder.ts";
+} from "../../src/local/protocol/reply-codec.ts";
+import { decodeRequest } from "../../src/local/protocol/request-decoder.ts";
 import {
   encodeDestroy,
   encodeDestroyAll,
@@ -43,8 +48,8 @@ import {
   encodeUnwatch,
   encodeWatch,
   encodeWhy,
-} from "../../src/api/request-encoder.ts";
-import { commonVersion, type Versions } from "../../src/api/versions.ts";
+} from "../../src/local/protocol/request-encoder.ts";
+import { commonVersion, type Versions } from "../../src/local/protocol/versions.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { ownerName } from "../../src/session/record.ts";
 

@@ -1,5 +1,5 @@
 import type { Now } from "../../src/base/now.ts";
-import type { Lifetime, NamedValue, WriteOutcome } from "../../src/core/commands.ts";
+import type { Lifetime, NamedValue, WriteOutcome } from "../../src/core/commands/commands.ts";
 import type { Replica } from "../../src/core/replica.ts";
 import { forgetAtMs } from "../../src/core/store/lifetime.ts";
 import type { StoredRecord } from "../../src/core/store/stored-record.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Seeds } from "../../src/core/membership/seeds.ts";
 import type { ReplicaOptions } from "../../src/core/replica-options.ts";
-import { discoveryWarnings } from "../../src/daemon/discovery-warnings.ts";
+import { discoveryWarnings } from "../../src/daemon/health/discovery-warnings.ts";
 import { announcement } from "../../src/protocol/features.ts";
 import { Tag } from "../../src/protocol/frames.ts";
 import { limits } from "../../src/protocol/limits.ts";

@@ -38,7 +38,7 @@ const disks: readonly PlantedBug[] = [
   },
   {
     name: "what comes from disk is shown at once",
-    file: "core/reconcile/join.js",
+    file: "core/lifecycle/join.js",
     find: "(this.#restoration.isOpen || this.#restoration.deltas > 0)",
     replace: "false",
     why: "a session that was ended meanwhile is shown until digests are compared",
@@ -46,7 +46,7 @@ const disks: readonly PlantedBug[] = [
   },
   {
     name: "an old disk beats what peers have",
-    file: "core/restoration.js",
+    file: "core/lifecycle/restoration.js",
     find: "this.#untilMs = Math.max(this.#untilMs, writtenMs);",
     replace: `this.#untilMs = Math.max(this.#untilMs, writtenMs);
         for (const delta of deltas)
@@ -102,21 +102,21 @@ const dataModel: readonly PlantedBug[] = [
   },
   {
     name: "a set revives a destroyed session",
-    file: "core/sessions.js",
+    file: "core/commands/sessions.js",
     find: 'if (held !== undefined && held.place === "tombstones")',
     replace: "if (false)",
     why: "a slow request undoes a logout",
   },
   {
     name: "a logout counts only where the session has arrived",
-    file: "core/sessions.js",
+    file: "core/commands/sessions.js",
     find: "this.#pendingDestroys.endSession(id, now);",
     replace: "{}",
     why: "who logs out on another node than he logged in on, and soon, stays logged in",
   },
   {
     name: "a patch writes life",
-    file: "core/sessions.js",
+    file: "core/commands/sessions.js",
     find: "{ id, life: undefined, floor: undefined, attributes, expiry }",
     replace: "{ id, life: { ...record.life, stamp }, floor: undefined, attributes, expiry }",
     why: "a save on one node undoes a logout on another that it has not heard of yet",
@@ -357,7 +357,7 @@ const clusterState: readonly PlantedBug[] = [
   },
   {
     name: "who leaves waits for nobody",
-    file: "core/membership/departure.js",
+    file: "core/lifecycle/departure.js",
     find: "|| this.#haveAll(peers, store)",
     replace: "|| true",
     why: "the last writes are lost with the datagrams that carried them",
@@ -405,28 +405,28 @@ const joining: readonly PlantedBug[] = [
   },
   {
     name: "a broken transfer counts as complete",
-    file: "core/reconcile/join.js",
+    file: "core/lifecycle/join.js",
     find: "queue.ended(transfer.ranges, isDone);",
     replace: "queue.ended(transfer.ranges, true);",
     why: "a node answers for sessions that it does not have",
   },
   {
     name: "ranges of a donor that fails are lost",
-    file: "core/reconcile/range-queue.js",
+    file: "core/lifecycle/range-queue.js",
     find: "this.#waiting.push(...ranges);",
     replace: "this.#waiting.push();",
     why: "a node answers for sessions that it does not have",
   },
   {
     name: "nodes that join take nothing from each other",
-    file: "core/reconcile/join.js",
+    file: "core/lifecycle/join.js",
     find: "const parts = donors.length === 0 ? partsAmong(peers) : [];",
     replace: "const parts = [];",
     why: "when the last full node restarts, the session that one had taken over are denied",
   },
   {
     name: "an absence is remembered for ever",
-    file: "core/reconcile/negative-cache.js",
+    file: "core/fetch/negative-cache.js",
     find: "if (nowMs < untilMs)",
     replace: "if (true)",
     why: "a joining node denies a session that was created meanwhile and lost on its way",
@@ -434,14 +434,14 @@ const joining: readonly PlantedBug[] = [
   },
   {
     name: "absences are not bounded",
-    file: "core/reconcile/negative-cache.js",
+    file: "core/fetch/negative-cache.js",
     find: "this.#untilMs.size > limits.absencesMax &&",
     replace: "false &&",
     why: "who reads unknown ids fills the memory of a joining node",
   },
   {
     name: "requests for one session are not bounded",
-    file: "core/reconcile/fetcher.js",
+    file: "core/fetch/fetcher.js",
     find: "fetch.tickets.length >= limits.fetchWaitersMax",
     replace: "false",
     why: "who reads one id fills the memory of a joining node",
@@ -465,7 +465,7 @@ const joining: readonly PlantedBug[] = [
 const restarts: readonly PlantedBug[] = [
   {
     name: "a node that stops does not wait for somebody who has everything",
-    file: "core/membership/handover.js",
+    file: "core/lifecycle/handover.js",
     find: "this.#isOver = isLate || (awaited.length === 0 && nowMs >= this.#seekUntilMs);",
     replace: "this.#isOver = true;",
     why: "a rolling restart loses the sessions that nobody had taken over yet",
@@ -473,7 +473,7 @@ const restarts: readonly PlantedBug[] = [
   },
   {
     name: "nodes that stop at once all rely on each other",
-    file: "core/membership/departure.js",
+    file: "core/lifecycle/departure.js",
     find: "if (heartbeatMs < this.#startedMs + limits.leaveHelloMs)",
     replace: "if (false)",
     why: "all are gone before the first is started again",
@@ -513,7 +513,7 @@ const promises: readonly PlantedBug[] = [
   },
   {
     name: "any peer's answer settles a read that asks for a write",
-    file: "core/reconcile/fetcher.js",
+    file: "core/fetch/fetcher.js",
     find: "const isEnough = fetch.write === undefined || (kept && wrote(peer, fetch.write));",
     replace: "const isEnough = true;",
     why: "a read that asks for a write is answered without it",
@@ -649,7 +649,7 @@ const stubs: readonly PlantedBug[] = [
   },
   {
     name: "one peer that has not settles a stub",
-    file: "core/reconcile/fetcher.js",
+    file: "core/fetch/fetcher.js",
     find: "up.every((peer) => without.has(peer))",
     replace: "up.some((peer) => without.has(peer))",
     why: "a session is denied that another peer has",
@@ -832,7 +832,7 @@ const discovery: readonly PlantedBug[] = [
   },
   {
     name: "discovery: the last holder looks for no successor",
-    file: "core/membership/handover.js",
+    file: "core/lifecycle/handover.js",
     find: "if (linger?.expectsSuccessor)",
     replace: "if (false)",
     why: "the eviction of a single replica logs everybody out",
@@ -840,7 +840,7 @@ const discovery: readonly PlantedBug[] = [
   },
   {
     name: "discovery: a node that stops leaves its apps",
-    file: "core/membership/handover.js",
+    file: "core/lifecycle/handover.js",
     find: "if (this.#servesApps(nowMs))",
     replace: "if (false)",
     why: "requests under way fail",
@@ -856,7 +856,7 @@ const discovery: readonly PlantedBug[] = [
   },
   {
     name: "discovery: a join that was cut short says nothing",
-    file: "core/reconcile/join.js",
+    file: "core/lifecycle/join.js",
     find: "this.#findShortfall(reason, nowMs);",
     replace: "undefined;",
     why: "nobody learns that sessions are lost",

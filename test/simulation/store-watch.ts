@@ -1,4 +1,4 @@
-import type { SessionView } from "../../src/core/commands.ts";
+import type { SessionView } from "../../src/core/commands/commands.ts";
 import { isVisible } from "../../src/core/store/lifetime.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import type { StoredRecord } from "../../src/core/store/stored-record.ts";

@@ -4,7 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
 import { OperatorError } from "../../src/base/operator-error.ts";
-import { type ConfigurationSources, loadConfiguration } from "../../src/daemon/configuration.ts";
+import {
+  type ConfigurationSources,
+  loadConfiguration,
+} from "../../src/configuration/configuration.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "sessioncast-configuration-"));
 after(() => rmSync(directory, { recursive: true, force: true }));

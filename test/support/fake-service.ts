@@ -1,11 +1,4 @@
 import type {
-  HelloReply,
-  KeyNames,
-  SessionService,
-  StatePiece,
-  StateReport,
-} from "../../src/api/service.ts";
-import type {
   AckRequest,
   DestroyedAll,
   Lifetime,
@@ -15,8 +8,10 @@ import type {
   PackedView,
   SessionView,
   WriteOutcome,
-} from "../../src/core/commands.ts";
+} from "../../src/core/commands/commands.ts";
 import type { Change, Observer } from "../../src/core/store/change.ts";
+import type { StatePiece } from "../../src/local/protocol/reply-codec.ts";
+import type { HelloReply, KeyNames, SessionService, StateReport } from "../../src/local/service.ts";
 import { ownerName, type Value } from "../../src/session/record.ts";
 import { compareStamps, type Stamp } from "../../src/session/stamp.ts";
 import { packedView } from "./packed-view.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import { type LocalServer, startServer } from "../../src/api/server.ts";
+import { type LocalServer, startServer } from "../../src/local/native/server.ts";
 import { CookieJar } from "./cookie-jar.ts";
 import { FakeService } from "./fake-service.ts";
 import type { Framework, FrameworkStore, Site, SiteOptions } from "./framework-sites.ts";

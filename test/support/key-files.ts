@@ -1,7 +1,7 @@
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createKeyFile, editKeyFile } from "../../src/daemon/key-file.ts";
-import type { Edited } from "../../src/daemon/key-file-edit.ts";
+import { createKeyFile, editKeyFile } from "../../src/keys/key-file.ts";
+import type { Edited } from "../../src/keys/key-file-edit.ts";
 import { testKey } from "./test-keys.ts";
 
 /** The key file of one cluster, and a copy for each node, as an operator has them. */

@@ -2,7 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { type LocalServer, type ServerOptions, startServer } from "../../src/api/server.ts";
+import {
+  type LocalServer,
+  type ServerOptions,
+  startServer,
+} from "../../src/local/native/server.ts";
 import { FakeService } from "./fake-service.ts";
 
 export interface ServedFake {

@@ -1,4 +1,4 @@
-import type { PackedView, SessionView } from "../../src/core/commands.ts";
+import type { PackedView, SessionView } from "../../src/core/commands/commands.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 
 /** The view as the store has it, where each attribute is as new as the session. */

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createKeyFile } from "../../src/daemon/key-file.ts";
+import { createKeyFile } from "../../src/keys/key-file.ts";
 import { sidecarSpec } from "./kubernetes-manifest.ts";
 import { NetworkLab, withoutLab } from "./network-lab.ts";
 import { Pod, type PodOptions, type Signalling } from "./pod.ts";

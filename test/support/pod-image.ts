@@ -2,8 +2,8 @@
 import { chmodSync, chownSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { ConfigurationKey } from "../../src/daemon/configuration-schema.ts";
-import { environmentName } from "../../src/daemon/configuration-sources.ts";
+import type { ConfigurationKey } from "../../src/configuration/configuration-schema.ts";
+import { environmentName } from "../../src/configuration/configuration-sources.ts";
 import { type ContainerSpec, sidecarSpec } from "./kubernetes-manifest.ts";
 
 export const ownCheckout = fileURLToPath(new URL("../../../", import.meta.url));

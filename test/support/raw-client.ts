@@ -2,9 +2,9 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import type { TestContext } from "node:test";
 import { pack, Unpackr } from "msgpackr";
-import { FrameSplitter } from "../../src/api/framing.ts";
-import { Verb } from "../../src/api/messages.ts";
-import { localVersions } from "../../src/api/versions.ts";
+import { FrameSplitter } from "../../src/local/protocol/framing.ts";
+import { Verb } from "../../src/local/protocol/messages.ts";
+import { localVersions } from "../../src/local/protocol/versions.ts";
 
 const unpackr = new Unpackr({ useRecords: false, int64AsType: "number" });
 

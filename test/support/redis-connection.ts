@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
-import type { SessionService } from "../../src/api/service.ts";
-import { RedisServer } from "../../src/redis/redis-server.ts";
+import { RedisServer } from "../../src/local/redis/redis-server.ts";
+import type { SessionService } from "../../src/local/service.ts";
 import { FakeSocket } from "./fake-socket.ts";
 
 /** A connection of the Redis protocol in memory, whose client reads at once. */

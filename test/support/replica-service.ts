@@ -1,4 +1,4 @@
-import type { SessionService } from "../../src/api/service.ts";
+import type { SessionService } from "../../src/local/service.ts";
 import type { LoneReplica } from "./lone-replica.ts";
 
 /** The local API's service over one replica, as the daemon makes it; what waits ends at a word. */

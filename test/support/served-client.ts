@@ -1,6 +1,6 @@
 import type { TestContext } from "node:test";
-import { startServer } from "../../src/api/server.ts";
 import { type ClientOptions, connect } from "../../src/client/connect.ts";
+import { startServer } from "../../src/local/native/server.ts";
 import { socketPathFor } from "./local-server.ts";
 import { LoneReplica } from "./lone-replica.ts";
 import { ReplicaService } from "./replica-service.ts";

@@ -1,10 +1,10 @@
 import type { TestContext } from "node:test";
-import { ownerAndGroup } from "../../src/api/socket-access.ts";
 import {
   type RedisServer,
   type RedisServerOptions,
   startRedisServer,
-} from "../../src/redis/redis-server.ts";
+} from "../../src/local/redis/redis-server.ts";
+import { ownerAndGroup } from "../../src/local/socket/socket-access.ts";
 import { socketPathFor } from "./local-server.ts";
 import { LoneReplica, startWallMs } from "./lone-replica.ts";
 import { ReplicaService } from "./replica-service.ts";

@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import { createHash } from "node:crypto";
-import { sameMark } from "../../src/daemon/key-file-text.ts";
+import { sameMark } from "../../src/keys/key-file-text.ts";
 
 /** A key of 32 octets for each number, the same in every run. */
 export function testKey(n: number): Buffer {

@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import type { Now } from "../../src/base/now.ts";
 import { Prng } from "../../src/base/prng.ts";
-import type { Linger } from "../../src/core/membership/handover.ts";
+import type { Linger } from "../../src/core/lifecycle/handover.ts";
 import type { Via } from "../../src/core/membership/reachability.ts";
 import type { Address, CoreEvent, Outbox } from "../../src/core/outbox.ts";
 import { Replica } from "../../src/core/replica.ts";

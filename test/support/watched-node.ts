@@ -1,5 +1,5 @@
+import { type Condition, Warnings } from "../../src/daemon/health/warnings.ts";
 import { createLog } from "../../src/daemon/log.ts";
-import { type Condition, Warnings } from "../../src/daemon/warnings.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import type { VirtualCluster } from "./virtual-cluster.ts";
 

@@ -4,6 +4,7 @@ import { roomOf, type SourceRule, type Violation } from "./rule.ts";
 import { importsOf, lineAt } from "./source-text.ts";
 
 interface Door {
+  /** Rooms, or folders and files in them. */
   readonly rooms: readonly string[];
   readonly packages: readonly string[];
   readonly builtins: readonly string[] | "any";
@@ -24,22 +25,32 @@ const doors: Readonly<Record<string, Door>> = {
     builtins: ["node:dgram", "node:dns", "node:os", "node:fs"],
   },
   disk: { rooms: [...pureRooms, "core", "wire"], packages: [], builtins: "any" },
-  api: { rooms: [...pureRooms, "core"], packages: [], builtins: "any" },
-  redis: { rooms: [...pureRooms, "core", "api"], packages: [], builtins: "any" },
-  client: { rooms: [...pureRooms, "api"], packages: ["lru-cache", "msgpackr"], builtins: "any" },
+  files: { rooms: ["base"], packages: [], builtins: "any" },
+  local: { rooms: [...pureRooms, "core", "files"], packages: [], builtins: "any" },
+  keys: { rooms: [...pureRooms, "wire", "files"], packages: [], builtins: "any" },
+  configuration: {
+    rooms: [...pureRooms, "core", "net", "files", "keys"],
+    packages: [],
+    builtins: "any",
+  },
+  client: {
+    rooms: [...pureRooms, "files", "local/protocol", "local/socket/socket-path.ts"],
+    packages: ["lru-cache", "msgpackr"],
+    builtins: "any",
+  },
   adapters: { rooms: ["client", "base"], packages: ["express-session"], builtins: "any" },
   daemon: {
-    rooms: [...pureRooms, "core", "wire", "net", "disk", "api", "redis", "client", "adapters"],
+    rooms: [...pureRooms, "core", "wire", "net", "disk", "files", "local", "keys", "configuration"],
     packages: [],
     builtins: "any",
   },
   monitor: {
-    rooms: ["client", "daemon", "base", "api", "protocol"],
+    rooms: ["client", "daemon", "base", "local", "protocol"],
     packages: [],
     builtins: "any",
   },
   cli: {
-    rooms: ["client", "daemon", "base", "api", "monitor"],
+    rooms: ["client", "daemon", "base", "local", "monitor", "files", "keys", "configuration"],
     packages: ["yargs"],
     builtins: "any",
   },
@@ -57,7 +68,7 @@ const packageOwners: ReadonlyMap<string, string> = new Map([
  * client. The exporter is a process of its own.
  */
 const streamModules = ["node:net", "node:tls", "node:http", "node:https", "node:http2"];
-const streamRooms = ["api", "redis", "client", "monitor"];
+const streamRooms = ["local", "client", "monitor"];
 
 /** `@scope/name/part` and `name/part` belong to the packages `@scope/name` and `name`. */
 function packageOf(specifier: string): string {
@@ -70,7 +81,8 @@ function judgeRelative(path: string, room: string, door: Door, specifier: string
   const target = posix.join(posix.dirname(path), specifier);
   const targetRoom = roomOf(target);
   if (targetRoom === undefined) return `imports ${target}, which is in no room of src`;
-  if (targetRoom === room || door.rooms.includes(targetRoom)) return undefined;
+  if ([room, ...door.rooms].some((open) => `${target}/`.startsWith(`src/${open}/`)))
+    return undefined;
   return `room ${room} has no door to ${targetRoom} (${specifier})`;
 }
 

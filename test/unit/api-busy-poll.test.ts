@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BusyPoll } from "../../src/api/busy-poll.ts";
-import { createServerCounters } from "../../src/api/server-counters.ts";
+import { createServerCounters } from "../../src/local/native/server-counters.ts";
+import { BusyPoll } from "../../src/local/socket/busy-poll.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { serveFake } from "../support/local-server.ts";
 import { frameOf, RawClient } from "../support/raw-client.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FrameSplitter } from "../../src/api/framing.ts";
+import { FrameSplitter } from "../../src/local/protocol/framing.ts";
 import { frameOfBytes } from "../support/raw-client.ts";
 
 const bodies = ["", "a", "hello", "x".repeat(300)];

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pack, Unpackr } from "msgpackr";
-import { MsgpackReader } from "../../src/api/msgpack-reader.ts";
-import { MsgpackWriter } from "../../src/api/msgpack-writer.ts";
+import { MsgpackReader } from "../../src/local/protocol/msgpack-reader.ts";
+import { MsgpackWriter } from "../../src/local/protocol/msgpack-writer.ts";
 
 const unpackr = new Unpackr({ useRecords: false, int64AsType: "number" });
 const numbers = [

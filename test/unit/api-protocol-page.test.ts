@@ -4,15 +4,15 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { ErrorCode, Verb } from "../../src/api/messages.ts";
 import { connect } from "../../src/client/connect.ts";
+import { ErrorCode, Verb } from "../../src/local/protocol/messages.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { haveConversation } from "../support/conversation.ts";
 import { serveFake } from "../support/local-server.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 /** Where its lines break does not matter here, except in the conversation. */
-const page = readFileSync(join(root, "src/api/PROTOCOL.md"), "utf8");
+const page = readFileSync(join(root, "src/local/protocol/PROTOCOL.md"), "utf8");
 const words = page.replaceAll(/\s+/g, " ");
 
 test("the conversation on the protocol page is one that the server has", async (t) => {
@@ -34,7 +34,7 @@ test("the protocol page names every verb, every code and the right limits", () =
 });
 
 /** The page on tokens is for clients in other languages, which have to do as this one does. */
-const tokensPage = readFileSync(join(root, "src/api/TOKENS.md"), "utf8");
+const tokensPage = readFileSync(join(root, "src/local/protocol/TOKENS.md"), "utf8");
 const examples = [...tokensPage.matchAll(/^\| `(sct_\S+)` \| `(token:\S+)` \|$/gm)];
 
 test("the conversation on the page on tokens is one that the server has", async (t) => {

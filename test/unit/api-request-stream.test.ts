@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RequestStream } from "../../src/api/request-stream.ts";
-import type { BadRequest, Request } from "../../src/api/requests.ts";
+import { RequestStream } from "../../src/local/native/request-stream.ts";
+import type { BadRequest, Request } from "../../src/local/protocol/requests.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { frameOf } from "../support/raw-client.ts";
 

@@ -1,8 +1,8 @@
 /** Requests that come in one piece are decoded together, and still served one after the other. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { statsVerbs, Verb } from "../../src/api/messages.ts";
-import { startServer } from "../../src/api/server.ts";
+import { startServer } from "../../src/local/native/server.ts";
+import { statsVerbs, Verb } from "../../src/local/protocol/messages.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { serveFake, socketPathFor } from "../support/local-server.ts";
 import { LoneReplica } from "../support/lone-replica.ts";

@@ -16,9 +16,9 @@ import {
 import { homedir, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { ownerAndGroup, type SocketAccess } from "../../src/api/socket-access.ts";
-import { prepareDirectory } from "../../src/api/socket-directory.ts";
 import { OperatorError } from "../../src/base/operator-error.ts";
+import { ownerAndGroup, type SocketAccess } from "../../src/local/socket/socket-access.ts";
+import { prepareDirectory } from "../../src/local/socket/socket-directory.ts";
 
 const isRoot = process.getuid?.() === 0;
 const stranger = 54_321;

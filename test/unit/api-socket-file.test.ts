@@ -15,8 +15,8 @@ import {
 import { createServer, type Server } from "node:net";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { startServer } from "../../src/api/server.ts";
-import { ownerAndGroup } from "../../src/api/socket-access.ts";
+import { startServer } from "../../src/local/native/server.ts";
+import { ownerAndGroup } from "../../src/local/socket/socket-access.ts";
 import { FakeService } from "../support/fake-service.ts";
 import { serveFake, socketPathFor } from "../support/local-server.ts";
 import { RawClient } from "../support/raw-client.ts";

@@ -2,7 +2,11 @@ import assert from "node:assert/strict";
 import { chmodSync, chownSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { clientSocketPath, daemonSocketPath, socketCandidates } from "../../src/api/socket-path.ts";
+import {
+  clientSocketPath,
+  daemonSocketPath,
+  socketCandidates,
+} from "../../src/local/socket/socket-path.ts";
 import { socketPathFor } from "../support/local-server.ts";
 
 const ofSystem = "/run/sessioncast/sessioncast.sock";

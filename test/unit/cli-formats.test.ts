@@ -6,11 +6,11 @@ import { commandName } from "../../src/cli/command-name.ts";
 import { formatCounters } from "../../src/cli/counters.ts";
 import { HopelessError, until } from "../../src/cli/demo/deadline.ts";
 import { readDuration } from "../../src/cli/duration.ts";
-import { formatBytes, formatDuration, printable } from "../../src/cli/format.ts";
-import { jsonValue } from "../../src/cli/output.ts";
-import { formatEnd } from "../../src/cli/session-output.ts";
+import { formatBytes, formatDuration, printable } from "../../src/cli/output/format.ts";
+import { jsonValue } from "../../src/cli/output/output.ts";
+import { formatEnd } from "../../src/cli/output/session-output.ts";
+import { formatPairs, formatTable, width } from "../../src/cli/output/table.ts";
 import { idField, shortId, shownId } from "../../src/cli/short-id.ts";
-import { formatPairs, formatTable, width } from "../../src/cli/table.ts";
 import { UsageError } from "../../src/cli/usage-error.ts";
 import { formatWarnings } from "../../src/cli/warnings.ts";
 

@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { ErrorCode } from "../../src/api/messages.ts";
 import { Client } from "../../src/client/connect.ts";
 import { clientOptionNames } from "../../src/client/option-values.ts";
+import { ErrorCode } from "../../src/local/protocol/messages.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { serveFake } from "../support/local-server.ts";
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Growth } from "../../src/daemon/growth.ts";
-import { Restarts } from "../../src/daemon/restarts.ts";
-import { fullnessWarnings, storeWarnings } from "../../src/daemon/store-warnings.ts";
-import { Strangers } from "../../src/daemon/strangers.ts";
+import { Growth } from "../../src/daemon/health/growth.ts";
+import { Restarts } from "../../src/daemon/health/restarts.ts";
+import { fullnessWarnings, storeWarnings } from "../../src/daemon/health/store-warnings.ts";
+import { Strangers } from "../../src/daemon/health/strangers.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { VirtualCluster } from "../support/virtual-cluster.ts";
 import { WatchedNode } from "../support/watched-node.ts";

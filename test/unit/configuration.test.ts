@@ -1,13 +1,16 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, test } from "node:test";
-import { type ConfigurationSources, resolveNodeName } from "../../src/daemon/configuration.ts";
+import {
+  type ConfigurationSources,
+  resolveNodeName,
+} from "../../src/configuration/configuration.ts";
 import {
   type ConfigurationKey,
   configurationKeys,
   schema,
-} from "../../src/daemon/configuration-schema.ts";
-import { environmentName } from "../../src/daemon/configuration-sources.ts";
+} from "../../src/configuration/configuration-schema.ts";
+import { environmentName } from "../../src/configuration/configuration-sources.ts";
 import { fileOf, load, refusal } from "../support/configuration-sources.ts";
 
 /** Tests run compiled, from dist/test/unit. */

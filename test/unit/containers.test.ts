@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { parse } from "yaml";
 import { parseDuration } from "../../src/base/duration.ts";
 import { parseSize } from "../../src/base/size.ts";
-import { loadConfiguration } from "../../src/daemon/configuration.ts";
+import { loadConfiguration } from "../../src/configuration/configuration.ts";
 import { memoryRoom } from "../../src/daemon/memory-room.ts";
 
 interface Service {

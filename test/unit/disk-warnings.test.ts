@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { diskWarnings } from "../../src/daemon/disk-warnings.ts";
+import { diskWarnings } from "../../src/daemon/health/disk-warnings.ts";
 import type { FileReport } from "../../src/disk/restore.ts";
 import { scannerOf } from "../support/disk-blocks.ts";
 

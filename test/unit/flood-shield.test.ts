@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { floodWarnings } from "../../src/daemon/conditions.ts";
+import { floodWarnings } from "../../src/daemon/health/conditions.ts";
 import { FloodShield } from "../../src/net/flood-shield.ts";
 import { limits } from "../../src/protocol/limits.ts";
 

@@ -3,8 +3,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect as connectSocket, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import { probeSocket } from "../../src/api/socket-probe.ts";
 import { connect } from "../../src/client/connect.ts";
+import { probeSocket } from "../../src/local/socket/socket-probe.ts";
 import { socketPathFor } from "../support/local-server.ts";
 import { greetingFrame } from "../support/raw-client.ts";
 

@@ -3,7 +3,7 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, test } from "node:test";
-import { isCredential, remedyOfDenied, requirePrivate } from "../../src/daemon/key-file-access.ts";
+import { isCredential, remedyOfDenied, requirePrivate } from "../../src/keys/key-file-access.ts";
 
 const windows = process.platform === "win32" && "Windows has no modes";
 const service = 12_345;

@@ -7,8 +7,8 @@ import {
   newKeyFile,
   retireKey,
   useKey,
-} from "../../src/daemon/key-file-edit.ts";
-import { nameOfKey, parseKeyFile } from "../../src/daemon/key-file-text.ts";
+} from "../../src/keys/key-file-edit.ts";
+import { nameOfKey, parseKeyFile } from "../../src/keys/key-file-text.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { keysOfOneMark, testKey } from "../support/test-keys.ts";
 

@@ -19,10 +19,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, test } from "node:test";
 import { OperatorError } from "../../src/base/operator-error.ts";
-import { createKeyFile, editKeyFile, readKeyFile } from "../../src/daemon/key-file.ts";
-import { addKey } from "../../src/daemon/key-file-edit.ts";
-import { nameOfKey } from "../../src/daemon/key-file-text.ts";
 import { NodeKeys } from "../../src/daemon/node-keys.ts";
+import { createKeyFile, editKeyFile, readKeyFile } from "../../src/keys/key-file.ts";
+import { addKey } from "../../src/keys/key-file-edit.ts";
+import { nameOfKey } from "../../src/keys/key-file-text.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { testKey } from "../support/test-keys.ts";
 

@@ -3,7 +3,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { parseSize } from "../../src/base/size.ts";
-import { loadConfiguration } from "../../src/daemon/configuration.ts";
+import { loadConfiguration } from "../../src/configuration/configuration.ts";
 import { memoryRoom } from "../../src/daemon/memory-room.ts";
 import {
   deployment,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { LogLevel } from "../../src/daemon/configuration-schema.ts";
+import type { LogLevel } from "../../src/configuration/configuration-schema.ts";
 import { createLog } from "../../src/daemon/log.ts";
 
 function capture(level: LogLevel = "debug") {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { schema } from "../../src/daemon/configuration-schema.ts";
+import { schema } from "../../src/configuration/configuration-schema.ts";
 import { memoryRoom, memoryWarnings } from "../../src/daemon/memory-room.ts";
 import { limits } from "../../src/protocol/limits.ts";
 

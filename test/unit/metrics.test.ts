@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { connect } from "../../src/client/connect.ts";
-import { loadConfiguration } from "../../src/daemon/configuration.ts";
+import { loadConfiguration } from "../../src/configuration/configuration.ts";
 import { createLog } from "../../src/daemon/log.ts";
 import { startSidecar } from "../../src/daemon/sidecar.ts";
 import { metricsOf } from "../../src/monitor/metrics.ts";

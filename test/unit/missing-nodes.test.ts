@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
 import { Peer, type PeerState } from "../../src/core/membership/peer.ts";
-import { MissingNodes, type Surroundings } from "../../src/daemon/missing-nodes.ts";
+import { MissingNodes, type Surroundings } from "../../src/daemon/health/missing-nodes.ts";
 import type { Interfaces } from "../../src/net/interface-choice.ts";
 import { limits } from "../../src/protocol/limits.ts";
 

@@ -1,7 +1,7 @@
 /** Names that mean something to the language are names like any other, wherever they stand. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadConfiguration, resolveNodeName } from "../../src/daemon/configuration.ts";
+import { loadConfiguration, resolveNodeName } from "../../src/configuration/configuration.ts";
 import { Tag } from "../../src/protocol/frames.ts";
 import { created, peerHeartbeat, withReadyPeer } from "../support/lone-replica.ts";
 import { served } from "../support/served-client.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { narrowWarnings } from "../../src/daemon/peer-reachability.ts";
+import { narrowWarnings } from "../../src/daemon/health/peer-reachability.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { VirtualCluster, type VirtualNode } from "../support/virtual-cluster.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadConfiguration } from "../../src/daemon/configuration.ts";
+import { loadConfiguration } from "../../src/configuration/configuration.ts";
 import { guardNetwork } from "../../src/daemon/network-guard.ts";
 
 const loopback = { name: "lo", address: "127.0.0.1", loopback: true };

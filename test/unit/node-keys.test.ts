@@ -3,9 +3,9 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { nameOfKey } from "../../src/daemon/key-file-text.ts";
 import { createLog } from "../../src/daemon/log.ts";
 import { NodeKeys, reloadNodeKeys } from "../../src/daemon/node-keys.ts";
+import { nameOfKey } from "../../src/keys/key-file-text.ts";
 import type { KeyMaterial } from "../../src/wire/keyring.ts";
 import { testKey } from "../support/test-keys.ts";
 

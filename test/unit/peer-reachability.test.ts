@@ -7,7 +7,7 @@ import {
   describeReachability,
   pathWarnings,
   unheardWarnings,
-} from "../../src/daemon/peer-reachability.ts";
+} from "../../src/daemon/health/peer-reachability.ts";
 
 const words: Readonly<Record<PathFault, string>> = {
   never_any: "no multicast arrives here at all: wrong interface, a firewall, TTL or gossip.mode",

@@ -254,7 +254,7 @@ test("the manual lists all commands and no others", async (t) => {
     assert(item !== null && typeof item !== "string");
     return String(item.items[0]).toUpperCase();
   });
-  const page = readFileSync(new URL("../../../src/redis/README.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../src/local/redis/README.md", import.meta.url), "utf8");
   const [, list = ""] = page.split("The commands are:");
   const listed = [...list.matchAll(/`([A-Z ]+)`/g)].flatMap(([, names = ""]) => names.split(" "));
   assert.deepEqual(listed.sort(), served.sort());

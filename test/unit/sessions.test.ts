@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Lifetime, ListQuery } from "../../src/core/commands.ts";
+import type { Lifetime, ListQuery } from "../../src/core/commands/commands.ts";
+import { Sessions } from "../../src/core/commands/sessions.ts";
 import { Counters } from "../../src/core/counters.ts";
-import { Sessions } from "../../src/core/sessions.ts";
 import { deadlinesOf, touchWindowMs, visibleUntilMs } from "../../src/core/store/lifetime.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import { limits } from "../../src/protocol/limits.ts";

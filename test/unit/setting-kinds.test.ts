@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ConfigurationKey } from "../../src/daemon/configuration-schema.ts";
-import { environmentName } from "../../src/daemon/configuration-sources.ts";
-import type { SettingValue } from "../../src/daemon/setting-kinds.ts";
+import type { ConfigurationKey } from "../../src/configuration/configuration-schema.ts";
+import { environmentName } from "../../src/configuration/configuration-sources.ts";
+import type { SettingValue } from "../../src/configuration/setting-kinds.ts";
 import { fileOf, given } from "../support/configuration-sources.ts";
 
 /** What is typed, and what is meant: in the file, in a variable and on the command line. */

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { readChunks } from "../../src/api/socket-reader.ts";
+import { readChunks } from "../../src/local/socket/socket-reader.ts";
 import { socketPathFor } from "../support/local-server.ts";
 
 async function accepted(t: test.TestContext, receive: (chunk: Buffer, socket: Socket) => void) {

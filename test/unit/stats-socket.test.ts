@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { existsSync, lstatSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { statsVerbs, Verb } from "../../src/api/messages.ts";
-import { loadConfiguration } from "../../src/daemon/configuration.ts";
+import { loadConfiguration } from "../../src/configuration/configuration.ts";
 import { closeLocalSockets, openLocalSockets } from "../../src/daemon/local-sockets.ts";
 import { createLog } from "../../src/daemon/log.ts";
+import { statsVerbs, Verb } from "../../src/local/protocol/messages.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { FakeService } from "../support/fake-service.ts";
 import { serveFake, socketPathFor } from "../support/local-server.ts";

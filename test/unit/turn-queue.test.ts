@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TurnQueue } from "../../src/api/turn-queue.ts";
+import { TurnQueue } from "../../src/local/socket/turn-queue.ts";
 
 /** An event loop that goes round when the test says so, and whose time turns take. */
 class FakeLoop {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { homedir } from "node:os";
 import { test } from "node:test";
-import { clientSocketPath } from "../../src/api/socket-path.ts";
-import { expandPath, pathFault } from "../../src/api/typed-path.ts";
 import { Client } from "../../src/client/client.ts";
+import { expandPath, pathFault } from "../../src/files/typed-path.ts";
+import { clientSocketPath } from "../../src/local/socket/socket-path.ts";
 import { fileOf, given, refusal } from "../support/configuration-sources.ts";
 
 const home = homedir();

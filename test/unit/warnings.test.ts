@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { severityOf } from "../../src/daemon/health/warning-codes.ts";
+import { type Warning, Warnings } from "../../src/daemon/health/warnings.ts";
 import { createLog } from "../../src/daemon/log.ts";
-import { severityOf } from "../../src/daemon/warning-codes.ts";
-import { type Warning, Warnings } from "../../src/daemon/warnings.ts";
 import { limits } from "../../src/protocol/limits.ts";
 
 class Scene {

@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
-import { EventKind } from "../../src/api/messages.ts";
-import { startServer } from "../../src/api/server.ts";
 import {
   connect,
   createClient,
   SessioncastError,
   type SessionEvent,
 } from "../../src/client/connect.ts";
+import { startServer } from "../../src/local/native/server.ts";
+import { EventKind } from "../../src/local/protocol/messages.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { catchThrown } from "../support/catch-thrown.ts";
 import { serveFake } from "../support/local-server.ts";

@@ -1,7 +1,7 @@
 /** Hosts with jumbo frames, between which these pass or not. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { narrowWarnings } from "../../src/daemon/peer-reachability.ts";
+import { narrowWarnings } from "../../src/daemon/health/peer-reachability.ts";
 import { datagramBytesOf } from "../../src/net/interface-size.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { VirtualCluster } from "../support/virtual-cluster.ts";

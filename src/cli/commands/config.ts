@@ -6,9 +6,9 @@ import {
   configurationOptions,
   loadFromArguments,
 } from "../configuration-options.ts";
-import { formatDuration, formatSize, printable } from "../format.ts";
-import { print, printJson } from "../output.ts";
-import { formatTable } from "../table.ts";
+import { formatDuration, formatSize, printable } from "../output/format.ts";
+import { print, printJson } from "../output/output.ts";
+import { formatTable } from "../output/table.ts";
 
 const options = { ...configurationOptions, ...jsonOption };
 

@@ -22,7 +22,7 @@ export const doctorCommand: Command<ConfigurationArguments & { readonly json: bo
       .example("$0 doctor --json", "the same for scripts"),
   handler: async (argv) => {
     const { examine, formatExamination } = await import("../examination.ts");
-    const { print, printJson } = await import("../output.ts");
+    const { print, printJson } = await import("../output/output.ts");
     const found = await examine(() => loadFromArguments(argv), argv.socket);
     if (argv.json) printJson(found);
     else print(formatExamination(found));

@@ -24,7 +24,7 @@ export const drainCommand: Command<InferredOptionTypes<typeof options>> = {
       .example("$0 drain --timeout 0", "whether this node may be stopped now"),
   handler: async ({ socket, timeout }) => {
     const { drain } = await import("../drain.ts");
-    const { print } = await import("../output.ts");
+    const { print } = await import("../output/output.ts");
     print(await drain(socket, readDuration(timeout)));
   },
 };

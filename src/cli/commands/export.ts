@@ -3,12 +3,12 @@ import { dirname } from "node:path";
 import type { InferredOptionTypes, Options } from "yargs";
 import { OperatorError } from "../../base/operator-error.ts";
 import type { StateStream } from "../../client/state-stream.ts";
-import { syncDirectory } from "../../daemon/sync-directory.ts";
+import { syncDirectory } from "../../files/sync-directory.ts";
 import { socketOption } from "../client-session.ts";
 import type { Command } from "../command.ts";
-import { count, formatSize } from "../format.ts";
-import { printError } from "../output.ts";
-import { Progress } from "../progress.ts";
+import { count, formatSize } from "../output/format.ts";
+import { printError } from "../output/output.ts";
+import { Progress } from "../output/progress.ts";
 import { UsageError } from "../usage-error.ts";
 
 const options = { ...socketOption } as const satisfies Record<string, Options>;

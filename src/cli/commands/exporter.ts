@@ -29,7 +29,7 @@ export const exporterCommand: Command<InferredOptionTypes<typeof options>> = {
       throw new UsageError(`--port "${port}" is no TCP port`);
     }
     const { startExporter } = await import("../../monitor/exporter.ts");
-    const { print } = await import("../output.ts");
+    const { print } = await import("../output/output.ts");
     const stopped = Promise.race(["SIGTERM", "SIGINT"].map((name) => once(process, name)));
     const exporter = await startExporter({
       ask: () => withClient(socket, (client) => client.stats()),

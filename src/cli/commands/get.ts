@@ -2,8 +2,8 @@ import type { InferredOptionTypes, Options } from "yargs";
 import { idPositional, jsonOption, socketOption, withClient } from "../client-session.ts";
 import type { Command } from "../command.ts";
 import { meantId } from "../meant-id.ts";
-import { printJson } from "../output.ts";
-import { printNoSession, printSession, sessionJson } from "../session-output.ts";
+import { printJson } from "../output/output.ts";
+import { printNoSession, printSession, sessionJson } from "../output/session-output.ts";
 import { fullOption } from "../short-id.ts";
 
 const options = { ...socketOption, ...jsonOption, ...fullOption } as const satisfies Record<

@@ -4,9 +4,9 @@ import type { InferredOptionTypes, Options } from "yargs";
 import { OperatorError } from "../../base/operator-error.ts";
 import { socketOption } from "../client-session.ts";
 import type { Command } from "../command.ts";
-import { count, formatSize } from "../format.ts";
-import { print, printError } from "../output.ts";
-import { Progress } from "../progress.ts";
+import { count, formatSize } from "../output/format.ts";
+import { print, printError } from "../output/output.ts";
+import { Progress } from "../output/progress.ts";
 
 const options = {
   ...socketOption,

@@ -1,9 +1,9 @@
 import type { InferredOptionTypes, Options } from "yargs";
-import { requirePath } from "../../api/typed-path.ts";
 import { shellWord } from "../../base/shell-word.ts";
+import { requirePath } from "../../files/typed-path.ts";
 import type { Command } from "../command.ts";
 import { commandName } from "../command-name.ts";
-import { print } from "../output.ts";
+import { print } from "../output/output.ts";
 import { UsageError } from "../usage-error.ts";
 
 const options = {
@@ -31,7 +31,7 @@ export const keygenCommand: Command<Arguments> = {
       .example("$0 keygen --use 1a2b3c4d", "once all nodes hold it")
       .example("$0 keygen --retire 5e6f7a8b", "once all nodes use the new one"),
   handler: async (argv) => {
-    const { defaultKeyFile } = await import("../../daemon/key-file.ts");
+    const { defaultKeyFile } = await import("../../keys/key-file.ts");
     const file = requirePath(argv.file ?? defaultKeyFile, "the key file");
     if (argv.add !== true && argv.use === undefined && argv.retire === undefined) {
       await create(file);
@@ -42,7 +42,7 @@ export const keygenCommand: Command<Arguments> = {
 };
 
 async function create(file: string): Promise<void> {
-  const { createKeyFile } = await import("../../daemon/key-file.ts");
+  const { createKeyFile } = await import("../../keys/key-file.ts");
   const { fingerprint } = createKeyFile(file);
   const path = shellWord(file);
   print(
@@ -57,8 +57,8 @@ async function create(file: string): Promise<void> {
 }
 
 async function change(file: string, argv: Arguments): Promise<void> {
-  const { editKeyFile } = await import("../../daemon/key-file.ts");
-  const { addKey, retireKey, useKey } = await import("../../daemon/key-file-edit.ts");
+  const { editKeyFile } = await import("../../keys/key-file.ts");
+  const { addKey, retireKey, useKey } = await import("../../keys/key-file-edit.ts");
   const say = (fact: string) => print([fact, ...nextSteps()].join("\n"));
   if (argv.use !== undefined) {
     const named = requireFingerprint("use", argv.use);

@@ -3,11 +3,11 @@ import { OperatorError } from "../../base/operator-error.ts";
 import type { Client } from "../../client/connect.ts";
 import { jsonOption, socketOption, withClient } from "../client-session.ts";
 import type { Command } from "../command.ts";
-import { printable } from "../format.ts";
 import { type HeldKeys, heldKeys } from "../key-holders.ts";
 import { isKnown, nextStep } from "../key-rotation.ts";
-import { print, printJson } from "../output.ts";
-import { formatTable } from "../table.ts";
+import { printable } from "../output/format.ts";
+import { print, printJson } from "../output/output.ts";
+import { formatTable } from "../output/table.ts";
 
 const options = { ...socketOption, ...jsonOption } as const satisfies Record<string, Options>;
 

@@ -1,12 +1,12 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import { jsonOption, socketOption, withClient } from "../client-session.ts";
 import type { Command } from "../command.ts";
-import { count } from "../format.ts";
 import { collect, type Listing } from "../listing.ts";
-import { print, printJson } from "../output.ts";
-import { formatEnd } from "../session-output.ts";
+import { count } from "../output/format.ts";
+import { print, printJson } from "../output/output.ts";
+import { formatEnd } from "../output/session-output.ts";
+import { formatTable } from "../output/table.ts";
 import { fullOption, idField, shownId } from "../short-id.ts";
-import { formatTable } from "../table.ts";
 import { UsageError } from "../usage-error.ts";
 
 const limitDefault = 50;

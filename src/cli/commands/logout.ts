@@ -1,9 +1,9 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import { jsonOption, socketOption, withClient } from "../client-session.ts";
 import type { Command } from "../command.ts";
-import { count } from "../format.ts";
 import { meantId } from "../meant-id.ts";
-import { print, printError, printJson } from "../output.ts";
+import { count } from "../output/format.ts";
+import { print, printError, printJson } from "../output/output.ts";
 
 const options = {
   ...socketOption,

@@ -17,7 +17,7 @@ export const metricsCommand: Command<InferredOptionTypes<typeof options>> = {
     const { metricsOf } = await import("../../monitor/metrics.ts");
     const { formatMetrics } = await import("../../monitor/open-metrics.ts");
     const { askReport } = await import("../../monitor/problems.ts");
-    const { print } = await import("../output.ts");
+    const { print } = await import("../output/output.ts");
     const report = await askReport(() => withClient(socket, (client) => client.stats()));
     print(formatMetrics(metricsOf(report), "openmetrics").trimEnd());
   },

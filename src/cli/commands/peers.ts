@@ -4,8 +4,8 @@ import { listOf } from "../../monitor/report-fields.ts";
 import { jsonOption, socketOption, withClient } from "../client-session.ts";
 import type { Command } from "../command.ts";
 import { formatCounters } from "../counters.ts";
-import { print, printJson } from "../output.ts";
-import { formatPeers, peerTroubles } from "../peer-table.ts";
+import { print, printJson } from "../output/output.ts";
+import { formatPeers, peerTroubles } from "../output/peer-table.ts";
 
 const options = {
   ...socketOption,

@@ -5,8 +5,8 @@ import { idPositional, jsonOption, socketOption, withClient } from "../client-se
 import type { Command } from "../command.ts";
 import { readDuration } from "../duration.ts";
 import { meantId } from "../meant-id.ts";
-import { print, printJson } from "../output.ts";
-import { printSession, sessionJson } from "../session-output.ts";
+import { print, printJson } from "../output/output.ts";
+import { printSession, sessionJson } from "../output/session-output.ts";
 import { fullOption } from "../short-id.ts";
 
 const options = {

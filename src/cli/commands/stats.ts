@@ -2,7 +2,7 @@ import type { InferredOptionTypes, Options } from "yargs";
 import { jsonOption, socketOption, withClient } from "../client-session.ts";
 import type { Command } from "../command.ts";
 import { type Counters, formatCounters } from "../counters.ts";
-import { jsonValue, print } from "../output.ts";
+import { jsonValue, print } from "../output/output.ts";
 import { formatOverview } from "../overview.ts";
 import { isPassing } from "../report-error.ts";
 import { formatWarnings } from "../warnings.ts";

@@ -2,7 +2,7 @@ import type { InferredOptionTypes, Options } from "yargs";
 import type { SessionEvent } from "../../client/connect.ts";
 import { socketOption, withClient } from "../client-session.ts";
 import type { Command } from "../command.ts";
-import { print, printError, printJson } from "../output.ts";
+import { print, printError, printJson } from "../output/output.ts";
 import { fullOption, idField, shownId } from "../short-id.ts";
 import { untilLeft } from "../watch.ts";
 

@@ -22,7 +22,7 @@ export const whyCommand: Command<Arguments> = {
   handler: async ({ id, socket, json, full }) => {
     const { askStory } = await import("../../client/story.ts");
     const { formatStory, idOfCookie, storyJson } = await import("../story.ts");
-    const { print, printJson } = await import("../output.ts");
+    const { print, printJson } = await import("../output/output.ts");
     const meant = idOfCookie(id);
     const story = await askStory(socket, meant);
     if (json) printJson(storyJson(story, meant, full));

@@ -1,6 +1,6 @@
 import { OperatorError } from "../../base/operator-error.ts";
-import { formatDuration } from "../format.ts";
-import { outputClosed, print, printError } from "../output.ts";
+import { formatDuration } from "../output/format.ts";
+import { outputClosed, print, printError } from "../output/output.ts";
 import { DemoCluster, pickFreePort } from "./demo-cluster.ts";
 import { type DemoStep, demoSteps } from "./demo-steps.ts";
 

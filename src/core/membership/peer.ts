@@ -5,6 +5,7 @@ import type { BootId, Phase } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
 import type { Address, PeerName } from "../outbox.ts";
+import { SyncState } from "../reconcile/sync-state.ts";
 import { VainPulls } from "../reconcile/vain-pulls.ts";
 import { Feedback } from "../stream/feedback.ts";
 import { IncomingStream } from "../stream/incoming-stream.ts";
@@ -15,7 +16,6 @@ import { Path } from "./path.ts";
 import { Reachability } from "./reachability.ts";
 import { ReplayWindow } from "./replay-window.ts";
 import { SuspicionState } from "./suspicion-state.ts";
-import { SyncState } from "./sync-state.ts";
 
 /** `unproven`: heard, but it has not proved yet that it lives and can be reached. */
 export type PeerState = "unproven" | "up" | "down" | "left";

@@ -1,0 +1,38 @@
+import { isUp } from "../../monitor/present-peers.ts";
+import { type Fields, numberOf } from "../../monitor/report-fields.ts";
+import { formatDuration, printable } from "./format.ts";
+import { formatTable } from "./table.ts";
+import { wrap } from "./wrap.ts";
+
+const titles = ["node", "state", "sessions", "heard"];
+
+/** One line each; `digest`: of the sessions that this node holds. */
+export function formatPeers(
+  peers: readonly Fields[],
+  shown: { readonly digest: unknown; readonly columnsMax: number; readonly addresses: boolean },
+): string {
+  const addresses = shown.addresses ? ["address"] : [];
+  const rows = peers.map((peer) => [
+    printable(String(peer.node || "-")),
+    String(isUp(peer) && peer.phase !== "ready" ? peer.phase : peer.state),
+    isUp(peer) ? (peer.digest === shown.digest ? "the same" : "others") : "-",
+    `${formatDuration(numberOf(peer.lastHeardMs))} ago`,
+    ...addresses.map((name) => printable(String(peer[name]))),
+  ]);
+  const columns = [...titles, ...addresses].map((title) => ({ title }));
+  return formatTable(columns, rows, shown.columnsMax);
+}
+
+/** What is wrong with a peer or on the way to it, and what to do, each told on its own. */
+export function peerTroubles(peers: readonly Fields[], columnsMax: number): readonly string[] {
+  return peers.flatMap((peer) => {
+    const share = Math.round(100 * numberOf(peer.missedShare));
+    const troubles = [
+      peer.state === "down" && "not heard any more: if it does not come back, start its sidecar",
+      peer.multicastFault && `its multicast does not arrive: ${peer.multicastFault}`,
+      peer.lags && `misses ${share} % of what it is sent: give it more processor time`,
+    ];
+    const told = troubles.filter((trouble) => typeof trouble === "string");
+    return told.flatMap((trouble) => wrap(printable(`${peer.node}: ${trouble}`), columnsMax));
+  });
+}

@@ -1,0 +1,170 @@
+import { bareText } from "../base/bare-text.ts";
+import { parseDuration } from "../base/duration.ts";
+import { parseSize } from "../base/size.ts";
+import { expandPath, pathFault } from "../files/typed-path.ts";
+
+export type SettingValue = string | number | boolean | readonly string[];
+
+/**
+ * What a key may be set to. The file, the environment and flags are read alike, as what is plainly
+ * meant: `"30m"` and `"FALSE"` in the file, `"1001"` with its quotes in a variable.
+ */
+export interface Setting<V> {
+  readonly default: V;
+  /** Completes the sentence "Set it to ...". */
+  readonly allowed: string;
+  /** The value that is meant, or undefined when it is not allowed. */
+  read(given: unknown): V | undefined;
+  /** Why it is not, where `allowed` does not tell: to be read after "which". */
+  fault?(given: unknown): string | undefined;
+}
+
+interface TextOptions {
+  readonly default: string;
+  readonly allowed: string;
+  accept(text: string): boolean;
+}
+
+export function text(options: TextOptions): Setting<string> {
+  return {
+    default: options.default,
+    allowed: options.allowed,
+    read: (given) => {
+      const meant = textOf(given);
+      return meant !== undefined && options.accept(meant) ? meant : undefined;
+    },
+  };
+}
+
+/** Digits are a number in the file, also where they are a name or a mode. */
+function textOf(given: unknown): string | undefined {
+  if (typeof given === "string") return bareText(given);
+  return Number.isSafeInteger(given) ? String(given) : undefined;
+}
+
+export function path(options: {
+  readonly emptyMeans: string;
+  readonly bytesMax: number;
+}): Setting<string> {
+  const expand = (given: unknown) => expandPath(textOf(given) ?? "");
+  return {
+    default: "",
+    allowed: `a path of at most ${options.bytesMax} octets (empty: ${options.emptyMeans})`,
+    read: (given) => {
+      const path = expand(given);
+      const isPath = typeof given === "string" && pathFault(path) === undefined;
+      return isPath && Buffer.byteLength(path) <= options.bytesMax ? path : undefined;
+    },
+    fault: (given) => pathFault(expand(given)),
+  };
+}
+
+/** A text on its own is divided at commas and spaces, as lists of hosts are written elsewhere. */
+export function list(options: {
+  readonly allowed: string;
+  readonly max: number;
+  accept(text: string): boolean;
+}): Setting<readonly string[]> {
+  const isAccepted = (item: unknown): item is string =>
+    typeof item === "string" && options.accept(item);
+  return {
+    default: [],
+    allowed: options.allowed,
+    read: (given) => {
+      const items = [given].flat().flatMap(itemsOf);
+      return items.length <= options.max && items.every(isAccepted) ? items : undefined;
+    },
+  };
+}
+
+function itemsOf(given: unknown): unknown[] {
+  if (typeof given !== "string") return [given];
+  const [, inner = given] = /^\[\s*(".*")\s*\]$/s.exec(bareText(given)) ?? [];
+  const items = bareText(inner).split(/[\s,;]+/);
+  return items.map(bareText).filter((item) => item !== "");
+}
+
+interface NumberOptions {
+  readonly default: number;
+  readonly min: number;
+  readonly max: number;
+}
+
+export function integer(options: NumberOptions): Setting<number> {
+  const allowed = `an integer from ${options.min} to ${options.max}`;
+  return number({ ...options, allowed, parse: parseInteger });
+}
+
+export function fraction(options: NumberOptions): Setting<number> {
+  const parse = (given: string) =>
+    /^\d{1,3}(\.\d{1,16})?$/.test(given) ? Number(given) : undefined;
+  const allowed = `a number from ${options.min} to ${options.max}`;
+  return number({ ...options, allowed, parse, isWhole: false });
+}
+
+/** Milliseconds, unless a unit says otherwise. */
+export function duration(options: NumberOptions): Setting<number> {
+  const allowed = `${options.min} to ${options.max} milliseconds, or a text such as "30m"`;
+  const parse = (given: string) => parseInteger(given) ?? parseDuration(given);
+  return number({ ...options, allowed, parse });
+}
+
+/** Octets, unless a unit says otherwise. */
+export function size(options: NumberOptions): Setting<number> {
+  const allowed = `${options.min} to ${options.max} octets, or a text such as "256MB"`;
+  return number({ ...options, allowed, parse: (given) => parseInteger(given) ?? parseSize(given) });
+}
+
+function number(
+  options: NumberOptions & {
+    readonly allowed: string;
+    readonly isWhole?: boolean;
+    parse(given: string): number | undefined;
+  },
+): Setting<number> {
+  const { min, max, isWhole = true } = options;
+  return {
+    default: options.default,
+    allowed: options.allowed,
+    read: (given) => {
+      const value = typeof given === "string" ? options.parse(bareText(given)) : given;
+      const isAllowed = typeof value === "number" && value >= min && value <= max;
+      return isAllowed && (Number.isInteger(value) || !isWhole) ? value : undefined;
+    },
+  };
+}
+
+function parseInteger(given: string): number | undefined {
+  return /^\d{1,16}$/.test(given) ? Number(given) : undefined;
+}
+
+const yes = /^(?:true|yes|on|1)$/i;
+const no = /^(?:false|no|off|0)$/i;
+
+export function flag(options: { readonly default: boolean }): Setting<boolean> {
+  return {
+    default: options.default,
+    allowed: "true or false",
+    read: (given) => {
+      const word = typeof given === "boolean" ? String(given) : (textOf(given) ?? "");
+      return yes.test(word) ? true : no.test(word) ? false : undefined;
+    },
+  };
+}
+
+export function choice<C extends string>(options: {
+  readonly default: C;
+  readonly choices: readonly C[];
+  /** What others call one of them. */
+  readonly synonyms?: Readonly<Record<string, C>>;
+}): Setting<C> {
+  return {
+    default: options.default,
+    allowed: `one of ${options.choices.join(", ")}`,
+    read: (given) => {
+      const word = textOf(given)?.toLowerCase() ?? "";
+      const synonyms = new Map(Object.entries(options.synonyms ?? {}));
+      return options.choices.find((known) => known === word) ?? synonyms.get(word);
+    },
+  };
+}

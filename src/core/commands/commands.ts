@@ -1,0 +1,81 @@
+import type { RecordReader } from "../../protocol/delta-codec.ts";
+import type { Attribute, Value } from "../../session/record.ts";
+import type { Stamp } from "../../session/stamp.ts";
+
+export interface NamedValue {
+  readonly name: string;
+  readonly value: Value;
+}
+
+/** Milliseconds; undefined: the configured default (create) or unchanged (set); 0: no limit. */
+export interface Lifetime {
+  readonly idleMs: number | undefined;
+  readonly absoluteMs: number | undefined;
+  /**
+   * Others may start the session at the same time: what they have put in within so many
+   * milliseconds before stays. Undefined: nothing stays.
+   */
+  readonly togetherMs?: number | undefined;
+}
+
+export interface SessionView {
+  /** Attributes with an undefined value were removed and are not shown. */
+  readonly attributes: readonly Attribute[];
+  /** The latest write that the session includes. */
+  readonly stamp: Stamp;
+  /** Milliseconds since 1970; 0: never. */
+  readonly expiresAtMs: number;
+}
+
+/** A session as it lies in the store. It is valid until the next command. */
+export interface PackedView {
+  /** All of it but the attributes was read. */
+  readonly record: RecordReader;
+  /** Milliseconds since 1970; 0: never. */
+  readonly expiresAtMs: number;
+}
+
+/** `changed`: another write came first. */
+export type Refusal = "exists" | "changed" | "too_large" | "too_many_attributes" | "bad_id";
+
+export interface WriteOutcome {
+  /** Whether the session existed (create, set: is now stored). */
+  readonly applied: boolean;
+  /** The stamp of this write; undefined when nothing was written. */
+  readonly stamp: Stamp | undefined;
+  readonly refusal: Refusal | undefined;
+}
+
+/** A write waits until so many peers have applied it, or until its time is over. */
+export interface AckRequest {
+  readonly peers: number;
+  readonly timeoutMs: number;
+}
+
+export interface DestroyedAll {
+  readonly count: number;
+  /** The stamp of the last destroy; undefined: no session was destroyed. */
+  readonly stamp: Stamp | undefined;
+  /**
+   * Whether this node holds every session that it knows of. If not, the owner may have more
+   * elsewhere.
+   */
+  readonly complete: boolean;
+  /** Whether the owner has more sessions; then call again. */
+  readonly more: boolean;
+}
+
+export interface ListQuery {
+  readonly prefix: string;
+  /** Undefined: sessions of any owner. */
+  readonly owner: Value | undefined;
+  readonly limit: number;
+  /** The cursor of the page before; empty: from the start. */
+  readonly cursor: string;
+}
+
+export interface ListPage {
+  readonly sessions: readonly { readonly id: string; readonly expiresAtMs: number }[];
+  /** Empty: this was the last page. */
+  readonly cursor: string;
+}

@@ -1,0 +1,100 @@
+import type { Now } from "../../base/now.ts";
+import { limits } from "../../protocol/limits.ts";
+import {
+  type Attribute,
+  type Life,
+  ownerName,
+  type SessionDelta,
+  type Value,
+} from "../../session/record.ts";
+import { stampWallMs } from "../../session/stamp.ts";
+import type { Counters } from "../counters.ts";
+import { mayChangeOwner } from "../store/change.ts";
+
+/** A session as it is here now: a record, or a whole delta for which there was no room. */
+export interface Arrived {
+  readonly id: string;
+  readonly life: Life | undefined;
+  readonly attributes: readonly Attribute[];
+}
+
+interface OwnerEnd {
+  readonly atMs: number;
+  readonly except: string | undefined;
+}
+
+/**
+ * Remembers destroys of sessions that have not arrived here. Most such ids belong to no session
+ * (old cookies, bots), so no peer is told: a tombstone for each would cost every node memory for a
+ * day. To ask the peers first would cost a round trip, and would miss a session that is still on
+ * its way. If the session arrives after all, it was on its way or beyond a partition, and is
+ * destroyed for the whole cluster.
+ *
+ * Only sessions that were started before the destroy are ended. Where clocks differ, a session may
+ * be stamped later than a destroy that followed it. An id hardly ever comes twice, so for ids the
+ * whole difference that accepted clocks can have counts as before. Owners log in again at once, so
+ * for owners the stamps are taken literally.
+ *
+ * Only the latest destroys are remembered, and only in this process. Their times are kept by the
+ * monotonic clock, since the wall clock may be corrected before the session arrives.
+ */
+export class PendingDestroys {
+  readonly #tag: number;
+  readonly #counters: Counters;
+  readonly #ofSessions = new Map<string, number>();
+  readonly #ofOwners = new Map<Value, OwnerEnd>();
+
+  /** `tag`: the tag of this node's stamps. */
+  constructor(tag: number, counters: Counters) {
+    this.#tag = tag;
+    this.#counters = counters;
+  }
+
+  endSession(id: string, { monotonicMs }: Now): void {
+    this.#note(this.#ofSessions, id, monotonicMs);
+  }
+
+  endOwner(owner: Value, except: string | undefined, { monotonicMs }: Now): void {
+    this.#note(this.#ofOwners, owner, { atMs: monotonicMs, except });
+  }
+
+  /** A client here starts the session anew: from now on the later stamp wins, as usual. */
+  forget(id: string): void {
+    this.#ofSessions.delete(id);
+  }
+
+  /**
+   * Whether a client here has destroyed this session, which came with `delta`, before it arrived.
+   */
+  include({ id, life, attributes }: Arrived, delta: SessionDelta, now: Now): boolean {
+    if (life?.alive !== true) return false;
+    const endedMs = delta.life === undefined ? undefined : this.#ofSessions.get(id);
+    if (endedMs !== undefined) {
+      const latestMs = wallThen(endedMs, now) + limits.clockDriftMsMax;
+      if (stampWallMs(life.stamp.time) <= latestMs) return true;
+    }
+    if (this.#ofOwners.size === 0 || !mayChangeOwner(delta)) return false;
+    const owner = attributes.find(({ name }) => name === ownerName);
+    const end = this.#ofOwners.get(owner?.value ?? "");
+    if (owner === undefined || end === undefined || end.except === id) return false;
+    // This node has ended its own sessions already, and knows which ones were started since.
+    if (owner.stamp.tag === this.#tag) return false;
+    return stampWallMs(owner.stamp.time) <= wallThen(end.atMs, now);
+  }
+
+  #note<T>(ends: Map<string, T>, key: string, end: T): void {
+    ends.delete(key);
+    ends.set(key, end);
+    const [oldest] = ends.keys();
+    if (ends.size <= limits.earlyEndsMax || oldest === undefined) return;
+    ends.delete(oldest);
+    this.#counters.store.earlyEndsDropped += 1;
+  }
+}
+
+/**
+ * The time that the wall clock would have shown at a monotonic time, had it been as right as now.
+ */
+function wallThen(atMs: number, { monotonicMs, wallMs }: Now): number {
+  return wallMs - (monotonicMs - atMs);
+}

@@ -1,0 +1,52 @@
+import { limits } from "../../protocol/limits.ts";
+import { type Attribute, ownerName } from "../../session/record.ts";
+import { attributeBytes } from "../store/stored-record.ts";
+import type { Refusal } from "./commands.ts";
+
+const noAttributes: readonly Attribute[] = [];
+
+/**
+ * The limited quantities of a session: its attributes, their bytes, and the marks of removed ones.
+ */
+interface Size {
+  attributes: number;
+  bytes: number;
+  removals: number;
+}
+
+export function sizeOf(attributes: readonly Attribute[]): Size {
+  return sizeAfter(noAttributes, attributes);
+}
+
+/** The size that a session has once `changes` are merged over `held`. */
+export function sizeAfter(held: readonly Attribute[], changes: readonly Attribute[]): Size {
+  const size = { attributes: 0, bytes: 0, removals: 0 };
+  for (const attribute of held) if (!names(changes, attribute.name)) addSize(size, attribute);
+  for (const change of changes) addSize(size, change);
+  return size;
+}
+
+/** This is a loop and not a closure, since every write calls it for each attribute held. */
+export function names(changes: readonly Attribute[], name: string): boolean {
+  for (const change of changes) if (change.name === name) return true;
+  return false;
+}
+
+function addSize(size: Size, attribute: Attribute): void {
+  if (!isKept(attribute)) {
+    size.removals += 1;
+    return;
+  }
+  if (attribute.name !== ownerName) size.attributes += 1;
+  size.bytes += attributeBytes(attribute);
+}
+
+export function isKept(attribute: Attribute): boolean {
+  return attribute.value !== undefined;
+}
+
+export function refusalOf(id: string, size: Size): Refusal | undefined {
+  if (id.length === 0) return "bad_id";
+  if (size.attributes > limits.attributesPerSessionMax) return "too_many_attributes";
+  return size.bytes > limits.sessionBytesMax ? "too_large" : undefined;
+}

@@ -1,0 +1,400 @@
+import type { Now } from "../../base/now.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { HybridClock } from "../../session/hybrid-clock.ts";
+import {
+  type Attribute,
+  type Expiry,
+  findAttribute,
+  type Life,
+  ownerName,
+  type SessionDelta,
+  type Value,
+} from "../../session/record.ts";
+import { compareStamps, type Stamp, stampTimeOf } from "../../session/stamp.ts";
+import type { Counters } from "../counters.ts";
+import {
+  deadlinesOf,
+  expiresAtMs,
+  isBefore,
+  isVisible,
+  touchSlackMs,
+  touchWindowMs,
+} from "../store/lifetime.ts";
+import type { Store } from "../store/store.ts";
+import type { StoredRecord } from "../store/stored-record.ts";
+import type {
+  DestroyedAll,
+  Lifetime,
+  ListPage,
+  ListQuery,
+  NamedValue,
+  PackedView,
+  Refusal,
+  SessionView,
+  WriteOutcome,
+} from "./commands.ts";
+import { type Arrived, PendingDestroys } from "./pending-destroys.ts";
+import { isKept, names, refusalOf, sizeAfter, sizeOf } from "./session-size.ts";
+
+export interface SessionsOptions {
+  /** The tag of this boot in stamps. */
+  readonly tag: number;
+  readonly idleMsDefault: number;
+  readonly absoluteMsDefault: number;
+}
+
+/** The session exists, and no change of it is to be sent. */
+const onlyUsed: WriteOutcome = { applied: true, stamp: undefined, refusal: undefined };
+const nothingWritten: WriteOutcome = { applied: false, stamp: undefined, refusal: undefined };
+
+/**
+ * Executes the commands of this node's clients. Each write takes one stamp, is merged into the
+ * store like a delta from a peer, and is then due to be sent. No command waits for anything.
+ */
+export class Sessions {
+  readonly #options: SessionsOptions;
+  readonly #store: Store;
+  readonly #clock: HybridClock;
+  readonly #counters: Counters;
+  readonly #changed: (record: StoredRecord, stamp: Stamp) => void;
+  readonly #movedTogether: (source: StoredRecord, target: StoredRecord) => void;
+  readonly #asTold: (wallMs: number) => number;
+  /** Destroys of sessions that have not arrived yet. */
+  readonly #pendingDestroys: PendingDestroys;
+
+  constructor(
+    options: SessionsOptions,
+    store: Store,
+    clock: HybridClock,
+    counters: Counters,
+    hooks: {
+      /** A write is to be sent to the peers. */
+      changed(record: StoredRecord, stamp: Stamp): void;
+      /** One write has changed both records, and no peer must learn of one without the other. */
+      movedTogether(source: StoredRecord, target: StoredRecord): void;
+      /**
+       * Converts a time to the machine's clock, which may differ from the cluster's, for clients.
+       */
+      asTold(wallMs: number): number;
+    },
+  ) {
+    this.#options = options;
+    this.#store = store;
+    this.#clock = clock;
+    this.#counters = counters;
+    this.#changed = hooks.changed;
+    this.#movedTogether = hooks.movedTogether;
+    this.#asTold = hooks.asTold;
+    this.#pendingDestroys = new PendingDestroys(options.tag, counters);
+  }
+
+  get(id: string, wallMs: number): SessionView | undefined {
+    const record = this.#visible(id, wallMs);
+    if (record === undefined) return undefined;
+    return {
+      attributes: record.attributes,
+      stamp: record.newest,
+      expiresAtMs: this.#asTold(expiresAtMs(deadlinesOf(record), record.ownDeadlineMs)),
+    };
+  }
+
+  /** The same without a copy, for replies. */
+  read(id: string, wallMs: number): PackedView | undefined {
+    const found = this.#store.open(id);
+    if (found === undefined) return undefined;
+    const { record, ownDeadlineMs } = found;
+    if (!record.isAlive || !isBefore(wallMs, record)) return undefined;
+    return { record, expiresAtMs: this.#asTold(expiresAtMs(record, ownDeadlineMs)) };
+  }
+
+  create(
+    id: string,
+    attributes: readonly NamedValue[],
+    lifetime: Lifetime,
+    wallMs: number,
+  ): WriteOutcome {
+    if (this.#visible(id, wallMs) !== undefined) return refused("exists");
+    return this.#start(id, attributes, lifetime, wallMs);
+  }
+
+  set(
+    id: string,
+    attributes: readonly NamedValue[],
+    lifetime: Lifetime,
+    wallMs: number,
+  ): WriteOutcome {
+    const held = this.#store.find(id);
+    // Only `create` starts a session whose id was destroyed: a slow request cannot undo a logout.
+    if (held !== undefined && held.place === "tombstones") return nothingWritten;
+    if (held === undefined || !isVisible(held, wallMs)) {
+      return this.#start(id, attributes, lifetime, wallMs);
+    }
+    return this.#replace(held, attributes, lifetime, wallMs);
+  }
+
+  /** `ifStamp`: the patch applies only if this is the latest write that the session holds here. */
+  patch(
+    id: string,
+    set: readonly NamedValue[],
+    unset: readonly string[],
+    wallMs: number,
+    ifStamp?: Stamp,
+  ): WriteOutcome {
+    const record = this.#visible(id, wallMs);
+    if (record === undefined) return nothingWritten;
+    if (ifStamp !== undefined && compareStamps(ifStamp, record.newest) !== 0) {
+      return refused("changed");
+    }
+    const stamp = this.#stamp(wallMs);
+    const attributes: Attribute[] = stamped(set, stamp);
+    for (const name of unset) {
+      if (findAttribute(record, name) !== undefined) {
+        attributes.push({ name, stamp, value: undefined });
+      }
+    }
+    const after = sizeAfter(record.attributes, attributes);
+    const refusal = refusalOf(id, after);
+    if (refusal !== undefined) return refused(refusal);
+    if (after.removals > limits.removalsPerSessionMax) {
+      // Removal markers have piled up; a replace with the same content sheds them.
+      const kept = overlay(record.attributes, attributes).filter(isKept);
+      return this.#replace(record, kept.map(asNamedValue), unchangedLifetime, wallMs);
+    }
+    const expiry = this.#used(record, record.expiry.idleMs, stamp, wallMs);
+    if (attributes.length === 0 && expiry === undefined) return onlyUsed;
+    return this.#write(
+      { id, life: undefined, floor: undefined, attributes, expiry },
+      wallMs,
+      stamp,
+      record,
+    );
+  }
+
+  touch(id: string, idleMs: number | undefined, wallMs: number): WriteOutcome {
+    const record = this.#visible(id, wallMs);
+    if (record === undefined) return nothingWritten;
+    const stamp = this.#stamp(wallMs);
+    const expiry = this.#used(record, idleMs ?? record.expiry.idleMs, stamp, wallMs);
+    if (expiry === undefined) return onlyUsed;
+    const delta = { id, life: undefined, floor: undefined, attributes: [], expiry };
+    return this.#write(delta, wallMs, stamp);
+  }
+
+  /**
+   * Leaves a tombstone if the session is here, or if a part or a stub shows that it may be
+   * elsewhere. An unknown id leaves none; if its session arrives later, it is ended then.
+   */
+  destroy(id: string, now: Now): WriteOutcome {
+    const { wallMs } = now;
+    const held = this.#store.find(id);
+    const visible = held !== undefined && isVisible(held, wallMs);
+    if (!visible) this.#pendingDestroys.endSession(id, now);
+    const isKnown = held === undefined ? this.#store.hasStub(id) : held.place !== "tombstones";
+    if (!isKnown) return nothingWritten;
+    const stamp = this.#stamp(wallMs);
+    return { ...this.#write(tombstone(id, stamp), wallMs, stamp), applied: visible };
+  }
+
+  /**
+   * A delta of a peer was merged. Ends the session if a client here had destroyed it before it
+   * came.
+   */
+  arrived(session: Arrived, delta: SessionDelta, now: Now): void {
+    if (!this.#pendingDestroys.include(session, delta, now)) return;
+    const stamp = this.#stamp(now.wallMs);
+    this.#write(tombstone(session.id, stamp), now.wallMs, stamp);
+    this.#counters.store.endedOnArrival += 1;
+  }
+
+  /**
+   * Moves a session with all it holds to another id, so that an attacker who knows the old id
+   * (session fixation) has nothing. Both ids change by one stamp and are sent together.
+   */
+  rotate(id: string, newId: string, wallMs: number): WriteOutcome {
+    const record = this.#visible(id, wallMs);
+    if (record === undefined) return nothingWritten;
+    if (id === newId || this.#visible(newId, wallMs) !== undefined) return refused("exists");
+    const kept = record.attributes.filter(isKept);
+    const { idleMs } = record.expiry;
+    const { absoluteDeadlineMs } = record.life;
+    const stamp = this.#stamp(wallMs);
+    const moved: SessionDelta = {
+      id: newId,
+      life: { stamp, alive: true, absoluteDeadlineMs },
+      floor: stamp,
+      attributes: kept.map(({ name, value }) => ({ name, stamp, value })),
+      expiry: expiryAt(stamp, idleMs, wallMs),
+    };
+    const refusal = refusalOf(newId, sizeOf(moved.attributes));
+    if (refusal !== undefined) return refused(refusal);
+    this.#write(tombstone(id, stamp), wallMs, stamp, record);
+    const outcome = this.#write(moved, wallMs, stamp);
+    const target = this.#store.peek(newId);
+    if (target !== undefined) this.#movedTogether(record, target);
+    return outcome;
+  }
+
+  /**
+   * Ends all sessions of an owner but one: "log out everywhere". Sessions that were started before
+   * and have yet to arrive are ended when they do. This node does not know the owners of sessions
+   * that it has evicted, and the result says so. One call ends a bounded number of sessions.
+   */
+  destroyAll(owner: Value, except: string | undefined, now: Now): DestroyedAll {
+    const { wallMs } = now;
+    const ids: string[] = [];
+    let more = false;
+    for (const id of this.#store.live.ids("", "", owner)) {
+      more = ids.length >= limits.destroyAllPerTurnMax;
+      if (more) break;
+      if (id !== except && this.#visible(id, wallMs) !== undefined) ids.push(id);
+    }
+    let last: Stamp | undefined;
+    for (const id of ids) {
+      last = this.#stamp(wallMs);
+      this.#write(tombstone(id, last), wallMs, last);
+    }
+    this.#pendingDestroys.endOwner(owner, except, now);
+    return { count: ids.length, stamp: last, complete: !this.#store.lackSome, more };
+  }
+
+  /**
+   * Lists sessions in the order of their ids, so that a cursor (the last id looked at) stays valid
+   * while sessions come and go. One call looks at a bounded number of records, so a page may be
+   * short, or empty, and still have a cursor.
+   */
+  list(query: ListQuery, wallMs: number): ListPage {
+    const { limit } = query;
+    const sessions: { id: string; expiresAtMs: number }[] = [];
+    let scanned = 0;
+    let last = "";
+    for (const id of this.#store.live.ids(query.prefix, query.cursor, query.owner)) {
+      if (sessions.length >= limit || scanned >= limits.listScanMax) {
+        return { sessions, cursor: last };
+      }
+      scanned += 1;
+      last = id;
+      const record = this.#store.peek(id);
+      if (record === undefined || !isVisible(record, wallMs)) continue;
+      const endMs = this.#asTold(expiresAtMs(deadlinesOf(record), record.ownDeadlineMs));
+      sessions.push({ id, expiresAtMs: endMs });
+    }
+    return { sessions, cursor: "" };
+  }
+
+  #visible(id: string, wallMs: number): StoredRecord | undefined {
+    const record = this.#store.find(id);
+    if (record === undefined || !isVisible(record, wallMs)) return undefined;
+    return record;
+  }
+
+  #start(
+    id: string,
+    values: readonly NamedValue[],
+    lifetime: Lifetime,
+    wallMs: number,
+  ): WriteOutcome {
+    const stamp = this.#stamp(wallMs);
+    const attributes = stamped(values, stamp);
+    const refusal = refusalOf(id, sizeOf(attributes));
+    if (refusal !== undefined) return refused(refusal);
+    const idleMs = lifetime.idleMs ?? this.#options.idleMsDefault;
+    const absoluteMs = lifetime.absoluteMs ?? this.#options.absoluteMsDefault;
+    const absoluteDeadlineMs = absoluteMs === 0 ? 0 : Math.floor(wallMs) + absoluteMs;
+    const { togetherMs } = lifetime;
+    // What is left of a session that has ended must not stay.
+    const isAlone = togetherMs === undefined || this.#store.peek(id)?.life.alive === true;
+    const delta: SessionDelta = {
+      id,
+      life: { stamp, alive: true, absoluteDeadlineMs },
+      floor: isAlone ? stamp : { time: Math.max(0, stampTimeOf(wallMs - togetherMs)), tag: 0 },
+      attributes,
+      expiry: expiryAt(stamp, idleMs, wallMs),
+    };
+    return this.#write(delta, wallMs, stamp);
+  }
+
+  #replace(
+    record: StoredRecord,
+    values: readonly NamedValue[],
+    lifetime: Lifetime,
+    wallMs: number,
+  ): WriteOutcome {
+    const stamp = this.#stamp(wallMs);
+    const attributes = stamped(values, stamp);
+    const owner = findAttribute(record, ownerName)?.value;
+    // The owner changes only if a request names one.
+    if (owner !== undefined && !names(attributes, ownerName)) {
+      attributes.push({ name: ownerName, stamp, value: owner });
+    }
+    const refusal = refusalOf(record.id, sizeOf(attributes));
+    if (refusal !== undefined) return refused(refusal);
+    const expiry = this.#used(record, lifetime.idleMs ?? record.expiry.idleMs, stamp, wallMs);
+    const delta = { id: record.id, life: undefined, floor: stamp, attributes, expiry };
+    return this.#write(delta, wallMs, stamp, record);
+  }
+
+  /**
+   * The session was used now. The new deadline is replicated only if it moves by more than the
+   * window that all peers grant; otherwise the use is noted on this node alone.
+   */
+  #used(record: StoredRecord, idleMs: number, stamp: Stamp, wallMs: number): Expiry | undefined {
+    const next = expiryAt(stamp, idleMs, wallMs);
+    const moved = next.idleDeadlineMs - record.expiry.idleDeadlineMs;
+    // Who counts a time to live from the end gets another one for each use.
+    const isOther = Math.abs(idleMs - record.expiry.idleMs) > touchSlackMs(idleMs);
+    if (isOther || moved > touchWindowMs(idleMs)) return next;
+    record.ownDeadlineMs = Math.max(record.ownDeadlineMs ?? 0, next.idleDeadlineMs);
+    this.#store.records.sessions.noteUse(record);
+    return undefined;
+  }
+
+  /** `held`: the record, if it was found already. */
+  #write(delta: SessionDelta, wallMs: number, stamp: Stamp, held?: StoredRecord): WriteOutcome {
+    if (delta.life?.alive === true) this.#pendingDestroys.forget(delta.id);
+    const applied = this.#store.apply(delta, wallMs, held);
+    // A session that ends the moment it starts is not worth keeping.
+    if (applied === undefined) return { applied: true, stamp, refusal: undefined };
+    this.#changed(applied.record, stamp);
+    return { applied: true, stamp, refusal: undefined };
+  }
+
+  #stamp(wallMs: number): Stamp {
+    return { time: this.#clock.issue(wallMs), tag: this.#options.tag };
+  }
+}
+
+const unchangedLifetime: Lifetime = { idleMs: undefined, absoluteMs: undefined };
+
+function tombstone(id: string, stamp: Stamp): SessionDelta {
+  const life: Life = { stamp, alive: false, absoluteDeadlineMs: 0 };
+  return { id, life, floor: stamp, attributes: [], expiry: undefined };
+}
+
+function refused(refusal: Refusal): WriteOutcome {
+  return { applied: false, stamp: undefined, refusal };
+}
+
+/** The idle time may come from a peer, so the end is limited to a number that can be sent. */
+function expiryAt(stamp: Stamp, idleMs: number, wallMs: number): Expiry {
+  const endMs = Math.min(Math.floor(wallMs) + idleMs, Number.MAX_SAFE_INTEGER);
+  return { stamp, idleMs, idleDeadlineMs: idleMs === 0 ? 0 : endMs };
+}
+
+function stamped(values: readonly NamedValue[], stamp: Stamp): Attribute[] {
+  return values.map(({ name, value }) => ({ name, stamp, value }));
+}
+
+function asNamedValue(attribute: Attribute): NamedValue {
+  return { name: attribute.name, value: attribute.value ?? "" };
+}
+
+/** The attributes once `changes` are merged over `held`. */
+function overlay(held: readonly Attribute[], changes: readonly Attribute[]): Attribute[] {
+  const after = [...held];
+  for (const change of changes) {
+    const index = after.findIndex((attribute) => attribute.name === change.name);
+    if (index < 0) after.push(change);
+    else after[index] = change;
+  }
+  return after;
+}

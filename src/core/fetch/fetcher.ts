@@ -1,0 +1,388 @@
+import type { Prng } from "../../base/prng.ts";
+import { Tag, type TrieRange } from "../../protocol/frames.ts";
+import { limits } from "../../protocol/limits.ts";
+import { showsWrite } from "../../session/record.ts";
+import { type Stamp, tagOf } from "../../session/stamp.ts";
+import type { Counters } from "../counters.ts";
+import type { Peer } from "../membership/peer.ts";
+import type { PeerTable } from "../membership/peer-table.ts";
+import type { Outbox } from "../outbox.ts";
+import { donorsAmong } from "../reconcile/donors.ts";
+import { FetchAllowance } from "../reconcile/fetch-allowance.ts";
+import type { IncomingTransfer } from "../reconcile/incoming-transfer.ts";
+import { leafLevel } from "../store/digest-trie.ts";
+import type { Store } from "../store/store.ts";
+import { Census } from "./census.ts";
+import { NegativeCache } from "./negative-cache.ts";
+
+interface Fetch {
+  /** The nonce that answers carry. */
+  nonce: number;
+  readonly id: string;
+  /** The write that the state must include; undefined: any state will do. */
+  readonly write: Stamp | undefined;
+  readonly key: string;
+  readonly tickets: number[];
+  readonly openedMs: number;
+  readonly giveUpMs: number;
+  askDueMs: number;
+  tries: number;
+  /**
+   * The peers from which the session is being pulled, because it is too large for one datagram,
+   * each with whether it has kept the record all the while. There may be several, since a long
+   * transfer with one of them may be under way.
+   */
+  readonly pulledFrom: Map<Peer, boolean>;
+  /**
+   * The peers whose transfer has brought the record since. Others may have evicted it meanwhile.
+   */
+  readonly broughtBy: Set<Peer>;
+  /** The peers that said they do not hold the session, at a time when this node did not either. */
+  readonly without: Set<Peer>;
+}
+
+/**
+ * Asks peers for single sessions for which this node cannot answer by itself. The client's command
+ * waits meanwhile. If nobody can tell, the client gets an error and never "no session". Peers are
+ * asked for
+ * - any session that is not here, while this node joins or a peer may hold what it lacks, as after
+ *   a partition: "no session" would log users out at every deploy;
+ * - a session of which only a stub is here, or an update without its create;
+ * - a session to which a client knows a write that has not arrived here.
+ *
+ * One question serves all clients that wait for a session. It ends when the session is found, or
+ * when a complete node says that there is none. A question for a write ends with a state that
+ * includes the write, or with the answer of the node that wrote it. Stamps do not arrive in order,
+ * so a later one does not show that an earlier write has come; but the writer's own state includes
+ * all that it wrote. Where a stub or a part is here, there was a session, so only all peers
+ * together can say that it is gone. Questions are limited in number, and absences are remembered
+ * for a moment.
+ */
+export class Fetcher {
+  readonly #store: Store;
+  readonly #prng: Prng;
+  readonly #outbox: Outbox;
+  readonly #counters: Counters;
+  readonly #byNonce = new Map<number, Fetch>();
+  readonly #byKey = new Map<string, Fetch>();
+  readonly #allowance = new FetchAllowance();
+  readonly #negativeCache = new NegativeCache();
+  /** Asks in the same way, for operators. */
+  readonly census: Census;
+  /**
+   * Whether what this node holds is from before a restart, so that a peer has to confirm it.
+   */
+  isDoubtful = false;
+  #ticket = 0;
+  #isJoining = true;
+
+  constructor(store: Store, prng: Prng, outbox: Outbox, counters: Counters) {
+    this.#store = store;
+    this.#prng = prng;
+    this.#outbox = outbox;
+    this.#counters = counters;
+    this.census = new Census(prng, outbox);
+  }
+
+  /** Whether a complete node said a moment ago that there is no such session. */
+  isAbsent(id: string): boolean {
+    return this.#negativeCache.has(id);
+  }
+
+  /**
+   * Returns a ticket, which comes back through `Outbox.fetched`; undefined: too many are under way.
+   */
+  start(id: string, write: Stamp | undefined, nowMs: number): number | undefined {
+    // The id comes last: it may be any text, and there it cannot look like another question.
+    const key = `${write?.time ?? 0} ${write?.tag ?? 0} ${id}`;
+    const fetch = this.#byKey.get(key) ?? this.#open(key, id, write, nowMs);
+    if (fetch === undefined || fetch.tickets.length >= limits.fetchWaitersMax) {
+      this.#counters.reconcile.fetchesRefused += 1;
+      return undefined;
+    }
+    this.#ticket += 1;
+    fetch.tickets.push(this.#ticket);
+    return this.#ticket;
+  }
+
+  /**
+   * The fetch that an answer with this nonce belongs to; undefined: nothing that is still asked.
+   * Call it before the answer is merged, since merging may change the nonce.
+   */
+  asked(nonce: number): Fetch | undefined {
+    return this.#byNonce.get(nonce);
+  }
+
+  /** The peer has the session, and its content has been merged. */
+  onFound(peer: Peer, fetch: Fetch, kept: boolean): void {
+    this.#answered(fetch, peer, kept);
+  }
+
+  /**
+   * The peer has the session, but not in one datagram. Returns the range to pull from it, if that
+   * is not under way.
+   */
+  onTooLarge(peer: Peer, fetch: Fetch, kept: boolean): TrieRange | undefined {
+    if (fetch.pulledFrom.has(peer)) return undefined;
+    fetch.pulledFrom.set(peer, kept);
+    fetch.broughtBy.delete(peer);
+    return { level: leafLevel, prefix: this.#store.leafOf(fetch.id) };
+  }
+
+  /** A transfer has ended, and what it brought has been merged. */
+  onTransferEnded(transfer: IncomingTransfer, completed: boolean): void {
+    const { peer, ranges, skipped, beganMs } = transfer;
+    for (const fetch of this.#byKey.values()) {
+      const kept = fetch.pulledFrom.get(peer);
+      if (kept === undefined) continue;
+      const leaf = this.#store.leafOf(fetch.id);
+      const isAsked = ranges.some(({ level, prefix }) => level === leafLevel && prefix === leaf);
+      // A transfer that began before may bring the state from before the write that is asked for.
+      const isHere = isAsked && beganMs >= fetch.openedMs;
+      // Ranges that wait behind a transfer that fails are dropped with it.
+      if (isHere || !completed) fetch.pulledFrom.delete(peer);
+      if (!isHere) continue;
+      const isKept = kept && fetch.broughtBy.has(peer);
+      if (completed && skipped === 0) this.#answered(fetch, peer, isKept);
+    }
+  }
+
+  /** The peer has no such session. That settles it if the peer must know, as a full donor does. */
+  onAbsent(peers: PeerTable, peer: Peer, fetch: Fetch, nowMs: number): void {
+    this.onEvicted(peer, fetch);
+    if (this.#store.lacks(fetch.id)) return;
+    if (fetch.write !== undefined) {
+      if (wrote(peer, fetch.write)) this.#end(fetch, true);
+    } else if (this.#isJoining && peer.phase === "ready" && isAmong(donorsAmong(peers), peer)) {
+      this.#negativeCache.note(fetch.id, nowMs);
+      this.#end(fetch, true);
+    }
+  }
+
+  /**
+   * The peer knows of the session and does not hold it; others may. An answer that comes while this
+   * node holds the session is not noted: it would no longer be true after an eviction here.
+   */
+  onEvicted(peer: Peer, fetch: Fetch): void {
+    if (!this.#isHere(fetch.id)) fetch.without.add(peer);
+  }
+
+  /**
+   * Whether all peers that are up have said that they do not hold the session. This node must have
+   * joined, and know nothing of the session itself.
+   */
+  #isNowhere(peers: PeerTable, { id, write, without }: Fetch): boolean {
+    if (this.#isJoining || write !== undefined || this.#store.lacks(id)) return false;
+    return [...peers.up()].every((peer) => without.has(peer));
+  }
+
+  /** Whether the session is held, and not only a part of it. */
+  #isHere(id: string): boolean {
+    return this.#store.has(id) && !this.#store.lacks(id);
+  }
+
+  /**
+   * A new write voids earlier 'absent' answers. So does an eviction here, since this node may have
+   * given the session to a peer that has yet to receive it. From now on the question has another
+   * nonce, because older answers may be on their way. A peer that has the session counts all the
+   * same, by what it sends.
+   */
+  askAnew(id: string): void {
+    if (this.#byKey.size === 0) return;
+    for (const fetch of this.#byKey.values()) {
+      if (fetch.id !== id) continue;
+      this.#byNonce.delete(fetch.nonce);
+      fetch.nonce = this.#prng.uint32();
+      this.#byNonce.set(fetch.nonce, fetch);
+      fetch.without.clear();
+    }
+  }
+
+  /**
+   * Returns a function to call with each session that this peer's transfer brings. It returns
+   * whether a client waits for that session.
+   */
+  bringer(peer: Peer): (id: string) => boolean {
+    return (id) => {
+      let isWanted = false;
+      for (const fetch of this.#byKey.values()) {
+        if (fetch.id !== id) continue;
+        isWanted = true;
+        fetch.broughtBy.add(peer);
+      }
+      return isWanted;
+    };
+  }
+
+  tick(peers: PeerTable, isJoining: boolean, nowMs: number): void {
+    this.#isJoining = isJoining;
+    if (!isJoining && !peers.mayKnowMore) this.#negativeCache.clear();
+    else this.#negativeCache.tick(nowMs);
+    for (const fetch of this.#byKey.values()) {
+      if (this.#isHere(fetch.id)) fetch.without.clear();
+      if (this.#isSettled(fetch)) this.#end(fetch, true);
+      else if (!isJoining && this.#isGone(peers, fetch)) {
+        this.#store.nobodyHas(fetch.id);
+        this.#end(fetch, true, true);
+      } else if (this.#isNowhere(peers, fetch)) this.#end(fetch, true);
+      else if (nowMs >= fetch.giveUpMs) this.#end(fetch, false);
+      else if (nowMs >= fetch.askDueMs) {
+        fetch.askDueMs = Math.min(nowMs + limits.fetchRetryMs * 2 ** fetch.tries, fetch.giveUpMs);
+        fetch.tries += 1;
+        // The first question was paid for when the fetch was opened.
+        if (fetch.tries === 1 || this.#isAllowed(nowMs)) this.#ask(peers, fetch, nowMs);
+      }
+    }
+  }
+
+  /** Ends all fetches without an answer, since the peers that are left cannot give one. */
+  failAll(): void {
+    for (const fetch of this.#byKey.values()) this.#end(fetch, false);
+  }
+
+  get dueMs(): number {
+    let { dueMs } = this.#negativeCache;
+    for (const fetch of this.#byKey.values()) dueMs = Math.min(dueMs, fetch.askDueMs);
+    return dueMs;
+  }
+
+  get waiting(): number {
+    return this.#byKey.size;
+  }
+
+  /** The number of requests that wait for fetches. */
+  get waiters(): number {
+    let count = 0;
+    for (const { tickets } of this.#byKey.values()) count += tickets.length;
+    return count;
+  }
+
+  get absent(): number {
+    return this.#negativeCache.size;
+  }
+
+  #open(key: string, id: string, write: Stamp | undefined, nowMs: number): Fetch | undefined {
+    if (this.#byKey.size >= limits.fetchesMax || !this.#isAllowed(nowMs)) return undefined;
+    this.#counters.reconcile.fetches += 1;
+    const giveUpMs = nowMs + limits.fetchMsMax;
+    const fetch: Fetch = {
+      nonce: this.#prng.uint32(),
+      id,
+      write,
+      key,
+      tickets: [],
+      openedMs: nowMs,
+      giveUpMs,
+      askDueMs: nowMs,
+      tries: 0,
+      pulledFrom: new Map(),
+      broughtBy: new Set(),
+      without: new Set(),
+    };
+    this.#byNonce.set(fetch.nonce, fetch);
+    this.#byKey.set(key, fetch);
+    return fetch;
+  }
+
+  #isAllowed(nowMs: number): boolean {
+    const isAllowed = this.#allowance.take(nowMs);
+    if (!isAllowed) this.#counters.reconcile.fetchesThrottled += 1;
+    return isAllowed;
+  }
+
+  #isSettled(fetch: Fetch): boolean {
+    if (fetch.write === undefined) return this.#isHere(fetch.id) && !this.isDoubtful;
+    const held = this.#store.peek(fetch.id);
+    return held !== undefined && showsWrite(held, fetch.write);
+  }
+
+  #answered(fetch: Fetch, peer: Peer, kept: boolean): void {
+    const isEnough = fetch.write === undefined || (kept && wrote(peer, fetch.write));
+    // The record may have been found, and be too large for this node.
+    if (this.#store.lacks(fetch.id)) return;
+    if (isEnough || this.#isSettled(fetch)) this.#end(fetch, true);
+  }
+
+  /**
+   * Whether there was such a session and no peer that is up has it. A node that is cut off from all
+   * others cannot tell. What became of a write only its writer can tell, which may not be up.
+   */
+  #isGone(peers: PeerTable, fetch: Fetch): boolean {
+    if (!this.#store.lacks(fetch.id)) return false;
+    const all = [...peers.all()];
+    const up = all.filter(({ state }) => state === "up");
+    const { write, without } = fetch;
+    if (write !== undefined && !up.some((peer) => wrote(peer, write))) return false;
+    if (up.length === 0) return !all.some(({ state }) => state === "down");
+    return up.every((peer) => without.has(peer));
+  }
+
+  /** Asks two peers at a time, drawn anew for each try: one may be dead, and one may be joining. */
+  #ask(peers: PeerTable, fetch: Fetch, nowMs: number): void {
+    const { nonce, id, write } = fetch;
+    const up = [...peers.all()].filter(({ state }) => state === "up");
+    const asked = new Set<Peer>();
+    // The node that wrote it knows best.
+    for (const peer of up) if (write !== undefined && wrote(peer, write)) asked.add(peer);
+    const count = this.#store.lacks(id) || !this.#isJoining ? 2 ** fetch.tries : 2;
+    let more = 0;
+    for (const peer of this.#candidates(up, donorsAmong(peers), fetch)) {
+      if (asked.size >= count) break;
+      // The allowance covers two peers; each two more cost as much again.
+      if (more > 0 && more % 2 === 0 && !this.#isAllowed(nowMs)) break;
+      asked.add(peer);
+      more += 1;
+    }
+    for (const peer of asked) this.#outbox.unicast(peer.address, [{ tag: Tag.fetch, nonce, id }]);
+  }
+
+  /**
+   * The peers to ask, best first. For a session with a stub that is everybody, peers without stubs
+   * before the others, and twice as many at each try. Otherwise it is the ready peers, full donors
+   * first.
+   */
+  #candidates(up: readonly Peer[], donors: readonly Peer[], fetch: Fetch): Peer[] {
+    if (this.#store.lacks(fetch.id) || (!this.#isJoining && fetch.write === undefined)) {
+      const open = up.filter((peer) => !fetch.without.has(peer));
+      const [full, short] = [open.filter(hasAll), open.filter((peer) => !hasAll(peer))];
+      return [...this.#anyFirst(full), ...this.#anyFirst(short)];
+    }
+    const named = up.filter(({ name }) => name !== "");
+    const ready = named.filter(({ phase }) => phase === "ready");
+    if (ready.length === 0) return this.#anyFirst(named);
+    const sure = ready.filter((peer) => isAmong(donors, peer));
+    return [
+      ...this.#anyFirst(sure),
+      ...this.#anyFirst(ready.filter((peer) => !sure.includes(peer))),
+    ];
+  }
+
+  #anyFirst(peers: readonly Peer[]): Peer[] {
+    const first = this.#prng.below(peers.length);
+    return [...peers.slice(first), ...peers.slice(0, first)];
+  }
+
+  #end(fetch: Fetch, known: boolean, isGone = false): void {
+    this.#byNonce.delete(fetch.nonce);
+    this.#byKey.delete(fetch.key);
+    if (!known) this.#counters.reconcile.fetchesFailed += 1;
+    for (const ticket of fetch.tickets) {
+      // The command of one client may have evicted the session before the turn of the next.
+      const isHere = isGone || !this.#store.lacks(fetch.id);
+      this.#outbox.fetched(ticket, known && isHere);
+    }
+  }
+}
+
+/** Whether the peer can give the whole state. If no peer has any sessions, each of them can. */
+function isAmong(donors: readonly Peer[], peer: Peer): boolean {
+  return donors.length === 0 || donors.includes(peer);
+}
+
+function hasAll(peer: Peer): boolean {
+  return peer.phase === "ready" && peer.stubs === 0;
+}
+
+function wrote(peer: Peer, write: Stamp): boolean {
+  return tagOf(peer.boot) === write.tag;
+}

@@ -1,0 +1,101 @@
+import { type BootId, type Phase, Tag } from "../../protocol/frames.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { PeerTable } from "../membership/peer-table.ts";
+import type { Outbox } from "../outbox.ts";
+import type { Store } from "../store/store.ts";
+import { Handover, type Linger } from "./handover.ts";
+
+/**
+ * How a node leaves. First it hands over the sessions that only it holds, and goes on serving its
+ * clients (see `Handover`). Once the clients are gone, their last writes may still be lost on the
+ * way, and nobody could ask this node for them again. So it stays and answers until every peer
+ * reports the same digest. That wait is bounded, since under load digests may never be equal at one
+ * moment.
+ */
+export class Departure {
+  readonly #handover: Handover;
+  readonly #outbox: Outbox;
+  #begunMs = Number.POSITIVE_INFINITY;
+  /** Since when peers can have everything: nothing has waited to be sent since. */
+  #startedMs = Number.POSITIVE_INFINITY;
+  #helloDueMs = Number.POSITIVE_INFINITY;
+  #hasLeft = false;
+
+  /** `handoverMs`: how long to wait at most until another node has everything. */
+  constructor(self: BootId, outbox: Outbox, handoverMs: number = limits.handoverMsDefault) {
+    this.#handover = new Handover(self, handoverMs, outbox);
+    this.#outbox = outbox;
+  }
+
+  /** Begins the handover. Clients are served until `mayBegin`. */
+  handOver(nowMs: number, linger?: Linger): void {
+    this.#handover.begin(nowMs, linger);
+  }
+
+  get isStopping(): boolean {
+    return this.#handover.hasBegun;
+  }
+
+  get mayBegin(): boolean {
+    return this.#handover.isOver;
+  }
+
+  /** Begins the departure, once the clients are gone. */
+  begin(nowMs: number): void {
+    this.#handover.begin(nowMs);
+    this.#begunMs = nowMs;
+    this.#startedMs = nowMs;
+    this.#helloDueMs = nowMs;
+  }
+
+  /** Whether the node has said good-bye with LEAVE. It sends nothing more. */
+  get hasLeft(): boolean {
+    return this.#hasLeft;
+  }
+
+  /** The phase that heartbeats announce. The node that others rely on keeps its phase. */
+  phaseOf(phase: Phase): Phase {
+    const hasBegun = this.#begunMs < Number.POSITIVE_INFINITY;
+    return hasBegun && !this.#handover.isLast ? "leaving" : phase;
+  }
+
+  /** Whether to ask the peers (again) for their digests. */
+  helloDue(nowMs: number): boolean {
+    return nowMs >= this.#helloDueMs;
+  }
+
+  helloSent(nowMs: number): void {
+    if (this.#helloDueMs < Number.POSITIVE_INFINITY) {
+      this.#helloDueMs = nowMs + limits.leaveHelloMs;
+    }
+  }
+
+  /** `pending`: some write still waits to be sent. */
+  tick(peers: PeerTable, store: Store, pending: boolean, nowMs: number): void {
+    if (this.#hasLeft) return;
+    this.#handover.tick(peers, store, nowMs);
+    if (nowMs < this.#begunMs) return;
+    const isSending = pending && nowMs < this.#begunMs + limits.leaveFlushMsMax;
+    if (isSending || !this.#handover.isOver) this.#startedMs = nowMs;
+    else if (nowMs >= this.#startedMs + limits.leaveMsMax || this.#haveAll(peers, store)) {
+      this.#hasLeft = true;
+      // LEAVE is sent three times, since nobody repairs it.
+      for (let times = 0; times < 3; times++) this.#outbox.multicast([{ tag: Tag.leave }]);
+    }
+  }
+
+  get dueMs(): number {
+    const endMs = this.#startedMs + limits.leaveMsMax;
+    return Math.min(this.#helloDueMs, this.#handover.dueMs, endMs);
+  }
+
+  #haveAll(peers: PeerTable, { trie: { root } }: Store): boolean {
+    for (const { state, phase, heartbeatMs, digest } of peers.all()) {
+      if (state !== "up" || phase === "leaving") continue;
+      // The peer may be stopping too and rely on this node. By then its heartbeat has said so.
+      if (heartbeatMs < this.#startedMs + limits.leaveHelloMs) return false;
+      if (digest.high !== root.high || digest.low !== root.low) return false;
+    }
+    return true;
+  }
+}

@@ -1,0 +1,145 @@
+import type { BootId } from "../../protocol/frames.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Peer } from "../membership/peer.ts";
+import type { PeerTable } from "../membership/peer-table.ts";
+import type { Outbox } from "../outbox.ts";
+import type { Store } from "../store/store.ts";
+
+/** How a node lingers after a supervisor has told it to stop. */
+export interface Linger {
+  /** How long at most the node waits for its apps to leave, and looks for a successor. */
+  readonly ms: number;
+  /** Whether a node that this one has not met may come, because peers are configured. */
+  readonly expectsSuccessor: boolean;
+  hasApps(): boolean;
+}
+
+/**
+ * Decides when a node that was told to stop may leave. Sessions that only it holds would be lost,
+ * so it waits for an heir: a ready peer that stays and has everything that this node has. In a
+ * rolling restart all peers may be joining at that moment, with this node as their only source. If
+ * all nodes are told to stop at once, one of them waits a little for the first that is started
+ * again.
+ *
+ * A node may linger first. Its apps get the same signal, and have requests to finish. And the pod
+ * that replaces it may not have started yet.
+ */
+export class Handover {
+  readonly #self: BootId;
+  readonly #patienceMs: number;
+  readonly #outbox: Outbox;
+  #begunMs = Number.POSITIVE_INFINITY;
+  #toldMs = Number.NEGATIVE_INFINITY;
+  #dueMs = Number.POSITIVE_INFINITY;
+  /** The record count of each ready peer when it last grew, and since when it has stood still. */
+  readonly #progress = new Map<Peer, { count: number; sinceMs: number }>();
+  /** Set until the apps have left, or their time is over. */
+  #linger: Linger | undefined;
+  #seekUntilMs = Number.NEGATIVE_INFINITY;
+  #isOver = false;
+  #isLast = false;
+
+  /** `patienceMs`: how long to wait at most. */
+  constructor(self: BootId, patienceMs: number, outbox: Outbox) {
+    this.#self = self;
+    this.#patienceMs = patienceMs;
+    this.#outbox = outbox;
+  }
+
+  get hasBegun(): boolean {
+    return this.#begunMs < Number.POSITIVE_INFINITY;
+  }
+
+  begin(nowMs: number, linger?: Linger): void {
+    if (this.hasBegun) return;
+    this.#linger = linger;
+    if (linger?.expectsSuccessor) this.#seekUntilMs = nowMs + linger.ms;
+    this.#begunMs = nowMs;
+    this.#toldMs = nowMs + limits.handoverQuietMs - limits.handoverTellMs;
+    this.#dueMs = nowMs;
+  }
+
+  /** Whether nothing prevents leaving any more. This may be revoked when the heir leaves. */
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  /** Whether this is the node that stays for those who come, while other nodes leave. */
+  get isLast(): boolean {
+    return this.#isLast && !this.#isOver;
+  }
+
+  get dueMs(): number {
+    return this.#dueMs;
+  }
+
+  tick(peers: PeerTable, store: Store, nowMs: number): void {
+    if (nowMs < this.#begunMs) return;
+    this.#dueMs = nowMs + limits.handoverLookMs;
+    if (this.#servesApps(nowMs)) return;
+    const others = [...peers.all()];
+    this.#isLast = !others.some((peer) => isLeaving(peer) && peer.boot < this.#self);
+    const sessions = store.live.size;
+    if (sessions === 0 || others.some((peer) => isHeir(peer, store, nowMs))) {
+      this.#isOver = true;
+      return;
+    }
+    const awaited = others.filter((peer) => this.#mayBecomeHeir(peer, nowMs));
+    const isLate = nowMs >= this.#begunMs + this.#patienceMs;
+    const wasOver = this.#isOver;
+    this.#isOver = isLate || (awaited.length === 0 && nowMs >= this.#seekUntilMs);
+    if (!this.#isOver) this.#tell(awaited, sessions, nowMs);
+    else if (!wasOver) this.#outbox.notify({ event: "sessions_left_behind", sessions });
+  }
+
+  #servesApps(nowMs: number): boolean {
+    const leftMs = this.#begunMs + (this.#linger?.ms ?? 0) - nowMs;
+    if (leftMs <= 0 || !this.#linger?.hasApps()) {
+      this.#linger = undefined;
+      return false;
+    }
+    if (this.#isTimeToTell(nowMs)) this.#outbox.notify({ event: "waiting_for_apps", leftMs });
+    return true;
+  }
+
+  #isTimeToTell(nowMs: number): boolean {
+    if (nowMs < this.#toldMs + limits.handoverTellMs) return false;
+    this.#toldMs = nowMs;
+    return true;
+  }
+
+  /**
+   * Whether to wait for this peer. It is there, was just heard, or has just gone and may be started
+   * again. A ready peer whose record count stands still has no room or cannot be reached, so
+   * waiting would change nothing.
+   */
+  #mayBecomeHeir(peer: Peer, nowMs: number): boolean {
+    if (!peer.wasUp) return nowMs < peer.enteredMs + limits.probationMs;
+    if (peer.state !== "up") return nowMs < peer.lastHeardMs + limits.successorMs;
+    if (peer.phase !== "ready") return true;
+    const known = this.#progress.get(peer);
+    if (known !== undefined && peer.count <= known.count) {
+      return nowMs < known.sinceMs + limits.heirStallsMs;
+    }
+    this.#progress.set(peer, { count: peer.count, sinceMs: nowMs });
+    return true;
+  }
+
+  #tell(awaited: readonly Peer[], sessions: number, nowMs: number): void {
+    if (!this.#isTimeToTell(nowMs)) return;
+    const names = awaited.map(({ name, address }) => name || address);
+    this.#outbox.notify({ event: "handing_over", sessions, to: [...new Set(names)] });
+  }
+}
+
+/** Sessions of which a peer has only stubs do not count, and neither does a peer that is silent. */
+function isHeir(peer: Peer, store: Store, nowMs: number): boolean {
+  const { state, phase, sync, count, lastHeardMs } = peer;
+  if (state !== "up" || phase !== "ready" || sync.mayLack) return false;
+  const isThere = nowMs <= lastHeardMs + limits.heirSilentMs;
+  return isThere && count >= (store.recordCount * limits.donorSharePercent) / 100;
+}
+
+function isLeaving({ state, phase }: Peer): boolean {
+  return state === "up" && phase === "leaving";
+}

@@ -1,0 +1,369 @@
+import type { Now } from "../../base/now.ts";
+import type { Prng } from "../../base/prng.ts";
+import { rangesOf } from "../../protocol/datagram-room.ts";
+import type { Phase } from "../../protocol/frames.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Evidence } from "../membership/evidence.ts";
+import type { GossipMode } from "../membership/group.ts";
+import type { Peer } from "../membership/peer.ts";
+import type { PeerTable } from "../membership/peer-table.ts";
+import type { Outbox } from "../outbox.ts";
+import { apartAmong, donorsAmong, partsAmong, unreachableAmong } from "../reconcile/donors.ts";
+import type { IncomingTransfer } from "../reconcile/incoming-transfer.ts";
+import type { Puller } from "../reconcile/puller.ts";
+import type { Store } from "../store/store.ts";
+import { joinRangeCount, RangeQueue } from "./range-queue.ts";
+import type { Restoration } from "./restoration.ts";
+import { Shortfall } from "./shortfall.ts";
+
+export type ReadyReason = "in_sync" | "together" | "alone";
+
+/** The parts of the replica that a join needs. */
+interface Node {
+  readonly store: Store;
+  readonly restoration: Restoration;
+  readonly evidence: Evidence;
+  readonly mode: GossipMode;
+}
+
+/**
+ * How a node that starts becomes ready. It asks who is there and pulls the whole state from the
+ * nodes that have it, while it applies live deltas from the first moment. The trie is cut into
+ * ranges, which wait in a queue. Each donor gets a few at a time, so all give at once, each at its
+ * own pace. What a donor did not finish returns to the queue, and another one gives it. The donors
+ * need not hold the same: anti-entropy finds later what they differ in.
+ *
+ * A node that has most of the state already, from its disk, pulls nothing here. It compares
+ * digests with the others, as after a partition, and asks only for what differs. It is ready once
+ * its digest has been equal to that of a complete node. Where so much is written that digests are
+ * hardly ever equal, it pulls everything after a while, like any other node.
+ *
+ * If no complete node is left, the joining nodes give each other what they have: so the sessions
+ * that the last full node gave away before its restart are not lost. A node that hears of no
+ * sessions starts alone, once `Evidence` allows it. One that hears of sessions and cannot get them
+ * goes on trying, and reports it. That has no time limit, since ready means that a node can answer
+ * for every session. If it gave up, it would deny sessions that its peers have, and those would be
+ * lost when the peers restart.
+ */
+export class Join {
+  readonly #store: Store;
+  readonly #puller: Puller;
+  readonly #restoration: Restoration;
+  readonly #evidence: Evidence;
+  readonly #outbox: Outbox;
+  /**
+   * Without multicast a member sends its writes only to nodes that it knows. A transfer that began
+   * before all members know this node could miss such a write.
+   */
+  #mayPull: boolean;
+  /** The ready peers with records that this join has seen. */
+  readonly #donors = new Set<Peer>();
+  #shortfall: Shortfall | undefined;
+  #phase: Phase = "joining";
+  #startedMs = 0;
+  #startedWallMs = 0;
+  #tickedMs = 0;
+  /** When the join last made progress: when it started, or when a transfer completed. */
+  #advancedMs = 0;
+  #helloCount = 0;
+  #helloMs = Number.NEGATIVE_INFINITY;
+  #isComparing = false;
+  #comparesSinceMs = Number.POSITIVE_INFINITY;
+  /** Whether others have so much more that comparing is of no use. */
+  #isPulling = false;
+  #verdictDueMs = Number.POSITIVE_INFINITY;
+  #notBeforeMs = Number.NEGATIVE_INFINITY;
+  /** The ranges that no complete node has given yet. */
+  readonly #lacking: RangeQueue;
+  /**
+   * For each incomplete node, the ranges that it has yet to give, of those lacking when it was
+   * first asked.
+   */
+  readonly #parts = new Map<Peer, RangeQueue>();
+  #stalledOn: readonly Peer[] = [];
+  readonly #transfers = new Map<IncomingTransfer, RangeQueue>();
+  /** The peers that have completed a transfer. */
+  readonly #givers = new Set<Peer>();
+
+  constructor(
+    { store, restoration, evidence, mode }: Node,
+    puller: Puller,
+    outbox: Outbox,
+    prng: Prng,
+  ) {
+    this.#evidence = evidence;
+    this.#mayPull = mode === "multicast";
+    this.#store = store;
+    this.#restoration = restoration;
+    this.#puller = puller;
+    this.#outbox = outbox;
+    // Joining nodes start at different ranges: if the donor dies, they have different parts.
+    this.#lacking = RangeQueue.ofWholeTrie(prng.below(joinRangeCount));
+  }
+
+  start({ monotonicMs, wallMs }: Now): void {
+    this.#evidence.start(monotonicMs);
+    this.#startedMs = monotonicMs;
+    this.#tickedMs = monotonicMs;
+    this.#startedWallMs = wallMs;
+    this.#advancedMs = monotonicMs;
+    this.#verdictDueMs = monotonicMs;
+  }
+
+  /**
+   * Peers that have sessions and have given none for long, so that this node does not get ready.
+   */
+  get stalledOn(): readonly Peer[] {
+    return this.#stalledOn;
+  }
+
+  /** Whether the join has made no progress for so long that an operator should look. */
+  isStalled(nowMs: number): boolean {
+    return nowMs >= this.#advancedMs + limits.joinStalledMs;
+  }
+
+  /** Whether this node may have signs of unmet members. Its disk names some once it is read. */
+  get isSearching(): boolean {
+    if (this.#phase !== "joining") return false;
+    return this.#restoration.isOpen || this.#evidence.doubts() !== undefined;
+  }
+
+  /** What the join did not get, or undefined if nothing is known to be missing. */
+  get shortfall(): Shortfall | undefined {
+    return this.#shortfall;
+  }
+
+  get phase(): Phase {
+    return this.#phase;
+  }
+
+  /**
+   * This node has gone over to the time of others. They do not believe that at once, and would
+   * follow its former time if it were ready.
+   */
+  notBefore(atMs: number): void {
+    this.#notBeforeMs = atMs;
+  }
+
+  /**
+   * Whether this node holds sessions from before its restart, and no peer has given it what changed
+   * since.
+   */
+  get isDoubtful(): boolean {
+    return this.#phase === "joining" && (this.#restoration.isOpen || this.#restoration.deltas > 0);
+  }
+
+  /** Whether this node asks only for what differs. */
+  get isComparing(): boolean {
+    return this.#phase === "joining" && this.#isComparing;
+  }
+
+  /** Whether the next heartbeat should ask for answers. */
+  helloDue(nowMs: number): boolean {
+    return this.#phase === "joining" && nowMs >= this.#nextHelloMs;
+  }
+
+  helloSent(nowMs: number): void {
+    this.#helloCount += 1;
+    this.#helloMs = nowMs;
+  }
+
+  tick(peers: PeerTable, nowMs: number): void {
+    if (this.#shortfall?.isOver(nowMs)) this.#shortfall = undefined;
+    if (this.#phase !== "joining") return;
+    // A process that was suspended asks anew who is there, and what they have.
+    if (nowMs >= this.#tickedMs + limits.ownPauseMsMin) {
+      this.#startedMs = nowMs;
+      this.#helloCount = 0;
+    }
+    this.#tickedMs = nowMs;
+    const donors = donorsAmong(peers);
+    const parts = donors.length === 0 ? partsAmong(peers) : [];
+    for (const donor of donors) this.#donors.add(donor);
+    const introducedMs = this.#evidence.introducedMs();
+    this.#mayPull ||= donors.length + parts.length > 0 && nowMs >= introducedMs;
+    // What is read from the disk need not be pulled.
+    const isReading = this.#restoration.isOpen;
+    if (!isReading && !this.#compares(peers, nowMs)) this.#pullFrom(donors, parts, nowMs);
+    const unreachable = unreachableAmong(peers, this.#startedWallMs, nowMs);
+    const apart = apartAmong(peers, nowMs);
+    const sources = [...donors, ...parts.filter((peer) => !this.#hasGiven(peer))];
+    // Peers with sessions may be among the boots whose datagrams were left unopened.
+    const overlookedMs = Math.min(
+      peers.overlookedMs + limits.throttledMs,
+      this.#startedMs + limits.throttledMsMax,
+    );
+    const soonestMs = Math.max(this.#aloneMs, overlookedMs, this.#evidence.searchedMs());
+    const mayHaveSources =
+      nowMs < soonestMs || sources.length + unreachable.length + apart.length > 0;
+    const reason = this.#verdict(donors, parts, mayHaveSources);
+    const isEarly = nowMs < Math.max(this.#notBeforeMs, introducedMs);
+    if (reason !== undefined && !isEarly && !this.#waitsForRestoration(reason)) {
+      this.#shortfall = this.#findShortfall(reason, nowMs);
+      this.#ready(reason);
+      return;
+    }
+    this.#stalledOn = this.isStalled(nowMs) ? [...sources, ...unreachable] : [];
+    this.#verdictDueMs = this.#nextVerdictMs(
+      [...donors, ...parts],
+      [soonestMs, introducedMs],
+      nowMs,
+    );
+  }
+
+  /** Whether the transfer was one of the join's. If so, its ranges are done or wait again. */
+  ended(transfer: IncomingTransfer, completed: boolean, nowMs: number): boolean {
+    const queue = this.#transfers.get(transfer);
+    this.#shortfall?.received(transfer.changes);
+    if (queue === undefined) return false;
+    this.#transfers.delete(transfer);
+    // Records that were refused because the clocks differ are asked for again.
+    const isDone = completed && transfer.skewed === 0;
+    queue.ended(transfer.ranges, isDone);
+    const { peer } = transfer;
+    if (isDone) this.#advancedMs = nowMs;
+    if (isDone) this.#givers.add(peer);
+    const pauseMs = limits.transferPauseMs * 2 ** peer.donorFailures;
+    peer.donorFailures = isDone ? 0 : peer.donorFailures + 1;
+    if (!isDone) peer.donorPauseUntilMs = nowMs + Math.min(pauseMs, limits.transferPauseMsMax);
+    return true;
+  }
+
+  get dueMs(): number {
+    if (this.#phase !== "joining") return Number.POSITIVE_INFINITY;
+    return Math.min(this.#nextHelloMs, this.#verdictDueMs);
+  }
+
+  /** From this time on the node no longer waits for a complete node to appear. */
+  get #aloneMs(): number {
+    return this.#startedMs + limits.joinAloneMs;
+  }
+
+  get #nextHelloMs(): number {
+    const offsetMs = limits.helloMs[this.#helloCount];
+    if (offsetMs !== undefined) return this.#startedMs + offsetMs;
+    // The answers have the digests of the others.
+    return this.#isComparing ? this.#helloMs + limits.leaveHelloMs : Number.POSITIVE_INFINITY;
+  }
+
+  /**
+   * Whether this node compares digests instead of pulling everything. It begins to once it has what
+   * was on its disk, and gives it up for good if others have much more.
+   */
+  #compares(peers: PeerTable, nowMs: number): boolean {
+    if (this.#restoration.deltas === 0 || this.#isPulling) return false;
+    const up = [...peers.up()];
+    const most = Math.max(0, ...up.map(({ count }) => count));
+    const isInVain = nowMs > this.#comparesSinceMs + limits.joinCompareMsMax;
+    if (this.#store.recordCount * 2 < most || isInVain) {
+      this.#isPulling = true;
+      this.#isComparing = false;
+    } else if (!this.#isComparing) {
+      this.#isComparing = true;
+      this.#comparesSinceMs = nowMs;
+      // As long as this node was reading, equal digests meant nothing.
+      for (const peer of up) peer.doubt();
+      for (const peer of up) peer.compareAtOnce();
+    }
+    return this.#isComparing;
+  }
+
+  #pullFrom(donors: readonly Peer[], parts: readonly Peer[], nowMs: number): void {
+    if (!this.#mayPull) return;
+    for (const donor of donors) this.#pull(donor, this.#lacking, nowMs);
+    if (nowMs < this.#aloneMs || this.#lacking.hasUnderWay) return;
+    for (const peer of parts) this.#pull(peer, this.#partOf(peer), nowMs);
+  }
+
+  /** Whether this node has all that an incomplete one can give. */
+  #hasGiven(peer: Peer): boolean {
+    return this.#isComparing ? this.#isEqual(peer) : this.#partOf(peer).isDone;
+  }
+
+  #isEqual({ equalMs }: Peer): boolean {
+    return equalMs >= this.#comparesSinceMs;
+  }
+
+  /** Pulls the next few ranges from this peer, unless it is giving some already. */
+  #pull(peer: Peer, queue: RangeQueue, nowMs: number): void {
+    if (!queue.hasWaiting || nowMs < peer.donorPauseUntilMs || !this.#puller.isFree(peer)) return;
+    const share = Math.floor((limits.joinTransferRecords * joinRangeCount) / peer.count);
+    const ranges = queue.take(Math.max(1, Math.min(share, rangesOf(peer.path.datagramBytes))));
+    this.#transfers.set(this.#puller.join(peer, ranges, nowMs), queue);
+  }
+
+  #partOf(peer: Peer): RangeQueue {
+    const known = this.#parts.get(peer);
+    if (known !== undefined) return known;
+    const part = this.#lacking.copy();
+    this.#parts.set(peer, part);
+    return part;
+  }
+
+  #verdict(
+    donors: readonly Peer[],
+    parts: readonly Peer[],
+    mayHaveSources: boolean,
+  ): ReadyReason | undefined {
+    const isAsDonor = this.#isComparing && donors.some((donor) => this.#isEqual(donor));
+    if (this.#lacking.isDone || isAsDonor) return "in_sync";
+    if (this.#transfers.size > 0 || mayHaveSources) return undefined;
+    return this.#parts.size + parts.length > 0 ? "together" : "alone";
+  }
+
+  /** An old state is worth having only where nobody else has any. */
+  #waitsForRestoration(reason: ReadyReason): boolean {
+    const restoration = this.#restoration;
+    const { onSpareWanted } = restoration;
+    restoration.onSpareWanted = undefined;
+    onSpareWanted?.(reason !== "in_sync");
+    return restoration.isOpen;
+  }
+
+  /**
+   * When to look again. While transfers run, what they bring leads to the next look; see
+   * `Puller.dueMs`.
+   */
+  #nextVerdictMs(sources: readonly Peer[], waitsMs: readonly number[], nowMs: number): number {
+    let dueMs = Number.POSITIVE_INFINITY;
+    const consider = (atMs: number) => {
+      if (atMs > nowMs) dueMs = Math.min(dueMs, atMs);
+    };
+    consider(this.#aloneMs);
+    consider(this.#notBeforeMs);
+    for (const atMs of waitsMs) consider(atMs);
+    consider(this.#advancedMs + limits.joinStalledMs);
+    for (const { donorPauseUntilMs } of sources) consider(donorPauseUntilMs);
+    return dueMs;
+  }
+
+  /**
+   * If one peer alone has given everything, both hold the same. With several, each may lack
+   * something.
+   */
+  #ready(reason: ReadyReason): void {
+    this.#phase = "ready";
+    this.#stalledOn = [];
+    this.#parts.clear();
+    this.#donors.clear();
+    this.#evidence.conclude(reason === "in_sync");
+    if (this.#givers.size === 1) for (const peer of this.#givers) peer.sync.reached();
+    this.#givers.clear();
+    this.#outbox.notify({ event: "ready", reason, sessions: this.#store.live.size });
+  }
+
+  /**
+   * Compares this node with the fullest donor that has gone. A node that is in sync with another
+   * donor may have a little less, since sessions have expired meanwhile.
+   */
+  #findShortfall(reason: ReadyReason, nowMs: number): Shortfall | undefined {
+    const gone = [...this.#donors].filter(({ state }) => state !== "up");
+    const [fullest] = gone.sort((left, right) => right.count - left.count);
+    if (fullest === undefined) return undefined;
+    const held = this.#store.recordCount + this.#store.stubs.size;
+    const share = reason === "in_sync" ? limits.donorSharePercent / 100 : 1;
+    return held < Math.floor(fullest.count * share)
+      ? new Shortfall(fullest, held, nowMs)
+      : undefined;
+  }
+}

@@ -1,0 +1,127 @@
+import type { Now } from "../../base/now.ts";
+import type { DeltaCodec } from "../../protocol/delta-codec.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { HybridClock } from "../../session/hybrid-clock.ts";
+import type { SessionDelta } from "../../session/record.ts";
+import { restampDelta } from "../../session/restamp.ts";
+import { type IntakeHooks, latestTime } from "../intake.ts";
+import type { Store } from "../store/store.ts";
+import type { ClusterTime, Written } from "../time/cluster-time.ts";
+
+/**
+ * Takes back the state that this node had before it was started. It is merged like that of a peer,
+ * in any order. But each delta is merged as of the time at which it was written: what has expired
+ * since may have been used later, which only a delta to come tells. So nothing is forgotten before
+ * all of it was read.
+ *
+ * Peers may have ended or changed these sessions meanwhile. So as long as this node joins, it
+ * answers for none of them without asking a peer.
+ */
+export class Restoration {
+  readonly #store: Store;
+  readonly #codec: DeltaCodec;
+  readonly #clock: HybridClock;
+  readonly #time: ClusterTime;
+  readonly #arrived: IntakeHooks["arrived"];
+  #isOpen = false;
+  #untilMs = 0;
+  #deltas = 0;
+  /** Set by whoever holds a state too old to be taken back where others have a newer one. */
+  onSpareWanted: ((isWanted: boolean) => void) | undefined;
+  /** The sessions that come back follow a time that is so far ahead of ours. */
+  onTime: (aheadMs: number, now: Now) => void = () => {};
+
+  constructor(
+    { store, time }: { readonly store: Store; readonly time: ClusterTime },
+    codec: DeltaCodec,
+    clock: HybridClock,
+    { arrived }: IntakeHooks,
+  ) {
+    this.#store = store;
+    this.#codec = codec;
+    this.#clock = clock;
+    this.#time = time;
+    this.#arrived = arrived;
+  }
+
+  /** This node is not ready before `end`, and goes on with the time that it has. */
+  begin(): void {
+    this.#isOpen = true;
+  }
+
+  /**
+   * Lets the time run on that these sessions followed when they were last written. What clients
+   * have written since the start moves with it, so it comes before `take`.
+   */
+  goOn(last: Written, now: Now): void {
+    this.onTime(this.#time.since(last, now) - now.wallMs, now);
+  }
+
+  end(): void {
+    this.#isOpen = false;
+  }
+
+  get isOpen(): boolean {
+    return this.#isOpen;
+  }
+
+  /** How many deltas were taken back. */
+  get deltas(): number {
+    return this.#deltas;
+  }
+
+  /** The latest time at which any of it was written; 0: there was nothing. */
+  get untilMs(): number {
+    return this.#untilMs;
+  }
+
+  /** Merges a block that was written at this time. False: it is no valid block. */
+  take(block: Uint8Array, writtenMs: number, now: Now): boolean {
+    const deltas = this.#codec.decode(block);
+    if (deltas === undefined) return false;
+    // The end of a file may have been damaged, so that `goOn` was told of an earlier time.
+    if (now.wallMs < writtenMs) this.#time.move(writtenMs - now.wallMs);
+    const wallMs = Math.max(now.wallMs, writtenMs);
+    this.#untilMs = Math.max(this.#untilMs, writtenMs);
+    this.#store.prefetch(deltas);
+    const { journal } = this.#store;
+    for (const delta of deltas) {
+      this.#store.journal = undefined;
+      const isNews = this.#merge(delta, writtenMs, wallMs);
+      this.#store.journal = journal;
+      if (isNews) this.#arrived(delta, delta, { monotonicMs: now.monotonicMs, wallMs });
+    }
+    this.#deltas += deltas.length;
+    return true;
+  }
+
+  /**
+   * Merges a block that comes while this node runs. Nothing was written in the future: where it
+   * says so, the clock of whoever wrote it was ahead. Returns its deltas; undefined: it is no valid
+   * one.
+   */
+  bring(block: Uint8Array, writtenMs: number, now: Now): number | undefined {
+    const deltas = this.#codec.decode(block);
+    const aheadMs = writtenMs - now.wallMs;
+    for (const written of deltas ?? []) {
+      const delta = aheadMs > limits.timeApartMs ? restampDelta(written, -aheadMs) : written;
+      const atMs = Math.min(writtenMs, now.wallMs);
+      if (this.#merge(delta, atMs, now.wallMs)) this.#arrived(delta, delta, now);
+    }
+    return deltas?.length;
+  }
+
+  /** A session that has no room is known by a stub, as if it had been evicted. */
+  #merge(delta: SessionDelta, writtenMs: number, wallMs: number): boolean {
+    const store = this.#store;
+    // Its stamps are no later than what peers accepted then.
+    if (!this.#clock.observe(latestTime(delta), wallMs)) return false;
+    if (store.has(delta.id) || store.hasRoomFor(delta)) {
+      if (delta.life !== undefined || !store.hasStub(delta.id)) {
+        return store.apply(delta, writtenMs)?.changed === true;
+      }
+      store.blur(delta);
+    } else if (delta.life !== undefined) store.adopt(delta, writtenMs);
+    return false;
+  }
+}

@@ -1,0 +1,30 @@
+import type { Now } from "../../base/now.ts";
+import type { Replica } from "../../core/replica.ts";
+import { wrongClocks } from "../../core/time/wrong-clocks.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Warning } from "./warnings.ts";
+
+/** Machines whose clocks are wrong, and peers that go by another time than this node. */
+export function clockWarnings({ time, peers }: Replica, now: Now): Warning[] {
+  const warnings = wrongClocks(time, peers, now).map(({ peer, aheadMs }): Warning => {
+    const whose = peer === undefined ? "this machine's clock" : `the clock of ${peer.name}`;
+    const text =
+      `${whose} is ${distance(aheadMs)} those of the others; set it, for instance with: ` +
+      "timedatectl set-ntp true (sessions go by a time that the nodes agree on)";
+    return { code: "clock_wrong", text, about: [peer?.name ?? ""] };
+  });
+  for (const { clock, name } of peers.up()) {
+    if (now.monotonicMs < clock.apartSinceMs + 2 * limits.timeStubbornMs) continue;
+    const text =
+      `${name} goes by a time that is ${distance(clock.aheadMs(now) ?? 0)} ours, and does not ` +
+      "take ours over: it gets none of our writes, nor we any of its; update it, or set its clock";
+    warnings.push({ code: "peer_time_apart", text, about: [name] });
+  }
+  return warnings;
+}
+
+/** In whole seconds: the text must not change each time that somebody looks. */
+function distance(aheadMs: number): string {
+  const seconds = Math.max(1, Math.round(Math.abs(aheadMs) / 1_000));
+  return `${seconds} s ${aheadMs > 0 ? "ahead of" : "behind"}`;
+}

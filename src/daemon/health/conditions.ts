@@ -1,0 +1,92 @@
+import { networkInterfaces } from "node:os";
+import type { Configuration } from "../../configuration/configuration.ts";
+import type { Driver } from "../../net/driver.ts";
+import { limits } from "../../protocol/limits.ts";
+import { uplinkWarnings } from "../uplink.ts";
+import { clockWarnings } from "./clock-warnings.ts";
+import { discoveryWarnings } from "./discovery-warnings.ts";
+import { Growth } from "./growth.ts";
+import { MissingNodes } from "./missing-nodes.ts";
+import { narrowWarnings, pathWarnings, unheardWarnings } from "./peer-reachability.ts";
+import { membershipWarnings } from "./peer-standing.ts";
+import { peerWarnings } from "./peer-warnings.ts";
+import { Restarts } from "./restarts.ts";
+import { fullnessWarnings, storeWarnings } from "./store-warnings.ts";
+import { Strangers } from "./strangers.ts";
+import type { Warning, Warnings } from "./warnings.ts";
+
+/** All that may become wrong while a node called `node` runs. */
+export function watchConditions(
+  warnings: Warnings,
+  driver: Driver,
+  node: string,
+  { gossip, sessions }: Configuration,
+): void {
+  const { replica } = driver;
+  warnings.watch(() => uplinkWarnings(gossip, driver));
+  warnings.watch((nowMs) => floodWarnings(driver, nowMs));
+  warnings.watch(() => clockWarnings(replica, driver.now()));
+  warnings.watch(() => joinWarnings(driver));
+  warnings.watch((nowMs) => discoveryWarnings(replica, gossip.nodesMin, nowMs));
+  warnings.watch(() => storeWarnings(replica));
+  warnings.watch(() => fullnessWarnings(replica, sessions));
+  warnings.watch(() => membershipWarnings(replica, node));
+  warnings.watch(() => pathWarnings(replica.peers.all()));
+  warnings.watch(() => narrowWarnings(replica.peers.all()));
+  if (replica.mode === "multicast") {
+    warnings.watch((nowMs) => unheardWarnings(replica.peers.all(), nowMs));
+  }
+  warnings.watch(() => peerWarnings(replica.peers.all(), driver.now()));
+  const missing = new MissingNodes();
+  warnings.watch((nowMs) => {
+    const address = driver.transport?.address ?? "";
+    const peers = [...replica.peers.all()].filter((peer) => !replica.discovery.isRetired(peer));
+    const there = { gossip, peers, address, interfaces: networkInterfaces };
+    return missing.look(there, nowMs);
+  });
+  const restarts = new Restarts();
+  warnings.watch((nowMs) => restarts.look(replica.peers.all(), nowMs));
+  const strangers = new Strangers();
+  warnings.watch((nowMs) => strangers.look(driver, hasPeers(driver), nowMs));
+  const sendErrors = new Growth();
+  warnings.watch((nowMs) => sendWarnings(driver, sendErrors, nowMs));
+}
+
+/** Or had some that may come back. */
+function hasPeers({ replica }: Driver): boolean {
+  return [...replica.peers.all()].some(({ wasUp }) => wasUp);
+}
+
+function joinWarnings({ replica: { join } }: Driver): Warning[] {
+  if (join.stalledOn.length === 0) return [];
+  const sessions = Math.max(...join.stalledOn.map(({ count, stubs }) => count + stubs));
+  const names = join.stalledOn.map(({ name, source }) => `${name} (${source})`);
+  const text =
+    `not ready: ${names.join(", ")} have up to ${sessions} sessions that do not arrive here, so ` +
+    "this node cannot say that there is no such session: let UDP pass in both directions";
+  return [{ code: "join_stalled", text, about: names }];
+}
+
+function sendWarnings({ transport }: Driver, errors: Growth, nowMs: number): Warning[] {
+  const { sendErrors = 0, lastSendError = "" } = transport?.counters ?? {};
+  if (!errors.lasts(sendErrors, nowMs)) return [];
+  const text =
+    `the system refuses to send datagrams (${lastSendError}): look at this host's addresses, ` +
+    "routes and firewall";
+  return [{ code: "send_errors", text }];
+}
+
+export function floodWarnings({ shield }: Pick<Driver, "shield">, nowMs: number): Warning[] {
+  // It tries again as long as the flood lasts.
+  if (nowMs < shield.refusedMs + 2 * limits.floodRetryMs) {
+    const text =
+      "the group is flooded, and the system refuses to hear its members only: let it take longer " +
+      `lists (sysctl -w net.ipv4.igmp_max_msf=${limits.peersMax}), and find who else sends there`;
+    return [{ code: "group_limit_low", text }];
+  }
+  if (!shield.isFlooded) return [];
+  const text =
+    "the group is flooded: only members are heard by multicast; find who else sends to this " +
+    "group, or give the cluster its own";
+  return [{ code: "group_flooded", text }];
+}

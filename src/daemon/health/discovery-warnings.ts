@@ -1,0 +1,94 @@
+import type { Doubts } from "../../core/membership/evidence.ts";
+import type { Replica } from "../../core/replica.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Warning } from "./warnings.ts";
+
+/** Warns of nodes that should be in reach and are not, and of what that has cost. */
+export function discoveryWarnings(replica: Replica, nodesMin: number, nowMs: number): Warning[] {
+  return [
+    ...searchWarnings(replica, nowMs),
+    ...shortfallWarnings(replica),
+    ...unreachableWarnings(replica),
+    ...minimumWarnings(replica, nodesMin, nowMs),
+    ...silenceWarnings(replica, nowMs),
+  ];
+}
+
+/** Says what a node that is not ready waits for, or returns undefined if it waits for no member. */
+export function describeSearch({ evidence, join }: Replica): string | undefined {
+  if (!evidence.hasMinimum) return "fewer nodes than gossip.nodesMin are in reach";
+  if (join.phase !== "joining") return undefined;
+  const doubts = evidence.doubts();
+  if (doubts !== undefined) return describeDoubts(doubts);
+  const peers = evidence.searchingPeers();
+  return peers.length === 0 ? undefined : `${peers.join(", ")} may know of further members`;
+}
+
+function describeDoubts({ names, addresses, survivors }: Doubts): string {
+  const clauses = [
+    names.length > 0 && `${names.join(", ")} cannot be resolved`,
+    addresses.length > 0 && `nobody answers at ${addresses.join(", ")}`,
+    survivors.length > 0 && `${survivors.join(", ")} still ran when this node stopped`,
+  ];
+  return clauses.filter(Boolean).join("; ");
+}
+
+const remedy = "start the other nodes, or check gossip.peers, DNS, and that firewalls pass UDP";
+
+function searchWarnings(replica: Replica, nowMs: number): Warning[] {
+  const { evidence, join } = replica;
+  if (join.phase === "joining") {
+    const search = join.isStalled(nowMs) && evidence.hasMinimum && describeSearch(replica);
+    if (!search) return [];
+    const text =
+      `not ready until gossip.discoveryMs is over, as other nodes may have sessions (${search}): ` +
+      remedy;
+    return [{ code: "join_stalled", text }];
+  }
+  const doubts = evidence.doubts();
+  if (doubts === undefined) return [];
+  const text =
+    "this node serves without the logins and logouts that other nodes may have " +
+    `(${describeDoubts(doubts)}): ${remedy}`;
+  return [{ code: "discovery_timeout", text }];
+}
+
+function shortfallWarnings({ join: { shortfall } }: Replica): Warning[] {
+  if (shortfall === undefined) return [];
+  const { donor, missing, expected } = shortfall;
+  const text =
+    `about ${missing} of ${expected} sessions and logouts are missing, as ${donor.name} went ` +
+    "away while this node fetched them: bring it back, and let new nodes get ready before old " +
+    "ones are killed";
+  return [{ code: "join_incomplete", text }];
+}
+
+function unreachableWarnings({ discovery }: Replica): Warning[] {
+  const members = discovery.unreachable();
+  if (members.length === 0) return [];
+  const text =
+    `${members.map(({ name, address }) => `${name} (${address})`).join(", ")}: unreachable, ` +
+    "either dead or serving other logins and logouts behind a partition: check the hosts and the " +
+    "network";
+  return [{ code: "members_unreachable", text, about: members.map(({ name }) => name) }];
+}
+
+function minimumWarnings(replica: Replica, nodesMin: number, nowMs: number): Warning[] {
+  const { evidence, discovery, join } = replica;
+  // Every node is alone for the first moments after its start.
+  if (evidence.hasMinimum || (join.phase === "joining" && !join.isStalled(nowMs))) return [];
+  const text =
+    `not ready, and apps get errors: ${discovery.nodesInReach} of at least ${nodesMin} nodes are ` +
+    "in reach: start the others, check the network, or lower gossip.nodesMin";
+  return [{ code: "nodes_too_few", text }];
+}
+
+function silenceWarnings({ discovery, evidence }: Replica, nowMs: number): Warning[] {
+  if (evidence.doubts() !== undefined) return [];
+  const named = new Set(discovery.unreachable().map(({ address }) => address));
+  const silent = discovery.unanswered(nowMs - limits.nodeMissingMs);
+  const about = silent.filter((address) => !named.has(address));
+  if (about.length === 0) return [];
+  const text = `gossip.peers leads to ${about.join(", ")}, where no node answers: ${remedy}`;
+  return [{ code: "peers_silent", text, about }];
+}

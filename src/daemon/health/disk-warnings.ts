@@ -1,0 +1,123 @@
+import type { OperatorError } from "../../base/operator-error.ts";
+import type { DiskLog } from "../../disk/disk-log.ts";
+import type { FileReport } from "../../disk/restore.ts";
+import { showFingerprint } from "../../keys/key-file-text.ts";
+import type { Key } from "../../wire/keyring.ts";
+import type { Warning } from "./warnings.ts";
+
+/** What was wrong with the directory when it was opened and read. */
+export interface DiskTrouble {
+  /** Why the directory cannot be used. */
+  readonly refused: OperatorError | undefined;
+  readonly reports: readonly FileReport[];
+  /** Whether some files are missing. */
+  readonly isPartial: boolean;
+  /** Files that are too old to be read where newer ones are. */
+  readonly outdated: readonly string[];
+}
+
+const remedies: Readonly<Record<string, string>> = {
+  ENOSPC: "make room there",
+  EDQUOT: "make room there, or raise the quota",
+  EROFS: "mount its file system so that it can be written",
+  EACCES: "give this user write access",
+  EPERM: "give this user write access",
+  EIO: "replace the device, which fails",
+  SLOW: "put it on a faster device, as this one does not take the changes as they come",
+};
+
+export function diskWarnings(
+  path: string,
+  { fault }: Pick<DiskLog, "fault">,
+  { refused, reports, outdated, isPartial }: DiskTrouble,
+): Warning[] {
+  const warnings: Warning[] = [];
+  const lost = "if all nodes stop now, sessions are lost";
+  if (refused !== undefined) {
+    const text = `sessions are not kept on disk, and ${lost}: ${refused.message}`;
+    warnings.push({ code: "disk_failing", text, about: [refused.code] });
+  } else if (fault !== undefined) {
+    const remedy = remedies[fault.code] ?? "look at its file system";
+    const text = `${path} does not take all sessions (${fault.code}), and ${lost}: ${remedy}`;
+    warnings.push({ code: "disk_failing", text, about: [fault.code] });
+  }
+  if (isPartial) {
+    const text =
+      `snapshots are missing in ${path}, and the sessions there are lost if no other node has ` +
+      "them: find out who removes files";
+    warnings.push({ code: "disk_damaged", text, about: ["snapshots"] });
+  }
+  const damaged = reports.filter((report) => !isUnread(report) && isDamaged(report));
+  return [
+    ...warnings,
+    ...unreadWarnings(path, reports, outdated),
+    ...damaged.map((report) => damageWarning(path, report)),
+  ];
+}
+
+/** One warning for all files with the same remedy. */
+function unreadWarnings(
+  path: string,
+  reports: readonly FileReport[],
+  outdated: readonly string[],
+): Warning[] {
+  const files = new Map<string, string[]>(outdated.length === 0 ? [] : [[tooOld, [...outdated]]]);
+  for (const report of reports) {
+    const reason = unreadReason(report);
+    if (reason !== undefined) files.set(reason, [...(files.get(reason) ?? []), report.name]);
+  }
+  return [...files].map(([reason, names]) => {
+    const [first] = names;
+    const more = names.length === 1 ? "" : ` and ${names.length - 1} more of its files`;
+    const text = `this node cannot read the sessions in ${path}/${first}${more}: ${reason}`;
+    return { code: "disk_unread", text, about: names };
+  });
+}
+
+function damageWarning(path: string, { name, faults }: FileReport): Warning {
+  const text =
+    `${path}/${name} had ${faults.damagedBytes} damaged bytes, and the sessions there are lost ` +
+    "if no other node has them: look at the device";
+  return { code: "disk_damaged", text, about: [name] };
+}
+
+const tooOld =
+  "they are older than sessions.tombstoneRetentionMs and than other files there, so some may " +
+  "have been destroyed since; import them with sessioncast import --even-old, and remove the files";
+
+/** Whether the file is left alone, since it holds what this node cannot read. */
+export function isUnread(report: FileReport): boolean {
+  return unreadReason(report) !== undefined;
+}
+
+/** Why a file was not read, or not to its end, and what helps. */
+function unreadReason({ blocks, faults, code }: FileReport): string | undefined {
+  if (code !== undefined) {
+    const isDenied = code === "EACCES" || code === "EPERM";
+    const remedy = isDenied ? "give this user read access" : "look at the device";
+    return `${remedy} and start the node anew, or remove the files (${code})`;
+  }
+  if (blocks > 0) return undefined;
+  if (faults.keylessBytes > 0) {
+    const key = showFingerprint(faults.missingKey);
+    const remedy = `add the key ${key} to the key file as open and start the node anew`;
+    return `${remedy}, or remove the files`;
+  }
+  if (faults.foreignBytes > 0) {
+    return "they are of another cluster; set another sessions.directory, or remove the files";
+  }
+  if (faults.newerBytes > 0) return "a later release wrote them; use that one, or remove the files";
+  return undefined;
+}
+
+/** The end of a journal may be torn, as it is after a crash; nobody was told that it is there. */
+function isDamaged({ name, faults, isWhole }: FileReport): boolean {
+  if (faults.damagedBytes > faults.tornBytes) return true;
+  return name.endsWith(".snapshot") && !isWhole;
+}
+
+/** Whether a new snapshot should take the place of the file: it is damaged, or of another key. */
+export function needsRewriting(report: FileReport, { fingerprint }: Key): boolean {
+  const isWhole = report.code === undefined && !isDamaged(report);
+  return !isWhole || [...report.keys].some((key) => key !== fingerprint);
+}

@@ -1,0 +1,103 @@
+import type { NetworkInterfaceInfo } from "node:os";
+import type { Configuration } from "../../configuration/configuration.ts";
+import type { Peer } from "../../core/membership/peer.ts";
+import { parseAddress } from "../../net/address.ts";
+import { type Interfaces, isLoopback } from "../../net/interface-choice.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Warning } from "./warnings.ts";
+
+/** What this node knows of itself and of the others. */
+export interface Surroundings {
+  readonly gossip: Pick<Configuration["gossip"], "nodesExpected" | "peers">;
+  readonly peers: Iterable<Peer>;
+  /** That of this node's own socket. */
+  readonly address: string;
+  readonly interfaces: () => Interfaces;
+}
+
+/**
+ * Finds out that nodes are missing. A node that starts again is away for a moment, so that is not
+ * told at once. A node that has met nobody may be on a wrong interface, which nothing else shows.
+ */
+export class MissingNodes {
+  #sinceMs = Number.POSITIVE_INFINITY;
+
+  look({ gossip, peers, address, interfaces }: Surroundings, nowMs: number): Warning[] {
+    const known = [...peers].filter(({ wasUp }) => wasUp);
+    const present = known.filter(({ state }) => state === "up");
+    const there = new Set(present.map(({ name }) => name));
+    const absent = known.filter(({ name }) => !there.has(name));
+    const { nodesExpected } = gossip;
+    const isAlone = known.length === 0;
+    // Without a number in the configuration, only a node that has met nobody is in doubt.
+    const isShort = present.length + 1 < (nodesExpected || (isAlone ? 2 : 1));
+    this.#sinceMs = isShort ? Math.min(this.#sinceMs, nowMs) : Number.POSITIVE_INFINITY;
+    const isLong = nowMs >= this.#sinceMs + limits.nodeMissingMs;
+    const warnings: Warning[] = [];
+    if (nodesExpected === 0) {
+      const dead = absent.filter((peer) => isDead(peer, present, nowMs));
+      if (dead.length > 0) warnings.push(deadWarning(namesOf(dead)));
+    } else if (isLong) {
+      warnings.push(missingWarning(nodesExpected, present.length + 1, namesOf(absent)));
+    }
+    if (!isLong || !isAlone) return warnings;
+    const text = interfaceFault(gossip, parseAddress(address).host, interfaces());
+    return text === undefined ? warnings : [...warnings, { code: "interface_wrong", text }];
+  }
+}
+
+/** A node that has started several times has several entries. */
+function namesOf(peers: readonly Peer[]): string[] {
+  return [...new Set(peers.map(({ name }) => name))];
+}
+
+/** Whether it fell silent without leaving, and no other node has come in its place. */
+function isDead({ state, lastHeardMs }: Peer, present: readonly Peer[], nowMs: number): boolean {
+  const isLong = state === "down" && nowMs >= lastHeardMs + limits.nodeMissingMs;
+  return isLong && !present.some(({ enteredMs }) => enteredMs > lastHeardMs);
+}
+
+function deadWarning(about: readonly string[]): Warning {
+  const text =
+    `${about.join(", ")}: not heard any more, and no other node has come instead: start it, or ` +
+    "say in gossip.nodesExpected how many nodes there should be";
+  return { code: "nodes_missing", text, about };
+}
+
+function missingWarning(expected: number, nodes: number, about: readonly string[]): Warning {
+  const whose = about.length === 0 ? "the others" : about.join(", ");
+  const text =
+    `${nodes} of ${expected} nodes are there: start ${whose}, or change what ` +
+    "gossip.nodesExpected says";
+  return { code: "nodes_missing", text, about };
+}
+
+/** Names that container engines, virtual machines and VPNs give to interfaces of theirs. */
+const inner =
+  /^(?:docker|br-|veth|cni|cali|flannel|podman|lxc|virbr|vmnet|vboxnet|tun|tap|wg|utun)/;
+
+/** Why nobody may be found from this address; undefined: it looks right. */
+function interfaceFault(
+  { nodesExpected, peers }: Surroundings["gossip"],
+  host: string,
+  interfaces: Interfaces,
+): string | undefined {
+  const all = Object.entries(interfaces);
+  const has = (info: NetworkInterfaceInfo) => info.address === host.replace(/%.*/, "");
+  const used = all.find(([, infos]) => infos?.some(has))?.[0] ?? "";
+  const outer = all.filter(([name, infos]) => {
+    return !inner.test(name) && infos?.some(({ internal }) => !internal);
+  });
+  const names = outer.map(([name]) => name).join(" or ");
+  const remedy = names === "" ? "" : `: start it with --interface ${names}`;
+  if (isLoopback(host)) {
+    const isElsewhere = peers.some((peer) => !/^(?:localhost|127\.|\[?::1)/.test(peer));
+    if (nodesExpected < 2 && !isElsewhere) return undefined;
+    return `this node is on loopback, where no other host can reach it${remedy}`;
+  }
+  if (!inner.test(used) || names === "") return undefined;
+  return (
+    `no other node is found from ${used}, which looks like a network of containers or a ` +
+    `VPN${remedy}`
+  );
+}

@@ -1,0 +1,64 @@
+import type { Peer } from "../../core/membership/peer.ts";
+import type { PathFault } from "../../core/membership/reachability.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Warning } from "./warnings.ts";
+
+/** What an operator should look at when a peer's multicast does not arrive, likeliest first. */
+export const pathFaultWords: Readonly<Record<PathFault, string>> = {
+  never_any: "no multicast arrives here at all: wrong interface, a firewall, TTL or gossip.mode",
+  stopped: "multicast arrived and stopped: IGMP or MLD snooping in a switch without a querier",
+  not_this_peer: "only this peer's multicast does not arrive: its gossip.mode, TTL, or routing",
+};
+
+/** By which ways a peer and this node reach each other. */
+export function describeReachability(
+  { reachability }: Peer,
+  nowMs: number,
+): Record<string, unknown> {
+  return {
+    /** Whether its multicast arrives here; if not, it is asked for copies by unicast. */
+    multicast: reachability.fault === undefined,
+    multicastFault:
+      reachability.fault === undefined ? undefined : pathFaultWords[reachability.fault],
+    /** Whether it asked this node for copies. */
+    getsCopies: nowMs < reachability.copiesUntilMs,
+  };
+}
+
+/** Of who is there, and gets no datagram of the usual size. */
+export function narrowWarnings(peers: Iterable<Peer>): Warning[] {
+  const behind = [...peers].filter(({ state, path }) => state === "up" && path.isNarrow);
+  if (behind.length === 0) return [];
+  const sizes = behind.map(({ name, path }) => `${name} ${path.datagramBytes}`).join(", ");
+  const text =
+    `datagrams to all nodes are smaller than ${limits.datagramBytesUsual} octets, as the path to ` +
+    `some passes no larger ones: ${sizes}; raise the MTU on the way there`;
+  return [{ code: "path_narrow", text, about: behind.map(({ name }) => name) }];
+}
+
+/** Of peers that are heard by multicast and do not hear this node by it. */
+export function unheardWarnings(peers: Iterable<Peer>, nowMs: number): Warning[] {
+  const deaf = [...peers].filter(({ state, reachability }) => {
+    return state === "up" && !reachability.fault && nowMs < reachability.copiesUntilMs;
+  });
+  if (deaf.length === 0) return [];
+  const about = deaf.map(({ name }) => name);
+  const text =
+    `${about.join(", ")}: copies by unicast, since this node's multicast does not arrive there: ` +
+    "look at the switch, and at firewalls on the way";
+  return [{ code: "multicast_unheard", text, about }];
+}
+
+/** One for each fault, with the peers that it concerns. */
+export function pathWarnings(peers: Iterable<Peer>): Warning[] {
+  const names = new Map<PathFault, string[]>();
+  for (const { reachability, state, name } of peers) {
+    if (reachability.fault === undefined || state !== "up") continue;
+    names.set(reachability.fault, [...(names.get(reachability.fault) ?? []), name]);
+  }
+  return [...names].map(([fault, about]) => ({
+    code: "multicast_lost",
+    text: `${about.join(", ")}: copies by unicast, since ${pathFaultWords[fault]}`,
+    about,
+  }));
+}

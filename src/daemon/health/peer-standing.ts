@@ -1,0 +1,41 @@
+import type { Peer, PeerState } from "../../core/membership/peer.ts";
+import type { Replica } from "../../core/replica.ts";
+import type { Warning } from "./warnings.ts";
+
+/** A peer's state as an operator sees it; what is up may be doubtful. */
+export type Standing = PeerState | "suspected" | "vouched";
+
+/** `vouched`: not heard here, but by others. */
+export function standingOf({ state, suspicion, lastHeardMs }: Peer): Standing {
+  if (state !== "up" || !suspicion.suspected) return state;
+  return suspicion.vouchedMs > lastHeardMs ? "vouched" : "suspected";
+}
+
+/** What is wrong with who is there. */
+export function membershipWarnings(replica: Replica, ownName: string): Warning[] {
+  const warnings: Warning[] = [];
+  if (replica.isolated && replica.discovery.unreachable().length > 0) {
+    const text = "no peer is heard: look at this node's own network";
+    warnings.push({ code: "isolated", text });
+  }
+  const up = [...replica.peers.all()].filter(({ state }) => state === "up");
+  const names = [ownName, ...up.map(({ name }) => name)];
+  const taken = new Set(names.filter((name, index) => names.indexOf(name) < index));
+  for (const name of taken) {
+    const addresses = up.filter((peer) => peer.name === name).map(({ address }) => address);
+    const where = name === ownName ? [...addresses, "this node"] : addresses;
+    const text = `several nodes are named ${name}: ${where.join(", ")}; give each its own name`;
+    warnings.push({ code: "name_taken", text, about: [name] });
+  }
+  return [...warnings, ...retentionWarnings(replica, up)];
+}
+
+function retentionWarnings({ ownRetentionMs }: Replica, up: readonly Peer[]): Warning[] {
+  const others = up.filter((peer) => peer.tombstoneRetentionMs !== ownRetentionMs);
+  if (others.length === 0) return [];
+  const theirs = others.map((peer) => `${peer.tombstoneRetentionMs} on ${peer.name}`).join(", ");
+  const text =
+    `sessions.tombstoneRetentionMs is ${ownRetentionMs} here and ${theirs}: ` +
+    "the longest counts; set it alike on all nodes";
+  return [{ code: "retention_differs", text, about: others.map(({ name }) => name) }];
+}

@@ -1,0 +1,85 @@
+import type { Now } from "../../base/now.ts";
+import type { Peer } from "../../core/membership/peer.ts";
+import { limits } from "../../protocol/limits.ts";
+import { standingOf } from "./peer-standing.ts";
+import type { WarningCode } from "./warning-codes.ts";
+import type { Warning } from "./warnings.ts";
+
+/** What may be wrong with a peer, or between it and this node. */
+interface Trouble {
+  readonly code: WarningCode;
+  has(peer: Peer, now: Now): boolean;
+  /** `peers`: their names and addresses. */
+  text(peers: string): string;
+}
+
+const troubles: readonly Trouble[] = [
+  {
+    code: "peer_unreached",
+    has: isUnreached,
+    text: (peers) =>
+      `${peers}: heard, but does not answer as if it heard this node: let firewalls between the ` +
+      "two pass UDP in both directions, and to both addresses, not only to the group",
+  },
+  {
+    code: "peer_vouched",
+    has: (peer) => standingOf(peer) === "vouched",
+    text: (peers) =>
+      `${peers}: lives, as others hear it, but nothing of it arrives here: look at the network ` +
+      "between the two",
+  },
+  {
+    code: "peer_lags",
+    has: ({ state, feedback }) => state === "up" && feedback.leftOut,
+    text: (peers) =>
+      `${peers}: misses much of what others get, and is seconds behind: give it more CPU or ` +
+      "receive buffer",
+  },
+  {
+    code: "digests_differ",
+    has: ({ state, phase, vainPulls }, { monotonicMs }) =>
+      state === "up" && phase === "ready" && vainPulls.lasts(monotonicMs),
+    text: (peers) =>
+      `${peers}: holds other sessions than this node, and comparing does not mend it: look in ` +
+      "stats of both for clocks that are apart (clockOffsetMs), transfers that fail " +
+      "(transfersFailed) and a store at its limits; a node that restarts takes all sessions anew",
+  },
+  {
+    code: "boot_shared",
+    has: ({ hasTwin }) => hasTwin,
+    text: (peers) =>
+      `${peers}: two processes send under one boot id, as a machine was copied while it ran: ` +
+      "stop both copies, and start each anew",
+  },
+];
+
+/** One warning for all peers that have the same trouble. */
+export function peerWarnings(peers: Iterable<Peer>, now: Now): Warning[] {
+  const all = [...peers];
+  return troubles.flatMap((trouble) => {
+    const concerned = all.filter((peer) => trouble.has(peer, now));
+    if (concerned.length === 0) return [];
+    const text = trouble.text(concerned.map(nameAndSource).join(", "));
+    return [{ code: trouble.code, text, about: concerned.map(({ name }) => name) }];
+  });
+}
+
+/**
+ * Whether it says who it is and does not answer, or goes on to greet this node, as it does not hear
+ * the answer. One whose clock is far from ours may be a recording of a dead start that somebody
+ * sends again and again.
+ */
+function isUnreached(peer: Peer, now: Now): boolean {
+  const { heartbeatMs, unansweredSinceMs, reachability, replaced, phase } = peer;
+  const { monotonicMs } = now;
+  const isHeard = monotonicMs < heartbeatMs + limits.unreachedGapMs;
+  const isPresent = Math.abs(peer.clock.aheadMs(now) ?? 0) < limits.recordingMs;
+  if (!isHeard || !isPresent || replaced || phase === "leaving") return false;
+  const answersNot = monotonicMs >= unansweredSinceMs + limits.unansweredMs;
+  // A peer that joins with sessions from its disk greets ten times a second, to get digests.
+  return answersNot || (phase === "ready" && reachability.greetings >= limits.greetingsMax);
+}
+
+function nameAndSource({ name, source }: Peer): string {
+  return `${name} (${source})`;
+}

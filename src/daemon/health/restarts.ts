@@ -1,0 +1,30 @@
+import type { Peer } from "../../core/membership/peer.ts";
+import type { BootId } from "../../protocol/frames.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Warning } from "./warnings.ts";
+
+/** Finds nodes that start again and again, by the boots that were up. */
+export class Restarts {
+  readonly #starts = new Map<BootId, { readonly name: string; readonly seenMs: number }>();
+
+  /** To be asked more often than peers are forgotten. */
+  look(peers: Iterable<Peer>, nowMs: number): Warning[] {
+    const present = new Set<BootId>();
+    for (const { boot, name, wasUp } of peers) {
+      if (!wasUp) continue;
+      present.add(boot);
+      if (!this.#starts.has(boot)) this.#starts.set(boot, { name, seenMs: nowMs });
+    }
+    const counts = new Map<string, number>();
+    for (const [boot, { name, seenMs }] of this.#starts) {
+      if (nowMs < seenMs + limits.startsWithinMs) counts.set(name, (counts.get(name) ?? 0) + 1);
+      else if (!present.has(boot)) this.#starts.delete(boot);
+    }
+    const often = [...counts].filter(([, starts]) => starts > limits.startsMax);
+    if (often.length === 0) return [];
+    const minutes = limits.startsWithinMs / 60_000;
+    const starts = often.map(([name, count]) => `${name} (${count} times)`).join(", ");
+    const text = `started again and again within ${minutes} minutes: ${starts}; see its log`;
+    return [{ code: "peer_restarts", text, about: often.map(([name]) => name) }];
+  }
+}

@@ -1,0 +1,40 @@
+import type { Configuration } from "../../configuration/configuration.ts";
+import type { Replica } from "../../core/replica.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Warning } from "./warnings.ts";
+
+/** That sessions are about to leave this node, as long as none has. */
+export function fullnessWarnings(
+  { store }: Pick<Replica, "store">,
+  { countMax }: Pick<Configuration["sessions"], "countMax">,
+): Warning[] {
+  const { size } = store.live;
+  const { bytesMax } = store.memory;
+  const share = Math.max(store.bytes / bytesMax, size / countMax);
+  if (share < limits.nearlyFullShare || store.stubs.size > 0) return [];
+  const which = size / countMax === share ? "countMax" : "bytesMax";
+  const text =
+    `${size} sessions take ${Math.floor(share * 100)} % of their room, and beyond it those that ` +
+    `were used longest ago leave this node: raise sessions.${which}, and its memory with it`;
+  return [{ code: "sessions_nearly_full", text }];
+}
+
+/** What this node has had no room for, as long as it lacks any of it. */
+export function storeWarnings({ store, counters }: Pick<Replica, "store" | "counters">): Warning[] {
+  const { size, bytes } = store.stubs;
+  if (size === 0) return [];
+  const warnings: Warning[] = [];
+  if (counters.store.evicted > 0) {
+    const text =
+      `${size} sessions have no room here, and are asked of peers when they are read: raise ` +
+      `sessions.bytesMax by ${bytes}, or sessions.countMax`;
+    warnings.push({ code: "sessions_evicted", text });
+  }
+  if (counters.store.tombstonesDropped > 0) {
+    const text =
+      "more sessions were destroyed than this node remembers, and may come back: raise " +
+      "sessions.tombstonesMax";
+    warnings.push({ code: "tombstones_dropped", text });
+  }
+  return warnings;
+}

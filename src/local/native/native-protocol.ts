@@ -1,0 +1,128 @@
+import type { NamedValue } from "../../core/commands/commands.ts";
+import { limits } from "../../protocol/limits.ts";
+import { nameOf, type RefusalReason, Verb } from "../protocol/messages.ts";
+import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
+import type { BadRequest, HelloRequest, Request } from "../protocol/requests.ts";
+import { commonVersion, type Versions, versionMismatch } from "../protocol/versions.ts";
+import type { Connection, LogFields, Protocol } from "../socket/connection.ts";
+import type { ClientRole } from "../socket/connections.ts";
+import type { ChangeFeed, Subscription } from "./change-feed.ts";
+import type { Caller, RequestHandler } from "./request-handler.ts";
+import { RequestStream } from "./request-stream.ts";
+import type { ServerCounters } from "./server-counters.ts";
+
+/** What all clients of a server share. */
+export interface NativeContext {
+  readonly handler: RequestHandler;
+  readonly feed: ChangeFeed;
+  readonly writer: MsgpackWriter;
+  readonly counters: ServerCounters;
+  readonly versions: Versions;
+  readonly helloMsMax: number;
+  readonly shortStayMsMax: number;
+}
+
+/** The local protocol on one connection: a handshake, and then requests with ids. */
+export class NativeProtocol implements Protocol, Caller {
+  readonly connection: Connection;
+  readonly subscription: Subscription;
+  readonly input: RequestStream;
+  /** Replies name their requests, so later ones may pass one that waits. */
+  readonly isBlocked = false;
+  role: ClientRole = "unknown";
+  readonly #context: NativeContext;
+  readonly #isReserved: boolean;
+  #isGreeted = false;
+  #lastVerb: Request["verb"] | 0 = 0;
+  #timer: NodeJS.Timeout;
+
+  /** `isReserved`: the client has a place for operators' commands, and must soon give it back. */
+  constructor(connection: Connection, context: NativeContext, isReserved: boolean) {
+    this.connection = connection;
+    this.#context = context;
+    this.#isReserved = isReserved;
+    this.input = new RequestStream((requests) => {
+      if (this.#isGreeted) context.handler.prefetch(requests);
+    });
+    this.subscription = context.feed.subscribe(() => connection.wake());
+    this.#timer = setTimeout(() => this.refuse("helloMissing"), context.helloMsMax).unref();
+  }
+
+  get heldBytes(): number {
+    return this.input.heldBytes + this.subscription.waiting * limits.localEventBytes;
+  }
+
+  get logFields(): LogFields {
+    return { lastAsked: nameOf(this.#lastVerb) };
+  }
+
+  writeEvents(): void {
+    this.subscription.write(this.#context.writer);
+  }
+
+  runNext(countMax: number): number {
+    const request = this.input.next(countMax);
+    if (request === undefined) {
+      if (this.input.oversize) this.refuse("oversizeFrame");
+      return 0;
+    }
+    this.#context.counters.requests += 1;
+    this.#lastVerb = request.verb;
+    if (this.role !== "app") {
+      if ("id" in request) this.role = "app";
+      else if (request.verb === Verb.stats) this.role = "monitor";
+    }
+    if (request.verb !== 0 && this.#isGreeted && request.verb !== Verb.hello) {
+      this.#context.handler.handle(request, this);
+    } else this.#runUnusual(request);
+    return costOf(request);
+  }
+
+  refuse(reason: RefusalReason, requestId = 0, detail?: string): void {
+    clearTimeout(this.#timer);
+    this.#context.handler.refuse(requestId, reason, detail);
+    this.connection.close(reason);
+  }
+
+  release(): void {
+    clearTimeout(this.#timer);
+    this.subscription.close();
+  }
+
+  #runUnusual(request: Request | BadRequest): void {
+    const { requestId } = request;
+    if (request.verb === 0 && request.reason === "malformedFrame") {
+      this.refuse(request.reason, requestId);
+    } else if (request.verb === Verb.hello) this.#greet(request);
+    else if (!this.#isGreeted) this.refuse("helloMissing", requestId);
+    else if (request.verb === 0) this.#context.handler.refuse(requestId, request.reason);
+  }
+
+  #greet({ requestId, versions }: HelloRequest): void {
+    const { handler, shortStayMsMax, versions: own } = this.#context;
+    const version = commonVersion(own, versions);
+    if (version === undefined) {
+      this.refuse("versionUnknown", requestId, versionMismatch(own, versions));
+      return;
+    }
+    this.#isGreeted = true;
+    clearTimeout(this.#timer);
+    if (this.#isReserved) {
+      this.#timer = setTimeout(() => this.refuse("clientsTooMany"), shortStayMsMax).unref();
+    }
+    handler.greet(requestId, version);
+  }
+}
+
+function costOf(request: Request | BadRequest): number {
+  if (request.verb === Verb.patch) return costOfWrite(request.set, request.unset.length);
+  const isWhole = request.verb === Verb.create || request.verb === Verb.set;
+  return isWhole ? costOfWrite(request.attributes, 0) : 1;
+}
+
+function costOfWrite(values: readonly NamedValue[], removals: number): number {
+  let bytes = 0;
+  for (const { value } of values) bytes += value.length;
+  const attributes = (values.length + removals) / limits.localAttributesPerRequest;
+  return 1 + Math.floor(attributes + bytes / limits.localBytesPerRequest);
+}

@@ -1,0 +1,287 @@
+import { unreachable } from "../../base/assert.ts";
+import type { AckRequest, Refusal, WriteOutcome } from "../../core/commands/commands.ts";
+import { fetchThenRun } from "../fetch-then-run.ts";
+import { type RefusalReason, Verb } from "../protocol/messages.ts";
+import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
+import {
+  type AllDestroyed,
+  encodeCountReply,
+  encodeDestroyAllReply,
+  encodeExportReply,
+  encodeGetReply,
+  encodeListReply,
+  encodeNilReply,
+  encodeRefusal,
+  encodeReportReply,
+  encodeUnwatchReply,
+  encodeWriteReply,
+} from "../protocol/reply-codec.ts";
+import type {
+  Addressed,
+  BadRequest,
+  DestroyAllRequest,
+  ExportRequest,
+  FeedRequest,
+  GetRequest,
+  ImportRequest,
+  Request,
+  ServiceRequest,
+  WriteRequest,
+} from "../protocol/requests.ts";
+import type { SessionService } from "../service.ts";
+import type { Connection } from "../socket/connection.ts";
+import type { Subscription } from "./change-feed.ts";
+import type { ServerCounters } from "./server-counters.ts";
+
+const reasonOf: Readonly<Record<Refusal, RefusalReason>> = {
+  exists: "sessionExists",
+  changed: "sessionChanged",
+  too_large: "sessionTooLarge",
+  too_many_attributes: "attributesTooMany",
+  bad_id: "idInvalid",
+};
+
+/** The client whose requests are handled. */
+export interface Caller {
+  readonly connection: Connection;
+  readonly subscription: Subscription;
+}
+
+const noneDestroyed: AllDestroyed = { count: 0, stamp: undefined, complete: true };
+
+/** Passes valid requests to the service, and writes the replies. */
+export class RequestHandler {
+  readonly #service: SessionService;
+  readonly #writer: MsgpackWriter;
+  readonly #counters: ServerCounters;
+  readonly #verbs: ReadonlySet<Verb> | undefined;
+
+  /** `verbs`: the only ones that it handles; by default all. */
+  constructor(
+    service: SessionService,
+    writer: MsgpackWriter,
+    counters: ServerCounters,
+    verbs?: ReadonlySet<Verb>,
+  ) {
+    this.#service = service;
+    this.#writer = writer;
+    this.#counters = counters;
+    this.#verbs = verbs;
+  }
+
+  /** These requests come next, so the records of their sessions are prefetched. */
+  prefetch(requests: readonly (Request | BadRequest)[]): void {
+    // The time that a refusal takes must not tell which sessions exist.
+    if (this.#verbs !== undefined) return;
+    const addressed: Addressed[] = [];
+    for (const request of requests) if ("id" in request) addressed.push(request);
+    if (addressed.length > 1) this.#service.prefetch(addressed);
+  }
+
+  /**
+   * Handles the request now, or once this node knows its session, or replies once peers have
+   * confirmed the write. A later reply is written through the caller, which sends it.
+   */
+  handle(request: ServiceRequest, caller: Caller): void {
+    if (this.#verbs !== undefined && !this.#verbs.has(request.verb)) {
+      this.refuse(request.requestId, "verbForbidden");
+      return;
+    }
+    if (!("id" in request) || this.#knows(request)) this.#handle(request, caller);
+    else this.#fetchThenHandle(request, caller);
+  }
+
+  #fetchThenHandle(request: GetRequest | WriteRequest, caller: Caller): void {
+    const write = request.verb === Verb.get ? request.atLeast : undefined;
+    const ids = request.verb === Verb.rotate ? [request.id, request.newId] : [request.id];
+    fetchThenRun(this.#service, caller.connection, ids, write, (isKnown) => {
+      if (isKnown) this.#handle(request, caller);
+      else this.refuse(request.requestId, write === undefined ? "stillJoining" : "writeNotHere");
+    });
+  }
+
+  /** Whether the request can be answered without asking peers. */
+  #knows(request: GetRequest | WriteRequest): boolean {
+    const service = this.#service;
+    if (request.verb === Verb.get) return service.knows(request.id, request.atLeast);
+    if (request.verb === Verb.create && service.mayCreate(request.id)) return true;
+    return (
+      service.knows(request.id) && (request.verb !== Verb.rotate || service.knows(request.newId))
+    );
+  }
+
+  #handle(request: ServiceRequest, caller: Caller): void {
+    const { requestId } = request;
+    const service = this.#service;
+    const writer = this.#writer;
+    switch (request.verb) {
+      case Verb.get:
+        this.#get(request, caller);
+        break;
+      case Verb.create:
+        this.#wrote(
+          request,
+          service.create(request.id, request.attributes, request.lifetime),
+          caller,
+        );
+        break;
+      case Verb.set:
+        this.#wrote(request, service.set(request.id, request.attributes, request.lifetime), caller);
+        break;
+      case Verb.patch:
+        this.#wrote(
+          request,
+          service.patch(request.id, request.set, request.unset, request.ifStamp),
+          caller,
+        );
+        break;
+      case Verb.touch:
+        this.#wrote(request, service.touch(request.id, request.idleMs), caller);
+        break;
+      case Verb.destroy:
+        this.#wrote(request, service.destroy(request.id), caller);
+        break;
+      case Verb.rotate:
+        this.#wrote(request, service.rotate(request.id, request.newId), caller);
+        break;
+      case Verb.list:
+        if (this.#knowsAll(requestId)) {
+          encodeListReply(writer, requestId, service.list(request.query));
+        }
+        break;
+      case Verb.count:
+        if (this.#knowsAll(requestId)) encodeCountReply(writer, requestId, service.count());
+        break;
+      case Verb.destroyAll:
+        if (this.#knowsAll(requestId)) {
+          this.#destroyAll(request, caller.connection, noneDestroyed);
+        }
+        break;
+      case Verb.watch:
+      case Verb.unwatch:
+      case Verb.track:
+        this.#feed(request, caller.subscription);
+        break;
+      case Verb.why:
+        caller.connection.defer();
+        service.why(request.about, (story) => {
+          caller.connection.reply(() => encodeReportReply(writer, requestId, story));
+        });
+        break;
+      case Verb.stats:
+        encodeReportReply(writer, requestId, service.stats());
+        break;
+      case Verb.reloadKeys:
+        this.#reloadKeys(requestId);
+        break;
+      case Verb.exportState:
+      case Verb.importState:
+        if (this.#knowsAll(requestId)) this.#moveState(request);
+        break;
+      case Verb.ping:
+        encodeNilReply(writer, requestId);
+        break;
+      default:
+        unreachable(request);
+    }
+  }
+
+  /** Tells the client who this is, and which version of the protocol both are to speak. */
+  greet(requestId: number, protocol: number): void {
+    const { version, node, cluster, state } = this.#service.hello();
+    const report = { protocol, version, node, cluster, state, pid: process.pid };
+    encodeReportReply(this.#writer, requestId, report);
+  }
+
+  /** `detail`: a text in place of the reason's usual sentence. */
+  refuse(requestId: number, reason: RefusalReason, detail?: string): void {
+    this.#counters.refusals[reason] += 1;
+    encodeRefusal(this.#writer, requestId, reason, detail);
+  }
+
+  #reloadKeys(requestId: number): void {
+    const outcome = this.#service.reloadKeys();
+    if (typeof outcome === "string") this.refuse(requestId, "keysRefused", outcome);
+    else encodeReportReply(this.#writer, requestId, { ...outcome });
+  }
+
+  #moveState(request: ExportRequest | ImportRequest): void {
+    const { requestId, job } = request;
+    if (request.verb === Verb.exportState) {
+      const piece = this.#service.exportState(job);
+      if (typeof piece === "string") this.refuse(requestId, "stateRefused", piece);
+      else encodeExportReply(this.#writer, requestId, piece);
+      return;
+    }
+    const bytes = Buffer.from(request.bytes, "latin1");
+    const report = this.#service.importState(job, request.evenOld, bytes);
+    if (typeof report === "string") this.refuse(requestId, "stateRefused", report);
+    else encodeReportReply(this.#writer, requestId, { ...report });
+  }
+
+  #get({ requestId, id }: GetRequest, { subscription }: Caller): void {
+    const view = this.#service.read(id);
+    encodeGetReply(this.#writer, requestId, view);
+    if (view !== undefined) subscription.read(id);
+  }
+
+  /** A joining node does not know all sessions yet, and must not present a part as all. */
+  #knowsAll(requestId: number): boolean {
+    const knows = this.#service.knowsAll();
+    if (!knows) this.refuse(requestId, "stillJoining");
+    return knows;
+  }
+
+  /**
+   * Ends the sessions of an owner in parts, so that no other client waits however many there are.
+   * It ends all of them, even if the client has gone.
+   */
+  #destroyAll(request: DestroyAllRequest, connection: Connection, before: AllDestroyed): void {
+    const { requestId, owner, except } = request;
+    const outcome = this.#service.destroyAll(owner, except);
+    const sum = {
+      count: before.count + outcome.count,
+      stamp: outcome.stamp ?? before.stamp,
+      complete: outcome.complete,
+    };
+    const isFirst = before === noneDestroyed;
+    const write = () => encodeDestroyAllReply(this.#writer, requestId, sum);
+    if (outcome.more) {
+      if (isFirst) connection.defer();
+      setImmediate(() => this.#destroyAll(request, connection, sum));
+    } else if (isFirst) write();
+    else connection.reply(write);
+  }
+
+  #feed(request: FeedRequest, subscription: Subscription): void {
+    const { requestId } = request;
+    if (request.verb === Verb.unwatch) {
+      encodeUnwatchReply(this.#writer, requestId, subscription.unwatch(request.watch));
+      return;
+    }
+    if (request.verb === Verb.track) subscription.setTracking(requestId, request.countMax);
+    else if (!subscription.watch(requestId, request.prefix)) {
+      this.refuse(requestId, "watchInvalid");
+      return;
+    }
+    encodeNilReply(this.#writer, requestId);
+  }
+
+  #wrote(request: WriteRequest, outcome: WriteOutcome, caller: Caller): void {
+    const { requestId, ack } = request;
+    if (outcome.refusal !== undefined) this.refuse(requestId, reasonOf[outcome.refusal]);
+    else if (ack === undefined) encodeWriteReply(this.#writer, requestId, outcome);
+    else if (outcome.stamp === undefined) encodeWriteReply(this.#writer, requestId, outcome, 0);
+    else this.#confirm(request, ack, outcome, caller);
+  }
+
+  #confirm(request: WriteRequest, ack: AckRequest, outcome: WriteOutcome, caller: Caller): void {
+    const { requestId } = request;
+    const id = request.verb === Verb.rotate ? request.newId : request.id;
+    const waits = this.#service.confirm(id, ack, (peers) => {
+      caller.connection.reply(() => encodeWriteReply(this.#writer, requestId, outcome, peers));
+    });
+    if (waits) caller.connection.defer();
+    else this.refuse(requestId, "acksTooMany");
+  }
+}

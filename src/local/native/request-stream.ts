@@ -1,0 +1,81 @@
+import { limits } from "../../protocol/limits.ts";
+import { FrameSplitter } from "../protocol/framing.ts";
+import { MsgpackReader } from "../protocol/msgpack-reader.ts";
+import { decodeRequest } from "../protocol/request-decoder.ts";
+import type { BadRequest, Request } from "../protocol/requests.ts";
+
+type Requests = readonly (Request | BadRequest)[];
+
+const none: Requests = [];
+
+/**
+ * The requests of one client, in their order. Several are decoded before the first of them is
+ * served, so that their sessions can be looked up together. As with `FrameSplitter` the caller
+ * pulls: it calls `feed` with a chunk, then `next`. A caller that stops in between can go on later
+ * from there.
+ */
+export class RequestStream {
+  readonly #decoded: (requests: Requests) => void;
+  readonly #splitter = new FrameSplitter(limits.localFrameBytesMax);
+  readonly #reader = new MsgpackReader();
+  #ahead = none;
+  #taken = 0;
+
+  /** `decoded` is called with the requests that come next, if there are several. */
+  constructor(decoded: (requests: Requests) => void) {
+    this.#decoded = decoded;
+  }
+
+  /** Bytes that were fed and have not been decoded yet. */
+  get unread(): number {
+    return this.#splitter.unread;
+  }
+
+  /** Bytes held in memory of an incomplete request. */
+  get heldBytes(): number {
+    return this.#splitter.heldBytes;
+  }
+
+  /** Whether a frame above the limit was announced, and all requests before it were taken. */
+  get oversize(): boolean {
+    return this.#splitter.oversize && this.#taken === this.#ahead.length;
+  }
+
+  /** The chunk is read in place and must not change until `next` has returned undefined. */
+  feed(chunk: Buffer): void {
+    this.#splitter.feed(chunk);
+  }
+
+  /**
+   * Undefined: there is no whole request yet, or the stream is `oversize`. At most `countMax`
+   * requests are decoded ahead, this one included: as many as the caller is going to take.
+   */
+  next(countMax: number): Request | BadRequest | undefined {
+    if (this.#taken < this.#ahead.length) return this.#ahead[this.#taken++];
+    this.#ahead = none;
+    this.#taken = 0;
+    const first = this.#decodeOne();
+    if (first === undefined || this.#splitter.unread === 0) return first;
+    return this.#decodeBehind(first, Math.min(countMax, limits.localRequestsAheadMax));
+  }
+
+  #decodeBehind(first: Request | BadRequest, countMax: number): Request | BadRequest {
+    const ahead = [first];
+    while (ahead.length < countMax) {
+      const request = this.#decodeOne();
+      if (request === undefined) break;
+      ahead.push(request);
+    }
+    this.#ahead = ahead;
+    this.#taken = 1;
+    if (ahead.length > 1) this.#decoded(ahead);
+    return first;
+  }
+
+  #decodeOne(): Request | BadRequest | undefined {
+    const splitter = this.#splitter;
+    if (!splitter.next()) return undefined;
+    this.#reader.reset(splitter.buffer, splitter.start, splitter.end);
+    return decodeRequest(this.#reader);
+  }
+}

@@ -1,0 +1,72 @@
+import { limits } from "../../protocol/limits.ts";
+import type { Verb } from "../protocol/messages.ts";
+import { MsgpackWriter } from "../protocol/msgpack-writer.ts";
+import { localVersions, type Versions } from "../protocol/versions.ts";
+import type { SessionService } from "../service.ts";
+import type { Connection, Protocol } from "../socket/connection.ts";
+import { type SocketOptions, SocketServer } from "../socket/socket-server.ts";
+import { ChangeFeed } from "./change-feed.ts";
+import { type NativeContext, NativeProtocol } from "./native-protocol.ts";
+import { RequestHandler } from "./request-handler.ts";
+import { createServerCounters, type ServerCounters } from "./server-counters.ts";
+
+export interface ServerOptions extends Omit<SocketOptions, "directClientsMax"> {
+  readonly service: SessionService;
+  /** The only verbs that are served; by default all. */
+  readonly verbs?: ReadonlySet<Verb>;
+  /** The counters of another server to go on with; by default it has its own. */
+  readonly counters?: ServerCounters;
+  /** The versions that it speaks. A test may pretend another. */
+  readonly versions?: Versions;
+  /** How many sessions in the near caches of clients are tracked at most. */
+  readonly trackedMax?: number | undefined;
+  readonly helloMsMax?: number;
+  readonly shortStayMsMax?: number;
+}
+
+/** The server for this package's client library. */
+export class LocalServer extends SocketServer<ServerCounters> {
+  readonly #context: NativeContext;
+
+  constructor(options: ServerOptions) {
+    const { service, counters = createServerCounters() } = options;
+    const writer = new MsgpackWriter();
+    super(options, counters, writer);
+    this.#context = {
+      writer,
+      counters,
+      feed: new ChangeFeed(
+        (observer) => service.observe(observer),
+        counters,
+        options.trackedMax,
+        (events) => this.connections.grew(events * limits.localEventBytes),
+      ),
+      handler: new RequestHandler(service, writer, counters, options.verbs),
+      versions: options.versions ?? localVersions,
+      helloMsMax: options.helloMsMax ?? limits.localHelloMsMax,
+      shortStayMsMax: options.shortStayMsMax ?? limits.localShortStayMsMax,
+    };
+  }
+
+  protected speak(connection: Connection): Protocol {
+    return new NativeProtocol(connection, this.#context, this.isCrowded);
+  }
+
+  get isCrowded(): boolean {
+    return this.connections.isNearlyFull;
+  }
+
+  /** The number of sessions in the near caches of clients. */
+  get tracked(): number {
+    return this.#context.feed.tracked;
+  }
+
+  /** The number of connections that watch. */
+  get watching(): number {
+    return this.#context.feed.watching;
+  }
+}
+
+export function startServer(options: ServerOptions): Promise<LocalServer> {
+  return new LocalServer(options).listen();
+}

@@ -1,0 +1,134 @@
+import type { Value } from "../../session/record.ts";
+
+/** Native methods of Buffer that its type declarations leave out; half the cost of `toString`. */
+interface NativeBuffer extends Buffer {
+  latin1Write(text: string, offset: number, length: number): number;
+  utf8Write(text: string, offset: number, length: number): number;
+}
+
+/** The part of a socket that sending needs. */
+interface Sink {
+  readonly writableLength: number;
+  readonly writableCorked: number;
+  write(bytes: Buffer): unknown;
+}
+
+/** Memory that grows on demand. What is written gathers there until the owner sends it at once. */
+export class OutputBuffer {
+  readonly #bytesInitial: number;
+  protected buffer: NativeBuffer;
+  /** Where the next byte goes. */
+  protected end = 0;
+  /** What lies before was taken, and is sent later. */
+  #start = 0;
+  /** A socket still needs the memory of what was taken. */
+  #isKept = false;
+
+  constructor(bytesInitial = 65_536) {
+    this.#bytesInitial = bytesInitial;
+    this.buffer = Buffer.allocUnsafe(bytesInitial) as NativeBuffer;
+  }
+
+  get position(): number {
+    return this.end - this.#start;
+  }
+
+  /** Takes back everything written since this position. */
+  truncate(position: number): void {
+    this.end = this.#start + position;
+  }
+
+  /** The bytes written so far, in place. Call `renew` or `clear` before you write more. */
+  written(): Buffer {
+    return this.buffer.subarray(this.#start, this.end);
+  }
+
+  /**
+   * Sends what was written. If the socket does not pass the memory on at once, it keeps that. But a
+   * little data is copied if something waits already: otherwise each small frame for a slow reader,
+   * or for a corked socket, would keep this whole memory.
+   */
+  sendTo(socket: Sink): void {
+    if (this.#pass(this.written(), socket)) this.renew();
+    else this.clear();
+  }
+
+  /** Takes what was written so far, to be given to `sendTaken`. */
+  take(): Buffer {
+    const taken = this.written();
+    this.#start = this.end;
+    return taken;
+  }
+
+  sendTaken(taken: Buffer, socket: Sink): void {
+    if (this.#pass(taken, socket)) this.#isKept = true;
+  }
+
+  /** All that was taken was sent, and nothing was written since. */
+  reuse(): void {
+    this.#start = 0;
+    if (this.#isKept) this.renew();
+    else this.clear();
+  }
+
+  /** The memory was sent and can be used again. */
+  clear(): void {
+    // One large reply must not keep its memory for good.
+    if (this.buffer.length > 16 * this.#bytesInitial) this.renew();
+    this.end = this.#start;
+  }
+
+  /** The memory is still being sent, so new memory takes its place. */
+  renew(): void {
+    this.buffer = Buffer.allocUnsafe(this.#bytesInitial) as NativeBuffer;
+    this.end = 0;
+    this.#start = 0;
+    this.#isKept = false;
+  }
+
+  /** Appends a value as it is, one byte a character. */
+  protected latin1(value: Value): void {
+    const bytes = value.length;
+    this.reserve(bytes);
+    // Below this length a loop is faster than a native call.
+    if (bytes < 24) {
+      for (let index = 0; index < bytes; index++) {
+        this.buffer[this.end + index] = value.charCodeAt(index);
+      }
+    } else this.buffer.latin1Write(value, this.end, bytes);
+    this.end += bytes;
+  }
+
+  /** Appends bytes that lie elsewhere. */
+  protected copy(source: Uint8Array, start: number, bytes: number): void {
+    this.reserve(bytes);
+    // Below this length a loop is faster than a native call.
+    if (bytes < 48) {
+      for (let index = 0; index < bytes; index++) {
+        this.buffer[this.end + index] = source[start + index] as number;
+      }
+    } else {
+      // Buffer's own `subarray` takes as long as the copy.
+      this.buffer.set(new Uint8Array(source.buffer, source.byteOffset + start, bytes), this.end);
+    }
+    this.end += bytes;
+  }
+
+  protected reserve(bytes: number): void {
+    const needed = this.end + bytes;
+    if (needed <= this.buffer.length) return;
+    const grown = Buffer.allocUnsafe(Math.max(needed, 2 * this.buffer.length)) as NativeBuffer;
+    this.buffer.copy(grown, 0, this.#start, this.end);
+    this.buffer = grown;
+    this.end = this.position;
+    this.#start = 0;
+  }
+
+  /** Returns whether the socket still needs the memory. */
+  #pass(bytes: Buffer, socket: Sink): boolean {
+    const isLittle = bytes.length * 8 < this.buffer.length;
+    const isCopied = isLittle && (socket.writableLength > 0 || socket.writableCorked > 0);
+    socket.write(isCopied ? Buffer.from(bytes) : bytes);
+    return !isCopied && socket.writableLength > 0;
+  }
+}

@@ -1,0 +1,352 @@
+import { isUtf8 } from "node:buffer";
+import type {
+  DestroyedAll,
+  ListPage,
+  PackedView,
+  WriteOutcome,
+} from "../../core/commands/commands.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Stamp } from "../../session/stamp.ts";
+import { frameHeaderBytes } from "./framing.ts";
+import { type RefusalReason, refusals, Status } from "./messages.ts";
+import type { MsgpackReader } from "./msgpack-reader.ts";
+import type { MsgpackWriter } from "./msgpack-writer.ts";
+
+/** The start of a reply. The rest depends on the request that it answers. */
+export interface ReplyHead {
+  readonly requestId: number;
+  /** Whether this is no reply, but an event of a watch. */
+  readonly isEvent: boolean;
+  /** Undefined: the request was done, and its result follows. */
+  readonly error: { readonly code: string; readonly message: string } | undefined;
+}
+
+export interface WriteReply {
+  readonly applied: boolean;
+  /** The stamp of the write; zero: nothing was written. */
+  readonly stamp: Stamp;
+  /** How many peers have applied the write; undefined: the request did not ask for that. */
+  readonly confirmations: number | undefined;
+}
+
+export interface SessionReply {
+  readonly stamp: Stamp;
+  /** Milliseconds since 1970; 0: never. */
+  readonly expiresAtMs: number;
+  readonly owner: string | undefined;
+}
+
+export type AllDestroyed = Omit<DestroyedAll, "more">;
+
+/**
+ * Encodes the reply that matters most for speed: it makes no object and no string, but copies the
+ * attributes from the store to where the kernel will read them.
+ */
+export function encodeGetReply(
+  writer: MsgpackWriter,
+  requestId: number,
+  view: PackedView | undefined,
+): void {
+  const body = begin(writer, requestId);
+  if (view === undefined) {
+    writer.nil();
+    writer.endFrame(body);
+    return;
+  }
+  const { record, expiresAtMs } = view;
+  const { bytes, count } = record;
+  let shown = 0;
+  let ownerAt = 0;
+  let ownerBytes = -1;
+  for (let left = count; left > 0; left--) {
+    record.next();
+    if (bytes[record.nameAt] === 0) {
+      ownerAt = record.valueAt;
+      ownerBytes = record.valueBytes;
+    } else if (record.valueBytes >= 0) shown += 1;
+  }
+  writer.arrayHeader(5);
+  writer.number(record.newestTime);
+  writer.number(record.newestTag);
+  writer.number(expiresAtMs);
+  // A peer may have written an owner that no client could read.
+  if (isText(bytes, ownerAt, ownerBytes)) writer.copyText(bytes, ownerAt, ownerBytes);
+  else writer.nil();
+  writer.mapHeader(shown);
+  record.rewind();
+  for (let left = count; left > 0; left--) {
+    record.next();
+    const nameBytes = bytes[record.nameAt] as number;
+    if (nameBytes === 0 || record.valueBytes < 0) continue;
+    writer.copyText(bytes, record.nameAt + 1, nameBytes);
+    writer.copyValue(bytes, record.valueAt, record.valueBytes);
+  }
+  endFrame(writer, requestId, body);
+}
+
+/** Whether there is a value that is a text, and can be an owner. */
+function isText(bytes: Uint8Array, at: number, length: number): boolean {
+  if (length < 0 || length > limits.ownerBytesMax) return false;
+  return isUtf8(bytes.subarray(at, at + length));
+}
+
+/**
+ * Ends a frame. The merged attributes of several writers may be larger than any of them could
+ * write.
+ */
+function endFrame(writer: MsgpackWriter, requestId: number, body: number): void {
+  if (writer.position - body <= limits.localFrameBytesMax) {
+    writer.endFrame(body);
+    return;
+  }
+  writer.truncate(body - frameHeaderBytes);
+  encodeRefusal(writer, requestId, "replyTooLarge");
+}
+
+export function encodeWriteReply(
+  writer: MsgpackWriter,
+  requestId: number,
+  outcome: WriteOutcome,
+  confirmations?: number,
+): void {
+  const body = begin(writer, requestId);
+  writer.arrayHeader(confirmations === undefined ? 3 : 4);
+  writer.boolean(outcome.applied);
+  writer.number(outcome.stamp?.time ?? 0);
+  writer.number(outcome.stamp?.tag ?? 0);
+  if (confirmations !== undefined) writer.number(confirmations);
+  writer.endFrame(body);
+}
+
+export function encodeDestroyAllReply(
+  writer: MsgpackWriter,
+  requestId: number,
+  { count, stamp, complete }: AllDestroyed,
+): void {
+  const body = begin(writer, requestId);
+  writer.arrayHeader(4);
+  writer.number(count);
+  writer.number(stamp?.time ?? 0);
+  writer.number(stamp?.tag ?? 0);
+  writer.boolean(complete);
+  writer.endFrame(body);
+}
+
+export function encodeListReply(writer: MsgpackWriter, requestId: number, page: ListPage): void {
+  const body = begin(writer, requestId);
+  writer.arrayHeader(2);
+  writer.arrayHeader(page.sessions.length);
+  for (const session of page.sessions) {
+    writer.arrayHeader(2);
+    writer.text(session.id);
+    writer.number(session.expiresAtMs);
+  }
+  writer.text(page.cursor);
+  writer.endFrame(body);
+}
+
+export function encodeCountReply(writer: MsgpackWriter, requestId: number, count: number): void {
+  const body = begin(writer, requestId);
+  writer.number(count);
+  writer.endFrame(body);
+}
+
+/** Encodes whether there was a watch to end. */
+export function encodeUnwatchReply(
+  writer: MsgpackWriter,
+  requestId: number,
+  existed: boolean,
+): void {
+  const body = begin(writer, requestId);
+  writer.boolean(existed);
+  writer.endFrame(body);
+}
+
+export function encodeExportReply(
+  writer: MsgpackWriter,
+  requestId: number,
+  { job, records, recordsInAll, bytes }: StatePiece,
+): void {
+  const body = begin(writer, requestId);
+  writer.arrayHeader(4);
+  for (const number of [job, records, recordsInAll]) writer.number(number);
+  writer.bytes(bytes);
+  writer.endFrame(body);
+}
+
+/** Encodes the reply to a request that was done and has no result. */
+export function encodeNilReply(writer: MsgpackWriter, requestId: number): void {
+  const body = begin(writer, requestId);
+  writer.nil();
+  writer.endFrame(body);
+}
+
+/**
+ * Encodes the reply to hello, stats and reloadKeys: a map in a `bin`, so that it can grow freely.
+ */
+export function encodeReportReply(
+  writer: MsgpackWriter,
+  requestId: number,
+  report: Readonly<Record<string, unknown>>,
+): void {
+  const frame = begin(writer, requestId);
+  writer.nested(() => writeReport(writer, report, 0));
+  endFrame(writer, requestId, frame);
+}
+
+export function encodeRefusal(
+  writer: MsgpackWriter,
+  requestId: number,
+  reason: RefusalReason,
+  detail?: string,
+): void {
+  const [code, sentence] = refusals[reason];
+  const body = writer.beginFrame();
+  writer.arrayHeader(4);
+  writer.number(requestId);
+  writer.number(Status.refused);
+  writer.text(code);
+  writer.text(detail ?? sentence);
+  writer.endFrame(body);
+}
+
+/**
+ * Decodes the start of a reply; undefined: these bytes are no reply. If it has no error, read the
+ * result next.
+ */
+export function decodeReplyHead(reader: MsgpackReader): ReplyHead | undefined {
+  const count = reader.arrayHeader();
+  const requestId = reader.number();
+  const status = reader.number();
+  if (reader.failed) return undefined;
+  const isEvent = status === Status.event;
+  if ((status === Status.done || isEvent) && count === 3) {
+    return { requestId, isEvent, error: undefined };
+  }
+  if (status !== Status.refused || count !== 4) return undefined;
+  const error = { code: reader.text(), message: reader.text() };
+  return reader.finished ? { requestId, isEvent, error } : undefined;
+}
+
+/**
+ * Decodes a session; undefined: there is none. The bytes of each attribute lie in the buffer from
+ * start to end, during the call. A view of each would cost as much as unpacking it.
+ */
+export function decodeGetReply(
+  reader: MsgpackReader,
+  attribute: (name: string, buffer: Buffer, start: number, end: number) => void,
+): SessionReply | undefined {
+  if (reader.nil()) return undefined;
+  if (reader.arrayHeader() !== 5) return malformed(reader);
+  const stamp = { time: reader.number(), tag: reader.number() };
+  const expiresAtMs = reader.number();
+  const owner = reader.nil() ? undefined : reader.text();
+  const count = reader.mapHeader();
+  for (let index = 0; index < count && !reader.failed; index++) {
+    const name = reader.name();
+    const start = reader.skipBytes();
+    if (!reader.failed) attribute(name, reader.buffer, start, reader.position);
+  }
+  return { stamp, expiresAtMs, owner };
+}
+
+export function decodeWriteReply(reader: MsgpackReader): WriteReply {
+  const count = reader.arrayHeader();
+  if (count !== 3 && count !== 4) malformed(reader);
+  const applied = reader.boolean();
+  const stamp = { time: reader.number(), tag: reader.number() };
+  return { applied, stamp, confirmations: count === 4 ? reader.number() : undefined };
+}
+
+export function decodeDestroyAllReply(reader: MsgpackReader): AllDestroyed {
+  if (reader.arrayHeader() !== 4) malformed(reader);
+  const count = reader.number();
+  const stamp = { time: reader.number(), tag: reader.number() };
+  const complete = reader.boolean();
+  return { count, stamp: stamp.time === 0 ? undefined : stamp, complete };
+}
+
+export function decodeListReply(reader: MsgpackReader): ListPage {
+  if (reader.arrayHeader() !== 2) malformed(reader);
+  const sessions: { id: string; expiresAtMs: number }[] = [];
+  const count = reader.arrayHeader();
+  for (let index = 0; index < count && !reader.failed; index++) {
+    if (reader.arrayHeader() !== 2) malformed(reader);
+    sessions.push({ id: reader.text(), expiresAtMs: reader.number() });
+  }
+  return { sessions, cursor: reader.text() };
+}
+
+/** The bytes are a view that is valid during the call. */
+export function decodeExportReply(reader: MsgpackReader): StatePiece {
+  if (reader.arrayHeader() !== 4) malformed(reader);
+  const [job, records, recordsInAll] = [reader.number(), reader.number(), reader.number()];
+  return { job, records, recordsInAll, bytes: reader.bytes() };
+}
+
+export function decodeCountReply(reader: MsgpackReader): number {
+  return reader.number();
+}
+
+export function decodeUnwatchReply(reader: MsgpackReader): boolean {
+  return reader.boolean();
+}
+
+export function decodeNilReply(reader: MsgpackReader): void {
+  if (!reader.nil()) malformed(reader);
+}
+
+/** The packed map, as a view that is valid during the call. */
+export function decodeReportReply(reader: MsgpackReader): Buffer {
+  return reader.bytes();
+}
+
+const { reportDepthMax } = limits;
+
+function writeReport(writer: MsgpackWriter, value: unknown, depth: number): void {
+  if (typeof value === "string") writer.text(value);
+  else if (typeof value === "number") writer.number(value);
+  else if (typeof value === "bigint") writer.number(Number(value));
+  else if (typeof value === "boolean") writer.boolean(value);
+  else if (typeof value !== "object" || value === null || depth > reportDepthMax) writer.nil();
+  else if (Array.isArray(value)) {
+    writer.arrayHeader(value.length);
+    for (const item of value) writeReport(writer, item, depth + 1);
+  } else {
+    const entries = Object.entries(value);
+    writer.mapHeader(entries.length);
+    for (const [key, item] of entries) {
+      writer.text(key);
+      writeReport(writer, item, depth + 1);
+    }
+  }
+}
+
+function malformed(reader: MsgpackReader): undefined {
+  reader.fail();
+  return undefined;
+}
+
+function begin(writer: MsgpackWriter, requestId: number): number {
+  return beginReply(writer, requestId, Status.done);
+}
+
+/**
+ * Writes the start of a reply that is no refusal. Returns where the body starts, for `endFrame`.
+ */
+export function beginReply(writer: MsgpackWriter, requestId: number, status: number): number {
+  const body = writer.beginFrame();
+  writer.arrayHeader(3);
+  writer.number(requestId);
+  writer.number(status);
+  return body;
+}
+
+export interface StatePiece {
+  readonly job: number;
+  /** The records in it, and those that this node has in all. */
+  readonly records: number;
+  readonly recordsInAll: number;
+  /** None: that was all. */
+  readonly bytes: Uint8Array;
+}

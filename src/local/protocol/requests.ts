@@ -1,0 +1,138 @@
+import type { AckRequest, Lifetime, ListQuery, NamedValue } from "../../core/commands/commands.ts";
+import type { Value } from "../../session/record.ts";
+import type { Stamp } from "../../session/stamp.ts";
+import type { RefusalReason, Verb } from "./messages.ts";
+import type { Versions } from "./versions.ts";
+
+export interface HelloRequest {
+  readonly requestId: number;
+  readonly verb: typeof Verb.hello;
+  /** The versions that the client speaks. */
+  readonly versions: Versions;
+}
+
+/** A request about one session. */
+export interface Addressed {
+  readonly requestId: number;
+  readonly id: string;
+}
+
+interface Write extends Addressed {
+  /** The reply waits until peers have applied the write. */
+  readonly ack: AckRequest | undefined;
+}
+
+export interface GetRequest extends Addressed {
+  readonly verb: typeof Verb.get;
+  /** The reply waits until the state here includes this write. */
+  readonly atLeast: Stamp | undefined;
+}
+
+export interface DestroyRequest extends Write {
+  readonly verb: typeof Verb.destroy;
+}
+
+export interface RotateRequest extends Write {
+  readonly verb: typeof Verb.rotate;
+  readonly newId: string;
+}
+
+export interface StoreRequest extends Write {
+  readonly verb: typeof Verb.create | typeof Verb.set;
+  readonly attributes: readonly NamedValue[];
+  readonly lifetime: Lifetime;
+}
+
+export interface PatchRequest extends Write {
+  readonly verb: typeof Verb.patch;
+  readonly set: readonly NamedValue[];
+  readonly unset: readonly string[];
+  /** The write is done only if this is the session's latest write. */
+  readonly ifStamp: Stamp | undefined;
+}
+
+export interface TouchRequest extends Write {
+  readonly verb: typeof Verb.touch;
+  readonly idleMs: number | undefined;
+}
+
+export interface ListRequest {
+  readonly requestId: number;
+  readonly verb: typeof Verb.list;
+  readonly query: ListQuery;
+}
+
+export interface DestroyAllRequest {
+  readonly requestId: number;
+  readonly verb: typeof Verb.destroyAll;
+  readonly owner: Value;
+  readonly except: string | undefined;
+}
+
+/** Not an `Addressed`: a session that is not here must not be fetched to answer it. */
+export interface WhyRequest {
+  readonly requestId: number;
+  readonly verb: typeof Verb.why;
+  readonly about: string;
+}
+
+/** Asks for the next piece of a file with all sessions. `job` 0: the first. */
+export interface ExportRequest {
+  readonly requestId: number;
+  readonly verb: typeof Verb.exportState;
+  readonly job: number;
+}
+
+/** Has the sidecar merge the next piece of such a file. `job` 0: the first; no bytes: the end. */
+export interface ImportRequest {
+  readonly requestId: number;
+  readonly verb: typeof Verb.importState;
+  readonly job: number;
+  /** Takes it even if it is so old that nobody remembers who has logged out since. */
+  readonly evenOld: boolean;
+  readonly bytes: Value;
+}
+
+/** Requests that change what a connection is told of. */
+export type FeedRequest =
+  | { readonly requestId: number; readonly verb: typeof Verb.watch; readonly prefix: string }
+  | { readonly requestId: number; readonly verb: typeof Verb.unwatch; readonly watch: number }
+  | { readonly requestId: number; readonly verb: typeof Verb.track; readonly countMax: number };
+
+/** The verbs without arguments. */
+export type PlainVerb =
+  | typeof Verb.count
+  | typeof Verb.stats
+  | typeof Verb.ping
+  | typeof Verb.reloadKeys;
+
+export type WriteRequest =
+  | StoreRequest
+  | PatchRequest
+  | TouchRequest
+  | DestroyRequest
+  | RotateRequest;
+
+/** The requests that the service can get once the client has been greeted. */
+export type ServiceRequest =
+  | GetRequest
+  | WriteRequest
+  | ListRequest
+  | DestroyAllRequest
+  | WhyRequest
+  | ExportRequest
+  | ImportRequest
+  | FeedRequest
+  | {
+      readonly requestId: number;
+      readonly verb: PlainVerb;
+    };
+
+export type Request = HelloRequest | ServiceRequest;
+
+/** A frame that is no valid request. `requestId` 0: not even the id could be read. */
+export interface BadRequest {
+  readonly requestId: number;
+  readonly verb: 0;
+  readonly reason: RefusalReason;
+}

@@ -1,0 +1,30 @@
+import type { Stamp } from "../../session/stamp.ts";
+import type { Connection } from "../socket/connection.ts";
+import type { Arguments } from "./arguments.ts";
+import type { Subscriber } from "./channels.ts";
+import type { ReadSet } from "./read-set.ts";
+
+/** Commands that a client sends between MULTI and EXEC. */
+export interface Transaction {
+  readonly queue: Arguments[];
+  bytes: number;
+  /** A command could not be queued, so none of them is to run. */
+  isBroken: boolean;
+}
+
+/** What the server knows of one client. */
+export interface ClientState extends Subscriber {
+  readonly id: number;
+  name: string;
+  isResp3: boolean;
+  transaction: Transaction | undefined;
+  /** The keys that it watches, with their last write when it began; undefined: there was none. */
+  readonly watched: Map<string, Stamp | undefined>;
+  readonly readSet: ReadSet;
+  /** What it is subscribed to. */
+  readonly channels: Set<string>;
+  readonly patterns: Set<string>;
+  readonly connection: Connection;
+  /** Whether a command waits for its sessions, and the next ones with it. */
+  isBlocked: boolean;
+}

@@ -1,0 +1,175 @@
+import { limits } from "../../protocol/limits.ts";
+import { fetchThenRun } from "../fetch-then-run.ts";
+import type { SessionService } from "../service.ts";
+import type { Arguments } from "./arguments.ts";
+import type { Channels } from "./channels.ts";
+import type { ClientState, Transaction } from "./client-state.ts";
+import { type Call, type Command, oneKey } from "./command.ts";
+import { findCommand } from "./command-table.ts";
+import { KeyEvents } from "./key-events.ts";
+import { Keyspace } from "./keyspace.ts";
+import type { ReplyWriter } from "./reply-writer.ts";
+import { ScanCursors } from "./scan-cursors.ts";
+
+/** How much of an unknown command an error repeats. */
+const shownBytesMax = 128;
+
+/** Checks commands and runs them, or queues them for a transaction. */
+export class CommandRunner {
+  readonly #service: SessionService;
+  readonly #reply: ReplyWriter;
+  readonly #keyspace: Keyspace;
+  readonly #cursors = new ScanCursors();
+  readonly #channels: Channels;
+  readonly #events: KeyEvents;
+
+  constructor(
+    service: SessionService,
+    reply: ReplyWriter,
+    channels: Channels,
+    counters: { lateWrites: number },
+  ) {
+    this.#service = service;
+    this.#reply = reply;
+    this.#keyspace = new Keyspace(service, counters);
+    this.#channels = channels;
+    this.#events = new KeyEvents(service, channels);
+  }
+
+  /** These commands come next. Looking up their keys together costs less than one by one. */
+  prefetch(commands: readonly Arguments[]): void {
+    this.#service.prefetch(commands);
+  }
+
+  /** Runs a command and writes its reply. If peers are asked first, the client is blocked. */
+  run(args: Arguments, client: ClientState): void {
+    const command = findCommand(args);
+    const { transaction } = client;
+    if (command === undefined || !hasArity(command, args.count)) {
+      this.#refuseUnknown(args, command);
+      if (transaction !== undefined) transaction.isBroken = true;
+      return;
+    }
+    const isSubscriber = client.channels.size + client.patterns.size > 0 && !client.isResp3;
+    if (isSubscriber && command.isForSubscribers !== true) {
+      this.#reply.refuse("subscriberOnly");
+      return;
+    }
+    if (transaction !== undefined && command.isNotQueued !== true) {
+      this.#queue(transaction, args);
+      return;
+    }
+    const keys = this.#keysOf(command, args);
+    if (keys === undefined) return;
+    if (command.name === "exec" && transaction !== undefined) {
+      for (const queued of transaction.queue) {
+        const its = findCommand(queued);
+        if (its !== undefined) keys.push(...(keysOf(its, queued) ?? []));
+      }
+    }
+    if (keys.some(this.#isUnknown)) this.#fetchThenRun(args, keys, client);
+    else this.#run(command, args, keys, client);
+  }
+
+  #fetchThenRun(args: Arguments, keys: readonly string[], client: ClientState): void {
+    client.isBlocked = true;
+    fetchThenRun(this.#service, client.connection, keys, undefined, (isKnown) => {
+      client.isBlocked = false;
+      if (isKnown) this.#runQueued(args, client);
+      else {
+        // Whatever became of EXEC, its client believes that the transaction has ended.
+        client.transaction = undefined;
+        this.#reply.refuse("stillJoining");
+      }
+    });
+  }
+
+  #run(command: Command, args: Arguments, keys: readonly string[], client: ClientState): void {
+    if (command.isAboutAll === true && !this.#service.knowsAll()) {
+      this.#reply.refuse("stillJoining");
+      return;
+    }
+    const call: Call = {
+      args,
+      keys,
+      client,
+      reply: this.#reply,
+      keyspace: this.#keyspace,
+      service: this.#service,
+      cursors: this.#cursors,
+      channels: this.#channels,
+      events: this.#events,
+      runQueued: this.#runQueued,
+    };
+    command.run(call);
+  }
+
+  readonly #runQueued = (args: Arguments, client: ClientState): void => {
+    const command = findCommand(args);
+    const keys = command && this.#keysOf(command, args);
+    if (command !== undefined && keys !== undefined) this.#run(command, args, keys, client);
+  };
+
+  #keysOf(command: Command, args: Arguments): string[] | undefined {
+    const keys = keysOf(command, args);
+    if (keys === undefined) this.#reply.refuse("keyInvalid");
+    return keys;
+  }
+
+  /** Whether this node cannot answer for a key by itself. */
+  readonly #isUnknown = (key: string): boolean => !this.#service.knows(key);
+
+  #queue(transaction: Transaction, args: Arguments): void {
+    const { queue } = transaction;
+    transaction.bytes += args.bytes;
+    if (queue.length >= limits.redisQueueMax || transaction.bytes > limits.redisCommandBytesMax) {
+      transaction.isBroken = true;
+      this.#reply.refuse("queueTooLong");
+      return;
+    }
+    queue.push(args.copy());
+    this.#reply.status("QUEUED");
+  }
+
+  #refuseUnknown(args: Arguments, command: Command | undefined): void {
+    if (command !== undefined) {
+      const text = `ERR wrong number of arguments for '${command.name}' command`;
+      this.#reply.refuse("wrongArguments", text);
+      return;
+    }
+    let shown = "";
+    for (let index = 1; index < args.count && shown.length < shownBytesMax; index++) {
+      shown += `'${args.raw(index).slice(0, shownBytesMax - shown.length)}' `;
+    }
+    const name = args.raw(0).slice(0, shownBytesMax);
+    const text = `ERR unknown command '${name}', with args beginning with: ${shown}`;
+    this.#reply.refuse("unknownCommand", text);
+  }
+}
+
+function hasArity({ arity }: Command, count: number): boolean {
+  return arity < 0 ? count >= -arity : count === arity;
+}
+
+/** The keys that a command names; undefined: one of them can be no session's id. */
+function keysOf({ keys: places }: Command, args: Arguments): string[] | undefined {
+  if (places === oneKey) {
+    const key = keyAt(args, 1);
+    return key === undefined ? undefined : [key];
+  }
+  const keys: string[] = [];
+  if (places === undefined) return keys;
+  const [first, last, step] = places;
+  const end = last < 0 ? args.count + last : Math.min(last, args.count - 1);
+  for (let index = first; index <= end; index += step) {
+    const key = keyAt(args, index);
+    if (key === undefined) return undefined;
+    keys.push(key);
+  }
+  return keys;
+}
+
+function keyAt(args: Arguments, index: number): string | undefined {
+  const bytes = args.bytesOf(index);
+  return bytes === 0 || bytes > limits.sessionIdBytesMax ? undefined : args.text(index);
+}

@@ -1,0 +1,108 @@
+import { limits } from "../../protocol/limits.ts";
+import type { Stamp } from "../../session/stamp.ts";
+import type { Connection, Protocol } from "../socket/connection.ts";
+import type { Connections } from "../socket/connections.ts";
+import type { SocketCounters } from "../socket/socket-counters.ts";
+import type { Channels } from "./channels.ts";
+import type { ClientState, Transaction } from "./client-state.ts";
+import type { CommandRunner } from "./command-runner.ts";
+import { CommandStream } from "./command-stream.ts";
+import { endSubscriptions } from "./commands/connection.ts";
+import { ReadSet } from "./read-set.ts";
+import type { Refusal } from "./refusals.ts";
+import type { ReplyWriter } from "./reply-writer.ts";
+
+/** What all clients of a server share. */
+export interface RedisContext {
+  readonly runner: CommandRunner;
+  readonly channels: Channels;
+  /** Keys that clients were told do not exist; see `ReadSet`. */
+  readonly misses: Set<string>;
+  readonly reply: ReplyWriter;
+  readonly counters: SocketCounters;
+  readonly connections: Connections;
+}
+
+interface Message {
+  readonly pattern: string | undefined;
+  readonly channel: string;
+  readonly text: string;
+}
+
+let lastId = 0;
+
+/** The Redis protocol on one connection. Its commands run strictly one after another. */
+export class RedisProtocol implements Protocol, ClientState {
+  readonly role = "app";
+  readonly id = ++lastId;
+  readonly connection: Connection;
+  readonly input: CommandStream;
+  isBlocked = false;
+  name = "";
+  isResp3 = false;
+  transaction: Transaction | undefined;
+  readonly watched = new Map<string, Stamp | undefined>();
+  readonly readSet: ReadSet;
+  readonly channels = new Set<string>();
+  readonly patterns = new Set<string>();
+  readonly #context: RedisContext;
+  /** Messages of its channels that wait for its turn. */
+  readonly #messages: Message[] = [];
+  #messageBytes = 0;
+
+  constructor(connection: Connection, context: RedisContext) {
+    this.connection = connection;
+    this.#context = context;
+    this.readSet = new ReadSet(context.misses);
+    this.input = new CommandStream((commands) => context.runner.prefetch(commands));
+  }
+
+  get heldBytes(): number {
+    return this.input.heldBytes + this.#messageBytes + (this.transaction?.bytes ?? 0);
+  }
+
+  tell(pattern: string | undefined, channel: string, text: string): void {
+    const bytes = text.length + limits.localEventBytes;
+    this.#messages.push({ pattern, channel, text });
+    this.#messageBytes += bytes;
+    this.#context.connections.grew(bytes);
+    this.connection.wake();
+  }
+
+  writeEvents(): void {
+    const { reply } = this.#context;
+    // The writer is shared, and the replies that follow are for this client, too.
+    reply.isResp3 = this.isResp3;
+    if (this.#messages.length === 0) return;
+    for (const { pattern, channel, text } of this.#messages.splice(0)) {
+      reply.push(pattern === undefined ? 3 : 4);
+      reply.bulk(pattern === undefined ? "message" : "pmessage");
+      if (pattern !== undefined) reply.bulk(pattern);
+      reply.bulk(channel);
+      reply.bulk(text);
+    }
+    this.#messageBytes = 0;
+  }
+
+  runNext(countMax: number): number {
+    if (this.isBlocked) return 0;
+    const args = this.input.next(countMax);
+    if (args === undefined) {
+      const { fault } = this.input;
+      if (fault !== undefined) this.refuse("protocolError", `ERR Protocol error: ${fault}`);
+      return 0;
+    }
+    this.#context.counters.requests += 1;
+    this.#context.runner.run(args, this);
+    return 1 + Math.floor(args.bytes / limits.localBytesPerRequest);
+  }
+
+  refuse(reason: Refusal, text?: string): void {
+    this.#context.reply.refuse(reason, text);
+    this.connection.close(reason);
+  }
+
+  release(): void {
+    endSubscriptions(this, this.#context.channels);
+  }
+}

@@ -1,0 +1,54 @@
+import { limits } from "../../protocol/limits.ts";
+
+/**
+ * Why a command is refused, and what the client is told. Most texts are Redis' own, since clients
+ * look at them.
+ */
+export const refusals = {
+  protocolError: "ERR Protocol error",
+  clientsTooMany: "ERR max number of clients reached",
+  unknownCommand: "ERR unknown command",
+  unknownSubcommand: "ERR unknown subcommand",
+  wrongArguments: "ERR wrong number of arguments",
+  syntax: "ERR syntax error",
+  protocolUnsupported: "NOPROTO unsupported protocol version",
+  notInteger: "ERR value is not an integer or out of range",
+  notFloat: "ERR value is not a valid float",
+  notRange: "ERR min or max is not a float",
+  notTimeout: "ERR invalid expire time",
+  overflow: "ERR increment or decrement would overflow",
+  wrongType: "WRONGTYPE Operation against a key holding the wrong kind of value",
+  noSuchKey: "ERR no such key",
+  noScript: "NOSCRIPT No matching script. Please use EVAL.",
+  scriptUnknown: "ERR this server runs no scripts but those of known session libraries",
+  keyChanged: "ERR another client has changed the key meanwhile",
+  keyInvalid: `ERR a key has to be UTF-8 text of 1 to ${limits.sessionIdBytesMax} bytes`,
+  fieldInvalid: `ERR a field has to be UTF-8 text of 1 to ${limits.attributeNameBytesMax} bytes`,
+  fieldsTooMany: `ERR a key has ${limits.attributesPerSessionMax} fields at most`,
+  membersTooMany: "ERR the set has too many members",
+  memberTooLong: "ERR the member is too long",
+  tooLarge: `ERR a key with its value has ${limits.sessionBytesMax} bytes at most`,
+  cursorUnknown: "ERR this scan is too old; start again with cursor 0",
+  keysTooMany: `ERR there are more than ${limits.redisKeysMax} keys; use SCAN`,
+  stillJoining: "LOADING this node does not have all sessions yet",
+  databaseInvalid: "ERR DB index is out of range",
+  notSupported: "ERR not supported by sessioncast",
+  subscriberOnly: "ERR only subscriptions, PING, QUIT and RESET are allowed in this context",
+  nestedMulti: "ERR MULTI calls can not be nested",
+  watchInMulti: "ERR WATCH inside MULTI is not allowed",
+  withoutMulti: "ERR EXEC without MULTI",
+  transactionAborted: "EXECABORT Transaction discarded because of previous errors.",
+  queueTooLong: "ERR too many commands in MULTI",
+  wrongPassword: "WRONGPASS invalid username-password pair or user is disabled.",
+  noPassword:
+    "ERR AUTH <password> called without any password configured for the default user. " +
+    "Are you sure your configuration is correct?",
+} as const;
+
+export type Refusal = keyof typeof refusals;
+export type RefusalCounters = Record<Refusal, number>;
+
+export function createRefusalCounters(): RefusalCounters {
+  const none = Object.fromEntries(Object.keys(refusals).map((reason) => [reason, 0]));
+  return none as RefusalCounters;
+}

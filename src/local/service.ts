@@ -1,0 +1,128 @@
+import type {
+  AckRequest,
+  DestroyedAll,
+  Lifetime,
+  ListPage,
+  ListQuery,
+  NamedValue,
+  PackedView,
+  SessionView,
+  WriteOutcome,
+} from "../core/commands/commands.ts";
+import type { Observer } from "../core/store/change.ts";
+import type { Value } from "../session/record.ts";
+import type { Stamp } from "../session/stamp.ts";
+import type { StatePiece } from "./protocol/reply-codec.ts";
+
+/**
+ * The commands that the local socket offers. The `daemon` room implements them with the replica. No
+ * call waits for the network.
+ */
+export interface SessionService {
+  hello(): HelloReply;
+  /**
+   * Whether commands on this session can be answered truthfully now, from a state that includes
+   * `write` if that is given. A sidecar that has just started does not know all sessions yet, and a
+   * write on another node may not have arrived. In these cases call `fetch` first.
+   */
+  knows(id: string, write?: Stamp): boolean;
+  /**
+   * Whether a session can be created under this id without asking peers whether they have one. Ids
+   * are random, so a login does not wait for that. It does while this node joins, or if it knows of
+   * such a session.
+   */
+  mayCreate(id: string): boolean;
+  /** Whether requests about all sessions can be answered truthfully now. */
+  knowsAll(): boolean;
+  /** Calls back later. False: nobody could tell. */
+  fetch(id: string, write: Stamp | undefined, done: (known: boolean) => void): void;
+  /**
+   * Call it directly after a write to this session. It calls back later with the number of peers
+   * that have applied the write: as soon as there are as many as asked for, or when the time is
+   * over. False: too many writes wait, and there will be no call.
+   */
+  confirm(id: string, ack: AckRequest, done: (peers: number) => void): boolean;
+  /**
+   * Commands on these sessions follow. This changes nothing, but looking them up together costs
+   * less than one by one.
+   */
+  prefetch(sought: readonly { readonly id: string }[]): void;
+  get(id: string): SessionView | undefined;
+  /** The same as it lies in the store, for replies. It is valid until the next call. */
+  read(id: string): PackedView | undefined;
+  /**
+   * Starts a session. Refused with `exists` while one with this id is alive. A dead one is revived.
+   */
+  create(id: string, attributes: readonly NamedValue[], lifetime: Lifetime): WriteOutcome;
+  /**
+   * Stores a whole session: replaces the attributes of a live one, or starts an unknown one. A
+   * destroyed session stays destroyed (`applied: false`), so a slow request cannot undo a logout.
+   */
+  set(id: string, attributes: readonly NamedValue[], lifetime: Lifetime): WriteOutcome;
+  /**
+   * Changes some attributes of a live session; `applied: false`: there is none. Refused with
+   * `changed` if `ifStamp` is given and is not the stamp that `get` shows.
+   */
+  patch(
+    id: string,
+    set: readonly NamedValue[],
+    unset: readonly string[],
+    ifStamp: Stamp | undefined,
+  ): WriteOutcome;
+  /** Extends a live session; `idleMs` changes how long it may stay unused. */
+  touch(id: string, idleMs: number | undefined): WriteOutcome;
+  destroy(id: string): WriteOutcome;
+  /**
+   * Moves a live session to a new id, and destroys the old one. Refused with `exists` while the new
+   * one is alive; `applied: false`: there is no session with the old id.
+   */
+  rotate(id: string, newId: string): WriteOutcome;
+  /** Ends all sessions of an owner but one. */
+  destroyAll(owner: Value, except: string | undefined): DestroyedAll;
+  /**
+   * Reports changes of sessions, by clients here and by peers, to this observer; undefined: to
+   * nobody.
+   */
+  observe(observer: Observer | undefined): void;
+  list(query: ListQuery): ListPage;
+  count(): number;
+  stats(): Record<string, unknown>;
+  /** Calls back later with what all nodes know of the life of a session. */
+  why(id: string, done: (story: Record<string, unknown>) => void): void;
+  /**
+   * Reads the key file again. A returned text says why it cannot be used and what to do about it;
+   * the keys then stay as they were.
+   */
+  reloadKeys(): KeyNames | string;
+  /**
+   * The next piece of a file with all sessions; see src/disk/FORMAT.md. `job`: as the piece before
+   * had it, or 0 for the first. A text says why there is none.
+   */
+  exportState(job: number): StatePiece | string;
+  /** Merges the next piece of such a file. A text says why it is not taken. */
+  importState(job: number, evenOld: boolean, bytes: Buffer): StateReport | string;
+}
+
+/** What has become of a file so far. */
+export interface StateReport {
+  readonly job: number;
+  readonly records: number;
+  readonly damagedBytes: number;
+  /** Whether the file was written to its end, and all of it was read. */
+  readonly isWhole: boolean;
+}
+
+/** The keys that a node holds, by their fingerprints of eight hex digits. */
+export interface KeyNames {
+  /** The key that seals. */
+  readonly uses: string;
+  /** The other keys, which only open. */
+  readonly opens: readonly string[];
+}
+
+export interface HelloReply {
+  readonly version: string;
+  readonly node: string;
+  readonly cluster: string;
+  readonly state: string;
+}

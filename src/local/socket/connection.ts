@@ -1,0 +1,340 @@
+import type { Socket } from "node:net";
+import { limits } from "../../protocol/limits.ts";
+import type { OutputBuffer } from "../protocol/output-buffer.ts";
+import type { BusyPoll } from "./busy-poll.ts";
+import type { ClientRole, Connections } from "./connections.ts";
+import type { ReplyBurst } from "./reply-burst.ts";
+import type { SocketCounters } from "./socket-counters.ts";
+import { readChunks } from "./socket-reader.ts";
+import type { TurnQueue } from "./turn-queue.ts";
+
+export type LogFields = Readonly<Record<string, string | number>>;
+
+/** Parses and runs the requests of one client, and writes their replies to the shared output. */
+export interface Protocol {
+  readonly input: { readonly unread: number; feed(chunk: Buffer): void };
+  /** The memory of requests and events that wait. */
+  readonly heldBytes: number;
+  readonly role: ClientRole;
+  /** Whether the next request has to wait for a deferred reply. */
+  readonly isBlocked: boolean;
+  /** What the log says of this client when it is dropped. */
+  readonly logFields?: LogFields;
+  /** Writes the events that wait. This comes before every series of replies. */
+  writeEvents(): void;
+  /**
+   * Runs the next request, and may parse up to `countMax` ahead. Returns its cost, where a small
+   * request costs 1, or 0 if no request can run.
+   */
+  runNext(countMax: number): number;
+  refuse(reason: "clientsTooMany"): void;
+  /** The connection is over. */
+  release(): void;
+}
+
+/** What all connections of a server share. */
+export interface ConnectionContext {
+  /** The memory for replies. It is empty whenever no connection is at work. */
+  readonly output: OutputBuffer;
+  readonly counters: SocketCounters;
+  readonly busyPoll: BusyPoll;
+  readonly connections: Connections;
+  readonly turns: TurnQueue;
+  readonly burst: ReplyBurst;
+  /** With more clients than this, all wait for their turn and get their replies in a burst. */
+  readonly directClientsMax: number;
+  readonly requestsPerTurnMax: number;
+  readonly backlogBytesMax: number;
+  readonly backlogMsMax: number;
+  log(event: string, fields: LogFields): void;
+}
+
+/** Writes a deferred reply. `wasHeld`: backpressure has delayed it beyond the time it was due. */
+export type DeferredReply = (wasHeld: boolean) => void;
+
+/**
+ * One client of a local socket, whatever protocol it speaks. The requests of a chunk are served
+ * together, and their replies leave in a few writes, so that the client works on the first while
+ * the others are made. After a share of them the other clients have their turn; see `TurnQueue`.
+ *
+ * Backpressure: if a client does not read, its requests are not run either, even in the middle of a
+ * chunk, since a few bytes can ask for megabytes. If a client closes, everything that it has sent
+ * still runs, since a logout may be among it.
+ */
+export class Connection {
+  readonly #socket: Socket;
+  readonly #context: ConnectionContext;
+  readonly #protocol: Protocol;
+  /** `paused`: the client has to read first. `ended`: no further request runs. */
+  #state: "open" | "paused" | "ended" = "open";
+  #isInputOver = false;
+  #isClosed = false;
+  /** Whether requests wait for their turn. */
+  #isYielding = false;
+  /** Whether the last requests were so costly that the next ones begin by waiting. */
+  #isCostly = false;
+  /** The number of deferred replies that are not due yet, and those that wait for room. */
+  #deferred = 0;
+  readonly #held: DeferredReply[] = [];
+  /** When the client had last read everything, or Infinity if it has now. */
+  behindSinceMs = Number.POSITIVE_INFINITY;
+
+  constructor(socket: Socket, context: ConnectionContext, speak: (on: Connection) => Protocol) {
+    this.#socket = socket;
+    this.#context = context;
+    this.#protocol = speak(this);
+    readChunks(socket, (chunk) => this.#receive(chunk));
+    socket.on("end", () => this.#inputEnded());
+    socket.on("drain", () => this.#drained());
+    socket.on("timeout", () => this.#timedOut());
+    socket.on("error", () => {
+      context.counters.connectionsBroken += 1;
+    });
+    socket.on("close", () => this.#closed());
+    if (context.connections.isFull) this.#protocol.refuse("clientsTooMany");
+  }
+
+  get heldBytes(): number {
+    return this.#unsentBytes + this.#protocol.heldBytes;
+  }
+
+  get role(): ClientRole {
+    return this.#protocol.role;
+  }
+
+  /** Asks for a turn, because events wait. One change may concern many clients. */
+  wake(): void {
+    if (this.#state === "open") this.#context.turns.add(this.#takeTurn);
+  }
+
+  /** Announces one later call of `reply`. The connection is kept until then. */
+  defer(): void {
+    this.#deferred += 1;
+  }
+
+  /** Writes a deferred reply now, or once there is room. Those of one turn leave together. */
+  reply(write: DeferredReply): void {
+    this.#deferred -= 1;
+    this.#reply(write, false);
+    this.wake();
+  }
+
+  /** Sends what was written and closes. `refusal` is the reason for the log, if there is one. */
+  close(refusal?: string): void {
+    this.#flush();
+    this.#end();
+    // Input is still read and dropped. If the socket were closed with unread bytes, the kernel
+    // would reset the connection, and the client might see that instead of the reason.
+    this.#socket.resume();
+    this.#socket.setTimeout(0);
+    setTimeout(() => this.#socket.destroy(), limits.localRefusalLingerMs).unref();
+    // If there are too many clients they come back at once, and `stats` has a warning of that.
+    if (refusal === undefined || refusal === "clientsTooMany") return;
+    this.#context.log("client_refused", { reason: refusal });
+  }
+
+  drop(reason: string): void {
+    const { connections, counters, log } = this.#context;
+    connections.delete(this);
+    counters.clientsDropped += 1;
+    log("client_dropped", { reason, backlogBytes: this.heldBytes, ...this.#protocol.logFields });
+    this.destroy();
+  }
+
+  destroy(): void {
+    this.#socket.destroy();
+    this.#end();
+  }
+
+  /** Sends the replies that a turn has left to the burst. */
+  sendTaken(replies: Buffer): void {
+    if (replies.length > 0 && this.#socket.writable)
+      this.#context.output.sendTaken(replies, this.#socket);
+    this.#sent();
+    this.#continue(this.#isYielding);
+  }
+
+  get #unsentBytes(): number {
+    return this.#socket.destroyed ? 0 : this.#socket.writableLength;
+  }
+
+  get #hasRoom(): boolean {
+    return this.#unsentBytes <= this.#context.backlogBytesMax;
+  }
+
+  get #isBatching(): boolean {
+    return this.#context.connections.count > this.#context.directClientsMax;
+  }
+
+  #receive(chunk: Buffer): void {
+    if (this.#state === "ended") return;
+    const { busyPoll, connections, counters } = this.#context;
+    const protocol = this.#protocol;
+    protocol.input.feed(chunk);
+    if (this.#state === "paused" || this.#isYielding || protocol.isBlocked) this.#limitInput();
+    else if (this.#isCostly || this.#isBatching || this.#socket.destroyed) this.#continue(true);
+    else {
+      const before = counters.requests;
+      busyPoll.arrived();
+      this.#serve();
+      busyPoll.served(counters.requests - before);
+    }
+    const { heldBytes } = protocol;
+    if (heldBytes > limits.localUnreadBytesMax) connections.grew(heldBytes);
+  }
+
+  readonly #takeTurn = (): void => {
+    if (this.#state !== "open") return;
+    if (this.#socket.isPaused()) this.#socket.resume();
+    if (!this.#isBatching) {
+      this.#serve();
+      return;
+    }
+    const { burst, output, requestsPerTurnMax } = this.#context;
+    this.#writePending();
+    this.#run(requestsPerTurnMax);
+    burst.add(this, output.take());
+  };
+
+  /** Serves one turn's share of requests, and sends their replies at once. */
+  #serve(): void {
+    const { counters, requestsPerTurnMax } = this.#context;
+    const before = counters.requests;
+    const hadRoom = this.#writePending();
+    let cost = 0;
+    do {
+      cost += this.#run(Math.min(requestsPerTurnMax - cost, limits.localRepliesPerWrite));
+      this.#flush();
+    } while (hadRoom && this.#isYielding && cost < requestsPerTurnMax && this.#hasRoom);
+    const served = counters.requests - before;
+    if (served > 0) this.#isCostly = cost - served > limits.localRepliesPerWrite / 2;
+    this.#continue(this.#isYielding);
+  }
+
+  /** Runs requests until the budget or the room is used up, and returns their cost. */
+  #run(budget: number): number {
+    const { output, backlogBytesMax } = this.#context;
+    const roomBytes = backlogBytesMax - this.#unsentBytes;
+    let spent = 0;
+    this.#isYielding = true;
+    while (spent < budget && output.position <= roomBytes) {
+      const { position } = output;
+      const cost = this.#state === "open" ? this.#protocol.runNext(budget - spent) : 0;
+      if (cost === 0 || this.#state !== "open") {
+        this.#isYielding = false;
+        break;
+      }
+      spent += cost + Math.floor((output.position - position) / limits.localBytesPerRequest);
+    }
+    return spent;
+  }
+
+  /** Decides what comes after the replies were sent. `more`: further requests may wait. */
+  #continue(more: boolean): void {
+    if (this.#state !== "open") return;
+    this.#isYielding = more || this.#held.length > 0;
+    if (!this.#hasRoom) {
+      this.#state = "paused";
+      this.#context.counters.clientsPaused += 1;
+      this.#socket.pause();
+    } else if (this.#isYielding) {
+      this.#limitInput();
+      this.wake();
+    } else if (this.#isInputOver && this.#deferred === 0) this.#end();
+  }
+
+  /** Stops reading while much input waits. For a little that is not worth the system calls. */
+  #limitInput(): void {
+    if (this.#protocol.input.unread > limits.localUnreadBytesMax) this.#socket.pause();
+  }
+
+  /** Writes held replies and events. Returns false if they lack room, so that requests wait. */
+  #writePending(): boolean {
+    if (this.#held.length > 0) for (const write of this.#held.splice(0)) this.#reply(write, true);
+    if (!this.#hasRoom) return false;
+    this.#protocol.writeEvents();
+    return true;
+  }
+
+  /** Events come first, since a client that has a reply believes that it knows earlier changes. */
+  #reply(write: DeferredReply, wasHeld: boolean): void {
+    if (this.#state === "ended") return;
+    if (this.#state === "paused" || !this.#hasRoom) {
+      this.#held.push(write);
+      return;
+    }
+    if (this.#socket.writableCorked === 0) this.#socket.cork();
+    this.#protocol.writeEvents();
+    write(wasHeld);
+    this.#send();
+  }
+
+  #send(): void {
+    const { output } = this.#context;
+    if (output.position === 0) return;
+    if (this.#socket.writable) output.sendTo(this.#socket);
+    else output.clear();
+  }
+
+  #flush(): void {
+    this.#send();
+    this.#sent();
+  }
+
+  /** Notes whether the client is behind. The socket's timeout says if it stays so. */
+  #sent(): void {
+    if (this.#socket.writableCorked > 0) this.#socket.uncork();
+    const unsentBytes = this.#unsentBytes;
+    const wasBehind = this.behindSinceMs !== Number.POSITIVE_INFINITY;
+    if (unsentBytes === 0) {
+      if (wasBehind) this.#caughtUp();
+      return;
+    }
+    if (!wasBehind) {
+      this.behindSinceMs = performance.now();
+      this.#socket.setTimeout(this.#context.backlogMsMax);
+    }
+    this.#context.connections.grew(unsentBytes);
+  }
+
+  #caughtUp(): void {
+    this.behindSinceMs = Number.POSITIVE_INFINITY;
+    this.#socket.setTimeout(0);
+  }
+
+  #timedOut(): void {
+    if (this.#unsentBytes > 0) this.drop("does not read");
+    else this.#caughtUp();
+  }
+
+  #drained(): void {
+    this.#caughtUp();
+    if (this.#state !== "paused") return;
+    this.#state = "open";
+    this.#continue(true);
+  }
+
+  #inputEnded(): void {
+    this.#isInputOver = true;
+    this.wake();
+  }
+
+  #closed(): void {
+    this.#isClosed = true;
+    if (this.#state === "paused") this.#state = "open";
+    if (this.#state === "ended") this.#end();
+    else this.#inputEnded();
+  }
+
+  /** Runs no more requests. The client's place is free once its socket has closed. */
+  #end(): void {
+    this.#state = "ended";
+    if (this.#socket.writable) this.#socket.end();
+    if (!this.#isClosed) return;
+    const { busyPoll, connections, turns } = this.#context;
+    turns.delete(this.#takeTurn);
+    connections.delete(this);
+    if (connections.count === 0) busyPoll.stop();
+    this.#protocol.release();
+  }
+}

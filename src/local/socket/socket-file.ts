@@ -1,0 +1,199 @@
+import { randomBytes } from "node:crypto";
+import { linkSync, lstatSync, type Stats, unlinkSync } from "node:fs";
+import type { Server } from "node:net";
+import { basename, dirname, join, resolve } from "node:path";
+import { OperatorError } from "../../base/operator-error.ts";
+import { isTrusted, makeWithMode } from "../../files/permissions.ts";
+import { limits } from "../../protocol/limits.ts";
+import { isCode, ownerAndGroup, type SocketAccess, unusable } from "./socket-access.ts";
+import { prepareDirectory } from "./socket-directory.ts";
+import { probeSocket } from "./socket-probe.ts";
+
+export interface SocketPath {
+  /** Whether the path still leads to the socket. */
+  isHeld(): boolean;
+  /** Removes the file, unless it belongs to another server by now. Further calls do no harm. */
+  release(): void;
+}
+
+/**
+ * Makes the server listen on a Unix socket that is open to those whom `access` names, and to nobody
+ * else from its first moment. A socket that a dead server left is replaced. A live server's socket,
+ * a stranger's, and anything that is no socket, is left alone and reported.
+ *
+ * A file may have been replaced between a look and an act. So looking only makes better errors:
+ * binding and linking fail if the name exists, even as a link to nowhere, and unlinking removes a
+ * link instead of its target. Only the removal of a stale socket relies on the look in the line
+ * before. `prepareDirectory` says who could replace the file or the directories.
+ */
+export async function takeSocketPath(
+  server: Server,
+  path: string,
+  access: SocketAccess = ownerAndGroup,
+): Promise<SocketPath> {
+  const directory = dirname(resolve(path));
+  // Listening makes the file under a name of its own, and then links it to the path. A link never
+  // replaces anything, so of two servers that start together one gets an error instead of both
+  // believing that the path is theirs. When the server closes, libuv removes the name that it was
+  // given, whoever owns that by then: so it must be a name that nobody else uses. It is random, so
+  // that nobody can take it first.
+  const ownName = join(directory, `.${randomBytes(4).toString("base64url")}`);
+  requireShort(access, path, resolve(path), ownName);
+  prepareDirectory(directory, access);
+  await clearPath(path, access);
+  await listen(server, ownName, path, access);
+  try {
+    requireMode(path, lstatSync(ownName), access);
+    linkSync(ownName, path);
+  } catch (cause) {
+    server.close();
+    if (cause instanceof OperatorError) throw cause;
+    if (!isCode(cause, "EEXIST")) throw unusableFile(path, cause, access);
+    throw busy(path, "a process that started at the same moment", access, cause);
+  }
+  const own = lstatSync(path);
+  unlinkSync(ownName);
+  const isHeld = () => {
+    try {
+      return isSameFile(lstatSync(path), own);
+    } catch {
+      return false;
+    }
+  };
+  return {
+    isHeld,
+    release() {
+      if (isHeld()) removeIfPresent(path);
+    },
+  };
+}
+
+/**
+ * Requires the mode, since a default access list of the directory takes the place of the umask.
+ * Nobody has been accepted yet: that takes a turn of the event loop.
+ */
+function requireMode(path: string, { mode }: Stats, access: SocketAccess): void {
+  const wider = mode & 0o777 & ~access.mode;
+  if (wider === 0) return;
+  throw new OperatorError(
+    "E_SOCKET_MODE",
+    `${dirname(path)} gives what is made in it the mode ${octal(mode & 0o777)}, ` +
+      `wider than ${octal(access.mode)}`,
+    `Remove its default access list (setfacl -k), or set ${access.key} to another path`,
+  );
+}
+
+function octal(mode: number): string {
+  return mode.toString(8).padStart(4, "0");
+}
+
+function requireShort({ key }: SocketAccess, path: string, ...names: readonly string[]): void {
+  const bytes = Math.max(...names.map((name) => Buffer.byteLength(name)));
+  if (bytes <= limits.localSocketPathBytesMax) return;
+  throw new OperatorError(
+    "E_SOCKET_PATH",
+    `the socket path ${path} needs ${bytes} bytes; the system takes at most ` +
+      `${limits.localSocketPathBytesMax}`,
+    `Set ${key} to a shorter path`,
+  );
+}
+
+async function clearPath(path: string, access: SocketAccess): Promise<void> {
+  const stale = await findStale(path, access);
+  if (stale === undefined) return;
+  // Somebody may have replaced it since it was probed, and theirs is not ours to remove. Theirs may
+  // even have got the same inode number, but not the same time of change.
+  const now = look(path, access);
+  if (now === undefined || !isSameFile(now, stale) || now.ctimeMs !== stale.ctimeMs) return;
+  try {
+    removeIfPresent(path);
+  } catch (cause) {
+    throw unusableFile(path, cause, access);
+  }
+}
+
+/**
+ * The socket that a dead server has left at this path; undefined: there is nothing. Throws an
+ * OperatorError if anything else is there.
+ */
+export async function findStale(path: string, access: SocketAccess): Promise<Stats | undefined> {
+  const found = look(path, access);
+  if (found === undefined) return undefined;
+  if (found.isSymbolicLink()) throw inTheWay(path, "is a symbolic link, not a socket", access);
+  if (!found.isSocket()) throw inTheWay(path, "exists and is not a socket", access);
+  const use = await probeSocket(path);
+  switch (use.kind) {
+    case "live":
+      throw busy(path, use.owner, access);
+    case "unknown":
+      throw unusableFile(path, use.cause, access);
+    case "gone":
+      return undefined;
+    case "stale":
+      // It may also be about to listen.
+      if (!isTrusted(found.uid)) throw inTheWay(path, "is a socket of another user", access);
+      return found;
+    default:
+      return use satisfies never;
+  }
+}
+
+function look(path: string, access: SocketAccess): Stats | undefined {
+  try {
+    return lstatSync(path, { throwIfNoEntry: false });
+  } catch (cause) {
+    throw unusableFile(path, cause, access);
+  }
+}
+
+/** `path`: the final path, for errors. */
+function listen(
+  server: Server,
+  ownName: string,
+  path: string,
+  access: SocketAccess,
+): Promise<void> {
+  return new Promise((done, failed) => {
+    const onError = (cause: Error) => failed(unusableFile(path, cause, access));
+    server.once("error", onError);
+    server.once("listening", () => {
+      server.off("error", onError);
+      done();
+    });
+    // The file is made within `listen`.
+    makeWithMode(access.mode, () => server.listen(ownName, limits.localBacklogMax));
+  });
+}
+
+function inTheWay(path: string, fault: string, { key }: SocketAccess): OperatorError {
+  return new OperatorError(
+    "E_SOCKET_FILE",
+    `${path} ${fault}`,
+    `Move it away, or set ${key} to another path`,
+  );
+}
+
+function busy(path: string, owner: string, { key }: SocketAccess, cause?: unknown): OperatorError {
+  return new OperatorError(
+    "E_SOCKET_BUSY",
+    `${owner} already serves ${path}`,
+    `Stop it, or set ${key} to another path`,
+    { cause },
+  );
+}
+
+function unusableFile(path: string, cause: unknown, access: SocketAccess): OperatorError {
+  return unusable(`${basename(path)} in ${dirname(path)}`, cause, access);
+}
+
+function removeIfPresent(path: string): void {
+  try {
+    unlinkSync(path);
+  } catch (cause) {
+    if (!isCode(cause, "ENOENT")) throw cause;
+  }
+}
+
+function isSameFile(left: Stats, right: Stats): boolean {
+  return left.ino === right.ino && left.dev === right.dev;
+}

@@ -1,0 +1,97 @@
+import { existsSync, lstatSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, isAbsolute, join } from "node:path";
+import { expandPath } from "../../files/typed-path.ts";
+import { isCode } from "./socket-access.ts";
+
+/** The surroundings that the choice of a path depends on; by default those of this process. */
+export interface SocketSurroundings {
+  readonly environment: {
+    readonly SESSIONCAST_SOCKET?: string | undefined;
+    readonly XDG_RUNTIME_DIR?: string | undefined;
+  };
+  /** The id of the user; undefined if the system has none. */
+  readonly userId: number | undefined;
+  readonly temporaryDirectory: string;
+}
+
+const systemDirectory = "/run/sessioncast";
+const fileName = "sessioncast.sock";
+
+/**
+ * Where a sidecar listens if nothing is configured: the first candidate whose directory this user
+ * can own.
+ */
+export function daemonSocketPath(surroundings = ownSurroundings()): string {
+  const { environment, userId } = surroundings;
+  const explicit = environment.SESSIONCAST_SOCKET;
+  if (explicit) return expandPath(explicit);
+  const ofSystem = join(systemDirectory, fileName);
+  if (userId === 0) return ofSystem;
+  const ofSession = sessionPath(environment);
+  if (ofSession !== undefined) return ofSession;
+  // A service manager may have made the directory for the service's own user.
+  const ownsSystem = userId !== undefined && ownerOf(systemDirectory) === userId;
+  return ownsSystem ? ofSystem : temporaryPath(surroundings);
+}
+
+/**
+ * Where an app looks for its sidecar: the first candidate that exists, or else one that this user
+ * may not see, so that the error can say so. If there is none, it is where a sidecar of the same
+ * user would listen. Call it again before each attempt to connect.
+ */
+export function clientSocketPath(surroundings = ownSurroundings()): string {
+  const explicit = surroundings.environment.SESSIONCAST_SOCKET;
+  if (explicit) return expandPath(explicit);
+  const candidates = socketCandidates(surroundings);
+  const path =
+    candidates.find(existsSync) ?? candidates.find(isHidden) ?? daemonSocketPath(surroundings);
+  if (path !== temporaryPath(surroundings) || isOwn(dirname(path), surroundings)) return path;
+  // In a directory where anybody can make names, a stranger may have made this one, or be about to,
+  // in order to receive sessions. In the system's directory only root can.
+  return join(systemDirectory, fileName);
+}
+
+export function socketCandidates(surroundings = ownSurroundings()): string[] {
+  const ofSession = sessionPath(surroundings.environment);
+  const others = [join(systemDirectory, fileName), temporaryPath(surroundings)];
+  return ofSession === undefined ? others : [ofSession, ...others];
+}
+
+function sessionPath(environment: SocketSurroundings["environment"]): string | undefined {
+  const { XDG_RUNTIME_DIR: directory = "" } = environment;
+  // A path that is not absolute does not count, as the specification of this variable says.
+  return isAbsolute(directory) ? join(directory, "sessioncast", fileName) : undefined;
+}
+
+function temporaryPath({ temporaryDirectory, userId }: SocketSurroundings): string {
+  return join(temporaryDirectory, `sessioncast-${userId ?? "user"}`, fileName);
+}
+
+function isHidden(path: string): boolean {
+  try {
+    lstatSync(path);
+    return false;
+  } catch (error) {
+    return isCode(error, "EACCES");
+  }
+}
+
+function isOwn(directory: string, { userId }: SocketSurroundings): boolean {
+  if (userId === undefined) return true;
+  const found = lstatSync(directory, { throwIfNoEntry: false });
+  if (found === undefined || !found.isDirectory()) return false;
+  return (found.uid === userId || found.uid === 0) && (found.mode & 0o002) === 0;
+}
+
+function ownerOf(directory: string): number | undefined {
+  return statSync(directory, { throwIfNoEntry: false })?.uid;
+}
+
+function ownSurroundings(): SocketSurroundings {
+  return {
+    environment: process.env,
+    userId: process.getuid?.(),
+    temporaryDirectory: tmpdir(),
+  };
+}

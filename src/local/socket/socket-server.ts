@@ -1,0 +1,108 @@
+import type { Socket } from "node:net";
+import type { OperatorError } from "../../base/operator-error.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { OutputBuffer } from "../protocol/output-buffer.ts";
+import { BusyPoll } from "./busy-poll.ts";
+import { Connection, type ConnectionContext, type LogFields, type Protocol } from "./connection.ts";
+import { Connections } from "./connections.ts";
+import { Listener } from "./listener.ts";
+import { ReplyBurst } from "./reply-burst.ts";
+import { ownerAndGroup, type SocketAccess } from "./socket-access.ts";
+import type { SocketCounters } from "./socket-counters.ts";
+import { TurnQueue } from "./turn-queue.ts";
+
+export interface SocketOptions {
+  /** The path of the Unix socket. Its directory is made if it is missing. */
+  readonly path: string;
+  /** The users who may use the socket. Default: the sidecar's user and group. */
+  readonly access?: SocketAccess;
+  /** Called for connections that the server ends. Fields never hold session ids or values. */
+  readonly log?: (event: string, fields: LogFields) => void;
+  /** How long to stay awake for the next request; 0, the default: not at all. See `BusyPoll`. */
+  readonly busyPollMicros?: number;
+  /** Bounds in place of those in `limits`. */
+  readonly clientsMax?: number;
+  readonly directClientsMax?: number;
+  readonly requestsPerTurnMax?: number;
+  readonly backlogBytesMax?: number;
+  readonly backlogMsMax?: number;
+  readonly heldBytesMax?: number;
+  readonly socketLookMs?: number;
+}
+
+/** A local socket with its connections. A subclass supplies the protocol. */
+export abstract class SocketServer<Counters extends SocketCounters> {
+  readonly path: string;
+  readonly counters: Counters;
+  readonly clientsMax: number;
+  readonly connections: Connections;
+  readonly #options: SocketOptions;
+  readonly #context: ConnectionContext;
+  #listener: Listener | undefined;
+  #closing: Promise<void> | undefined;
+
+  constructor(options: SocketOptions, counters: Counters, output: OutputBuffer) {
+    this.#options = options;
+    this.path = options.path;
+    this.counters = counters;
+    this.clientsMax = options.clientsMax ?? limits.localClientsMax;
+    const heldBytesMax = options.heldBytesMax ?? limits.localHeldBytesMax;
+    this.connections = new Connections(counters, this.clientsMax, heldBytesMax);
+    const burst = new ReplyBurst(output);
+    this.#context = {
+      output,
+      counters,
+      burst,
+      connections: this.connections,
+      busyPoll: new BusyPoll(options.busyPollMicros ?? 0, counters),
+      turns: new TurnQueue(undefined, () => burst.send()),
+      directClientsMax: options.directClientsMax ?? Number.POSITIVE_INFINITY,
+      requestsPerTurnMax: options.requestsPerTurnMax ?? limits.localRequestsPerTurnMax,
+      backlogBytesMax: options.backlogBytesMax ?? limits.localBacklogBytesMax,
+      backlogMsMax: options.backlogMsMax ?? limits.localBacklogMsMax,
+      log: (event, fields) => options.log?.(event, { socket: options.path, ...fields }),
+    };
+  }
+
+  protected abstract speak(connection: Connection): Protocol;
+
+  /** Whether no further client can stay. */
+  abstract get isCrowded(): boolean;
+
+  /** Rejects with an OperatorError if the path cannot be taken. */
+  async listen(): Promise<this> {
+    this.#listener = await Listener.open({
+      path: this.path,
+      access: this.#options.access ?? ownerAndGroup,
+      lookMs: this.#options.socketLookMs ?? limits.localSocketLookMs,
+      onConnection: (socket) => this.accept(socket),
+      log: this.#context.log,
+    });
+    return this;
+  }
+
+  accept(socket: Socket): void {
+    this.connections.add(new Connection(socket, this.#context, (made) => this.speak(made)));
+  }
+
+  /** The reason why new clients do not find the socket at its path, if they do not. */
+  get fault(): OperatorError | undefined {
+    return this.#listener?.fault;
+  }
+
+  get clients(): number {
+    return this.connections.count;
+  }
+
+  /** The bytes of requests, replies and events that wait, of all clients together. */
+  get backlogBytes(): number {
+    return this.connections.heldBytes;
+  }
+
+  /** Gives the path back and ends all connections. Further calls return the same promise. */
+  close(): Promise<void> {
+    this.#closing ??= this.#listener?.close() ?? Promise.resolve();
+    this.connections.destroyAll();
+    return this.#closing;
+  }
+}
