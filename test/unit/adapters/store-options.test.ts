@@ -1,0 +1,81 @@
+/** Options of the frameworks' stores as people type them. */
+import assert from "node:assert/strict";
+import { EventEmitter } from "node:events";
+import { readFileSync } from "node:fs";
+import { type TestContext, test } from "node:test";
+import { SessionEngine } from "../../../src/adapters/session-engine.ts";
+import { type StoreOptions, storeOptionNames } from "../../../src/adapters/store-options.ts";
+import { createClient } from "../../../src/client/connect.ts";
+import { limits } from "../../../src/protocol/limits.ts";
+import { warningsOf } from "../../support/warnings-of.ts";
+
+/** Whatever a program in JavaScript may give. */
+function open(t: TestContext, options: object): SessionEngine {
+  const engine = new SessionEngine(options as StoreOptions, new EventEmitter());
+  t.after(() => engine.close());
+  return engine;
+}
+
+test("a time may be text, have a unit, or be 0 for ever", (t) => {
+  const read = [undefined, 1_800_000, "1800000", "30m", 0].map(
+    (idleMs) => open(t, { idleMs }).idleMs,
+  );
+  assert.deepEqual(read, [86_400_000, 1_800_000, 1_800_000, 1_800_000, limits.durationMsMax]);
+});
+
+test("what never worked is refused at once, by its name", (t) => {
+  const wrong: readonly (readonly [object, RegExp])[] = [
+    [{ idleMs: -1 }, /^idleMs is -1, but has to be/],
+    [{ idleMs: Number.NaN }, /^idleMs is NaN, but has to be/],
+    [{ client: { get: () => undefined } }, /^client is an object, but has to be what connect\(\)/],
+    [{ client: Promise.resolve() }, /^client is an object/],
+    [{ owner: "user" }, /^owner is "user", but has to be a function/],
+  ];
+  for (const [options, message] of wrong) {
+    assert.throws(() => open(t, options), { code: "SESSIONCAST_INVALID", message });
+  }
+});
+
+test("what means nothing is warned of, with the name that is right", async (t) => {
+  const client = createClient();
+  t.after(() => client.close());
+  const warnings = await warningsOf(() => {
+    open(t, { ttl: 3_600, socketPath: "/nowhere.sock", colour: undefined });
+    open(t, { onUnavailable: "nosession", consistency: "sesion" });
+    open(t, { client, timeoutMs: 5 });
+  });
+  assert.deepEqual(warnings, [
+    'new SessioncastStore() has no option "ttl": write idleMs, such as 60000 or "1m"',
+    'new SessioncastStore() has no option "socketPath": write socket',
+    'onUnavailable is "nosession", which means nothing: write "error" or "no-session"',
+    'consistency is "sesion", which means nothing: write "local" or "session"',
+    "new SessioncastStore() has a client, so that timeoutMs means nothing: tell connect()",
+  ]);
+});
+
+test("the owner of a session is the id of a user, and anything else is an error", (t) => {
+  const ownerOf = (user: unknown) => open(t, { owner: () => user }).ownerOf({});
+  assert.deepEqual(["ada", 7, 7n].map(ownerOf), ["ada", "7", "7"]);
+  assert.deepEqual([undefined, null, "", false].map(ownerOf), [null, null, null, null]);
+  assert.equal(open(t, {}).ownerOf({}), undefined);
+  assert.throws(() => ownerOf({ id: 7 }), /^SessioncastError: what owner\(\) returns is an object/);
+});
+
+test("the manual has all options, and the limits as they are", () => {
+  const page = new URL("../../../../src/adapters/README.md", import.meta.url);
+  const text = readFileSync(page, "utf8");
+  const section = text.slice(text.indexOf("## Options"), text.indexOf("## Values"));
+  const options = [...section.matchAll(/^\| `(\w+)` /gm)].map(([, name]) => name);
+  assert.deepEqual(options.sort(), storeOptionNames.toSorted());
+  const told = [...section.matchAll(/^\| [^|`]+ \| (\d+(?: \w+)?) *\|/gm)].map(
+    ([, limit]) => limit,
+  );
+  assert.deepEqual(told, [
+    `${limits.attributesPerSessionMax}`,
+    `${limits.sessionBytesMax / 2 ** 20} MiB`,
+    `${limits.attributeNameBytesMax} bytes`,
+    `${limits.valueDepthMax} levels`,
+    `${limits.sessionIdBytesMax} bytes`,
+    `${limits.ownerBytesMax} bytes`,
+  ]);
+});

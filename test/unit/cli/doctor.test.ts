@@ -1,0 +1,82 @@
+import assert from "node:assert/strict";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { runCommand } from "../../support/command-line.ts";
+import { serveFake } from "../../support/local-server.ts";
+import { freeUdpPort } from "../../support/sidecar-process.ts";
+
+function folder(t: TestContext): string {
+  const path = mkdtempSync(join(tmpdir(), "sessioncast-doctor-"));
+  t.after(() => rmSync(path, { recursive: true }));
+  return path;
+}
+
+/** The path of a sidecar that shows this in `stats`. */
+async function sidecarWith(t: TestContext, stats: Record<string, unknown>): Promise<string> {
+  const { path, service } = await serveFake(t);
+  service.stats = () => ({ node: "app-1", cluster: "shop", state: "ready", ...stats });
+  return path;
+}
+
+test("a node without warnings is well: exit code 0", async (t) => {
+  const peers = [{ node: "app-2", state: "up" }];
+  const path = await sidecarWith(t, { peers, warnings: [], warningCodes: [] });
+  const { code, stdout, stderr } = await runCommand(["doctor", "--socket", path]);
+  assert.equal(stderr, "");
+  assert.equal(stdout, "app-1 of cluster shop is ready; nothing is wrong\nIt has 1 peer.\n");
+  assert.equal(code, 0);
+});
+
+test("warnings of a node are told with their codes: exit code 1", async (t) => {
+  const warnings = ["no peer is heard: look at the network", "the log has lost\u001b[2J lines"];
+  const path = await sidecarWith(t, { warnings, warningCodes: ["isolated", "log_lost"] });
+  const { code, stdout } = await runCommand(["doctor", "--socket", path]);
+  assert.equal(code, 1);
+  assert.match(stdout, /is ready; 2 problems:\n1\. no peer is heard: .* \(isolated\)\n2\. /);
+  assert(!stdout.includes("\u001b"), "foreign text moves no cursor");
+  const parsed = JSON.parse((await runCommand(["doctor", "--json", "--socket", path])).stdout);
+  assert.equal(parsed.state, "ready");
+  assert.deepEqual(parsed.problems, [
+    { code: "isolated", severity: "critical", text: warnings[0] },
+    { code: "log_lost", severity: "warning", text: warnings[1] },
+  ]);
+});
+
+test("a configuration with which the next start fails is told beside a running node", async (t) => {
+  const path = await sidecarWith(t, { warnings: [], warningCodes: [] });
+  const wrong = { SESSIONCAST_GOSSIP_PORT: "x" };
+  const named = await runCommand(["doctor", "--socket", path], wrong);
+  const found = await runCommand(["doctor"], { ...wrong, SESSIONCAST_SOCKET: path });
+  for (const { code, stdout } of [named, found]) {
+    assert.equal(code, 1);
+    assert.match(stdout, /^app-1 .*1 problem:\n1\. gossip\.port is "x" .*\(E_CONFIG_VALUE\)\n/s);
+  }
+});
+
+test("without a sidecar all that keeps one from starting is told, and nothing made", async (t) => {
+  const directory = join(folder(t), "not", "there");
+  const socket = ["--socket", join(directory, "a.sock")];
+  const port = ["--port", String(await freeUdpPort())];
+  const wrong = ["--key-file", join(directory, "key"), "--interface", "eth99"];
+  const { code, stdout } = await runCommand(["doctor", ...socket, ...port, ...wrong]);
+  assert.equal(code, 1);
+  const codes = [...stdout.matchAll(/\((\w+)\)$/gm)].map(([, found]) => found);
+  assert.deepEqual(codes, ["SESSIONCAST_UNAVAILABLE", "E_KEY_FILE", "E_INTERFACE"]);
+  const { stdout: startable } = await runCommand(["doctor", ...socket, ...port]);
+  assert.match(startable, /\(no_key\)\n\nNothing keeps a sidecar from starting\./);
+  assert(!existsSync(directory));
+});
+
+test("what is in the way of the socket is told, and left alone", async (t) => {
+  const file = join(folder(t), "a.sock");
+  writeFileSync(file, "mine");
+  const port = ["--port", String(await freeUdpPort())];
+  const { stdout } = await runCommand(["doctor", "--socket", file, ...port]);
+  assert.match(stdout, /exists and is not a socket\..*\(E_SOCKET_FILE\)/s);
+  const other = ["--socket", `${file}.apps`, ...port];
+  const ofRedis = await runCommand(["doctor", ...other], { SESSIONCAST_LOCAL_REDIS_SOCKET: file });
+  assert.match(ofRedis.stdout, /or set\s+local\.redisSocket to another path \(E_SOCKET_FILE\)/);
+  assert(existsSync(file));
+});

@@ -1,0 +1,47 @@
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { drain } from "../../../src/cli/drain.ts";
+import { serveFake } from "../../support/local-server.ts";
+
+const minuteMs = 60_000;
+const heir = { node: "app-2", state: "up", phase: "ready", hasAll: true };
+
+/** A sidecar with three sessions that knows these peers, one list after the other. */
+async function sidecarOf(t: TestContext, ...looks: readonly (readonly object[])[]) {
+  const { path, service } = await serveFake(t);
+  const rest = [...looks];
+  t.mock.method(service, "stats", () => {
+    return { node: "app-1", sessions: { count: 3 }, peers: rest.shift() ?? looks.at(-1) };
+  });
+  return path;
+}
+
+test("a node may stop as soon as another one has all of its sessions", async (t) => {
+  const joining = { ...heir, phase: "joining", records: 1, hasAll: false };
+  const path = await sidecarOf(t, [], [joining], [{ ...heir, hasAll: false }], [heir]);
+  assert.equal(await drain(path, minuteMs), "app-1 may stop: app-2 has all 3 sessions, too");
+});
+
+const obstacles = [
+  [[], /no other node is there, and it has 3 sessions/],
+  [[{ ...heir, state: "down", hasAll: false }], /no other node is there/],
+  [
+    [{ ...heir, phase: "joining", records: 1, hasAll: false }],
+    /app-2 is joining, and has 1 so far/,
+  ],
+  [[{ ...heir, stubs: 2, hasAll: false }], /app-2 has no room for 2 sessions/],
+  [[{ ...heir, hasAll: false }], /app-2 may lack some/],
+  [[{ node: "app-2", state: "up", phase: "ready" }], /this sidecar still runs version 0\.1\.0/],
+] as const;
+for (const [peers, reason] of obstacles) {
+  test(`until then it says what is missing: ${reason.source}`, async (t) => {
+    const path = await sidecarOf(t, peers);
+    await assert.rejects(drain(path, 0), { code: "E_NOT_DRAINED", message: reason });
+  });
+}
+
+test("a node without sessions may stop alone", async (t) => {
+  const { path, service } = await serveFake(t);
+  t.mock.method(service, "stats", () => ({ node: "app-1", sessions: { count: 0 }, peers: [] }));
+  assert.equal(await drain(path, 0), "app-1 may stop: it has no sessions");
+});

@@ -1,0 +1,55 @@
+import assert from "node:assert/strict";
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { text } from "node:stream/consumers";
+import { test } from "node:test";
+import { program } from "../../support/command-line.ts";
+import { served } from "../../support/served-client.ts";
+import { until } from "../../support/until.ts";
+
+/** A pipe and no socket, as Node would make for a process: a shell has to make it. */
+function inShell(script: string, socket: string) {
+  const words = ["-c", script, process.execPath, program, socket];
+  return spawn("sh", words, { stdio: ["ignore", "pipe", "pipe"] });
+}
+
+const isGnu = spawnSync("tail", ["--version"]).stdout?.includes("GNU");
+
+test("watch ends when its reader does, though nothing happens any more", {
+  skip: !isGnu && "no GNU tail",
+}, async (t) => {
+  const { client, path, server } = await served(t);
+  const shell = inShell('"$0" "$1" watch --full --socket "$2" | head -n 1', path);
+  await until(() => server.watching === 1);
+  await client.create("only", {});
+  const [shown, errors] = await Promise.all([text(shell.stdout), text(shell.stderr)]);
+  assert.match(shown, /^\S+ created +only\n$/);
+  assert.equal(errors, "");
+});
+
+for (const [words, signal] of [
+  [["watch"], "SIGINT"],
+  [["watch", "--json"], "SIGTERM"],
+  [["stats", "--watch"], "SIGINT"],
+] as const) {
+  test(`${signal} ends ${words.join(" ")} without a word`, async (t) => {
+    const { path, server } = await served(t);
+    const child = spawn(process.execPath, [program, ...words, "--socket", path]);
+    const [shown, errors] = [text(child.stdout), text(child.stderr)];
+    if (words[0] === "watch") await until(() => server.watching === 1);
+    else await once(child.stdout, "data");
+    child.kill(signal);
+    assert.deepEqual(await once(child, "exit"), [0, null]);
+    assert.equal(await errors, "");
+    await shown;
+  });
+}
+
+test("a command whose reader has gone ends as if it had been read", async (t) => {
+  const { client, path } = await served(t);
+  for (let at = 0; at < 2_000; at++) await client.create(`${"x".repeat(60)}${at}`, {});
+  for (const words of ["list --full --limit 5000", "stats --all", "config", "--help"]) {
+    const shell = inShell(`"$0" "$1" ${words} --socket "$2" | true`, path);
+    assert.equal(await text(shell.stderr), "");
+  }
+});

@@ -1,0 +1,106 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { formatPeers, peerTroubles } from "../../../src/cli/output/peer-table.ts";
+import { width } from "../../../src/cli/output/table.ts";
+import { formatOverview } from "../../../src/cli/overview.ts";
+import { presentPeers } from "../../../src/monitor/present-peers.ts";
+
+const mebi = 1_048_576;
+
+const stats = {
+  node: "a",
+  cluster: "shop",
+  version: "0.1.0",
+  state: "ready",
+  uptimeMs: 12_000_000,
+  digest: "d1",
+  sessions: { count: 3, bytes: 64 * mebi, bytesMax: 256 * mebi, stubs: 0 },
+  memory: { residentBytes: 100 * mebi },
+  local: { clients: 4 },
+  warnings: [],
+  warningCodes: [],
+  peers: [peer("c", "down"), peer("b", "up")],
+};
+
+function peer(node: string, state: string, address = "10.0.0.2:45883") {
+  return { node, state, address, phase: "ready", digest: "d1", lastHeardMs: 100 };
+}
+
+function linesOf(text: string): string[] {
+  return text.split("\n");
+}
+
+test("it says whether all is well, what is held and who is there", () => {
+  assert.equal(
+    formatOverview(stats),
+    [
+      "a of cluster shop is ready; nothing is wrong",
+      "",
+      "sessions  3, in 64 MiB of 256 MiB",
+      "memory    100 MiB",
+      "clients   4, commands included",
+      "running   3h 20m, version 0.1.0",
+      "peers     1 up with the same sessions, 1 down",
+      "",
+      "node  state  sessions  heard",
+      "c     down   -         100 ms ago",
+      "b     up     the same  100 ms ago",
+      "",
+      "All that is counted: sessioncast stats --all",
+    ].join("\n"),
+  );
+});
+
+test("it is one screen, however much is wrong and however many peers there are", () => {
+  const warning = "no key: any user of this machine can join the cluster, and read all sessions; ";
+  for (const warnings of [0, 1, 2, 5, 30]) {
+    for (const peers of [0, 1, 3, 12, 200]) {
+      const text = formatOverview({
+        ...stats,
+        ...(peers === 12 ? { node: "n".repeat(64), cluster: "c".repeat(64) } : {}),
+        warnings: Array(warnings).fill(warning.repeat(2)),
+        warningCodes: Array(warnings).fill("some_name"),
+        peers: Array.from({ length: peers }, (_, at) => peer("n".repeat(60) + at, "up")),
+      });
+      const lines = linesOf(text);
+      assert.ok(lines.length <= 30, `${warnings} warnings, ${peers} peers: ${lines.length} lines`);
+      for (const line of lines) assert.ok(width(line) <= 80, line);
+      if (warnings > 0) assert.match(text, /;\n.*no key: /);
+      if (peers > 15) assert.match(text, /^and \d+ more: sessioncast peers$/m);
+      if (warnings > 5) assert.match(text, /and \d+ more \(see --all\): some_name/);
+    }
+  }
+});
+
+test("what a sidecar of another version does not tell is no error", () => {
+  assert.match(formatOverview({ node: "a", cluster: "c", state: "joining" }), /is joining/);
+});
+
+test("peers fit 100 columns, in trouble ones first, without former starts of a node", () => {
+  const far = "[fd00:1234:5678:9abc:def0:1234:5678:9abc]:45883";
+  const long = "ip-10-0-12-34.eu-central-1.compute.internal";
+  const peers = presentPeers({
+    peers: [peer("b", "up"), peer("b", "down"), peer(long, "suspected", far), peer("c", "left")],
+  });
+  const text = formatPeers(peers, { digest: "d2", columnsMax: 100, addresses: true });
+  assert.deepEqual(
+    linesOf(text).map((line) => line.split(/ +/).slice(0, 3)),
+    [
+      ["node", "state", "sessions"],
+      ["c", "left", "-"],
+      ["ip-10-0-12-34.eu-…", "suspected", "-"],
+      ["b", "up", "others"],
+    ],
+  );
+  for (const line of linesOf(text)) assert.ok(width(line) <= 100, line);
+});
+
+test("what is wrong with a peer is told below, with what to do", () => {
+  const far = { ...peer("b", "up"), multicastFault: "no multicast arrives", lags: true };
+  const lines = peerTroubles([{ ...far, missedShare: 0.25 }, peer("c", "down")], 100);
+  assert.deepEqual(lines, [
+    "b: its multicast does not arrive: no multicast arrives",
+    "b: misses 25 % of what it is sent: give it more processor time",
+    "c: not heard any more: if it does not come back, start its sidecar",
+  ]);
+});

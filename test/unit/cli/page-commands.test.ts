@@ -1,0 +1,43 @@
+/** The commands that the pages show, held against the commands that there are. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { runCommand } from "../../support/command-line.ts";
+
+const root = fileURLToPath(new URL("../../../../", import.meta.url));
+const pages = ["README.md", "SECURITY.md", "config/README.md", "config/OPERATION.md"];
+
+/** `sessioncast` and its words, from blocks for a shell and from code within sentences. */
+function commandsOf(page: string): string[][] {
+  const text = readFileSync(join(root, page), "utf8");
+  const code = [...text.matchAll(/```sh\n(.*?)```|`([^`\n]+)`/gs)].map(
+    (found) => found[1] ?? found[2],
+  );
+  const lines = code.flatMap((each = "") => each.split(/\n|&&|[;&](?=\s)/));
+  return lines.flatMap((line) => {
+    const [, words] =
+      /^(?:npx |docker exec \S+ )?sessioncast ([a-z].*?)(?:\s#.*| -- .*)?$/.exec(line.trim()) ?? [];
+    return words === undefined ? [] : [words.trim().split(/\s+/)];
+  });
+}
+
+test("every command and option on the pages exists", async () => {
+  const commands = pages.flatMap(commandsOf);
+  assert.ok(commands.length > 20, `${commands.length} commands`);
+  const names = [...new Set(commands.map(([name = ""]) => name))];
+  const helps = new Map<string, string>();
+  for (const name of names) {
+    const { stdout, code } = await runCommand([name, "--help"]);
+    assert.equal(code, 0, name);
+    assert.match(stdout, new RegExp(`^sessioncast ${name}\\b`), `there is a command ${name}`);
+    helps.set(name, stdout);
+  }
+  for (const [name = "", ...words] of commands) {
+    for (const option of words.filter((word) => word.startsWith("--"))) {
+      const pattern = new RegExp(`(?:^|\\s)${option}\\b`, "m");
+      assert.match(helps.get(name) ?? "", pattern, `${name} has ${option}`);
+    }
+  }
+});

@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { formatStory, idOfCookie, storyJson } from "../../../src/cli/story.ts";
+import { runCommand } from "../../support/command-line.ts";
+import { serveFake } from "../../support/local-server.ts";
+
+const nowMs = Date.UTC(2026, 0, 2, 3, 4, 5);
+const hourAgo = nowMs - 3_600_000;
+const shown = { id: "s-1", isFull: true, nowMs };
+const nodes = { held: ["app-1", "app-2"], evicted: ["app-3"], absent: [], silent: [] };
+
+test("a session that lives is told with its nodes", () => {
+  const story = {
+    state: "alive",
+    created: { atMs: hourAgo, by: "app-1" },
+    written: { atMs: nowMs - 1_000 },
+    usedMs: nowMs,
+    endsMs: nowMs + 60_000,
+    nodes,
+  };
+  assert.equal(
+    formatStory(story, shown),
+    [
+      "s-1 lives",
+      "created     2026-01-02T02:04:05Z (1h ago), on app-1",
+      "written     2026-01-02T03:04:04Z (1 s ago), on a node that has stopped",
+      "used        2026-01-02T03:04:05Z (0 ms ago)",
+      "ends        in 1m",
+      "held by     app-1, app-2",
+      "no room on  app-3",
+    ].join("\n"),
+  );
+});
+
+const ended = { atMs: hourAgo, by: "app-1" };
+const endings = [
+  [{ state: "destroyed", ended }, /^s-1 was destroyed 2026-\S+ \(1h ago\) on app-1: by a logout/],
+  [{ state: "destroyed", ended, movedTo: "s-2" }, /^s-1 got a new id .* on app-1.*: s-2$/],
+  [{ state: "expired", ended: { atMs: hourAgo } }, /^s-1 expired 2026-01-02T02:04:05Z \(1h ago\)$/],
+  [
+    { state: "unknown", sinceMs: hourAgo, node: "app-1" },
+    /^no node has heard of s-1 since 2026-01-02T02:04:05Z \(1h ago\): .* app-1 remembers$/,
+  ],
+] as const;
+for (const [story, words] of endings) {
+  test(`what became of a session: ${words.source}`, () => {
+    assert.match(formatStory(story, shown), words);
+  });
+}
+
+test("ids stay short unless they are asked for whole", () => {
+  const moved = { state: "destroyed", ended, movedTo: "secret-second-id" };
+  assert.doesNotMatch(formatStory(moved, { ...shown, isFull: false }), /secret-second-id|s-1/);
+  assert.doesNotMatch(JSON.stringify(storyJson(moved, "secret-first-id", false)), /-id"/);
+});
+
+test("the cookie of an Express app leads to its session", () => {
+  assert.equal(idOfCookie("s%3Aab.c_d.c2ln"), "ab.c_d");
+  assert.equal(idOfCookie("s:abc.c2ln%2B"), "abc");
+  for (const id of ["abc", "s-1.x", "shop:s:1.2"]) assert.equal(idOfCookie(id), id);
+});
+
+test("the command asks the sidecar", async (t) => {
+  const { path, service } = await serveFake(t);
+  service.story = { state: "expired", ended: { atMs: hourAgo } };
+  const { stdout, code } = await runCommand(["why", "s-1", "--full", "--socket", path]);
+  assert.match(stdout, /^s-1 expired 2026-01-02T02:04:05Z/);
+  assert.equal(code, 0);
+  assert.deepEqual(service.calls, ["why"]);
+});

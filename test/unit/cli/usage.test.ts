@@ -1,0 +1,185 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { describe, test } from "node:test";
+import { runCommand as run } from "../../support/command-line.ts";
+import { socketPathFor } from "../../support/local-server.ts";
+
+/** Nearly all the time goes into starting processes. */
+const together = { concurrency: 4 };
+
+const verbs = [
+  ..."start run wait drain health doctor stats metrics exporter peers get set destroy".split(" "),
+  ..."rotate list logout why watch keygen keys config demo".split(" "),
+];
+
+describe("help", together, () => {
+  test("the overview names every command", async () => {
+    const { code, stdout, stderr } = await run(["--help"]);
+    assert.equal(code, 0);
+    assert.equal(stderr, "");
+    for (const verb of verbs) assert.match(stdout, new RegExp(`^ {2}sessioncast ${verb}\\b`, "m"));
+  });
+
+  for (const verb of verbs) {
+    test(`${verb} has examples and stays within 100 columns`, async () => {
+      const { code, stdout } = await run([verb, "--help"]);
+      assert.equal(code, 0);
+      assert.match(stdout, new RegExp(`^Examples:\\n {2}sessioncast ${verb}`, "m"));
+      for (const line of stdout.split("\n")) assert.ok(line.length <= 100, line);
+    });
+  }
+
+  test("the version is that of the package, however it is asked for", async () => {
+    for (const words of [["--version"], ["-v"], ["version"]]) {
+      const { code, stdout } = await run(words);
+      assert.equal(code, 0);
+      assert.match(stdout, /^\d+\.\d+\.\d+\n$/);
+    }
+  });
+
+  test("so is help", async () => {
+    const { stdout: overview } = await run(["--help"]);
+    const { stdout: ofGet } = await run(["get", "--help"]);
+    assert.equal((await run(["-h"])).stdout, overview);
+    assert.equal((await run(["help"])).stdout, overview);
+    assert.equal((await run(["help", "get"])).stdout, ofGet);
+    assert.equal((await run(["show", "-h"])).stdout, ofGet);
+  });
+});
+
+describe("wrong usage exits with 2 and one line that says why", together, () => {
+  const cases: readonly (readonly [readonly string[], RegExp])[] = [
+    [[], /name a command: there are start, .*sessioncast --help/],
+    [["--bogus"], /name a command/],
+    [["bogus-command"], /no command bogus-command: there are start, run/],
+    [["statz"], /no command statz\. Did you mean stats\? See sessioncast --help/],
+    [["delet", "a"], /Did you mean destroy\?/],
+    [["gte", "a"], /Did you mean get\?/],
+    [["stat"], /Did you mean stats\?/],
+    [["stop"], /systemctl stop sessioncast/],
+    [["list", "--user", "ada"], /Did you mean --owner\?/],
+    [["3kQzSecret"], /no command 3k…076a0b: /],
+    [["stats", "--bogus"], /stats has no option --bogus\. It has --socket, .*stats --help/],
+    [["stats", "--sokcet", "/s"], /Did you mean --socket\?/],
+    [["stats", "-socket", "/s"], /no option -socket\. Did you mean --socket\?/],
+    [["stats", "—json"], /no option —json\. Did you mean --json\?/],
+    [["stats", "-s", "/s"], /Did you mean --socket\?/],
+    [["stats", "--SOCKET=/secret"], /no option \S*\. Did you mean --socket\?/],
+    [["stats", "--socket"], /--socket needs a value/],
+    [["stats", "--socket", "--json"], /--socket needs a value/],
+    [["get"], /more is needed: sessioncast get <id>/],
+    [["get", "a", "--bogus"], /bogus/],
+    [["set", "a", "n=1", "--bogus"], /bogus/],
+    [["get", "a", "b"], /too much is given \(b\): sessioncast /],
+    [["set", "a"], /more is needed: sessioncast set <id> <attributes/],
+    [["set", "a", "word"], /attribute 1 is not written name=value/],
+    [["set", "a", "n=1", "--idle", "30"], /"30" is no duration/],
+    [["set", "--", "-Xy7", "word"], /attribute 1 is not written name=value/],
+    [["set", "a", "--", "n=1", "-word"], /attribute 2 is not written name=value/],
+    [["set", "a", "n=1", "word", "m=1"], /attribute 2 is not written name=value/],
+    [["get", "--", "-a", "-b"], /too much is given \(-b\)/],
+    [["get", "a", "3kQzSecret"], /too much is given \(3k…076a0b\)/],
+    [["get", "a", "-XySecret"], /too much is given \(-X…\w{6}\)/],
+    [["stats", "-XySecret"], /no option -X…\w{6}\./],
+    [["config", "--node", "a", "--node", "b"], /--node is given twice/],
+    [["list", "--limit", "0"], /--limit "0"/],
+    [["list", "--limit", "-5"], /--limit "-5"/],
+    [["keygen", "--add", "--use", "1a2b3c4d"], /mutually exclusive/],
+    [["keygen", "--use", "1a2b3c4d", "--retire", "1a2b3c4d"], /mutually exclusive/],
+    [["keygen", "--retire", "1a2b"], /eight hex digits/],
+    [["keys", "relaod"], /Choices: "reload"/],
+    [["keygen", "a", "b"], /too much is given \(b\): sessioncast /],
+  ];
+  for (const [words, reason] of cases) {
+    test(`sessioncast ${words.join(" ")}`, async () => {
+      const { code, stdout, stderr } = await run(words);
+      assert.equal(code, 2, stderr);
+      assert.equal(stdout, "");
+      assert.match(stderr, /^sessioncast: .*\(E_USAGE\)\n$/);
+      assert.match(stderr, reason);
+    });
+  }
+});
+
+describe("config", together, () => {
+  test("it prints every value and where it came from", async () => {
+    const { code, stdout } = await run(["config", "--port", "1234", "--insecure-plaintext"], {
+      SESSIONCAST_CLUSTER: "007",
+    });
+    assert.equal(code, 0);
+    assert.match(stdout, /^key +value +from$/m);
+    assert.match(stdout, /^gossip\.port +1234 +flag$/m);
+    assert.match(stdout, /^gossip\.insecurePlaintext +true +flag$/m);
+    assert.match(stdout, /^cluster +007 +environment$/m);
+    assert.match(stdout, /^node +"" +default$/m);
+    assert.match(stdout, /^sessions\.bytesMax +268435456 \(256 MiB\) +default$/m);
+    assert.match(stdout, /^sessions\.idleMs +1800000 \(30m\) +default$/m);
+  });
+
+  test("a text that looks like a number keeps its zeros", async () => {
+    const { stdout } = await run(["config", "--json", "--node", "007", "--cluster", "1e3"]);
+    const parsed = JSON.parse(stdout);
+    assert.deepEqual(parsed.node, { value: "007", origin: "flag" });
+    assert.deepEqual(parsed.cluster, { value: "1e3", origin: "flag" });
+    assert.deepEqual(parsed["gossip.ttl"], { value: 1, origin: "default" });
+  });
+
+  test("a mistake exits with 1, the fact, the remedy and the code, without a stack", async () => {
+    const { code, stdout, stderr } = await run(["config", "--port", "x"]);
+    assert.equal(code, 1);
+    assert.equal(stdout, "");
+    assert.equal(
+      stderr,
+      'sessioncast: gossip.port is "x" (flag: --port). Set it to an integer from 1 to 65535' +
+        " (E_CONFIG_VALUE)\n",
+    );
+  });
+
+  test("start refuses the same before it starts anything", async () => {
+    const { code, stderr } = await run(["start"], { SESSIONCAST_BOGUS: "1" });
+    assert.equal(code, 1);
+    assert.match(stderr, /SESSIONCAST_BOGUS.*\(E_CONFIG_KEY\)\n$/);
+  });
+});
+
+describe("without a sidecar", together, () => {
+  for (const words of [
+    ["stats"],
+    ["peers"],
+    ["keys"],
+    ["keys", "reload"],
+    ["get", "a"],
+    ["get", "-Xy7Secret"],
+    ["get", "--Xy7Secret"],
+    ["delete", "a"],
+    ["set", "a", "n=1"],
+    ["ls", "--prefix", "-Xy"],
+  ]) {
+    test(`${words.join(" ")} exits with 1 and says what to do`, async () => {
+      const { code, stdout, stderr } = await run([...words, "--socket", "/nowhere/x.sock"]);
+      assert.equal(code, 1);
+      assert.equal(stdout, "");
+      assert.match(stderr, /^sessioncast: .*sessioncast start.*\(SESSIONCAST_UNAVAILABLE\)\n$/);
+    });
+  }
+});
+
+test("the options of an app that is run are its own, with and without --", async () => {
+  for (const divider of [[], ["--"]]) {
+    const { stderr } = await run(["run", "--port", "x", ...divider, "node", "--port", "80"]);
+    assert.match(stderr, /gossip\.port is "x" \(flag: --port\)/);
+  }
+});
+
+test("a sidecar that has ended and one that is stopped are told apart", async (t) => {
+  const left = socketPathFor(t);
+  writeFileSync(left, "");
+  const ended = await run(["stats", "--socket", left]);
+  assert.match(ended.stderr, /Nobody listens there any more: .*start it again/);
+  const path = socketPathFor(t);
+  const silent = createServer(() => {}).listen(path);
+  t.after(() => silent.close());
+  const stopped = await run(["stats", "--socket", path]);
+  assert.match(stopped.stderr, /It is stopped or has too much to do/);
+});

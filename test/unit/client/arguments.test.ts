@@ -1,0 +1,186 @@
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { connect, createClient } from "../../../src/client/connect.ts";
+import { limits } from "../../../src/protocol/limits.ts";
+import { serveFake } from "../../support/local-server.ts";
+import { warningsOf } from "../../support/warnings-of.ts";
+
+async function connected(t: TestContext) {
+  const fake = await serveFake(t);
+  const client = await connect({ socket: fake.path, timeoutMs: 60_000 });
+  t.after(() => client.close());
+  return { ...fake, client };
+}
+
+/** As JavaScript, or a value of the environment, has it: without types. */
+function untyped(value: unknown): never {
+  return value as never;
+}
+
+test("times and counts are understood as people write them", async (t) => {
+  const { client, path, service } = await connected(t);
+  const nearCache = untyped({ maxCount: "10", maxBytes: "100000" });
+  const other = await connect({ socket: path, timeoutMs: "1 minute", nearCache });
+  t.after(() => other.close());
+  await other.create("s-1", { a: 1 }, { idleMs: "30m", absoluteMs: "1h" });
+  assert.equal((await other.get("s-1"))?.expiresAt, service.nowMs + 1_800_000);
+  await client.touch("s-1", { idleMs: "60000" });
+  assert.equal((await client.get("s-1"))?.expiresAt, service.nowMs + 60_000);
+  await client.create("s-2", {});
+  assert.equal((await client.list({ limit: untyped("1") })).sessions.length, 1);
+  await client.patch("s-1", { set: { b: 2 }, unset: "a" });
+  assert.deepEqual((await client.get("s-1"))?.attributes, { b: 2 });
+});
+
+test("what cannot be meant is refused with its name", async (t) => {
+  const { client } = await connected(t);
+  const listener = () => {};
+  const wrong: readonly (readonly [() => unknown, RegExp])[] = [
+    [() => createClient({ timeoutMs: 0 }), /^timeoutMs is 0, but has to be 1 to 2147483647 mill/],
+    [() => createClient({ socket: untyped(5) }), /^socket is 5, but has to be a text$/],
+    [() => createClient({ nearCache: untyped({ maxCount: 5 }) }), /^nearCache.maxBytes is undef/],
+    [() => client.create("s", {}, { idleMs: -1 }), /^idleMs is -1, but has to be 0 to 3153/],
+    [() => client.set("s", {}, { absoluteMs: Number.NaN }), /^absoluteMs is NaN, but has to be/],
+    [() => client.touch("s", { idleMs: "soon" }), /^idleMs is "soon", but .* such as "30m"$/],
+    [() => client.touch("s", { ack: 0 }), /^ack is 0, but has to be a whole number from 1 to 256/],
+    [() => client.touch("s", { ack: 1, ackTimeoutMs: "1h" }), /^ackTimeoutMs is "1h", but has/],
+    [() => client.list({ limit: 1_001 }), /^limit is 1001, but .* whole number from 1 to 1000$/],
+    [() => client.list({ owner: "" }), /^owner is an empty text$/],
+    [() => client.get("s", { atLeast: "5" }), /^atLeast is not a stamp that an earlier write/],
+    [() => client.patch("s", { ifStamp: "5" }), /^ifStamp is not a stamp/],
+    [() => client.get(untyped(5)), /^the session id is of the type number, but has to be a text$/],
+    [() => client.rotate("s", "a\ud83d"), /^the session id was cut in the middle of a character$/],
+    [() => client.watch({ prefix: "" }, untyped(undefined)), /^listener is undefined, but has to/],
+    [() => client.watch(untyped(null), listener), /^watch\(\) takes an object of options$/],
+    [() => client.destroyAll(untyped({})), /^owner is of the type undefined, but has to be a t/],
+  ];
+  for (const [ask, message] of wrong) {
+    await assert.rejects(async () => ask(), { code: "SESSIONCAST_INVALID", message });
+  }
+});
+
+test("what was ignored so far still is, and is warned of with the right name", async (t) => {
+  const { client, path, service } = await connected(t);
+  const warnings = await warningsOf(async () => {
+    const other = await connect(untyped({ socket: path, timeout: 5, ttl: 5 }));
+    await other.close();
+    await client.create("s", { a: 1 }, untyped({ idle: 5_000, ttl: 5 }));
+    for (let time = 0; time < 2; time++) await client.patch("s", untyped({ a: 2 }));
+    await client.get("s", untyped({ atleast: "x" }));
+    await client.touch("s", untyped(5_000));
+    await client.destroy("t", untyped({ owner: "ada" }));
+  });
+  assert.deepEqual((await client.get("s"))?.attributes, { a: 1 });
+  assert.equal((await client.get("s"))?.expiresAt, service.nowMs + 1_800_000);
+  assert.deepEqual(warnings, [
+    'the client has no option "timeout": write timeoutMs, such as 60000 or "1m"',
+    'the client has no option "ttl": it has socket, timeoutMs, nearCache, tokenPrefix',
+    'create() has no option "idle": write idleMs, such as 60000 or "1m"',
+    'create() has no option "ttl": write idleMs, such as 60000 or "1m"',
+    'patch() has no option "a": write { set: { name: value }, unset: [name] }',
+    'get() has no option "atleast": write atLeast',
+    "touch() takes its options in an object; a number does nothing there",
+    'destroy() has no option "owner": it has ack, ackTimeoutMs',
+  ]);
+});
+
+class Account {
+  readonly #balance = 5;
+  get balance(): number {
+    return this.#balance;
+  }
+}
+
+class Point {
+  readonly x = 1;
+  readonly y = 2;
+}
+
+test("a value that could not come back as it was is refused with its attribute", async (t) => {
+  const { client } = await connected(t);
+  const cycle: Record<string, unknown> = {};
+  cycle.self = cycle;
+  const hidden = (name: string) => `an instance of ${name}, whose content is not in its fields`;
+  const wrong: readonly (readonly [unknown, string])[] = [
+    [Promise.resolve(1), "a promise; await it first"],
+    [new Account(), hidden("Account")],
+    [new WeakMap(), hidden("WeakMap")],
+    [new Headers({ a: "b" }), hidden("Headers")],
+    [Object("boxed"), hidden("String")],
+    [Object.assign(new Error("e"), { code: "E" }), hidden("Error")],
+    [/a/, hidden("RegExp")],
+    [new (class Names extends Map<string, number> {})([["a", 1]]), hidden("Names")],
+    [() => 1, "a function"],
+    [Symbol("s"), "a symbol"],
+    ["cut \ud83d", "a text that was cut in the middle of a character"],
+    [cycle, `itself, or lists and objects in more than ${limits.valueDepthMax} levels`],
+  ];
+  for (const [value, found] of wrong) {
+    const message = `the attribute "cart" cannot be stored: it holds ${found}`;
+    const refusal = { code: "SESSIONCAST_INVALID", message };
+    await assert.rejects(client.create("s", { user: "ada", cart: value }), refusal);
+    await assert.rejects(client.patch("s", { set: { cart: value } }), refusal);
+    for (const cart of [
+      [value],
+      { inside: [{ value }] },
+      new Map([["a", value]]),
+      new Set([value]),
+    ]) {
+      await assert.rejects(client.set("s", { cart }), refusal);
+    }
+  }
+  const key = { cart: { "\ud83d": 1 } };
+  await assert.rejects(client.set("s", key), /it holds a text that was cut in the middle/);
+  assert.equal(await client.get("s"), undefined);
+});
+
+test("attributes come in an object", async (t) => {
+  const { client } = await connected(t);
+  const wrong: readonly (readonly [unknown, RegExp])[] = [
+    [
+      Promise.resolve({ a: 1 }),
+      /^the attributes of a session cannot be a promise; await it first$/,
+    ],
+    [new Map([["a", 1]]), /^the attributes of a session cannot be an instance of Map, whose/],
+    ["text", /^the attributes of a session have to be in an object$/],
+    [undefined, /^the attributes of a session have to be in an object$/],
+  ];
+  for (const [attributes, message] of wrong) {
+    await assert.rejects(client.create("s", untyped(attributes)), { message });
+  }
+});
+
+test("an instance that shows its fields, or says what is stored of it, is stored so", async (t) => {
+  const { client } = await connected(t);
+  await client.create("s", { point: new Point(), url: new URL("http://a/b"), none: {}, list: [] });
+  const expected = { point: { x: 1, y: 2 }, url: "http://a/b", none: {}, list: [] };
+  assert.deepEqual((await client.get("s"))?.attributes, expected);
+});
+
+test("what is too large is refused with the name of the attribute and the limit", async (t) => {
+  const { client } = await connected(t);
+  const small = { user: "ada" };
+  const name = "n".repeat(300);
+  const wrong: readonly (readonly [() => Promise<unknown>, string, string])[] = [
+    [
+      () => client.create("s", { ...small, photo: Buffer.alloc(1_100_000) }),
+      "TOO_LARGE",
+      "a session has at most 1048576 bytes; " +
+        'of the 2 attributes given the largest is "photo" with 1100005 bytes',
+    ],
+    [
+      () => client.patch("s", { set: { ...small, photo: Buffer.alloc(3_000_000) } }),
+      "TOO_LARGE",
+      "a request has at most 2097152 bytes; " +
+        'of the 2 attributes given the largest is "photo" with 3000005 bytes',
+    ],
+    [
+      () => client.set("s", { [name]: 1 }),
+      "INVALID",
+      `the name "${"n".repeat(40)}..." has 300 bytes; an attribute may have 255`,
+    ],
+  ];
+  for (const [write, code, message] of wrong) {
+    await assert.rejects(write, { code: `SESSIONCAST_${code}`, message });
+  }
+});

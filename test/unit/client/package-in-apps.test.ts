@@ -1,0 +1,104 @@
+/** What apps get when they name this package: in each format, on an old Node, unbuilt. */
+import { deepEqual, doesNotMatch, equal, match } from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { build } from "esbuild";
+
+/** Inside of a package its own name leads to what it exports, as in an app that installed it. */
+const root = fileURLToPath(new URL("../../../../", import.meta.url));
+const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
+  readonly exports: Readonly<Record<string, string | { readonly default: string }>>;
+};
+/** All that is code: `sessioncast`, `sessioncast/express` and the others. */
+const doors = Object.entries(manifest.exports)
+  .filter(([, target]) => typeof target === "object")
+  .map(([name]) => `sessioncast${name.slice(1)}`);
+
+function runNode(...words: readonly string[]) {
+  const { status, stdout, stderr } = spawnSync(process.execPath, words, {
+    cwd: root,
+    encoding: "utf8",
+  });
+  return { status, stdout, stderr };
+}
+
+describe("apps in either format", () => {
+  test("a loader that knows only CommonJS, as that of Jest, can load all of it", () => {
+    const script = `for (const door of ${JSON.stringify(doors)}) require(door)`;
+    const { status, stderr } = runNode("--no-experimental-require-module", "-e", script);
+    deepEqual({ status, stderr }, { status: 0, stderr: "" });
+  });
+
+  test("import and require give the same classes, so instanceof holds between them", () => {
+    const script = `
+      (async () => {
+        for (const door of ${JSON.stringify(doors)}) {
+          const [imported, required] = [await import(door), require(door)];
+          const names = Object.keys(required);
+          console.log(door, names.length > 0 && names.every((n) => imported[n] === required[n]));
+        }
+      })();`;
+    const { stdout } = runNode("-e", script);
+    deepEqual(
+      stdout.trim().split("\n"),
+      doors.map((door) => `${door} true`),
+    );
+  });
+});
+
+test("a bundled Express app runs where nothing is installed", async (context) => {
+  const place = mkdtempSync(join(tmpdir(), "sessioncast-bundle-"));
+  context.after(() => rmSync(place, { recursive: true }));
+  const app = join(place, "app.cjs");
+  const contents = `
+    import session from "express-session";
+    import { SessioncastStore } from "sessioncast/express";
+    session({ store: new SessioncastStore(), secret: "x", resave: false, saveUninitialized: true });
+    console.log(new SessioncastStore() instanceof session.Store);
+    process.exit();`;
+  await build({
+    stdin: { contents, resolveDir: root },
+    bundle: true,
+    platform: "node",
+    format: "cjs",
+    outfile: app,
+  });
+  const { stdout, stderr } = spawnSync(process.execPath, [app], { cwd: place, encoding: "utf8" });
+  deepEqual({ stdout, stderr }, { stdout: "true\n", stderr: "" });
+});
+
+describe("where it cannot run, it says why and what to do", () => {
+  const node18 = `data:text/javascript,Object.defineProperty(process, "versions", {
+    value: { ...process.versions, node: "18.20.8" },
+  })`;
+  const fact = "sessioncast needs Node 20.19 or later, and this is Node 18.20.8 (E_NODE_VERSION)";
+
+  test("the command on an old Node", () => {
+    const { status, stderr } = runNode("--import", node18, "bin/sessioncast.js", "stats");
+    deepEqual({ status, stderr }, { status: 1, stderr: `${fact}\n` });
+  });
+
+  test("an app on an old Node", () => {
+    for (const door of doors) {
+      const { status, stderr } = runNode("--import", node18, "-e", `require("${door}")`);
+      equal(status, 1);
+      equal(stderr.split("\n").filter((line) => line.includes(fact)).length, 1, stderr);
+      doesNotMatch(stderr, /^ +at /m);
+    }
+  });
+
+  test("the command without its build, in a checkout and in an app", (context) => {
+    const place = mkdtempSync(join(tmpdir(), "sessioncast-unbuilt-"));
+    context.after(() => rmSync(place, { recursive: true }));
+    cpSync(join(root, "bin"), join(place, "bin"), { recursive: true });
+    writeFileSync(join(place, "package.json"), '{ "type": "module" }');
+    const program = join(place, "bin", "sessioncast.js");
+    match(runNode(program).stderr, /^sessioncast: .*npm pack.* \(E_NOT_BUILT\)\n$/);
+    writeFileSync(join(place, "tsconfig.json"), "{}");
+    match(runNode(program).stderr, /^sessioncast: .*npm ci --include=dev \(E_NOT_BUILT\)\n$/);
+  });
+});

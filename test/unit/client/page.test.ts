@@ -1,0 +1,72 @@
+/** The page on the client, held against the client. */
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { Client } from "../../../src/client/connect.ts";
+import { clientOptionNames } from "../../../src/client/option-values.ts";
+import { ErrorCode } from "../../../src/local/protocol/messages.ts";
+import { limits } from "../../../src/protocol/limits.ts";
+import { serveFake } from "../../support/local-server.ts";
+
+const root = fileURLToPath(new URL("../../../../", import.meta.url));
+const page = readFileSync(join(root, "src/client/README.md"), "utf8");
+
+test("the examples on the page run, one after the other", async (t) => {
+  const { path, service } = await serveFake(t);
+  service.confirm = (_id, _ack, done) => {
+    setImmediate(done, 1);
+    return true;
+  };
+  const [first = "", ...others] = [...page.matchAll(/```js\n(.*?)```/gs)].map(([, code]) => code);
+  assert.ok(others.length >= 5);
+  const imports = /^import .*\n/gm;
+  const source = [
+    ...[first, ...others].flatMap((code) => code?.match(imports) ?? []),
+    first.replace(imports, ""),
+    ...others.map((code) => `{\n${code?.replace(imports, "")}\n}`),
+  ];
+  // Beside the compiled package, where its own name leads to it.
+  const directory = mkdtempSync(join(root, "dist/example-"));
+  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  writeFileSync(join(directory, "app.mjs"), source.join("\n"));
+  const { stderr } = await promisify(execFile)(process.execPath, [join(directory, "app.mjs")], {
+    env: { ...process.env, SESSIONCAST_SOCKET: path },
+  });
+  assert.equal(stderr, "");
+  const calls = ["create", "patch", "get", "destroy", "destroyAll", "touch"];
+  assert.deepEqual(
+    calls.filter((call) => !service.calls.includes(call)),
+    [],
+  );
+});
+
+test("the page names every call, every option, every code and the right limits", () => {
+  const methods = Object.getOwnPropertyNames(Client.prototype);
+  for (const name of methods.filter((method) => method !== "constructor")) {
+    assert.match(page, new RegExp(`\`${name}[(\`]`), name);
+  }
+  for (const name of clientOptionNames) assert.match(page, new RegExp(`^\\| \`${name}\` `, "m"));
+  for (const code of [...Object.values(ErrorCode), "SESSIONCAST_TIMEOUT", "SESSIONCAST_CLOSED"]) {
+    const name = code.replace("SESSIONCAST_", "");
+    assert.match(page, new RegExp(`^\\| \`${name}\` `, "m"), name);
+  }
+  const spaced = (value: number) => value.toLocaleString("en").replaceAll(",", " ");
+  const told = [
+    `${spaced(limits.sessionBytesMax)} bytes, ${limits.attributesPerSessionMax} attributes`,
+    `${limits.sessionIdBytesMax} bytes of UTF-8`,
+    `${limits.valueDepthMax} levels`,
+    `${spaced(limits.localFrameBytesMax)} bytes`,
+    `${spaced(limits.clientBacklogBytesMax)} bytes`,
+    `${limits.peersMax} nodes, ${limits.confirmMsMax / 1_000} s`,
+    `${limits.listPageMax} sessions a page`,
+    `| ${limits.watchesPerClientMax} `,
+    `${spaced(limits.trackedPerClientMax / 2)} sessions`,
+    `${limits.tokenGraceMsDefault / 1_000} s (\`graceMs\`)`,
+    `again after ${limits.tokenArrivalMs} ms`,
+  ];
+  for (const text of told) assert.ok(page.includes(text), text);
+});

@@ -1,0 +1,55 @@
+/** The parts of config/kubernetes.yaml that have to agree, which no schema can check. */
+import { deepEqual, equal, ok } from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { parseSize } from "../../../src/base/size.ts";
+import { loadConfiguration } from "../../../src/configuration/configuration.ts";
+import { memoryRoom } from "../../../src/daemon/memory-room.ts";
+import {
+  deployment,
+  environmentOf,
+  graceMs,
+  headlessService,
+  preStopMs,
+  sidecarSpec,
+} from "../../support/kubernetes-manifest.ts";
+
+const { configuration } = loadConfiguration({ environment: environmentOf(sidecarSpec), flags: {} });
+const { gossip, local, sessions } = configuration;
+const { startupProbe, readinessProbe, livenessProbe } = sidecarSpec;
+
+test("the manifest asks for the behaviour that the model of pods assumes", () => {
+  deepEqual(headlessService.spec.selector, deployment.template.metadata.labels);
+  equal(headlessService.spec.publishNotReadyAddresses, true);
+  equal(deployment.strategy.rollingUpdate.maxUnavailable, 0);
+  equal(sidecarSpec.restartPolicy, "Always");
+});
+
+test("the grace period covers preStop, the app's end, the handover and leaving", () => {
+  const [appEndMs, leavingMs] = [4_000, 6_000];
+  ok(preStopMs + appEndMs + Math.max(gossip.handoverMs, local.lingerMs) + leavingMs <= graceMs);
+});
+
+test("the startup probe outlasts discovery", () => {
+  ok(startupProbe.periodSeconds * startupProbe.failureThreshold * 1_000 > 2 * gossip.discoveryMs);
+});
+
+test("the receive buffer fits the default net.core.rmem_max", () => {
+  ok(gossip.receiveBufferBytes <= 212_992);
+});
+
+test("the memory limit has room for all sessions beside two probes and a command", () => {
+  const limitBytes = parseSize(`${sidecarSpec.resources.limits.memory}B`) ?? 0;
+  const totalBytes = limitBytes - 128 * 1_048_576;
+  const memory = { heapBytes: limitBytes / 2, totalBytes, freeBytes: totalBytes };
+  ok(memoryRoom(memory, sessions).storeBytes >= sessions.bytesMax);
+});
+
+test("the sidecar has the user and the program of the image", () => {
+  const image = readFileSync(new URL("../../../../config/Dockerfile", import.meta.url), "utf8");
+  const { runAsUser, runAsGroup } = sidecarSpec.securityContext;
+  ok(image.includes(`\nUSER ${runAsUser}:${runAsGroup}\n`));
+  for (const { exec } of [startupProbe, readinessProbe, livenessProbe]) {
+    ok(image.includes(`\nENTRYPOINT ["${exec.command[0]}"]\n`));
+  }
+});

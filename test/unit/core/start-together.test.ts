@@ -1,0 +1,65 @@
+/** A session that several nodes start at the same time, as clients of Redis do with hashes. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Tag } from "../../../src/protocol/frames.ts";
+import { limits } from "../../../src/protocol/limits.ts";
+import { wholeDelta } from "../../../src/session/record.ts";
+import { deltaCodec } from "../../../src/wire/delta-codec.ts";
+import { created, type LoneReplica, withReadyPeer } from "../../support/lone-replica.ts";
+
+const togetherMs = 10_000;
+const lifetime = { idleMs: 1_000, absoluteMs: undefined, togetherMs };
+
+function start(lone: LoneReplica): string[] {
+  const { applied } = lone.replica.create("s", [{ name: "own", value: "1" }], lifetime, lone.now);
+  assert.equal(applied, true);
+  return namesOf(lone);
+}
+
+function namesOf(lone: LoneReplica): string[] {
+  const { attributes = [] } = lone.replica.get("s", lone.now) ?? {};
+  return attributes
+    .filter(({ value }) => value !== undefined)
+    .map(({ name }) => name)
+    .sort();
+}
+
+const late = (lone: LoneReplica) => created("s", lone.peerTime - 4_096);
+
+test("what a peer has put in a moment before stays, whichever part of it comes first", () => {
+  const lone = withReadyPeer();
+  const session = late(lone);
+  assert.deepEqual(start(lone), ["own"]);
+  lone.receiveDeltas(1, session);
+  assert.deepEqual(namesOf(lone), ["a", "own"]);
+
+  const other = withReadyPeer();
+  const whole = late(other);
+  other.receiveDeltas(1, { ...whole, life: undefined, floor: undefined });
+  assert.deepEqual(namesOf(other), []);
+  assert.deepEqual(start(other), ["a", "own"]);
+});
+
+test("peers are sent all of it, so that nothing is left to repair", () => {
+  const lone = withReadyPeer();
+  start(lone);
+  lone.tick();
+  const sent = lone.outbox.framesOf(Tag.delta).flatMap(({ block }) => deltaCodec.decode(block));
+  const held = lone.replica.store.peek("s");
+  assert.deepEqual(sent, [held && wholeDelta(held)]);
+});
+
+test("what was destroyed or has ended before does not", () => {
+  const lone = withReadyPeer();
+  const session = late(lone);
+  start(lone);
+  lone.replica.destroy("s", lone.now);
+  start(lone);
+  lone.receiveDeltas(1, session);
+  assert.deepEqual(namesOf(lone), ["own"]);
+
+  const other = withReadyPeer();
+  other.replica.create("s", [{ name: "old", value: "1" }], lifetime, other.now);
+  other.nowMs += 1_000 + limits.touchWindowMsMin;
+  assert.deepEqual(start(other), ["own"]);
+});

@@ -1,0 +1,99 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ClusterTime } from "../../../../src/core/time/cluster-time.ts";
+import { PeerClock } from "../../../../src/core/time/peer-clock.ts";
+import { limits } from "../../../../src/protocol/limits.ts";
+import { stampEpochMs } from "../../../../src/session/stamp.ts";
+import { peerHeartbeat } from "../../../support/lone-replica.ts";
+
+const start = 1_800_000_000_000;
+const hour = 3_600_000;
+const day = 24 * hour;
+
+test("the time begins with the machine's and does not follow when that is set", () => {
+  const time = new ClusterTime();
+  assert.equal(time.at(100, start).wallMs, start);
+  assert.equal(time.at(1_100, start + hour).wallMs, start + 1_000);
+  assert.equal(time.machineAheadMs, hour - 1_000);
+  assert.equal(time.machineSetMs, start + 1_000);
+  assert.equal(time.at(2_100, start - hour).wallMs, start + 2_000);
+});
+
+test("a machine without a clock begins where stamps do", () => {
+  for (const machineMs of [0, stampEpochMs, start + 100 * 366 * day]) {
+    assert.equal(new ClusterTime().at(0, machineMs).wallMs, stampEpochMs + day);
+  }
+});
+
+test("small differences are made up for by a hundredth of the time, and it never runs back", () => {
+  const time = new ClusterTime();
+  time.at(0, start);
+  time.owe(-100);
+  assert.equal(time.at(1_000, start).wallMs, start + 990);
+  assert.equal(time.at(20_000, start).wallMs, start + 19_900);
+  time.owe(30);
+  assert.equal(time.at(30_000, start).wallMs, start + 29_930);
+});
+
+test("clients are told a time as their machine will show it, always as the same number", () => {
+  const time = new ClusterTime();
+  time.at(0, start);
+  assert.equal(time.onMachine(start + 500), start + 500);
+  for (const jitterMs of [-200, 0, 200]) {
+    time.at(1_000, start + 1_000 + hour + jitterMs);
+    assert.equal(time.onMachine(start + 500), start + 500 + hour);
+  }
+  assert.equal(time.onMachine(0), 0, "never");
+});
+
+/** A peer whose heartbeats tell a time that is so much ahead of our monotonic clock. */
+function peerOf(offsetMs: number) {
+  const clock = new PeerClock();
+  const tell = (nowMs: number, aheadMs: number, delayMs = 0) => {
+    const wallMs = start + nowMs - delayMs + aheadMs;
+    clock.told(peerHeartbeat({ wallMs }), nowMs);
+  };
+  const aheadMs = (nowMs: number) => clock.aheadMs({ monotonicMs: nowMs, wallMs: start + nowMs });
+  tell(0, offsetMs);
+  return { clock, tell, aheadMs };
+}
+
+test("heartbeats that were held up do not make a peer look late", () => {
+  const { tell, aheadMs } = peerOf(0);
+  for (const delayMs of [2_000, 1_500, 1_000, 500]) tell(10_000, 0, delayMs);
+  assert.equal(aheadMs(10_000), 0);
+});
+
+test("a peer that has gone back is believed when it answers soon", () => {
+  const { clock, tell, aheadMs } = peerOf(hour);
+  tell(1_000, 0);
+  assert.deepEqual([aheadMs(1_000), clock.isInDoubt], [hour, true]);
+  const answer = (nonce: number, askedMs: number, nowMs: number) => {
+    assert.equal(
+      clock.ask(() => nonce, askedMs),
+      nonce,
+    );
+    assert.equal(clock.answered(nonce, nowMs), true);
+    tell(nowMs, 0);
+    return aheadMs(nowMs);
+  };
+  assert.equal(answer(1, 1_000, 1_000 + hour), hour, "it may have been under way for an hour");
+  assert.equal(answer(2, hour, hour + 5), 5);
+  assert.deepEqual([clock.isInDoubt, clock.answered(1, hour)], [false, false]);
+});
+
+test("a full buffer on the way delays all heartbeats alike, and is no other time", () => {
+  const { tell, aheadMs } = peerOf(0);
+  const endMs = 1_000 + limits.timeDelayedMs;
+  for (let nowMs = 1_000; nowMs < endMs; nowMs += 500) tell(nowMs, 0, 2_000);
+  assert.equal(aheadMs(endMs), 0);
+  tell(endMs, 0, 2_000);
+  assert.equal(aheadMs(endMs), -2_000, "a host that slept does not make up for it");
+});
+
+test("a recorded heartbeat does not date a peer that is heard now", () => {
+  const { clock, tell, aheadMs } = peerOf(-hour);
+  tell(1_000, -hour);
+  clock.unproven((start + 1_000 - stampEpochMs) * 4_096, 1_000);
+  assert.equal(aheadMs(1_000), -limits.clockDriftMsMax);
+});

@@ -1,0 +1,77 @@
+/** The files for containers, against what the sidecar that they run would make of them. */
+import { deepEqual, equal, ok } from "node:assert/strict";
+import { existsSync, readFileSync } from "node:fs";
+import { test } from "node:test";
+import { parse } from "yaml";
+import { parseDuration } from "../../../src/base/duration.ts";
+import { parseSize } from "../../../src/base/size.ts";
+import { loadConfiguration } from "../../../src/configuration/configuration.ts";
+import { memoryRoom } from "../../../src/daemon/memory-room.ts";
+
+interface Service {
+  readonly image: string;
+  readonly environment?: Readonly<Record<string, string>>;
+  readonly hostname: string;
+  readonly volumes: readonly string[];
+  readonly secrets?: readonly string[];
+  readonly mem_limit?: string;
+  readonly stop_grace_period?: string;
+  readonly depends_on?: Readonly<Record<string, object>>;
+}
+
+interface Compose {
+  readonly services: Readonly<Record<string, Service>>;
+  readonly volumes: Readonly<Record<string, object | null>>;
+  readonly secrets: Readonly<Record<string, object>>;
+}
+
+const root = new URL("../../../../", import.meta.url);
+const text = readFileSync(new URL("config/compose.yaml", root), "utf8");
+const { services, volumes, secrets } = parse(text, { merge: true, strict: true }) as Compose;
+const sidecars = Object.values(services).filter(({ image }) => image === "sessioncast");
+
+test("sidecars in containers are configured as their file says", () => {
+  equal(new Set(sidecars.map(({ hostname }) => hostname)).size, 2);
+  for (const { environment = {}, secrets: own = [], ...service } of sidecars) {
+    // Refuses what it does not know.
+    const { configuration } = loadConfiguration({ environment, flags: {} });
+    const { gossip, sessions } = configuration;
+    deepEqual(own, Object.keys(secrets));
+    equal(gossip.keyFile, `/run/secrets/${own[0]}`);
+    const graceMs = parseDuration(service.stop_grace_period ?? "") ?? 0;
+    ok(graceMs > gossip.handoverMs + 6_000, "it is killed before it has handed over");
+    const [, heapMebi] = /^--max-old-space-size=(\d+)$/.exec(environment.NODE_OPTIONS ?? "") ?? [];
+    const heapBytes = Number(heapMebi) * 1_048_576;
+    const totalBytes = parseSize(service.mem_limit ?? "") ?? 0;
+    const memory = { heapBytes, totalBytes, freeBytes: totalBytes };
+    const { storeBytes, stubsMax } = memoryRoom(memory, sessions);
+    ok(storeBytes >= sessions.bytesMax, "there is no room for all sessions");
+    equal(stubsMax, sessions.stubsMax);
+  }
+});
+
+test("each app in a container has the socket of one sidecar, and outlives none", () => {
+  const apps = Object.values(services).filter((service) => !sidecars.includes(service));
+  equal(apps.length, 2);
+  for (const app of apps) {
+    const [name = ""] = Object.keys(app.depends_on ?? {});
+    deepEqual(app.volumes, services[name]?.volumes);
+  }
+  const mounted = sidecars.flatMap((sidecar) => sidecar.volumes);
+  deepEqual(
+    mounted,
+    Object.keys(volumes).map((name) => `${name}:/run/sessioncast`),
+  );
+});
+
+test("what the image is made of is there", () => {
+  const lines = readFileSync(new URL("config/Dockerfile", root), "utf8").split("\n");
+  const copied = lines
+    .filter((line) => line.startsWith("COPY "))
+    .flatMap((line) => line.split(" ").slice(1, -1));
+  ok(copied.includes("src"));
+  deepEqual(
+    copied.filter((name) => !existsSync(new URL(name, root))),
+    [],
+  );
+});

@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { diskWarnings } from "../../../../src/daemon/health/disk-warnings.ts";
+import type { FileReport } from "../../../../src/disk/restore.ts";
+import { scannerOf } from "../../../support/disk-blocks.ts";
+
+function foreign(name: string): FileReport {
+  const report = { name, blocks: 0, isWhole: false, code: undefined, keys: new Set<number>() };
+  return { ...report, faults: { ...scannerOf().faults, foreignBytes: 512 } };
+}
+
+test("files that need the same remedy are one problem", () => {
+  const reports = ["1", "2", "3"].map((number) => foreign(`${number}.journal`));
+  const outdated = ["4.snapshot"];
+  const trouble = { refused: undefined, reports, outdated, isPartial: false };
+  const warnings = diskWarnings("/sessions", { fault: undefined }, trouble);
+  assert.deepEqual(
+    warnings.map(({ code, about }) => [code, about]),
+    [
+      ["disk_unread", ["4.snapshot"]],
+      ["disk_unread", ["1.journal", "2.journal", "3.journal"]],
+    ],
+  );
+  assert.match(warnings[0]?.text ?? "", /in \/sessions\/4\.snapshot: they are older than/);
+  assert.match(warnings[1]?.text ?? "", /1\.journal and 2 more of its files: .*another cluster/);
+});

@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { schema } from "../../../src/configuration/configuration-schema.ts";
+import { memoryRoom, memoryWarnings } from "../../../src/daemon/memory-room.ts";
+import { limits } from "../../../src/protocol/limits.ts";
+
+const mebi = 1_048_576;
+const defaults = {
+  bytesMax: schema["sessions.bytesMax"].default,
+  stubsMax: schema["sessions.stubsMax"].default,
+};
+
+/** All in MiB. */
+function given(heap: number, total: number, free = total) {
+  const [heapBytes = 0, totalBytes = 0, freeBytes = 0] = [heap, total, free].map((b) => b * mebi);
+  const memory = { heapBytes, totalBytes, freeBytes };
+  const room = memoryRoom(memory, defaults);
+  return { room, warnings: memoryWarnings(memory, room, defaults).map(({ text }) => text) };
+}
+
+// The last two are what Node takes by itself on machines of this size.
+for (const [heap, total] of [
+  [304, 1_024],
+  [1_072, 2_048],
+  [4_144, 24_000],
+] as const) {
+  test(`a heap of ${heap} MiB in ${total} MiB has room for the defaults`, () => {
+    const { room, warnings } = given(heap, total);
+    assert.deepEqual(warnings, []);
+    assert.equal(room.stubsMax, defaults.stubsMax);
+  });
+}
+
+test("memory without room for sessions.bytesMax bounds them, and both figures are named", () => {
+  const { room, warnings } = given(304, 512);
+  assert(room.storeBytes < defaults.bytesMax && room.stubsMax < defaults.stubsMax);
+  assert.equal(warnings.length, 1);
+  assert.match(warnings[0] ?? "", /bytesMax is 256 MiB, .* room for \d+ MiB in the 512 MiB/);
+});
+
+test("memory that other processes have is named, and bounds nothing", () => {
+  const { room, warnings } = given(304, 4_096, 100);
+  assert(room.storeBytes > defaults.bytesMax);
+  assert.match(warnings[0] ?? "", /bytesMax is 256 MiB, and only 100 MiB of memory were free/);
+});
+
+test("whatever the memory, its parts are no more than the whole", () => {
+  for (const heap of [112, 304, 1_072]) {
+    for (const total of [512, 1_024, 2_048, 64_000]) {
+      if (heap * 2 > total) continue;
+      const { storeBytes, stubsMax, trackedMax } = given(heap, total).room;
+      const inHeap = trackedMax * limits.trackedBytes;
+      assert(inHeap <= Math.max(limits.trackedMaxMin * limits.trackedBytes, heap * mebi));
+      const outside = storeBytes + stubsMax * limits.stubBytes + limits.memoryOutsideHeapBytes;
+      assert(outside + Math.min(heap * mebi, limits.heapBytesMax) <= total * mebi);
+    }
+  }
+});
+
+test("the smallest container has some room", () => {
+  const { storeBytes, stubsMax, trackedMax } = given(48, 64).room;
+  const { storeBytesMin, stubsMaxMin, trackedMaxMin } = limits;
+  assert.deepEqual([storeBytes, stubsMax, trackedMax], [storeBytesMin, stubsMaxMin, trackedMaxMin]);
+});
+
+test("a container of 256 MiB has room for 64 MiB of sessions and their tombstones", () => {
+  // Node's default limit for the heap is larger than such a container.
+  const { storeBytes } = given(259, 256).room;
+  assert(storeBytes >= 72 * mebi, `${storeBytes / mebi} MiB`);
+});

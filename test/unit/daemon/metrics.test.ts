@@ -1,0 +1,203 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { connect } from "../../../src/client/connect.ts";
+import { loadConfiguration } from "../../../src/configuration/configuration.ts";
+import { createLog } from "../../../src/daemon/log.ts";
+import { startSidecar } from "../../../src/daemon/sidecar.ts";
+import { metricsOf } from "../../../src/monitor/metrics.ts";
+import { type Family, formatMetrics } from "../../../src/monitor/open-metrics.ts";
+import { promtool, withoutPromtool } from "../../support/promtool.ts";
+import { freeUdpPort } from "../../support/sidecar-process.ts";
+
+const config = fileURLToPath(new URL("../../../../config/", import.meta.url));
+const skip = withoutPromtool();
+
+const families: readonly Family[] = [
+  { name: "a_seen", type: "counter", help: "Seen.", samples: [{ value: 3 }] },
+  {
+    name: "a_up",
+    type: "gauge",
+    help: "Up.",
+    samples: [{ labels: { peer: 'b"\\\n', n: "1" }, value: 0.5 }],
+  },
+];
+
+test("both formats name the same samples, and differ where they have to", () => {
+  assert.equal(
+    formatMetrics(families, "openmetrics"),
+    "# TYPE a_seen counter\n# HELP a_seen Seen.\na_seen_total 3\n" +
+      '# TYPE a_up gauge\n# HELP a_up Up.\na_up{peer="b\\"\\\\\\n",n="1"} 0.5\n# EOF\n',
+  );
+  assert.equal(
+    formatMetrics(families, "prometheus"),
+    "# TYPE a_seen_total counter\n# HELP a_seen_total Seen.\na_seen_total 3\n" +
+      '# TYPE a_up gauge\n# HELP a_up Up.\na_up{peer="b\\"\\\\\\n",n="1"} 0.5\n',
+  );
+});
+
+test("a sidecar that does not answer is down, with the code that doctor has for it", () => {
+  const problem = { code: "SESSIONCAST_UNAVAILABLE", severity: "critical", text: "" } as const;
+  const text = formatMetrics(metricsOf({ stats: undefined, problems: [problem] }), "prometheus");
+  assert.match(text, /^sessioncast_up 0$/m);
+  assert.match(
+    text,
+    /^sessioncast_warning\{code="SESSIONCAST_UNAVAILABLE",severity="critical"\} 1$/m,
+  );
+});
+
+test("each series appears once, whatever names peers have", () => {
+  const peer = { node: "b", address: "10.0.0.2:1", state: "down" };
+  const peers = [peer, peer, { ...peer, node: "c", state: "up" }];
+  const text = formatMetrics(metricsOf({ stats: { peers }, problems: [] }), "prometheus");
+  const series = text.split("\n").map((line) => line.replace(/ \S+$/, ""));
+  assert.equal(new Set(series).size, series.length, text);
+});
+
+function samplesOf(name: string, stats: Record<string, unknown>) {
+  return metricsOf({ stats, problems: [] }).find((family) => family.name === name)?.samples;
+}
+
+test("multicast arrives only from a live peer in multicast mode", () => {
+  const peers = [
+    { node: "a", state: "down" },
+    { node: "b", state: "down", multicast: true },
+    { node: "c", state: "up" },
+    { node: "d", state: "up", multicast: false },
+    { node: "e", state: "up", multicast: true },
+  ];
+  const values = samplesOf("sessioncast_peer_multicast", { peers })?.map(({ value }) => value);
+  assert.deepEqual(values, [0, 0, 0, 0, 1]);
+});
+
+test("each unreachable member is one series, also if it never was a peer", () => {
+  const member = { node: "b", address: "10.0.0.2:1" };
+  assert.deepEqual(samplesOf("sessioncast_member_unreachable", { unreachable: [member, member] }), [
+    { labels: { peer: "b", address: member.address }, value: 1 },
+  ]);
+  assert.deepEqual(samplesOf("sessioncast_member_unreachable", {}), []);
+});
+
+test("each rate of the dashboard spans four scrapes at the default interval of a minute", () => {
+  const dashboard = JSON.parse(readFileSync(join(config, "grafana-dashboard.json"), "utf8"));
+  const rates = textsUnder("expr", dashboard).filter((expr) => expr.includes("rate("));
+  assert(rates.length > 0);
+  for (const expr of rates) assert(Number(/\[(\d+)m\]/.exec(expr)?.[1]) >= 4, expr);
+});
+
+test("a replaced pod raises no alarm, although it stays a peer that is down", { skip }, (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "sessioncast-rules-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const series = {
+    'sessioncast_peer_up{peer="old"}': "1 0+0x30",
+    'sessioncast_member_unreachable{peer="old"}': "_ 1 stale",
+    'sessioncast_warning{code="members_unreachable",severity="critical"}': "_ 1 stale",
+    'sessioncast_ready{instance="old"}': "1 0 stale",
+    'up{job="sessioncast",instance="old"}': "1 1 0 stale",
+  };
+  const expr = 'count_over_time(ALERTS{alertstate="firing"}[30m])';
+  const replaced = {
+    interval: "1m",
+    input_series: Object.entries(series).map(([series, values]) => ({ series, values })),
+    promql_expr_test: [{ expr, eval_time: "30m", exp_samples: [] }],
+  };
+  const file = join(directory, "test.json");
+  const rules = join(config, "prometheus-alerts.yaml");
+  writeFileSync(file, JSON.stringify({ rule_files: [rules], tests: [replaced] }));
+  assert.equal(promtool(["test", "rules", file]), "");
+});
+
+/** Rules for a while in which something is wrong, and what Prometheus has to say then. */
+const alarms = [
+  ["sessioncast_up", "1 0 0 0 0", "SessioncastDown", "3m", "critical"],
+  [
+    'sessioncast_warning{code="isolated",severity="critical"}',
+    "1x5",
+    "SessioncastProblem",
+    "2m",
+    "",
+  ],
+  [
+    'sessioncast_warning{code="no_key",severity="warning"}',
+    "1x30",
+    "SessioncastWarning",
+    "20m",
+    "",
+  ],
+  ["sessioncast_uptime_seconds", "60 5 3 8 2 1 1 1", "SessioncastRestarts", "6m", "critical"],
+  ["sessioncast_replication_lag_seconds", "9x20", "SessioncastLate", "10m", "warning"],
+] as const;
+
+test("Prometheus takes the alarm rules, and they go off", { skip }, (t) => {
+  const rules = join(config, "prometheus-alerts.yaml");
+  assert.equal(promtool(["check", "rules", rules]), "");
+  const directory = mkdtempSync(join(tmpdir(), "sessioncast-rules-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const tests = alarms.map(([series, values, alertname, evalTime]) => {
+    const times = values.replace(/^(\d+)x(\d+)$/, "$1+0x$2");
+    return {
+      interval: "1m",
+      input_series: [{ series, values: times }],
+      promql_expr_test: [
+        {
+          expr: `count(ALERTS{alertname="${alertname}",alertstate="firing"})`,
+          eval_time: evalTime,
+          exp_samples: [{ labels: "{}", value: 1 }],
+        },
+      ],
+    };
+  });
+  const file = join(directory, "test.json");
+  writeFileSync(file, JSON.stringify({ rule_files: [rules], tests }));
+  assert.equal(promtool(["test", "rules", file]), "");
+});
+
+test("the alarm rules and the dashboard name only metrics of a sidecar", async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "sessioncast-names-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const socket = join(directory, "s");
+  const environment = {
+    SESSIONCAST_LOCAL_SOCKET: socket,
+    SESSIONCAST_GOSSIP_PORT: `${await freeUdpPort()}`,
+  };
+  const { configuration } = loadConfiguration({ environment, flags: {} });
+  const log = createLog({ level: "error", write: () => {}, now: Date.now });
+  const sidecar = await startSidecar({ configuration, credentialsDirectory: undefined, log });
+  t.after(() => sidecar.close());
+  const client = await connect({ socket });
+  t.after(() => client.close());
+  const exported = metricsOf({ stats: await client.stats(), problems: [] });
+  const names = new Set(
+    exported.map(({ name, type }) => (type === "counter" ? `${name}_total` : name)),
+  );
+  for (const file of ["prometheus-alerts.yaml", "grafana-dashboard.json"]) {
+    const text = readFileSync(join(config, file), "utf8");
+    const named = text.match(/\bsessioncast_\w+/g) ?? [];
+    assert(named.length > 4, file);
+    const unknown = named.filter((name) => !names.has(name));
+    assert.deepEqual(unknown, [], file);
+  }
+});
+
+/** All texts under this key, at any depth. */
+function textsUnder(key: string, value: unknown): string[] {
+  if (typeof value !== "object" || value === null) return [];
+  return Object.entries(value).flatMap(([name, inner]) => {
+    return name === key && typeof inner === "string" ? [inner] : textsUnder(key, inner);
+  });
+}
+
+test("Prometheus understands each question of the dashboard", { skip }, (t) => {
+  const dashboard = JSON.parse(readFileSync(join(config, "grafana-dashboard.json"), "utf8"));
+  const questions = textsUnder("expr", dashboard).map((expr) => expr.replaceAll("$instance", ".*"));
+  assert(questions.length > 10);
+  const directory = mkdtempSync(join(tmpdir(), "sessioncast-board-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const file = join(directory, "rules.json");
+  const rules = questions.map((expr, at) => ({ record: `question:${at}`, expr }));
+  writeFileSync(file, JSON.stringify({ groups: [{ name: "dashboard", rules }] }));
+  assert.equal(promtool(["check", "rules", file]), "");
+});

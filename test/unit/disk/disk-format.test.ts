@@ -1,0 +1,86 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  journalName,
+  lacksRanges,
+  snapshotName,
+  withoutOutdated,
+} from "../../../src/disk/file-names.ts";
+import { limits } from "../../../src/protocol/limits.ts";
+import { clusterIdentity, Keyring } from "../../../src/wire/keyring.ts";
+import { diskCluster, scan, scannerOf, sealerOf } from "../../support/disk-blocks.ts";
+import { testKey } from "../../support/test-keys.ts";
+
+const content = Buffer.from("sessions");
+const ringOf = (use: number, ...open: number[]) =>
+  new Keyring({ identity: testKey(0), use: testKey(use), open: open.map(testKey) });
+
+function read(file: Buffer, scanner = scannerOf()) {
+  const contents = scan(file, scanner).map((block) => Buffer.from(block.content).toString());
+  const faults = Object.entries(scanner.faults).filter(([, value]) => value > 0);
+  return { contents, faults: Object.fromEntries(faults), isWhole: scanner.isWhole };
+}
+
+test("a file is whole if it has all blocks up to the last one", () => {
+  const sealer = sealerOf(1);
+  const blocks = [sealer.seal(content, 1), sealer.seal(content, 1), sealer.seal(content, 1, true)];
+  assert.equal(read(Buffer.concat(blocks)).isWhole, true);
+  assert.equal(read(Buffer.concat(blocks.slice(0, 2))).isWhole, false, "the end is missing");
+  assert.equal(read(Buffer.concat(blocks.slice(1))).isWhole, false, "the beginning is missing");
+  assert.deepEqual(read(Buffer.concat(blocks)).faults, {});
+});
+
+test("what a retired key has sealed is named by the key", () => {
+  const file = sealerOf(1, ringOf(7)).seal(content, 1);
+  assert.deepEqual(read(file, scannerOf(ringOf(8, 7))).contents, ["sessions"]);
+  const { contents, faults } = read(file, scannerOf(ringOf(8)));
+  assert.deepEqual(contents, []);
+  assert.deepEqual(faults, { keylessBytes: 512, missingKey: ringOf(7).use.fingerprint });
+});
+
+test("a file of another cluster is not opened", () => {
+  const other = clusterIdentity("another", testKey(0));
+  const file = sealerOf(1, ringOf(1), other).seal(content, 1);
+  assert.deepEqual(read(file), { contents: [], faults: { foreignBytes: 512 }, isWhole: false });
+  assert.notEqual(other.clusterTag, diskCluster.clusterTag);
+});
+
+test("blocks of a later version are counted apart", () => {
+  const file = sealerOf(1).seal(content, 1);
+  file[3] = 2;
+  assert.deepEqual(read(file).faults, { newerBytes: 512 });
+});
+
+test("an empty snapshot of a missing key or of another cluster is no loss", () => {
+  const rings = [sealerOf(1, ringOf(8)), sealerOf(1, ringOf(1), clusterIdentity("b", testKey(0)))];
+  for (const sealer of rings) {
+    const file = sealer.seal(Buffer.alloc(0), 1, true);
+    assert.deepEqual(read(file), { contents: [], faults: {}, isWhole: true });
+  }
+});
+
+test("equal contents are sealed differently, in one file and in two", () => {
+  const sealer = sealerOf(1);
+  const bodies = [sealer.seal(content, 1), sealer.seal(content, 1), sealerOf(2).seal(content, 1)];
+  const seen = new Set(bodies.map((block) => block.subarray(48, 56).toString("hex")));
+  assert.equal(seen.size, 3);
+});
+
+test("old files that a newer snapshot has replaced are not read, and their successors are", () => {
+  const names = ["0000000002.snapshot", "0000000003.journal", "0000000005.snapshot"];
+  const files = [...names, "0000000006.journal"].map((name) => ({ name }));
+  const isOld = (name: string) => name !== "0000000006.journal";
+  assert.deepEqual(withoutOutdated(files, isOld), ["0000000005.snapshot", "0000000006.journal"]);
+  assert.equal(withoutOutdated(files, () => false).length, 4);
+});
+
+test("missing snapshots are noticed, unless journals go back to the beginning", () => {
+  const all = Array.from({ length: limits.diskRanges }, (_, range) =>
+    snapshotName(range + 2, range, "snapshot"),
+  );
+  assert.equal(lacksRanges([]), false);
+  assert.equal(lacksRanges([journalName(1)]), false);
+  assert.equal(lacksRanges([...all, journalName(9)]), false);
+  assert.equal(lacksRanges([...all.slice(1), journalName(9)]), true);
+  assert.equal(lacksRanges([...all.slice(0, 3), journalName(1), journalName(4)]), false);
+});

@@ -1,0 +1,109 @@
+import assert from "node:assert/strict";
+import { request } from "node:http";
+import { text } from "node:stream/consumers";
+import { type TestContext, test } from "node:test";
+import { SessioncastError } from "../../../src/client/errors.ts";
+import { startExporter } from "../../../src/monitor/exporter.ts";
+import { History } from "../../../src/monitor/history.ts";
+import { limits } from "../../../src/protocol/limits.ts";
+import { promtool, withoutPromtool } from "../../support/promtool.ts";
+
+/** An exporter of a sidecar that shows these `stats`; undefined: there is none. */
+async function exporterOf(t: TestContext, stats: () => Record<string, unknown> | undefined) {
+  const exporter = await startExporter({
+    ask: async () => {
+      const shown = stats();
+      if (shown === undefined) throw new SessioncastError("SESSIONCAST_UNAVAILABLE", "none");
+      return shown as never;
+    },
+    host: "127.0.0.1",
+    port: 0,
+  });
+  t.after(() => exporter.close());
+  return async (path: string, headers: Record<string, string> = {}, method = "GET") => {
+    const { port } = exporter;
+    const asked = request({ host: "127.0.0.1", port, path, method, headers, agent: false }).end();
+    const response = await new Promise<import("node:http").IncomingMessage>((resolve, reject) => {
+      asked.once("response", resolve).once("error", reject);
+    });
+    const { statusCode: code, headers: told } = response;
+    return { code, type: told["content-type"], headers: told, body: await text(response) };
+  };
+}
+
+const well = { node: "app-1", state: "ready", peers: [], warnings: [], warningCodes: [] };
+
+test("probes see whether the sidecar lives, and whether it is ready", async (t) => {
+  for (const [stats, healthz, readyz] of [
+    [well, 200, 200],
+    [{ ...well, state: "joining" }, 200, 503],
+    [undefined, 503, 503],
+  ] as const) {
+    const get = await exporterOf(t, () => stats);
+    assert.deepEqual(
+      [(await get("/healthz")).code, (await get("/readyz?x=1")).code],
+      [healthz, readyz],
+    );
+  }
+});
+
+test("Prometheus gets the format that it asks for", async (t) => {
+  const get = await exporterOf(t, () => well);
+  const old = await get("/metrics");
+  assert.match(old.type ?? "", /^text\/plain; version=0\.0\.4/);
+  assert.match(old.body, /^sessioncast_ready 1$/m);
+  const accept = "application/openmetrics-text;version=1.0.0,text/plain;version=0.0.4;q=0.5";
+  const recent = await get("/metrics", { accept });
+  assert.match(recent.type ?? "", /^application\/openmetrics-text; version=1\.0\.0/);
+  assert.match(recent.body, /\n# EOF\n$/);
+  if (!withoutPromtool()) assert.equal(promtool(["check", "metrics"], old.body), "");
+});
+
+test("a sidecar that is away is a problem on the page, and comes back", async (t) => {
+  let stats: typeof well | undefined;
+  const get = await exporterOf(t, () => stats);
+  const { problems } = JSON.parse((await get("/status.json")).body);
+  assert.equal(problems[0].code, "SESSIONCAST_UNAVAILABLE");
+  stats = well;
+  let found: { node?: { name: string } } = {};
+  // What was asked a moment ago counts for others, too.
+  while (found.node === undefined) found = JSON.parse((await get("/status.json")).body);
+  assert.equal(found.node.name, "app-1");
+});
+
+test("it only reads, and answers no page that had its name lead to loopback", async (t) => {
+  const get = await exporterOf(t, () => well);
+  assert.equal((await get("/", {}, "POST")).code, 405);
+  assert.equal((await get("/", { host: "rebound.example:9464" })).code, 421);
+  assert.equal((await get("/", { host: "localhost:9464" })).code, 200);
+  assert.equal((await get("/", { host: "[::1]:9464" })).code, 200);
+  assert.match((await get("/secret")).body, /^there are \/ \/healthz/);
+  const { headers, body } = await get("/", {}, "HEAD");
+  assert.equal(body, "");
+  assert.match(String(headers["content-security-policy"]), /default-src 'none'.*'sha256-/);
+});
+
+test("a port that is taken is told", async (t) => {
+  const taken = await startExporter({ ask: async () => well as never, host: "127.0.0.1", port: 0 });
+  t.after(() => taken.close());
+  const second = startExporter({
+    ask: async () => well as never,
+    host: "127.0.0.1",
+    port: taken.port,
+  });
+  await assert.rejects(second, { code: "E_PORT", message: /EADDRINUSE.*Name another --port/ });
+});
+
+test("charts have rates, gaps where nothing was known, and an hour at most", () => {
+  const history = new History();
+  const statsOf = (sent: number) => ({ stream: { deltasSent: sent, deltasApplied: 0 } });
+  const { updatesPerSecond: rates } = history.charts;
+  history.add(statsOf(100), 0);
+  history.add(statsOf(600), 5_000);
+  history.add(undefined, 10_000);
+  history.add(statsOf(50), 15_000);
+  history.add(statsOf(10), 20_000);
+  assert.deepEqual(rates, [null, 100, null, null, 2]);
+  for (let at = 0; at < limits.historyMomentsMax; at++) history.add(statsOf(10), 25_000 + at);
+  assert.equal(rates.length, limits.historyMomentsMax);
+});

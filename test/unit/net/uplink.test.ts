@@ -1,0 +1,120 @@
+import assert from "node:assert/strict";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import type { NetworkInterfaceInfo } from "node:os";
+import { type TestContext, test } from "node:test";
+import { OperatorError } from "../../../src/base/operator-error.ts";
+import type { Interfaces } from "../../../src/net/interface-choice.ts";
+import { followInterface } from "../../../src/net/interface-choice.ts";
+import { Uplink } from "../../../src/net/uplink.ts";
+import { limits } from "../../../src/protocol/limits.ts";
+
+function on(address: string): Interfaces {
+  const info: NetworkInterfaceInfo = {
+    address,
+    family: "IPv4",
+    cidr: `${address}/8`,
+    netmask: "255.0.0.0",
+    mac: "00:00:00:00:00:00",
+    internal: true,
+  };
+  return { lo: [info] };
+}
+
+/** A host whose interfaces change as the test says, and a node on it. */
+class Host {
+  readonly port: number;
+  readonly moved: string[] = [];
+  readonly heard: string[] = [];
+  interfaces: Interfaces = on("127.0.0.1");
+  #nowMs = 0;
+
+  constructor(port: number) {
+    this.port = port;
+  }
+
+  async open(t: TestContext): Promise<Uplink> {
+    const options = {
+      mode: "multicast",
+      group: "239.255.83.67",
+      port: this.port,
+      interface: { name: "lo", address: "127.0.0.1", loopback: true },
+      ttl: 1,
+      receiveBufferBytes: 65_536,
+      faultDropRate: 0,
+      interfaces: () => this.interfaces,
+      follow: (used: Parameters<typeof followInterface>[0], interfaces: Interfaces) =>
+        followInterface(used, "lo", interfaces, "IPv4"),
+      onMoved: (address: string) => this.moved.push(address),
+    } as const;
+    const uplink = await Uplink.open(options, (bytes) => this.heard.push(String(bytes)));
+    t.after(() => uplink.close());
+    return uplink;
+  }
+
+  /** Resolves when the node has looked at its interfaces. */
+  async look(uplink: Uplink, isAlone = false): Promise<void> {
+    this.#nowMs += limits.interfaceLookMs;
+    uplink.tick(this.#nowMs, () => isAlone);
+    await uplink.looked();
+  }
+}
+
+/** Test files run at the same time, each in a process of its own. */
+const portOf = (offset: number) => 10_000 + (process.pid % 1_000) * 10 + offset;
+
+test("the sockets follow the address, and stay where nothing changes", async (t) => {
+  const host = new Host(portOf(0));
+  const uplink = await host.open(t);
+  await host.look(uplink);
+  assert.deepEqual(host.moved, []);
+  host.interfaces = on("127.0.0.2");
+  await host.look(uplink);
+  await host.look(uplink);
+  assert.deepEqual(host.moved, [`127.0.0.2:${host.port}`]);
+  assert.equal(uplink.address, `127.0.0.2:${host.port}`);
+});
+
+test("without an interface nothing is sent, and the reason is known meanwhile", async (t) => {
+  const host = new Host(portOf(2));
+  const uplink = await host.open(t);
+  host.interfaces = {};
+  await host.look(uplink);
+  assert(uplink.trouble instanceof OperatorError);
+  assert.equal(uplink.trouble.code, "E_INTERFACE");
+  uplink.multicast(Buffer.from("lost"));
+  uplink.unicast("127.0.0.1:9", Buffer.from("lost"));
+  assert.equal(uplink.counters.sent, 0);
+  host.interfaces = on("127.0.0.1");
+  await host.look(uplink);
+  assert.equal(uplink.trouble, undefined);
+  assert.deepEqual(host.moved, [`127.0.0.1:${host.port}`]);
+});
+
+test("that the system does not tell its interfaces changes nothing", async (t) => {
+  const host = new Host(portOf(4));
+  const uplink = await host.open(t);
+  Object.defineProperty(host, "interfaces", {
+    get: () => {
+      throw new Error("too many open files");
+    },
+  });
+  await host.look(uplink);
+  assert.deepEqual([uplink.trouble, host.moved], [undefined, []]);
+});
+
+test("a node that nobody reaches takes the port of the group once it is free", async (t) => {
+  const host = new Host(portOf(6));
+  const other = createSocket("udp4").bind(host.port, "127.0.0.1");
+  await once(other, "listening");
+  const uplink = await host.open(t);
+  assert.equal(uplink.address, `127.0.0.1:${host.port + 1}`);
+  await host.look(uplink, true);
+  assert.deepEqual(host.moved, [], "it is taken still");
+  other.close();
+  await once(other, "close");
+  await host.look(uplink, false);
+  assert.deepEqual(host.moved, [], "its peers know it where it is");
+  await host.look(uplink, true);
+  assert.deepEqual(host.moved, [`127.0.0.1:${host.port}`]);
+});
