@@ -16,12 +16,12 @@ export async function drain(socket: string | undefined, timeoutMs: number): Prom
       ...(await client.stats()),
     }));
     const sessions = numberOf(recordOf(stats.sessions).count);
-    const heir = presentPeers(stats).find(({ hasAll }) => hasAll === true);
-    if (sessions > 0 && heir === undefined) return whyNot(stats, sessions);
+    const successor = presentPeers(stats).find(({ hasAll }) => hasAll === true);
+    if (sessions > 0 && successor === undefined) return whyNot(stats, sessions);
     proof =
-      heir === undefined
+      successor === undefined
         ? `${stats.node} may stop: it has no sessions`
-        : `${stats.node} may stop: ${heir.node} has all ${count(sessions, "session")}, too`;
+        : `${stats.node} may stop: ${successor.node} has all ${count(sessions, "session")}, too`;
     return undefined;
   }, timeoutMs);
   if (reason === undefined) return printable(proof);

@@ -1,4 +1,6 @@
 import { connect, type Socket } from "node:net";
+import { showValue } from "../base/shown-text.ts";
+import { expandPath, pathFault } from "../files/typed-path.ts";
 import { FrameSplitter } from "../local/protocol/framing.ts";
 import { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
@@ -7,9 +9,15 @@ import { encodeHello, encodeTrack } from "../local/protocol/request-encoder.ts";
 import { commonVersion, localVersions, versionMismatch } from "../local/protocol/versions.ts";
 import { clientSocketPath } from "../local/socket/socket-path.ts";
 import { limits } from "../protocol/limits.ts";
-import { errorOfReply, malformedReply, SessioncastError, timedOut, unavailable } from "./errors.ts";
+import {
+  errorOfReply,
+  invalid,
+  malformedReply,
+  SessioncastError,
+  timedOut,
+  unavailable,
+} from "./errors.ts";
 import { helloRequestId, PendingRequests, trackRequestId } from "./pending-requests.ts";
-import { socketOption } from "./socket-option.ts";
 import { unpackReport } from "./values.ts";
 
 export interface ConnectionOptions {
@@ -386,4 +394,16 @@ export class Connection {
 
 function closedError(): SessioncastError {
   return new SessioncastError("SESSIONCAST_CLOSED", "the client was closed");
+}
+
+/**
+ * Returns the path that the option names. Without one, each attempt to connect looks for the
+ * socket. Throws if the option, or else SESSIONCAST_SOCKET, is an invalid path.
+ */
+function socketOption(socket: string | undefined): string | undefined {
+  const path = expandPath(socket || process.env.SESSIONCAST_SOCKET || "");
+  const fault = pathFault(path);
+  if (fault === undefined) return socket ? path : undefined;
+  const name = socket ? "socket" : "SESSIONCAST_SOCKET";
+  throw invalid(`${name} is ${showValue(path)}, which ${fault}: write the whole path as it is`);
 }

@@ -1,7 +1,6 @@
 import { LRUCache } from "lru-cache";
 import { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { limits } from "../protocol/limits.ts";
-import { deepFreeze } from "./deep-freeze.ts";
 import { checkNames, countOption, type Size, sizeOption } from "./option-values.ts";
 import { decodeSession, type Session } from "./session.ts";
 
@@ -34,7 +33,7 @@ interface Entry {
 
 /**
  * Copies of sessions in the app's own process. The sidecar tells of each change of one that was
- * read (see local/native/change-feed.ts), so a copy is behind by the time that this takes, and a read of it
+ * read (see `ChangeFeed`), so a copy is behind by the time that this takes, and a read of it
  * costs no system call. A sidecar that is stopped tells nothing: copies count only for a second
  * after it was last heard of, and go with the connection.
  */
@@ -116,4 +115,17 @@ export class NearCache {
     this.#reader.reset(reply, 0, reply.length);
     return decodeSession(id, this.#reader);
   }
+}
+
+/**
+ * Freezes all objects and arrays of a value. False: some of it cannot be frozen (a date, a Map, a
+ * Buffer), and what was frozen before that was met stays frozen.
+ */
+function deepFreeze(value: unknown): boolean {
+  if (typeof value !== "object" || value === null) return true;
+  if (!Array.isArray(value) && Object.getPrototypeOf(value) !== Object.prototype) return false;
+  if (Object.isFrozen(value)) return true;
+  for (const part of Object.values(value)) if (!deepFreeze(part)) return false;
+  Object.freeze(value);
+  return true;
 }

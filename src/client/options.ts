@@ -24,7 +24,7 @@ export interface LifetimeOptions {
   readonly absoluteMs?: Duration | undefined;
 }
 
-/** Left out: nobody's, or unchanged. */
+/** Without `owner`, a new session has no owner and an existing one keeps its owner. */
 export interface OwnerOptions {
   /** The user whose session it is, for `list` and `destroyAll`: 1 to 255 bytes of UTF-8. */
   readonly owner?: string | undefined;

@@ -1,11 +1,25 @@
 import { createHash, randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { limits } from "../protocol/limits.ts";
-import type { Client } from "./client.ts";
 import { checkNames, type Duration, durationOption } from "./option-values.ts";
-import type { AckOptions, RenewOptions, TokenOptions, WriteResult } from "./options.ts";
+import type {
+  AckOptions,
+  RenewOptions,
+  SessionOptions,
+  TokenOptions,
+  TouchOptions,
+  WriteResult,
+} from "./options.ts";
 import { ackNames, requireText } from "./request-arguments.ts";
 import type { Session } from "./session.ts";
+
+/** The calls of the client that tokens need. */
+interface Client {
+  create(id: string, attributes: object, options: SessionOptions): Promise<WriteResult>;
+  get<T extends object>(id: string): Promise<Session<T> | undefined>;
+  touch(id: string, options: TouchOptions): Promise<WriteResult>;
+  destroy(id: string, options?: AckOptions): Promise<WriteResult>;
+}
 
 /** Scanners for secrets find a token in code, logs and chats by it. */
 const beginning = "sct_";

@@ -8,7 +8,7 @@ const bodyBytes: readonly number[] = [
 
 /** Of the typed arrays, by the number that stands for each; 16 and 17 are plain octets. */
 const elementBytes = [1, 1, 1, 2, 2, 4, 4, 4, 8, 8, 8, 0, 0, 0, 0, 0, 1, 1];
-/** A date that is none, and timestamps of three lengths. */
+/** Payload sizes of a timestamp: 1 byte for an invalid Date, otherwise 4, 8 or 12. */
 const timestampBytes = [1, 4, 8, 12];
 
 const Extension = {

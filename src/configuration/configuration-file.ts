@@ -1,4 +1,5 @@
 import { closeSync, openSync } from "node:fs";
+import { nameDistance, nearest } from "../base/nearest-name.ts";
 import { OperatorError } from "../base/operator-error.ts";
 import { showKey, showValue } from "../base/shown-text.ts";
 import { readText } from "../files/text-file.ts";
@@ -12,7 +13,6 @@ import {
 } from "./configuration-schema.ts";
 import { type Candidate, type Candidates, fileVariable } from "./configuration-sources.ts";
 import { type JsonFault, positionOf, scanJson } from "./json-scan.ts";
-import { nearestKey } from "./nearest-key.ts";
 import { otherFormat, plainJson } from "./plain-json.ts";
 
 /** `typed`: its path, as somebody gave it. */
@@ -112,4 +112,15 @@ function unknownKey(given: { key: string; value: unknown; place: string }): Oper
     `${showKey(given.key)} = ${showValue(given.value)} (${given.place}) is not a known key`,
     `Remove it or correct its name; the nearest known key is ${nearestKey(given.key)}`,
   );
+}
+
+/** `port` is meant for `gossip.port`: a right last word counts as one mistake, not as seven. */
+function nearestKey(key: string): string {
+  const sections = configurationKeys
+    .filter((known) => known.includes("."))
+    .map((known) => known.slice(0, known.indexOf(".")));
+  const lastWord = (dotted: string) => dotted.slice(dotted.lastIndexOf(".") + 1);
+  const score = (candidate: string) =>
+    Math.min(nameDistance(key, candidate), nameDistance(lastWord(key), lastWord(candidate)) + 1);
+  return nearest([...configurationKeys, ...sections], score);
 }

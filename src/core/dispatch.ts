@@ -266,10 +266,10 @@ export class Dispatch {
     const fetch = fetcher.asked(nonce);
     this.#count(fetcher.census.onAnswer(peer, nonce, "held") || fetch !== undefined);
     if (block.length > 0) {
-      const isWhole = intake.takeFound(peer, block, this.#now);
+      const outcome = intake.mergeFetched(peer, block, this.#now);
       if (fetch === undefined) return;
-      if (isWhole === undefined) fetcher.onEvicted(peer, fetch);
-      else if (isWhole) fetcher.onFound(peer, fetch, kept);
+      if (outcome === "partial") fetcher.onEvicted(peer, fetch);
+      else if (outcome === "complete") fetcher.onFound(peer, fetch, kept);
       return;
     }
     const leaf = fetch && fetcher.onTooLarge(peer, fetch, kept);

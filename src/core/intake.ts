@@ -22,6 +22,8 @@ export interface Taken {
 /** `stub`: only a stub is kept; `skipped`: there is no room even for a stub. */
 type Outcome = "changed" | "known" | "late" | "skewed" | "stub" | "skipped";
 
+type FetchOutcome = "complete" | "partial" | "rejected";
+
 export interface IntakeHooks {
   /** Whether this node has yet to take over a whole state. */
   isJoining(): boolean;
@@ -79,24 +81,23 @@ export class Intake {
   }
 
   /**
-   * Merges a session that this node has fetched. Returns whether all that the peer has of it was
-   * examined. Undefined: the peer has only a part of it, or the session has expired here and may
-   * have been used elsewhere since.
+   * Merges a session that this node has fetched. `partial`: the peer has only a part of it, or the
+   * session has expired here and may have been used elsewhere since. `rejected`: it was not kept.
    */
-  takeFound(peer: Peer, block: Uint8Array, now: Now): boolean | undefined {
-    if (peer.clock.isApart) return false;
+  mergeFetched(peer: Peer, block: Uint8Array, now: Now): FetchOutcome {
+    if (peer.clock.isApart) return "rejected";
     const deltas = this.#decode(block) ?? [];
     this.#counters.reconcile.recordsReceived += deltas.length;
-    let whole: boolean | undefined = deltas.length > 0;
+    let result: FetchOutcome = deltas.length > 0 ? "complete" : "rejected";
     for (const delta of deltas) {
       const isPart = delta.life === undefined && this.#store.hasStub(delta.id);
       const outcome = isPart ? "late" : this.#apply(peer, delta, now);
       if (delta.life !== undefined) this.#store.records.settle(delta.id);
-      if (outcome === "stub" || outcome === "skewed") whole = false;
-      else if (this.#store.lacksRest(delta.id)) whole = undefined;
-      else if (outcome === "late" && this.#store.hasStub(delta.id)) whole = undefined;
+      if (outcome === "stub" || outcome === "skewed") result = "rejected";
+      else if (this.#store.isPartial(delta.id)) result = "partial";
+      else if (outcome === "late" && this.#store.hasStub(delta.id)) result = "partial";
     }
-    return whole;
+    return result;
   }
 
   /**
@@ -128,7 +129,7 @@ export class Intake {
         if (stubs === undefined) return undefined;
         this.#counters.reconcile.stubsReceived += stubs.length;
         for (const stub of stubs) {
-          const outcome = outcomeOf(this.#store.meet(stub, now.wallMs, isJoining));
+          const outcome = outcomeOf(this.#store.mergeStub(stub, now.wallMs, isJoining));
           if (outcome === "changed") peer.sync.tookOld();
           count(outcome);
         }
@@ -172,7 +173,7 @@ export class Intake {
     }
     if (this.#isSkewed(peer, delta, now)) return "skewed";
     this.#counters.stream.stubDeltas += 1;
-    this.#store.blur(delta);
+    this.#store.markStubStale(delta);
     this.hooks.written(delta.id);
     return "stub";
   }
@@ -193,7 +194,7 @@ export class Intake {
     const isTakenIn = isWanted(delta.id) || hasRoom;
     if (!isPart && isTakenIn) return this.#apply(peer, delta, now);
     if (this.#isSkewed(peer, delta, now)) return "skewed";
-    const isNews = store.adopt(delta, now.wallMs);
+    const isNews = store.storeAsStub(delta, now.wallMs);
     if (isNews === true) this.hooks.arrived(delta, delta, now);
     // The stub was of this very state, and there is room: so the record can replace it.
     return isNews === false && hasRoom ? this.#apply(peer, delta, now) : outcomeOf(isNews);

@@ -1,5 +1,4 @@
 import type { BootId, Frame } from "../protocol/frames.ts";
-import type { ReadyReason } from "./lifecycle/join.ts";
 
 /** The address of a node's unicast socket: "host:port", with IPv6 "[host]:port". */
 export type Address = string;
@@ -35,6 +34,8 @@ export interface GroupOutbox extends Outbox {
   /** The size that reaches every peer that is up. */
   readonly datagramBytes: number;
 }
+
+export type ReadyReason = "in_sync" | "together" | "alone";
 
 /** An event that an operator wants to read in the log. It never carries session ids. */
 export type CoreEvent =

@@ -1,22 +1,12 @@
-import type { Now } from "../base/now.ts";
+import { type Now, wholeMs } from "../base/now.ts";
 import type { Prng } from "../base/prng.ts";
 import type { DeltaCodec } from "../protocol/delta-codec.ts";
-import type { Datagram, Heartbeat, Phase } from "../protocol/frames.ts";
+import { type BootId, type Datagram, type Heartbeat, type Phase, Tag } from "../protocol/frames.ts";
 import { limits } from "../protocol/limits.ts";
 import { HybridClock } from "../session/hybrid-clock.ts";
-import { showsWrite, type Value } from "../session/record.ts";
+import { showsWrite } from "../session/record.ts";
 import { type Stamp, tagOf } from "../session/stamp.ts";
-import type {
-  AckRequest,
-  DestroyedAll,
-  Lifetime,
-  ListPage,
-  ListQuery,
-  NamedValue,
-  PackedView,
-  SessionView,
-  WriteOutcome,
-} from "./commands/commands.ts";
+import type { AckRequest } from "./commands/commands.ts";
 import { Sessions } from "./commands/sessions.ts";
 import { Counters } from "./counters.ts";
 import { Dispatch } from "./dispatch.ts";
@@ -28,18 +18,16 @@ import { Join } from "./lifecycle/join.ts";
 import { Restoration } from "./lifecycle/restoration.ts";
 import { type GossipMode, Group } from "./membership/group.ts";
 import { HeartbeatSchedule } from "./membership/heartbeat-schedule.ts";
-import { Membership } from "./membership/membership.ts";
+import { Membership, type MembershipOptions } from "./membership/membership.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
 import type { Via } from "./membership/reachability.ts";
 import type { Address, Outbox } from "./outbox.ts";
-import { ownHeartbeat } from "./own-heartbeat.ts";
 import { AntiEntropy } from "./reconcile/anti-entropy.ts";
 import { Donor } from "./reconcile/donor.ts";
 import { Puller } from "./reconcile/puller.ts";
 import { Refill } from "./reconcile/refill.ts";
-import type { ReplicaOptions } from "./replica-options.ts";
 import { bufferReport, pacingReport } from "./replica-report.ts";
-import { Store } from "./store/store.ts";
+import { Store, type StoreOptions } from "./store/store.ts";
 import { Confirmations } from "./stream/confirmations.ts";
 import { Gaps } from "./stream/gaps.ts";
 import { OutgoingStream } from "./stream/outgoing-stream.ts";
@@ -48,6 +36,17 @@ import { RateControl } from "./stream/rate-control.ts";
 import { Sweep } from "./sweep.ts";
 import { ClusterTime } from "./time/cluster-time.ts";
 import { TimeAgreement } from "./time/time-agreement.ts";
+
+export interface ReplicaOptions extends StoreOptions, MembershipOptions {
+  readonly boot: BootId;
+  readonly name: string;
+  readonly idleMsDefault: number;
+  readonly absoluteMsDefault: number;
+  /** How long this node, told to stop, waits at most until another node has everything. */
+  readonly handoverMs?: number;
+  /** The highest rate of deltas and repairs, with each copy counted. */
+  readonly rateBytesPerSecondMax?: number;
+}
 
 /**
  * One node of the cluster, as a pure state machine. Datagrams, commands and the time go in;
@@ -67,7 +66,8 @@ export class Replica {
   readonly #clock = new HybridClock(limits.clockDriftMsMax);
   readonly #membership: Membership;
   readonly #gaps: Gaps;
-  readonly #sessions: Sessions;
+  /** The commands of clients. Ask `knows` first. */
+  readonly sessions: Sessions;
   readonly #intake: Intake;
   readonly #pacer: Pacer;
   readonly #rateControl: RateControl;
@@ -106,7 +106,7 @@ export class Replica {
     this.#rateControl = new RateControl(this.#pacer, counters);
     this.#outgoing = new OutgoingStream(self, codec, this.#pacer, outbox, counters);
     // Commands of clients and deltas of peers are merged into the same store.
-    this.#sessions = new Sessions(
+    this.sessions = new Sessions(
       { tag: self.tag, idleMsDefault, absoluteMsDefault },
       this.store,
       this.#clock,
@@ -114,13 +114,13 @@ export class Replica {
       {
         changed: (record, stamp) => this.#outgoing.changed(record, stamp),
         movedTogether: (source, target) => this.#outgoing.changedTogether(source, target),
-        asTold: (wallMs) => this.time.onMachine(wallMs),
+        toMachineTime: (wallMs) => this.time.onMachine(wallMs),
       },
     );
     this.#intake = new Intake(codec, this.store, this.#clock, counters, {
       isJoining: () => this.join.phase === "joining",
       written: (id) => this.fetcher.askAnew(id),
-      arrived: (session, delta, now) => this.#sessions.arrived(session, delta, now),
+      arrived: (session, delta, now) => this.sessions.arrived(session, delta, now),
     });
     this.restoration = new Restoration(this, codec, this.#clock, this.#intake.hooks);
     this.#donor = new Donor(this.store, codec, outbox, counters);
@@ -237,53 +237,6 @@ export class Replica {
     if (peer.trusted) this.#now = this.#agreement.heard(peer, now);
   }
 
-  get(id: string, now: Now): SessionView | undefined {
-    return this.#sessions.get(id, now.wallMs);
-  }
-
-  read(id: string, now: Now): PackedView | undefined {
-    return this.#sessions.read(id, now.wallMs);
-  }
-
-  create(
-    id: string,
-    attributes: readonly NamedValue[],
-    lifetime: Lifetime,
-    now: Now,
-  ): WriteOutcome {
-    return this.#sessions.create(id, attributes, lifetime, now.wallMs);
-  }
-
-  set(id: string, attributes: readonly NamedValue[], lifetime: Lifetime, now: Now): WriteOutcome {
-    return this.#sessions.set(id, attributes, lifetime, now.wallMs);
-  }
-
-  patch(
-    id: string,
-    set: readonly NamedValue[],
-    unset: readonly string[],
-    now: Now,
-    ifStamp?: Stamp,
-  ): WriteOutcome {
-    return this.#sessions.patch(id, set, unset, now.wallMs, ifStamp);
-  }
-
-  touch(id: string, idleMs: number | undefined, now: Now): WriteOutcome {
-    return this.#sessions.touch(id, idleMs, now.wallMs);
-  }
-
-  destroy(id: string, now: Now): WriteOutcome {
-    return this.#sessions.destroy(id, now);
-  }
-
-  destroyAll(owner: Value, except: string | undefined, now: Now): DestroyedAll {
-    return this.#sessions.destroyAll(owner, except, now);
-  }
-
-  rotate(id: string, newId: string, now: Now): WriteOutcome {
-    return this.#sessions.rotate(id, newId, now.wallMs);
-  }
-
   /** Call it right after a write. Returns a ticket for `Outbox.confirmed`, if not too many wait. */
   confirm(id: string, ack: AckRequest, now: Now): number | undefined {
     const { lastChanged } = this.#outgoing;
@@ -291,13 +244,10 @@ export class Replica {
     return this.#confirmations.wait(record, ack, this.#outgoing.sequenceTaken, now.monotonicMs);
   }
 
-  list(query: ListQuery, now: Now): ListPage {
-    return this.#sessions.list(query, now.wallMs);
-  }
-
   /** Whether a command can be answered now, from a state with `write`. If not, `fetch` it first. */
   knows(id: string, write?: Stamp): boolean {
-    if (this.store.lacks(id) || this.join.isDoubtful || !this.evidence.hasMinimum) return false;
+    if (this.store.needsFetch(id) || this.join.isDoubtful || !this.evidence.hasMinimum)
+      return false;
     // The search comes last: this node is nearly always ready, and knows as much as its peers.
     const mayBeElsewhere = this.join.phase !== "ready" || this.peers.mayKnowMore;
     if (mayBeElsewhere && !this.store.has(id) && !this.fetcher.isAbsent(id)) return false;
@@ -423,9 +373,22 @@ export class Replica {
   }
 
   #heartbeat(hello: boolean): Heartbeat {
-    const { sequence } = this.#outgoing;
     const { wallMs } = this.#now;
-    return ownHeartbeat(this, { name: this.#options.name, hello, sequence, wallMs });
+    return {
+      tag: Tag.heartbeat,
+      name: this.#options.name,
+      hello,
+      sequence: this.#outgoing.sequence,
+      phase: this.phase,
+      digest: this.store.trie.root,
+      // While the disk is read, nodes that start must not believe that nobody has sessions.
+      count: Math.max(this.store.recordCount, this.restoration.isOpen ? 1 : 0),
+      stubs: this.store.stubs.size,
+      wallMs: wholeMs(wallMs),
+      machineMs: wholeMs(wallMs + this.time.machineAheadMs),
+      keys: this.keys,
+      tombstoneRetentionMs: this.ownRetentionMs,
+    };
   }
 
   /** The hybrid clock. Each datagram carries it, or the present time if that is later. */

@@ -44,7 +44,7 @@ export function sessionService(
   return {
     ...about,
     knows: (id, write) => replica.knows(id, write),
-    mayCreate: (id) => replica.state !== "joining" && !replica.store.lacks(id),
+    mayCreate: (id) => replica.state !== "joining" && !replica.store.needsFetch(id),
     knowsAll: () => replica.state !== "joining",
     fetch: (id, write, done) => driver.fetch(id, write, done),
     confirm: (id, ack, done) => driver.confirm(id, ack, done),
@@ -52,20 +52,21 @@ export function sessionService(
       clock.beginBatch();
       replica.store.prefetch(sought);
     },
-    get: (id) => replica.get(id, clock.now()),
-    read: (id) => replica.read(id, clock.now()),
+    get: (id) => replica.sessions.get(id, clock.now()),
+    read: (id) => replica.sessions.read(id, clock.now()),
     create: (id, attributes, lifetime) =>
-      written(replica.create(id, attributes, lifetime, clock.now())),
-    set: (id, attributes, lifetime) => written(replica.set(id, attributes, lifetime, clock.now())),
+      written(replica.sessions.create(id, attributes, lifetime, clock.now())),
+    set: (id, attributes, lifetime) =>
+      written(replica.sessions.set(id, attributes, lifetime, clock.now())),
     patch: (id, set, unset, ifStamp) =>
-      written(replica.patch(id, set, unset, clock.now(), ifStamp)),
-    touch: (id, idleMs) => written(replica.touch(id, idleMs, clock.now())),
-    destroy: (id) => written(replica.destroy(id, clock.now())),
-    rotate: (id, newId) => written(replica.rotate(id, newId, clock.now())),
-    destroyAll: (owner, except) => written(replica.destroyAll(owner, except, clock.now())),
+      written(replica.sessions.patch(id, set, unset, clock.now(), ifStamp)),
+    touch: (id, idleMs) => written(replica.sessions.touch(id, idleMs, clock.now())),
+    destroy: (id) => written(replica.sessions.destroy(id, clock.now())),
+    rotate: (id, newId) => written(replica.sessions.rotate(id, newId, clock.now())),
+    destroyAll: (owner, except) => written(replica.sessions.destroyAll(owner, except, clock.now())),
     observe: (observer) => teller.observe(observer),
     why: (id, done) => void teller.tell(id).then((story) => done({ ...story })),
-    list: (query) => replica.list(query, clock.now()),
+    list: (query) => replica.sessions.list(query, clock.now()),
     count: () => replica.store.live.size,
   };
 }

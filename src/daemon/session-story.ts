@@ -79,7 +79,7 @@ export class StoryTeller {
     const nodes = await this.#askAll(id, here);
     const life = this.#lifeOf(id) ?? { state: nodes.held.length > 0 ? "alive" : "unknown" };
     const { ended, state } = life;
-    const movedTo = state === "destroyed" && ended ? await this.#heirOf(id) : undefined;
+    const movedTo = state === "destroyed" && ended ? await this.#successorOf(id) : undefined;
     const sinceMs = Math.max(this.#startedMs, this.expired.sinceMs);
     return { ...life, movedTo, nodes, node: this.#node, sinceMs };
   }
@@ -147,7 +147,7 @@ export class StoryTeller {
    * The session that took the place of a destroyed one: moving a session to another id destroys and
    * creates under one stamp. All sessions are looked through, a few at a time.
    */
-  async #heirOf(id: string): Promise<string | undefined> {
+  async #successorOf(id: string): Promise<string | undefined> {
     const { store } = this.#driver.replica;
     const stamp = store.peek(id)?.life.stamp;
     let after = "";

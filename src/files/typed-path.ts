@@ -13,7 +13,7 @@ export function expandPath(typed: string): string {
   return /^~(?:\/|$)/.test(path) ? home() + path.slice(1) : path;
 }
 
-/** Why an expanded path cannot be meant, as a text that follows its name; undefined: it can be. */
+/** Returns the reason why the path is invalid, or undefined if it is valid. */
 export function pathFault(path: string): string | undefined {
   const unseen = unseenCharacter.exec(path)?.[0].codePointAt(0);
   if (unseen !== undefined) {

@@ -2,6 +2,7 @@ import { accessSync, constants, realpathSync, type Stats } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { OperatorError } from "../base/operator-error.ts";
 import { shellWord } from "../base/shell-word.ts";
+import { isTrusted } from "../files/permissions.ts";
 
 /** Windows has other means than modes and owners; there the checks of both do not apply. */
 const hasModes = process.platform !== "win32";
@@ -87,11 +88,6 @@ export function isCredential(real: string, directory: string | undefined): boole
   } catch {
     return false;
   }
-}
-
-/** Who else owns the file could change it, and its mode, at any time. */
-export function isTrusted(owner: number): boolean {
-  return owner === 0 || owner === userId();
 }
 
 /** Root gives the file back to its owner, so it may work on everybody's. */

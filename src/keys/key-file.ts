@@ -19,14 +19,13 @@ import {
 import { basename, dirname, join, resolve } from "node:path";
 import { OperatorError } from "../base/operator-error.ts";
 import { shellWord } from "../base/shell-word.ts";
-import { makeWithMode } from "../files/permissions.ts";
+import { isTrusted, makeWithMode } from "../files/permissions.ts";
 import { syncDirectory } from "../files/sync-directory.ts";
 import { readText } from "../files/text-file.ts";
 import { limits } from "../protocol/limits.ts";
 import {
   isCredential,
   isInSecretVolume,
-  isTrusted,
   mayEdit,
   remedyOfDenied,
   requirePrivate,

@@ -1,6 +1,6 @@
-import { Allowance } from "../base/allowance.ts";
 import type { Now } from "../base/now.ts";
 import type { Prng } from "../base/prng.ts";
+import { TokenBucket } from "../base/token-bucket.ts";
 import type { Via } from "../core/membership/reachability.ts";
 import type { Address } from "../core/outbox.ts";
 import type { BootId, Datagram } from "../protocol/frames.ts";
@@ -69,7 +69,7 @@ export class Gate {
   readonly rejectedFrom: Partial<Record<GateReject, Address>> = {};
   readonly #codec: DatagramCodec;
   readonly #receiver: Receiver;
-  readonly #twins = new Allowance(limits.twinOpensPerSecond / 1_000, limits.twinOpensPerSecond);
+  readonly #twins = new TokenBucket(limits.twinOpensPerSecond / 1_000, limits.twinOpensPerSecond);
   readonly #probation: Probation;
 
   constructor(codec: DatagramCodec, receiver: Receiver, prng: Prng) {
@@ -130,7 +130,7 @@ export class Gate {
   #suspect(found: "cloned" | "twin", { bytes, header, source, now }: Came): Passage {
     const otherwise = found === "cloned" ? "not_ours" : "replayed";
     if (!this.#codec.isSealed) return this.#refuse(otherwise);
-    if (!this.#twins.take(now.monotonicMs)) return this.#refuse("twins_throttled");
+    if (!this.#twins.tryTake(now.monotonicMs)) return this.#refuse("twins_throttled");
     const isAuthentic = this.#codec.open(bytes, header, source, now.monotonicMs).ok;
     return isAuthentic ? found : this.#refuse(otherwise);
   }

@@ -1,6 +1,6 @@
-import { Allowance } from "../base/allowance.ts";
 import { hostOf } from "../base/host-of.ts";
 import type { Prng } from "../base/prng.ts";
+import { TokenBucket } from "../base/token-bucket.ts";
 import type { Address } from "../core/outbox.ts";
 import type { BootId } from "../protocol/frames.ts";
 import { limits } from "../protocol/limits.ts";
@@ -29,7 +29,7 @@ export class Probation {
   readonly #prng: Prng;
   /** The terms in the order in which they began. */
   readonly #terms = new Map<string, Term>();
-  readonly #glimpses = new Allowance(
+  readonly #glimpses = new TokenBucket(
     limits.probationGlimpsesPerSecond / 1_000,
     limits.probationGlimpsesPerSecond,
   );
@@ -46,7 +46,7 @@ export class Probation {
   admits(boot: BootId, source: Address, nowMs: number): boolean {
     const term = this.#terms.get(nameOf(boot, source));
     if (term === undefined || nowMs < term.endMs || nowMs >= term.restedMs) return true;
-    if (nowMs < term.glimpseMs || !this.#glimpses.take(nowMs)) return false;
+    if (nowMs < term.glimpseMs || !this.#glimpses.tryTake(nowMs)) return false;
     term.glimpseMs = nowMs + limits.probationGlimpseMs;
     return true;
   }

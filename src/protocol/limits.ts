@@ -1,8 +1,3 @@
-import { diskLimits } from "./disk-limits.ts";
-import { demandAgreement } from "./limits-agreement.ts";
-import { localLimits } from "./local-limits.ts";
-import { memoryLimits } from "./memory-limits.ts";
-
 /**
  * All limits of the sidecar, of the protocols and of the client library. The last word of a name is
  * its unit. What an operator may change is in the configuration instead, which says there which of
@@ -187,9 +182,9 @@ export const limits = {
   /** A peer that left no longer ago than this may be starting again. */
   successorMs: 5_000,
   /** A ready peer whose record count has stood still for this long will not get more. */
-  heirStallsMs: 10_000,
+  successorStallsMs: 10_000,
   /** Who was not heard for longer than heartbeats take may be gone. */
-  heirSilentMs: 600,
+  successorSilentMs: 600,
   /** How long such a node waits at most, unless the configuration says otherwise. */
   handoverMsDefault: 120_000,
   /** How long it serves its apps after SIGTERM. With the leaving that follows, this fits 30 s. */
@@ -409,9 +404,201 @@ export const limits = {
   /** ...and how many sessions it looks through at a time for the one that another became. */
   movedScanMax: 2_000,
 
-  ...localLimits,
-  ...memoryLimits,
-  ...diskLimits,
+  // The local sockets and the client library.
+  localFrameBytesMax: 2_097_152,
+  localClientsMax: 4_096,
+  /** Open files that the process keeps for other purposes than clients of apps. */
+  filesReserved: 64,
+  /** Clients of the stats socket. They must not use up what apps need. */
+  localStatsClientsMax: 16,
+  /** Above this many bytes of unread replies, a client's requests are no longer read either. */
+  localBacklogBytesMax: 16_777_216,
+  /** A client that has something to read and takes nothing of it for this long is dropped. */
+  localBacklogMsMax: 10_000,
+  /**
+   * Requests, replies and events that wait, of all clients of a socket together. Above this the
+   * client that holds most is dropped. Together with those of the stats socket, this is the
+   * clients' part of the buffers in `memoryOutsideHeapBytes`.
+   */
+  localHeldBytesMax: 33_554_432,
+  localStatsHeldBytesMax: 4_194_304,
+  /** The bytes that a waiting event is charged, its id included. */
+  localEventBytes: 128,
+  /** How soon a new client must say hello. */
+  localHelloMsMax: 5_000,
+  /** The last places are kept for an operator's commands, which may have one for this long only. */
+  localPlacesReserved: 16,
+  localShortStayMsMax: 5_000,
+  /**
+   * Connections that may wait to be accepted, if the system (net.core.somaxconn) allows as many.
+   */
+  localBacklogMax: 4_096,
+  /** How long a refused connection stays open, so that its client can read why. */
+  localRefusalLingerMs: 1_000,
+  /** The length of `sun_path` in Linux without its closing zero. */
+  localSocketPathBytesMax: 107,
+  /** Symbolic links on the way to a socket, as in Linux. */
+  localSocketLinksMax: 40,
+  /** A socket file's owner that has not said hello by then is frozen, but still its owner. */
+  localProbeMsMax: 500,
+  /** How long `health` waits. A failed liveness probe kills a sidecar that may only be busy. */
+  healthProbeMsMax: 4_000,
+  /** How often the server checks that its socket file is still there; if not, it is made again. */
+  localSocketLookMs: 1_000,
+  /** How deep reports may nest, which stops one that refers to itself. */
+  reportDepthMax: 16,
+  localCursorBytesMax: 512,
+  /** Sessions of one owner that are ended in one turn. */
+  destroyAllPerTurnMax: 2_000,
+  /**
+   * After this many small requests of one client, or fewer large ones, the others have their turn.
+   */
+  localRequestsPerTurnMax: 72,
+  /** This many bytes, or this many attributes, take as long as one small request. */
+  localBytesPerRequest: 2_048,
+  localAttributesPerRequest: 8,
+  /** After this time the event loop goes round, however many clients wait for a turn. */
+  localTurnsMs: 1,
+  /** After this many replies the first leave, so that the client need not wait for all. */
+  localRepliesPerWrite: 24,
+  /** Requests per turn on the stats socket, where one may cost a hundred times as much. */
+  localStatsPerTurnMax: 1,
+  /** With more unread bytes than this, nothing more is read from a client before its next turn. */
+  localUnreadBytesMax: 16_384,
+  /** After this many requests in quick succession, the sidecar stays awake for the next one... */
+  busyPollAfter: 16,
+  /** ...unless more than this many come at once. */
+  busyPollRequestsMax: 8,
+  /** How many requests are decoded ahead, so that their sessions are looked up together. */
+  localRequestsAheadMax: 24,
+  watchesPerClientMax: 16,
+  /** Sessions whose changes one client is told, because it keeps copies. */
+  trackedPerClientMax: 1_000_000,
+  /** The same of all clients together; each takes about a hundred bytes. */
+  trackedMax: 4_000_000,
+  /** Events that may wait for a client's next turn. Beyond that it is told that it missed some. */
+  eventsPerTurnMax: 65_536,
+  eventsPerFrameMax: 4_096,
+  /** How long a request of the client library may take, unless the app says otherwise. */
+  clientTimeoutMsDefault: 1_000,
+  /** The longest time that Node's timers support. */
+  timerMsMax: 2_147_483_647,
+  /** Requests that the client library holds while the sidecar does not take them. */
+  clientBacklogBytesMax: 67_108_864,
+  /**
+   * After this many requests the client library writes, without waiting for the end of the turn.
+   */
+  clientRequestsPerWrite: 16,
+  /** The size of the client library's reads. */
+  clientReadBytes: 65_536,
+  /** How many meaningless options an app is warned of, once each. */
+  optionWarningsMax: 100,
+  /** A token that is not found may still be arriving, so it is looked up again after this time. */
+  tokenArrivalMs: 100,
+  tokenGraceMsDefault: 30_000,
+  /** How deep lists and objects may nest in a value, so that the stack is never exceeded. */
+  valueDepthMax: 256,
+  clientReconnectMsMin: 25,
+  clientReconnectMsMax: 1_000,
+  /** After this silence of the sidecar, a client no longer trusts its copies. */
+  nearCacheSilenceMsMax: 1_000,
+  /** How often a log that could not be written is tried again. */
+  logRetryMs: 1_000,
+  /** The exporter: for how long an answer of the sidecar serves all who ask for it... */
+  exporterFreshMs: 200,
+  /** ...how often it notes the numbers of its charts, and how many of these make an hour. */
+  historyEveryMs: 5_000,
+  historyMomentsMax: 720,
+  exporterConnectionsMax: 64,
+  /** The longest command of the Redis protocol, with all its arguments. */
+  redisCommandBytesMax: 4_194_304,
+  redisArgumentsMax: 65_536,
+  /** The longest command that is typed by hand. */
+  redisInlineBytesMax: 65_536,
+  /**
+   * With more clients of Redis than this, all that has arrived is read before any is served: then
+   * their replies leave together, and so do their writes to peers.
+   */
+  redisDirectClientsMax: 8,
+  /** With more replies than this, they leave before others are made, so that their memory does. */
+  redisBurstBytesMax: 49_152,
+  /** Commands between MULTI and EXEC. */
+  redisQueueMax: 4_096,
+  /** How many keys KEYS shows before it refers to SCAN, and how many scans may go on. */
+  redisKeysMax: 100_000,
+  redisCursorsMax: 1_024,
+  /** How many sessions a set may take, each with as many members as attributes. */
+  redisPagesMax: 256,
+  /** Hashes and sets that are begun on several nodes within this time are one. */
+  redisTogetherMs: 10_000,
+  /** Of so many sessions it is remembered what a client was told. */
+  redisReadSetMax: 64,
+  /** The same for all clients together, of sessions that were missing. */
+  redisMissesMax: 16_384,
+  listPageMax: 1_000,
+  listScanMax: 20_000,
+
+  // How the memory of the process is divided.
+  /** Memory for code, stacks, and the buffers that have their own bounds. */
+  memoryOutsideHeapBytes: 117_440_512,
+  /** The heap that a sidecar needs at most, whatever the number of its sessions is. */
+  heapBytesMax: 536_870_912,
+  /** What it needs beside the lists of copies that clients keep... */
+  heapBytesMin: 134_217_728,
+  /** ...and an entry of those lists. */
+  trackedBytes: 120,
+  /** In a container of up to this size, V8 keeps its young generation small... */
+  smallContainerBytes: 268_435_456,
+  /** ...and the heap of a busy sidecar stays below this, garbage included. */
+  smallHeapBytes: 58_720_256,
+  /** The store gets this much memory before stubs get a share. */
+  storeBytesBeforeStubs: 58_720_256,
+  /** The memory of a stub, with the larger table to which a growing one is copied. */
+  stubBytes: 48,
+  /** Lower bounds, however little memory there is. */
+  stubsMaxMin: 65_536,
+  trackedMaxMin: 16_384,
+  storeBytesMin: 4_194_304,
+  /** Packed records have references of 32 bits, and not more room. */
+  storeBytesMax: 30_000_000_000,
+
+  // Sessions on disk.
+  /** Records are packed into blocks of about this size, as `transferBlockBytes` is on the wire. */
+  diskBlockBytes: 65_536,
+  /** How many blocks are sealed in one turn, so that no request waits for long. */
+  diskBlocksPerWrite: 16,
+  /** How much is read from a file at a time. */
+  diskReadBytes: 1_048_576,
+  /** How long sessions are taken back in one turn. */
+  diskReadTurnMs: 4,
+  /** Changes that wait for a slow disk. With more, a new snapshot takes their place. */
+  diskPendingBytesMax: 67_108_864,
+  /** So many ranges of sessions have a snapshot each; see FORMAT.md. */
+  diskRanges: 8,
+  /** A range is written anew when the journals take this share of all snapshots... */
+  diskJournalShare: 0.9,
+  /** ...and more than this, or when there are too many files because of restarts... */
+  diskJournalBytesMin: 1_048_576,
+  diskFilesMax: 64,
+  /** ...or when the snapshots take this share of the memory that sessions take now. */
+  diskSnapshotShareMax: 1.5,
+  /** The share of the time that a snapshot takes... */
+  diskWalkShare: 0.1,
+  /** ...unless the journals have outgrown this share of all snapshots. */
+  diskJournalShareMax: 1.1,
+  /** After so many bytes a snapshot waits until the device has them. */
+  diskSyncBytes: 4_194_304,
+  /** When a disk that failed is tried again, and the longest interval after that. */
+  diskRetryMs: 1_000,
+  diskRetryMsMax: 30_000,
+  /** How many exports and imports may be under way at once; the oldest ends. */
+  stateJobsMax: 4,
+  /** How much of a file an import sends at a time, so that other clients do not wait for long. */
+  statePieceBytes: 65_536,
+  /** How long one piece may take. */
+  stateTimeoutMs: 60_000,
+  /** How often a quiet node writes that it is still there; see `DiskLog`. */
+  diskSignMs: 600_000,
 } as const;
 
 /** The bytes left for frames beside header, preamble and seal in a datagram of the usual size. */
@@ -419,8 +606,6 @@ export const framesBytesMax = framesBytesOf(limits.datagramBytesUsual);
 
 /** The largest piece of a fragment or chunk there, after their fixed fields; see PROTOCOL.md. */
 export const fragmentBytesMax = framesBytesMax - limits.frameHeaderBytes - 12;
-
-demandAgreement(limits, fragmentBytesMax);
 
 /** The bytes left for frames in a datagram of this size. */
 export function framesBytesOf(datagramBytes: number): number {

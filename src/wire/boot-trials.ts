@@ -1,11 +1,11 @@
-import { Allowance } from "../base/allowance.ts";
 import { hostOf } from "../base/host-of.ts";
+import { TokenBucket } from "../base/token-bucket.ts";
 import { limits } from "../protocol/limits.ts";
 
 interface Failed {
   /** When the host is forgotten. */
   endsMs: number;
-  readonly allowance: Allowance;
+  readonly bucket: TokenBucket;
 }
 
 /**
@@ -16,7 +16,7 @@ interface Failed {
  * of ports. No host is shut out for good, since its address may be forged.
  */
 export class BootTrials {
-  readonly #all = new Allowance(limits.bootTrialsPerMs, limits.bootTrialsBurst);
+  readonly #all = new TokenBucket(limits.bootTrialsPerMs, limits.bootTrialsBurst);
   /** Hosts with a failed trial, the latest last. */
   readonly #failed = new Map<string, Failed>();
 
@@ -28,20 +28,20 @@ export class BootTrials {
   take(source: string, nowMs: number): boolean {
     const failed = this.#failed.get(hostOf(source));
     const isFree = failed === undefined || nowMs >= failed.endsMs;
-    return (isFree || failed.allowance.take(nowMs)) && this.#all.take(nowMs);
+    return (isFree || failed.bucket.tryTake(nowMs)) && this.#all.tryTake(nowMs);
   }
 
   /** A seal from this address was tried and did not hold. */
   failed(source: string, nowMs: number): void {
     const host = hostOf(source);
-    const allowance =
-      this.#failed.get(host)?.allowance ??
-      new Allowance(limits.failedHostTrialsPerMs, limits.bootTrialsBurst);
+    const bucket =
+      this.#failed.get(host)?.bucket ??
+      new TokenBucket(limits.failedHostTrialsPerMs, limits.bootTrialsBurst);
     this.#failed.delete(host);
     if (this.#failed.size >= limits.failedHostsMax) {
       const [oldest] = this.#failed.keys();
       if (oldest !== undefined) this.#failed.delete(oldest);
     }
-    this.#failed.set(host, { endsMs: nowMs + limits.failedHostMs, allowance });
+    this.#failed.set(host, { endsMs: nowMs + limits.failedHostMs, bucket });
   }
 }

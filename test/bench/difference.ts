@@ -26,7 +26,7 @@ export function repairDifferences(sessions: number, repairs: number): Difference
   advanceUntil(cluster, () => cluster.ready);
   const [one, two] = [cluster.node(0), cluster.node(1)];
   for (let index = 0; index < sessions; index++) {
-    one.replica.create(`s${index}`, [{ name: "value", value }], lifetime, cluster.now);
+    one.replica.sessions.create(`s${index}`, [{ name: "value", value }], lifetime, cluster.now);
     if (index % 100 === 0) {
       one.wake();
       cluster.advance(1);

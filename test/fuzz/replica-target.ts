@@ -108,17 +108,17 @@ class Script {
     const lifetime = { idleMs: undefined, absoluteMs: undefined };
     const attributes = [{ name: "a", value }];
     const commands = [
-      () => replica.create(id, attributes, lifetime, now),
-      () => replica.set(id, attributes, { idleMs: second * 1_000, absoluteMs: 0 }, now),
-      () => replica.patch(id, attributes, ["b", "__proto__"], now),
-      () => replica.touch(id, undefined, now),
-      () => replica.destroy(id, now),
-      () => replica.rotate(id, idOf(second), now),
-      () => replica.list({ prefix: "", owner: undefined, limit: 5, cursor: "" }, now),
-      () => replica.destroyAll("owner", undefined, now),
+      () => replica.sessions.create(id, attributes, lifetime, now),
+      () => replica.sessions.set(id, attributes, { idleMs: second * 1_000, absoluteMs: 0 }, now),
+      () => replica.sessions.patch(id, attributes, ["b", "__proto__"], now),
+      () => replica.sessions.touch(id, undefined, now),
+      () => replica.sessions.destroy(id, now),
+      () => replica.sessions.rotate(id, idOf(second), now),
+      () => replica.sessions.list({ prefix: "", owner: undefined, limit: 5, cursor: "" }, now),
+      () => replica.sessions.destroyAll("owner", undefined, now),
       () => replica.fetch(id, undefined, now),
       () => replica.confirm(id, { peers: 1, timeoutMs: 100 }, now),
-      () => replica.get(id, now),
+      () => replica.sessions.get(id, now),
     ];
     commands[verb % commands.length]?.();
   }

@@ -69,7 +69,7 @@ test("what was put is found with its leaf, counts in the digest, and goes in its
       }
     }
     checkSame(found, trie, expected);
-    assert.equal(found.lackSome, false);
+    assert.equal(found.isIncomplete, false);
   });
   fc.assert(law, { numRuns: 500 });
 });
@@ -83,14 +83,14 @@ test("one of a transfer that finds no room is missed until it would have ended",
     bytes: 10,
     version: 0,
   });
-  assert.equal(found.meet(stubOf(1)), true);
-  assert.equal(found.lackSome, false);
-  assert.equal(found.meet(stubOf(5)), undefined);
-  assert.equal(found.lackSome, true);
+  assert.equal(found.merge(stubOf(1)), true);
+  assert.equal(found.isIncomplete, false);
+  assert.equal(found.merge(stubOf(5)), undefined);
+  assert.equal(found.isIncomplete, true);
   found.sweep(104);
-  assert.equal(found.lackSome, true);
+  assert.equal(found.isIncomplete, true);
   found.sweep(105);
-  assert.equal(found.lackSome, false);
+  assert.equal(found.isIncomplete, false);
 });
 
 test("beyond their bound the oldest goes, and is missed until it would have ended", () => {
@@ -110,11 +110,11 @@ test("beyond their bound the oldest goes, and is missed until it would have ende
     for (let low = 1; low <= max + beyond; low++) {
       assert.equal(found.has(stubOf(low).idHash), low > beyond, `stub ${low}`);
     }
-    assert.equal(found.lackSome, beyond > 0);
+    assert.equal(found.isIncomplete, beyond > 0);
     found.sweep(100 + beyond - 1);
-    assert.equal(found.lackSome, beyond > 0);
+    assert.equal(found.isIncomplete, beyond > 0);
     found.sweep(100 + beyond);
-    assert.equal(found.lackSome, false);
+    assert.equal(found.isIncomplete, false);
   });
   fc.assert(law, { numRuns: 200 });
 });

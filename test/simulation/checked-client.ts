@@ -48,29 +48,31 @@ export class CheckedClient {
 
   create(node: SimNode, id: string, written: readonly NamedValue[], lifetime: Lifetime): void {
     this.#write(node, id, "unless visible", (replica, now) =>
-      replica.create(id, written, lifetime, now),
+      replica.sessions.create(id, written, lifetime, now),
     );
   }
 
   set(node: SimNode, id: string, written: readonly NamedValue[], lifetime: Lifetime): void {
     this.#write(node, id, "unless destroyed", (replica, now) =>
-      replica.set(id, written, lifetime, now),
+      replica.sessions.set(id, written, lifetime, now),
     );
   }
 
   patch(node: SimNode, id: string, written: readonly NamedValue[], unset: readonly string[]): void {
-    this.#write(node, id, "as visible", (replica, now) => replica.patch(id, written, unset, now));
+    this.#write(node, id, "as visible", (replica, now) =>
+      replica.sessions.patch(id, written, unset, now),
+    );
   }
 
   touch(node: SimNode, id: string, idleMs: number | undefined): void {
-    this.#write(node, id, "as visible", (replica, now) => replica.touch(id, idleMs, now));
+    this.#write(node, id, "as visible", (replica, now) => replica.sessions.touch(id, idleMs, now));
   }
 
   destroy(node: SimNode, id: string): void {
     this.#write(node, id, "as visible", (replica, now) => {
       node.life?.stores?.noteEnd(id);
       this.#shell.logouts.ended(node, id);
-      return replica.destroy(id, now);
+      return replica.sessions.destroy(id, now);
     });
   }
 
@@ -78,7 +80,7 @@ export class CheckedClient {
     this.#whenHere(node, id, () =>
       this.#whenHere(node, newId, () => {
         // What was fetched first may have had to go for the second.
-        if (node.life?.replica.store.lacks(id) === false) this.#rotate(node, id, newId);
+        if (node.life?.replica.store.needsFetch(id) === false) this.#rotate(node, id, newId);
       }),
     );
   }
@@ -94,14 +96,14 @@ export class CheckedClient {
     const now = node.now;
     const [old, target] = [id, newId].map((each) => life.stores?.visibility(each, now.wallMs));
     const { outcome, written } = life.stores.writing([id, newId], () =>
-      life.replica.rotate(id, newId, now),
+      life.replica.sessions.rotate(id, newId, now),
     );
     const name = () => `${node.label} moves ${id} to ${newId}`;
     const { applied, refusal } = outcome;
     if (applied) {
       hold(old?.may === true && target?.must === false, "rotate-moves-what-is-there", name);
-      hold(life.replica.get(id, now) === undefined, "nothing-under-the-old-id", name);
-      hold(life.replica.get(newId, now) !== undefined, "all-under-the-new-id", name);
+      hold(life.replica.sessions.get(id, now) === undefined, "nothing-under-the-old-id", name);
+      hold(life.replica.sessions.get(newId, now) !== undefined, "all-under-the-new-id", name);
     } else if (refusal === "exists") {
       hold(id === newId || target?.may === true, "rotate-moves-what-is-there", name);
     } else hold(old?.must === false, "rotate-moves-what-is-there", name);
@@ -115,7 +117,7 @@ export class CheckedClient {
     const { life } = node;
     if (life === undefined) return;
     const now = node.now;
-    const view = life.replica.get(id, now);
+    const view = life.replica.sessions.get(id, now);
     life.stores?.checkView(id, view, now.wallMs);
     if (view === undefined) this.#shell.ledger.checkHidden(node, id, now.wallMs);
   }
@@ -167,7 +169,7 @@ export class CheckedClient {
     return others.every(({ life }) => {
       const store = life?.replica.store;
       const record = store?.peek(id);
-      if (store === undefined || store.lacks(id)) return true;
+      if (store === undefined || store.needsFetch(id)) return true;
       const endMs = record === undefined ? 1 : forgetAtMs(record, node.retentionMs);
       return endMs === 0 || !isOver(endMs, wallMs);
     });

@@ -13,19 +13,19 @@ function act(prng: Prng, node: VirtualNode, wallNow: VirtualCluster["now"]): voi
   const name = `attribute-${prng.below(4)}`;
   const { replica } = node;
   const draw = prng.fraction();
-  if (draw < 0.25) replica.create(id, [{ name, value }], lifetime, wallNow);
-  else if (draw < 0.4) replica.set(id, [{ name, value }], lifetime, wallNow);
-  else if (draw < 0.8) replica.patch(id, [{ name, value }], [], wallNow);
-  else if (draw < 0.87) replica.patch(id, [], [name], wallNow);
-  else if (draw < 0.93) replica.touch(id, prng.below(4) * 600_000, wallNow);
-  else replica.destroy(id, wallNow);
+  if (draw < 0.25) replica.sessions.create(id, [{ name, value }], lifetime, wallNow);
+  else if (draw < 0.4) replica.sessions.set(id, [{ name, value }], lifetime, wallNow);
+  else if (draw < 0.8) replica.sessions.patch(id, [{ name, value }], [], wallNow);
+  else if (draw < 0.87) replica.sessions.patch(id, [], [name], wallNow);
+  else if (draw < 0.93) replica.sessions.touch(id, prng.below(4) * 600_000, wallNow);
+  else replica.sessions.destroy(id, wallNow);
   node.wake();
 }
 
 function contents(node: VirtualNode, cluster: VirtualCluster): string {
   const lines: string[] = [];
   for (let number = 0; number < 40; number++) {
-    const view = node.replica.get(`session-${number}`, cluster.now);
+    const view = node.replica.sessions.get(`session-${number}`, cluster.now);
     const shown = view?.attributes.filter(({ value }) => value !== undefined);
     const sorted = shown?.map(({ name, value }) => `${name}=${value}`).sort();
     lines.push(`${number}: ${sorted?.join(" ") ?? "none"}`);

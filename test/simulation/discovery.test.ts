@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Seeds } from "../../src/core/membership/seeds.ts";
-import type { ReplicaOptions } from "../../src/core/replica-options.ts";
+import type { ReplicaOptions } from "../../src/core/replica.ts";
 import { discoveryWarnings } from "../../src/daemon/health/discovery-warnings.ts";
 import { announcement } from "../../src/protocol/features.ts";
 import { Tag } from "../../src/protocol/frames.ts";
@@ -36,7 +36,8 @@ class Pods extends VirtualCluster {
   logIn(count: number): void {
     const pod = this.node(0);
     const attributes = [{ name: "cart", value: "x".repeat(1_000) }];
-    for (let at = 0; at < count; at++) pod.replica.create(`s${at}`, attributes, lifetime, pod.now);
+    for (let at = 0; at < count; at++)
+      pod.replica.sessions.create(`s${at}`, attributes, lifetime, pod.now);
     pod.wake();
     this.advance(1_000);
   }

@@ -16,12 +16,12 @@ function startAll(options: Partial<ConstructorParameters<typeof VirtualCluster>[
 }
 
 function create(cluster: VirtualCluster, node: VirtualNode, id: string): void {
-  node.replica.create(id, [attribute("a")], lifetime, cluster.now);
+  node.replica.sessions.create(id, [attribute("a")], lifetime, cluster.now);
   node.wake();
 }
 
 const isVisible = (cluster: VirtualCluster, node: VirtualNode, id: string) =>
-  node.replica.get(id, cluster.now) !== undefined;
+  node.replica.sessions.get(id, cluster.now) !== undefined;
 
 test("a session that two partitions grew beyond every limit still reaches a joiner", () => {
   const cluster = startAll({ nodes: 3 });
@@ -34,7 +34,7 @@ test("a session that two partitions grew beyond every limit still reaches a join
   cluster.linked = () => false;
   const patch = (node: VirtualNode, prefix: string) => {
     for (let count = 0; count < 200; count++) {
-      node.replica.patch("grown", [attribute(`${prefix}${count}`)], [], cluster.now);
+      node.replica.sessions.patch("grown", [attribute(`${prefix}${count}`)], [], cluster.now);
     }
     node.wake();
   };
@@ -45,7 +45,7 @@ test("a session that two partitions grew beyond every limit still reaches a join
   late.start();
   assert(cluster.advanceUntil(() => cluster.ready && cluster.converged, 30_000));
   assert.equal(late.replica.store.live.size, 51);
-  assert.equal(late.replica.get("grown", cluster.now)?.attributes.length, 401);
+  assert.equal(late.replica.sessions.get("grown", cluster.now)?.attributes.length, 401);
 });
 
 test("a node at its limit learns of a logout that the stream lost", () => {
@@ -55,7 +55,7 @@ test("a node at its limit learns of a logout that the stream lost", () => {
   for (let count = 0; count < 99; count++) create(cluster, left, `session-${count}`);
   cluster.advance(3_000);
   cluster.linked = () => false;
-  left.replica.destroy("session-7", cluster.now);
+  left.replica.sessions.destroy("session-7", cluster.now);
   left.wake();
   cluster.advance(5_000);
   cluster.linked = () => true;
@@ -69,11 +69,11 @@ test("an update that overtook its create does not hide the session from a destro
   cluster.faults.loss = 1;
   create(cluster, left, "overtaken");
   cluster.faults.loss = 0;
-  left.replica.patch("overtaken", [attribute("b")], [], cluster.now);
+  left.replica.sessions.patch("overtaken", [attribute("b")], [], cluster.now);
   left.wake();
   cluster.advance(1);
   assert.equal(isVisible(cluster, right, "overtaken"), false);
-  right.replica.destroy("overtaken", cluster.now);
+  right.replica.sessions.destroy("overtaken", cluster.now);
   right.wake();
   cluster.advance(10_000);
   assert.equal(cluster.converged, true);
@@ -88,7 +88,7 @@ test("a node that joins and does not know a session yet destroys it all the same
   cluster.advance(100);
   right.kill();
   right.start();
-  right.replica.destroy("first", cluster.now);
+  right.replica.sessions.destroy("first", cluster.now);
   right.wake();
   assert(cluster.advanceUntil(() => !isVisible(cluster, left, "first"), 10_000));
 });
@@ -134,7 +134,7 @@ test("tombstones beyond their limit end in quiet, not in pulling each other's fo
   for (const node of cluster.nodes) {
     for (let count = 0; count < 50; count++) {
       create(cluster, node, `node-${node.index}-${count}`);
-      node.replica.destroy(`node-${node.index}-${count}`, cluster.now);
+      node.replica.sessions.destroy(`node-${node.index}-${count}`, cluster.now);
     }
     node.wake();
   }
@@ -157,7 +157,7 @@ test("what had to go in a peak comes back once there is room", () => {
   cluster.advance(3_000);
   assert.equal(small.replica.store.stubs.size, 40);
   for (let count = 0; count < 80; count++) {
-    roomy.replica.destroy(`ends-${count}`, cluster.now);
+    roomy.replica.sessions.destroy(`ends-${count}`, cluster.now);
     roomy.wake();
   }
   const isBack = () => small.replica.store.live.size === 60;

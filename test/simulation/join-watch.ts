@@ -80,7 +80,7 @@ export class JoinWatch {
   #isGone(node: SimNode, id: string): boolean {
     const isForgotten = this.#donorsOf(node).every(
       ({ life }) =>
-        life?.stores?.known(id) === undefined && life?.replica.store.lacks(id) === false,
+        life?.stores?.known(id) === undefined && life?.replica.store.needsFetch(id) === false,
     );
     return isForgotten && this.#wasEvicted(node, id);
   }

@@ -16,7 +16,12 @@ function joining(sizes: Readonly<Record<string, number>> = {}) {
   late.kill();
   assert(cluster.advanceUntil(() => cluster.ready, 5_000));
   const create = (id: string, bytes: number) =>
-    one.replica.create(id, [{ name: "a", value: "v".repeat(bytes) }], lifetime, cluster.now);
+    one.replica.sessions.create(
+      id,
+      [{ name: "a", value: "v".repeat(bytes) }],
+      lifetime,
+      cluster.now,
+    );
   for (let number = 0; number < 5_000; number++) create(`session-${number}`, 100);
   for (const [id, bytes] of Object.entries(sizes)) create(id, bytes);
   one.wake();
@@ -43,7 +48,7 @@ test("a session that has not arrived yet is fetched long before the state is com
   cluster.advance(30);
   assert.equal(late.replica.phase, "joining");
   assert.deepEqual(new Set(tickets.map((ticket) => late.fetches.get(ticket))), new Set([true]));
-  for (const id of missing.slice(0, 100)) assert(late.replica.get(id, cluster.now), id);
+  for (const id of missing.slice(0, 100)) assert(late.replica.sessions.get(id, cluster.now), id);
 });
 
 test("a session too large for a datagram is fetched with its leaf, and the join goes on", () => {
@@ -52,7 +57,7 @@ test("a session too large for a datagram is fetched with its leaf, and the join 
   const ticket = fetch(cluster, late, "large");
   assert(cluster.advanceUntil(() => late.fetches.has(ticket), 2_000));
   assert.equal(late.fetches.get(ticket), true);
-  assert(late.replica.get("large", cluster.now));
+  assert(late.replica.sessions.get("large", cluster.now));
   assert(cluster.advanceUntil(() => cluster.ready && cluster.converged, 20_000));
 });
 
@@ -62,7 +67,7 @@ test("that there is no such session is said by a complete node, at once", () => 
   cluster.advance(30);
   assert.equal(late.replica.phase, "joining");
   assert.equal(late.fetches.get(ticket), true);
-  assert.equal(late.replica.get("nobody's", cluster.now), undefined);
+  assert.equal(late.replica.sessions.get("nobody's", cluster.now), undefined);
 });
 
 test("that there is no such session is believed for a moment only", () => {

@@ -32,7 +32,7 @@ export class LeaveWatch {
   /** Since when one start of a node has another as a peer that is up. */
   readonly #upSinceMs = new Map<string, number>();
   /** Those that had to go, or found nobody, and said so. */
-  readonly #withoutHeir = new WeakSet<Life>();
+  readonly #withoutSuccessor = new WeakSet<Life>();
   #leaves = 0;
 
   constructor(shell: LeaveShell) {
@@ -42,7 +42,7 @@ export class LeaveWatch {
 
   onEvent({ life }: SimNode, event: CoreEvent): void {
     if (life === undefined) return;
-    if (event.event === "sessions_left_behind") this.#withoutHeir.add(life);
+    if (event.event === "sessions_left_behind") this.#withoutSuccessor.add(life);
     if (!("peer" in event)) return;
     const pair = `${life.boot} ${event.peer.boot}`;
     if (event.event === "peer_up" || event.event === "peer_restarted") {
@@ -74,11 +74,11 @@ export class LeaveWatch {
     if (!isRunning(node)) return;
     // What is on its disk comes back with it.
     const isKept = node.disk?.isKeeping === true;
-    if (!this.#withoutHeir.has(node.life) && !isKept) this.#checkHandedOver(node);
+    if (!this.#withoutSuccessor.has(node.life) && !isKept) this.#checkHandedOver(node);
     if (!this.#isPunctual(node)) return;
     for (const other of this.#shell.nodes) {
       if (other === node || !isRunning(other) || !this.#isAttentive(node, other)) continue;
-      this.#checkHeir(node, other);
+      this.#checkSuccessor(node, other);
     }
   }
 
@@ -91,7 +91,7 @@ export class LeaveWatch {
     // Who has died a moment ago nobody can know of yet.
     const peers = [...leaver.life.replica.peers.up()];
     const living = new Set(others.map(({ life }) => life?.boot));
-    const heardMs = leaver.now.monotonicMs - limits.heirSilentMs;
+    const heardMs = leaver.now.monotonicMs - limits.successorSilentMs;
     const hasJustDied = ({ boot, phase, lastHeardMs }: Peer) =>
       phase === "ready" && !living.has(boot) && lastHeardMs >= heardMs;
     if (peers.some(hasJustDied) || !peers.some(({ boot }) => living.has(boot))) return;
@@ -102,7 +102,7 @@ export class LeaveWatch {
       );
       if (model.dead || whole.dead || isNew || this.#isNearlyOver(leaver, id, model)) continue;
       const isKept = stay.some(
-        ({ life }) => life?.stores?.known(id) || life?.replica.store.lacks(id),
+        ({ life }) => life?.stores?.known(id) || life?.replica.store.needsFetch(id),
       );
       const fact = () => `${leaver.label} goes, and nobody who stays has ${id}`;
       hold(isKept, "who-knows-last-hands-over", fact);
@@ -131,8 +131,8 @@ export class LeaveWatch {
     return node.correct && !node.tiny;
   }
 
-  #checkHeir(leaver: Running, heir: Running): void {
-    const sinceMs = this.#connectedSinceMs(leaver, heir);
+  #checkSuccessor(leaver: Running, successor: Running): void {
+    const sinceMs = this.#connectedSinceMs(leaver, successor);
     if (sinceMs === undefined) return;
     const { wallMs } = leaver.now;
     // Stamps run ahead of the clock by as much as peers accept.
@@ -142,9 +142,10 @@ export class LeaveWatch {
       const own = [...model.cells].filter(
         ([, cell]) => cell.tag === tag && stampWallMs(cell.time) > sinceWallMs,
       );
-      if (own.length === 0 || this.#isNearlyOver(heir, id, model)) continue;
-      const fact = () => `${heir.label} lacks what ${leaver.label} wrote to ${id} before it left`;
-      hold(this.#has(heir, id, own), "what-a-leaving-node-accepted-stays", fact);
+      if (own.length === 0 || this.#isNearlyOver(successor, id, model)) continue;
+      const fact = () =>
+        `${successor.label} lacks what ${leaver.label} wrote to ${id} before it left`;
+      hold(this.#has(successor, id, own), "what-a-leaving-node-accepted-stays", fact);
     }
   }
 

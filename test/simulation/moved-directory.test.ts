@@ -58,7 +58,7 @@ function shownAfter({ moves, allOff, jumpMs = 0 }: Restart): string[][] {
   simulation.at(9_000, () => {
     second.life?.replica.time.move(jumpMs);
     for (const node of simulation.nodes) {
-      shown.push(Object.keys(idleMs).filter((id) => node.life?.replica.get(id, node.now)));
+      shown.push(Object.keys(idleMs).filter((id) => node.life?.replica.sessions.get(id, node.now)));
     }
   });
   // The ledger judges a hidden session only until its node forgets it, which is a moment later.

@@ -26,7 +26,7 @@ function overload(cluster: VirtualCluster, ms: number): Load {
   for (let passedMs = 0; passedMs < ms; passedMs += 10) {
     for (let write = 0; write < (2 * rateBytesPerSecondMax) / 100_000; write++) {
       const id = `s${written++ % sessions}`;
-      writer.replica.set(id, [{ name: "a", value }], lifetime, cluster.now);
+      writer.replica.sessions.set(id, [{ name: "a", value }], lifetime, cluster.now);
     }
     writer.wake();
     cluster.advance(10);
@@ -106,7 +106,7 @@ test("with a tenth of all datagrams lost, 99 of 100 lone writes arrive within 30
   const writes = 1_000;
   let late = 0;
   for (let write = 0; write < writes; write++) {
-    writer.replica.create(`s${write}`, [{ name: "a", value: "v" }], lifetime, cluster.now);
+    writer.replica.sessions.create(`s${write}`, [{ name: "a", value: "v" }], lifetime, cluster.now);
     writer.wake();
     cluster.advance(30);
     if (!reader.replica.store.has(`s${write}`)) late += 1;

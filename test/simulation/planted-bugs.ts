@@ -692,7 +692,7 @@ const stubs: readonly PlantedBug[] = [
   {
     name: "a part without life is taken for all there is",
     file: "core/store/store.js",
-    find: "return this.lacksRest(id);",
+    find: "return this.isPartial(id);",
     replace: "return false;",
     why: "a session is denied whose create is on its way, or that a donor had evicted",
   },

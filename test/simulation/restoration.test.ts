@@ -15,7 +15,7 @@ interface Kept {
 }
 
 function create(node: VirtualNode, id: string, idleMs = lifetime.idleMs): void {
-  const { applied } = node.replica.create(id, [], { ...lifetime, idleMs }, node.now);
+  const { applied } = node.replica.sessions.create(id, [], { ...lifetime, idleMs }, node.now);
   assert(applied);
 }
 
@@ -52,7 +52,7 @@ test("a node that comes back asks only for what has changed", () => {
   cluster.advance(5_000);
   const changed = 40;
   for (let index = 0; index < changed / 2; index++) {
-    first.replica.destroy(`s-${index}`, first.now);
+    first.replica.sessions.destroy(`s-${index}`, first.now);
     create(first, `new-${index}`);
   }
   first.wake();
@@ -71,7 +71,7 @@ test("a session that ended meanwhile is not shown, not even for a moment", () =>
   const kept = keep(back);
   back.kill();
   cluster.advance(5_000);
-  first.replica.destroy("s-1", first.now);
+  first.replica.sessions.destroy("s-1", first.now);
   first.wake();
   // So that there is time to ask before all is compared.
   cluster.faults.delayMs = 20;
@@ -88,8 +88,8 @@ test("a session that ended meanwhile is not shown, not even for a moment", () =>
     tickets.map((ticket) => back.fetches.get(ticket)),
     [true, true],
   );
-  assert.equal(back.replica.get("s-1", back.now), undefined);
-  assert(back.replica.get("s-2", back.now) !== undefined);
+  assert.equal(back.replica.sessions.get("s-1", back.now), undefined);
+  assert(back.replica.sessions.get("s-2", back.now) !== undefined);
 });
 
 test("nodes that all come back have what any of them had", () => {
@@ -120,7 +120,7 @@ test("the time does not go back, so what has expired stays expired", () => {
   create(node, "used", 60_000);
   const before = keep(node);
   cluster.advance(50_000);
-  node.replica.touch("used", undefined, node.now);
+  node.replica.sessions.touch("used", undefined, node.now);
   const after = keep(node);
   cluster.advance(30_000);
   const last = keep(node);
@@ -130,10 +130,10 @@ test("the time does not go back, so what has expired stays expired", () => {
   for (const kept of [after, before, last]) takeBack(node, kept);
   assert(cluster.advanceUntil(() => node.replica.phase === "ready", 5_000));
   cluster.advance(3_000);
-  assert.equal(node.replica.get("short", node.now), undefined);
-  assert(node.replica.get("used", node.now) !== undefined);
+  assert.equal(node.replica.sessions.get("short", node.now), undefined);
+  assert(node.replica.sessions.get("used", node.now) !== undefined);
   create(node, "short");
-  assert(node.replica.get("short", node.now) !== undefined, "a later write wins");
+  assert(node.replica.sessions.get("short", node.now) !== undefined, "a later write wins");
 });
 
 test("the cluster's time goes on, though clocks were set right since it began", () => {
@@ -157,9 +157,13 @@ test("the cluster's time goes on, though clocks were set right since it began", 
     }
     assert(cluster.advanceUntil(() => cluster.ready && cluster.converged, 20_000));
     for (const { replica, now } of cluster.nodes) {
-      assert.equal(replica.get("short", now), undefined, "it was over while all were down");
-      assert(replica.get("long", now) !== undefined);
-      for (const id of ["new-0", "new-1"]) assert(replica.get(id, now) !== undefined);
+      assert.equal(
+        replica.sessions.get("short", now),
+        undefined,
+        "it was over while all were down",
+      );
+      assert(replica.sessions.get("long", now) !== undefined);
+      for (const id of ["new-0", "new-1"]) assert(replica.sessions.get(id, now) !== undefined);
     }
   }
 });
@@ -176,7 +180,7 @@ test("what somebody wrote whose clock was ahead is brought in as if written now"
   node.start();
   assert(cluster.advanceUntil(() => node.replica.phase === "ready", 5_000));
   for (const block of blocks) node.replica.restoration.bring(block, written.wallMs, node.now);
-  assert(node.replica.get("short", node.now) !== undefined);
+  assert(node.replica.sessions.get("short", node.now) !== undefined);
   cluster.advance(90_000);
-  assert.equal(node.replica.get("short", node.now), undefined);
+  assert.equal(node.replica.sessions.get("short", node.now), undefined);
 });

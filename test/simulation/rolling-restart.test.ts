@@ -15,7 +15,9 @@ function filled(nodes: number): VirtualCluster {
   assert(cluster.advanceUntil(() => cluster.ready, 5_000));
   const written = [{ name: "a", value: "v".repeat(100) }];
   for (let number = 0; number < sessions; number++) {
-    cluster.node(number % nodes).replica.create(`s${number}`, written, lifetime, cluster.now);
+    cluster
+      .node(number % nodes)
+      .replica.sessions.create(`s${number}`, written, lifetime, cluster.now);
     if (number % 100 === 99) cluster.advance(2);
   }
   for (const node of cluster.nodes) node.wake();

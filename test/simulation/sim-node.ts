@@ -69,7 +69,7 @@ export interface Life {
 
 const roomy = { count: 1_000_000, bytes: 1 << 28, tombstones: 100_000, stubs: 100_000 };
 const idleMsDefault = 1_800_000;
-/** How long a node that is told to stop waits for an heir at most. */
+/** How long a node that is told to stop waits for a successor at most. */
 export const handoverMs = 20_000;
 /** How long a node waits for members that may exist. Most runs are shorter than the default. */
 const discoveryMs = 3_000;

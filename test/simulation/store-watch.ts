@@ -117,7 +117,7 @@ export class StoreWatch {
       this.#shadows.delete(id);
       const over = isOver(model.forgetAtMs(tombstoneRetentionMs), wallMs);
       const fact = () => `${label} evicted ${id} and does not know of it any more`;
-      hold(over || this.#store.lacks(id), "evicted-is-known-of", fact);
+      hold(over || this.#store.needsFetch(id), "evicted-is-known-of", fact);
     }
   }
 

@@ -18,8 +18,8 @@ function apart() {
   cluster.linked = () => false;
   cluster.advance(20_000);
   for (let number = 0; number < 5_000; number++) {
-    one.replica.create(`one-${number}`, written, lifetime, cluster.now);
-    two.replica.create(`two-${number}`, written, lifetime, cluster.now);
+    one.replica.sessions.create(`one-${number}`, written, lifetime, cluster.now);
+    two.replica.sessions.create(`two-${number}`, written, lifetime, cluster.now);
     if (number % 100 === 0) cluster.advance(2);
   }
   for (const node of cluster.nodes) node.wake();
@@ -41,7 +41,7 @@ function ask(cluster: VirtualCluster, node: VirtualNode, id: string): boolean | 
     assert(cluster.advanceUntil(() => node.fetches.has(ticket), 2_000));
     if (node.fetches.get(ticket) === false) return undefined;
   }
-  return node.replica.get(id, cluster.now) !== undefined;
+  return node.replica.sessions.get(id, cluster.now) !== undefined;
 }
 
 test("nodes that were apart do not deny each other's sessions while they compare", () => {
@@ -65,7 +65,7 @@ test("comparing comes to an end though clients write all the time", () => {
   let count = 0;
   const isSettled = () => {
     for (const node of [first, other]) {
-      node.replica.create(`busy-${count++}`, written, lifetime, cluster.now);
+      node.replica.sessions.create(`busy-${count++}`, written, lifetime, cluster.now);
       node.wake();
     }
     return first.replica.knows("anything") && other.replica.knows("anything");
@@ -85,7 +85,7 @@ test("a node that doubts its peers for a moment has compared soon, however busy 
     for (let passedMs = 0; passedMs < ms; passedMs++) {
       const node = cluster.node(count++ % 3);
       const values = [{ name: "a", value: String(count) }];
-      node.replica.set(`busy-${count % 5}`, values, lifetime, cluster.now);
+      node.replica.sessions.set(`busy-${count % 5}`, values, lifetime, cluster.now);
       node.wake();
       cluster.advance(1);
     }

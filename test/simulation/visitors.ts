@@ -55,7 +55,12 @@ export class Visitors {
 
   #logIn(pod: VirtualNode, nowMs: number): void {
     const id = `visitor-${this.#all.length}`;
-    pod.replica.create(id, [{ name: "cart", value: "x".repeat(2_000) }], lifetime, pod.now);
+    pod.replica.sessions.create(
+      id,
+      [{ name: "cart", value: "x".repeat(2_000) }],
+      lifetime,
+      pod.now,
+    );
     this.#all.push({ id, isIn: true, nextMs: nowMs + thinkMs });
     pod.wake();
   }
@@ -76,14 +81,14 @@ export class Visitors {
     check(visitor, pod, nowMs);
     visitor.nextMs = nowMs + thinkMs;
     if (!visitor.isIn || !this.#prng.chance(0.2)) return;
-    pod.replica.destroy(visitor.id, pod.now);
+    pod.replica.sessions.destroy(visitor.id, pod.now);
     visitor.isIn = false;
     pod.wake();
   }
 }
 
 function check({ id, isIn }: Visitor, pod: VirtualNode, nowMs: number): void {
-  const isFound = pod.replica.get(id, pod.now) !== undefined;
+  const isFound = pod.replica.sessions.get(id, pod.now) !== undefined;
   const rule = isIn ? "nobody-is-logged-out" : "no-logout-is-ignored";
   hold(isFound === isIn, rule, () => `${id} on ${pod.address} at ${nowMs} ms`);
 }

@@ -107,7 +107,11 @@ export function assertSound(store: Store): void {
     digest.high ^= high;
     digest.low ^= low;
     alive += Number(record.life.alive);
-    assert.equal(store.lacks(record.id), !hasLife(record), "peers are asked for what has no life");
+    assert.equal(
+      store.needsFetch(record.id),
+      !hasLife(record),
+      "peers are asked for what has no life",
+    );
     const found = store.find(record.id);
     assert(store.has(record.id) && found !== undefined, "what hangs in a leaf is found by its id");
     assert.equal(canonical(found), canonical(record));
@@ -143,8 +147,8 @@ export function assertSound(store: Store): void {
   assert.deepEqual(store.trie.root, digest, "the digest is that of records and stubs");
   assert.equal(store.recordCount, records.length);
   assert.equal(store.live.size, alive);
-  const isSure = stubs === 0 && !store.stubs.lackSome && records.every(hasLife);
-  assert.equal(store.lackSome, !isSure, "what has gone is not asked for");
+  const isSure = stubs === 0 && !store.stubs.isIncomplete && records.every(hasLife);
+  assert.equal(store.isIncomplete, !isSure, "what has gone is not asked for");
   assertIndexed(
     store,
     records.filter(({ life }) => life.alive),

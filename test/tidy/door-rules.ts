@@ -2,6 +2,7 @@ import { builtinModules } from "node:module";
 import { posix } from "node:path";
 import { roomOf, type SourceRule, type Violation } from "./rule.ts";
 import { importsOf, lineAt } from "./source-text.ts";
+import type { SourceFile } from "./tree.ts";
 
 interface Door {
   /** Rooms, or folders and files in them. */
@@ -125,3 +126,20 @@ export const roomDoors: SourceRule = (path, text) => {
   }
   return violations;
 };
+
+/** Finds each import that closes a circle, by a depth-first search. */
+export function importCircles(sources: readonly SourceFile[]): Violation[] {
+  const unvisited = new Map(sources.map(({ path, text }) => [path, text]));
+  const visit = (path: string, before: readonly string[]): Violation[] => {
+    const text = unvisited.get(path) ?? "";
+    unvisited.delete(path);
+    const trail = [...before, path];
+    return importsOf(text).flatMap(({ specifier = "", offset }) => {
+      const target = posix.join(posix.dirname(path), specifier);
+      if (!trail.includes(target)) return visit(target, trail);
+      const fact = `closes the circle ${trail.slice(trail.indexOf(target)).join(", ")}`;
+      return [{ path, line: lineAt(text, offset), fact }];
+    });
+  };
+  return sources.flatMap(({ path }) => visit(path, []));
+}

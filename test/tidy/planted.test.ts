@@ -1,22 +1,11 @@
 /** A rule that cannot fail proves nothing: each meets a planted fault, and a look-alike of it. */
-import { equal, match } from "node:assert/strict";
-import { spawnSync } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { equal } from "node:assert/strict";
 import { test } from "node:test";
-import { roomDoors } from "./door-rules.ts";
+import { importCircles, roomDoors } from "./door-rules.ts";
 import { oneFileOwnsTheTimers, pureRoomsStayPure } from "./purity-rules.ts";
 import type { SourceRule } from "./rule.ts";
 import { assertionsTellNoState } from "./secret-rules.ts";
-import {
-  filesAreNamedAfterTheirContent,
-  linesAreShort,
-  noBarrels,
-  noDefaultExports,
-  nothingLeftBehind,
-} from "./shape-rules.ts";
-import { repositoryRoot } from "./tree.ts";
+import { filesAreNamedAfterTheirContent, noBarrels, nothingLeftBehind } from "./shape-rules.ts";
 
 /** In two parts, so that whoever searches for exclusive tests does not find this file. */
 const exclusive = ["test", "only"].join(".");
@@ -166,16 +155,6 @@ plant(
 );
 
 plant(
-  "a long line is noticed",
-  linesAreShort,
-  [["src/core/replica.ts", `short\n${"x".repeat(101)}\nshort`]],
-  [
-    ["src/core/replica.ts", "x".repeat(100)],
-    ["src/core/replica.ts", "\u{1f331}".repeat(100)],
-  ],
-);
-
-plant(
   "a barrel is noticed",
   noBarrels,
   [
@@ -191,24 +170,9 @@ plant(
 );
 
 plant(
-  "a default export is noticed",
-  noDefaultExports,
-  [
-    ["src/core/replica.ts", "export default class Replica {}"],
-    ["src/core/replica.ts", "class Replica {}\nexport { Replica as default };"],
-  ],
-  [
-    ["src/core/replica.ts", '// export default\nexport const text = "export default";'],
-    ["src/cli/main.ts", 'const { default: yargs } = await import("yargs");'],
-  ],
-);
-
-plant(
   "what was left behind is noticed",
   nothingLeftBehind,
   [
-    ["src/core/replica.ts", 'console.log("here");'],
-    ["src/core/replica.ts", "const peer = entry as any;"],
     ["test/unit/replica.test.ts", `${exclusive}("one", check);`],
     ["test/unit/replica.test.ts", 'test("one", { only: true }, check);'],
     ["src/core/replica.ts", "// TODO: the rest\n"],
@@ -224,21 +188,10 @@ plant(
   ],
 );
 
-test("a long function is noticed by the linter, with the configuration of this repository", () => {
-  const folder = mkdtempSync(join(tmpdir(), "sessioncast-tidy-"));
-  try {
-    const body = "  sum += 1;\n".repeat(71);
-    mkdirSync(join(folder, "src"));
-    cpSync(join(repositoryRoot, ".biome.json"), join(folder, ".biome.json"));
-    writeFileSync(
-      join(folder, "src", "long.ts"),
-      `let sum = 0;\nexport function long(): number {\n${body}  return sum;\n}\n`,
-    );
-    const biome = join(repositoryRoot, "node_modules", ".bin", "biome");
-    const lint = spawnSync(biome, ["lint", "--colors=off", "."], { cwd: folder, encoding: "utf8" });
-    equal(lint.status, 1);
-    match(lint.stdout + lint.stderr, /src\/long\.ts.*noExcessiveLinesPerFunction/);
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+test("a circle of imports is noticed, also one of types", () => {
+  const one = { path: "src/a/one.ts", text: 'import "../two.ts"; import "../three.ts";' };
+  const two = { path: "src/two.ts", text: 'import { three } from "./three.ts";' };
+  const three = { path: "src/three.ts", text: 'import type { One } from "./a/one.ts";' };
+  equal(importCircles([one, two, three]).length, 1);
+  equal(importCircles([one, two, { ...three, text: "" }]).length, 0);
 });

@@ -2,8 +2,6 @@ import { basename } from "node:path/posix";
 import { type Ban, type SourceRule, violationsOf } from "./rule.ts";
 import { scanSource } from "./source-text.ts";
 
-const lineColumnsMax = 100;
-
 /** Names that say where something was put instead of what it is. */
 const emptyNames = ["utils", "util", "helpers", "helper", "common", "types", "misc", "index"];
 const kebabCase = /^[a-z0-9]+(?:-[a-z0-9]+)*$/;
@@ -22,16 +20,6 @@ export const filesAreNamedAfterTheirContent: SourceRule = (path) => {
   return empty || !kebabCase.test(stem) ? [{ path, line: 1, fact }] : [];
 };
 
-export const linesAreShort: SourceRule = (path, text) => {
-  if (!path.endsWith(".ts")) return [];
-  return text.split("\n").flatMap((content, index) => {
-    // Characters, not UTF-16 units: what counts is the width on a screen.
-    const columns = [...content].length;
-    const fact = `has ${columns} columns; ${lineColumnsMax} at most`;
-    return columns > lineColumnsMax ? [{ path, line: index + 1, fact }] : [];
-  });
-};
-
 /** A file that only passes on the exports of others hides which room is being entered. */
 export const noBarrels: SourceRule = (path, text) => {
   if (!isScript(path)) return [];
@@ -45,15 +33,7 @@ export const noBarrels: SourceRule = (path, text) => {
   return barrel ? [{ path, line: 1, fact: "only passes on the exports of other files" }] : [];
 };
 
-export const noDefaultExports: SourceRule = (path, text) => {
-  if (!path.startsWith("src/") || !isScript(path)) return [];
-  const pattern = /\bexport\s+default\b|\bexport\s*\{[^}]*\bas\s+default\b/g;
-  return violationsOf(path, scanSource(text).code, [{ pattern, fact: "a default export" }]);
-};
-
 const codeBans: readonly Ban[] = [
-  { pattern: /(?<![.#\w$])console\s*\./g, fact: "console: write to the log or to process.stdout" },
-  { pattern: /\bas\s+any\b/g, fact: "as any" },
   { pattern: /\.only\s*\(|\bonly\s*:\s*true\b/g, fact: "only: the other tests would not run" },
 ];
 

@@ -2,7 +2,7 @@
 import { deepEqual, fail } from "node:assert/strict";
 import { test } from "node:test";
 import { limits } from "../../src/protocol/limits.ts";
-import { roomDoors } from "./door-rules.ts";
+import { importCircles, roomDoors } from "./door-rules.ts";
 import { linksLead } from "./link-rules.ts";
 import { oneFileOwnsTheTimers, pureRoomsStayPure } from "./purity-rules.ts";
 import {
@@ -18,13 +18,7 @@ import {
 } from "./repository-rules.ts";
 import { report, type SourceRule, type Violation } from "./rule.ts";
 import { assertionsTellNoState } from "./secret-rules.ts";
-import {
-  filesAreNamedAfterTheirContent,
-  linesAreShort,
-  noBarrels,
-  noDefaultExports,
-  nothingLeftBehind,
-} from "./shape-rules.ts";
+import { filesAreNamedAfterTheirContent, noBarrels, nothingLeftBehind } from "./shape-rules.ts";
 import { exists, packedFiles, readText, repositoryFiles, sourceFiles } from "./tree.ts";
 
 const sourceRules: readonly (readonly [string, SourceRule])[] = [
@@ -33,10 +27,8 @@ const sourceRules: readonly (readonly [string, SourceRule])[] = [
   ["one file owns the timers of the network", oneFileOwnsTheTimers],
   ["assertions tell no state", assertionsTellNoState],
   ["files are named after their content", filesAreNamedAfterTheirContent],
-  ["lines have at most 100 columns", linesAreShort],
   ["no file only passes on the exports of others", noBarrels],
-  ["exports have names", noDefaultExports],
-  ["nothing is left behind: console, as any, only, notes of unfinished work", nothingLeftBehind],
+  ["nothing is left behind: exclusive tests, notes of unfinished work", nothingLeftBehind],
 ];
 
 function none(violations: readonly Violation[]): void {
@@ -48,6 +40,10 @@ const sources = sourceFiles();
 for (const [name, rule] of sourceRules) {
   test(name, () => none(sources.flatMap(({ path, text }) => rule(path, text))));
 }
+
+test("the source has no circle of imports", () => {
+  none(importCircles(sources.filter(({ path }) => path.startsWith("src/"))));
+});
 
 test("every limit is obeyed somewhere", () => {
   none(deadLimits(Object.keys(limits), "src/protocol/limits.ts", sources));

@@ -58,7 +58,7 @@ export class Sessions {
   readonly #counters: Counters;
   readonly #changed: (record: StoredRecord, stamp: Stamp) => void;
   readonly #movedTogether: (source: StoredRecord, target: StoredRecord) => void;
-  readonly #asTold: (wallMs: number) => number;
+  readonly #toMachineTime: (wallMs: number) => number;
   /** Destroys of sessions that have not arrived yet. */
   readonly #pendingDestroys: PendingDestroys;
 
@@ -75,7 +75,7 @@ export class Sessions {
       /**
        * Converts a time to the machine's clock, which may differ from the cluster's, for clients.
        */
-      asTold(wallMs: number): number;
+      toMachineTime(wallMs: number): number;
     },
   ) {
     this.#options = options;
@@ -84,34 +84,34 @@ export class Sessions {
     this.#counters = counters;
     this.#changed = hooks.changed;
     this.#movedTogether = hooks.movedTogether;
-    this.#asTold = hooks.asTold;
+    this.#toMachineTime = hooks.toMachineTime;
     this.#pendingDestroys = new PendingDestroys(options.tag, counters);
   }
 
-  get(id: string, wallMs: number): SessionView | undefined {
+  get(id: string, { wallMs }: Now): SessionView | undefined {
     const record = this.#visible(id, wallMs);
     if (record === undefined) return undefined;
     return {
       attributes: record.attributes,
       stamp: record.newest,
-      expiresAtMs: this.#asTold(expiresAtMs(deadlinesOf(record), record.ownDeadlineMs)),
+      expiresAtMs: this.#toMachineTime(expiresAtMs(deadlinesOf(record), record.ownDeadlineMs)),
     };
   }
 
   /** The same without a copy, for replies. */
-  read(id: string, wallMs: number): PackedView | undefined {
+  read(id: string, { wallMs }: Now): PackedView | undefined {
     const found = this.#store.open(id);
     if (found === undefined) return undefined;
     const { record, ownDeadlineMs } = found;
     if (!record.isAlive || !isBefore(wallMs, record)) return undefined;
-    return { record, expiresAtMs: this.#asTold(expiresAtMs(record, ownDeadlineMs)) };
+    return { record, expiresAtMs: this.#toMachineTime(expiresAtMs(record, ownDeadlineMs)) };
   }
 
   create(
     id: string,
     attributes: readonly NamedValue[],
     lifetime: Lifetime,
-    wallMs: number,
+    { wallMs }: Now,
   ): WriteOutcome {
     if (this.#visible(id, wallMs) !== undefined) return refused("exists");
     return this.#start(id, attributes, lifetime, wallMs);
@@ -121,7 +121,7 @@ export class Sessions {
     id: string,
     attributes: readonly NamedValue[],
     lifetime: Lifetime,
-    wallMs: number,
+    { wallMs }: Now,
   ): WriteOutcome {
     const held = this.#store.find(id);
     // Only `create` starts a session whose id was destroyed: a slow request cannot undo a logout.
@@ -137,7 +137,7 @@ export class Sessions {
     id: string,
     set: readonly NamedValue[],
     unset: readonly string[],
-    wallMs: number,
+    { wallMs }: Now,
     ifStamp?: Stamp,
   ): WriteOutcome {
     const record = this.#visible(id, wallMs);
@@ -170,7 +170,7 @@ export class Sessions {
     );
   }
 
-  touch(id: string, idleMs: number | undefined, wallMs: number): WriteOutcome {
+  touch(id: string, idleMs: number | undefined, { wallMs }: Now): WriteOutcome {
     const record = this.#visible(id, wallMs);
     if (record === undefined) return nothingWritten;
     const stamp = this.#stamp(wallMs);
@@ -210,7 +210,7 @@ export class Sessions {
    * Moves a session with all it holds to another id, so that an attacker who knows the old id
    * (session fixation) has nothing. Both ids change by one stamp and are sent together.
    */
-  rotate(id: string, newId: string, wallMs: number): WriteOutcome {
+  rotate(id: string, newId: string, { wallMs }: Now): WriteOutcome {
     const record = this.#visible(id, wallMs);
     if (record === undefined) return nothingWritten;
     if (id === newId || this.#visible(newId, wallMs) !== undefined) return refused("exists");
@@ -254,7 +254,7 @@ export class Sessions {
       this.#write(tombstone(id, last), wallMs, last);
     }
     this.#pendingDestroys.endOwner(owner, except, now);
-    return { count: ids.length, stamp: last, complete: !this.#store.lackSome, more };
+    return { count: ids.length, stamp: last, complete: !this.#store.isIncomplete, more };
   }
 
   /**
@@ -262,7 +262,7 @@ export class Sessions {
    * while sessions come and go. One call looks at a bounded number of records, so a page may be
    * short, or empty, and still have a cursor.
    */
-  list(query: ListQuery, wallMs: number): ListPage {
+  list(query: ListQuery, { wallMs }: Now): ListPage {
     const { limit } = query;
     const sessions: { id: string; expiresAtMs: number }[] = [];
     let scanned = 0;
@@ -275,7 +275,7 @@ export class Sessions {
       last = id;
       const record = this.#store.peek(id);
       if (record === undefined || !isVisible(record, wallMs)) continue;
-      const endMs = this.#asTold(expiresAtMs(deadlinesOf(record), record.ownDeadlineMs));
+      const endMs = this.#toMachineTime(expiresAtMs(deadlinesOf(record), record.ownDeadlineMs));
       sessions.push({ id, expiresAtMs: endMs });
     }
     return { sessions, cursor: "" };

@@ -1,4 +1,5 @@
 import type { Prng } from "../../base/prng.ts";
+import { TokenBucket } from "../../base/token-bucket.ts";
 import { Tag, type TrieRange } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import { showsWrite } from "../../session/record.ts";
@@ -8,7 +9,6 @@ import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
 import { donorsAmong } from "../reconcile/donors.ts";
-import { FetchAllowance } from "../reconcile/fetch-allowance.ts";
 import type { IncomingTransfer } from "../reconcile/incoming-transfer.ts";
 import { leafLevel } from "../store/digest-trie.ts";
 import type { Store } from "../store/store.ts";
@@ -65,7 +65,11 @@ export class Fetcher {
   readonly #counters: Counters;
   readonly #byNonce = new Map<number, Fetch>();
   readonly #byKey = new Map<string, Fetch>();
-  readonly #allowance = new FetchAllowance();
+  /** What clients ask for must not become a flood on the network. */
+  readonly #rateLimit = new TokenBucket(
+    limits.fetchAsksPerSecondMax / 1_000,
+    limits.fetchAsksPerSecondMax,
+  );
   readonly #negativeCache = new NegativeCache();
   /** Asks in the same way, for operators. */
   readonly census: Census;
@@ -150,7 +154,7 @@ export class Fetcher {
   /** The peer has no such session. That settles it if the peer must know, as a full donor does. */
   onAbsent(peers: PeerTable, peer: Peer, fetch: Fetch, nowMs: number): void {
     this.onEvicted(peer, fetch);
-    if (this.#store.lacks(fetch.id)) return;
+    if (this.#store.needsFetch(fetch.id)) return;
     if (fetch.write !== undefined) {
       if (wrote(peer, fetch.write)) this.#end(fetch, true);
     } else if (this.#isJoining && peer.phase === "ready" && isAmong(donorsAmong(peers), peer)) {
@@ -172,13 +176,13 @@ export class Fetcher {
    * joined, and know nothing of the session itself.
    */
   #isNowhere(peers: PeerTable, { id, write, without }: Fetch): boolean {
-    if (this.#isJoining || write !== undefined || this.#store.lacks(id)) return false;
+    if (this.#isJoining || write !== undefined || this.#store.needsFetch(id)) return false;
     return [...peers.up()].every((peer) => without.has(peer));
   }
 
   /** Whether the session is held, and not only a part of it. */
   #isHere(id: string): boolean {
-    return this.#store.has(id) && !this.#store.lacks(id);
+    return this.#store.has(id) && !this.#store.needsFetch(id);
   }
 
   /**
@@ -285,7 +289,7 @@ export class Fetcher {
   }
 
   #isAllowed(nowMs: number): boolean {
-    const isAllowed = this.#allowance.take(nowMs);
+    const isAllowed = this.#rateLimit.tryTake(nowMs);
     if (!isAllowed) this.#counters.reconcile.fetchesThrottled += 1;
     return isAllowed;
   }
@@ -299,7 +303,7 @@ export class Fetcher {
   #answered(fetch: Fetch, peer: Peer, kept: boolean): void {
     const isEnough = fetch.write === undefined || (kept && wrote(peer, fetch.write));
     // The record may have been found, and be too large for this node.
-    if (this.#store.lacks(fetch.id)) return;
+    if (this.#store.needsFetch(fetch.id)) return;
     if (isEnough || this.#isSettled(fetch)) this.#end(fetch, true);
   }
 
@@ -308,7 +312,7 @@ export class Fetcher {
    * others cannot tell. What became of a write only its writer can tell, which may not be up.
    */
   #isGone(peers: PeerTable, fetch: Fetch): boolean {
-    if (!this.#store.lacks(fetch.id)) return false;
+    if (!this.#store.needsFetch(fetch.id)) return false;
     const all = [...peers.all()];
     const up = all.filter(({ state }) => state === "up");
     const { write, without } = fetch;
@@ -324,11 +328,11 @@ export class Fetcher {
     const asked = new Set<Peer>();
     // The node that wrote it knows best.
     for (const peer of up) if (write !== undefined && wrote(peer, write)) asked.add(peer);
-    const count = this.#store.lacks(id) || !this.#isJoining ? 2 ** fetch.tries : 2;
+    const count = this.#store.needsFetch(id) || !this.#isJoining ? 2 ** fetch.tries : 2;
     let more = 0;
     for (const peer of this.#candidates(up, donorsAmong(peers), fetch)) {
       if (asked.size >= count) break;
-      // The allowance covers two peers; each two more cost as much again.
+      // One token covers two peers; each two more cost as much again.
       if (more > 0 && more % 2 === 0 && !this.#isAllowed(nowMs)) break;
       asked.add(peer);
       more += 1;
@@ -342,7 +346,7 @@ export class Fetcher {
    * first.
    */
   #candidates(up: readonly Peer[], donors: readonly Peer[], fetch: Fetch): Peer[] {
-    if (this.#store.lacks(fetch.id) || (!this.#isJoining && fetch.write === undefined)) {
+    if (this.#store.needsFetch(fetch.id) || (!this.#isJoining && fetch.write === undefined)) {
       const open = up.filter((peer) => !fetch.without.has(peer));
       const [full, short] = [open.filter(hasAll), open.filter((peer) => !hasAll(peer))];
       return [...this.#anyFirst(full), ...this.#anyFirst(short)];
@@ -368,7 +372,7 @@ export class Fetcher {
     if (!known) this.#counters.reconcile.fetchesFailed += 1;
     for (const ticket of fetch.tickets) {
       // The command of one client may have evicted the session before the turn of the next.
-      const isHere = isGone || !this.#store.lacks(fetch.id);
+      const isHere = isGone || !this.#store.needsFetch(fetch.id);
       this.#outbox.fetched(ticket, known && isHere);
     }
   }

@@ -16,7 +16,7 @@ export interface Linger {
 
 /**
  * Decides when a node that was told to stop may leave. Sessions that only it holds would be lost,
- * so it waits for an heir: a ready peer that stays and has everything that this node has. In a
+ * so it waits for a successor: a ready peer that stays and has everything that this node has. In a
  * rolling restart all peers may be joining at that moment, with this node as their only source. If
  * all nodes are told to stop at once, one of them waits a little for the first that is started
  * again.
@@ -26,7 +26,7 @@ export interface Linger {
  */
 export class Handover {
   readonly #self: BootId;
-  readonly #patienceMs: number;
+  readonly #timeoutMs: number;
   readonly #outbox: Outbox;
   #begunMs = Number.POSITIVE_INFINITY;
   #toldMs = Number.NEGATIVE_INFINITY;
@@ -39,10 +39,10 @@ export class Handover {
   #isOver = false;
   #isLast = false;
 
-  /** `patienceMs`: how long to wait at most. */
-  constructor(self: BootId, patienceMs: number, outbox: Outbox) {
+  /** `timeoutMs`: how long to wait at most. */
+  constructor(self: BootId, timeoutMs: number, outbox: Outbox) {
     this.#self = self;
-    this.#patienceMs = patienceMs;
+    this.#timeoutMs = timeoutMs;
     this.#outbox = outbox;
   }
 
@@ -59,7 +59,7 @@ export class Handover {
     this.#dueMs = nowMs;
   }
 
-  /** Whether nothing prevents leaving any more. This may be revoked when the heir leaves. */
+  /** Whether nothing prevents leaving any more. This may be revoked when the successor leaves. */
   get isOver(): boolean {
     return this.#isOver;
   }
@@ -80,12 +80,12 @@ export class Handover {
     const others = [...peers.all()];
     this.#isLast = !others.some((peer) => isLeaving(peer) && peer.boot < this.#self);
     const sessions = store.live.size;
-    if (sessions === 0 || others.some((peer) => isHeir(peer, store, nowMs))) {
+    if (sessions === 0 || others.some((peer) => isSuccessor(peer, store, nowMs))) {
       this.#isOver = true;
       return;
     }
-    const awaited = others.filter((peer) => this.#mayBecomeHeir(peer, nowMs));
-    const isLate = nowMs >= this.#begunMs + this.#patienceMs;
+    const awaited = others.filter((peer) => this.#mayBecomeSuccessor(peer, nowMs));
+    const isLate = nowMs >= this.#begunMs + this.#timeoutMs;
     const wasOver = this.#isOver;
     this.#isOver = isLate || (awaited.length === 0 && nowMs >= this.#seekUntilMs);
     if (!this.#isOver) this.#tell(awaited, sessions, nowMs);
@@ -113,13 +113,13 @@ export class Handover {
    * again. A ready peer whose record count stands still has no room or cannot be reached, so
    * waiting would change nothing.
    */
-  #mayBecomeHeir(peer: Peer, nowMs: number): boolean {
+  #mayBecomeSuccessor(peer: Peer, nowMs: number): boolean {
     if (!peer.wasUp) return nowMs < peer.enteredMs + limits.probationMs;
     if (peer.state !== "up") return nowMs < peer.lastHeardMs + limits.successorMs;
     if (peer.phase !== "ready") return true;
     const known = this.#progress.get(peer);
     if (known !== undefined && peer.count <= known.count) {
-      return nowMs < known.sinceMs + limits.heirStallsMs;
+      return nowMs < known.sinceMs + limits.successorStallsMs;
     }
     this.#progress.set(peer, { count: peer.count, sinceMs: nowMs });
     return true;
@@ -133,10 +133,10 @@ export class Handover {
 }
 
 /** Sessions of which a peer has only stubs do not count, and neither does a peer that is silent. */
-function isHeir(peer: Peer, store: Store, nowMs: number): boolean {
+function isSuccessor(peer: Peer, store: Store, nowMs: number): boolean {
   const { state, phase, sync, count, lastHeardMs } = peer;
   if (state !== "up" || phase !== "ready" || sync.mayLack) return false;
-  const isThere = nowMs <= lastHeardMs + limits.heirSilentMs;
+  const isThere = nowMs <= lastHeardMs + limits.successorSilentMs;
   return isThere && count >= (store.recordCount * limits.donorSharePercent) / 100;
 }
 

@@ -7,7 +7,7 @@ import type { Evidence } from "../membership/evidence.ts";
 import type { GossipMode } from "../membership/group.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
-import type { Outbox } from "../outbox.ts";
+import type { Outbox, ReadyReason } from "../outbox.ts";
 import { apartAmong, donorsAmong, partsAmong, unreachableAmong } from "../reconcile/donors.ts";
 import type { IncomingTransfer } from "../reconcile/incoming-transfer.ts";
 import type { Puller } from "../reconcile/puller.ts";
@@ -15,8 +15,6 @@ import type { Store } from "../store/store.ts";
 import { joinRangeCount, RangeQueue } from "./range-queue.ts";
 import type { Restoration } from "./restoration.ts";
 import { Shortfall } from "./shortfall.ts";
-
-export type ReadyReason = "in_sync" | "together" | "alone";
 
 /** The parts of the replica that a join needs. */
 interface Node {

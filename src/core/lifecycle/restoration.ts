@@ -120,8 +120,8 @@ export class Restoration {
       if (delta.life !== undefined || !store.hasStub(delta.id)) {
         return store.apply(delta, writtenMs)?.changed === true;
       }
-      store.blur(delta);
-    } else if (delta.life !== undefined) store.adopt(delta, writtenMs);
+      store.markStubStale(delta);
+    } else if (delta.life !== undefined) store.storeAsStub(delta, writtenMs);
     return false;
   }
 }

@@ -68,7 +68,7 @@ export class Donor {
     // A record without its create or destroy says no more than a stub: there is, or was, such a
     // session.
     if (record === undefined || !hasLife(record)) {
-      const tag = this.#store.lacks(fetch.id) ? Tag.evicted : Tag.absent;
+      const tag = this.#store.needsFetch(fetch.id) ? Tag.evicted : Tag.absent;
       this.#outbox.unicast(peer.address, [{ tag, nonce }]);
       return;
     }

@@ -113,20 +113,20 @@ export class Store {
    * Whether there may be such a session though this node cannot show it: a stub says so, or a stub
    * was dropped, or an update came before its create. Only peers can tell.
    */
-  lacks(id: string): boolean {
-    if (!this.lackSome) return false;
-    if (this.has(id)) return this.lacksRest(id);
-    return this.stubs.lackSome || this.stubs.has(this.records.hashOf(id));
+  needsFetch(id: string): boolean {
+    if (!this.isIncomplete) return false;
+    if (this.has(id)) return this.isPartial(id);
+    return this.stubs.isIncomplete || this.stubs.has(this.records.hashOf(id));
   }
 
   /** Whether there is a record of which peers may have more: its create, or a later state. */
-  lacksRest(id: string): boolean {
+  isPartial(id: string): boolean {
     return this.records.sessions.parts > 0 && this.records.isPart(id);
   }
 
   /** Whether there may be sessions that this node does not hold, whatever their ids. */
-  get lackSome(): boolean {
-    return this.stubs.size > 0 || this.stubs.lackSome || this.records.sessions.parts > 0;
+  get isIncomplete(): boolean {
+    return this.stubs.size > 0 || this.stubs.isIncomplete || this.records.sessions.parts > 0;
   }
 
   /** Whether there is only a stub of the session. */
@@ -166,7 +166,7 @@ export class Store {
     if (held === undefined) {
       if (!changed || isPast(forgetAt, wallMs)) return undefined;
       wasStub = this.stubs.drop(record.idHash);
-      record.gaveUp = wasStub || this.stubs.lackSome;
+      record.gaveUp = wasStub || this.stubs.isIncomplete;
     }
     if (!changed) return { record, changed };
     this.journal?.(delta);
@@ -265,7 +265,7 @@ export class Store {
    * Keeps a stub of a whole record for which there is no room. A stub copies the fingerprint of the
    * last full record seen. Returns whether that is new; undefined: there was no room for a stub.
    */
-  adopt(whole: SessionDelta, wallMs: number): boolean | undefined {
+  storeAsStub(whole: SessionDelta, wallMs: number): boolean | undefined {
     const record = new StoredRecord(whole.id, this.records.hashOf(whole.id));
     const { idHash } = record;
     merge(record, whole, idHash, { high: 0, low: 0 });
@@ -273,7 +273,7 @@ export class Store {
     if (isPast(forgetAt, wallMs)) return false;
     const stub = stubOf(record, forgetAt);
     if (this.stubs.full && !this.stubs.has(idHash)) {
-      this.stubs.lack(stub.endSlot);
+      this.stubs.markIncomplete(stub.endSlot);
       return undefined;
     }
     const own = this.stubs.find(idHash);
@@ -288,20 +288,20 @@ export class Store {
    * may be older than what the peer has evicted. Returns whether the stub was new; undefined: there
    * was no room for it.
    */
-  meet(stub: Stub, wallMs: number, isJoining = false): boolean | undefined {
+  mergeStub(stub: Stub, wallMs: number, isJoining = false): boolean | undefined {
     if (stub.endSlot > 0 && stub.endSlot <= currentSlot(wallMs)) return false;
     if (isJoining) this.records.compare(stub.idHash, stub.fingerprint);
     if (this.records.holds(stub.idHash)) return false;
     // The peer may not know yet that tombstones are kept for less time now.
     const endSlot = Math.min(stub.endSlot, slotOf(wallMs + this.#expiryQueue.retentionMs));
-    return this.stubs.meet(isDead(stub) ? { ...stub, endSlot } : stub);
+    return this.stubs.merge(isDead(stub) ? { ...stub, endSlot } : stub);
   }
 
   /**
    * A record has changed of which there is only a stub here: the fingerprint of the stub becomes
    * unknown, and the stub may live longer.
    */
-  blur(delta: SessionDelta): void {
+  markStubStale(delta: SessionDelta): void {
     const idHash = this.records.hashOf(delta.id);
     const stub = this.stubs.find(idHash);
     if (stub === undefined) return;

@@ -109,7 +109,7 @@ export class Stubs {
   }
 
   /** Whether some session has not even a stub and may not have ended: it may have any id. */
-  get lackSome(): boolean {
+  get isIncomplete(): boolean {
     return this.#lackingUntil > 0;
   }
 
@@ -123,7 +123,7 @@ export class Stubs {
   }
 
   /** There is a session of which not even a stub is kept; `endSlot`: see `Stub`. */
-  lack(endSlot: number): void {
+  markIncomplete(endSlot: number): void {
     const untilSlot = endSlot === 0 ? Number.POSITIVE_INFINITY : endSlot;
     this.#lackingUntil = Math.max(this.#lackingUntil, untilSlot);
   }
@@ -160,11 +160,11 @@ export class Stubs {
    * even among many nodes that remember an older one, and all come to rest even if nobody has the
    * record. Returns whether the stub was new here; undefined: there was no room for it.
    */
-  meet(stub: Stub): boolean | undefined {
+  merge(stub: Stub): boolean | undefined {
     const own = this.find(stub.idHash);
     if (own === undefined) {
       if (this.full) {
-        this.lack(stub.endSlot);
+        this.markIncomplete(stub.endSlot);
         return undefined;
       }
       this.put(stub);
@@ -318,7 +318,7 @@ export class Stubs {
     const { end } = this.#columns;
     if (this.#oldest >= this.#rows) this.#oldest = 0;
     while (end[this.#oldest] === free) this.#oldest = (this.#oldest + 1) % this.#rows;
-    this.lack(end[this.#oldest] as number);
+    this.markIncomplete(end[this.#oldest] as number);
     this.#counters.stubsDropped += 1;
     this.#remove(this.#oldest);
     this.#oldest += 1;

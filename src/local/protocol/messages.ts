@@ -84,7 +84,7 @@ export const refusals = {
   nameRepeated: [ErrorCode.invalid, "a request names an attribute twice"],
   numberInvalid: [ErrorCode.invalid, "a time is whole milliseconds from 0 up to ten years"],
   ownerInvalid: [ErrorCode.invalid, `an owner has 1 to ${limits.ownerBytesMax} bytes of UTF-8`],
-  optionInvalid: [ErrorCode.invalid, "this write has no such option, or not twice"],
+  optionInvalid: [ErrorCode.invalid, "unknown or repeated option for this write"],
   ackInvalid: [
     ErrorCode.invalid,
     `an ack is a number of peers, 1 to ${limits.peersMax}, and 1 to ${limits.confirmMsMax} ms`,

@@ -60,7 +60,7 @@ test("an update without its create is no answer: the session is asked for, and t
   lone.receive({ tag: Tag.found, nonce, kept: true, block });
   assert.equal(ended(lone), true);
   assert.equal(lone.replica.knows("s"), true);
-  const names = lone.replica.get("s", lone.now)?.attributes.map(({ name }) => name);
+  const names = lone.replica.sessions.get("s", lone.now)?.attributes.map(({ name }) => name);
   assert.deepEqual(names?.toSorted(), ["a", "b"]);
 });
 
@@ -88,7 +88,7 @@ test("a node that joined with a part of what its donor had evicted does not deny
   assert.equal(lone.replica.phase, "ready");
   assert.equal(lone.replica.store.hasStub("s"), false);
   assert.equal(lone.replica.knows("s"), false);
-  assert.equal(lone.replica.get("s", lone.now), undefined);
+  assert.equal(lone.replica.sessions.get("s", lone.now), undefined);
 });
 
 test("what no peer can complete is gone, and is not asked for again", () => {
@@ -97,8 +97,8 @@ test("what no peer can complete is gone, and is not asked for again", () => {
   lone.receive({ tag: Tag.absent, nonce: asked(lone) });
   assert.equal(ended(lone), true);
   assert.equal(lone.replica.knows("s"), true);
-  assert.equal(lone.replica.get("s", lone.now), undefined);
-  assert.equal(lone.replica.store.lackSome, false);
+  assert.equal(lone.replica.sessions.get("s", lone.now), undefined);
+  assert.equal(lone.replica.store.isIncomplete, false);
   assert.equal(lone.replica.store.has("s"), true, "it has its time, and counts in the digest");
   assert.deepEqual({ ...lone.replica.store.trie.root }, root);
 });
@@ -118,7 +118,7 @@ test("a part ends with its time, and with it what is asked for", () => {
   lone.nowMs += limits.unbornRetentionMs + 2 * limits.expirySlotMs;
   lone.tick();
   assert.equal(lone.replica.store.has("s"), false);
-  assert.equal(lone.replica.store.lackSome, false);
+  assert.equal(lone.replica.store.isIncomplete, false);
   // After so long without a turn it first hears whether the peer has anything new.
   lone.receive(peerHeartbeat());
   assert.equal(lone.replica.knows("s"), true);
@@ -166,7 +166,7 @@ test("a peer that gives a part only has not answered", () => {
   const block = blockOf([patched(lone.peerTime + 1)]);
   lone.receive({ tag: Tag.found, nonce, kept: true, block });
   assert.equal(ended(lone), true, "it is alone, and has not got the rest");
-  assert.equal(lone.replica.get("s", lone.now), undefined);
+  assert.equal(lone.replica.sessions.get("s", lone.now), undefined);
 });
 
 test("who holds a part says that it knows of the session, until nobody has the rest of it", () => {
@@ -181,7 +181,7 @@ test("who holds a part says that it knows of the session, until nobody has the r
 
 test("whose sessions it holds is not told for certain while it holds a part of one", () => {
   const lone = withPart();
-  assert.equal(lone.replica.destroyAll("ada", undefined, lone.now).complete, false);
+  assert.equal(lone.replica.sessions.destroyAll("ada", undefined, lone.now).complete, false);
   lone.receiveDeltas(1, created("s", lone.peerTime - 1));
-  assert.equal(lone.replica.destroyAll("ada", undefined, lone.now).complete, true);
+  assert.equal(lone.replica.sessions.destroyAll("ada", undefined, lone.now).complete, true);
 });

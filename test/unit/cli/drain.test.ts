@@ -4,7 +4,7 @@ import { drain } from "../../../src/cli/drain.ts";
 import { serveFake } from "../../support/local-server.ts";
 
 const minuteMs = 60_000;
-const heir = { node: "app-2", state: "up", phase: "ready", hasAll: true };
+const successor = { node: "app-2", state: "up", phase: "ready", hasAll: true };
 
 /** A sidecar with three sessions that knows these peers, one list after the other. */
 async function sidecarOf(t: TestContext, ...looks: readonly (readonly object[])[]) {
@@ -17,20 +17,20 @@ async function sidecarOf(t: TestContext, ...looks: readonly (readonly object[])[
 }
 
 test("a node may stop as soon as another one has all of its sessions", async (t) => {
-  const joining = { ...heir, phase: "joining", records: 1, hasAll: false };
-  const path = await sidecarOf(t, [], [joining], [{ ...heir, hasAll: false }], [heir]);
+  const joining = { ...successor, phase: "joining", records: 1, hasAll: false };
+  const path = await sidecarOf(t, [], [joining], [{ ...successor, hasAll: false }], [successor]);
   assert.equal(await drain(path, minuteMs), "app-1 may stop: app-2 has all 3 sessions, too");
 });
 
 const obstacles = [
   [[], /no other node is there, and it has 3 sessions/],
-  [[{ ...heir, state: "down", hasAll: false }], /no other node is there/],
+  [[{ ...successor, state: "down", hasAll: false }], /no other node is there/],
   [
-    [{ ...heir, phase: "joining", records: 1, hasAll: false }],
+    [{ ...successor, phase: "joining", records: 1, hasAll: false }],
     /app-2 is joining, and has 1 so far/,
   ],
-  [[{ ...heir, stubs: 2, hasAll: false }], /app-2 has no room for 2 sessions/],
-  [[{ ...heir, hasAll: false }], /app-2 may lack some/],
+  [[{ ...successor, stubs: 2, hasAll: false }], /app-2 has no room for 2 sessions/],
+  [[{ ...successor, hasAll: false }], /app-2 may lack some/],
   [[{ node: "app-2", state: "up", phase: "ready" }], /this sidecar still runs version 0\.1\.0/],
 ] as const;
 for (const [peers, reason] of obstacles) {

@@ -84,7 +84,7 @@ test("a renewed token counts for the requests under way, and no longer", async (
   assert.equal(await client.verify(renewed), undefined);
 });
 
-test("a token that is revoked while it is renewed has no heir", async (t) => {
+test("a token that is revoked while it is renewed has no successor", async (t) => {
   const { client, service } = await connected(t);
   const old = await client.issue({}, "1h", { owner: "ada" });
   const create = service.create.bind(service);

@@ -24,10 +24,10 @@ test("a session with the longest idle time that octets can say is used, moved an
   lone.receiveDeltas(1, endless("s", lone.peerTime));
   const { replica, now } = lone;
   const used = [
-    () => replica.patch("s", [{ name: "b", value: "1" }], [], now),
-    () => replica.touch("s", undefined, now),
-    () => replica.set("s", [], { idleMs: undefined, absoluteMs: undefined }, now),
-    () => replica.rotate("s", "t", now),
+    () => replica.sessions.patch("s", [{ name: "b", value: "1" }], [], now),
+    () => replica.sessions.touch("s", undefined, now),
+    () => replica.sessions.set("s", [], { idleMs: undefined, absoluteMs: undefined }, now),
+    () => replica.sessions.rotate("s", "t", now),
   ];
   for (const use of used) {
     assert.equal(use().applied, true);
@@ -35,7 +35,7 @@ test("a session with the longest idle time that octets can say is used, moved an
   }
   const sent = lone.outbox.framesOf(Tag.delta).map(({ block }) => deltaCodec.decode(block));
   assert(sent.length > 0 && !sent.includes(undefined));
-  assert.equal(replica.get("t", now)?.expiresAtMs, most);
+  assert.equal(replica.sessions.get("t", now)?.expiresAtMs, most);
 });
 
 /** In 2514; counted in slots of two seconds, its low 32 bits are those of -1. */

@@ -80,7 +80,7 @@ test("what grew on two sides of a partition beyond any single write reaches a jo
   cluster.node(0).start();
   cluster.node(1).start();
   cluster.advance(1_000);
-  cluster.node(0).replica.create("s", [], byDefault, cluster.now);
+  cluster.node(0).replica.sessions.create("s", [], byDefault, cluster.now);
   cluster.node(0).wake();
   cluster.advance(100);
   cluster.linked = () => false;
@@ -89,7 +89,7 @@ test("what grew on two sides of a partition beyond any single write reaches a jo
       name: `${side}-${index}`,
       value: "v".repeat(3_000),
     }));
-    cluster.node(side).replica.patch("s", many, [], cluster.now);
+    cluster.node(side).replica.sessions.patch("s", many, [], cluster.now);
     cluster.node(side).wake();
   }
   cluster.advance(2_000);
@@ -97,14 +97,14 @@ test("what grew on two sides of a partition beyond any single write reaches a jo
   assert(cluster.advanceUntil(() => cluster.converged, 60_000));
   cluster.node(2).start();
   assert(cluster.advanceUntil(() => cluster.ready && cluster.converged, 30_000));
-  const view = cluster.node(2).replica.get("s", cluster.now);
+  const view = cluster.node(2).replica.sessions.get("s", cluster.now);
   assert.equal(view?.attributes.length, 2 * limits.attributesPerSessionMax);
 });
 
 test("a write is due at once, and the tick after it sends it", () => {
   const lone = new LoneReplica();
   lone.settle();
-  lone.replica.create("s", value, byDefault, lone.now);
+  lone.replica.sessions.create("s", value, byDefault, lone.now);
   assert.equal(lone.replica.deadline(), Number.NEGATIVE_INFINITY);
   lone.tick();
   assert.equal(onlyOf(lone.outbox.framesOf(Tag.delta)).sequence, 1);
@@ -114,7 +114,7 @@ test("a write is due at once, and the tick after it sends it", () => {
 test("after data the heartbeats climb a ladder, then come twice a second", () => {
   const lone = new LoneReplica();
   lone.settle();
-  lone.replica.create("s", value, byDefault, lone.now);
+  lone.replica.sessions.create("s", value, byDefault, lone.now);
   lone.tick();
   const sentMs = lone.nowMs;
   lone.outbox.takeSent();
@@ -142,7 +142,12 @@ function disturb(lone: LoneReplica, prng: Prng, sequence: number): number {
   const draw = prng.fraction();
   const id = `session-${prng.below(30)}`;
   if (draw < 0.2) {
-    lone.replica.create(id, value, { idleMs: 1 + prng.below(9_000), absoluteMs: 0 }, lone.now);
+    lone.replica.sessions.create(
+      id,
+      value,
+      { idleMs: 1 + prng.below(9_000), absoluteMs: 0 },
+      lone.now,
+    );
   } else if (draw < 0.4) {
     const next = sequence + 1 + prng.below(prng.chance(0.2) ? 40 : 1);
     lone.receiveDeltas(next, created(id, lone.peerTime));
@@ -230,9 +235,9 @@ test("a replica does not listen to itself", () => {
 test("a peer's delta is applied when it arrives, and only once", () => {
   const lone = new LoneReplica();
   lone.receiveDeltas(5, created("s", lone.peerTime, "first"));
-  assert.equal(lone.replica.get("s", lone.now)?.attributes[0]?.value, "first");
+  assert.equal(lone.replica.sessions.get("s", lone.now)?.attributes[0]?.value, "first");
   lone.receiveDeltas(5, created("s", lone.peerTime + 1, "never looked at"));
-  assert.equal(lone.replica.get("s", lone.now)?.attributes[0]?.value, "first");
+  assert.equal(lone.replica.sessions.get("s", lone.now)?.attributes[0]?.value, "first");
   assert.equal(lone.replica.counters.stream.duplicates, 1);
 });
 
@@ -376,7 +381,7 @@ test("what was in the way of rounds is over: the next one comes soon", () => {
 test("stores with nothing in common tell some leaves a second, and pull the rest", () => {
   const lone = withReadyPeer();
   for (let number = 0; number < 60_000; number++) {
-    lone.replica.create(`s${number}`, [], byDefault, lone.now);
+    lone.replica.sessions.create(`s${number}`, [], byDefault, lone.now);
   }
   const talk = (nodes = 4_096) => {
     lone.outbox.takeSent();
@@ -402,7 +407,7 @@ test("stores with nothing in common tell some leaves a second, and pull the rest
 test("where few of a node's leaves differ, beyond what is told, these are pulled", () => {
   const lone = withReadyPeer();
   for (let number = 0; number < 60_000; number++) {
-    lone.replica.create(`s${number}`, [], byDefault, lone.now);
+    lone.replica.sessions.create(`s${number}`, [], byDefault, lone.now);
   }
   const { trie } = lone.replica.store;
   const talk = (prefix: number, differing: number) => {
@@ -448,7 +453,7 @@ function overloaded(lone: LoneReplica, seconds: number, writesPerSecond: number)
   for (let second = 0; second < seconds; second++) {
     for (let write = 0; write < writesPerSecond; write++) {
       const attribute = { name: "text", value: text + second };
-      lone.replica.set(`s-${write}`, [attribute], byDefault, lone.now);
+      lone.replica.sessions.set(`s-${write}`, [attribute], byDefault, lone.now);
     }
     lone.receive(peerHeartbeat({ digest: { high: 1, low: 1 }, count: 1 }));
     lone.pass(1_000);
@@ -545,7 +550,7 @@ test("a session that came in fragments is put together", () => {
     const bytes = block.subarray(index * fragmentBytesMax, (index + 1) * fragmentBytesMax);
     lone.receive({ tag: Tag.fragment, sequence: 10 + index, index, count, bytes });
   }
-  assert.equal(lone.replica.get("large", lone.now)?.attributes[0]?.value?.length, 5_000);
+  assert.equal(lone.replica.sessions.get("large", lone.now)?.attributes[0]?.value?.length, 5_000);
 });
 
 test("a peer whose clock is too far ahead is shown, and its writes are refused", () => {
@@ -553,7 +558,7 @@ test("a peer whose clock is too far ahead is shown, and its writes are refused",
   lone.peerAheadMs = limits.clockDriftMsMax + 2_000;
   lone.receiveDeltas(1, created("s", lone.peerTime));
   lone.receiveDeltas(2, created("s", lone.peerTime));
-  assert.equal(lone.replica.get("s", lone.now), undefined);
+  assert.equal(lone.replica.sessions.get("s", lone.now), undefined);
   assert.equal(lone.replica.counters.stream.skewedDeltas, 2);
   assert.equal(lone.replica.peers.get(peerBoot)?.skewMs, lone.peerAheadMs);
 });
@@ -562,7 +567,7 @@ test("a peer that is ahead does not drag this node's clock with it", () => {
   const lone = new LoneReplica();
   lone.peerAheadMs = 3_600_000;
   lone.receiveDeltas(1, created("s", lone.peerTime));
-  const { stamp } = lone.replica.create("mine", value, byDefault, lone.now);
+  const { stamp } = lone.replica.sessions.create("mine", value, byDefault, lone.now);
   assert.equal(stampWallMs(stamp?.time ?? 0), startWallMs);
 });
 
@@ -572,7 +577,7 @@ test("a peer whose clock came right is heard again", () => {
   lone.receiveDeltas(1, created("s", lone.peerTime));
   lone.peerAheadMs = limits.clockDriftMsMax;
   lone.receiveDeltas(2, created("s", lone.peerTime));
-  assert.notEqual(lone.replica.get("s", lone.now), undefined);
+  assert.notEqual(lone.replica.sessions.get("s", lone.now), undefined);
   assert.equal(lone.replica.peers.get(peerBoot)?.skewMs, 0);
 });
 
@@ -580,14 +585,14 @@ test("a peer whose clock is behind is heard: an old stamp is merely an old write
   const lone = new LoneReplica();
   lone.peerAheadMs = -59_000;
   lone.receiveDeltas(1, created("s", lone.peerTime));
-  assert.notEqual(lone.replica.get("s", lone.now), undefined);
+  assert.notEqual(lone.replica.sessions.get("s", lone.now), undefined);
 });
 
 test("a session's start that is older than tombstones are kept is not taken by the stream", () => {
   const lone = new LoneReplica();
   lone.peerAheadMs = -61_000;
   lone.receiveDeltas(1, created("s", lone.peerTime));
-  assert.equal(lone.replica.get("s", lone.now), undefined);
+  assert.equal(lone.replica.sessions.get("s", lone.now), undefined);
   assert.equal(lone.replica.counters.stream.ancientDeltas, 1);
 });
 
@@ -603,7 +608,7 @@ test("a delta whose session is already over is counted and not taken in", () => 
 test("a node without peers leaves at once: it sends what is unsent and says good-bye", () => {
   const lone = new LoneReplica();
   lone.settle();
-  lone.replica.create("s", value, byDefault, lone.now);
+  lone.replica.sessions.create("s", value, byDefault, lone.now);
   lone.replica.leave(lone.now);
   assert.equal(lone.replica.phase, "leaving");
   lone.tick();
@@ -623,7 +628,7 @@ test("a node leaves when its peers hold what it holds", () => {
   const lone = new LoneReplica();
   lone.settle();
   lone.receive(peerHeartbeat({ hello: true }));
-  lone.replica.create("s", value, byDefault, lone.now);
+  lone.replica.sessions.create("s", value, byDefault, lone.now);
   lone.replica.leave(lone.now);
   lone.pass(250);
   assert.equal(lone.replica.hasLeft, false);
@@ -655,11 +660,15 @@ test("what a node wrote just before it left is with its peers, though much was l
     const cluster = new VirtualCluster({ seed, nodes: 3, faults: { loss: 0.3 } });
     cluster.startAll();
     cluster.advance(3_000);
-    cluster.node(0).replica.create("s", value, byDefault, cluster.now);
+    cluster.node(0).replica.sessions.create("s", value, byDefault, cluster.now);
     cluster.node(0).leave();
     cluster.advance(1_500);
     assert.equal(cluster.node(0).running, false);
-    assert.notEqual(cluster.node(1).replica.get("s", cluster.now), undefined, `seed ${seed}`);
+    assert.notEqual(
+      cluster.node(1).replica.sessions.get("s", cluster.now),
+      undefined,
+      `seed ${seed}`,
+    );
   }
 });
 
@@ -684,13 +693,16 @@ const garbage: readonly (readonly [string, Frame])[] = [
 for (const [what, frame] of garbage) {
   test(`${what} changes no session and no digest`, () => {
     const lone = new LoneReplica();
-    lone.replica.create("s", value, byDefault, lone.now);
+    lone.replica.sessions.create("s", value, byDefault, lone.now);
     lone.receiveDeltas(1, created("t", lone.peerTime));
     lone.settle();
-    const before = [lone.replica.store.trie.root, lone.replica.get("s", lone.now)];
+    const before = [lone.replica.store.trie.root, lone.replica.sessions.get("s", lone.now)];
     for (let times = 0; times < 3; times++) lone.receive(frame);
     lone.pass(100);
-    assert.deepEqual([lone.replica.store.trie.root, lone.replica.get("s", lone.now)], before);
+    assert.deepEqual(
+      [lone.replica.store.trie.root, lone.replica.sessions.get("s", lone.now)],
+      before,
+    );
     assert.equal(lone.replica.store.recordCount, 2);
   });
 }
@@ -706,9 +718,13 @@ test("octets that are no datagram never reach the replica", () => {
   cluster.startAll();
   cluster.advance(1_000);
   const node = cluster.node(0);
-  node.replica.create("s", value, byDefault, cluster.now);
+  node.replica.sessions.create("s", value, byDefault, cluster.now);
   node.wake();
-  const shown = () => [node.digest, node.replica.counters, node.replica.get("s", cluster.now)];
+  const shown = () => [
+    node.digest,
+    node.replica.counters,
+    node.replica.sessions.get("s", cluster.now),
+  ];
   const before = structuredClone(shown());
   const prng = new Prng(3);
   for (let count = 0; count < 2_000; count++) {
@@ -722,9 +738,9 @@ test("octets that are no datagram never reach the replica", () => {
 test("a session that is over leaves the store and the digest on the common schedule", () => {
   const lone = new LoneReplica();
   lone.settle();
-  lone.replica.create("s", value, { idleMs: 1_000, absoluteMs: 0 }, lone.now);
+  lone.replica.sessions.create("s", value, { idleMs: 1_000, absoluteMs: 0 }, lone.now);
   lone.pass(1_250);
-  assert.equal(lone.replica.get("s", lone.now), undefined);
+  assert.equal(lone.replica.sessions.get("s", lone.now), undefined);
   lone.pass(2 * limits.expirySlotMs);
   assert.equal(lone.replica.store.recordCount, 0);
   assert.deepEqual(lone.replica.store.trie.root, { high: 0, low: 0 });
@@ -735,7 +751,7 @@ test("every datagram's clock moves this node's clock on, so that its next write 
   const lone = new LoneReplica();
   lone.peerAheadMs = limits.clockDriftMsMax;
   lone.receive(peerHeartbeat());
-  const { stamp } = lone.replica.create("s", value, byDefault, lone.now);
+  const { stamp } = lone.replica.sessions.create("s", value, byDefault, lone.now);
   assert((stamp?.time ?? 0) > stampTimeOf(startWallMs + limits.clockDriftMsMax));
 });
 

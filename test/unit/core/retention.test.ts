@@ -19,8 +19,8 @@ function cluster(): VirtualCluster {
 }
 
 function destroyOn(node: VirtualNode, nodes: VirtualCluster): void {
-  node.replica.create("s", [], byDefault, nodes.now);
-  node.replica.destroy("s", nodes.now);
+  node.replica.sessions.create("s", [], byDefault, nodes.now);
+  node.replica.sessions.destroy("s", nodes.now);
   node.wake();
 }
 

@@ -11,13 +11,18 @@ const togetherMs = 10_000;
 const lifetime = { idleMs: 1_000, absoluteMs: undefined, togetherMs };
 
 function start(lone: LoneReplica): string[] {
-  const { applied } = lone.replica.create("s", [{ name: "own", value: "1" }], lifetime, lone.now);
+  const { applied } = lone.replica.sessions.create(
+    "s",
+    [{ name: "own", value: "1" }],
+    lifetime,
+    lone.now,
+  );
   assert.equal(applied, true);
   return namesOf(lone);
 }
 
 function namesOf(lone: LoneReplica): string[] {
-  const { attributes = [] } = lone.replica.get("s", lone.now) ?? {};
+  const { attributes = [] } = lone.replica.sessions.get("s", lone.now) ?? {};
   return attributes
     .filter(({ value }) => value !== undefined)
     .map(({ name }) => name)
@@ -53,13 +58,13 @@ test("what was destroyed or has ended before does not", () => {
   const lone = withReadyPeer();
   const session = late(lone);
   start(lone);
-  lone.replica.destroy("s", lone.now);
+  lone.replica.sessions.destroy("s", lone.now);
   start(lone);
   lone.receiveDeltas(1, session);
   assert.deepEqual(namesOf(lone), ["own"]);
 
   const other = withReadyPeer();
-  other.replica.create("s", [{ name: "old", value: "1" }], lifetime, other.now);
+  other.replica.sessions.create("s", [{ name: "old", value: "1" }], lifetime, other.now);
   other.nowMs += 1_000 + limits.touchWindowMsMin;
   assert.deepEqual(start(other), ["own"]);
 });

@@ -126,7 +126,7 @@ test("somebody vouches for a peer as long as that is suspected", () => {
 test("a peer confirms a write as long as its client waits", () => {
   const lone = withReadyPeer();
   const { replica } = lone;
-  replica.create("s", [], { idleMs: undefined, absoluteMs: undefined }, lone.now);
+  replica.sessions.create("s", [], { idleMs: undefined, absoluteMs: undefined }, lone.now);
   replica.confirm("s", { peers: 1, timeoutMs: 100 }, lone.now);
   lone.tick();
   const { first, last } = onlyOf(lone.outbox.framesOf(Tag.confirm));

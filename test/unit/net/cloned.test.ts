@@ -119,9 +119,9 @@ test("a copy ends with E_CLONED once it hears the original, which lives on", asy
   const { replica } = other.driver;
   await until(() => replica.peers.get(boot)?.state === "up");
   const lifetime = { idleMs: undefined, absoluteMs: undefined };
-  original.driver.replica.create("s", [], lifetime, original.driver.now());
+  original.driver.replica.sessions.create("s", [], lifetime, original.driver.now());
   original.driver.wake();
-  await until(() => replica.get("s", other.driver.now()) !== undefined);
+  await until(() => replica.sessions.get("s", other.driver.now()) !== undefined);
   assert.equal(original.wasCloned(), false);
   assert.equal(other.wasCloned(), false);
 

@@ -52,7 +52,7 @@ test("what a proven peer seals is taken in", () => {
   const peer = new Sender(peerBoot);
   const node = metBy(peer);
   assert.equal(node.take(deltaOf(node, peer, 1)), "taken");
-  assert.equal(node.lone.replica.get("s", node.lone.now)?.attributes[0]?.value, "v");
+  assert.equal(node.lone.replica.sessions.get("s", node.lone.now)?.attributes[0]?.value, "v");
 });
 
 test("no octet of a datagram can be changed, and none be left out or added", () => {

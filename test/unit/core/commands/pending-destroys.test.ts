@@ -28,7 +28,7 @@ function shownAtRest(cluster: VirtualCluster, id: string): boolean[] {
   // They also hold the same before they have heard of each other again.
   cluster.advance(30_000);
   assert(cluster.advanceUntil(isAtRest, 60_000));
-  return cluster.live.map(({ replica, now }) => replica.get(id, now) !== undefined);
+  return cluster.live.map(({ replica, now }) => replica.sessions.get(id, now) !== undefined);
 }
 
 test("a session that arrives after its logout is ended on all nodes, whatever its way", () => {
@@ -36,10 +36,10 @@ test("a session that arrives after its logout is ended on all nodes, whatever it
   for (const forMs of [stream, repair, partition, join]) {
     const cluster = parted(3);
     const [here, there] = [cluster.node(0), cluster.node(1)];
-    there.replica.create("s", value, byDefault, there.now);
+    there.replica.sessions.create("s", value, byDefault, there.now);
     there.wake();
     cluster.advance(1);
-    const outcome = here.replica.destroy("s", here.now);
+    const outcome = here.replica.sessions.destroy("s", here.now);
     assert.deepEqual([outcome.applied, outcome.stamp], [false, undefined]);
     here.wake();
     cluster.advance(forMs);
@@ -55,12 +55,12 @@ test("a node that is told to leave right after a logout ends the session before 
   cluster.startAll();
   assert(cluster.advanceUntil(() => cluster.ready, 5_000));
   const [leaver, stays] = [cluster.node(0), cluster.node(1)];
-  stays.replica.create("s", value, byDefault, stays.now);
-  leaver.replica.destroy("s", leaver.now);
+  stays.replica.sessions.create("s", value, byDefault, stays.now);
+  leaver.replica.sessions.destroy("s", leaver.now);
   leaver.leave();
   stays.wake();
   assert(cluster.advanceUntil(() => !leaver.running, 60_000));
-  assert.equal(stays.replica.get("s", stays.now), undefined);
+  assert.equal(stays.replica.sessions.get("s", stays.now), undefined);
 });
 
 test("destroys of ids that never were leave nothing that peers would see or keep", () => {
@@ -69,7 +69,7 @@ test("destroys of ids that never were leave nothing that peers would see or keep
   assert(cluster.advanceUntil(() => cluster.ready, 5_000));
   const { replica, now } = cluster.node(0);
   const before = cluster.node(0).digest;
-  for (let count = 0; count < 100; count++) replica.destroy(`never-${count}`, now);
+  for (let count = 0; count < 100; count++) replica.sessions.destroy(`never-${count}`, now);
   assert.equal(replica.pending, false);
   assert.equal(cluster.node(0).digest, before);
   assert.equal(replica.store.recordCount, 0);
@@ -78,10 +78,10 @@ test("destroys of ids that never were leave nothing that peers would see or keep
 /** Whether a session lives on that a peer has stamped so much later than its logout here. */
 function lives(lone: LoneReplica, afterMs: number): boolean {
   const time = lone.peerTime + afterMs * stampsPerMs;
-  lone.replica.destroy("s", lone.now);
+  lone.replica.sessions.destroy("s", lone.now);
   lone.nowMs += 2 * limits.clockDriftMsMax;
   lone.receiveDeltas(1, created("s", time));
-  return lone.replica.get("s", lone.now) !== undefined;
+  return lone.replica.sessions.get("s", lone.now) !== undefined;
 }
 
 test("started before is all that clocks which differ may have stamped later", () => {
@@ -93,8 +93,8 @@ test("started before is all that clocks which differ may have stamped later", ()
 
 test("a session that is started here after the logout is a new one", () => {
   const lone = withReadyPeer();
-  lone.replica.destroy("s", lone.now);
-  lone.replica.create("s", value, byDefault, lone.now);
+  lone.replica.sessions.destroy("s", lone.now);
+  lone.replica.sessions.create("s", value, byDefault, lone.now);
   const { life } = lone.replica.store.find("s") ?? {};
   assert(life !== undefined);
   // A peer has it by now, and writes to it.
@@ -102,19 +102,19 @@ test("a session that is started here after the logout is a new one", () => {
   const attributes = [{ name: "b", stamp, value: "later" }];
   const written = { id: "s", life, floor: life.stamp, expiry: undefined, attributes };
   lone.receiveDeltas(1, written);
-  assert.equal(lone.replica.get("s", lone.now)?.attributes.length, 2);
+  assert.equal(lone.replica.sessions.get("s", lone.now)?.attributes.length, 2);
 });
 
 test("a second logout counts for a session that was started anew elsewhere", () => {
   const lone = withReadyPeer();
-  lone.replica.create("s", value, byDefault, lone.now);
-  lone.replica.destroy("s", lone.now);
+  lone.replica.sessions.create("s", value, byDefault, lone.now);
+  lone.replica.sessions.destroy("s", lone.now);
   lone.nowMs += 10;
   const anew = created("s", lone.peerTime);
   lone.nowMs += 10;
-  assert.equal(lone.replica.destroy("s", lone.now).applied, false);
+  assert.equal(lone.replica.sessions.destroy("s", lone.now).applied, false);
   lone.receiveDeltas(1, anew);
-  assert.equal(lone.replica.get("s", lone.now), undefined);
+  assert.equal(lone.replica.sessions.get("s", lone.now), undefined);
 });
 
 test("a logout stays where it was when the clock is set right, and ends nothing later", () => {
@@ -123,15 +123,15 @@ test("a logout stays where it was when the clock is set right, and ends nothing 
     lone.aheadMs = aheadMs;
     const before = lone.peerTime;
     lone.nowMs += 10;
-    lone.replica.destroy("before", lone.now);
-    lone.replica.destroyAll("ada", undefined, lone.now);
+    lone.replica.sessions.destroy("before", lone.now);
+    lone.replica.sessions.destroyAll("ada", undefined, lone.now);
     lone.nowMs += 1_000;
     lone.aheadMs = 0;
     const after = lone.peerTime;
     lone.receiveDeltas(1, created("before", before), owned("hers", before, "ada"));
     lone.receiveDeltas(2, created("after", after), owned("anew", after, "ada"));
     const ids = ["before", "hers", "after", "anew"];
-    const shown = ids.filter((id) => lone.replica.get(id, lone.now) !== undefined);
+    const shown = ids.filter((id) => lone.replica.sessions.get(id, lone.now) !== undefined);
     assert.deepEqual(shown, ["after", "anew"], `${aheadMs} ms`);
   }
 });
@@ -146,13 +146,13 @@ test("a logout everywhere ends what its owner has begun before, and what arrives
   const cluster = parted(2);
   const [here, there] = [cluster.node(0), cluster.node(1)];
   const start = (id: string, owner: string) =>
-    there.replica.create(id, ownedBy(owner), byDefault, there.now);
+    there.replica.sessions.create(id, ownedBy(owner), byDefault, there.now);
   for (const id of ["before", "kept"]) start(id, "ada");
   start("other", "bob");
-  there.replica.create("login", value, byDefault, there.now);
-  there.replica.patch("login", ownedBy("ada"), [], there.now);
+  there.replica.sessions.create("login", value, byDefault, there.now);
+  there.replica.sessions.patch("login", ownedBy("ada"), [], there.now);
   cluster.advance(10);
-  const { count, stamp } = here.replica.destroyAll("ada", "kept", here.now);
+  const { count, stamp } = here.replica.sessions.destroyAll("ada", "kept", here.now);
   assert.deepEqual([count, stamp], [0, undefined]);
   cluster.advance(10);
   start("after", "ada");
@@ -171,9 +171,12 @@ test("the latest ends are remembered, and those that had to go are counted", () 
   const lone = withReadyPeer();
   const { earlyEndsMax } = limits;
   const time = lone.peerTime;
-  for (let count = 0; count <= earlyEndsMax; count++) lone.replica.destroy(`s${count}`, lone.now);
+  for (let count = 0; count <= earlyEndsMax; count++)
+    lone.replica.sessions.destroy(`s${count}`, lone.now);
   assert.equal(lone.replica.counters.store.earlyEndsDropped, 1);
   lone.receiveDeltas(1, created("s0", time), created("s1", time), created("s2", time));
-  const shown = ["s0", "s1", "s2"].map((id) => lone.replica.get(id, lone.now) !== undefined);
+  const shown = ["s0", "s1", "s2"].map(
+    (id) => lone.replica.sessions.get(id, lone.now) !== undefined,
+  );
   assert.deepEqual(shown, [true, false, false]);
 });

@@ -36,7 +36,7 @@ class Node {
       {
         changed: ({ id }, stamp) => this.changes.push({ id, stamp }),
         movedTogether: (source, target) => this.moves.push([source.id, target.id]),
-        asTold: (wallMs) => wallMs,
+        toMachineTime: (wallMs) => wallMs,
       },
     );
   }
@@ -46,11 +46,11 @@ class Node {
   }
 
   create(id: string, values: Record<string, string> = {}, lifetime = byDefault) {
-    return this.sessions.create(id, named(values), lifetime, this.wallMs);
+    return this.sessions.create(id, named(values), lifetime, this.now);
   }
 
   set(id: string, values: Record<string, string>, lifetime = byDefault) {
-    return this.sessions.set(id, named(values), lifetime, this.wallMs);
+    return this.sessions.set(id, named(values), lifetime, this.now);
   }
 
   patch(
@@ -59,11 +59,11 @@ class Node {
     unset: readonly string[] = [],
     ifStamp?: Stamp,
   ) {
-    return this.sessions.patch(id, named(values), unset, this.wallMs, ifStamp);
+    return this.sessions.patch(id, named(values), unset, this.now, ifStamp);
   }
 
   touch(id: string, newIdleMs?: number) {
-    return this.sessions.touch(id, newIdleMs, this.wallMs);
+    return this.sessions.touch(id, newIdleMs, this.now);
   }
 
   destroy(id: string) {
@@ -71,7 +71,7 @@ class Node {
   }
 
   get(id: string) {
-    return this.sessions.get(id, this.wallMs);
+    return this.sessions.get(id, this.now);
   }
 
   /** The visible values; undefined: no session. */
@@ -93,7 +93,7 @@ class Node {
   list(query: Partial<ListQuery>) {
     return this.sessions.list(
       { prefix: "", owner: undefined, limit: 1_000, cursor: "", ...query },
-      this.wallMs,
+      this.now,
     );
   }
 }
@@ -544,7 +544,7 @@ test("a replace and a rotate leave a session whose it is", () => {
   assert.deepEqual(node.values("s"), { "": "ada", b: "2" });
   node.set("s", { "": "bob" });
   assert.deepEqual(node.values("s"), { "": "bob" });
-  node.sessions.rotate("s", "t", node.wallMs);
+  node.sessions.rotate("s", "t", node.now);
   assert.deepEqual(
     node.list({ owner: "bob" }).sessions.map(({ id }) => id),
     ["t"],
@@ -667,7 +667,7 @@ test("rotate moves all that a session holds to a new id, and the old id is dead"
   node.create("old", { a: "1", b: "2" }, { idleMs: 60_000, absoluteMs: 100_000 });
   node.patch("old", {}, ["b"]);
   node.wallMs += 30_000;
-  const outcome = node.sessions.rotate("old", "new", node.wallMs);
+  const outcome = node.sessions.rotate("old", "new", node.now);
   assert.equal(outcome.applied, true);
   assert.deepEqual(node.values("new"), { a: "1" });
   assert.equal(node.get("new")?.expiresAtMs, node.wallMs + 60_000, "it counts as a use");
@@ -684,7 +684,7 @@ test("rotate moves all that a session holds to a new id, and the old id is dead"
 
 test("rotate needs a session of the old id and none of the new", () => {
   const node = new Node();
-  const rotate = (id: string, newId: string) => node.sessions.rotate(id, newId, node.wallMs);
+  const rotate = (id: string, newId: string) => node.sessions.rotate(id, newId, node.now);
   assert.deepEqual(rotate("never", "new"), nothingWritten);
   node.create("a", { of: "a" });
   node.create("b", { of: "b" });
@@ -699,7 +699,7 @@ test("rotate needs a session of the old id and none of the new", () => {
 test("rotate in a store that is full evicts neither half of itself wrongly", () => {
   const node = new Node(1, 1);
   node.create("a", { of: "a" });
-  assert.equal(node.sessions.rotate("a", "b", node.wallMs).applied, true);
+  assert.equal(node.sessions.rotate("a", "b", node.now).applied, true);
   assert.deepEqual(node.values("b"), { of: "a" });
   assert.equal(node.store.find("a")?.place, "tombstones");
 });

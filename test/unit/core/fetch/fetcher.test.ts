@@ -213,7 +213,7 @@ test("what a joining node denies is forgotten as soon as it hears of it", () => 
   readAbsent(lone, "s");
   lone.receiveDeltas(1, created("s", lone.peerTime));
   assert.equal(lone.replica.knows("s"), true);
-  assert.notEqual(lone.replica.get("s", lone.now), undefined);
+  assert.notEqual(lone.replica.sessions.get("s", lone.now), undefined);
 });
 
 test("what a ready node with far less than another has not is not taken for absent", () => {

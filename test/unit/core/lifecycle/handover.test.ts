@@ -64,7 +64,7 @@ test("a node may leave at once when a peer that is ready has everything", () => 
   assert.equal(stopping.leftBehind, false);
 });
 
-test("who only knows of sessions is no heir, and who takes them over is waited for", () => {
+test("who only knows of sessions is no successor, and who takes them over is waited for", () => {
   const stopping = new Stopping();
   stopping.peer("3", { ...stopping.same, count: 10, stubs: sessions - 10 });
   stopping.peer("4", { count: 20, phase: "joining" });
@@ -77,7 +77,7 @@ test("a peer that has no room is not waited for in vain, and the log says what i
   const stopping = new Stopping();
   stopping.peer("3", { ...stopping.same, count: 10, stubs: 5 });
   const waitedMs = stopping.waits(60_000) ?? 0;
-  assert.equal(waitedMs, limits.heirStallsMs);
+  assert.equal(waitedMs, limits.successorStallsMs);
   assert.equal(stopping.leftBehind, true);
 });
 

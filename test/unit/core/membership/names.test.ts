@@ -108,7 +108,7 @@ test("what peers write under such names is merged and passed on", () => {
     lone.receiveDeltas(1 + index, { ...delta, attributes });
     lone.receive({ tag: Tag.fetch, nonce: index, id });
   }
-  const shown = names.map((id) => lone.replica.get(id, lone.now)?.attributes.length);
+  const shown = names.map((id) => lone.replica.sessions.get(id, lone.now)?.attributes.length);
   assert.deepEqual(
     shown,
     names.map(() => names.length),

@@ -11,7 +11,7 @@ const lifetime = { idleMs: undefined, absoluteMs: undefined };
 
 function write(cluster: VirtualCluster, node: VirtualNode, ids: readonly string[], bytes = 100) {
   const values = [{ name: "a", value: "v".repeat(bytes) }];
-  for (const id of ids) node.replica.create(id, values, lifetime, cluster.now);
+  for (const id of ids) node.replica.sessions.create(id, values, lifetime, cluster.now);
   node.wake();
 }
 

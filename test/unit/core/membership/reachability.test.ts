@@ -22,7 +22,7 @@ import { VirtualCluster, type VirtualNode } from "../../../support/virtual-clust
 const lifetime = { idleMs: undefined, absoluteMs: undefined };
 
 function write(cluster: VirtualCluster, node: VirtualNode, id: string): void {
-  node.replica.create(id, [{ name: "a", value: "v" }], lifetime, cluster.now);
+  node.replica.sessions.create(id, [{ name: "a", value: "v" }], lifetime, cluster.now);
   node.wake();
 }
 

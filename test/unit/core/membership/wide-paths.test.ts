@@ -34,7 +34,7 @@ test("where jumbo frames pass, updates leave in a few large datagrams", () => {
     const values = [{ name: "a", value: "v".repeat(100) }];
     const lifetime = { idleMs: undefined, absoluteMs: undefined };
     for (let id = 0; id < 2_000; id++) {
-      node.replica.create(`s${id}`, values, lifetime, cluster.now);
+      node.replica.sessions.create(`s${id}`, values, lifetime, cluster.now);
     }
     node.wake();
     assert(cluster.advanceUntil(() => cluster.converged, 5_000));

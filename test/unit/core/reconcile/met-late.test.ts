@@ -19,7 +19,7 @@ function twoOfThree(): VirtualCluster {
 
 function write(cluster: VirtualCluster, index: number, id: string): void {
   const node = cluster.node(index);
-  node.replica.create(id, [{ name: "a", value: "v" }], byDefault, node.now);
+  node.replica.sessions.create(id, [{ name: "a", value: "v" }], byDefault, node.now);
   node.wake();
 }
 

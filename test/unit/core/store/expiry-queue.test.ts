@@ -12,7 +12,7 @@ function withSessions(options: { tombstoneRetentionMs?: number } = {}): LoneRepl
   const lone = new LoneReplica({ tombstonesMax: 10 * count, ...options });
   lone.settle();
   for (let index = 0; index < count; index++) {
-    lone.replica.create(`s${index}`, [], { idleMs: 0, absoluteMs: 60_000 }, lone.now);
+    lone.replica.sessions.create(`s${index}`, [], { idleMs: 0, absoluteMs: 60_000 }, lone.now);
   }
   return lone;
 }
@@ -39,8 +39,8 @@ test("when tombstones are kept for less time all of them end earlier, also part 
   const { replica } = lone;
   // As if a peer that is gone now had asked for it.
   replica.store.retainTombstones(3_600_000, lone.now.wallMs);
-  for (let index = 0; index < count; index++) replica.destroy(`s${index}`, lone.now);
-  replica.create("live", [], unlimited, lone.now);
+  for (let index = 0; index < count; index++) replica.sessions.destroy(`s${index}`, lone.now);
+  replica.sessions.create("live", [], unlimited, lone.now);
   lone.pass(limits.retentionFallsAfterMs);
   assert.equal(replica.store.tombstoneCount, count);
   lone.pass(3 * expirySlotMs);

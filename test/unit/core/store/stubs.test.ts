@@ -86,12 +86,12 @@ test("stubs of destroyed sessions end with tombstones that are kept for less tim
   const endOf = ({ idHash }: { idHash: Hash64 }) => store.stubs.find(idHash)?.endSlot;
   store.retainTombstones(30 * day, wallMs);
   const [dead, live, late] = [stub(1, 0), stub(2, 100), stub(3, 0)];
-  for (const each of [dead, live]) assert.equal(store.meet(each, wallMs), true);
+  for (const each of [dead, live]) assert.equal(store.mergeStub(each, wallMs), true);
   assert.deepEqual([endOf(dead), endOf(live)], [dead.endSlot, live.endSlot]);
   store.retainTombstones(day, wallMs);
   assert.deepEqual([endOf(dead), endOf(live)], [slotOf(wallMs + day), live.endSlot]);
-  store.meet(dead, wallMs);
-  assert.equal(store.meet(late, wallMs), true);
+  store.mergeStub(dead, wallMs);
+  assert.equal(store.mergeStub(late, wallMs), true);
   assert.deepEqual([endOf(dead), endOf(late)], Array(2).fill(slotOf(wallMs + day)));
   store.sweep(wallMs + day);
   assert.deepEqual([endOf(dead), endOf(late)], [undefined, undefined]);
@@ -104,7 +104,7 @@ test("a session that is fetched is there again, and another had to go", () => {
   const block = blockOf([created("old", lone.peerTime)]);
   lone.receive({ tag: Tag.found, nonce, kept: true, block });
   assert.equal(ended(lone), true);
-  assert.notEqual(lone.replica.get("old", lone.now), undefined);
+  assert.notEqual(lone.replica.sessions.get("old", lone.now), undefined);
   assert.deepEqual(
     ["a", "b"].map((id) => lone.replica.knows(id)),
     [false, true],
@@ -117,7 +117,7 @@ test("all peers that are up together say that a session is gone, and then it is"
   lone.receive({ tag: Tag.evicted, nonce: asked(lone) });
   assert.equal(ended(lone), true);
   assert.equal(lone.replica.knows("old"), true);
-  assert.equal(lone.replica.get("old", lone.now), undefined);
+  assert.equal(lone.replica.sessions.get("old", lone.now), undefined);
   assert.equal(lone.replica.store.stubs.size, 0);
 });
 
@@ -174,7 +174,7 @@ test("one without peers knows that a session it evicted is gone", () => {
   const lone = new LoneReplica({ countMax: 1 });
   lone.settle();
   for (const id of ["old", "new"]) {
-    lone.replica.create(id, [], { idleMs: undefined, absoluteMs: undefined }, lone.now);
+    lone.replica.sessions.create(id, [], { idleMs: undefined, absoluteMs: undefined }, lone.now);
   }
   assert.notEqual(lone.replica.fetch("old", undefined, lone.now), undefined);
   assert.equal(ended(lone), true);
@@ -244,7 +244,7 @@ test("a peer that knows the same, but does not hold it all, has not confirmed a 
     const lone = new LoneReplica();
     lone.settle();
     lone.receive(peerHeartbeat());
-    lone.replica.create("s", [], { idleMs: undefined, absoluteMs: undefined }, lone.now);
+    lone.replica.sessions.create("s", [], { idleMs: undefined, absoluteMs: undefined }, lone.now);
     const ticket = lone.replica.confirm("s", { peers: 1, timeoutMs: 5_000 }, lone.now);
     assert.notEqual(ticket, undefined);
     lone.tick();
@@ -268,14 +268,14 @@ test("stubs of a transfer are taken over, but not of what is held or over", () =
     ["over", "new"].map((id) => lone.replica.knows(id)),
     [true, false],
   );
-  assert.notEqual(lone.replica.get("a", lone.now), undefined);
+  assert.notEqual(lone.replica.sessions.get("a", lone.now), undefined);
   const { stubs: own } = lone.replica.store;
   const greatest = { high: -1, low: 7 };
   assert.deepEqual(own.find(hashId(hashKey, "old"))?.fingerprint, greatest);
   const lesser = { ...stubOf("old"), fingerprint: { high: 1, low: 9 } };
-  assert.equal(lone.replica.store.meet(lesser, lone.now.wallMs), false);
+  assert.equal(lone.replica.store.mergeStub(lesser, lone.now.wallMs), false);
   assert.deepEqual(own.find(hashId(hashKey, "old"))?.fingerprint, greatest);
-  lone.replica.store.meet({ ...lesser, version: 1 }, lone.now.wallMs);
+  lone.replica.store.mergeStub({ ...lesser, version: 1 }, lone.now.wallMs);
   assert.deepEqual(own.find(hashId(hashKey, "old"))?.fingerprint, lesser.fingerprint);
 });
 
@@ -312,7 +312,7 @@ test("who joins with an older state than a donor evicted asks all before it show
   lone.receive({ tag: Tag.evicted, nonce: asked(lone) });
   assert.equal(ended(lone), true);
   assert.equal(lone.replica.knows("old"), true);
-  assert.equal(lone.replica.get("old", lone.now)?.attributes.length, 2);
+  assert.equal(lone.replica.sessions.get("old", lone.now)?.attributes.length, 2);
 });
 
 test("a peer that has the later state gives it, and nobody is asked again", () => {
@@ -321,7 +321,7 @@ test("a peer that has the later state gives it, and nobody is asked again", () =
   lone.receive({ tag: Tag.found, nonce: asked(lone), kept: true, block });
   assert.equal(ended(lone), true);
   assert.equal(lone.replica.knows("old"), true);
-  assert.equal(lone.replica.get("old", lone.now)?.attributes[0]?.value, "later");
+  assert.equal(lone.replica.sessions.get("old", lone.now)?.attributes[0]?.value, "later");
 });
 
 test("blocks of stubs are read as they were written, and nothing else is", () => {

@@ -22,7 +22,7 @@ const boot = "00000000aaaa000000000001";
 const ack = { peers: 1, timeoutMs: 1_000 };
 
 function writeAndWait(lone: LoneReplica, asked = ack): number {
-  lone.replica.create("s", value, byDefault, lone.now);
+  lone.replica.sessions.create("s", value, byDefault, lone.now);
   const ticket = lone.replica.confirm("s", asked, lone.now);
   assert(ticket !== undefined);
   lone.tick();
@@ -51,7 +51,7 @@ test("after the flush the group is asked for what it sent, and the answer ends t
 function crowded(options: { countMax?: number; bytesMax?: number }): LoneReplica {
   const lone = withReadyPeer({ ...options, rateBytesPerSecondMax: limits.rateBytesPerSecondMin });
   for (let number = 0; number < 5_000; number++) {
-    lone.replica.create(`first${number}`, value, byDefault, lone.now);
+    lone.replica.sessions.create(`first${number}`, value, byDefault, lone.now);
   }
   lone.tick();
   lone.outbox.takeSent();
@@ -62,7 +62,7 @@ test("a write that is evicted before it was sent, and given up, is confirmed by 
   const lone = crowded({ countMax: 10_000 });
   const ticket = writeAndWait(lone);
   for (let number = 0; number < limits.dirtyRecordsMin; number++) {
-    lone.replica.create(`s${number}`, value, byDefault, lone.now);
+    lone.replica.sessions.create(`s${number}`, value, byDefault, lone.now);
   }
   assert(lone.replica.counters.stream.evictedUnsent > 0);
   lone.tick();
@@ -72,8 +72,8 @@ test("a write that is evicted before it was sent, and given up, is confirmed by 
 test("a write that has no room here is confirmed once it has left, and not before", () => {
   const lone = crowded({ bytesMax: 600_000 });
   const large = [{ name: "a", value: "v".repeat(900_000) }];
-  lone.replica.create("large", large, byDefault, lone.now);
-  assert.equal(lone.replica.get("large", lone.now), undefined);
+  lone.replica.sessions.create("large", large, byDefault, lone.now);
+  assert.equal(lone.replica.sessions.get("large", lone.now), undefined);
   assert.notEqual(lone.replica.confirm("large", ack, lone.now), undefined);
   lone.tick();
   assert.equal(lone.replica.pending, true);

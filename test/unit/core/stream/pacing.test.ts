@@ -1,11 +1,11 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
+import { TokenBucket } from "../../../../src/base/token-bucket.ts";
 import { Counters } from "../../../../src/core/counters.ts";
 import type { StoredRecord } from "../../../../src/core/store/stored-record.ts";
 import { Feedback } from "../../../../src/core/stream/feedback.ts";
 import { OutgoingStream } from "../../../../src/core/stream/outgoing-stream.ts";
 import { Pacer } from "../../../../src/core/stream/pacer.ts";
-import { TokenBucket } from "../../../../src/core/stream/token-bucket.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
 import { fragmentBytesMax, limits } from "../../../../src/protocol/limits.ts";
 import { deltaCodec } from "../../../../src/wire/delta-codec.ts";
@@ -291,7 +291,7 @@ test("records that were evicted while they waited do not wait for ever", () => {
   });
   lone.settle();
   for (let number = 0; number < 3 * limits.dirtyRecordsMin; number++) {
-    lone.replica.create(`s${number}`, [{ name: "a", value: "v" }], byDefault, lone.now);
+    lone.replica.sessions.create(`s${number}`, [{ name: "a", value: "v" }], byDefault, lone.now);
   }
   const { dirtyRecords = 0 } = lone.replica.pacing(0);
   assert(dirtyRecords <= limits.dirtyRecordsMin, `${dirtyRecords} wait`);
@@ -305,7 +305,7 @@ test("control leaves at once however much waits", () => {
   lone.receive(peerHeartbeat());
   for (let number = 0; number < 500; number++) {
     const values = [{ name: "a", value: "v".repeat(1_000) }];
-    lone.replica.create(`s${number}`, values, byDefault, lone.now);
+    lone.replica.sessions.create(`s${number}`, values, byDefault, lone.now);
   }
   lone.tick();
   assert.equal(lone.replica.pending, true);
@@ -324,8 +324,8 @@ test("a write that waits for the rate is asked about after it has left", () => {
   lone.settle();
   lone.receive(peerHeartbeat());
   const values = [{ name: "a", value: "v".repeat(100_000) }];
-  lone.replica.create("first", values, byDefault, lone.now);
-  lone.replica.create("second", values, byDefault, lone.now);
+  lone.replica.sessions.create("first", values, byDefault, lone.now);
+  lone.replica.sessions.create("second", values, byDefault, lone.now);
   const ticket = lone.replica.confirm("second", { peers: 1, timeoutMs: 5_000 }, lone.now);
   lone.pass(500);
   assert.deepEqual(lone.outbox.framesOf(Tag.confirm), []);
@@ -350,7 +350,7 @@ test("a node that leaves sends all that waits before it goes", () => {
   lone.receive(peerHeartbeat());
   const values = [{ name: "a", value: "v".repeat(1_000) }];
   for (let number = 0; number < 300; number++) {
-    lone.replica.create(`s${number}`, values, byDefault, lone.now);
+    lone.replica.sessions.create(`s${number}`, values, byDefault, lone.now);
   }
   lone.replica.leave(lone.now);
   lone.pass(1_500);

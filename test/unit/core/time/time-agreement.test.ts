@@ -17,12 +17,12 @@ function aheadOf(one: VirtualNode, two: VirtualNode): number {
 }
 
 function create(node: VirtualNode, id: string): void {
-  assert(node.replica.create(id, value, halfAnHour, node.now).applied);
+  assert(node.replica.sessions.create(id, value, halfAnHour, node.now).applied);
   node.wake();
 }
 
 function has(node: VirtualNode, id: string): boolean {
-  return node.replica.get(id, node.now) !== undefined;
+  return node.replica.sessions.get(id, node.now) !== undefined;
 }
 
 for (const aheadMs of [...faults, ...extremes]) {
@@ -106,7 +106,7 @@ for (const aheadMs of [...faults, ...extremes]) {
     create(left, "left");
     create(right, "right");
     create(right, "ended");
-    right.replica.destroy("ended", right.now);
+    right.replica.sessions.destroy("ended", right.now);
     right.wake();
     nodes.advance(10_000);
     nodes.linked = () => true;
@@ -138,7 +138,7 @@ test("a logout made alone by a clock that is behind ends the session that others
   wrong.start();
   nodes.advance(100);
   // As it joins and does not know whether there is one.
-  wrong.replica.destroy("s", wrong.now);
+  wrong.replica.sessions.destroy("s", wrong.now);
   wrong.wake();
   nodes.advance(3_000);
   nodes.linked = () => true;
@@ -157,7 +157,7 @@ test("a host that slept comes back to the time of the others, with what it had",
   create(awake, "used");
   nodes.advance(1_000);
   slept.sleep(hour);
-  awake.replica.destroy("ended", awake.now);
+  awake.replica.sessions.destroy("ended", awake.now);
   awake.wake();
   nodes.advance(hour - 1_000);
   create(awake, "new");

@@ -91,11 +91,12 @@ test("a node without room for all sessions says so until it has them again", () 
   const ids = Array.from({ length: 30 }, (_, at) => `s-${at}`);
   const lifetime = { idleMs: undefined, absoluteMs: undefined };
   assert.deepEqual(watched.pass(minute), []);
-  for (const id of ids) replica.create(id, [{ name: "a", value: "x" }], lifetime, cluster.now);
+  for (const id of ids)
+    replica.sessions.create(id, [{ name: "a", value: "x" }], lifetime, cluster.now);
   cluster.node(1).wake();
   assert.deepEqual(watched.pass(5 * minute), ["warn sessions_evicted"]);
   assert.match(watched.texts.join(), /^\d+ sessions have no room here/);
-  for (const id of ids.slice(0, 25)) replica.destroy(id, cluster.now);
+  for (const id of ids.slice(0, 25)) replica.sessions.destroy(id, cluster.now);
   cluster.node(1).wake();
   assert.deepEqual(watched.pass(5 * minute), ["info sessions_evicted_over"]);
   assert.equal(cluster.node(0).replica.store.live.size, 5);
@@ -108,14 +109,15 @@ test("a node that is nearly full says so until there is room or it is full", () 
   const watched = new WatchedNode(cluster, () => fullnessWarnings(replica, { countMax: 100 }));
   const lifetime = { idleMs: undefined, absoluteMs: undefined };
   const create = (from: number, to: number) => {
-    for (let at = from; at < to; at++) replica.create(`s-${at}`, [], lifetime, cluster.now);
+    for (let at = from; at < to; at++)
+      replica.sessions.create(`s-${at}`, [], lifetime, cluster.now);
   };
   create(0, 89);
   assert.deepEqual(watched.pass(minute), []);
   create(89, 90);
   assert.deepEqual(watched.pass(minute), ["warn sessions_nearly_full"]);
   assert.match(watched.texts.join(), /^90 sessions take 90 % of their room.*sessions\.countMax/);
-  replica.destroy("s-0", cluster.now);
+  replica.sessions.destroy("s-0", cluster.now);
   assert.deepEqual(watched.pass(minute), ["info sessions_nearly_full_over"]);
 });
 
@@ -127,8 +129,8 @@ test("a node that does not remember all that was destroyed says so as long as it
   const { replica } = cluster.node(0);
   const lifetime = { idleMs: undefined, absoluteMs: undefined };
   for (let at = 0; at < 20; at++) {
-    replica.create(`s-${at}`, [], lifetime, cluster.now);
-    replica.destroy(`s-${at}`, cluster.now);
+    replica.sessions.create(`s-${at}`, [], lifetime, cluster.now);
+    replica.sessions.destroy(`s-${at}`, cluster.now);
   }
   assert.deepEqual(watched.pass(4 * minute), ["warn tombstones_dropped"]);
   assert.deepEqual(watched.pass(5 * minute), ["info tombstones_dropped_over"]);

@@ -72,7 +72,7 @@ test("what comparing does not mend is a warning until the peer has the same", ()
     if (bytes.length < 500) transmit(from, to, bytes, via);
   };
   const value = "x".repeat(900);
-  cluster.node(1).replica.create(
+  cluster.node(1).replica.sessions.create(
     "large",
     [{ name: "a", value }],
     {
@@ -127,7 +127,7 @@ test("a cluster under writes, with losses and a restart, has nothing to warn of"
   const write = () => {
     for (const node of cluster.live) {
       const id = writes % 2 === 0 ? "hot" : `s-${writes % 5_000}`;
-      node.replica.set(id, [{ name: "a", value: String(writes) }], lifetime, cluster.now);
+      node.replica.sessions.set(id, [{ name: "a", value: String(writes) }], lifetime, cluster.now);
       node.wake();
       writes += 1;
     }

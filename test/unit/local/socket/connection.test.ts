@@ -75,7 +75,7 @@ async function serve(t: TestContext, protocol: Protocol, bounds = {}) {
   const large = protocol.set("large", "<large>".padEnd(500_000, "x"));
   await readToEnd(await open(large, protocol.set("login", "<login>")));
   await until(() => server.clients === 0);
-  const has = (id: string) => lone.replica.get(id, lone.now) !== undefined;
+  const has = (id: string) => lone.replica.sessions.get(id, lone.now) !== undefined;
   return { server, open, has, unknown, fetches, reasons };
 }
 

@@ -1,19 +1,9 @@
-import { assert } from "../base/assert.ts";
-import type { limits as theLimits } from "./limits.ts";
+/** Limits that depend on each other. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { fragmentBytesMax, limits } from "../../../src/protocol/limits.ts";
 
-type Limits = typeof theLimits;
-
-/**
- * Checks limits that depend on each other. If two of them do not fit, the program ends at its
- * start.
- */
-export function demandAgreement(limits: Limits, fragmentBytesMax: number): void {
-  demandRoom(limits, fragmentBytesMax);
-  demandOrder(limits);
-}
-
-/** Sizes and numbers. */
-function demandRoom(limits: Limits, fragmentBytesMax: number): void {
+test("sizes and counts fit each other", () => {
   assert(
     limits.fragmentsPerMessageMax * fragmentBytesMax > limits.sessionBytesMax,
     "a session of the largest size fits one train of fragments",
@@ -54,10 +44,9 @@ function demandRoom(limits: Limits, fragmentBytesMax: number): void {
     limits.eventsPerFrameMax * (limits.sessionIdBytesMax + 8) < limits.localFrameBytesMax,
     "events of the longest ids fit a frame",
   );
-}
+});
 
-/** Times: what has to be over before something else begins. */
-function demandOrder(limits: Limits): void {
+test("timeouts are in the order that the protocol needs", () => {
   assert(
     limits.unreachedGapMs > limits.greetMsMax && limits.vainPullGapMs > limits.roundEveryMsMax,
     "what lasts is seen again before it counts as over",
@@ -118,4 +107,4 @@ function demandOrder(limits: Limits): void {
     limits.copiesLeaseMs > 2 * limits.copiesEveryMs,
     "a lease outlives one request for the next that is lost",
   );
-}
+});
