@@ -110,7 +110,7 @@ export async function benchReconcile(
  * once it has sent its first hello, until it is ready and both digests are equal.
  */
 async function joins({ repeats, joinSessions }: ReconcileOptions): Promise<JoinRun[]> {
-  const cluster = await ProcessCluster.open();
+  const cluster = await ProcessCluster.sealed();
   try {
     const donor = await cluster.add("donor").start();
     const client = await donor.client();
@@ -154,7 +154,7 @@ async function join(
 
 /** Octets a second that each of some real sidecars sends when nothing happens. */
 async function idleBytes(nodes: number, idleMs: number): Promise<number[]> {
-  const cluster = await ProcessCluster.open();
+  const cluster = await ProcessCluster.sealed();
   try {
     for (let index = 0; index < nodes; index++) await cluster.add(`n${index}`).start();
     const [first] = cluster.nodes;

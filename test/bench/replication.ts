@@ -30,7 +30,7 @@ export interface ReplicationResult {
 export type Run = BareRun;
 
 /**
- * Real sidecars on loopback, one process that writes (see patch-load.ts). Each update sets one
+ * Sealed sidecars on loopback, one process that writes (see patch-load.ts). Each update sets one
  * 100-byte attribute of one of 200 000 sessions through the first node; a run ends when every node
  * has applied every update. The sessions take turns, so that no update overtakes another of its
  * session and is conflated with it, also where the writer is faster than the receivers.
@@ -42,7 +42,7 @@ export async function benchReplication(
 ): Promise<ReplicationResult[]> {
   const results: ReplicationResult[] = [];
   for (const count of options.nodes) {
-    const cluster = await ProcessCluster.open();
+    const cluster = await ProcessCluster.sealed();
     const bare = await BarePipeline.open(count);
     try {
       for (let index = 0; index < count; index++) await cluster.add(`n${index}`).start();

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { type Client, connect } from "../../src/client/connect.ts";
+import { createKeyFile } from "../../src/keys/key-file.ts";
 
 export const binPath = fileURLToPath(new URL("../../../bin/sessioncast.js", import.meta.url));
 
@@ -58,6 +59,9 @@ export class ProcessCluster {
   readonly port: number;
   readonly nodes: SidecarProcess[] = [];
 
+  /** The settings that all nodes share. */
+  readonly #environment: Record<string, string> = {};
+
   private constructor(port: number) {
     this.port = port;
   }
@@ -66,13 +70,27 @@ export class ProcessCluster {
     return new ProcessCluster(await freeUdpPort());
   }
 
+  /** A cluster whose nodes all have one key, as every cluster on a network does. */
+  static async sealed(): Promise<ProcessCluster> {
+    const cluster = await ProcessCluster.open();
+    const keyFile = join(cluster.directory, "cluster.key");
+    createKeyFile(keyFile);
+    cluster.#environment.SESSIONCAST_GOSSIP_KEY_FILE = keyFile;
+    return cluster;
+  }
+
   /** A node that is not started yet; `prefix` is a command that runs the sidecar's. */
   add(
     node: string,
     environment: Record<string, string> = {},
     prefix: readonly string[] = [],
   ): SidecarProcess {
-    const sidecar = new SidecarProcess(this, node, environment, prefix);
+    const sidecar = new SidecarProcess(
+      this,
+      node,
+      { ...this.#environment, ...environment },
+      prefix,
+    );
     this.nodes.push(sidecar);
     return sidecar;
   }
