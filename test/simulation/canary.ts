@@ -4,7 +4,8 @@
  * simulator.
  *
  *     npm run sim:canary [-- --runs 1000] [--only text]
- *     npm run sim:canary -- --fit     only sees whether each still fits the code
+ *     npm run sim:canary -- --fit        only sees whether each still fits the code
+ *     npm run sim:canary -- --rotate 3   also plants three, which change with each commit
  */
 import { spawnSync } from "node:child_process";
 import {
@@ -114,11 +115,20 @@ function tryNone(runs: number): boolean {
   return !caught;
 }
 
+/** The commit's hash picks the bugs, so that a failure can be repeated. */
+function inTurn(bugs: readonly PlantedBug[], count: number): PlantedBug[] {
+  const { stdout } = spawnSync("git", ["rev-parse", "--short=8", "HEAD"], { cwd: repository });
+  const first = (Number.parseInt(String(stdout), 16) || 0) % bugs.length;
+  const stride = Math.ceil(bugs.length / count);
+  return [...bugs.slice(first), ...bugs.slice(0, first)].filter((_, at) => at % stride === 0);
+}
+
 function main(): number {
   const { values } = parseArgs({
     options: {
       runs: { type: "string", default: "1000" },
       only: { type: "string", default: "" },
+      rotate: { type: "string" },
       fit: { type: "boolean", default: false },
     },
   });
@@ -129,9 +139,10 @@ function main(): number {
     print(`${chosen.length} planted bugs, ${unfit === 0 ? "all fit" : `${unfit} do not fit`}`);
     return unfit === 0 ? 0 : 1;
   }
-  let survivors = values.only === "" && !tryNone(runs) ? 1 : 0;
-  for (const bug of chosen) if (!tryBug(bug, runs)) survivors += 1;
-  print(`${chosen.length} planted bugs, ${survivors === 0 ? "all caught" : `${survivors} not`}`);
+  const tried = values.rotate === undefined ? chosen : inTurn(chosen, Number(values.rotate));
+  let survivors = tried.length === plantedBugs.length && !tryNone(runs) ? 1 : 0;
+  for (const bug of tried) if (!tryBug(bug, runs)) survivors += 1;
+  print(`${tried.length} planted bugs, ${survivors === 0 ? "all caught" : `${survivors} not`}`);
   return survivors === 0 ? 0 : 1;
 }
 

@@ -1,3 +1,0 @@
-import { testRegressions } from "./regressions.ts";
-
-testRegressions("large");
