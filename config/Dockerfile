@@ -1,5 +1,5 @@
 # The sidecar as an image: docker build --file config/Dockerfile --tag sessioncast .
-# How it is used: compose.yaml, kubernetes.yaml and README.md beside this file.
+# How it is used: compose.yaml, kubernetes.yaml and CONTAINERS.md beside this file.
 
 FROM node:24-slim AS package
 WORKDIR /package

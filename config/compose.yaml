@@ -3,7 +3,8 @@
 #   docker compose build sidecar-1
 #   docker run --rm --user 0 --volume /etc/sessioncast:/etc/sessioncast sessioncast keygen
 #   sudo chown 1000 /etc/sessioncast/key
-# The bridge that Compose makes for them passes multicast. Between machines it does not: README.md.
+# The bridge that Compose makes for them passes multicast. Between machines it does not:
+# see CONTAINERS.md.
 
 x-sidecar: &sidecar
   image: sessioncast

@@ -15,7 +15,7 @@ export interface Edited {
 const drawKey: DrawKey = () => randomBytes(keyBytes);
 
 const heading = `# Keys of a sessioncast cluster: the same file on every node.
-# Whoever reads it can read and forge its sessions. How to change keys: config/README.md, "Keys".
+# Whoever reads it can read and forge its sessions. How to change keys: config/KEYS.md.
 `;
 
 /** A file for a new cluster. */

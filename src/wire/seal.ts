@@ -20,7 +20,7 @@ export type SealReject = "wrong_key" | "bad_seal" | "boots_throttled";
  * sub-key and nonce comes twice as long as no boot id does, and nothing has to be kept on disk for
  * that (the scheme of WireGuard, with keys that are given instead of agreed on).
  *
- * The group shares its keys, so any member can speak as any other; see README, "Security".
+ * The group shares its keys, so any member can speak as any other; see SECURITY.md.
  */
 export class Seal {
   readonly #boot: BootId;

@@ -1,13 +1,14 @@
 /** The commands that the pages show, held against the commands that there are. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { runCommand } from "../../support/command-line.ts";
 
 const root = fileURLToPath(new URL("../../../../", import.meta.url));
-const pages = ["README.md", "SECURITY.md", "config/README.md", "config/OPERATION.md"];
+const manual = readdirSync(join(root, "config")).filter((name) => name.endsWith(".md"));
+const pages = ["README.md", "SECURITY.md", ...manual.map((name) => `config/${name}`)];
 
 /** `sessioncast` and its words, from blocks for a shell and from code within sentences. */
 function commandsOf(page: string): string[][] {
