@@ -15,7 +15,7 @@ import { type Candidate, type Candidates, fileVariable } from "./configuration-s
 import { type JsonFault, positionOf, scanJson } from "./json-scan.ts";
 import { otherFormat, plainJson } from "./plain-json.ts";
 
-/** `typed`: its path, as somebody gave it. */
+/** Reads the configuration file. `typed` is its path as the user gave it. */
 export function readFile(typed: string): Candidates {
   const file = requirePath(typed, "the configuration file");
   const text = plainJson(readWhole(file));
@@ -66,7 +66,7 @@ function unreadable(file: string, cause: unknown): OperatorError {
   return new OperatorError("E_CONFIG_FILE", fact, remedy, { cause });
 }
 
-/** Comments may have some, which have gone by now. */
+/** Finds a character that could not be decoded. Comments, which may have some, are gone by now. */
 function lostLetter(text: string): JsonFault | undefined {
   const offset = text.indexOf("\ufffd");
   if (offset < 0) return undefined;
@@ -76,7 +76,7 @@ function lostLetter(text: string): JsonFault | undefined {
 
 interface Collection {
   readonly section: object;
-  /** Of the section, with the closing dot; empty at the top. */
+  /** The key prefix of the section, with its trailing dot. It is empty at the top level. */
   readonly path: string;
   readonly candidates: Map<ConfigurationKey, Candidate>;
   placeOf(key: string): string;
@@ -114,7 +114,7 @@ function unknownKey(given: { key: string; value: unknown; place: string }): Oper
   );
 }
 
-/** `port` is meant for `gossip.port`: a right last word counts as one mistake, not as seven. */
+/** Suggests a key for a typo. A missing section (`port` for `gossip.port`) counts as one edit. */
 function nearestKey(key: string): string {
   const sections = configurationKeys
     .filter((known) => known.includes("."))

@@ -17,24 +17,24 @@ import {
 
 /** What an operator may choose. Everything else is a limit and lives in `protocol/limits.ts`. */
 export interface Configuration {
-  /** Empty: the host name; see `resolveNodeName`. */
+  /** The node's name. If it is empty, the host name is used; see `resolveNodeName`. */
   readonly node: string;
   readonly cluster: string;
   readonly local: {
-    /** Empty: where the client library looks by default. */
+    /** The socket's path. If it is empty, the client library's default path is used. */
     readonly socket: string;
-    /** Octal, as chmod takes it; likewise the other modes. */
+    /** The socket's file mode. All modes are octal, as for chmod. */
     readonly socketMode: string;
-    /** Of directories that are made for a socket. */
+    /** The mode of directories that the sidecar creates for a socket. */
     readonly directoryMode: string;
-    /** Others may write to the directory, and so put a socket of theirs in place of ours. */
+    /** Accepts a directory that others may write to, though they could replace the socket. */
     readonly insecureDirectory: boolean;
-    /** Of the socket that shows stats only; empty: there is none. */
+    /** The path of the socket that serves only stats, or empty for none. */
     readonly statsSocket: string;
     readonly statsSocketMode: string;
-    /** Of the socket that speaks the Redis protocol; empty: there is none. */
+    /** The path of the socket that speaks the Redis protocol, or empty for none. */
     readonly redisSocket: string;
-    /** How long to stay awake for the next request of clients that ask without a pause. */
+    /** How long the sidecar busy-polls for the next request of a client that does not pause. */
     readonly busyPollMicros: number;
     /** How long after SIGTERM the node waits at most for its apps to leave, or for a successor. */
     readonly lingerMs: number;
@@ -54,9 +54,9 @@ export interface Configuration {
     readonly ttl: number;
     readonly receiveBufferBytes: number;
     readonly rateBytesPerSecondMax: number;
-    /** How long a node that is to stop waits at most until another has everything. */
+    /** How long a stopping node waits at most until a peer has all its sessions. */
     readonly handoverMs: number;
-    /** Empty: no key. */
+    /** The path of the key file, or empty for none. */
     readonly keyFile: string;
     readonly insecurePlaintext: boolean;
     readonly faultDropRate: number;
@@ -102,9 +102,9 @@ export type ConfigurationValue<K extends ConfigurationKey> = K extends keyof Con
 const entriesMax = 16_000_000;
 /** `sun_path` is 104 octets on BSD and macOS and 108 on Linux, with the closing zero. */
 const socketPathBytesMax = 103;
-/** A socket in it serves as a lock, under a name of up to eight characters. */
+/** The session directory holds a lock socket, whose name takes up to eight characters. */
 const directoryPathBytesMax = socketPathBytesMax - 8;
-/** The owner can use it in any case; to execute a socket means nothing. */
+/** The owner may always read and write. Execute bits mean nothing on a socket. */
 const socketModes = /^0?6[0246]0$/;
 const directoryModes = /^0?7[0-7]0$/;
 /** `PATH_MAX` of Linux, without the closing zero. */
@@ -194,7 +194,7 @@ export function isConfigurationKey(key: string): key is ConfigurationKey {
   return Object.hasOwn(schema, key);
 }
 
-/** The alphabet of names keeps them whole in logs, tables, file names and metric labels. */
+/** Names have only characters that need no escaping in logs, file names and metric labels. */
 export function isName(candidate: string): boolean {
   return /^[A-Za-z0-9._-]+$/.test(candidate) && candidate.length <= limits.nodeNameBytesMax;
 }
@@ -211,7 +211,7 @@ function name(options: {
   });
 }
 
-/** Never anything for others: what everybody on the host may use is no local socket. */
+/** A setting for a file mode. No allowed mode gives any permission to other users. */
 function mode(options: {
   readonly default: string;
   readonly ownerOnly: string;
@@ -226,7 +226,7 @@ function mode(options: {
   });
 }
 
-/** Whether such an interface exists is for the socket to say; it may appear later. */
+/** Checks only the syntax, since the interface may appear later. */
 function isInterfaceChoice(interfaceChoice: string): boolean {
   if (/^[\d.]+$/.test(interfaceChoice)) return isIpv4Address(interfaceChoice);
   if (interfaceChoice.includes(":")) return isIpv6Address(interfaceChoice);

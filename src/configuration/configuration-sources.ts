@@ -9,7 +9,7 @@ export type ConfigurationFlags = {
   readonly [K in ConfigurationKey]?: SettingValue | undefined;
 };
 
-/** A value somebody gave, not yet checked, and the words that lead the operator to it. */
+/** A value that is not validated yet, with a description of its source for error messages. */
 export interface Candidate {
   readonly value: unknown;
   readonly place: string;

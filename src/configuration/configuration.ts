@@ -26,7 +26,7 @@ export type { Configuration } from "./configuration-schema.ts";
 export type Origin = "default" | "file" | "environment" | "flag";
 
 export interface ConfigurationSources {
-  /** From `--config`; wins over SESSIONCAST_CONFIG. */
+  /** The path given with `--config`, which overrides SESSIONCAST_CONFIG. */
   readonly file?: string | undefined;
   readonly environment: Environment;
   readonly flags: ConfigurationFlags;
@@ -41,7 +41,7 @@ export interface ConfigurationEntry {
 export interface LoadedConfiguration {
   readonly configuration: Configuration;
   readonly origins: Readonly<Record<ConfigurationKey, Origin>>;
-  /** The same, flat and in the order of the schema. */
+  /** The configuration as a flat list, in the order of the schema. */
   readonly entries: readonly ConfigurationEntry[];
   /** Where the service manager has put credentials, if it has. */
   readonly credentialsDirectory: string | undefined;
@@ -112,7 +112,7 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
   };
 }
 
-/** The name a node goes by. A host name is not ours to choose, so it may be no valid one. */
+/** Returns the configured name, or else the host name, which may be invalid as a node name. */
 export function resolveNodeName(node: string, hostName: string): string {
   if (node !== "") return node;
   if (isName(hostName)) return hostName;
@@ -128,7 +128,7 @@ class Resolver {
 
   constructor(sources: ConfigurationSources) {
     const file = sources.file ?? (sources.environment[fileVariable] || undefined);
-    // The strongest first.
+    // The sources are in order of precedence, the highest first.
     this.#sources = [
       ["flag", readFlags(sources.flags)],
       ["environment", readEnvironment(sources.environment)],

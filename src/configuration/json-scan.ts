@@ -1,18 +1,18 @@
 import { showValue } from "../base/shown-text.ts";
 
-/** Where something stands in a text; both count from 1, as editors do. */
+/** A line and a column in a text. Both count from 1, as in editors. */
 export interface Position {
   readonly line: number;
   readonly column: number;
 }
 
 export interface JsonFault extends Position {
-  /** How to mend it, for who wrote the text. */
+  /** Tells the author of the text how to fix the error. */
   readonly remedy: string;
 }
 
 export interface JsonScan {
-  /** Undefined: the text is JSON, and none of `places` is there twice. */
+  /** The first error, or undefined if the text is valid JSON and no key of `places` repeats. */
   readonly fault: JsonFault | undefined;
   /** Where the keys of the outermost object stand, and as `section.key` those of objects in it. */
   readonly places: ReadonlyMap<string, Position>;
@@ -38,8 +38,8 @@ const stringPattern = /"[^"\\]*(?:\\[\s\S][^"\\]*)*"/y;
 const scalarPattern = /(?:-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null)(?![\w.])/y;
 
 /**
- * Says what `JSON.parse` does not: its messages differ between versions of Node, many give no
- * position, and of a key that is there twice it drops the first without a word.
+ * Locates syntax errors and duplicate keys. The messages of `JSON.parse` differ between versions
+ * of Node and often lack a position, and it silently drops the first of two equal keys.
  */
 export function scanJson(text: string): JsonScan {
   const scanner = new Scanner(text);
@@ -74,7 +74,7 @@ class Scanner {
     return this.#expected === "nothing" && this.offset === this.#text.length;
   }
 
-  /** After a step that was none: how to go on from there. */
+  /** Says how to fix the text after `step` has failed. */
   get remedy(): string {
     if (this.#repeated !== undefined) {
       return `${showValue(this.#repeated)} was there before: write all of it in one place`;
@@ -84,7 +84,7 @@ class Scanner {
     return isText ? remedyOfText : remedies[this.#expected];
   }
 
-  /** Takes one token; false when it is not one that may stand here. */
+  /** Consumes one token. Returns false if the token is not allowed here. */
   step(): boolean {
     this.#take(spacePattern);
     const character = this.#text[this.offset];

@@ -1,8 +1,8 @@
 import { canonicalHost } from "../net/address.ts";
 
 /**
- * Checks of addresses as they are written. Not from node:net: the rooms of the peers' side do not
- * open its door, not even for a check.
+ * Checks the syntax of an IP address. It does not use node:net, because the import rules allow
+ * that module only in the folders that open stream sockets.
  */
 export function isIpv4Address(candidate: string): boolean {
   const octets = candidate.split(".");
@@ -10,7 +10,7 @@ export function isIpv4Address(candidate: string): boolean {
   return octets.length === 4 && octets.every(isOctet);
 }
 
-/** With or without the scope of a link behind it ("fe80::1%eth0"). */
+/** The address may have a zone index ("fe80::1%eth0"). */
 export function isIpv6Address(candidate: string): boolean {
   if (!/^[0-9a-fA-F:.]+(?:%[\w.-]{1,15})?$/.test(candidate) || !candidate.includes(":"))
     return false;

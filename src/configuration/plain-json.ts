@@ -12,7 +12,7 @@ const loose = new RegExp(
 const lastComma = new RegExp(`${text.source}|,(?=\\s*[}\\]])`, "g");
 
 /**
- * Makes JSON of what people write for it: comments and commas behind the last entry go, quotes of
+ * Converts lenient JSON to strict JSON: comments and trailing commas are removed, quotes of
  * other kinds become straight, TRUE becomes true. Every character keeps its place, so that errors
  * lead to where they are in the file.
  */
@@ -29,7 +29,7 @@ function plainToken(token: string, single: string | undefined, curly: string | u
   return /^\w/.test(token) ? token.toLowerCase() : token.replace(/[^\n]/g, " ");
 }
 
-/** What somebody wrote instead of an object in JSON, to be read after "the file". */
+/** Describes a text that is no JSON object, in words that follow "the file" in an error. */
 export function otherFormat(written: string): string | undefined {
   if (/^\s*\{/.test(written)) return undefined;
   if (written.trim() === "") return "is empty";

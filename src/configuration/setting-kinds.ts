@@ -6,16 +6,16 @@ import { expandPath, pathFault } from "../files/typed-path.ts";
 export type SettingValue = string | number | boolean | readonly string[];
 
 /**
- * What a key may be set to. The file, the environment and flags are read alike, as what is plainly
- * meant: `"30m"` and `"FALSE"` in the file, `"1001"` with its quotes in a variable.
+ * The default and the parser of a key. The file, variables and flags are all parsed leniently,
+ * so `"30m"` and `"FALSE"` work in the file, and `"1001"` with its quotes in a variable.
  */
 export interface Setting<V> {
   readonly default: V;
   /** Completes the sentence "Set it to ...". */
   readonly allowed: string;
-  /** The value that is meant, or undefined when it is not allowed. */
+  /** Returns the parsed value, or undefined if it is not allowed. */
   read(given: unknown): V | undefined;
-  /** Why it is not, where `allowed` does not tell: to be read after "which". */
+  /** Says why a value is invalid, if `allowed` does not. The text follows "which" in an error. */
   fault?(given: unknown): string | undefined;
 }
 
@@ -36,7 +36,7 @@ export function text(options: TextOptions): Setting<string> {
   };
 }
 
-/** Digits are a number in the file, also where they are a name or a mode. */
+/** Returns a value as text. A name or a mode that has only digits may be a number in the file. */
 function textOf(given: unknown): string | undefined {
   if (typeof given === "string") return bareText(given);
   return Number.isSafeInteger(given) ? String(given) : undefined;
@@ -59,7 +59,7 @@ export function path(options: {
   };
 }
 
-/** A text on its own is divided at commas and spaces, as lists of hosts are written elsewhere. */
+/** A setting for a list. A single string is split at commas and spaces. */
 export function list(options: {
   readonly allowed: string;
   readonly max: number;
@@ -102,14 +102,14 @@ export function fraction(options: NumberOptions): Setting<number> {
   return number({ ...options, allowed, parse, isWhole: false });
 }
 
-/** Milliseconds, unless a unit says otherwise. */
+/** A setting for a duration. A number without a unit is in milliseconds. */
 export function duration(options: NumberOptions): Setting<number> {
   const allowed = `${options.min} to ${options.max} milliseconds, or a text such as "30m"`;
   const parse = (given: string) => parseInteger(given) ?? parseDuration(given);
   return number({ ...options, allowed, parse });
 }
 
-/** Octets, unless a unit says otherwise. */
+/** A setting for a size. A number without a unit is in bytes. */
 export function size(options: NumberOptions): Setting<number> {
   const allowed = `${options.min} to ${options.max} octets, or a text such as "256MB"`;
   return number({ ...options, allowed, parse: (given) => parseInteger(given) ?? parseSize(given) });
@@ -155,7 +155,7 @@ export function flag(options: { readonly default: boolean }): Setting<boolean> {
 export function choice<C extends string>(options: {
   readonly default: C;
   readonly choices: readonly C[];
-  /** What others call one of them. */
+  /** Maps other accepted names to the choices that they stand for. */
   readonly synonyms?: Readonly<Record<string, C>>;
 }): Setting<C> {
   return {

@@ -11,7 +11,7 @@ export function makeWithMode<T>(mode: number, make: () => T): T {
   }
 }
 
-/** Whether this user is trusted: this process's own, or root, who could do anything anyway. */
+/** Whether the user is trusted: the user of this process, or root, who can do anything anyway. */
 export function isTrusted(userId: number): boolean {
   return userId === 0 || userId === (process.getuid?.() ?? userId);
 }

@@ -1,6 +1,6 @@
 import { closeSync, fsyncSync, openSync } from "node:fs";
 
-/** The directory may be written but not read, or its file system cannot sync directories. */
+/** These errors mean that the directory is unreadable, or that its file system cannot sync it. */
 const unsupported = new Set(["EACCES", "EPERM", "EINVAL", "ENOTSUP", "EISDIR", "EBADF"]);
 
 /** Makes a new or renamed entry survive a power cut, which syncing the file alone does not. */

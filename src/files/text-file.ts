@@ -1,8 +1,8 @@
 import { readSync } from "node:fs";
 
 /**
- * What an open file holds, as text; undefined when it has more than `bytesMax`. Letters that are in
- * no encoding that this knows become U+FFFD.
+ * Reads an open file as text, or returns undefined if it is larger than `bytesMax`. Bytes that
+ * cannot be decoded become U+FFFD.
  */
 export function readText(descriptor: number, bytesMax: number): string | undefined {
   const buffer = Buffer.allocUnsafe(bytesMax + 1);
@@ -16,8 +16,8 @@ export function readText(descriptor: number, bytesMax: number): string | undefin
 }
 
 /**
- * UTF-8, or UTF-16 as editors of Windows and its shell write it. Such a text begins with a mark,
- * or at least with a character below U+0100, of which one octet is zero. Marks are taken off.
+ * Decodes UTF-8, or UTF-16 as Windows writes it. UTF-16 is recognised by a byte order mark, or by
+ * the zero byte of a first character below U+0100. Byte order marks are removed.
  */
 export function decodeText(bytes: Uint8Array): string {
   const [first, second] = bytes;

@@ -23,7 +23,7 @@ export function pathFault(path: string): string | undefined {
   return pathFaults.find(([pattern]) => pattern.test(path))?.[1];
 }
 
-/** The whole path. Throws an OperatorError (E_PATH). `name`: what was typed, as people call it. */
+/** Returns the full path, or throws an OperatorError (E_PATH) that refers to it as `name`. */
 export function requirePath(typed: string, name: string): string {
   const path = expandPath(typed);
   const fault = path === "" ? "names nothing" : pathFault(path);

@@ -4,16 +4,16 @@ import { OperatorError } from "../base/operator-error.ts";
 import { shellWord } from "../base/shell-word.ts";
 import { isTrusted } from "../files/permissions.ts";
 
-/** Windows has other means than modes and owners; there the checks of both do not apply. */
+/** Windows has no POSIX modes and owners, so neither is checked there. */
 const hasModes = process.platform !== "win32";
 const othersMask = 0o077;
 const groupRead = 0o040;
 
-/** What was opened, and what it was named by. */
+/** The metadata of an opened key file, and the path by which it was opened. */
 export interface OpenedKeyFile {
   readonly path: string;
   readonly found: Pick<Stats, "isFile" | "mode" | "uid">;
-  /** Whether it lies where the service manager puts credentials; see `isCredential`. */
+  /** Whether the file is in the service manager's credentials directory; see `isCredential`. */
   readonly credential: boolean;
   /** Set if the file is in a secret volume of Kubernetes; see `isInSecretVolume`. */
   readonly secretVolume?: { readonly gid: number } | undefined;
@@ -90,12 +90,12 @@ export function isCredential(real: string, directory: string | undefined): boole
   }
 }
 
-/** Root gives the file back to its owner, so it may work on everybody's. */
+/** Whether this process may edit a file of `owner`. Root may edit any, as it keeps the owner. */
 export function mayEdit(owner: number): boolean {
   return isTrusted(owner) || userId() === 0;
 }
 
-/** How a file comes to be read that the system keeps this user from (EACCES). */
+/** Says how to make a file readable after opening it has failed with EACCES. */
 export function remedyOfDenied(path: string): string {
   const closed = directoriesTo(path).find((directory) => !isPassable(directory));
   if (closed === undefined) {
@@ -104,7 +104,7 @@ export function remedyOfDenied(path: string): string {
   return `Let user ${userId()} enter ${closed}, or put the file where that user may go`;
 }
 
-/** From the outermost on. */
+/** Returns the ancestor directories of a path, the outermost first. */
 function directoriesTo(path: string): string[] {
   const parent = dirname(path);
   return parent === path ? [] : [...directoriesTo(parent), parent];

@@ -3,12 +3,12 @@ import { OperatorError } from "../base/operator-error.ts";
 import { keyBytes } from "../wire/keyring.ts";
 import { nameOfKey, readKeyLines, sameMark } from "./key-file-text.ts";
 
-/** Gives a key of 32 octets; a parameter only so that tests know what they get. */
+/** Generates a key of 32 bytes. It is a parameter only so that tests can supply known keys. */
 export type DrawKey = () => Buffer;
 
 export interface Edited {
   readonly text: string;
-  /** Of the key that it is about, eight hex digits. */
+  /** The fingerprint of the key that the edit concerns, as eight hex digits. */
   readonly fingerprint: string;
 }
 
@@ -18,7 +18,7 @@ const heading = `# Keys of a sessioncast cluster: the same file on every node.
 # Whoever reads it can read and forge its sessions. How to change keys: config/KEYS.md.
 `;
 
-/** A file for a new cluster. */
+/** Makes the text of a key file for a new cluster. */
 export function newKeyFile(draw: DrawKey = drawKey): Edited {
   const identity = draw();
   const use = drawDistinct([identity], draw);
@@ -26,19 +26,19 @@ export function newKeyFile(draw: DrawKey = drawKey): Edited {
   return { text, fingerprint: nameOfKey(use) };
 }
 
-/** First step of a rotation: one key more that opens. */
+/** The first step of a key rotation adds a key that only decrypts. */
 export function addKey(text: string, file: string, draw: DrawKey = drawKey): Edited {
   const lines = readKeyLines(text, file);
   const present = lines.map(({ key }) => key);
   const key = drawDistinct(present, draw);
   const separator = text.endsWith("\n") ? "" : "\n";
   const added = `${text}${separator}open ${hex(key)}\n`;
-  // Refuses what would be one too many.
+  // Parsing the result throws if the file now has too many keys.
   readKeyLines(added, file);
   return { text: added, fingerprint: nameOfKey(key) };
 }
 
-/** Second step: that key seals, and the one that did only opens. Nothing changes if it did. */
+/** The second step makes this key encrypt, and the previous one only decrypt. It is idempotent. */
 export function useKey(text: string, file: string, fingerprint: string): Edited {
   const chosen = find(text, file, fingerprint);
   const used = readKeyLines(text, file).find(({ word }) => word === "use");
@@ -48,7 +48,7 @@ export function useKey(text: string, file: string, fingerprint: string): Edited 
   return { text: rows.join("\n"), fingerprint: nameOfKey(chosen.key) };
 }
 
-/** Third step: the line of a key that no node uses any more goes. */
+/** The third step removes a key that no node uses any more. */
 export function retireKey(text: string, file: string, fingerprint: string): Edited {
   const chosen = find(text, file, fingerprint);
   if (chosen.word === "use") {
@@ -79,7 +79,7 @@ function changeWord(rows: string[], at: number, word: "use" | "open"): void {
   rows[at - 1] = (rows[at - 1] ?? "").replace(/use|open/, word);
 }
 
-/** One in 65 536 would be mistaken for another on the wire. */
+/** Generates a key whose 16-bit id in datagram headers collides with no present key. */
 function drawDistinct(present: readonly Buffer[], draw: DrawKey): Buffer {
   for (;;) {
     const key = draw();

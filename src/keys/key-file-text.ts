@@ -10,9 +10,9 @@ export type KeyWord = "identity" | "use" | "open";
 
 export interface KeyLine {
   readonly word: KeyWord;
-  /** 32 octets. */
+  /** The key has 32 bytes. */
   readonly key: Buffer;
-  /** Counted from 1. */
+  /** The line number, counted from 1. */
   readonly at: number;
 }
 
@@ -23,7 +23,7 @@ export interface KeyFileContent extends KeyMaterial {
   readonly olderCount: number;
 }
 
-/** `file` is its path, for errors (E_KEY_FILE). */
+/** Parses the text of a key file. `file` is its path, for error messages (E_KEY_FILE). */
 export function parseKeyFile(text: string, file: string): KeyFileContent {
   const lines = readKeyLines(text, file);
   const only = (word: KeyWord) => lines.find((line) => line.word === word) ?? missing(word, file);
@@ -37,7 +37,7 @@ export function parseKeyFile(text: string, file: string): KeyFileContent {
   };
 }
 
-/** Every line that holds a key, in order, once the whole file is found right. */
+/** Validates the whole file, and returns the lines that hold keys, in order. */
 export function readKeyLines(text: string, file: string): readonly KeyLine[] {
   const lines = text.split("\n");
   const found = lines.flatMap((line, index) => readLine(line, index + 1, file) ?? []);
@@ -72,7 +72,7 @@ function requireOne(word: KeyWord, lines: readonly KeyLine[], file: string, reme
   if (second !== undefined) throw fault(`${place(second.at, file)} is a second ${word}`, remedy);
 }
 
-/** A header names a key by the upper half of its fingerprint: it must tell them apart. */
+/** A header names a key by the upper half of its fingerprint, so these halves must differ. */
 function requireDistinct(lines: readonly KeyLine[], file: string): void {
   for (const [index, line] of lines.entries()) {
     for (const earlier of lines.slice(0, index)) {
@@ -87,12 +87,12 @@ function requireDistinct(lines: readonly KeyLine[], file: string): void {
   }
 }
 
-/** Whether datagrams could not say which of the two they are sealed with. */
+/** Whether two keys have the same id in datagram headers. */
 export function sameMark(left: Buffer, right: Buffer): boolean {
   return fingerprintOfKey(left) >>> 16 === fingerprintOfKey(right) >>> 16;
 }
 
-/** What operators call a key: `1a2b3c4d`. */
+/** Returns the key's fingerprint as operators see it: `1a2b3c4d`. */
 export function nameOfKey(key: Buffer): string {
   return showFingerprint(fingerprintOfKey(key));
 }

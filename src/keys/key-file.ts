@@ -40,7 +40,7 @@ const ownDirectoryMode = 0o700;
 export const defaultKeyFile = "/etc/sessioncast/key";
 
 /**
- * In the directory of credentials, what looks like a right of the group may be none.
+ * Reads a key file. For a systemd credential, the group's read bit may be only an ACL mask.
  * Throws OperatorError: E_KEY_FILE (missing, unreadable, malformed), E_KEY_MODE (not private).
  */
 export function readKeyFile(path: string, credentialsDirectory?: string): KeyFileContent {
@@ -76,8 +76,8 @@ function directoriesChangedBy(path: string): string[] {
 }
 
 /**
- * Puts the edited text in the place of the file at once; it keeps its owner. Where the path is a
- * link, what it leads to is replaced, and not the link. Throws OperatorError: as `readKeyFile`, and
+ * Replaces the file atomically with the edited text, and keeps its owner. If the path is a
+ * symbolic link, its target is replaced. Throws OperatorError: as `readKeyFile`, and
  * E_KEY_CHANGED (another file has taken its place since it was read).
  */
 export function editKeyFile(path: string, edit: (text: string, file: string) => Edited): Edited {
@@ -92,7 +92,7 @@ export function editKeyFile(path: string, edit: (text: string, file: string) => 
   return edited;
 }
 
-/** A file as it was read, and where it is, without links, whatever becomes of the path. */
+/** A key file as it was read, with the real path that it had then. */
 interface Secret {
   readonly path: string;
   readonly real: string;
@@ -100,7 +100,7 @@ interface Secret {
   readonly found: Stats;
 }
 
-/** Looks at what was opened, not at the path: another file could take its place in between. */
+/** Checks the open descriptor and not the path, since the file could be replaced in between. */
 function readSecret(
   path: string,
   accepts: (owner: number) => boolean,
@@ -144,7 +144,7 @@ function readWhole(path: string, descriptor: number): string {
   );
 }
 
-/** Fails with EEXIST rather than write where anything is, be it a link that leads elsewhere. */
+/** Creates a private file. Fails with EEXIST if the path exists, even as a symbolic link. */
 function writePrivate(path: string, text: string, owner?: Stats): void {
   const descriptor = openSync(path, "wx", ownMode);
   try {
@@ -178,10 +178,10 @@ function replaceFile(secret: Secret, text: string): void {
   syncDirectory(dirname(real));
 }
 
-/** What somebody else has put there meanwhile was not read, and would be lost. */
+/** Throws if the file has changed since it was read, because the edit would undo that change. */
 function requireUnchanged({ path, real, found }: Secret): void {
   const present = lstatSync(real, { throwIfNoEntry: false });
-  // A file may get the number of one that was removed, but not its time as well.
+  // A new file may reuse the inode number of a removed one, so the time is compared as well.
   const isSame =
     present !== undefined &&
     present.dev === found.dev &&

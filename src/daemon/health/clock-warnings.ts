@@ -4,7 +4,7 @@ import { wrongClocks } from "../../core/time/wrong-clocks.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Warning } from "./warnings.ts";
 
-/** Machines whose clocks are wrong, and peers that go by another time than this node. */
+/** Warns of hosts with wrong clocks, and of peers whose cluster time differs from this node's. */
 export function clockWarnings({ time, peers }: Replica, now: Now): Warning[] {
   const warnings = wrongClocks(time, peers, now).map(({ peer, aheadMs }): Warning => {
     const whose = peer === undefined ? "this machine's clock" : `the clock of ${peer.name}`;
@@ -23,7 +23,7 @@ export function clockWarnings({ time, peers }: Replica, now: Now): Warning[] {
   return warnings;
 }
 
-/** In whole seconds: the text must not change each time that somebody looks. */
+/** Formats a clock offset in whole seconds, so that the warning does not change at each check. */
 function distance(aheadMs: number): string {
   const seconds = Math.max(1, Math.round(Math.abs(aheadMs) / 1_000));
   return `${seconds} s ${aheadMs > 0 ? "ahead of" : "behind"}`;

@@ -15,7 +15,7 @@ import { fullnessWarnings, storeWarnings } from "./store-warnings.ts";
 import { Strangers } from "./strangers.ts";
 import type { Warning, Warnings } from "./warnings.ts";
 
-/** All that may become wrong while a node called `node` runs. */
+/** Registers the health checks of a running node. `node` is its name. */
 export function watchConditions(
   warnings: Warnings,
   driver: Driver,
@@ -52,7 +52,7 @@ export function watchConditions(
   warnings.watch((nowMs) => sendWarnings(driver, sendErrors, nowMs));
 }
 
-/** Or had some that may come back. */
+/** Whether any known peer is up, or was up and may come back. */
 function hasPeers({ replica }: Driver): boolean {
   return [...replica.peers.all()].some(({ wasUp }) => wasUp);
 }
@@ -77,7 +77,7 @@ function sendWarnings({ transport }: Driver, errors: Growth, nowMs: number): War
 }
 
 export function floodWarnings({ shield }: Pick<Driver, "shield">, nowMs: number): Warning[] {
-  // It tries again as long as the flood lasts.
+  // The flood shield retries for as long as the flood lasts.
   if (nowMs < shield.refusedMs + 2 * limits.floodRetryMs) {
     const text =
       "the group is flooded, and the system refuses to hear its members only: let it take longer " +

@@ -55,7 +55,7 @@ export function diskWarnings(
   ];
 }
 
-/** One warning for all files with the same remedy. */
+/** Makes one warning for each group of unread files that have the same remedy. */
 function unreadWarnings(
   path: string,
   reports: readonly FileReport[],
@@ -110,7 +110,7 @@ function unreadReason({ blocks, faults, code }: FileReport): string | undefined 
   return undefined;
 }
 
-/** The end of a journal may be torn, as it is after a crash; nobody was told that it is there. */
+/** Whether a file is corrupt. A torn write at the end of a journal is normal after a crash. */
 function isDamaged({ name, faults, isWhole }: FileReport): boolean {
   if (faults.damagedBytes > faults.tornBytes) return true;
   return name.endsWith(".snapshot") && !isWhole;

@@ -1,12 +1,12 @@
 import { limits } from "../../protocol/limits.ts";
 
-/** Tells whether a counter goes on growing; what is counted now and then does not last. */
+/** Detects a counter that grows steadily. Occasional increments do not count. */
 export class Growth {
   #count = 0;
   #sinceMs = Number.POSITIVE_INFINITY;
   #grewMs = Number.NEGATIVE_INFINITY;
 
-  /** To be asked every few seconds. */
+  /** Returns whether the counter has grown for long enough. Call it every few seconds. */
   lasts(count: number, nowMs: number): boolean {
     if (count > this.#count) {
       this.#sinceMs = Math.min(this.#sinceMs, nowMs);

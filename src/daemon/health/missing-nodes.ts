@@ -10,14 +10,14 @@ import type { Warning } from "./warnings.ts";
 export interface Surroundings {
   readonly gossip: Pick<Configuration["gossip"], "nodesExpected" | "peers">;
   readonly peers: Iterable<Peer>;
-  /** That of this node's own socket. */
+  /** The address of this node's own socket. */
   readonly address: string;
   readonly interfaces: () => Interfaces;
 }
 
 /**
- * Finds out that nodes are missing. A node that starts again is away for a moment, so that is not
- * told at once. A node that has met nobody may be on a wrong interface, which nothing else shows.
+ * Warns of missing nodes, after a grace period that allows for a restart. A node that has met no
+ * peer may be on the wrong interface, which no other check shows.
  */
 export class MissingNodes {
   #sinceMs = Number.POSITIVE_INFINITY;
@@ -29,7 +29,7 @@ export class MissingNodes {
     const absent = known.filter(({ name }) => !there.has(name));
     const { nodesExpected } = gossip;
     const isAlone = known.length === 0;
-    // Without a number in the configuration, only a node that has met nobody is in doubt.
+    // Without `gossip.nodesExpected`, only a node that has met no peer counts too few nodes.
     const isShort = present.length + 1 < (nodesExpected || (isAlone ? 2 : 1));
     this.#sinceMs = isShort ? Math.min(this.#sinceMs, nowMs) : Number.POSITIVE_INFINITY;
     const isLong = nowMs >= this.#sinceMs + limits.nodeMissingMs;
@@ -46,12 +46,12 @@ export class MissingNodes {
   }
 }
 
-/** A node that has started several times has several entries. */
+/** Returns the distinct names. A node that has restarted has several entries among the peers. */
 function namesOf(peers: readonly Peer[]): string[] {
   return [...new Set(peers.map(({ name }) => name))];
 }
 
-/** Whether it fell silent without leaving, and no other node has come in its place. */
+/** Whether the peer fell silent without leaving, and no other node has replaced it. */
 function isDead({ state, lastHeardMs }: Peer, present: readonly Peer[], nowMs: number): boolean {
   const isLong = state === "down" && nowMs >= lastHeardMs + limits.nodeMissingMs;
   return isLong && !present.some(({ enteredMs }) => enteredMs > lastHeardMs);
@@ -76,7 +76,7 @@ function missingWarning(expected: number, nodes: number, about: readonly string[
 const inner =
   /^(?:docker|br-|veth|cni|cali|flannel|podman|lxc|virbr|vmnet|vboxnet|tun|tap|wg|utun)/;
 
-/** Why nobody may be found from this address; undefined: it looks right. */
+/** Says why this interface may not reach any peer, or returns undefined if it looks right. */
 function interfaceFault(
   { nodesExpected, peers }: Surroundings["gossip"],
   host: string,

@@ -10,22 +10,22 @@ export const pathFaultWords: Readonly<Record<PathFault, string>> = {
   not_this_peer: "only this peer's multicast does not arrive: its gossip.mode, TTL, or routing",
 };
 
-/** By which ways a peer and this node reach each other. */
+/** Describes whether a peer and this node reach each other by multicast or by unicast. */
 export function describeReachability(
   { reachability }: Peer,
   nowMs: number,
 ): Record<string, unknown> {
   return {
-    /** Whether its multicast arrives here; if not, it is asked for copies by unicast. */
+    /** Whether the peer's multicast arrives here. If not, this node asks for unicast copies. */
     multicast: reachability.fault === undefined,
     multicastFault:
       reachability.fault === undefined ? undefined : pathFaultWords[reachability.fault],
-    /** Whether it asked this node for copies. */
+    /** Whether the peer has asked this node for unicast copies. */
     getsCopies: nowMs < reachability.copiesUntilMs,
   };
 }
 
-/** Of who is there, and gets no datagram of the usual size. */
+/** Warns of live peers whose path MTU is too small for datagrams of the usual size. */
 export function narrowWarnings(peers: Iterable<Peer>): Warning[] {
   const behind = [...peers].filter(({ state, path }) => state === "up" && path.isNarrow);
   if (behind.length === 0) return [];
@@ -36,7 +36,7 @@ export function narrowWarnings(peers: Iterable<Peer>): Warning[] {
   return [{ code: "path_narrow", text, about: behind.map(({ name }) => name) }];
 }
 
-/** Of peers that are heard by multicast and do not hear this node by it. */
+/** Warns of peers whose multicast arrives here, but which do not get this node's multicast. */
 export function unheardWarnings(peers: Iterable<Peer>, nowMs: number): Warning[] {
   const deaf = [...peers].filter(({ state, reachability }) => {
     return state === "up" && !reachability.fault && nowMs < reachability.copiesUntilMs;
@@ -49,7 +49,7 @@ export function unheardWarnings(peers: Iterable<Peer>, nowMs: number): Warning[]
   return [{ code: "multicast_unheard", text, about }];
 }
 
-/** One for each fault, with the peers that it concerns. */
+/** Makes one warning for each kind of multicast fault, and names the affected peers. */
 export function pathWarnings(peers: Iterable<Peer>): Warning[] {
   const names = new Map<PathFault, string[]>();
   for (const { reachability, state, name } of peers) {

@@ -2,16 +2,16 @@ import type { Peer, PeerState } from "../../core/membership/peer.ts";
 import type { Replica } from "../../core/replica.ts";
 import type { Warning } from "./warnings.ts";
 
-/** A peer's state as an operator sees it; what is up may be doubtful. */
+/** A peer's state as an operator sees it. A peer that is up may be suspected of having failed. */
 export type Standing = PeerState | "suspected" | "vouched";
 
-/** `vouched`: not heard here, but by others. */
+/** A peer is `vouched` if this node does not hear it, but other nodes do. */
 export function standingOf({ state, suspicion, lastHeardMs }: Peer): Standing {
   if (state !== "up" || !suspicion.suspected) return state;
   return suspicion.vouchedMs > lastHeardMs ? "vouched" : "suspected";
 }
 
-/** What is wrong with who is there. */
+/** Warns of problems with the cluster's membership. */
 export function membershipWarnings(replica: Replica, ownName: string): Warning[] {
   const warnings: Warning[] = [];
   if (replica.isolated && replica.discovery.unreachable().length > 0) {

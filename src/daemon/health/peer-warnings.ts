@@ -9,7 +9,7 @@ import type { Warning } from "./warnings.ts";
 interface Trouble {
   readonly code: WarningCode;
   has(peer: Peer, now: Now): boolean;
-  /** `peers`: their names and addresses. */
+  /** Makes the warning's text. `peers` lists the names and addresses of the affected peers. */
   text(peers: string): string;
 }
 
@@ -53,7 +53,7 @@ const troubles: readonly Trouble[] = [
   },
 ];
 
-/** One warning for all peers that have the same trouble. */
+/** Makes one warning for each group of peers that have the same problem. */
 export function peerWarnings(peers: Iterable<Peer>, now: Now): Warning[] {
   const all = [...peers];
   return troubles.flatMap((trouble) => {
@@ -65,9 +65,9 @@ export function peerWarnings(peers: Iterable<Peer>, now: Now): Warning[] {
 }
 
 /**
- * Whether it says who it is and does not answer, or goes on to greet this node, as it does not hear
- * the answer. One whose clock is far from ours may be a recording of a dead start that somebody
- * sends again and again.
+ * Whether this node's datagrams fail to reach the peer: the peer sends heartbeats but no answers,
+ * or keeps greeting this node. If its clock is far from ours, its datagrams may instead be a
+ * replay of those of a process that has ended.
  */
 function isUnreached(peer: Peer, now: Now): boolean {
   const { heartbeatMs, unansweredSinceMs, reachability, replaced, phase } = peer;

@@ -3,11 +3,11 @@ import type { BootId } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Warning } from "./warnings.ts";
 
-/** Finds nodes that start again and again, by the boots that were up. */
+/** Detects nodes in a restart loop, by counting their boot ids that were up. */
 export class Restarts {
   readonly #starts = new Map<BootId, { readonly name: string; readonly seenMs: number }>();
 
-  /** To be asked more often than peers are forgotten. */
+  /** Call this method more often than the peer table forgets peers, or it misses restarts. */
   look(peers: Iterable<Peer>, nowMs: number): Warning[] {
     const present = new Set<BootId>();
     for (const { boot, name, wasUp } of peers) {

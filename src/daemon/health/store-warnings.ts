@@ -3,7 +3,7 @@ import type { Replica } from "../../core/replica.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Warning } from "./warnings.ts";
 
-/** That sessions are about to leave this node, as long as none has. */
+/** Warns that the store is nearly full, as long as it has evicted no session. */
 export function fullnessWarnings(
   { store }: Pick<Replica, "store">,
   { countMax }: Pick<Configuration["sessions"], "countMax">,
@@ -19,7 +19,7 @@ export function fullnessWarnings(
   return [{ code: "sessions_nearly_full", text }];
 }
 
-/** What this node has had no room for, as long as it lacks any of it. */
+/** Warns of records that the store had no room for, as long as it still lacks any of them. */
 export function storeWarnings({ store, counters }: Pick<Replica, "store" | "counters">): Warning[] {
   const { size, bytes } = store.stubs;
   if (size === 0) return [];

@@ -9,7 +9,7 @@ const sameFile =
   "all nodes need the same key file, made once with sessioncast keygen and copied; compare its " +
   "checksum on both (sha256sum)";
 
-/** What datagrams are that this node refuses, and what to do if their sender should be a peer. */
+/** Describes each reason for refusing datagrams, and the fix if the sender should be a peer. */
 const remedies = {
   wrong_key: `sealed with a key that this node does not hold (sessioncast keys): ${sameFile}`,
   wrong_cluster: `of another cluster or another key file: compare --cluster; ${sameFile}`,
@@ -21,9 +21,9 @@ const remedies = {
 const reasons = Object.keys(remedies) as (keyof typeof remedies)[];
 
 /**
- * Finds those who should be peers and are refused. Another cluster may have the same group, so that
- * is no fault while this node has peers; but who has a key that it does not hold is of its own, and
- * after half an update each half has peers.
+ * Warns of refused senders that should be peers. Another cluster may share the multicast group, so
+ * a node with peers warns only of an unknown key, whose sender is of its own cluster, and of
+ * another protocol version, since halfway through an update each half has peers.
  */
 export class Strangers {
   readonly #growth = new Map(reasons.map((reason) => [reason, new Growth()]));

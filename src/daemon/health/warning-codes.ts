@@ -1,4 +1,4 @@
-/** Users are harmed now, or are as soon as one more thing fails. The worst comes first. */
+/** These warnings mean harm to users, now or after one more failure. The worst comes first. */
 const critical = [
   "network_lost",
   "socket_lost",
@@ -21,7 +21,7 @@ const critical = [
   "disk_failing",
 ] as const;
 
-/** These cost speed, memory or safety, also with the worst first. */
+/** These warnings mean a cost in speed, memory or safety. The worst comes first. */
 const lesser = [
   "disk_unread",
   "disk_damaged",
@@ -59,12 +59,12 @@ export type Severity = "critical" | "warning";
 const worstFirst: readonly WarningCode[] = [...critical, ...lesser];
 const critics: ReadonlySet<string> = new Set(critical);
 
-/** `code`: also that of an error, whose letters are large: then there is no sidecar to ask. */
+/** `code` may also be an upper-case error code, which is critical because no sidecar answers. */
 export function severityOf(code: string): Severity {
   return critics.has(code) || /^[A-Z]/.test(code) ? "critical" : "warning";
 }
 
-/** Orders by what is worse. */
+/** Sorts warnings by severity, the worst first. */
 export function compareWarnings(
   left: { readonly code: WarningCode },
   right: { readonly code: WarningCode },

@@ -2,36 +2,36 @@ import { limits } from "../../protocol/limits.ts";
 import type { Log } from "../log.ts";
 import { compareWarnings, type WarningCode } from "./warning-codes.ts";
 
-/** Something that lasts and that an operator should not overlook. */
+/** An ongoing problem that an operator should not overlook. */
 export interface Warning {
-  /** Names the kind: the event of its lines in the log. */
+  /** The kind of warning, which is also its event name in the log. */
   readonly code: WarningCode;
   /** The fact, the place and the remedy. It may change while the warning lasts. */
   readonly text: string;
-  /** The peers that it concerns, if it does: the log tells of each that is new. */
+  /** The affected peers, if there are any. Each new one is logged. */
   readonly about?: readonly string[];
 }
 
-/** What is wrong at this moment, of one kind or several; called every few seconds. */
+/** A health check, which returns its active warnings. It is called every few seconds. */
 export type Condition = (nowMs: number) => readonly Warning[];
 
-/** What is known of one code. */
+/** The logging state of one warning code. */
 interface Known {
   readonly sinceMs: number;
-  /** What the log has told of. */
+  /** The subjects of the warning that have been logged. */
   readonly told: Set<string>;
-  /** Since when it is not there any more; Infinity: it is. */
+  /** The time at which the warning cleared, or Infinity while it is active. */
   goneMs: number;
-  /** The log calls it over after such an absence. */
+  /** How long the warning must stay clear before it is logged as over. */
   readonly patienceMs: number;
   isOver: boolean;
 }
 
 /**
- * The one place for what lasts. `stats` shows it while it is there. The log tells once that it has
- * appeared, at `warn` under its code, and once that it is over, at `info` under `<code>_over`. What
- * comes back soon must stay away for twice as long before the log calls it over again, so that a
- * warning that comes and goes does not fill the log.
+ * Tracks all warnings. `stats` shows the active ones. A warning is logged once when it appears, at
+ * `warn` under its code, and once when it is over, at `info` under `<code>_over`. If it returns
+ * soon, it must stay clear for twice as long before it is logged as over again, so that a flapping
+ * warning does not fill the log.
  *
  * To add one: its code in `warning-codes.ts`, then
  * `warnings.watch(() => (isWrong ? [{ code, text }] : []))`, and a line in config/OPERATION.md.
@@ -49,7 +49,7 @@ export class Warnings {
     this.#conditions.push(condition);
   }
 
-  /** What is wrong at this moment, the worst first; the log hears what has changed. */
+  /** Runs the checks, logs what has changed, and returns the active warnings, the worst first. */
   look(nowMs: number): readonly Warning[] {
     const present = this.#conditions.flatMap((condition) => condition(nowMs)).sort(compareWarnings);
     for (const warning of present) this.#appear(warning, nowMs);
