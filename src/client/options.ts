@@ -1,4 +1,4 @@
-export type { KeyNames } from "../local/service.ts";
+export type { KeyNames } from "../local/protocol/reply-codec.ts";
 
 import type { NearCacheOptions } from "./near-cache.ts";
 import type { Duration } from "./option-values.ts";

@@ -1,7 +1,7 @@
 import { OperatorError } from "../base/operator-error.ts";
 import { readKeyFile } from "../keys/key-file.ts";
 import { type KeyFileContent, nameOfKey } from "../keys/key-file-text.ts";
-import type { KeyNames } from "../local/service.ts";
+import type { KeyNames } from "../local/protocol/reply-codec.ts";
 import type { KeyMaterial } from "../wire/keyring.ts";
 import type { Log } from "./log.ts";
 

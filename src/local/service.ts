@@ -12,7 +12,7 @@ import type {
 import type { Observer } from "../core/store/change.ts";
 import type { Value } from "../session/record.ts";
 import type { Stamp } from "../session/stamp.ts";
-import type { StatePiece } from "./protocol/reply-codec.ts";
+import type { KeyNames, StatePiece } from "./protocol/reply-codec.ts";
 
 /**
  * The commands that the local socket offers. The `daemon` room implements them with the replica. No
@@ -110,14 +110,6 @@ export interface StateReport {
   readonly damagedBytes: number;
   /** Whether the file was written to its end, and all of it was read. */
   readonly isWhole: boolean;
-}
-
-/** The keys that a node holds, by their fingerprints of eight hex digits. */
-export interface KeyNames {
-  /** The key that seals. */
-  readonly uses: string;
-  /** The other keys, which only open. */
-  readonly opens: readonly string[];
 }
 
 export interface HelloReply {

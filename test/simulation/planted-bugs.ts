@@ -455,9 +455,9 @@ const joining: readonly PlantedBug[] = [
   },
   {
     name: "fetches are not limited",
-    file: "core/reconcile/fetch-allowance.js",
-    find: "if (this.#left < 1)",
-    replace: "if (false)",
+    file: "core/fetch/fetcher.js",
+    find: "this.#rateLimit.tryTake(nowMs)",
+    replace: "true",
     why: "who reads unknown ids floods the network",
   },
 ];
@@ -597,8 +597,8 @@ const paths: readonly PlantedBug[] = [
 const pace: readonly PlantedBug[] = [
   {
     name: "the bucket is never refilled",
-    file: "core/stream/token-bucket.js",
-    find: "this.#bytes = Math.min(this.#burst, this.#bytes + sinceMs * this.#perMs);",
+    file: "base/token-bucket.js",
+    find: "this.#tokens = Math.min(this.#burst, this.#tokens + sinceMs * this.#perMs);",
     replace: "",
     why: "after a burst nothing is sent any more",
   },

@@ -10,8 +10,8 @@ import type {
   WriteOutcome,
 } from "../../src/core/commands/commands.ts";
 import type { Change, Observer } from "../../src/core/store/change.ts";
-import type { StatePiece } from "../../src/local/protocol/reply-codec.ts";
-import type { HelloReply, KeyNames, SessionService, StateReport } from "../../src/local/service.ts";
+import type { KeyNames, StatePiece } from "../../src/local/protocol/reply-codec.ts";
+import type { HelloReply, SessionService, StateReport } from "../../src/local/service.ts";
 import { ownerName, type Value } from "../../src/session/record.ts";
 import { compareStamps, type Stamp } from "../../src/session/stamp.ts";
 import { packedView } from "./packed-view.ts";

@@ -350,3 +350,11 @@ export interface StatePiece {
   /** None: that was all. */
   readonly bytes: Uint8Array;
 }
+
+/** The keys that a node holds, by their fingerprints of eight hex digits. */
+export interface KeyNames {
+  /** The key that seals. */
+  readonly uses: string;
+  /** The other keys, which only open. */
+  readonly opens: readonly string[];
+}
