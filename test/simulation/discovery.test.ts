@@ -179,6 +179,9 @@ test("a node waits for the members that outlived it, and for those that outlived
   assert.deepEqual(second.replica.evidence.membersToRecall(), ["node-0", "node-2"]);
   pods.launch().replica.evidence.recall(["node-0", "node-1"]);
   assert(pods.advanceUntil(() => pods.ready, 2_000));
+  second.kill();
+  pods.advance(4_000);
+  assert.deepEqual(first.replica.evidence.membersToRecall(), ["node-2"]);
 });
 
 test("a join that loses its last donor says how much is missing, until that arrives", () => {

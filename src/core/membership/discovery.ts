@@ -12,8 +12,9 @@ import type { Seeds } from "./seeds.ts";
 /** A member that a peer has listed, and that is not up here. */
 interface Rumour {
   readonly member: Member;
-  /** The one peer that is asked again about it. */
+  /** The peer that listed it last, and when to ask that peer again. */
   readonly source: Peer;
+  refreshMs: number;
   /** When a peer first listed it, and when last. */
   readonly firstMs: number;
   readonly lastMs: number;
@@ -74,46 +75,53 @@ export class Discovery {
     return reached.length > 0 && reached.every((peer) => peer.supports(Feature.members));
   }
 
-  /** Takes members that a peer has listed. Returns after what time to ask it again about them. */
-  learn(source: Peer, members: readonly Member[], nowMs: number): number {
-    let againMs = Number.POSITIVE_INFINITY;
-    for (const member of members.filter((listed) => this.#isStranger(listed))) {
+  /** Takes members that a peer has listed. */
+  learn(source: Peer, members: readonly Member[], nowMs: number): void {
+    const strangers = members.filter((member) => this.#isStranger(member));
+    for (const member of strangers) {
       const known = this.#rumours.get(member.boot);
       if (known === undefined && this.#rumours.size >= limits.peersMax) {
         this.#counters.membership.rumoursDropped += 1;
-      } else if (known === undefined || known.source === source || member.isReachable) {
-        const firstMs = known?.firstMs ?? nowMs;
-        this.#rumours.set(member.boot, { member, source, firstMs, lastMs: nowMs });
-        if (!this.#isConfirmed(member)) againMs = Math.min(againMs, refreshMsOf(member));
+      } else if (!known?.member.isReachable || member.isReachable || known.source === source) {
+        const times = { firstMs: known?.firstMs ?? nowMs, lastMs: nowMs };
+        const refreshMs = nowMs + refreshMsOf(member);
+        this.#rumours.set(member.boot, { member, source, refreshMs, ...times });
       }
     }
-    this.#greetAll(nowMs);
-    return againMs;
+    if (strangers.length > 0) this.#greetAll(nowMs);
   }
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
     const { size } = this.#rumours;
     if (size === 0) return;
-    for (const [boot, { member, source, lastMs }] of this.#rumours) {
-      const isOld = nowMs >= lastMs + refreshMsOf(member) + limits.rumourGraceMs;
-      const isExpired = isOld && !this.#isConfirmed(member);
-      if (isExpired || !this.#isStranger(member)) this.#rumours.delete(boot);
-      // The rumour has only lost its source, and another peer may confirm it.
-      if (!isExpired || source.state === "up") continue;
-      for (const { listRequest } of this.#peers.up()) listRequest.dueMs = nowMs;
+    for (const [boot, rumour] of this.#rumours) {
+      if (!this.#isStranger(rumour.member)) this.#rumours.delete(boot);
+      else if (!this.#isConfirmed(rumour.member)) this.#refresh(rumour, nowMs);
     }
     if (this.#rumours.size < size) this.#greetAll(nowMs);
+  }
+
+  /** Asks the source of a rumour again, or all peers if that has gone. Unless retold, it ends. */
+  #refresh(rumour: Rumour, nowMs: number): void {
+    const { member, source, lastMs, refreshMs } = rumour;
+    if (nowMs >= lastMs + refreshMsOf(member) + limits.rumourGraceMs) {
+      this.#rumours.delete(member.boot);
+    } else if (nowMs >= refreshMs) {
+      rumour.refreshMs = Number.POSITIVE_INFINITY;
+      const asked = source.state === "up" ? [source] : this.#peers.up();
+      for (const { listRequest } of asked) listRequest.dueMs = nowMs;
+    }
   }
 
   /** What peers are told. Other rumours are not passed on, so that they die out. */
   list(): Member[] {
     const rumoured = [...this.#rumours.values()].map(({ member }) => member);
-    return [...this.members(), ...rumoured.filter((member) => this.#isConfirmed(member))];
+    return [...this.#members(), ...rumoured.filter((member) => this.#isConfirmed(member))];
   }
 
   /** The members that this node has met itself. */
-  members(): Member[] {
+  #members(): Member[] {
     return [...this.#peers.all()]
       .filter((peer) => this.#isMember(peer))
       .map((peer) => ({ ...peer.who, isReachable: this.#isReached(peer) }));
@@ -124,7 +132,7 @@ export class Discovery {
     const rumoured = [...this.#rumours.values()].flatMap(({ member, firstMs, lastMs }) =>
       !member.isReachable || lastMs >= firstMs + limits.downAfterMs ? [member] : [],
     );
-    const met = this.members().filter(({ isReachable }) => !isReachable);
+    const met = this.#members().filter(({ isReachable }) => !isReachable);
     return [...new Map([...met, ...rumoured].map((member) => [member.name, member])).values()];
   }
 

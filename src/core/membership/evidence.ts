@@ -56,9 +56,11 @@ export class Evidence {
     if (this.#state === "searching") for (const name of names) this.#survivors.add(name);
   }
 
-  /** The names of the members that may go on if this node stops now. */
+  /** The members that go on if this node stops now. It serves without those that are down. */
   membersToRecall(): string[] {
-    const present = this.#discovery.members().map(({ name }) => name);
+    const present = [...this.#peers.up()].flatMap(({ name, phase }) =>
+      phase === "leaving" ? [] : [name],
+    );
     const awaited = this.#state === "searching" ? this.#survivors : [];
     return [...new Set([...present, ...awaited])].sort();
   }

@@ -13,8 +13,6 @@ export class ListRequest {
   nonce: number | undefined;
   /** The last member that the pages so far have named. */
   after: BootId = listStart;
-  /** After what time these pages call for another list; see `Discovery.learn`. */
-  againMs = Number.POSITIVE_INFINITY;
   /** Whether a whole list has come. */
   isAnswered = false;
   /** What the peer said last; see `Members`. */

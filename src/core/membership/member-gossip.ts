@@ -72,7 +72,7 @@ export class MemberGossip {
     request.retryMs = limits.membersRetryMs;
     request.isSearching = isSearching;
     const local = members.map((member) => onLinkOf(peer, member));
-    request.againMs = Math.min(request.againMs, this.#discovery.learn(peer, local, nowMs));
+    this.#discovery.learn(peer, local, nowMs);
     const last = members.at(-1)?.boot ?? listStart;
     if (more && last > request.after) {
       request.after = last;
@@ -82,9 +82,8 @@ export class MemberGossip {
     // Jitter keeps a node from asking all peers at once, which it has met at once.
     const calmMs =
       limits.membersEveryMs * (1 + 2 * this.#prng.fraction() * [...this.#peers.up()].length);
-    request.dueMs = nowMs + Math.min(request.againMs, isSearching ? limits.membersAgainMs : calmMs);
+    request.dueMs = nowMs + (isSearching ? limits.membersAgainMs : calmMs);
     request.after = listStart;
-    request.againMs = Number.POSITIVE_INFINITY;
     request.isAnswered = true;
     return true;
   }
