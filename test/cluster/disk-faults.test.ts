@@ -101,7 +101,9 @@ test("of two sidecars on one directory one waits until the other has gone", asyn
   const site = await openSite(context);
   const shared = { SESSIONCAST_SESSIONS_DIRECTORY: site.directoryOf("app-1") };
   const first = await site.add("app-1").start();
-  const second = await site.add("app-2", shared).start();
+  const second = await site
+    .add("app-2", { ...shared, SESSIONCAST_GOSSIP_DISCOVERY_MS: "1s" })
+    .start();
   await warnsOf(second, /not kept on disk.*another process already serves.*sessions\.directory/);
   await filled(first, 5);
   await site.cluster.converged(5);

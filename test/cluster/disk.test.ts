@@ -71,7 +71,9 @@ test("files from before what is remembered give way to peers, but not to nobody"
   try {
     const retentionMs = 1_000;
     const short = { SESSIONCAST_SESSIONS_TOMBSTONE_RETENTION_MS: String(retentionMs) };
-    const old = await site.add("app-1", short).start();
+    const old = await site
+      .add("app-1", { ...short, SESSIONCAST_GOSSIP_DISCOVERY_MS: "3s" })
+      .start();
     const other = await site.add("app-2", short).start();
     const client = await other.client();
     for (const id of ["kept", "ended"]) await client.create(id, {});

@@ -66,6 +66,10 @@ export class Discovery {
     for (const peer of this.#peers.all()) {
       if (before.has(peer.address)) peer.listedAddress = peer.address;
     }
+    for (const [boot, { member }] of this.#rumours) {
+      const isDropped = before.has(member.address) && !this.seeds.listed.has(member.address);
+      if (isDropped && !member.isReachable) this.#rumours.delete(boot);
+    }
     this.#greetAll(nowMs);
   }
 
