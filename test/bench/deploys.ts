@@ -18,7 +18,7 @@ type DeployResult = Deploy & Tally & { readonly seconds: number };
 type Settings = PodOptions & VisitorOptions & { readonly idleUsers: number };
 type Print = (line: string) => void;
 
-const fullLoad: Settings = { visitors: 10, thinkMs: 500, idleUsers: 300 };
+const fullLoad: Settings = { visitors: 10, thinkMs: 500, idleUsers: 300, probesInProcess: true };
 /** The quick form runs in CI, where a slow machine must not look like a lost session. */
 const quickLoad: Settings = {
   visitors: 16,

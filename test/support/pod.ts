@@ -1,6 +1,7 @@
 import { strict as assert } from "node:assert";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { isHealthy } from "../../src/cli/health-probe.ts";
 import { connect } from "../../src/client/connect.ts";
 import { appSpec, graceMs, type Probe, preStopMs, sidecarSpec } from "./kubernetes-manifest.ts";
 import type { LabHost } from "./network-lab.ts";
@@ -13,6 +14,8 @@ import { eventually, type Stats } from "./sidecar-process.ts";
 export interface PodOptions {
   /** The built checkout whose sidecar runs. The app is always that of this checkout. */
   readonly checkout?: string | undefined;
+  /** Runs the code of the probes in this process. A Node process for each would fill two cores. */
+  readonly probesInProcess?: boolean;
   /** Replaces the default time limit of the app's store, for a machine that may be slow. */
   readonly storeTimeoutMs?: number | undefined;
 }
@@ -138,7 +141,7 @@ export class Pod implements Site {
     }, `the app of ${this.name} listens`);
   }
 
-  async #watch(probe: Probe, report: (isHealthy: boolean) => void): Promise<void> {
+  async #watch(probe: Probe, report: (hasPassed: boolean) => void): Promise<void> {
     let failures = 0;
     while (await this.#period(probe)) {
       failures = (await this.#passes(probe)) ? 0 : failures + 1;
@@ -152,6 +155,8 @@ export class Pod implements Site {
   }
 
   async #passes({ exec }: Probe): Promise<boolean> {
+    const isReadiness = exec.command.includes("--ready");
+    if (this.#options.probesInProcess) return isHealthy(this.#sidecarSocket, isReadiness);
     return (await this.exec(...exec.command.slice(1))).code === 0;
   }
 }
