@@ -46,9 +46,13 @@ export async function benchDeploys(
   print(
     `each cluster has ${idleUsers} idle users, and ${visitors} with a think time of ${thinkMs} ms`,
   );
-  const results = (
-    await allFinished(plan.map((series) => runSeries(series, settings, print)))
-  ).flat();
+  // Sixteen pods fill two cores, so their cluster runs alone.
+  const large = plan.filter(([first]) => first?.replicas === 8);
+  const results: DeployResult[] = [];
+  for (const some of [large, plan.filter((series) => !large.includes(series))]) {
+    const runs = some.map((series) => runSeries(series, settings, print));
+    results.push(...(await allFinished(runs)).flat());
+  }
   const sum = new Tally();
   for (const key of Object.keys(sum) as (keyof Tally)[]) {
     for (const result of results) sum[key] += result[key];

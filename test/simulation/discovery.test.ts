@@ -209,6 +209,17 @@ test("a donor that answers late does not send its window again for each repeated
   assert(chunksSent < 750, `${chunksSent} chunks for 500 sessions of 1 kB`);
 });
 
+test("nodes that join together spread over the donors", () => {
+  const pods = new Pods(6);
+  pods.logIn(100);
+  const donors = pods.live;
+  pods.publish(pods.node(0));
+  for (const _ of donors) pods.launch();
+  assert(pods.advanceUntil(() => pods.ready, 2_000));
+  const served = donors.map(({ replica }) => replica.counters.reconcile.transfersOut);
+  assert(Math.max(...served) <= 3, `transfers of each donor: ${served}`);
+});
+
 test("a node serves its apps after the signal until they leave, or the time is over", () => {
   const pods = new Pods(3);
   const appLeavesMs = pods.nowMs + 5_000;

@@ -71,6 +71,8 @@ export class Join {
   #isPulling = false;
   #verdictDueMs = Number.POSITIVE_INFINITY;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
+  /** Where this node begins among the ranges, and among the donors. */
+  readonly #offset: number;
   /** The ranges that no complete node has given yet. */
   readonly #lacking: RangeQueue;
   /**
@@ -96,7 +98,8 @@ export class Join {
     this.#puller = puller;
     this.#outbox = outbox;
     // Joining nodes start at different ranges: if the donor dies, they have different parts.
-    this.#lacking = RangeQueue.ofWholeTrie(prng.below(joinRangeCount));
+    this.#offset = prng.below(joinRangeCount);
+    this.#lacking = RangeQueue.ofWholeTrie(this.#offset);
   }
 
   start({ monotonicMs, wallMs }: Now): void {
@@ -268,7 +271,11 @@ export class Join {
 
   #pullFrom(donors: readonly Peer[], parts: readonly Peer[], nowMs: number): void {
     if (!this.#mayPull) return;
-    for (const donor of donors) this.#pull(donor, this.#lacking, nowMs);
+    // Nodes that join together must not all load the same few donors.
+    const first = this.#offset % Math.max(1, donors.length);
+    for (const donor of [...donors.slice(first), ...donors.slice(0, first)]) {
+      this.#pull(donor, this.#lacking, nowMs);
+    }
     if (nowMs < this.#aloneMs || this.#lacking.hasUnderWay) return;
     for (const peer of parts) this.#pull(peer, this.#partOf(peer), nowMs);
   }

@@ -90,7 +90,8 @@ export class IncomingTransfer {
   /** `window`: how many chunks the donor may send beyond those that have arrived in order. */
   credit(nowMs: number, window: number): Credit {
     this.#sinceCredit = 0;
-    this.#creditDueMs = nowMs + limits.transferCreditMs;
+    // Repeats back off, since they would keep a slow donor busy with nothing else.
+    this.#creditDueMs = nowMs + Math.max(limits.transferCreditMs, this.silentMs(nowMs) / 3);
     const missing: number[] = [];
     for (let index = this.#next; index < this.#highest; index++) {
       if (!this.#waiting.has(index)) missing.push(index);

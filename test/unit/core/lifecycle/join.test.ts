@@ -93,12 +93,12 @@ class Joining {
 const records = 100_000;
 const isOnce = (times: Uint8Array) => times.every((count) => count === 1);
 
-test("three donors give all ranges, each once, and a fourth is not needed", () => {
+test("three donors at a time give all ranges, each once", () => {
   const joining = new Joining();
   for (const digit of ["1", "2", "3", "4"]) joining.peer(digit, { count: records });
+  assert.equal(joining.lone.outbox.framesOf(Tag.want).length, 3);
   joining.pass(1_000, () => "give");
   assert.equal(joining.reason, "in_sync");
-  assert.deepEqual([...joining.given.keys()].sort(), ["1", "2", "3"]);
   assert.equal(isOnce(joining.leavesGiven()), true);
 });
 
