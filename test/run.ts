@@ -21,6 +21,8 @@ const quickRooms = ["tidy", "unit", "property", "conformance"];
 const slowRooms = ["fuzz", "simulation", "cluster"];
 const compiledFolder = dirname(fileURLToPath(import.meta.url));
 const sourceFolder = join(compiledFolder, "..", "..", "test");
+/** With more files at a time, the sidecars of a test could starve on two cores. */
+const concurrency = 2;
 /** What Node 20 calls a test that the pattern leaves out; later versions do not mention it. */
 const leftOutByPattern = "test name does not match pattern";
 /** A file that has reported nothing for so long makes no progress, however slow the machine is. */
@@ -36,11 +38,6 @@ interface Tally {
   skipped: number;
 }
 
-interface Batch {
-  readonly rooms: readonly string[];
-  readonly concurrency: number;
-}
-
 /** The part of an event that matters here; it is the same in Node 20, 22 and 24. */
 interface TestEvent {
   readonly type: string;
@@ -54,16 +51,6 @@ interface TestEvent {
     readonly skip?: string | boolean;
     readonly todo?: string | boolean;
   };
-}
-
-/** Clusters are processes that compete for the machine's timers, so they run one at a time. */
-function batchesOf(rooms: readonly string[]): Batch[] {
-  const quick = rooms.filter((room) => room !== "cluster");
-  const slow = rooms.filter((room) => room === "cluster");
-  return [
-    { rooms: quick, concurrency: 2 },
-    { rooms: slow, concurrency: 1 },
-  ];
 }
 
 /** A compiled test whose source is gone is a leftover of an earlier build and does not count. */
@@ -127,8 +114,8 @@ async function runFile(file: string, grep: string | undefined, events: PassThrou
 }
 
 /** Runs some files at a time; yields the events of one after the other, as they come. */
-async function* eventsOf(batch: Batch, grep: string | undefined, tally: Tally) {
-  const files = batch.rooms.flatMap(testFilesOf);
+async function* eventsOf(rooms: readonly string[], grep: string | undefined, tally: Tally) {
+  const files = rooms.flatMap(testFilesOf);
   const queue = files.map((file) => ({ file, events: new PassThrough({ objectMode: true }) }));
   const waiting = queue.values();
   const work = async () => {
@@ -136,7 +123,7 @@ async function* eventsOf(batch: Batch, grep: string | undefined, tally: Tally) {
       await runFile(file, grep, events);
     }
   };
-  const workers = Array.from({ length: batch.concurrency }, work);
+  const workers = Array.from({ length: concurrency }, work);
   for (const { file, events } of queue) {
     for await (const event of events as AsyncIterable<TestEvent>) {
       count(tally, event, file);
@@ -147,10 +134,6 @@ async function* eventsOf(batch: Batch, grep: string | undefined, tally: Tally) {
     }
   }
   await Promise.all(workers);
-}
-
-async function* eventsOfAll(rooms: readonly string[], grep: string | undefined, tally: Tally) {
-  for (const batch of batchesOf(rooms)) yield* eventsOf(batch, grep, tally);
   yield { type: "test:summary", data: {} };
 }
 
@@ -163,7 +146,7 @@ async function main(): Promise<void> {
   const asked = positionals.flatMap((room) => (room === "all" ? all : room));
   const rooms = asked.length > 0 ? [...new Set(asked)] : quickRooms;
   const tally: Tally = { passed: 0, failed: 0, skipped: 0 };
-  const events = Readable.from(eventsOfAll(rooms, values.grep, tally));
+  const events = Readable.from(eventsOf(rooms, values.grep, tally));
   for await (const text of events.compose(new spec())) process.stdout.write(text);
   const { passed, failed, skipped } = tally;
   // A run in which nothing was tried has shown nothing, so it does not count as a success.

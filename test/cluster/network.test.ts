@@ -107,7 +107,7 @@ for (const percent of [10, 30]) {
   });
 }
 
-test("a cluster cut in two for 20 s is one again, with the writes of both", { skip }, async (t) => {
+test("a cluster cut in two is one again, with the writes of both", { skip }, async (t) => {
   const place = await site(t, 4);
   await startAll(place);
   const [first, ...others] = place.nodes;
@@ -116,9 +116,11 @@ test("a cluster cut in two for 20 s is one again, with the writes of both", { sk
   await place.cluster.converged(sessions);
   const writers = await load(place.nodes);
   place.lab.part(place.lab.hosts.slice(0, 2), place.lab.hosts.slice(2));
-  await pause(20_000);
-  const down = (await first.stats()).peers.filter(({ state }) => state === "down");
-  assert.equal(down.length, 2);
+  for (const node of place.nodes) {
+    const down = async () => (await node.stats()).peers.filter(({ state }) => state === "down");
+    await eventually(async () => (await down()).length === 2, "the other side is down");
+  }
+  await untilWritten(writers, Math.max(...writers.map(({ writes }) => writes)) + 1_000);
   place.lab.heal();
   await demandWhole(place, writers);
   assert.equal(others.length, 3);

@@ -1,7 +1,7 @@
 /** Session libraries made for Redis, as their users set them up, on two sidecars. */
 import { strict as assert } from "node:assert";
 import { execFileSync } from "node:child_process";
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -83,15 +83,15 @@ function springSession(name: string, isIndexed: "0" | "1"): Subject {
     },
     open: (socket) => {
       const classes = ["-cp", join(folder(), "lib", "*"), join(folder(), "Sessions.java")];
-      return new LibraryProcess("java", [...classes, socket, isIndexed]);
+      return new LibraryProcess("java", ["-XX:TieredStopAtLevel=1", ...classes, socket, isIndexed]);
     },
   };
 }
 
 function pythonHas(...packages: readonly string[]): string | undefined {
   return (
-    failureOf("python3", "-m", "venv", directory) ??
-    failureOf(python, "-m", "pip", "install", "--quiet", ...packages)
+    (existsSync(python) ? undefined : failureOf("python3", "-m", "venv", directory)) ??
+    failureOf(python, "-m", "pip", "install", "--quiet", "--no-compile", ...packages)
   );
 }
 
@@ -230,6 +230,8 @@ async function touchAndExpire(site: RedisSite, [one, two]: Both) {
   const admin = await site.connect(0);
   const keys = async () =>
     ((await admin.ask("KEYS", "*")) as { items: readonly unknown[] }).items.map(String);
+  // Rack has started a session for each read that missed, and one may still be on its way.
+  await site.cluster.converged();
   const others = await keys();
   const id = await one.create("ada");
   const key = (await keys()).find((name) => !others.includes(name) && !/:(index|expir)/.test(name));

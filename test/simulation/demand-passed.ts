@@ -1,18 +1,26 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { type Outcome, runSeed } from "./run.ts";
+import { setImmediate as turn } from "node:timers/promises";
+import type { Wishes } from "./options.ts";
+import { runSeed } from "./run.ts";
 
-/** A part of the seeds of `npm test`: files run beside each other, and each has its time. */
-export function testSeeds(first: number, last: number): void {
-  test(`clusters of the seeds ${first} to ${last} come through chaos to rest`, () => {
-    for (let seed = first; seed <= last; seed++) demandPassed(runSeed(seed));
-  });
-}
+const seedsPerTest = 20;
 
-/** Fails with the rule that was broken, and how to see it again. */
-export function demandPassed({ options, failure }: Outcome): void {
-  if (failure === undefined) return;
-  const disks = options.disks === null ? "" : " --disks";
-  const replay = `node dist/test/simulation/main.js --seed ${options.seed}${disks}`;
-  assert.fail(`${failure.rule}: ${failure.detail}\nreplay: ${replay}`);
+/** Runs the seeds from 1 to `count`. A failure names the broken rule, and how to see it again. */
+export function testSeeds(count: number, wishes: Wishes = {}): void {
+  const flags = Object.entries(wishes)
+    .map(([name, value]) => (value === true ? ` --${name}` : ` --${name} ${value}`))
+    .join("");
+  for (let first = 1; first <= count; first += seedsPerTest) {
+    const last = Math.min(count, first + seedsPerTest - 1);
+    test(`seeds ${first} to ${last}${flags} keep every promise`, async () => {
+      for (let seed = first; seed <= last; seed++) {
+        const { failure } = runSeed(seed, wishes);
+        const replay = `npm run sim -- --seed ${seed}${flags}`;
+        assert(failure === undefined, `${failure?.rule}: ${failure?.detail}\nreplay: ${replay}`);
+        // Earlier results are reported only when the event loop goes round.
+        await turn();
+      }
+    });
+  }
 }

@@ -5,7 +5,8 @@ import { runSeed } from "./run.ts";
 
 const replayedTwice = [2, 8, 19, 36, 42];
 
-testSeeds(1, 110);
+testSeeds(320);
+testSeeds(1, { nodes: 32 });
 
 test("a seed replays to the last datagram", () => {
   for (const seed of replayedTwice) {

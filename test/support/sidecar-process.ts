@@ -240,7 +240,8 @@ export async function eventually(
 ): Promise<void> {
   const deadline = performance.now() + patienceMs;
   let reason: unknown;
-  while (performance.now() < deadline) {
+  // Asking for stats a hundred times a second would take half a core during each long wait.
+  for (let pauseMs = 10; performance.now() < deadline; pauseMs = Math.min(100, pauseMs * 1.1)) {
     try {
       if (await condition()) return;
       reason = undefined;
@@ -248,7 +249,7 @@ export async function eventually(
       if (error instanceof assert.AssertionError) throw error;
       reason = error;
     }
-    await pause(10);
+    await pause(pauseMs);
   }
   throw new Error(`never: ${what}`, { cause: reason });
 }

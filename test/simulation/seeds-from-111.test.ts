@@ -1,3 +1,0 @@
-import { testSeeds } from "./demand-passed.ts";
-
-testSeeds(111, 215);

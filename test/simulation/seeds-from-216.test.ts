@@ -1,3 +1,0 @@
-import { testSeeds } from "./demand-passed.ts";
-
-testSeeds(216, 320);
