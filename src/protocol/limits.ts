@@ -121,6 +121,8 @@ export const limits = {
   nakRetryMsMax: 320,
   repairLingerMs: 10,
   repairSharedMs: 50,
+  /** A shared loss is repaired for the whole group if that takes no more datagrams than this. */
+  repairFanOutMax: 2,
   fragmentsPerMessageMax: 1_024,
   reassemblyBytesMax: 16_777_216,
   reassemblyMessagesMax: 64,

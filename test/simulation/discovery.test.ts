@@ -220,6 +220,14 @@ test("nodes that join together spread over the donors", () => {
   assert(Math.max(...served) <= 3, `transfers of each donor: ${served}`);
 });
 
+test("late heartbeats cause no storm of pings", () => {
+  const pods = new Pods(2);
+  pods.faults.delayMs = 300;
+  pods.advance(20_000);
+  const { pingsSent } = pods.node(0).replica.counters.membership;
+  assert(pingsSent <= 25, `${pingsSent} pings in 20 s`);
+});
+
 test("a node serves its apps after the signal until they leave, or the time is over", () => {
   const pods = new Pods(3);
   const appLeavesMs = pods.nowMs + 5_000;

@@ -82,9 +82,13 @@ export class FailureDetector {
     suspicion.askers.clear();
   }
 
-  /** Pings a peer whose heartbeats may be late. */
+  /**
+   * Pings a peer whose heartbeats may be late. The answer has a heartbeat, which is late as well if
+   * this node is overloaded. Without a pause each one would cause another, for ever.
+   */
   askTime({ address, clock, state }: Peer, nowMs: number): void {
-    if (state !== "up") return;
+    if (state !== "up" || nowMs < clock.pingedMs + limits.pingAfterMs) return;
+    clock.pingedMs = nowMs;
     this.#counters.membership.pingsSent += 1;
     const nonce = clock.ask(() => this.#prng.uint53(), nowMs);
     this.#outbox.unicast(address, [{ tag: Tag.ping, nonce }]);

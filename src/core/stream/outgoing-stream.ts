@@ -340,9 +340,11 @@ export class OutgoingStream {
     }
     // This is not the first repair: the datagram may be too large for the path.
     if (sent.repairedAtMs > Number.NEGATIVE_INFINITY) path.doubt(nowMs, bytes);
-    sent.requester = isShared ? "*" : address;
+    // Where the group is reached by many copies, most of them would be duplicates.
+    const isToGroup = isShared && this.#outbox.fanOut <= limits.repairFanOutMax;
+    sent.requester = isToGroup ? "*" : address;
     sent.repairedAtMs = nowMs;
-    if (isShared) {
+    if (isToGroup) {
       this.#counters.naks.repairsMulticast += 1;
       this.#pacer.repaired(feedback.isOutlier, bytes * this.#outbox.fanOut, nowMs);
       this.#outbox.multicast([sent.frame]);

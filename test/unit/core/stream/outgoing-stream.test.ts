@@ -197,6 +197,18 @@ test("a second one to ask soon after shows a shared loss and is answered by mult
   );
 });
 
+test("where the group takes many copies, only those who ask get a repair", () => {
+  const sender = new Sender();
+  sender.send(1);
+  sender.outbox.fanOut = 15;
+  const askers = ["peer:1", "peer:2", "peer:3"];
+  for (const asker of askers) sender.repair(asker, 100, one);
+  assert.deepEqual(
+    sender.outbox.takeSent().map(({ to }) => to),
+    askers,
+  );
+});
+
 test("a second one to ask much later is answered by unicast", () => {
   const sender = new Sender();
   sender.send(1);
