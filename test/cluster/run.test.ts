@@ -23,9 +23,14 @@ async function openCluster(context: TestContext): Promise<ProcessCluster> {
   return cluster;
 }
 
-function run(context: TestContext, cluster: ProcessCluster, app: readonly string[]): Run {
+function run(
+  context: TestContext,
+  cluster: ProcessCluster,
+  app: readonly string[],
+  more: readonly string[] = [],
+): Run {
   const { socket } = cluster.add("app");
-  const flags = ["--node", "app", "--socket", socket, "--cluster", cluster.name];
+  const flags = ["--node", "app", "--socket", socket, "--cluster", cluster.name, ...more];
   const argv = [binPath, "run", ...flags, "--port", String(cluster.port), "--", ...app];
   const command = spawn(process.execPath, argv, { cwd: root, stdio: ["ignore", "pipe", "pipe"] });
   context.after(() => command.kill("SIGKILL"));
@@ -127,3 +132,18 @@ function isRunning(pid: number): boolean {
     return false;
   }
 }
+
+test("after SIGTERM the sidecar of the last app looks for a successor", async (context) => {
+  const cluster = await openCluster(context);
+  const script = `await client.create("s", {}); process.stdout.write("up"); setInterval(Date, 99);`;
+  const { command, said, code } = run(context, cluster, connected(script), [
+    "--peers",
+    "127.0.0.1",
+  ]);
+  await eventually(() => said.stdout === "up", "the app runs");
+  command.kill("SIGTERM");
+  await eventually(() => /waiting_for_successor|stopped/.test(said.stderr), "the app has ended");
+  const successor = await cluster.add("successor").start();
+  await code;
+  assert.equal((await successor.stats()).sessions.count, 1);
+});
