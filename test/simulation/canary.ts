@@ -139,7 +139,13 @@ function main(): number {
     print(`${chosen.length} planted bugs, ${unfit === 0 ? "all fit" : `${unfit} do not fit`}`);
     return unfit === 0 ? 0 : 1;
   }
-  const tried = values.rotate === undefined ? chosen : inTurn(chosen, Number(values.rotate));
+  const tried =
+    values.rotate === undefined
+      ? chosen
+      : inTurn(
+          chosen.filter(({ isRare }) => !isRare),
+          Number(values.rotate),
+        );
   let survivors = tried.length === plantedBugs.length && !tryNone(runs) ? 1 : 0;
   for (const bug of tried) if (!tryBug(bug, runs)) survivors += 1;
   print(`${tried.length} planted bugs, ${survivors === 0 ? "all caught" : `${survivors} not`}`);

@@ -288,6 +288,15 @@ test("the alarm outlives all nodes that have met the member, until its address a
   assert.equal(warnings(pods.node(3)), "");
 });
 
+test("a pod that has left DNS raises no alarm when it vanishes", () => {
+  const pods = new Pods(2);
+  pods.publish(pods.node(0));
+  pods.advance(limits.seedResolveEveryMs + 1_000);
+  pods.node(1).kill();
+  pods.advance(5_000);
+  assert.equal(warnings(pods.node(0)), "");
+});
+
 test("a pod that dies before DNS lists it is missed for a minute only", () => {
   const pods = new Pods(2);
   const brief = pods.launch();

@@ -9,6 +9,8 @@ export interface PlantedBug {
   readonly why: string;
   /** The test beside the simulator that notices it, where random seeds hardly could. */
   readonly test?: string;
+  /** The first few seeds do not show it, so it takes too long for `--rotate`. */
+  readonly isRare?: true;
 }
 
 const disks: readonly PlantedBug[] = [
@@ -69,6 +71,7 @@ const dataModel: readonly PlantedBug[] = [
     }
     let high = idHash.high ^ seed;`,
     why: "replicas that differ below the newest stamp look equal and stay different",
+    isRare: true,
   },
   {
     name: "the digest keeps what was forgotten",
@@ -113,6 +116,7 @@ const dataModel: readonly PlantedBug[] = [
     find: "this.#pendingDestroys.endSession(id, now);",
     replace: "{}",
     why: "who logs out on another node than he logged in on, and soon, stays logged in",
+    isRare: true,
   },
   {
     name: "a patch writes life",
@@ -165,6 +169,7 @@ const clocks: readonly PlantedBug[] = [
     find: "if (Math.abs(aheadMs) > limits.clockDriftMsMax)",
     replace: "if (false)",
     why: "what came from them moves once more when this node goes over to their time",
+    isRare: true,
   },
   {
     name: "deadlines stay when stamps move",
@@ -172,6 +177,7 @@ const clocks: readonly PlantedBug[] = [
     find: "deadlineMs + byMs",
     replace: "deadlineMs",
     why: "sessions end by as much too early or too late as a clock was wrong",
+    isRare: true,
   },
   {
     name: "restamped records keep their fingerprint",
@@ -181,6 +187,7 @@ const clocks: readonly PlantedBug[] = [
         this.trie.toggle(record.leaf, record.fingerprint);`,
     replace: "restamp(record, correction);",
     why: "the digest says that nothing has changed, or something that nobody can repair",
+    isRare: true,
   },
 ];
 
@@ -222,6 +229,7 @@ const lifetimes: readonly PlantedBug[] = [
     find: "!changed || isPast(forgetAt, wallMs)",
     replace: "!changed",
     why: "nodes trade a dead session back and forth for ever",
+    isRare: true,
   },
   {
     name: "nothing is ever forgotten",
@@ -241,6 +249,7 @@ const lifetimes: readonly PlantedBug[] = [
         (this.ends ??= []).push(end);
         if (this.ends.length > 4) this.apply(this.ends.shift(), 0);`,
     why: "one small node logs out the users of all",
+    isRare: true,
   },
 ];
 
@@ -248,7 +257,7 @@ const stream: readonly PlantedBug[] = [
   {
     name: "repairs do not linger",
     file: "core/stream/outgoing-stream.js",
-    find: "if (isAnswered && sinceMs < limits.repairLingerMs)",
+    find: "if (answeredMs !== undefined && nowMs - answeredMs < limits.repairLingerMs)",
     replace: "if (false)",
     why: "a loss that many share is answered by as many multicasts",
   },
@@ -286,6 +295,7 @@ const stream: readonly PlantedBug[] = [
     find: "peer.incoming.forget(frame.oldest)",
     replace: "true",
     why: "a sender is asked again and again for what it said it does not have",
+    isRare: true,
   },
   {
     name: "gaps are never given up",
@@ -293,6 +303,7 @@ const stream: readonly PlantedBug[] = [
     find: "if (tries === limits.nakTriesMax)",
     replace: "if (false)",
     why: "what a dead peer sent is waited for for ever",
+    isRare: true,
   },
   {
     name: "gaps are not bounded",
@@ -300,6 +311,7 @@ const stream: readonly PlantedBug[] = [
     find: "if (this.#missing.size >= limits.gapAheadMax)",
     replace: "if (false)",
     why: "a node that was cut off for long remembers each number it missed",
+    isRare: true,
   },
   {
     name: "what a slice leaves over is forgotten",
@@ -307,6 +319,7 @@ const stream: readonly PlantedBug[] = [
     find: "return this.#sequence > before;",
     replace: "this.#dirty.sweep(() => false);\n        return this.#sequence > before;",
     why: "the change is never sent, nor any later one of its record",
+    isRare: true,
   },
   {
     name: "the ring forgets after eight datagrams",
@@ -328,6 +341,7 @@ const stream: readonly PlantedBug[] = [
     find: "while (this.#bytes > limits.reassemblyBytesMax)",
     replace: "while (false)",
     why: "incomplete blocks fill the memory",
+    isRare: true,
   },
 ];
 
@@ -377,6 +391,7 @@ const clusterState: readonly PlantedBug[] = [
     find: "nonce !== peer.challenge || ",
     replace: "",
     why: "late datagrams of a dead node bring it back",
+    isRare: true,
   },
   {
     name: "only who has more records is asked",
@@ -384,6 +399,7 @@ const clusterState: readonly PlantedBug[] = [
     find: "return !this.#puller.isPulling(peer);",
     replace: "return !this.#puller.isPulling(peer) && peer.count > this.#store.recordCount;",
     why: "nodes with equally many records, but different ones, stay different",
+    isRare: true,
   },
   {
     name: "a transfer loses its last block",
@@ -402,6 +418,7 @@ const joining: readonly PlantedBug[] = [
     find: "own?.high === sum.high && own.low === sum.low",
     replace: "own !== undefined",
     why: "a session that both have, but not alike, stays different",
+    isRare: true,
   },
   {
     name: "a broken transfer counts as complete",
@@ -409,6 +426,7 @@ const joining: readonly PlantedBug[] = [
     find: "queue.ended(transfer.ranges, isDone);",
     replace: "queue.ended(transfer.ranges, true);",
     why: "a node answers for sessions that it does not have",
+    isRare: true,
   },
   {
     name: "ranges of a donor that fails are lost",
@@ -416,6 +434,7 @@ const joining: readonly PlantedBug[] = [
     find: "this.#waiting.push(...ranges);",
     replace: "this.#waiting.push();",
     why: "a node answers for sessions that it does not have",
+    isRare: true,
   },
   {
     name: "nodes that join take nothing from each other",
@@ -423,6 +442,7 @@ const joining: readonly PlantedBug[] = [
     find: "const parts = donors.length === 0 ? partsAmong(peers) : [];",
     replace: "const parts = [];",
     why: "when the last full node restarts, the session that one had taken over are denied",
+    isRare: true,
   },
   {
     name: "an absence is remembered for ever",
@@ -438,6 +458,7 @@ const joining: readonly PlantedBug[] = [
     find: "this.#untilMs.size > limits.absencesMax &&",
     replace: "false &&",
     why: "who reads unknown ids fills the memory of a joining node",
+    isRare: true,
   },
   {
     name: "requests for one session are not bounded",
@@ -445,6 +466,7 @@ const joining: readonly PlantedBug[] = [
     find: "fetch.tickets.length >= limits.fetchWaitersMax",
     replace: "false",
     why: "who reads one id fills the memory of a joining node",
+    isRare: true,
   },
   {
     name: "ranges that wait are not bounded",
@@ -452,6 +474,7 @@ const joining: readonly PlantedBug[] = [
     find: "if (waiting.size < limits.rangesWaitingMax)",
     replace: "if (true)",
     why: "two stores with little in common fill the memory with what to ask for",
+    isRare: true,
   },
   {
     name: "fetches are not limited",
@@ -459,6 +482,7 @@ const joining: readonly PlantedBug[] = [
     find: "this.#rateLimit.tryTake(nowMs)",
     replace: "true",
     why: "who reads unknown ids floods the network",
+    isRare: true,
   },
 ];
 
@@ -503,6 +527,7 @@ const promises: readonly PlantedBug[] = [
     find: "if (first <= this.#spoiledUpTo || last > this.#highest)",
     replace: "if (last > this.#highest)",
     why: "a client is told that its write is safe when it is not",
+    isRare: true,
   },
   {
     name: "a later write is taken for an earlier one",
@@ -524,6 +549,7 @@ const promises: readonly PlantedBug[] = [
     find: "if (group === undefined)",
     replace: "if (true)",
     why: "a receiver has a moved session under both ids, or under none",
+    isRare: true,
   },
 ];
 
@@ -541,6 +567,7 @@ const paths: readonly PlantedBug[] = [
     find: "reachability.askDueMs = nowMs + limits.copiesEveryMs;",
     replace: "reachability.askDueMs = Number.POSITIVE_INFINITY;",
     why: "a node without multicast falls back to reconciliation after ten seconds",
+    isRare: true,
   },
   {
     name: "a deaf link is not noticed",
@@ -548,6 +575,7 @@ const paths: readonly PlantedBug[] = [
     find: "return lives ? reachability.silentSinceMs + limits.deafAfterMs",
     replace: "return lives ? Number.POSITIVE_INFINITY",
     why: "a node without multicast gets every write seconds late",
+    isRare: true,
   },
   {
     name: "copies are not sent",
@@ -562,6 +590,7 @@ const paths: readonly PlantedBug[] = [
     find: "if (!isUnsure(peer)) {",
     replace: "if (true) {",
     why: "a node without multicast does not learn of peers that start after it",
+    isRare: true,
   },
   {
     name: "a boot is where it was",
@@ -569,6 +598,7 @@ const paths: readonly PlantedBug[] = [
     find: "peer.address = peer.source;",
     replace: "",
     why: "what is for a node whose address has changed goes where it was",
+    isRare: true,
   },
   {
     name: "who has moved is heard once it is down",
@@ -584,6 +614,7 @@ const paths: readonly PlantedBug[] = [
     find: "new Set([peer.address, peer.source])",
     replace: "[peer.address]",
     why: "a node that hears no multicast never meets one that has moved again",
+    isRare: true,
   },
   {
     name: "configured peers are greeted once",
@@ -591,6 +622,7 @@ const paths: readonly PlantedBug[] = [
     find: "seed.dueMs = nowMs + seed.pauseMs;",
     replace: "seed.dueMs = Number.POSITIVE_INFINITY;",
     why: "nodes that no multicast connects do not find each other again",
+    isRare: true,
   },
 ];
 
@@ -601,6 +633,7 @@ const pace: readonly PlantedBug[] = [
     find: "this.#tokens = Math.min(this.#burst, this.#tokens + sinceMs * this.#perMs);",
     replace: "",
     why: "after a burst nothing is sent any more",
+    isRare: true,
   },
   {
     name: "repairs are not charged",
@@ -636,6 +669,7 @@ const stubs: readonly PlantedBug[] = [
     find: "this.#trie.toggle(leafOf(stub.idHash), difference);",
     replace: "",
     why: "a node without room and its peers reconcile without end",
+    isRare: true,
   },
   {
     name: "an eviction leaves no stub",
@@ -646,6 +680,7 @@ const stubs: readonly PlantedBug[] = [
         this.#unlink(record);
         return;`,
     why: "a node without room says that there is no session while a peer has it",
+    isRare: true,
   },
   {
     name: "one peer that has not settles a stub",
@@ -653,6 +688,7 @@ const stubs: readonly PlantedBug[] = [
     find: "up.every((peer) => without.has(peer))",
     replace: "up.some((peer) => without.has(peer))",
     why: "a session is denied that another peer has",
+    isRare: true,
   },
   {
     name: "a stub adopts nothing",
@@ -660,6 +696,7 @@ const stubs: readonly PlantedBug[] = [
     find: "return this.stubs.put({ ...stub, version });",
     replace: "return false;",
     why: "once a record changes elsewhere, the digests differ for ever",
+    isRare: true,
   },
   {
     name: "a stub outlives its session",
@@ -667,6 +704,7 @@ const stubs: readonly PlantedBug[] = [
     find: "if (endSlot <= slot)",
     replace: "if (false)",
     why: "the digest keeps sessions that all others have forgotten",
+    isRare: true,
   },
   {
     name: "a write to a stub counts as applied",
@@ -674,6 +712,7 @@ const stubs: readonly PlantedBug[] = [
     find: 'if (outcome !== "changed" && outcome !== "known")',
     replace: 'if (outcome === "skewed" || outcome === "late")',
     why: "a client is told that a peer has its write which has not",
+    isRare: true,
   },
   {
     name: "an equal digest confirms whatever the peer holds",
@@ -681,6 +720,7 @@ const stubs: readonly PlantedBug[] = [
     find: "return equal && !this.#store.hasEvicted && peer.stubs === 0;",
     replace: "return equal;",
     why: "a client is told that a peer has its write which only knows of it",
+    isRare: true,
   },
   {
     name: "part of a record ends its stub",
@@ -688,6 +728,7 @@ const stubs: readonly PlantedBug[] = [
     find: "delta.life?.alive === false || !this.#store.hasStub(delta.id)",
     replace: "true",
     why: "a client is shown the part of a session that was written last, as if it were all",
+    isRare: true,
   },
   {
     name: "a part without life is taken for all there is",
@@ -702,6 +743,7 @@ const stubs: readonly PlantedBug[] = [
     find: "if (stubs.length > 0)",
     replace: "if (false)",
     why: "a node that joined through one without room believes to know all sessions",
+    isRare: true,
   },
   {
     name: "a node with room never gets the records of its stubs",
@@ -735,6 +777,7 @@ const security: readonly PlantedBug[] = [
     find: "catch {\n        return false;",
     replace: "catch {\n        return true;",
     why: "anybody can write sessions",
+    isRare: true,
   },
   {
     name: "the window is off by one",
@@ -749,6 +792,7 @@ const security: readonly PlantedBug[] = [
     find: 'return "copy";',
     replace: 'return "fresh";',
     why: "what came by unicast can be sent again by multicast",
+    isRare: true,
   },
   {
     name: "the challenge is skipped",
@@ -770,6 +814,7 @@ const security: readonly PlantedBug[] = [
     find: "peer.incoming.note(frame.sequence);",
     replace: "peer.incoming.accept(frame.sequence, this.#now.monotonicMs);",
     why: "a new node's first writes count as applied and are not",
+    isRare: true,
   },
 ];
 
