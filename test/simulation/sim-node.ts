@@ -400,7 +400,7 @@ export class SimNode implements Outbox {
   }
 
   unicast(address: Address, frames: readonly Frame[]): void {
-    this.#send(address, this.#pack(frames, "unicast", 1));
+    this.#send(address, this.#pack(frames, "unicast", 1, address));
   }
 
   /** What the network keeps from a node it keeps from it whatever that does. */
@@ -516,7 +516,7 @@ export class SimNode implements Outbox {
     ranges?.received(frames);
   }
 
-  #pack(frames: readonly Frame[], via: Via, fanOut: number): Packet {
+  #pack(frames: readonly Frame[], via: Via, fanOut: number, to = ""): Packet {
     const life = this.#life;
     if (life === undefined) throw new Error("a node that does not run sends nothing");
     const { nowMs, trace } = this.#world;
@@ -530,7 +530,8 @@ export class SimNode implements Outbox {
       "datagrams-keep-their-size",
       () => `${this.label} sends ${bytes.length} octets`,
     );
-    life.streams?.sent(frames, nowMs);
+    const sendsCopies = this.#isUnicast || life.replica.counters.paths.copiesGranted > 0;
+    life.streams?.sent(frames, nowMs, sendsCopies ? to : "");
     life.pace.sent(frames, bytes.length, fanOut, monotonicMs);
     life.fetches?.sent(frames, nowMs);
     life.ranges?.sent(frames);

@@ -36,7 +36,7 @@ const heartbeatAfterMsMax = 2 * (limits.heartbeatLadderMs[0] ?? 0);
 export class StreamWatch {
   readonly #label: string;
   readonly #heard = new Map<string, Heard>();
-  readonly #repairs = new Map<number, Repairs>();
+  readonly #repairs = new Map<string, Repairs>();
   #sent = 0;
   /** When the latest number was sent that no heartbeat has told yet. */
   #untoldMs = Number.POSITIVE_INFINITY;
@@ -75,10 +75,11 @@ export class StreamWatch {
     }
   }
 
-  sent(frames: readonly Frame[], nowMs: number): void {
+  /** `to`: the receiver, if this node sends copies, and so repairs for each alone. */
+  sent(frames: readonly Frame[], nowMs: number, to = ""): void {
     for (const frame of frames) {
       if (frame.tag === Tag.delta || frame.tag === Tag.fragment) {
-        this.#onNumbered(frame.sequence, nowMs);
+        this.#onNumbered(frame.sequence, nowMs, to);
       } else if (frame.tag === Tag.heartbeat) {
         const fact = () => `${this.#label} says ${frame.sequence} after sending ${this.#sent}`;
         hold(frame.sequence === this.#sent, "heartbeat-tells-the-last-number", fact);
@@ -96,7 +97,7 @@ export class StreamWatch {
     hold(waitedMs <= heartbeatAfterMsMax, "a-heartbeat-follows-data", fact);
   }
 
-  #onNumbered(sequence: number, nowMs: number): void {
+  #onNumbered(sequence: number, nowMs: number, to: string): void {
     if (sequence > this.#sent) {
       const fact = () => `${this.#label} sends ${sequence} after ${this.#sent}`;
       hold(sequence === this.#sent + 1, "numbers-are-consecutive", fact);
@@ -105,14 +106,15 @@ export class StreamWatch {
       return;
     }
     this.repairs += 1;
-    const repairs = this.#repairs.get(sequence);
+    const key = `${sequence} ${to}`;
+    const repairs = this.#repairs.get(key);
     if (repairs === undefined || nowMs - repairs.atMs >= limits.repairLingerMs) {
-      this.#repairs.set(sequence, { atMs: nowMs, count: 1 });
+      this.#repairs.set(key, { atMs: nowMs, count: 1 });
       return;
     }
     repairs.count += 1;
     const fact = () => `${this.#label} repeats ${sequence} ${repairs.count} times at once`;
-    hold(repairs.count <= repairsPerLingerMax, "repairs-linger", fact);
+    hold(repairs.count <= (to === "" ? repairsPerLingerMax : 1), "repairs-linger", fact);
   }
 
   #onAsk(boot: string, range: SequenceRange): void {

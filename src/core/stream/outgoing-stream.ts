@@ -72,6 +72,8 @@ export class OutgoingStream {
   readonly #tag: number;
   readonly #keeper: RecordKeeper;
   readonly #packer: DeltaPacker;
+  /** The unicast repairs that still linger, by number and address, the oldest first. */
+  readonly #repairedMs = new Map<string, number>();
   readonly #pacer: Pacer;
   readonly #outbox: GroupOutbox;
   readonly #counters: Counters;
@@ -300,6 +302,10 @@ export class OutgoingStream {
       this.#miss(address, Math.min(asked, this.#sequence + 1));
       return;
     }
+    for (const [key, atMs] of this.#repairedMs) {
+      if (nowMs - atMs < limits.repairLingerMs) break;
+      this.#repairedMs.delete(key);
+    }
     let missedUpTo = 0;
     for (const range of nak.ranges) {
       const end = Math.min(range.first + range.count, this.#sequence + 1);
@@ -323,9 +329,10 @@ export class OutgoingStream {
     if (sent === undefined) return false;
     const sinceMs = nowMs - sent.repairedAtMs;
     const isShared = sent.requester !== address && sinceMs < limits.repairSharedMs;
+    const key = `${sequence} ${address}`;
     // The asterisk is nobody's address: one multicast has served all who asked.
-    const isAnswered = !isShared || sent.requester === "*";
-    if (isAnswered && sinceMs < limits.repairLingerMs) {
+    const answeredMs = sent.requester === "*" ? sent.repairedAtMs : this.#repairedMs.get(key);
+    if (answeredMs !== undefined && nowMs - answeredMs < limits.repairLingerMs) {
       this.#counters.naks.lingered += 1;
       return true;
     }
@@ -349,6 +356,7 @@ export class OutgoingStream {
       this.#pacer.repaired(feedback.isOutlier, bytes * this.#outbox.fanOut, nowMs);
       this.#outbox.multicast([sent.frame]);
     } else {
+      this.#repairedMs.set(key, nowMs);
       this.#counters.naks.repairsUnicast += 1;
       this.#pacer.repaired(feedback.isOutlier, bytes, nowMs);
       this.#outbox.unicast(address, [sent.frame]);

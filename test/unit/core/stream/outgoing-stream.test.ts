@@ -202,7 +202,7 @@ test("where the group takes many copies, only those who ask get a repair", () =>
   sender.send(1);
   sender.outbox.fanOut = 15;
   const askers = ["peer:1", "peer:2", "peer:3"];
-  for (const asker of askers) sender.repair(asker, 100, one);
+  for (const asker of [...askers, ...askers]) sender.repair(asker, 100, one);
   assert.deepEqual(
     sender.outbox.takeSent().map(({ to }) => to),
     askers,
