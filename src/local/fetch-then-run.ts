@@ -3,8 +3,9 @@ import type { SessionService } from "./service.ts";
 import type { Connection } from "./socket/connection.ts";
 
 /**
- * Fetches those of the sessions that this node cannot answer for, and then runs a command on them.
- * `write` is a write that they have to include. `run` gets false if peers could not tell.
+ * Fetches those of the sessions that this node cannot answer for, of which there is at least one,
+ * and then runs a command on them. `write` is a write that they have to include. `run` gets false
+ * if peers could not tell.
  */
 export function fetchThenRun(
   service: SessionService,
@@ -13,11 +14,11 @@ export function fetchThenRun(
   write: Stamp | undefined,
   run: (isKnown: boolean) => void,
 ): void {
-  const unknown = ids.filter((id) => !service.knows(id, write));
+  const isUnknown = (id: string) => !service.knows(id, write);
+  const unknown = ids.length === 1 ? ids : ids.filter(isUnknown);
   let open = unknown.length;
   let areKnown = true;
-  if (open === 0) run(true);
-  else connection.defer();
+  connection.defer();
   for (const id of unknown) {
     service.fetch(id, write, (isKnown) => {
       areKnown &&= isKnown;
@@ -25,8 +26,8 @@ export function fetchThenRun(
       if (open > 0) return;
       connection.reply((wasHeld) => {
         // While the reply was held, this node may have evicted the sessions again.
-        if (wasHeld) fetchThenRun(service, connection, ids, write, run);
-        else run(areKnown);
+        if (wasHeld && ids.some(isUnknown)) fetchThenRun(service, connection, ids, write, run);
+        else run(wasHeld || areKnown);
       });
     });
   }

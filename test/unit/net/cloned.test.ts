@@ -36,6 +36,7 @@ async function startDriver(t: TestContext, boot: BootId, greets: Address[]): Pro
     keyring: new Keyring(material),
     replica: {
       seeds: greets,
+      discoveryMs: 0,
       name: `driver-${boot}`,
       bytesMax: 1 << 24,
       countMax: 1_000,
