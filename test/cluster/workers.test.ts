@@ -130,6 +130,10 @@ test("a sidecar stays awake for who asks without a pause, for as long as it is t
     return Number((await local()).busyPollMicros) > busyPollMicros;
   }, "it stays awake");
   const { busyPollsInVain = 0 } = await local();
-  for (let count = 0; count < 100; count++) await client.get("s-1");
-  await eventually(async () => Number((await local()).busyPollsInVain) > busyPollsInVain, "sleeps");
+  // On a busy machine a late request may end a series, and then no window passes in vain.
+  await eventually(async () => {
+    if (Number((await local()).busyPollsInVain) > busyPollsInVain) return true;
+    for (let count = 0; count < 100; count++) await client.get("s-1");
+    return false;
+  }, "it sleeps when nobody asks");
 });

@@ -103,7 +103,8 @@ test("with a tenth of all datagrams lost, 99 of 100 lone writes arrive within 30
   cluster.advance(1_000);
   const [writer, reader] = cluster.nodes;
   assert(writer && reader);
-  const writes = 1_000;
+  // About 0.5 % are late. In a smaller sample, chance alone can double that share.
+  const writes = 10_000;
   let late = 0;
   for (let write = 0; write < writes; write++) {
     writer.replica.sessions.create(`s${write}`, [{ name: "a", value: "v" }], lifetime, cluster.now);
