@@ -74,6 +74,8 @@ export function chooseInterface(
 /**
  * Chooses the interface for a running node. It stays where it is as long as possible, and on the
  * same interface if only the address has gone, even if new interfaces would make `auto` ambiguous.
+ * But it leaves a link-local address for a better one, unless the setting names it: that address is
+ * all that an interface has between two others, it never goes, and no router passes it on.
  */
 export function followInterface(
   used: ChosenInterface,
@@ -83,7 +85,9 @@ export function followInterface(
 ): ChosenInterface {
   const onSame = candidatesOf(interfaces, family).filter(({ name }) => name === used.name);
   const same = onSame.find(({ address }) => address === used.address);
-  const next = same ?? (setting === "auto" ? onSame[0] : undefined);
+  const isStopgap =
+    same !== undefined && ["auto", used.name].includes(setting) && isSecondChoice(same, onSame);
+  const next = isStopgap ? onSame[0] : (same ?? (setting === "auto" ? onSame[0] : undefined));
   return next === undefined ? chooseInterface(setting, interfaces, family) : chosen(next);
 }
 

@@ -135,9 +135,8 @@ export class Uplink implements Transport {
       const next = this.#options.follow(this.#interface, interfaces);
       this.#origins = new Origins(next, interfaces, this.#options.ttl);
       const index = indexOf(next);
-      const isSame = next.address === this.#interface.address && index === this.#index;
-      if (this.#transport !== undefined && isSame && !(isAlone && (await this.#isDisplaced())))
-        return;
+      const isOpen = this.#transport !== undefined && index === this.#index;
+      if (isOpen && (await this.#stays(next, isAlone))) return;
       await this.#open(next, index);
       this.#options.onMoved(this.#address);
     } catch (error) {
@@ -147,6 +146,15 @@ export class Uplink implements Transport {
       await this.#transport?.close();
       this.#transport = undefined;
     }
+  }
+
+  /** Whether the open sockets are to be kept. */
+  async #stays(next: ChosenInterface, isAlone: boolean): Promise<boolean> {
+    if (next.address === this.#interface.address) return !(isAlone && (await this.#isDisplaced()));
+    // An IPv6 address is listed but cannot be bound while the host checks that it is no duplicate,
+    // and for good if it is one. An address that works is not given up for it.
+    const anyPort = { ...this.#options, port: 0 };
+    return !(await canHavePort(anyPort, next)) && (await canHavePort(anyPort, this.#interface));
   }
 
   /** Whether the port that peers and firewalls expect was taken at the start, and is free now. */

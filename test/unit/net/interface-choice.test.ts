@@ -3,7 +3,11 @@ import type { NetworkInterfaceInfo } from "node:os";
 import { test } from "node:test";
 import { OperatorError } from "../../../src/base/operator-error.ts";
 import { familyOf } from "../../../src/daemon/uplink.ts";
-import { chooseInterface, type Family } from "../../../src/net/interface-choice.ts";
+import {
+  chooseInterface,
+  type Family,
+  followInterface,
+} from "../../../src/net/interface-choice.ts";
 
 function v4(address: string, internal = false): NetworkInterfaceInfo {
   const mac = "00:00:00:00:00:00";
@@ -120,4 +124,16 @@ test("unicast takes IPv6 only where IPv4 leads nowhere", () => {
   assert.equal(familyOf(gossip, { lo, eth0: [v6("fe80::1")] }), "IPv4");
   assert.equal(familyOf({ ...gossip, interface: "loopback" }, pod), "IPv4");
   assert.equal(familyOf({ ...gossip, peers: ["10.0.0.2:1"] }, pod), "IPv4");
+});
+
+test("a running node leaves a link-local address for a better one, unless it is named", () => {
+  const used = { name: "eth0", address: "fe80::1%eth0", loopback: false };
+  const follow = (setting: string, other: string) =>
+    followInterface(used, setting, { eth0: [v6(other), ...eth0], eth1: [v6("fd01::1")] }, "IPv6");
+  for (const setting of ["auto", "eth0"]) {
+    assert.equal(follow(setting, "fd00::5").address, "fd00::5");
+    assert.deepEqual(follow(setting, "fe80::2"), used);
+  }
+  for (const setting of ["fe80::1", "fe80::1%eth0"])
+    assert.deepEqual(follow(setting, "fd00::5"), used);
 });

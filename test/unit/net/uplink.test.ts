@@ -75,6 +75,14 @@ test("the sockets follow the address, and stay where nothing changes", async (t)
   assert.equal(uplink.address, `127.0.0.2:${host.port}`);
 });
 
+test("an address that works is not given up for one that cannot be bound", async (t) => {
+  const host = new Host(portOf(8));
+  const uplink = await host.open(t);
+  host.interfaces = on("203.0.113.1");
+  await host.look(uplink);
+  assert.deepEqual([uplink.trouble, host.moved], [undefined, []]);
+});
+
 test("without an interface nothing is sent, and the reason is known meanwhile", async (t) => {
   const host = new Host(portOf(2));
   const uplink = await host.open(t);
