@@ -49,12 +49,12 @@ async function site(
 
 async function startAll({ nodes }: Site): Promise<void> {
   await Promise.all(nodes.map((node) => node.start()));
-  const [first] = nodes;
-  assert(first);
-  await eventually(
-    async () => standings(await first.stats(), "up") === nodes.length - 1,
-    "all know each other",
-  );
+  for (const node of nodes) {
+    await eventually(
+      async () => standings(await node.stats(), "up") === nodes.length - 1,
+      `${node.node} knows all others`,
+    );
+  }
 }
 
 /** How many peers are in this state, as a node sees them. */
@@ -350,6 +350,8 @@ for (const { family, environment, at, bits } of families) {
     // An address that changes behind a firewall is no other case.
     for (const host of place.lab.hosts) place.lab.admitOnly(place.cluster.port, host);
     await startAll(place);
+    await createSessions(place.nodes[0] as SidecarProcess);
+    await place.cluster.converged(sessions);
     const writers = await load(place.nodes);
     const moved = new Map<SidecarProcess, string>();
     for (const together of [[0], [1, 2]]) {
@@ -367,6 +369,21 @@ for (const { family, environment, at, bits } of families) {
       assert.doesNotMatch(log, /peer_restarted|network_lost/);
     }
   });
+
+  test(`a node takes up an address that comes late, over ${family}`, { skip }, async (t) => {
+    const place = await site(t, 2, environment);
+    await startAll(place);
+    const [node] = place.nodes;
+    const [host] = place.lab.hosts;
+    assert(node && host);
+    place.lab.unnumber(host);
+    const sign = family === "IPv4" ? " network_lost " : " network_changed address=[fe80:";
+    await eventually(() => node.log.includes(sign), "the node sees that its address is gone");
+    await (await node.client()).create("meanwhile", { a: 1 });
+    place.lab.renumber(host, `${at(51)}/${bits}`);
+    await untilMet(place, new Map([[node, at(51)]]));
+    await place.cluster.converged(1);
+  });
 }
 
 test("an interface that is made anew under its name is used again", { skip }, async (t) => {
@@ -375,7 +392,7 @@ test("an interface that is made anew under its name is used again", { skip }, as
   const [node, other] = place.nodes;
   const [host] = place.lab.hosts;
   assert(node && other && host);
-  // Too fast to be missed: only its number tells.
+  // Mostly too fast to be missed: then only its number tells.
   place.lab.unplug(host);
   place.lab.plug(host);
   await eventually(() => node.log.includes("network_changed"), "the node sees it");

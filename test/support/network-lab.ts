@@ -41,6 +41,8 @@ export interface LabHost {
 
 let labs = 0;
 const acceptAddresses = "echo 0 > /proc/sys/net/ipv6/conf/default/accept_dad";
+/** Otherwise the first IPv4 address of a network takes the later ones with it when it goes. */
+const keepAddresses = "echo 1 > /proc/sys/net/ipv4/conf/all/promote_secondaries";
 
 /**
  * Hosts on a bridge, each in a network namespace, the bridge in one as well: nothing of it is seen
@@ -134,10 +136,22 @@ export class NetworkLab {
     nft(host, "add rule inet lab leaving udp sport set 0");
   }
 
-  /** As DHCP may do: the host's addresses end, and it has this one instead, "10.0.0.9/24". */
+  /**
+   * As DHCP may do: the host's addresses end, and it has this one instead, "10.0.0.9/24". The new
+   * one is usable before the others go, so a node sees one change, whenever it looks.
+   */
   renumber({ namespace }: LabHost, address: string): void {
+    const shown = ip("-n", namespace, "-o", "addr", "show", "dev", "eth0", "scope", "global");
+    const flags = address.includes(":") ? ["nodad"] : [];
+    ip("-n", namespace, "addr", "replace", address, "dev", "eth0", ...flags);
+    for (const [old] of shown.matchAll(/(?<= inet6? )\S+/g)) {
+      if (old !== address) ip("-n", namespace, "addr", "del", old, "dev", "eth0");
+    }
+  }
+
+  /** The host's addresses end, all but the link-local one of IPv6. */
+  unnumber({ namespace }: LabHost): void {
     ip("-n", namespace, "addr", "flush", "dev", "eth0", "scope", "global");
-    ip("-n", namespace, "addr", "add", address, "dev", "eth0");
   }
 
   /** As container engines do: the interface is gone, not just down. */
@@ -184,7 +198,12 @@ export class NetworkLab {
     const { namespace, prefix } = host;
     ip("netns", "add", namespace);
     // Nobody else could have an address already: all are usable at once.
-    const [program = "", ...argv] = [...prefix, "sh", "-c", acceptAddresses];
+    const [program = "", ...argv] = [
+      ...prefix,
+      "sh",
+      "-c",
+      `${acceptAddresses} && ${keepAddresses}`,
+    ];
     execFileSync(program, argv, { stdio: "pipe" });
     ip("-n", namespace, "link", "set", "lo", "up");
     this.plug(host);
@@ -218,8 +237,8 @@ function from(address: string): string {
   return `ip saddr ${address} drop`;
 }
 
-function ip(...argv: string[]): void {
-  execFileSync("ip", argv, { stdio: "pipe" });
+function ip(...argv: string[]): string {
+  return execFileSync("ip", argv, { stdio: "pipe", encoding: "utf8" });
 }
 
 function nft(host: LabHost, command: string): void {
