@@ -34,6 +34,8 @@ export interface Configuration {
     readonly statsSocketMode: string;
     /** The path of the socket that speaks the Redis protocol, or empty for none. */
     readonly redisSocket: string;
+    /** Whether its writes wait for all peers and take leases, or concern this node only. */
+    readonly redisConsistency: "all" | "local";
     /** How long the sidecar busy-polls for the next request of a client that does not pause. */
     readonly busyPollMicros: number;
     /** How long after SIGTERM the node waits at most for its apps to leave, or for a successor. */
@@ -121,6 +123,7 @@ export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationVa
   "local.statsSocket": path({ emptyMeans: "none", bytesMax: socketPathBytesMax }),
   "local.statsSocketMode": mode({ default: "0660", ownerOnly: "0600", pattern: socketModes }),
   "local.redisSocket": path({ emptyMeans: "none", bytesMax: socketPathBytesMax }),
+  "local.redisConsistency": choice({ default: "all", choices: ["all", "local"] }),
   "local.busyPollMicros": integer({ default: 50, min: 0, max: 10_000 }),
   "local.lingerMs": duration({
     default: limits.lingerMsDefault,

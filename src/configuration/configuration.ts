@@ -65,6 +65,7 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
       statsSocket: value("local.statsSocket"),
       statsSocketMode: value("local.statsSocketMode"),
       redisSocket: value("local.redisSocket"),
+      redisConsistency: value("local.redisConsistency"),
       busyPollMicros: value("local.busyPollMicros"),
       lingerMs: value("local.lingerMs"),
     },

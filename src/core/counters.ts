@@ -74,6 +74,33 @@ export class Counters {
     tooFew: 0,
     given: 0,
   };
+  readonly consistency = {
+    /** Writes that waited for all peers, and those that were answered without some ready peer. */
+    writes: 0,
+    unconfirmed: 0,
+    /** Last datagrams that were sent again because their confirmation was overdue. */
+    probes: 0,
+    peersLeftOut: 0,
+    /** How often this node stood still for so long that it may have been left out. */
+    pauses: 0,
+    /** Sessions that were asked of peers because this node may have missed a write. */
+    remoteReads: 0,
+    remoteReadsFailed: 0,
+  };
+  readonly leases = {
+    acquired: 0,
+    /** Commands that got no lease: too many waited, or none came in time. */
+    refused: 0,
+    timedOut: 0,
+    /** Commands whose lease ran out, or that fewer nodes than the minimum have confirmed. */
+    uncertain: 0,
+    /** The rest counts what this node did as the coordinator. */
+    terms: 0,
+    granted: 0,
+    expired: 0,
+    /** Requests that had to come again. */
+    tableFull: 0,
+  };
   readonly membership = {
     heartbeatsSent: 0,
     heartbeatsReceived: 0,

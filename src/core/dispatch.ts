@@ -1,9 +1,12 @@
 import { unreachable } from "../base/assert.ts";
 import type { Now } from "../base/now.ts";
-import { announcement } from "../protocol/features.ts";
+import { announcement, Feature } from "../protocol/features.ts";
 import {
   type Absent,
+  type BootId,
   type Confirm,
+  type Confirmed,
+  type ConsistencyFrame,
   type Credit,
   type DeltaFrame,
   type Evicted,
@@ -16,6 +19,7 @@ import {
   paddingTransfer,
   Tag,
 } from "../protocol/frames.ts";
+import type { Consistency } from "./consistency/consistency.ts";
 import type { Counters } from "./counters.ts";
 import type { Fetcher } from "./fetch/fetcher.ts";
 import type { Intake } from "./intake.ts";
@@ -33,6 +37,8 @@ import type { OutgoingStream } from "./stream/outgoing-stream.ts";
 
 /** The parts of a replica that handle frames. */
 export interface FrameTakers {
+  readonly boot: BootId;
+  readonly consistency: Consistency;
   readonly peers: PeerTable;
   readonly membership: Membership;
   readonly group: Group;
@@ -46,6 +52,8 @@ export interface FrameTakers {
   readonly confirmations: Confirmations;
   /** This node's present phase. */
   phase(): Phase;
+  /** Whether its join has begun to pull, or is over. */
+  hasBegunJoin(): boolean;
   /** Whether it answers comparisons. */
   compares(): boolean;
   /** Whether it is joining, and has signs of members that it has not met. */
@@ -122,7 +130,13 @@ export class Dispatch {
         this.#onConfirm(peer, frame);
         return;
       case Tag.confirmed:
-        this.#count(to.confirmations.onConfirmed(peer, frame));
+      case Tag.receipt:
+      case Tag.commit:
+      case Tag.claim:
+      case Tag.consent:
+      case Tag.acquire:
+      case Tag.grant:
+        this.#onConsistency(peer, frame);
         return;
       default:
         this.#onMembership(peer, frame);
@@ -213,6 +227,7 @@ export class Dispatch {
     // the peer.
     const isLate = hasSent && this.#to.phase() !== "joining";
     if (isUp) this.#to.antiEntropy.meet(peer);
+    if (hasSent && this.#to.hasBegunJoin()) peer.sync.lost();
     if (isLate) this.#to.antiEntropy.metLate(peer, monotonicMs);
     if (isUp && (isLate || peer.helloWaits)) this.#answerHello(peer);
   }
@@ -254,7 +269,27 @@ export class Dispatch {
     if (!this.#to.intake.takeBlock(peer, block, this.#now)) peer.incoming.spoil(frame.sequence);
   }
 
-  #onConfirm(peer: Peer, { first, last }: Confirm): void {
+  #onConsistency(peer: Peer, frame: ConsistencyFrame | Confirmed): void {
+    const { monotonicMs } = this.#now;
+    const { boot, confirmations, consistency } = this.#to;
+    // A late answer to a former boot of this node is about other numbers.
+    if ("boot" in frame && frame.boot !== boot) this.#count(false);
+    else if (frame.tag === Tag.receipt) {
+      confirmations.onReceipt(peer, frame);
+      consistency.barrier.onReceipt(peer, frame, monotonicMs);
+    } else if (frame.tag === Tag.confirmed) {
+      const isNews = consistency.barrier.onConfirmed(peer, frame, monotonicMs);
+      this.#count(confirmations.onConfirmed(peer, frame) || isNews);
+    } else if (frame.tag === Tag.commit) consistency.freshness.onCommit(peer, frame, monotonicMs);
+    else consistency.leases.receive(peer.boot, frame);
+  }
+
+  #onConfirm(peer: Peer, confirm: Confirm): void {
+    if (peer.supports(Feature.consistency)) {
+      this.#to.consistency.freshness.onConfirm(peer, confirm, this.#now.monotonicMs);
+      return;
+    }
+    const { first, last } = confirm;
     if (!peer.hasApplied(first, last)) return;
     this.#counters.confirmations.given += 1;
     this.#outbox.unicast(peer.address, [{ tag: Tag.confirmed, boot: peer.boot, first, last }]);

@@ -69,6 +69,7 @@ export class Intake {
     this.#counters.stream.deltasReceived += deltas.length;
     if (peer.clock.isApart) {
       this.#counters.stream.skewedDeltas += deltas.length;
+      peer.sync.lost();
       return false;
     }
     this.#store.prefetch(deltas);
@@ -214,6 +215,7 @@ export class Intake {
     const time = latestTime(delta);
     if (this.#clock.observe(time, now.wallMs)) return false;
     this.#counters.stream.skewedDeltas += 1;
+    peer.sync.lost();
     this.noteClock(peer, time, now);
     return true;
   }

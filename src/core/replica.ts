@@ -8,6 +8,7 @@ import { showsWrite } from "../session/record.ts";
 import { type Stamp, tagOf } from "../session/stamp.ts";
 import type { AckRequest } from "./commands/commands.ts";
 import { Sessions } from "./commands/sessions.ts";
+import { Consistency } from "./consistency/consistency.ts";
 import { Counters } from "./counters.ts";
 import { Dispatch } from "./dispatch.ts";
 import { Fetcher } from "./fetch/fetcher.ts";
@@ -81,6 +82,7 @@ export class Replica {
   readonly fetcher: Fetcher;
   readonly restoration: Restoration;
   readonly #confirmations: Confirmations;
+  readonly consistency: Consistency;
   readonly #departure: Departure;
   readonly #group: Group;
   readonly #sweep: Sweep;
@@ -147,14 +149,32 @@ export class Replica {
     this.#confirmations = new Confirmations(options.boot, this.peers, outbox, counters);
     this.#sweep = new Sweep(this.store, this.restoration, this.peers, this.#gaps);
     this.#agreement = new TimeAgreement(this, this.#clock, this.#heartbeats, outbox);
+    this.consistency = this.#makeConsistency();
     // Last, since it passes frames to all other parts.
     this.#dispatch = this.#makeDispatch();
+  }
+
+  #makeConsistency(): Consistency {
+    const parts = {
+      boot: this.#options.boot,
+      nodesMin: this.#options.nodesMin ?? 1,
+      peers: this.peers,
+      store: this.store,
+      puller: this.#puller,
+      stream: this.#outgoing,
+      clock: this.#clock,
+      phase: () => this.phase,
+      heartbeat: () => this.#heartbeat(false),
+    };
+    return new Consistency(parts, this.#group, this.counters);
   }
 
   #makeDispatch(): Dispatch {
     return new Dispatch(
       {
         peers: this.peers,
+        boot: this.#options.boot,
+        consistency: this.consistency,
         membership: this.#membership,
         group: this.#group,
         outgoing: this.#outgoing,
@@ -167,6 +187,7 @@ export class Replica {
         confirmations: this.#confirmations,
         phase: () => this.phase,
         isSearching: () => this.join.isSearching,
+        hasBegunJoin: () => this.join.hasBegun,
         compares: () => this.#compares,
         heartbeat: () => this.#heartbeat(false),
       },
@@ -224,6 +245,12 @@ export class Replica {
     return discovery.seeds.takeDue(intervalMs, monotonicMs);
   }
 
+  /** The process stood still for `pauseMsMin` or longer. Call it before any other input. */
+  resumed(pausedMs: number, now: Now): void {
+    this.counters.consistency.pauses += 1;
+    this.consistency.resumed(pausedMs, now.monotonicMs);
+  }
+
   /** Takes in one datagram. `source`: the address of its sender's unicast socket. */
   receive(datagram: Datagram, source: Address, now: Now, via: Via = "unicast"): void {
     if (datagram.boot === this.#options.boot) return;
@@ -272,13 +299,15 @@ export class Replica {
     this.#sweep.tick(now);
     this.#group.tick(this.peers, monotonicMs);
     this.#rateControl.tick(this.peers.up(), monotonicMs);
-    if (this.#outgoing.flush(monotonicMs)) this.#heartbeats.dataSent(monotonicMs);
+    const { confirmFrom } = this.consistency.barrier;
+    if (this.#outgoing.flush(monotonicMs, confirmFrom)) this.#heartbeats.dataSent(monotonicMs);
     this.#confirmations.sent(this.#outgoing.sequenceTaken, monotonicMs);
     this.#confirmations.tick(monotonicMs);
     this.#membership.tick(monotonicMs);
     this.#gaps.tick(monotonicMs);
     this.#puller.tick(monotonicMs);
     this.join.tick(this.peers, monotonicMs);
+    this.consistency.tick(monotonicMs);
     if (!this.evidence.hasMinimum) this.fetcher.failAll();
     this.fetcher.isDoubtful = this.join.isDoubtful;
     this.fetcher.tick(this.peers, this.join.phase === "joining", monotonicMs);
@@ -302,6 +331,7 @@ export class Replica {
       this.#departure.dueMs,
       this.fetcher.dueMs,
       this.#confirmations.dueMs,
+      this.consistency.dueMs,
       this.#compares ? this.#antiEntropy.dueMs(this.peers) : Number.POSITIVE_INFINITY,
     );
   }

@@ -90,6 +90,7 @@ async function open(
     sockets.redis = await startRedisServer({
       ...forApps,
       service: shared(),
+      isLocal: local.redisConsistency === "local",
       path: local.redisSocket,
       access: { ...accessOf(local, "socket"), key: "local.redisSocket" },
     });

@@ -1,7 +1,12 @@
 import type { Now } from "../base/now.ts";
-import type { SessionService } from "../local/service.ts";
+import type { KeyLease } from "../core/consistency/leases.ts";
+import type { Lease, SessionService } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
 import type { StoryTeller } from "./session-story.ts";
+
+/** What runs the replica: the driver, or a node of the simulator. */
+export type ServiceHost = Pick<Driver, "replica" | "now" | "wake" | "fetch" | "confirm">;
+type Clock = Pick<BatchClock, "beginBatch" | "now">;
 
 /**
  * The time for commands. Those that have arrived together share one reading of the clocks, which
@@ -31,22 +36,21 @@ export class BatchClock {
 
 /** The replica's commands at the present time; whatever writes wakes the driver. */
 export function sessionService(
-  driver: Driver,
-  teller: StoryTeller,
+  driver: ServiceHost,
+  teller: Pick<StoryTeller, "observe" | "tell">,
   about: Pick<SessionService, "hello" | "stats" | "reloadKeys" | "exportState" | "importState">,
+  clock: Clock = new BatchClock(driver),
 ): SessionService {
   const { replica } = driver;
-  const clock = new BatchClock(driver);
   const written = <T>(outcome: T): T => {
     driver.wake();
     return outcome;
   };
   return {
     ...about,
-    knows: (id, write) => replica.knows(id, write),
+    ...consistencyService(driver, clock),
     mayCreate: (id) => replica.state !== "joining" && !replica.store.needsFetch(id),
     knowsAll: () => replica.state !== "joining",
-    fetch: (id, write, done) => driver.fetch(id, write, done),
     confirm: (id, ack, done) => driver.confirm(id, ack, done),
     prefetch: (sought) => {
       clock.beginBatch();
@@ -68,5 +72,53 @@ export function sessionService(
     why: (id, done) => void teller.tell(id).then((story) => done({ ...story })),
     list: (query) => replica.sessions.list(query, clock.now()),
     count: () => replica.store.live.size,
+  };
+}
+
+function consistencyService(
+  driver: ServiceHost,
+  clock: Clock,
+): Pick<SessionService, "knows" | "fetch" | "saves" | "replicate" | "lease"> {
+  const { replica } = driver;
+  const { consistency } = replica;
+  const nowMs = () => clock.now().monotonicMs;
+  const timed = (lease: KeyLease): Lease => ({
+    isValid: () => {
+      // The write is stamped with this time, so a pause before it cannot make it beat later ones.
+      clock.beginBatch();
+      return lease.isValid(nowMs());
+    },
+    release: (done) => {
+      lease.release(nowMs(), done);
+      driver.wake();
+    },
+  });
+  return {
+    knows: (id, write) => {
+      // Reading the clock finds a pause.
+      clock.now();
+      return consistency.isFresh && replica.knows(id, write);
+    },
+    fetch: (id, write, done) => {
+      if (consistency.isFresh) return driver.fetch(id, write, done);
+      consistency.reads.read(id, (isFresh) => {
+        if (isFresh && !replica.knows(id, write)) driver.fetch(id, write, done);
+        else done(isFresh);
+      });
+      driver.wake();
+    },
+    saves: () => replica.sessions.saves,
+    replicate: (timeoutMs, done) => {
+      consistency.barrier.wait(timeoutMs, nowMs(), done);
+      driver.wake();
+    },
+    lease: (ids, done) => {
+      if (!replica.evidence.hasMinimum) {
+        replica.counters.membership.belowMinimum += 1;
+        return done(undefined);
+      }
+      consistency.leases.acquire(ids, nowMs(), (lease) => done(lease && timed(lease)));
+      driver.wake();
+    },
   };
 }

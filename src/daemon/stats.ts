@@ -1,4 +1,5 @@
 import type { Now } from "../base/now.ts";
+import { isAwaited } from "../core/consistency/write-barrier.ts";
 import type { Peer } from "../core/membership/peer.ts";
 import type { Store } from "../core/store/store.ts";
 import { showFingerprint } from "../keys/key-file-text.ts";
@@ -75,6 +76,8 @@ export function collectStats(sources: StatsSources): Record<string, unknown> {
     },
     naks: counters.naks,
     confirmations: counters.confirmations,
+    consistency: { ...counters.consistency, isBehind: !replica.consistency.isFresh },
+    leases: { ...counters.leases, coordinator: coordinatorOf(sources) },
     stream: counters.stream,
     reconcile: counters.reconcile,
     membership: counters.membership,
@@ -100,6 +103,12 @@ export function collectStats(sources: StatsSources): Record<string, unknown> {
       externalBytes: memory.external,
     },
   };
+}
+
+/** The name of the node that grants leases; undefined: no node is ready. */
+function coordinatorOf({ driver: { replica }, node }: StatsSources): string | undefined {
+  const boot = replica.consistency.leases.coordinator;
+  return boot && (replica.peers.get(boot)?.name ?? node);
 }
 
 function describeSessions(store: Store): Record<string, number> {
@@ -157,6 +166,8 @@ function describePeer(peer: Peer, now: Now): Record<string, unknown> {
     missedShare: Math.round(peer.feedback.share * 1_000) / 1_000,
     /** Whether it misses so much that it is left to anti-entropy. */
     lags: peer.feedback.leftOut,
+    /** Whether the writes of this node wait for it. */
+    isAwaited: isAwaited(peer),
   };
 }
 

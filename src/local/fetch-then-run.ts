@@ -16,19 +16,30 @@ export function fetchThenRun(
 ): void {
   const isUnknown = (id: string) => !service.knows(id, write);
   const unknown = ids.length === 1 ? ids : ids.filter(isUnknown);
-  let open = unknown.length;
-  let areKnown = true;
   connection.defer();
-  for (const id of unknown) {
+  fetchAll(service, unknown, write, (areKnown) => {
+    connection.reply((wasHeld) => {
+      // While the reply was held, this node may have evicted the sessions again.
+      if (wasHeld && ids.some(isUnknown)) fetchThenRun(service, connection, ids, write, run);
+      else run(wasHeld || areKnown);
+    });
+  });
+}
+
+/** Fetches at least one session, and calls back once. */
+export function fetchAll(
+  service: SessionService,
+  ids: readonly string[],
+  write: Stamp | undefined,
+  done: (areKnown: boolean) => void,
+): void {
+  let open = ids.length;
+  let areKnown = true;
+  for (const id of ids) {
     service.fetch(id, write, (isKnown) => {
       areKnown &&= isKnown;
       open -= 1;
-      if (open > 0) return;
-      connection.reply((wasHeld) => {
-        // While the reply was held, this node may have evicted the sessions again.
-        if (wasHeld && ids.some(isUnknown)) fetchThenRun(service, connection, ids, write, run);
-        else run(wasHeld || areKnown);
-      });
+      if (open === 0) done(areKnown);
     });
   }
 }

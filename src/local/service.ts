@@ -42,6 +42,15 @@ export interface SessionService {
    * over. False: too many writes wait, and there will be no call.
    */
   confirm(id: string, ack: AckRequest, done: (peers: number) => void): boolean;
+  /** Grows with each write that is more than a touch. */
+  saves(): number;
+  /**
+   * Calls back, at once or later, when every peer in reach has all writes so far. It never fails.
+   * `timeoutMs` bounds only the wait for this node's own backlog.
+   */
+  replicate(timeoutMs: number, done: (peers: number) => void): void;
+  /** Calls back at once or later; undefined: no lease came in time. See `runAtomically`. */
+  lease(ids: readonly string[], done: (lease: Lease | undefined) => void): void;
   /**
    * Commands on these sessions follow. This changes nothing, but looking them up together costs
    * less than one by one.
@@ -101,6 +110,17 @@ export interface SessionService {
   exportState(job: number): StatePiece | string;
   /** Merges the next piece of such a file. A text says why it is not taken. */
   importState(job: number, evenOld: boolean, bytes: Buffer): StateReport | string;
+}
+
+/** The right to run one conditional command, which no other node has for the same sessions. */
+export interface Lease {
+  /** Ask it directly before the command. */
+  isValid(): boolean;
+  /**
+   * Gives the lease back once peers have the writes, and calls back at once or later. If the outcome
+   * is not certain, the next holder may not have seen them, so the client must not rely on it.
+   */
+  release(done: (isCertain: boolean, peers: number) => void): void;
 }
 
 /** What has become of a file so far. */

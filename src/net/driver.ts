@@ -16,6 +16,7 @@ import type { ClusterIdentity, Keyring } from "../wire/keyring.ts";
 import { parseAddress } from "./address.ts";
 import { FloodShield } from "./flood-shield.ts";
 import { Gate, type GateReject } from "./gate.ts";
+import { PauseDetector } from "./pause-detector.ts";
 import { SeedResolver, type SeedResolverOptions } from "./seed-resolver.ts";
 import type { Transport } from "./udp-transport.ts";
 import { Uplink, type UplinkOptions } from "./uplink.ts";
@@ -61,6 +62,7 @@ export class Driver implements Outbox {
   readonly #onCloned: () => void;
   readonly #fetching = new Map<number, (known: boolean) => void>();
   readonly #confirming = new Map<number, (peers: number) => void>();
+  readonly #pauses = new PauseDetector();
   #uplink: Uplink | undefined;
   #turn: NodeJS.Immediate | undefined;
   /** The number of inputs since the last tick. */
@@ -116,9 +118,16 @@ export class Driver implements Outbox {
     this.wake();
   }
 
-  /** The time of the cluster, which the replica follows. */
+  /** The time of the cluster, which the replica follows. All input asks for it, and so finds a pause. */
   now(): Now {
-    return this.replica.time.at(performance.now(), Date.now());
+    const machineMs = Date.now();
+    const now = this.replica.time.at(performance.now(), machineMs);
+    const pausedMs = this.#pauses.look(now.monotonicMs, machineMs);
+    if (pausedMs > 0 && this.#uplink !== undefined) {
+      this.replica.resumed(pausedMs, now);
+      this.wake();
+    }
+    return now;
   }
 
   /**
@@ -262,7 +271,9 @@ export class Driver implements Outbox {
   }
 
   #encode(frames: readonly Frame[]): Buffer {
-    const clock = Math.max(this.replica.clockTime, stampTimeOf(this.now().wallMs));
+    // The replica is at work, and must not be told of a pause now.
+    const { wallMs } = this.replica.time.at(performance.now(), Date.now());
+    const clock = Math.max(this.replica.clockTime, stampTimeOf(wallMs));
     return this.#codec.encodeInPlace(frames, clock);
   }
 
@@ -342,7 +353,7 @@ export class Driver implements Outbox {
       this.#onLeft();
       return;
     }
-    const deadline = this.replica.deadline();
+    const deadline = Math.min(this.replica.deadline(), now.monotonicMs + limits.pauseLookMs);
     if (deadline <= now.monotonicMs) this.wake();
     else this.#arm(deadline, now.monotonicMs);
   };
@@ -355,8 +366,9 @@ export class Driver implements Outbox {
     this.#timer = setTimeout(this.#onTimer, Math.max(1, deadlineMs - nowMs));
   }
 
+  /** The sockets are read before the tick, so that no answer that is here counts as overdue. */
   readonly #onTimer = (): void => {
     this.#timer = undefined;
-    this.#tick();
+    this.wake();
   };
 }

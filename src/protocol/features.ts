@@ -8,9 +8,11 @@ import { type Chunk, paddingTransfer, Tag } from "./frames.ts";
 export const Feature = {
   /** The frames `askMembers` and `members`. */
   members: 1,
+  /** The frames from `receipt` to `grant`: writes that wait for all peers, and leases. */
+  consistency: 2,
 } as const;
 
-const ownFeatures: number = Feature.members;
+const ownFeatures: number = Feature.members | Feature.consistency;
 
 /**
  * A padding chunk, whose index announces the features of this node. Nodes without features ignore

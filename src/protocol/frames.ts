@@ -32,6 +32,12 @@ export const Tag = {
   vouch: 24,
   askMembers: 25,
   members: 26,
+  receipt: 27,
+  commit: 28,
+  claim: 29,
+  consent: 30,
+  acquire: 31,
+  grant: 32,
 } as const;
 
 export const protocolVersion = 2;
@@ -286,7 +292,8 @@ export interface Evicted {
 
 /**
  * "Tell me once you have applied the numbers from `first` to `last` of my stream." A node sends it
- * to the group when a client waits for confirmations, and repeats it. Peers answer with CONFIRMED.
+ * to the group when a client waits for confirmations, and repeats it. Peers answer with RECEIPT
+ * if both have the feature `consistency`, and otherwise with CONFIRMED.
  */
 export interface Confirm {
   readonly tag: typeof Tag.confirm;
@@ -371,6 +378,92 @@ export interface Members {
   readonly members: readonly Member[];
 }
 
+/**
+ * "I will not answer from a state that lacks your stream up to `last`." A node sends it once a turn
+ * while a CONFIRM is open. With a nonce it also asks for a COMMIT.
+ */
+export interface Receipt {
+  readonly tag: typeof Tag.receipt;
+  /** The boot whose stream is meant. */
+  readonly boot: BootId;
+  /** From this number on it holds everything. Before that it may have to ask peers. */
+  readonly first: number;
+  readonly last: number;
+  readonly nonce: number;
+  /** `sentMs` of the latest COMMIT, if the sender has caught up with that; otherwise 0. */
+  readonly echoMs: number;
+}
+
+/**
+ * "My writes wait for you, or they do not." This answers a RECEIPT with a nonce. A peer that is
+ * left out also gets it unasked, with nonce 0, and then asks until it is awaited again.
+ */
+export interface Commit {
+  readonly tag: typeof Tag.commit;
+  readonly nonce: number;
+  readonly isAwaited: boolean;
+  /** The highest number with a write that has waited for peers and was answered. */
+  readonly committed: number;
+  /** The highest number up to which no write still waits. */
+  readonly settled: number;
+  /** The sender's monotonic clock. */
+  readonly sentMs: number;
+}
+
+/** "I coordinate, in this term." The oldest ready member repeats it until CONSENT is given. */
+export interface Claim {
+  readonly tag: typeof Tag.claim;
+  readonly term: number;
+}
+
+/** "I take leases from you alone, and use no earlier one", or "not yet". This answers a CLAIM. */
+export interface Consent {
+  readonly tag: typeof Tag.consent;
+  readonly term: number;
+  readonly isGiven: boolean;
+}
+
+export interface WantedLease {
+  readonly ticket: number;
+  /** The leaves of its keys. A lease without any is for all keys. */
+  readonly slots: readonly number[];
+}
+
+/** "I want these leases, and give those back." A node repeats its wishes until GRANT answers. */
+export interface Acquire {
+  readonly tag: typeof Tag.acquire;
+  /** 0: the sender has withdrawn its consent, or has given none. */
+  readonly term: number;
+  /** The sender's monotonic clock. */
+  readonly sentMs: number;
+  /** Whether a recent write under a lease has not reached all members. */
+  readonly isPartial: boolean;
+  readonly wanted: readonly WantedLease[];
+  readonly released: readonly number[];
+}
+
+export interface GrantedLease {
+  readonly ticket: number;
+  /** `sentMs` of the latest request, from which the time of the lease counts. */
+  readonly askedMs: number;
+}
+
+/** "These leases are yours." The coordinator repeats it until they are given back or run out. */
+export interface Grant {
+  readonly tag: typeof Tag.grant;
+  /** The holder, since a restarted node numbers its tickets anew. */
+  readonly boot: BootId;
+  readonly term: number;
+  /** Whether the holder has to ask all peers for the keys first. */
+  readonly isCautious: boolean;
+  readonly leases: readonly GrantedLease[];
+}
+
+export type LeaseFrame = Claim | Consent | Acquire | Grant;
+
+/** The frames of the feature `consistency`. */
+export type ConsistencyFrame = Receipt | Commit | LeaseFrame;
+
 /** The frames that tell who is there and which paths work. */
 export type MembershipFrame =
   | Heartbeat
@@ -386,6 +479,7 @@ export type MembershipFrame =
 
 export type Frame =
   | MembershipFrame
+  | ConsistencyFrame
   | DeltaFrame
   | Fragment
   | Nak

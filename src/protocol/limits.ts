@@ -304,6 +304,8 @@ export const limits = {
   refillRangesMax: 4_096,
   transferWindowChunks: 64,
   transferOutgoingMax: 8,
+  /** The same with the short ones, which were sent at once. */
+  transfersKeptMax: 128,
   transferIncomingMax: 3,
   transferSilenceMs: 2_000,
   /** Records are packed into blocks of about this size... */
@@ -385,6 +387,45 @@ export const limits = {
   /** The longest time that a client may wait for them, and the default. */
   confirmMsMax: 10_000,
   confirmMsDefault: 500,
+
+  // Writes that wait for all peers; see `WriteBarrier` and `Freshness`.
+  /** A peer that has not confirmed is warned after the first time, and left out after the second. */
+  barrierWarnMs: 150,
+  barrierMsMax: 200,
+  /** The bounds of the time after which it is asked again. */
+  barrierRetryMsMin: 2,
+  barrierRetryMsMax: 16,
+  /** How long a peer without the feature `consistency` stays left out. */
+  legacyLeftOutMs: 10_000,
+  /** A node that stood still for this long may have been left out. It looks that often. */
+  pauseMsMin: 150,
+  pauseLookMs: 50,
+  /** How often a node asks a peer whether it is awaited, and how soon one in reach answers. */
+  questionRetryMs: 20,
+  reachMs: 250,
+  /** A node that is behind asks so many peers, for so many sessions at a time, for so long. */
+  readSourcesMax: 3,
+  readRepairBatchMax: 96,
+  readRepairMsMax: 3_000,
+  /** The time that anti-entropy gets to spread a write that has reached only some nodes. */
+  cautionMs: 5_000,
+
+  // Leases for conditional commands; see `Leases`.
+  leaseMs: 2_000,
+  /** After this silence a member's leases have run out, and a coordinator is replaced. */
+  failoverMs: 2_500,
+  /** How long a command waits for its lease. */
+  leaseWaitMsMax: 5_000,
+  /** For how long after its grant further commands may use a lease. */
+  leaseSharedMs: 2,
+  leaseRetryMs: 5,
+  leaseRetryMsMax: 80,
+  /** The leases that one node may wait for, and that a coordinator holds or queues. */
+  leasesWantedMax: 16_384,
+  leaseTableMax: 4_096,
+  /** These fit the smallest datagram. A command with more slots takes a lease on all keys. */
+  leasesPerFrameMax: 32,
+  leaseSlotsMax: 96,
 
   // Fetches of single sessions: while joining, and for reads that ask for a certain write.
   fetchesMax: 1_024,
@@ -524,6 +565,8 @@ export const limits = {
   redisDirectClientsMax: 8,
   /** With more replies than this, they leave before others are made, so that their memory does. */
   redisBurstBytesMax: 49_152,
+  /** How often WAIT counts again while it has too few peers. */
+  redisWaitRetryMs: 50,
   /** Commands between MULTI and EXEC. */
   redisQueueMax: 4_096,
   /** How many keys KEYS shows before it refers to SCAN, and how many scans may go on. */

@@ -92,9 +92,10 @@ export function wholeDelta(state: SessionState): SessionDelta {
 /**
  * The changes that one writer has made since a time of its own clock. Its stamps only grow, so
  * those from that time on are exactly what it has not sent. A change that a peer has overwritten
- * meanwhile is that peer's to send.
+ * meanwhile is that peer's to send, unless `ofAll` asks for the changes of all writers.
  */
-export function deltaSince(state: SessionState, since: Stamp): SessionDelta {
+export function deltaSince(state: SessionState, since: Stamp, ofAll = false): SessionDelta {
+  const isFresh = ofAll ? isSince : isOwnSince;
   const { life, floor, expiry } = state;
   const attributes: Attribute[] = [];
   for (const attribute of state.attributes) {
@@ -111,7 +112,11 @@ export function deltaSince(state: SessionState, since: Stamp): SessionDelta {
   };
 }
 
-function isFresh(stamp: Stamp, since: Stamp): boolean {
+function isSince(stamp: Stamp, since: Stamp): boolean {
+  return stamp.time >= since.time;
+}
+
+function isOwnSince(stamp: Stamp, since: Stamp): boolean {
   return stamp.tag === since.tag && stamp.time >= since.time;
 }
 

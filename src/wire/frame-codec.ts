@@ -18,6 +18,7 @@ import {
 import { limits } from "../protocol/limits.ts";
 import type { ByteReader } from "./byte-reader.ts";
 import type { ByteWriter } from "./byte-writer.ts";
+import { readConsistency, writeConsistency } from "./consistency-codec.ts";
 import { readMembership, writeMembership } from "./membership-codec.ts";
 
 /**
@@ -39,11 +40,9 @@ export function writeFrame(writer: ByteWriter, frame: Frame): void {
  */
 export function readFrames(reader: ByteReader): Frame[] | undefined {
   const frames: Frame[] = [];
-  let seen = 0;
   while (reader.remaining > 0) {
     const tag = reader.u8();
-    if (tag > 30 || (seen & (1 << tag)) !== 0) return undefined;
-    seen |= 1 << tag;
+    for (const earlier of frames) if (earlier.tag === tag) return undefined;
     const length = reader.u16();
     const before = reader.remaining;
     const frame = readBody(reader, tag, length);
@@ -114,6 +113,14 @@ function writeBody(writer: ByteWriter, frame: Frame): void {
     case Tag.leaves:
       writeLeaves(writer, frame);
       return;
+    case Tag.receipt:
+    case Tag.commit:
+    case Tag.claim:
+    case Tag.consent:
+    case Tag.acquire:
+    case Tag.grant:
+      writeConsistency(writer, frame);
+      return;
     default:
       writeMembership(writer, frame);
   }
@@ -153,7 +160,7 @@ function readBody(reader: ByteReader, tag: number, length: number): Frame | unde
     case Tag.leaves:
       return readLeaves(reader);
     default:
-      return readMembership(reader, tag);
+      return readConsistency(reader, tag) ?? readMembership(reader, tag);
   }
 }
 

@@ -11,7 +11,7 @@ import type {
 } from "../../src/core/commands/commands.ts";
 import type { Change, Observer } from "../../src/core/store/change.ts";
 import type { KeyNames, StatePiece } from "../../src/local/protocol/reply-codec.ts";
-import type { HelloReply, SessionService, StateReport } from "../../src/local/service.ts";
+import type { HelloReply, Lease, SessionService, StateReport } from "../../src/local/service.ts";
 import { ownerName, type Value } from "../../src/session/record.ts";
 import { compareStamps, type Stamp } from "../../src/session/stamp.ts";
 import { packedView } from "./packed-view.ts";
@@ -62,6 +62,18 @@ export class FakeService implements SessionService {
 
   fetch(id: string, _write: Stamp | undefined, done: (known: boolean) => void): void {
     this.unknown.set(id, done);
+  }
+
+  saves(): number {
+    return this.#writes;
+  }
+
+  replicate(_timeoutMs: number, done: (peers: number) => void): void {
+    done(0);
+  }
+
+  lease(_ids: readonly string[], done: (lease: Lease | undefined) => void): void {
+    done({ isValid: () => true, release: (then) => then(true, 0) });
   }
 
   /** Writes that wait for peers: a test lets them go on. */

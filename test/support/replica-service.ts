@@ -35,6 +35,9 @@ export class ReplicaService {
         if (ticket !== undefined) this.#waiting.push(() => done(0));
         return ticket !== undefined;
       },
+      saves: () => replica.sessions.saves,
+      replicate: (_timeoutMs, done) => done(0),
+      lease: (_ids, done) => done({ isValid: () => true, release: (then) => then(true, 0) }),
       prefetch: (sought) => replica.store.prefetch(sought),
       get: (id) => replica.sessions.get(id, lone.now),
       read: (id) => replica.sessions.read(id, lone.now),

@@ -12,6 +12,7 @@ import {
 } from "../../session/record.ts";
 import { compareStamps, type Stamp, stampTimeOf } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
+import { isUse } from "../store/change.ts";
 import {
   deadlinesOf,
   expiresAtMs,
@@ -52,6 +53,8 @@ const nothingWritten: WriteOutcome = { applied: false, stamp: undefined, refusal
  * store like a delta from a peer, and is then due to be sent. No command waits for anything.
  */
 export class Sessions {
+  /** Counts the writes that are more than a touch, so that a caller can tell if it made one. */
+  saves = 0;
   readonly #options: SessionsOptions;
   readonly #store: Store;
   readonly #clock: HybridClock;
@@ -176,6 +179,7 @@ export class Sessions {
     const stamp = this.#stamp(wallMs);
     const expiry = this.#used(record, idleMs ?? record.expiry.idleMs, stamp, wallMs);
     if (expiry === undefined) return onlyUsed;
+    if (isOtherIdleTime(record, expiry.idleMs)) this.saves += 1;
     const delta = { id, life: undefined, floor: undefined, attributes: [], expiry };
     return this.#write(delta, wallMs, stamp);
   }
@@ -189,6 +193,14 @@ export class Sessions {
     const held = this.#store.find(id);
     const visible = held !== undefined && isVisible(held, wallMs);
     if (!visible) this.#pendingDestroys.endSession(id, now);
+    // The earlier destroy may still be on its way, and this client must not be answered before it.
+    if (
+      held?.place === "tombstones" &&
+      held.life.stamp.time > stampTimeOf(wallMs - limits.underWayMs)
+    ) {
+      this.saves += 1;
+      if (held.life.stamp.tag !== this.#options.tag) this.#changed(held, held.life.stamp);
+    }
     const isKnown = held === undefined ? this.#store.hasStub(id) : held.place !== "tombstones";
     if (!isKnown) return nothingWritten;
     const stamp = this.#stamp(wallMs);
@@ -340,8 +352,7 @@ export class Sessions {
   #used(record: StoredRecord, idleMs: number, stamp: Stamp, wallMs: number): Expiry | undefined {
     const next = expiryAt(stamp, idleMs, wallMs);
     const moved = next.idleDeadlineMs - record.expiry.idleDeadlineMs;
-    // Who counts a time to live from the end gets another one for each use.
-    const isOther = Math.abs(idleMs - record.expiry.idleMs) > touchSlackMs(idleMs);
+    const isOther = isOtherIdleTime(record, idleMs);
     if (isOther || moved > touchWindowMs(idleMs)) return next;
     record.ownDeadlineMs = Math.max(record.ownDeadlineMs ?? 0, next.idleDeadlineMs);
     this.#store.records.sessions.noteUse(record);
@@ -351,6 +362,7 @@ export class Sessions {
   /** `held`: the record, if it was found already. */
   #write(delta: SessionDelta, wallMs: number, stamp: Stamp, held?: StoredRecord): WriteOutcome {
     if (delta.life?.alive === true) this.#pendingDestroys.forget(delta.id);
+    if (!isUse(delta)) this.saves += 1;
     const applied = this.#store.apply(delta, wallMs, held);
     // A session that ends the moment it starts is not worth keeping.
     if (applied === undefined) return { applied: true, stamp, refusal: undefined };
@@ -364,6 +376,11 @@ export class Sessions {
 }
 
 const unchangedLifetime: Lifetime = { idleMs: undefined, absoluteMs: undefined };
+
+/** A client that counts a time to live from the end gets a slightly different one for each use. */
+function isOtherIdleTime({ expiry }: StoredRecord, idleMs: number): boolean {
+  return Math.abs(idleMs - expiry.idleMs) > touchSlackMs(idleMs);
+}
 
 function tombstone(id: string, stamp: Stamp): SessionDelta {
   const life: Life = { stamp, alive: false, absoluteDeadlineMs: 0 };

@@ -4,7 +4,6 @@ import { rangesOf } from "../../protocol/datagram-room.ts";
 import type { Phase } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Evidence } from "../membership/evidence.ts";
-import type { GossipMode } from "../membership/group.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox, ReadyReason } from "../outbox.ts";
@@ -21,7 +20,6 @@ interface Node {
   readonly store: Store;
   readonly restoration: Restoration;
   readonly evidence: Evidence;
-  readonly mode: GossipMode;
 }
 
 /**
@@ -49,11 +47,8 @@ export class Join {
   readonly #restoration: Restoration;
   readonly #evidence: Evidence;
   readonly #outbox: Outbox;
-  /**
-   * Without multicast a member sends its writes only to nodes that it knows. A transfer that began
-   * before all members know this node could miss such a write.
-   */
-  #mayPull: boolean;
+  /** A transfer that began before all members wait for this node could miss one of their writes. */
+  #mayPull = false;
   /** The ready peers with records that this join has seen. */
   readonly #donors = new Set<Peer>();
   #shortfall: Shortfall | undefined;
@@ -85,14 +80,8 @@ export class Join {
   /** The peers that have completed a transfer. */
   readonly #givers = new Set<Peer>();
 
-  constructor(
-    { store, restoration, evidence, mode }: Node,
-    puller: Puller,
-    outbox: Outbox,
-    prng: Prng,
-  ) {
+  constructor({ store, restoration, evidence }: Node, puller: Puller, outbox: Outbox, prng: Prng) {
     this.#evidence = evidence;
-    this.#mayPull = mode === "multicast";
     this.#store = store;
     this.#restoration = restoration;
     this.#puller = puller;
@@ -152,6 +141,11 @@ export class Join {
    */
   get isDoubtful(): boolean {
     return this.#phase === "joining" && (this.#restoration.isOpen || this.#restoration.deltas > 0);
+  }
+
+  /** Whether the join may miss what a peer that is met now has written before. */
+  get hasBegun(): boolean {
+    return this.#mayPull || this.#phase !== "joining";
   }
 
   /** Whether this node asks only for what differs. */

@@ -210,6 +210,10 @@ export class PeerTable {
     return this.#peers.values();
   }
 
+  get isEmpty(): boolean {
+    return this.#peers.size === 0;
+  }
+
   /** Whether a peer that is up may hold sessions that this node lacks. */
   get mayKnowMore(): boolean {
     for (const { state, sync } of this.#peers.values()) {

@@ -4,6 +4,7 @@ import { Feature } from "../../protocol/features.ts";
 import type { BootId, Phase } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
+import { OwnProgress, PeerProgress } from "../consistency/peer-progress.ts";
 import type { Address, PeerName } from "../outbox.ts";
 import { SyncState } from "../reconcile/sync-state.ts";
 import { VainPulls } from "../reconcile/vain-pulls.ts";
@@ -112,6 +113,8 @@ export class Peer {
   listedAddress: Address | undefined;
   /** How well it receives this node's stream. */
   readonly feedback = new Feedback();
+  readonly progress = new PeerProgress();
+  readonly own = new OwnProgress();
   readonly incoming: IncomingStream;
   readonly reassembly = new Reassembly();
 
@@ -145,6 +148,21 @@ export class Peer {
     return this.supports(Feature.members)
       ? this.listRequest.isAnswered
       : this.features !== undefined;
+  }
+
+  /**
+   * Whether its writes wait for this node, and all that it sent before this node heard of it has
+   * reached the others. A join that begins then misses no confirmed write.
+   */
+  get isEnrolled(): boolean {
+    const { isAwaited, settled } = this.own;
+    const isSettled = settled >= 0 && settled >= this.incoming.baseline - 1;
+    return (isAwaited && isSettled) || !this.supports(Feature.consistency);
+  }
+
+  /** Of its stream from this number on, nothing was given up or refused. */
+  get heldFrom(): number {
+    return Math.max(this.incoming.unspoiledFrom, this.reassembly.droppedUpTo + 1);
   }
 
   /** Either side may lack what the other has, so they should compare soon. */

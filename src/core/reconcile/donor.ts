@@ -40,7 +40,10 @@ export class Donor {
     let transfer = this.#transfers.get(key);
     if (transfer === undefined) {
       this.#dropSilent(nowMs);
-      if (this.isEarly() || this.#transfers.size >= limits.transferOutgoingMax) {
+      const isFull =
+        this.transferCount >= limits.transferOutgoingMax ||
+        this.#transfers.size >= limits.transfersKeptMax;
+      if (this.isEarly() || isFull) {
         this.#counters.reconcile.transfersRefused += 1;
         this.#outbox.unicast(peer.address, [endOfTransfer(want.transfer)]);
         return;
@@ -83,8 +86,9 @@ export class Donor {
     this.#outbox.unicast(peer.address, [{ tag: Tag.found, nonce, kept, block }]);
   }
 
+  /** Short transfers do not count, since each one whose end is lost stays for seconds. */
   get transferCount(): number {
-    return this.#transfers.size;
+    return [...this.#transfers.values()].filter(({ isShort }) => !isShort).length;
   }
 
   #open(peer: Peer, want: Want, { monotonicMs, wallMs }: Now): OutgoingTransfer {

@@ -47,6 +47,11 @@ export class OutgoingTransfer {
     this.#octets = framedBlocks(ranges, source);
   }
 
+  /** Whether it has fitted its first window, and is kept only for repairs. */
+  get isShort(): boolean {
+    return this.#finished && this.#nextIndex <= limits.transferCreditEveryChunks;
+  }
+
   /**
    * The chunks to send after a credit: those that are missing, and those that the window now
    * allows.

@@ -27,6 +27,8 @@ export class Puller {
   readonly #hooks: PullerHooks;
   readonly #transfers = new Map<number, IncomingTransfer>();
   readonly #joins = new Set<IncomingTransfer>();
+  /** The transfers that clients wait for, each with whom to tell of its end. */
+  readonly #reads = new Map<IncomingTransfer, (isComplete: boolean) => void>();
   /** The ranges that wait, by `keyOf`, in the order in which they were found. */
   readonly #waiting = new Map<Peer, Map<number, TrieRange>>();
 
@@ -59,7 +61,9 @@ export class Puller {
   /** Whether any range of this peer waits or is under way. */
   isPulling(peer: Peer): boolean {
     if (this.#waiting.has(peer)) return true;
-    for (const transfer of this.#transfers.values()) if (transfer.peer === peer) return true;
+    for (const transfer of this.#transfers.values()) {
+      if (transfer.peer === peer && !this.#reads.has(transfer)) return true;
+    }
     return false;
   }
 
@@ -76,12 +80,22 @@ export class Puller {
     return transfer;
   }
 
+  /** Begins a short transfer for clients at once, beside all others. */
+  read(
+    peer: Peer,
+    ranges: readonly TrieRange[],
+    nowMs: number,
+    ended: (isComplete: boolean) => void,
+  ): void {
+    this.#reads.set(this.#begin(peer, ranges, nowMs), ended);
+  }
+
   get active(): boolean {
     return this.#transfers.size > 0;
   }
 
   get transferCount(): number {
-    return this.#transfers.size;
+    return this.#transfers.size - this.#reads.size;
   }
 
   /** Chunks that arrived before an earlier one. */
@@ -169,7 +183,9 @@ export class Puller {
 
   #startWaiting(nowMs: number): void {
     for (const [peer, ranges] of this.#waiting) {
-      const others = [...this.#transfers.values()].filter((one) => !this.#joins.has(one));
+      const others = [...this.#transfers.values()].filter(
+        (one) => !this.#joins.has(one) && !this.#reads.has(one),
+      );
       if (others.length >= limits.transferIncomingMax) return;
       if (others.some((transfer) => transfer.peer === peer)) continue;
       const asked: TrieRange[] = [];
@@ -199,13 +215,15 @@ export class Puller {
 
   #end(transfer: IncomingTransfer, completed: boolean, nowMs: number): void {
     this.#transfers.delete(transfer.id);
+    this.#outbox.unicast(transfer.peer.address, [endOfTransfer(transfer.id)]);
+    this.#reads.get(transfer)?.(completed);
+    if (this.#reads.delete(transfer)) return;
     const isJoins = this.#joins.delete(transfer);
     if (!completed) {
       this.#counters.reconcile.transfersFailed += 1;
       // The ranges that wait would fail as well. The next round finds them again.
       if (!isJoins) this.#waiting.delete(transfer.peer);
     }
-    this.#outbox.unicast(transfer.peer.address, [endOfTransfer(transfer.id)]);
     this.#hooks.ended(transfer, completed);
     this.#startWaiting(nowMs);
   }

@@ -7,6 +7,7 @@
 export class SyncState {
   #mayKnowMore = true;
   #mayLack = true;
+  #hasGap = false;
   /** The last round: whether the peer took part, and how many old records went each way. */
   #isAnswered = false;
   #taken = 0;
@@ -22,7 +23,18 @@ export class SyncState {
     return this.#mayLack;
   }
 
+  /** Whether a part of the peer's stream will not come, and no comparison has made up for it. */
+  get hasGap(): boolean {
+    return this.#hasGap;
+  }
+
+  lost(): void {
+    this.#hasGap = true;
+    this.#isAnswered = false;
+  }
+
   reached(): void {
+    this.#hasGap = false;
     this.#mayKnowMore = false;
     this.#mayLack = false;
   }
@@ -54,6 +66,7 @@ export class SyncState {
   beginRound(): void {
     if (this.#isAnswered) {
       this.#mayKnowMore &&= this.#taken > 0;
+      this.#hasGap &&= this.#taken > 0;
       this.#mayLack &&= this.#given > 0;
     }
     this.#isAnswered = false;

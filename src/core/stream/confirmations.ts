@@ -1,4 +1,4 @@
-import { type BootId, type Confirmed, Tag } from "../../protocol/frames.ts";
+import { type BootId, type Confirmed, type Receipt, Tag } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Peer } from "../membership/peer.ts";
@@ -125,6 +125,15 @@ export class Confirmations {
     batch.confirmedBy.add(peer.boot);
     this.#settle(batch);
     return true;
+  }
+
+  onReceipt(peer: Peer, { first, last }: Receipt): void {
+    if (this.#batches.size === 0) return;
+    for (const batch of this.#batches.values()) {
+      if (batch.first < first || batch.last > last) continue;
+      batch.confirmedBy.add(peer.boot);
+      this.#settle(batch);
+    }
   }
 
   /** The peer's digest equals ours: it holds every write that was sent. */

@@ -64,6 +64,7 @@ export class Gaps {
     this.#counters.naks.sequencesAbandoned += abandoned;
     this.#counters.naks.sequencesLost += lost - abandoned;
     this.#counters.stream.reassembliesDropped += dropped;
+    if (lost + dropped > 0) peer.sync.lost();
     if (lost + dropped > 0) this.#onLost(peer);
   }
 }

@@ -216,6 +216,22 @@ export class IncomingStream {
     return this.#highest;
   }
 
+  /** The first number of the stream for this node. */
+  get baseline(): number {
+    return this.#baseline;
+  }
+
+  get unspoiledFrom(): number {
+    return Math.max(this.#baseline, this.#spoiledUpTo + 1);
+  }
+
+  /** The highest number up to which none is still asked for. */
+  get contiguous(): number {
+    if (this.#missing.size === 0) return Math.max(0, this.#highest);
+    const [lowest = 1] = this.#missing;
+    return Math.max(0, lowest - 1);
+  }
+
   #giveUp(sequence: number): void {
     this.#missing.delete(sequence);
     this.#lost += 1;

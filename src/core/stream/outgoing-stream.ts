@@ -2,6 +2,7 @@ import { blockBytesOf, fragmentBytesOf } from "../../protocol/datagram-room.ts";
 import type { DeltaCodec, DeltaPacker } from "../../protocol/delta-codec.ts";
 import {
   type BootId,
+  type Confirm,
   type DeltaFrame,
   type Fragment,
   type Nak,
@@ -24,6 +25,8 @@ const trainBytesMax = limits.fragmentsPerMessageMax * fragmentBytesMax;
 /** The bytes of a datagram beside the block; a fragment has four more. */
 const overheadBytes =
   limits.headerBytes + limits.preambleBytes + limits.sealBytes + limits.frameHeaderBytes + 6;
+
+const confirmBytes = limits.frameHeaderBytes + 12;
 
 /** A block that is being sent, in one datagram or in several. */
 interface Train {
@@ -83,6 +86,9 @@ export class OutgoingStream {
   #lastChanged: StoredRecord | undefined;
   #train: Train | undefined;
   #sequence = 0;
+  #confirmFrom: number | undefined;
+  /** The group was asked to confirm the numbers up to this one. */
+  #askedUpTo = 0;
   #resumeMs = Number.NEGATIVE_INFINITY;
   /** Since when something has been left over after each flush; Infinity: nothing is. */
   #behindSinceMs = Number.POSITIVE_INFINITY;
@@ -168,9 +174,11 @@ export class OutgoingStream {
   /**
    * Sends what the rate allows, many deltas to a datagram, the longest waiting first. The rest
    * stays dirty. Returns whether anything was sent. After a slice the event loop turns, so that
-   * sending never keeps a node from receiving.
+   * sending never keeps a node from receiving. With `confirmFrom`, writes wait for all peers, and
+   * the last datagram asks about the numbers from that one on.
    */
-  flush(nowMs: number): boolean {
+  flush(nowMs: number, confirmFrom?: number): boolean {
+    this.#confirmFrom = confirmFrom;
     const before = this.#sequence;
     const { fanOut, datagramBytes } = this.#outbox;
     // A larger datagram counts as several, since it takes as much of a receiver's buffer.
@@ -192,6 +200,25 @@ export class OutgoingStream {
     if (!this.pending) this.#behindSinceMs = Number.POSITIVE_INFINITY;
     else if (nowMs < this.#behindSinceMs) this.#behindSinceMs = nowMs;
     return this.#sequence > before;
+  }
+
+  /** Asks the group about these numbers, unless the last flush had room for the question. */
+  askToConfirm(first: number, last: number): void {
+    if (last > this.#askedUpTo) this.#outbox.multicast([confirmOf(first, last)]);
+    this.#askedUpTo = Math.max(this.#askedUpTo, last);
+  }
+
+  /** Asks one peer again, and repeats the last of the numbers for it. */
+  probe({ address, path, feedback }: Requester, first: number, last: number, nowMs: number): void {
+    const frame = this.#ring.get(last)?.frame;
+    const bytes = frame === undefined ? 0 : datagramBytesOf(frame);
+    const isAllowed =
+      bytes <= path.datagramBytes && this.#pacer.mayRepair(feedback.isOutlier, nowMs);
+    if (frame !== undefined && isAllowed) {
+      this.#pacer.repaired(feedback.isOutlier, bytes, nowMs);
+      this.#outbox.unicast(address, [frame]);
+    }
+    this.#outbox.unicast(address, [confirmOf(first, last)]);
   }
 
   /** Whether this node has written more than it may send, for longer than repair would need. */
@@ -258,7 +285,9 @@ export class OutgoingStream {
   /** Adds the unsent changes of a record to the block. False: there is no room. */
   #pack(record: StoredRecord, bytesMax: number): boolean {
     if (!this.#keeper.load(record)) return !this.#isWanted(record);
-    const delta = deltaSince(record, { time: record.dirtySince ?? 0, tag: this.#tag });
+    // A peer that confirms a replaced change must have what has replaced it.
+    const isAwaited = this.#confirmFrom !== undefined;
+    const delta = deltaSince(record, { time: record.dirtySince ?? 0, tag: this.#tag }, isAwaited);
     // If it is empty, a peer's later write has replaced the change.
     if (!isEmpty(delta)) {
       if (!this.#packer.add(delta, bytesMax)) return false;
@@ -369,8 +398,17 @@ export class OutgoingStream {
     this.#ring.push(frame);
     this.#counters.stream.datagramsSent += 1;
     this.#pacer.flushed(datagramBytesOf(frame) * this.#outbox.fanOut, nowMs);
-    this.#outbox.multicast([frame]);
+    const isLast = frame.tag === Tag.delta || frame.index === frame.count - 1;
+    const fits = datagramBytesOf(frame) + confirmBytes <= this.#outbox.datagramBytes;
+    if (this.#confirmFrom !== undefined && isLast && fits && this.#dirty.first === undefined) {
+      this.#askedUpTo = frame.sequence;
+      this.#outbox.multicast([frame, confirmOf(this.#confirmFrom, frame.sequence)]);
+    } else this.#outbox.multicast([frame]);
   }
+}
+
+function confirmOf(first: number, last: number): Confirm {
+  return { tag: Tag.confirm, first: Math.min(first, last), last };
 }
 
 function isEmpty({ life, floor, expiry, attributes }: SessionDelta): boolean {

@@ -56,6 +56,10 @@ export class Reassembly {
     return true;
   }
 
+  get droppedUpTo(): number {
+    return this.#droppedUpTo;
+  }
+
   get hasDropped(): boolean {
     return this.#dropped > 0;
   }

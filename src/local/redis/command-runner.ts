@@ -1,13 +1,16 @@
 import { limits } from "../../protocol/limits.ts";
 import { fetchThenRun } from "../fetch-then-run.ts";
+import { runAtomically } from "../run-atomically.ts";
 import type { SessionService } from "../service.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Channels } from "./channels.ts";
 import type { ClientState, Transaction } from "./client-state.ts";
 import { type Call, type Command, oneKey } from "./command.ts";
 import { findCommand } from "./command-table.ts";
+import { isConditional } from "./conditional-commands.ts";
 import { KeyEvents } from "./key-events.ts";
 import { Keyspace } from "./keyspace.ts";
+import type { Refusal } from "./refusals.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import { ScanCursors } from "./scan-cursors.ts";
 
@@ -17,6 +20,7 @@ const shownBytesMax = 128;
 /** Checks commands and runs them, or queues them for a transaction. */
 export class CommandRunner {
   readonly #service: SessionService;
+  readonly #isLocal: boolean;
   readonly #reply: ReplyWriter;
   readonly #keyspace: Keyspace;
   readonly #cursors = new ScanCursors();
@@ -24,12 +28,13 @@ export class CommandRunner {
   readonly #events: KeyEvents;
 
   constructor(
-    service: SessionService,
+    { service, isLocal = false }: { service: SessionService; isLocal?: boolean },
     reply: ReplyWriter,
     channels: Channels,
     counters: { lateWrites: number },
   ) {
     this.#service = service;
+    this.#isLocal = isLocal;
     this.#reply = reply;
     this.#keyspace = new Keyspace(service, counters);
     this.#channels = channels;
@@ -61,30 +66,59 @@ export class CommandRunner {
     }
     const keys = this.#keysOf(command, args);
     if (keys === undefined) return;
-    if (command.name === "exec" && transaction !== undefined) {
-      for (const queued of transaction.queue) {
-        const its = findCommand(queued);
-        if (its !== undefined) keys.push(...(keysOf(its, queued) ?? []));
-      }
-    }
-    if (keys.some(this.#isUnknown)) this.#fetchThenRun(args, keys, client);
-    else this.#run(command, args, keys, client);
+    if (command.name === "exec") addKeysOfTransaction(keys, client);
+    if (!this.#isLocal && keys.length > 0 && isConditional(command, args)) {
+      this.#runAtomically(command, args, keys, client);
+    } else if (keys.some(this.#isUnknown)) this.#fetchThenRun(command, args, keys, client);
+    else this.#runAndReplicate(command, args, keys, client);
   }
 
-  #fetchThenRun(args: Arguments, keys: readonly string[], client: ClientState): void {
+  #fetchThenRun(command: Command, args: Arguments, keys: string[], client: ClientState): void {
     client.isBlocked = true;
     fetchThenRun(this.#service, client.connection, keys, undefined, (isKnown) => {
       client.isBlocked = false;
-      if (isKnown) this.#runQueued(args, client);
-      else {
-        // Whatever became of EXEC, its client believes that the transaction has ended.
-        client.transaction = undefined;
-        this.#reply.refuse("stillJoining");
-      }
+      if (isKnown) this.#runAndReplicate(command, args, keys, client);
+      else this.#refuseLate(command, "stillJoining", client);
     });
   }
 
-  #run(command: Command, args: Arguments, keys: readonly string[], client: ClientState): void {
+  #runAndReplicate(command: Command, args: Arguments, keys: string[], client: ClientState): void {
+    const saves = this.#service.saves();
+    this.#run(command, args, keys, client);
+    if (this.#isLocal || this.#service.saves() === saves) return;
+    this.#service.replicate(limits.confirmMsMax, client.connection.holdReplies());
+  }
+
+  #runAtomically(command: Command, args: Arguments, keys: string[], client: ClientState): void {
+    const { connection } = client;
+    client.isBlocked = true;
+    runAtomically(this.#service, connection, keys, (lease) => {
+      client.isBlocked = false;
+      if (lease === undefined) {
+        const reason = this.#service.knowsAll() ? "leaseMissing" : "stillJoining";
+        return this.#refuseLate(command, reason, client);
+      }
+      this.#run(command, args, keys, client);
+      const send = connection.holdReplies();
+      // Clients of Redis take an error for "not done", and a lost connection for "perhaps".
+      lease.release((isCertain) => (isCertain ? send() : connection.drop("outcome uncertain")));
+    });
+  }
+
+  #refuseLate(command: Command, reason: Refusal, client: ClientState): void {
+    // Whatever became of EXEC, its client believes that the transaction has ended.
+    client.transaction = undefined;
+    if (command.name === "exec") client.watched.clear();
+    this.#reply.refuse(reason);
+  }
+
+  #run(
+    command: Command,
+    args: Arguments,
+    keys: string[],
+    client: ClientState,
+    isQueued = false,
+  ): void {
     if (command.isAboutAll === true && !this.#service.knowsAll()) {
       this.#reply.refuse("stillJoining");
       return;
@@ -99,6 +133,7 @@ export class CommandRunner {
       cursors: this.#cursors,
       channels: this.#channels,
       events: this.#events,
+      isQueued,
       runQueued: this.#runQueued,
     };
     command.run(call);
@@ -107,7 +142,7 @@ export class CommandRunner {
   readonly #runQueued = (args: Arguments, client: ClientState): void => {
     const command = findCommand(args);
     const keys = command && this.#keysOf(command, args);
-    if (command !== undefined && keys !== undefined) this.#run(command, args, keys, client);
+    if (command !== undefined && keys !== undefined) this.#run(command, args, keys, client, true);
   };
 
   #keysOf(command: Command, args: Arguments): string[] | undefined {
@@ -145,6 +180,16 @@ export class CommandRunner {
     const text = `ERR unknown command '${name}', with args beginning with: ${shown}`;
     this.#reply.refuse("unknownCommand", text);
   }
+}
+
+function addKeysOfTransaction(keys: string[], { transaction, watched }: ClientState): void {
+  if (transaction === undefined) return;
+  const all = new Set(watched.keys());
+  for (const queued of transaction.queue) {
+    const command = findCommand(queued);
+    for (const key of (command && keysOf(command, queued)) ?? []) all.add(key);
+  }
+  for (const key of all) keys.push(key);
 }
 
 function hasArity({ arity }: Command, count: number): boolean {

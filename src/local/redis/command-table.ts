@@ -10,6 +10,7 @@ import { setCommands } from "./commands/sets.ts";
 import { sortedSetCommands } from "./commands/sorted-sets.ts";
 import { stringCommands } from "./commands/strings.ts";
 import { transactionCommands } from "./commands/transactions.ts";
+import { waitCommand } from "./commands/wait.ts";
 
 /** What `redis-cli` asks when a person begins to type. */
 const commandCommand: Command = {
@@ -44,6 +45,7 @@ const all: readonly Command[] = [
   ...setCommands,
   ...sortedSetCommands,
   ...channelCommands,
+  waitCommand,
   commandCommand,
 ];
 

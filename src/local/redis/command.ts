@@ -21,6 +21,8 @@ export interface Call {
   readonly cursors: ScanCursors;
   readonly channels: Channels;
   readonly events: KeyEvents;
+  /** Whether it is a part of a transaction. */
+  readonly isQueued: boolean;
   /** Runs a command of a transaction, whose sessions are known. */
   readonly runQueued: (args: Arguments, client: ClientState) => void;
 }

@@ -11,6 +11,8 @@ import { ReplyWriter } from "./reply-writer.ts";
 
 export interface RedisServerOptions extends SocketOptions {
   readonly service: SessionService;
+  /** Whether commands neither wait for peers nor take leases. Default: false. */
+  readonly isLocal?: boolean;
 }
 
 export interface RedisCounters extends SocketCounters {
@@ -33,7 +35,7 @@ export class RedisServer extends SocketServer<RedisCounters> {
     super({ directClientsMax: limits.redisDirectClientsMax, ...options }, counters, reply);
     const { connections } = this;
     const channels = new Channels();
-    const runner = new CommandRunner(options.service, reply, channels, counters);
+    const runner = new CommandRunner(options, reply, channels, counters);
     this.#context = { reply, counters, connections, channels, runner, misses: new Set() };
   }
 

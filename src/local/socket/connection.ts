@@ -4,6 +4,7 @@ import type { OutputBuffer } from "../protocol/output-buffer.ts";
 import type { BusyPoll } from "./busy-poll.ts";
 import type { ClientRole, Connections } from "./connections.ts";
 import type { ReplyBurst } from "./reply-burst.ts";
+import { ReplyGates } from "./reply-gates.ts";
 import type { SocketCounters } from "./socket-counters.ts";
 import { readChunks } from "./socket-reader.ts";
 import type { TurnQueue } from "./turn-queue.ts";
@@ -76,6 +77,9 @@ export class Connection {
   /** The number of deferred replies that are not due yet, and those that wait for room. */
   #deferred = 0;
   readonly #held: DeferredReply[] = [];
+  readonly #gates = new ReplyGates();
+  /** Whether the protocol is at work, so that the shared output is this connection's. */
+  #isRunning = false;
   /** When the client had last read everything, or Infinity if it has now. */
   behindSinceMs = Number.POSITIVE_INFINITY;
 
@@ -102,6 +106,11 @@ export class Connection {
     return this.#protocol.role;
   }
 
+  /** Whether the client has closed at least its own side. */
+  get isInputOver(): boolean {
+    return this.#isInputOver;
+  }
+
   /** Asks for a turn, because events wait. One change may concern many clients. */
   wake(): void {
     if (this.#state === "open") this.#context.turns.add(this.#takeTurn);
@@ -115,8 +124,32 @@ export class Connection {
   /** Writes a deferred reply now, or once there is room. Those of one turn leave together. */
   reply(write: DeferredReply): void {
     this.#deferred -= 1;
-    this.#reply(write, false);
-    this.wake();
+    if (this.#isRunning) write(false);
+    else {
+      this.#reply(write, false);
+      this.wake();
+    }
+  }
+
+  /** Whether `reply` would write at once. */
+  get canReply(): boolean {
+    return this.#isRunning || (this.#state === "open" && this.#hasRoom);
+  }
+
+  /**
+   * Holds back the reply that was just written, and all later ones, until the returned function is
+   * called. Requests keep running meanwhile.
+   */
+  holdReplies(): () => void {
+    const gate = this.#gates.close();
+    return () => {
+      const replies = this.#gates.open(gate);
+      if (replies === undefined) return;
+      if (this.#socket.writable) this.#socket.write(replies);
+      this.#sent();
+      if (this.#state === "ended") this.#end();
+      else if (this.#state === "paused" && this.#hasRoom) this.#resume();
+    };
   }
 
   /** Sends what was written and closes. `refusal` is the reason for the log, if there is one. */
@@ -148,14 +181,16 @@ export class Connection {
 
   /** Sends the replies that a turn has left to the burst. */
   sendTaken(replies: Buffer): void {
-    if (replies.length > 0 && this.#socket.writable)
-      this.#context.output.sendTaken(replies, this.#socket);
+    if (replies.length > 0 && this.#socket.writable) {
+      if (this.#gates.isClosed) this.#gates.add(replies);
+      else this.#context.output.sendTaken(replies, this.#socket);
+    }
     this.#sent();
     this.#continue(this.#isYielding);
   }
 
   get #unsentBytes(): number {
-    return this.#socket.destroyed ? 0 : this.#socket.writableLength;
+    return this.#socket.destroyed ? 0 : this.#socket.writableLength + this.#gates.bytes;
   }
 
   get #hasRoom(): boolean {
@@ -217,6 +252,7 @@ export class Connection {
     const roomBytes = backlogBytesMax - this.#unsentBytes;
     let spent = 0;
     this.#isYielding = true;
+    this.#isRunning = true;
     while (spent < budget && output.position <= roomBytes) {
       const { position } = output;
       const cost = this.#state === "open" ? this.#protocol.runNext(budget - spent) : 0;
@@ -226,6 +262,7 @@ export class Connection {
       }
       spent += cost + Math.floor((output.position - position) / limits.localBytesPerRequest);
     }
+    this.#isRunning = false;
     return spent;
   }
 
@@ -265,14 +302,17 @@ export class Connection {
     }
     if (this.#socket.writableCorked === 0) this.#socket.cork();
     this.#protocol.writeEvents();
+    this.#isRunning = true;
     write(wasHeld);
+    this.#isRunning = false;
     this.#send();
   }
 
   #send(): void {
     const { output } = this.#context;
     if (output.position === 0) return;
-    if (this.#socket.writable) output.sendTo(this.#socket);
+    if (this.#gates.isClosed) this.#gates.add(output.written());
+    if (this.#socket.writable && !this.#gates.isClosed) output.sendTo(this.#socket);
     else output.clear();
   }
 
@@ -284,9 +324,11 @@ export class Connection {
   /** Notes whether the client is behind. The socket's timeout says if it stays so. */
   #sent(): void {
     if (this.#socket.writableCorked > 0) this.#socket.uncork();
-    const unsentBytes = this.#unsentBytes;
+    const unsentBytes = this.#unsentBytes - this.#gates.bytes;
+    if (this.#gates.bytes > limits.localUnreadBytesMax)
+      this.#context.connections.grew(this.#gates.bytes);
     const wasBehind = this.behindSinceMs !== Number.POSITIVE_INFINITY;
-    if (unsentBytes === 0) {
+    if (unsentBytes <= 0) {
       if (wasBehind) this.#caughtUp();
       return;
     }
@@ -303,13 +345,16 @@ export class Connection {
   }
 
   #timedOut(): void {
-    if (this.#unsentBytes > 0) this.drop("does not read");
+    if (this.#unsentBytes > this.#gates.bytes) this.drop("does not read");
     else this.#caughtUp();
   }
 
   #drained(): void {
     this.#caughtUp();
-    if (this.#state !== "paused") return;
+    if (this.#state === "paused") this.#resume();
+  }
+
+  #resume(): void {
     this.#state = "open";
     this.#continue(true);
   }
@@ -329,7 +374,7 @@ export class Connection {
   /** Runs no more requests. The client's place is free once its socket has closed. */
   #end(): void {
     this.#state = "ended";
-    if (this.#socket.writable) this.#socket.end();
+    if (this.#socket.writable && !this.#gates.isClosed) this.#socket.end();
     if (!this.#isClosed) return;
     const { busyPoll, connections, turns } = this.#context;
     turns.delete(this.#takeTurn);

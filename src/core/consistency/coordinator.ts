@@ -1,0 +1,181 @@
+import {
+  type Acquire,
+  type BootId,
+  type Claim,
+  type Consent,
+  type Grant,
+  type GrantedLease,
+  Tag,
+} from "../../protocol/frames.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Counters } from "../counters.ts";
+import type { PeerTable } from "../membership/peer-table.ts";
+import type { View } from "./election.ts";
+import { LeaseTable } from "./lease-table.ts";
+
+interface Follower {
+  hasConsented: boolean;
+  /** When it was first asked, or has last refused. */
+  heardMs: number;
+  askDueMs: number;
+  tries: number;
+}
+
+/** The time in which one node coordinates without a break. */
+interface Term {
+  readonly number: number;
+  readonly followers: Map<BootId, Follower>;
+  readonly table: LeaseTable;
+  isEstablished: boolean;
+}
+
+/**
+ * Grants leases while this node is the oldest ready member. It inherits no state. Instead it grants
+ * nothing until each member has consented, which a member does once it sees the same coordinator
+ * and uses no earlier lease. The leases of a member that is silent run out.
+ *
+ * A holder gives its lease back when all have its write, so the next one can read from memory.
+ * Where that is in doubt, grants are cautious for a while: their holders ask all peers first.
+ */
+export class Coordinator {
+  dueMs = Number.POSITIVE_INFINITY;
+  readonly #self: BootId;
+  readonly #peers: PeerTable;
+  readonly #send: (to: BootId, frame: Claim | Grant) => void;
+  readonly #counters: Counters["leases"];
+  #term: Term | undefined;
+  #terms = 0;
+  #cautiousUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(
+    { boot, peers }: { boot: BootId; peers: PeerTable },
+    send: (to: BootId, frame: Claim | Grant) => void,
+    counters: Counters,
+  ) {
+    this.#self = boot;
+    this.#peers = peers;
+    this.#send = send;
+    this.#counters = counters.leases;
+  }
+
+  /** Ends the term, since members may have followed another node meanwhile. */
+  resign(): void {
+    this.#term = undefined;
+  }
+
+  onConsent(from: BootId, { term, isGiven }: Consent, nowMs: number): void {
+    const follower = this.#term?.number === term ? this.#term.followers.get(from) : undefined;
+    if (follower === undefined) return;
+    follower.hasConsented ||= isGiven;
+    follower.heardMs = nowMs;
+  }
+
+  onAcquire(from: BootId, acquire: Acquire, nowMs: number): void {
+    if (acquire.term === 0 && this.#term?.followers.get(from)?.hasConsented) this.resign();
+    if (this.#term?.number !== acquire.term) return;
+    const { table } = this.#term;
+    if (acquire.isPartial) this.#beCautious(nowMs);
+    for (const ticket of acquire.released) table.remove(from, ticket);
+    for (const wanted of acquire.wanted) {
+      const known = table.find(from, wanted.ticket);
+      if (known === undefined && table.size >= limits.leaseTableMax) {
+        this.#counters.tableFull += 1;
+        continue;
+      }
+      const entry = known ?? table.add(from, wanted);
+      entry.askedMs = Math.max(entry.askedMs, acquire.sentMs);
+      entry.expiresMs = nowMs + limits.leaseMs;
+      entry.grantDueMs = nowMs;
+    }
+  }
+
+  tick(view: View, nowMs: number): void {
+    this.dueMs = Number.POSITIVE_INFINITY;
+    if (view.coordinator !== this.#self) {
+      this.resign();
+      return;
+    }
+    const term = this.#term ?? this.#begin();
+    if (!this.#hasAllConsent(term, view, nowMs) || term.table.size === 0) return;
+    this.#expire(term.table, nowMs);
+    this.#grant(term, nowMs);
+  }
+
+  #begin(): Term {
+    this.#terms += 1;
+    this.#counters.terms += 1;
+    const table = new LeaseTable();
+    this.#term = { number: this.#terms, followers: new Map(), table, isEstablished: false };
+    return this.#term;
+  }
+
+  #hasAllConsent(term: Term, { peers }: View, nowMs: number): boolean {
+    let hasAll = this.#canvass(term, this.#self, nowMs);
+    for (const { boot, phase } of peers) {
+      // A node that starts during a term cannot have a lease of an earlier one.
+      const isExempt = term.isEstablished && phase === "joining";
+      if (!this.#canvass(term, boot, nowMs) && !isExempt) hasAll = false;
+    }
+    if (term.followers.size > peers.length + 1) {
+      const members = new Set([this.#self, ...peers.map(({ boot }) => boot)]);
+      for (const boot of term.followers.keys()) if (!members.has(boot)) term.followers.delete(boot);
+    }
+    if (!hasAll) this.#beCautious(nowMs);
+    term.isEstablished ||= hasAll;
+    return hasAll;
+  }
+
+  /** Asks a member for its consent if that is due. Returns whether it uses no earlier lease. */
+  #canvass({ number, followers }: Term, boot: BootId, nowMs: number): boolean {
+    let follower = followers.get(boot);
+    if (follower?.hasConsented) return true;
+    follower ??= { hasConsented: false, heardMs: nowMs, askDueMs: nowMs, tries: 0 };
+    followers.set(boot, follower);
+    if (nowMs >= follower.askDueMs) {
+      follower.askDueMs = nowMs + leaseRetryMs(follower.tries++);
+      this.#send(boot, { tag: Tag.claim, term: number });
+    }
+    this.dueMs = Math.min(this.dueMs, follower.askDueMs);
+    return follower.hasConsented || nowMs >= follower.heardMs + limits.leaseMs;
+  }
+
+  #expire(table: LeaseTable, nowMs: number): void {
+    for (const { holder, ticket, expiresMs, grants } of table.all()) {
+      if (nowMs < expiresMs && this.#peers.get(holder)?.state !== "left") continue;
+      table.remove(holder, ticket);
+      if (grants === 0) continue;
+      this.#counters.expired += 1;
+      this.#beCautious(nowMs);
+    }
+  }
+
+  /** A grant is repeated until the lease comes back, which also repairs a lost release. */
+  #grant({ number: term, table }: Term, nowMs: number): void {
+    const due = new Map<BootId, GrantedLease[]>();
+    for (const entry of table.heads()) {
+      if (nowMs >= entry.grantDueMs) {
+        if (entry.grants === 0) this.#counters.granted += 1;
+        entry.grantDueMs = nowMs + leaseRetryMs(entry.grants++);
+        const leases = due.get(entry.holder) ?? [];
+        leases.push(entry);
+        due.set(entry.holder, leases);
+      }
+      this.dueMs = Math.min(this.dueMs, entry.grantDueMs);
+    }
+    const isCautious = nowMs < this.#cautiousUntilMs;
+    for (const [holder, all] of due) {
+      while (all.length > 0) {
+        const leases = all.splice(0, limits.leasesPerFrameMax);
+        this.#send(holder, { tag: Tag.grant, boot: holder, term, isCautious, leases });
+      }
+    }
+  }
+
+  #beCautious(nowMs: number): void {
+    this.#cautiousUntilMs = nowMs + limits.cautionMs;
+  }
+}
+
+export function leaseRetryMs(tries: number): number {
+  return Math.min(limits.leaseRetryMs * 2 ** tries, limits.leaseRetryMsMax);
+}

@@ -1,0 +1,155 @@
+import { announcement, Feature } from "../../protocol/features.ts";
+import { type Commit, type Confirm, Tag } from "../../protocol/frames.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Counters } from "../counters.ts";
+import type { Peer } from "../membership/peer.ts";
+import type { PeerTable } from "../membership/peer-table.ts";
+import type { Outbox } from "../outbox.ts";
+
+/**
+ * The receiving side of `WriteBarrier`: confirms the peers' writes once a turn, and knows whether
+ * this node may answer from its memory. It may not while it is behind a peer, which means that
+ * - the peer's writes do not wait for it,
+ * - writes that the peer has answered are still being repaired, or
+ * - repair has given some up, and anti-entropy has not brought them yet.
+ *
+ * A node that stood still may have been left out without hearing of it, so it asks each peer first.
+ * A peer that does not answer in time is out of reach. The others stand in for it until
+ * anti-entropy has had its time, since they were awaited.
+ */
+export class Freshness {
+  /** The peers to ask before a command runs; undefined: that is not known yet. */
+  sources: readonly Peer[] | undefined = [];
+  dueMs = Number.POSITIVE_INFINITY;
+  readonly #peers: PeerTable;
+  readonly #outbox: Outbox;
+  readonly #counters: Counters;
+  #nonce = 0;
+
+  constructor(peers: PeerTable, outbox: Outbox, counters: Counters) {
+    this.#peers = peers;
+    this.#outbox = outbox;
+    this.#counters = counters;
+  }
+
+  resumed(pausedMs: number, nowMs: number): void {
+    for (const peer of this.inReach()) {
+      const { own } = peer;
+      own.pausedMs += pausedMs;
+      // An answer that has waited in the socket is from before the pause.
+      own.nonce = 0;
+      this.question(peer, nowMs);
+      this.sources = undefined;
+    }
+  }
+
+  /** Asks the peer how this node stands, and so finds out whether it is in reach. */
+  question({ own }: Peer, nowMs: number): void {
+    if (own.nonce !== 0) return;
+    this.#nonce = (this.#nonce % 0xffff_ffff) + 1;
+    own.nonce = this.#nonce;
+    own.openedMs = nowMs;
+    own.askedMs = Number.NEGATIVE_INFINITY;
+    this.dueMs = nowMs;
+  }
+
+  inReach(): Peer[] {
+    return [...this.#peers.up()].filter(
+      (peer) => takesPart(peer) && peer.own.unreachedMs === Number.POSITIVE_INFINITY,
+    );
+  }
+
+  onConfirm({ own, incoming }: Peer, { last }: Confirm, nowMs: number): void {
+    incoming.announce(last, nowMs);
+    own.isSynchronous = true;
+    own.wanted = Math.max(own.wanted, last);
+    // The question comes again if the receipt was lost.
+    own.receipted = Math.min(own.receipted, last - 1);
+  }
+
+  onCommit({ own, incoming, replay }: Peer, commit: Commit, nowMs: number): void {
+    if (replay.taken < own.toldAt) return;
+    own.toldAt = replay.taken;
+    own.isAwaited = commit.isAwaited;
+    own.isSynchronous ||= commit.committed > 0;
+    own.settled = commit.settled;
+    own.echoMs = commit.sentMs;
+    // After a long pause even writes that waited for nobody are too old to be missed.
+    const isLong = own.pausedMs >= limits.ownPauseMsMin;
+    own.required = Math.max(own.required, commit.committed, isLong ? commit.settled : 0);
+    incoming.announce(own.required, nowMs);
+    if (commit.nonce !== own.nonce || commit.nonce === 0) return;
+    own.nonce = 0;
+    own.pausedMs = 0;
+    own.unreachedMs = Number.POSITIVE_INFINITY;
+  }
+
+  tick(nowMs: number): void {
+    this.dueMs = Number.POSITIVE_INFINITY;
+    const ahead: Peer[] = [];
+    let isUnsure = false;
+    let needsStandIn = false;
+    for (const peer of this.#peers.all()) {
+      const { own } = peer;
+      if (takesPart(peer)) this.#talk(peer, nowMs);
+      else own.unreachedMs = Math.min(own.unreachedMs, nowMs);
+      if (own.unreachedMs <= nowMs) {
+        const mayBeAhead = own.isSynchronous && (own.pausedMs > 0 || isAhead(peer));
+        needsStandIn ||= mayBeAhead && nowMs < own.unreachedMs + limits.cautionMs;
+      } else if (own.pausedMs > 0) isUnsure = true;
+      else if (isAhead(peer)) ahead.push(peer);
+    }
+    if (needsStandIn) {
+      ahead.push(...this.inReach().filter((peer) => peer.phase === "ready" && !isAhead(peer)));
+    }
+    // Each of them has the writes of the others as well, unless it was left out, too.
+    ahead.length = Math.min(ahead.length, limits.readSourcesMax);
+    this.sources = isUnsure ? undefined : ahead;
+  }
+
+  /** Sends the peer a receipt if one is owed, or if a question is due. */
+  #talk(peer: Peer, nowMs: number): void {
+    const { own, incoming } = peer;
+    const { dueMs } = this;
+    const isAsking = nowMs >= askDueMs(peer);
+    if (isAsking) {
+      if (own.nonce === 0) this.question(peer, nowMs);
+      else if (nowMs >= own.openedMs + limits.reachMs) {
+        own.unreachedMs = Math.min(own.unreachedMs, nowMs);
+      }
+      own.askedMs = nowMs;
+    }
+    this.dueMs = Math.min(dueMs, askDueMs(peer));
+    if (!isAsking && own.receipted >= own.wanted) return;
+    const last = incoming.contiguous;
+    if (!isAsking && last <= own.receipted) return;
+    if (own.receipted < own.wanted) this.#counters.confirmations.given += 1;
+    own.receipted = last;
+    const receipt = {
+      tag: Tag.receipt,
+      boot: peer.boot,
+      first: peer.heldFrom,
+      last,
+      nonce: isAsking ? own.nonce : 0,
+      echoMs: last >= own.required ? own.echoMs : 0,
+    };
+    this.#outbox.unicast(peer.address, isAsking ? [announcement(), receipt] : [receipt]);
+  }
+}
+
+/** The writes of a peer that follows another time are refused, so it is as good as cut off. */
+function takesPart(peer: Peer): boolean {
+  const isAccepted = !peer.clock.isApart && peer.skewMs === 0;
+  return peer.state === "up" && isAccepted && peer.supports(Feature.consistency);
+}
+
+function isAhead({ own, incoming, sync }: Peer): boolean {
+  return !own.isAwaited || incoming.contiguous < own.required || (own.isSynchronous && sync.hasGap);
+}
+
+function askDueMs({ own, isEnrolled }: Peer): number {
+  const isReached = own.unreachedMs === Number.POSITIVE_INFINITY;
+  if (own.nonce === 0 && isReached && isEnrolled) return Number.POSITIVE_INFINITY;
+  const isSilent = own.nonce !== 0 && own.askedMs >= own.openedMs + limits.reachMs;
+  return own.askedMs + (isSilent ? limits.reachMs : limits.questionRetryMs);
+}

@@ -1,0 +1,191 @@
+import {
+  type Acquire,
+  type BootId,
+  type Claim,
+  type Consent,
+  type Grant,
+  Tag,
+  type WantedLease,
+} from "../../protocol/frames.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Counters } from "../counters.ts";
+import { leaseRetryMs } from "./coordinator.ts";
+
+/** A lease that this node wants or holds. */
+export interface HeldLease extends WantedLease {
+  readonly key: string;
+  readonly waiters: ((lease: HeldLease | undefined) => void)[];
+  readonly giveUpMs: number;
+  askDueMs: number;
+  tries: number;
+  /** The commands that have not given it back. */
+  users: number;
+  sharedUntilMs: number;
+  validUntilMs: number;
+  isCautious: boolean;
+}
+
+/**
+ * Gets leases from the coordinator, and gives them back. Commands on the same keys share one, since
+ * a node runs them one after another anyway. A lease is not kept for later: if this node died, its
+ * keys would be blocked until it had run out.
+ *
+ * Its time counts from the request, by this node's clock, so it ends here before it ends at the
+ * coordinator (Gray and Cheriton 1989).
+ */
+export class LeaseHolder {
+  dueMs = Number.POSITIVE_INFINITY;
+  readonly #send: (to: BootId, frame: Acquire | Consent) => void;
+  readonly #counters: Counters["leases"];
+  readonly #wanted = new Map<number, HeldLease>();
+  readonly #held = new Map<number, HeldLease>();
+  /** The latest lease for each set of slots. */
+  readonly #byKey = new Map<string, HeldLease>();
+  readonly #released: number[] = [];
+  #coordinator: BootId | undefined;
+  /** The coordinator's term to which this node has consented, or 0. */
+  #term = 0;
+  #ticket = 0;
+  #partialUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(send: (to: BootId, frame: Acquire | Consent) => void, counters: Counters) {
+    this.#send = send;
+    this.#counters = counters.leases;
+  }
+
+  /** Calls back at once or later. Undefined: no lease came in time, or too many are wanted. */
+  acquire(slots: readonly number[], nowMs: number, done: (lease?: HeldLease) => void): void {
+    const key = slots.join();
+    const latest = this.#byKey.get(key);
+    if (latest !== undefined && nowMs < latest.sharedUntilMs) {
+      latest.users += 1;
+      done(latest);
+    } else if (latest?.users === 0) latest.waiters.push(done);
+    else if (this.#wanted.size < limits.leasesWantedMax) {
+      this.#want(key, slots, nowMs).waiters.push(done);
+    } else {
+      this.#counters.refused += 1;
+      done();
+    }
+  }
+
+  /** `isPartial`: some member may lack what was written under the lease. */
+  release(lease: HeldLease, isPartial: boolean, nowMs: number): void {
+    if (isPartial) this.#partialUntilMs = nowMs + limits.leaseMs;
+    lease.users -= 1;
+    if (lease.users === 0) this.#drop(lease);
+  }
+
+  /** Ends all leases and voids all grants, since the clock of a suspended machine stands still. */
+  forfeit(): void {
+    for (const lease of this.#held.values()) {
+      lease.validUntilMs = Number.NEGATIVE_INFINITY;
+      lease.sharedUntilMs = Number.NEGATIVE_INFINITY;
+    }
+    if (this.#wanted.size > 0) this.#term = 0;
+  }
+
+  follow(coordinator: BootId | undefined): void {
+    if (coordinator === this.#coordinator) return;
+    this.#coordinator = coordinator;
+    this.#term = 0;
+  }
+
+  onClaim(from: BootId, { term }: Claim, nowMs: number): void {
+    const isFollowed = from === this.#coordinator;
+    const isInUse = [...this.#held.values()].some(({ validUntilMs }) => nowMs < validUntilMs);
+    if (isFollowed && term > this.#term && !isInUse) {
+      this.#term = term;
+      for (const lease of this.#wanted.values()) lease.askDueMs = nowMs;
+      if (this.#wanted.size > 0) this.dueMs = nowMs;
+    }
+    this.#send(from, { tag: Tag.consent, term, isGiven: isFollowed && term === this.#term });
+  }
+
+  onGrant(from: BootId, { term, isCautious, leases }: Grant, nowMs: number): void {
+    if (from !== this.#coordinator || term !== this.#term) return;
+    for (const { ticket, askedMs } of leases) {
+      const lease = this.#wanted.get(ticket);
+      if (lease === undefined && !this.#held.has(ticket)) this.#giveBack(ticket);
+      // A grant with too little time left is renewed by the next request.
+      if (lease === undefined || nowMs >= askedMs + limits.leaseMs / 2) continue;
+      this.#wanted.delete(ticket);
+      this.#held.set(ticket, lease);
+      this.#counters.acquired += 1;
+      lease.validUntilMs = Math.min(askedMs, nowMs) + limits.leaseMs;
+      lease.sharedUntilMs = nowMs + limits.leaseSharedMs;
+      lease.isCautious = isCautious;
+      lease.users = lease.waiters.length;
+      for (const done of lease.waiters.splice(0)) done(lease);
+    }
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs < this.dueMs) return;
+    this.dueMs = Number.POSITIVE_INFINITY;
+    const due: WantedLease[] = [];
+    for (const lease of this.#wanted.values()) {
+      if (nowMs >= lease.giveUpMs) {
+        this.#drop(lease);
+        this.#counters.timedOut += lease.waiters.length;
+        for (const done of lease.waiters) done(undefined);
+      } else if (nowMs >= lease.askDueMs) {
+        lease.askDueMs = nowMs + leaseRetryMs(lease.tries++);
+        due.push(lease);
+      }
+      this.dueMs = Math.min(this.dueMs, lease.askDueMs);
+    }
+    while (due.length + this.#released.length > 0) this.#sendSome(due, nowMs);
+  }
+
+  #want(key: string, slots: readonly number[], nowMs: number): HeldLease {
+    this.#ticket = (this.#ticket + 1) >>> 0;
+    const lease: HeldLease = {
+      ticket: this.#ticket,
+      slots,
+      key,
+      waiters: [],
+      giveUpMs: nowMs + limits.leaseWaitMsMax,
+      askDueMs: nowMs,
+      tries: 0,
+      users: 0,
+      sharedUntilMs: Number.NEGATIVE_INFINITY,
+      validUntilMs: Number.NEGATIVE_INFINITY,
+      isCautious: false,
+    };
+    this.#wanted.set(lease.ticket, lease);
+    this.#byKey.set(key, lease);
+    this.dueMs = Number.NEGATIVE_INFINITY;
+    return lease;
+  }
+
+  #drop(lease: HeldLease): void {
+    this.#wanted.delete(lease.ticket);
+    this.#held.delete(lease.ticket);
+    if (this.#byKey.get(lease.key) === lease) this.#byKey.delete(lease.key);
+    this.#giveBack(lease.ticket);
+  }
+
+  #giveBack(ticket: number): void {
+    this.#released.push(ticket);
+    this.dueMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** Sends as many requests and releases as fit the smallest datagram. */
+  #sendSome(due: WantedLease[], nowMs: number): void {
+    let room: number = limits.leaseSlotsMax;
+    const fitting = due.slice(0, limits.leasesPerFrameMax).filter(({ slots }) => {
+      room -= slots.length;
+      return room >= 0;
+    });
+    const acquire = {
+      tag: Tag.acquire,
+      term: this.#term,
+      sentMs: Math.floor(nowMs),
+      isPartial: nowMs < this.#partialUntilMs,
+      wanted: due.splice(0, fitting.length),
+      released: this.#released.splice(0, limits.leasesPerFrameMax),
+    };
+    if (this.#coordinator !== undefined) this.#send(this.#coordinator, acquire);
+  }
+}

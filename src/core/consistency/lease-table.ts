@@ -1,0 +1,53 @@
+import type { BootId, WantedLease } from "../../protocol/frames.ts";
+
+export interface LeaseEntry extends WantedLease {
+  readonly holder: BootId;
+  /** The holder's clock when it last asked, and this node's when the entry ends. */
+  askedMs: number;
+  expiresMs: number;
+  /** How often it was granted, and when that is next due. */
+  grants: number;
+  grantDueMs: number;
+}
+
+/**
+ * The leases that a coordinator has granted or queued. A lease takes all its slots at once, in the
+ * order of arrival, so there is neither deadlock nor starvation. One without slots takes all.
+ */
+export class LeaseTable {
+  readonly #entries = new Map<string, LeaseEntry>();
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  find(holder: BootId, ticket: number): LeaseEntry | undefined {
+    return this.#entries.get(holder + ticket);
+  }
+
+  add(holder: BootId, { ticket, slots }: WantedLease): LeaseEntry {
+    const entry = { holder, ticket, slots, askedMs: 0, expiresMs: 0, grants: 0, grantDueMs: 0 };
+    this.#entries.set(holder + ticket, entry);
+    return entry;
+  }
+
+  remove(holder: BootId, ticket: number): void {
+    this.#entries.delete(holder + ticket);
+  }
+
+  all(): IterableIterator<LeaseEntry> {
+    return this.#entries.values();
+  }
+
+  /** The entries that no earlier one conflicts with. */
+  heads(): LeaseEntry[] {
+    const heads: LeaseEntry[] = [];
+    const taken = new Set<number>();
+    for (const entry of this.#entries.values()) {
+      if (entry.slots.length === 0) return taken.size === 0 ? [entry] : heads;
+      if (!entry.slots.some((slot) => taken.has(slot))) heads.push(entry);
+      for (const slot of entry.slots) taken.add(slot);
+    }
+    return heads;
+  }
+}

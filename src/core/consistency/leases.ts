@@ -1,0 +1,183 @@
+import { unreachable } from "../../base/assert.ts";
+import { announcement } from "../../protocol/features.ts";
+import {
+  type BootId,
+  type Heartbeat,
+  type LeaseFrame,
+  type Phase,
+  Tag,
+} from "../../protocol/frames.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Counters } from "../counters.ts";
+import type { PeerTable } from "../membership/peer-table.ts";
+import type { Outbox } from "../outbox.ts";
+import type { Puller } from "../reconcile/puller.ts";
+import type { Store } from "../store/store.ts";
+import { Coordinator } from "./coordinator.ts";
+import { type View, viewOf } from "./election.ts";
+import type { Freshness } from "./freshness.ts";
+import { type HeldLease, LeaseHolder } from "./lease-holder.ts";
+import { ReadRepair } from "./read-repair.ts";
+import type { WriteBarrier } from "./write-barrier.ts";
+
+/** The right to run one conditional command, which no other node has for the same keys. */
+export interface KeyLease {
+  isValid(nowMs: number): boolean;
+  /** Gives it back once peers have the writes. Uncertain: the next holder may not have seen them. */
+  release(nowMs: number, done: (isCertain: boolean, peers: number) => void): void;
+}
+
+export interface LeaseParts {
+  readonly boot: BootId;
+  readonly nodesMin: number;
+  readonly peers: PeerTable;
+  readonly store: Store;
+  readonly puller: Puller;
+  phase(): Phase;
+  heartbeat(): Heartbeat;
+}
+
+/**
+ * Makes conditional commands atomic in the cluster: a node takes a lease on their keys, runs them
+ * on its own copy, and gives the lease back when the write is confirmed. No command is forwarded,
+ * and there is no log. A key's slot is its leaf in the digest trie.
+ *
+ * With `nodesMin`, a command is certain only if so many nodes have it. If that is a majority, the
+ * cautious reads under the next coordinator meet one of them.
+ */
+export class Leases {
+  readonly #parts: LeaseParts;
+  readonly #barrier: WriteBarrier;
+  readonly #freshness: Freshness;
+  readonly #outbox: Outbox;
+  readonly #counters: Counters["leases"];
+  readonly #holder: LeaseHolder;
+  readonly #coordinator: Coordinator;
+  readonly #cautiousReads: ReadRepair;
+  /** Frames wait for the tick, so that they meet a present view. */
+  readonly #inbox: { readonly from: BootId; readonly frame: LeaseFrame }[] = [];
+  #view: View = { coordinator: undefined, peers: [], untilMs: Number.POSITIVE_INFINITY };
+  #nowMs = 0;
+
+  constructor(
+    parts: LeaseParts,
+    { barrier, freshness }: { barrier: WriteBarrier; freshness: Freshness },
+    outbox: Outbox,
+    counters: Counters,
+  ) {
+    this.#parts = parts;
+    this.#barrier = barrier;
+    this.#freshness = freshness;
+    this.#outbox = outbox;
+    this.#counters = counters.leases;
+    const send = (to: BootId, frame: LeaseFrame) => this.#send(to, frame);
+    this.#holder = new LeaseHolder(send, counters);
+    this.#coordinator = new Coordinator(parts, send, counters);
+    this.#cautiousReads = new ReadRepair(parts, freshness, counters);
+  }
+
+  get coordinator(): BootId | undefined {
+    return this.#view.coordinator;
+  }
+
+  get dueMs(): number {
+    const { untilMs } = this.#view;
+    return Math.min(
+      untilMs,
+      this.#holder.dueMs,
+      this.#coordinator.dueMs,
+      this.#cautiousReads.dueMs,
+    );
+  }
+
+  /** Takes a lease on at least one key. Calls back at once or later; undefined: there is none. */
+  acquire(ids: readonly string[], nowMs: number, done: (lease?: KeyLease) => void): void {
+    const { peers, store, phase } = this.#parts;
+    if (peers.isEmpty && phase() !== "joining") {
+      done(this.#lend(undefined));
+      return;
+    }
+    const slots = [...new Set(ids.map((id) => store.leafOf(id)))];
+    this.#holder.acquire(slots.length > limits.leaseSlotsMax ? [] : slots, nowMs, (held) => {
+      if (held === undefined) done();
+      else if (held.isCautious || phase() === "joining") this.#readFirst(ids, held, done);
+      else done(this.#lend(held));
+    });
+  }
+
+  receive(from: BootId, frame: LeaseFrame): void {
+    this.#inbox.push({ from, frame });
+  }
+
+  resumed(pausedMs: number, nowMs: number): void {
+    this.#cautiousReads.resumed(nowMs);
+    if (pausedMs < limits.ownPauseMsMin) return;
+    this.#holder.forfeit();
+    this.#coordinator.resign();
+  }
+
+  /** Call it first in a tick: confirmations are judged by this time. */
+  setTime(nowMs: number): void {
+    this.#nowMs = nowMs;
+  }
+
+  tick(nowMs: number): void {
+    const { boot, phase, peers } = this.#parts;
+    this.#view = viewOf(boot, phase(), peers, nowMs);
+    this.#holder.follow(this.#view.coordinator);
+    if (this.#inbox.length > 0) {
+      for (const { from, frame } of this.#inbox.splice(0)) this.#take(from, frame);
+    }
+    this.#holder.tick(nowMs);
+    this.#coordinator.tick(this.#view, nowMs);
+    if (this.#cautiousReads.isIdle) return;
+    const sources = this.#freshness.inReach().filter((peer) => this.#view.peers.includes(peer));
+    this.#cautiousReads.tick(sources, nowMs);
+  }
+
+  #readFirst(ids: readonly string[], held: HeldLease, done: (lease?: KeyLease) => void): void {
+    let open = ids.length;
+    let areFresh = true;
+    for (const id of ids) {
+      this.#cautiousReads.read(id, (isFresh) => {
+        areFresh &&= isFresh && this.#freshness.inReach().length + 1 >= this.#parts.nodesMin;
+        open -= 1;
+        if (open > 0) return;
+        if (!areFresh) this.#holder.release(held, false, this.#nowMs);
+        done(areFresh ? this.#lend(held) : undefined);
+      });
+    }
+  }
+
+  /** `held` is undefined on a node without peers. */
+  #lend(held: HeldLease | undefined): KeyLease {
+    const isValid = (nowMs: number) => held === undefined || nowMs < held.validUntilMs;
+    const release: KeyLease["release"] = (nowMs, done) =>
+      this.#barrier.wait(limits.leaseMs, nowMs, (peers, extent) => {
+        const isSpread = extent !== "unsent" && peers + 1 >= this.#parts.nodesMin;
+        const isCertain = isSpread && isValid(this.#nowMs);
+        if (!isCertain) this.#counters.uncertain += 1;
+        if (held !== undefined) this.#holder.release(held, extent !== "all", this.#nowMs);
+        done(isCertain, peers);
+      });
+    return { isValid, release };
+  }
+
+  #send(to: BootId, frame: LeaseFrame): void {
+    const { boot, peers, heartbeat } = this.#parts;
+    if (to === boot) this.#take(to, frame);
+    const peer = peers.get(to);
+    if (peer?.state !== "up") return;
+    // A member consents only once it knows that this node is ready.
+    const frames = frame.tag === Tag.claim ? [heartbeat(), announcement(), frame] : [frame];
+    this.#outbox.unicast(peer.address, frames);
+  }
+
+  #take(from: BootId, frame: LeaseFrame): void {
+    if (frame.tag === Tag.claim) this.#holder.onClaim(from, frame, this.#nowMs);
+    else if (frame.tag === Tag.consent) this.#coordinator.onConsent(from, frame, this.#nowMs);
+    else if (frame.tag === Tag.acquire) this.#coordinator.onAcquire(from, frame, this.#nowMs);
+    else if (frame.tag === Tag.grant) this.#holder.onGrant(from, frame, this.#nowMs);
+    else unreachable(frame);
+  }
+}

@@ -1,0 +1,96 @@
+import type { TrieRange } from "../../protocol/frames.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Counters } from "../counters.ts";
+import type { Peer } from "../membership/peer.ts";
+import type { Puller } from "../reconcile/puller.ts";
+import type { Store } from "../store/store.ts";
+import type { Freshness } from "./freshness.ts";
+
+interface Read {
+  readonly range: TrieRange;
+  readonly done: (isFresh: boolean) => void;
+}
+
+interface Batch {
+  readonly reads: readonly Read[];
+  beganMs: number;
+  /** When each peer may be asked again, or Infinity while it is giving. */
+  readonly retryMs: Map<Peer, number>;
+  readonly givers: Set<Peer>;
+}
+
+/**
+ * Merges the peers' copies of sessions before commands run on them. One batch is under way at a
+ * time, so the peers set the pace and commands keep their order. It uses transfers, since sessions
+ * of kilobytes do not fit the answer to a FETCH.
+ */
+export class ReadRepair {
+  readonly #store: Store;
+  readonly #puller: Puller;
+  readonly #freshness: Freshness;
+  readonly #counters: Counters["consistency"];
+  readonly #queue: Read[] = [];
+  #batch: Batch | undefined;
+  #dueMs = Number.POSITIVE_INFINITY;
+
+  constructor(parts: { store: Store; puller: Puller }, freshness: Freshness, counters: Counters) {
+    this.#store = parts.store;
+    this.#puller = parts.puller;
+    this.#freshness = freshness;
+    this.#counters = counters.consistency;
+  }
+
+  get isIdle(): boolean {
+    return this.#batch === undefined && this.#queue.length === 0;
+  }
+
+  get dueMs(): number {
+    return this.isIdle ? Number.POSITIVE_INFINITY : this.#dueMs;
+  }
+
+  /** Calls back later. False: a peer in reach has not given its copy in time. */
+  read(id: string, done: (isFresh: boolean) => void): void {
+    const range = { level: 8, prefix: this.#store.records.hashOf(id).high >>> 0 };
+    this.#queue.push({ range, done });
+    this.#dueMs = Number.NEGATIVE_INFINITY;
+  }
+
+  resumed(nowMs: number): void {
+    if (this.#batch !== undefined) this.#batch.beganMs = nowMs;
+  }
+
+  /** `sources`: the peers to ask; undefined: reads wait until that is known. */
+  tick(sources: readonly Peer[] | undefined, nowMs: number): void {
+    this.#dueMs = nowMs + limits.questionRetryMs;
+    while (sources !== undefined && !this.isIdle) {
+      const batch = this.#batch ?? this.#begin(sources.length > 0, nowMs);
+      const owing = sources.filter((peer) => !batch.givers.has(peer));
+      if (owing.length > 0 && nowMs < batch.beganMs + limits.readRepairMsMax) {
+        for (const peer of owing) this.#ask(peer, batch, nowMs);
+        return;
+      }
+      this.#batch = undefined;
+      if (owing.length > 0) this.#counters.remoteReadsFailed += batch.reads.length;
+      for (const { done } of batch.reads) done(owing.length === 0);
+    }
+  }
+
+  #begin(isRemote: boolean, nowMs: number): Batch {
+    const reads = this.#queue.splice(0, limits.readRepairBatchMax);
+    if (isRemote) this.#counters.remoteReads += reads.length;
+    this.#batch = { reads, beganMs: nowMs, retryMs: new Map(), givers: new Set() };
+    return this.#batch;
+  }
+
+  #ask(peer: Peer, { reads, beganMs, retryMs, givers }: Batch, nowMs: number): void {
+    const quietSinceMs = Math.max(beganMs, peer.own.askedMs);
+    if (nowMs >= quietSinceMs + limits.questionRetryMs) this.#freshness.question(peer, nowMs);
+    if (nowMs < (retryMs.get(peer) ?? nowMs)) return;
+    retryMs.set(peer, Number.POSITIVE_INFINITY);
+    const ranges = new Map(reads.map(({ range }) => [range.prefix, range]));
+    this.#puller.read(peer, [...ranges.values()], nowMs, (isComplete) => {
+      if (isComplete) givers.add(peer);
+      else retryMs.set(peer, nowMs + limits.questionRetryMs);
+    });
+  }
+}

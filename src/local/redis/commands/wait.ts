@@ -1,0 +1,32 @@
+import { limits } from "../../../protocol/limits.ts";
+import type { Command } from "../command.ts";
+
+/** Blocks until so many peers have all earlier writes, or until the timeout, where 0 is none. */
+export const waitCommand: Command = {
+  name: "wait",
+  arity: 3,
+  run: ({ args, client, reply, service, isQueued }) => {
+    const [wanted, timeoutMs] = [args.integer(1), args.integer(2)];
+    if (wanted === undefined || timeoutMs === undefined) return reply.refuse("notInteger");
+    if (timeoutMs < 0) return reply.refuse("notTimeout", "ERR timeout is negative");
+    // A transaction cannot block, and no peer has its writes yet.
+    if (isQueued) return reply.integer(0);
+    const { connection } = client;
+    const endMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : performance.now() + timeoutMs;
+    const ask = () =>
+      service.replicate(limits.confirmMsDefault, (peers) => {
+        const leftMs = endMs - performance.now();
+        if (peers < wanted && leftMs > 0 && !connection.isInputOver) {
+          setTimeout(ask, Math.min(leftMs, limits.redisWaitRetryMs)).unref();
+          return;
+        }
+        connection.reply(() => {
+          client.isBlocked = false;
+          reply.integer(peers);
+        });
+      });
+    client.isBlocked = true;
+    connection.defer();
+    ask();
+  },
+};

@@ -1,0 +1,114 @@
+import { type Acquire, type ConsistencyFrame, Tag } from "../protocol/frames.ts";
+import { limits } from "../protocol/limits.ts";
+import type { ByteReader } from "./byte-reader.ts";
+import type { ByteWriter } from "./byte-writer.ts";
+
+/** Writes the body of a frame of the feature `consistency`. PROTOCOL.md has the layouts. */
+export function writeConsistency(writer: ByteWriter, frame: ConsistencyFrame): void {
+  switch (frame.tag) {
+    case Tag.receipt:
+      writer.hex(frame.boot);
+      writer.u48(frame.first);
+      writer.u48(frame.last);
+      writer.u32(frame.nonce);
+      writer.u48(frame.echoMs);
+      return;
+    case Tag.commit:
+      writer.u32(frame.nonce);
+      writer.u8(Number(frame.isAwaited));
+      writer.u48(frame.committed);
+      writer.u48(frame.settled);
+      writer.u48(frame.sentMs);
+      return;
+    case Tag.claim:
+      writer.u32(frame.term);
+      return;
+    case Tag.consent:
+      writer.u32(frame.term);
+      writer.u8(Number(frame.isGiven));
+      return;
+    case Tag.acquire:
+      writeAcquire(writer, frame);
+      return;
+    default:
+      writer.hex(frame.boot);
+      writer.u32(frame.term);
+      writer.u8(Number(frame.isCautious));
+      writeList(writer, frame.leases, ({ ticket, askedMs }) => {
+        writer.u32(ticket);
+        writer.u48(askedMs);
+      });
+  }
+}
+
+/** Undefined: the tag is of another frame. A malformed body fails the reader. */
+export function readConsistency(reader: ByteReader, tag: number): ConsistencyFrame | undefined {
+  switch (tag) {
+    case Tag.receipt: {
+      const [boot, first, last] = [reader.hex(12), reader.u48(), reader.u48()];
+      return { tag, boot, first, last, nonce: reader.u32(), echoMs: reader.u48() };
+    }
+    case Tag.commit: {
+      const [nonce, isAwaited, committed] = [reader.u32(), readFlag(reader), reader.u48()];
+      return { tag, nonce, isAwaited, committed, settled: reader.u48(), sentMs: reader.u48() };
+    }
+    case Tag.claim:
+      return { tag, term: reader.u32() };
+    case Tag.consent:
+      return { tag, term: reader.u32(), isGiven: readFlag(reader) };
+    case Tag.acquire:
+      return readAcquire(reader);
+    case Tag.grant: {
+      const [boot, term, isCautious] = [reader.hex(12), reader.u32(), readFlag(reader)];
+      const readLease = () => ({ ticket: reader.u32(), askedMs: reader.u48() });
+      const leases = readList(reader, limits.leasesPerFrameMax, readLease);
+      return { tag, boot, term, isCautious, leases };
+    }
+    default:
+      return undefined;
+  }
+}
+
+function writeAcquire(writer: ByteWriter, frame: Acquire): void {
+  writer.u32(frame.term);
+  writer.u48(frame.sentMs);
+  writer.u8(Number(frame.isPartial));
+  writeList(writer, frame.wanted, ({ ticket, slots }) => {
+    writer.u32(ticket);
+    writeList(writer, slots, (slot) => writer.u16(slot));
+  });
+  writeList(writer, frame.released, (ticket) => writer.u32(ticket));
+}
+
+function readAcquire(reader: ByteReader): Acquire {
+  return {
+    tag: Tag.acquire,
+    term: reader.u32(),
+    sentMs: reader.u48(),
+    isPartial: readFlag(reader),
+    wanted: readList(reader, limits.leasesPerFrameMax, () => ({
+      ticket: reader.u32(),
+      slots: readList(reader, limits.leaseSlotsMax, () => reader.u16()),
+    })),
+    released: readList(reader, limits.leasesPerFrameMax, () => reader.u32()),
+  };
+}
+
+function writeList<T>(writer: ByteWriter, items: readonly T[], write: (item: T) => void): void {
+  writer.u8(items.length);
+  for (const item of items) write(item);
+}
+
+function readList<T>(reader: ByteReader, countMax: number, read: () => T): T[] {
+  const count = reader.u8();
+  if (count > countMax) reader.fail();
+  const items: T[] = [];
+  while (items.length < count && !reader.failed) items.push(read());
+  return items;
+}
+
+function readFlag(reader: ByteReader): boolean {
+  const flag = reader.u8();
+  if (flag > 1) reader.fail();
+  return flag === 1;
+}
