@@ -2,7 +2,7 @@ import type { LoadedConfiguration } from "../configuration/configuration.ts";
 import { isUp, presentPeers } from "../monitor/present-peers.ts";
 import { askReport, type Problem, problemOf, problemOfError } from "../monitor/problems.ts";
 import { codeOf } from "../monitor/remedies.ts";
-import { type Fields, recordOf } from "../monitor/report-fields.ts";
+import { type Fields, numberOf, recordOf } from "../monitor/report-fields.ts";
 import { withClient } from "./client-session.ts";
 import { count, printable } from "./output/format.ts";
 import { wrap } from "./output/wrap.ts";
@@ -46,7 +46,7 @@ export async function examine(
   const { stats } = report;
   if (stats !== undefined) {
     const { node, cluster, state } = stats;
-    const remarks = remarksOn(stats);
+    const remarks = [...remarksOn(stats), ...unconfirmedRemarks(stats)];
     return {
       state: String(state),
       node: String(node),
@@ -82,6 +82,13 @@ function remarksOn(stats: Fields): string[] {
       ? "It is alone. On loopback only sidecars of this machine find it (--interface)."
       : "It is alone.",
   ];
+}
+
+function unconfirmedRemarks({ consistency }: Fields): string[] {
+  const { writes, unconfirmed } = recordOf(consistency);
+  if (numberOf(unconfirmed) === 0) return [];
+  const all = count(numberOf(writes), "write");
+  return [`Since its start it has answered ${unconfirmed} of ${all} unconfirmed by some peer.`];
 }
 
 const columnsMax = 100;

@@ -49,7 +49,6 @@ export function sessionService(
   return {
     ...about,
     ...consistencyService(driver, clock),
-    mayCreate: (id) => replica.state !== "joining" && !replica.store.needsFetch(id),
     knowsAll: () => replica.state !== "joining",
     confirm: (id, ack, done) => driver.confirm(id, ack, done),
     prefetch: (sought) => {
@@ -78,10 +77,15 @@ export function sessionService(
 function consistencyService(
   driver: ServiceHost,
   clock: Clock,
-): Pick<SessionService, "knows" | "fetch" | "saves" | "replicate" | "lease"> {
+): Pick<SessionService, "knows" | "mayCreate" | "fetch" | "saves" | "replicate" | "lease"> {
   const { replica } = driver;
   const { consistency } = replica;
   const nowMs = () => clock.now().monotonicMs;
+  const isFresh = () => {
+    // Reading the clock finds a pause.
+    clock.now();
+    return consistency.isFresh;
+  };
   const timed = (lease: KeyLease): Lease => ({
     isValid: () => {
       // The write is stamped with this time, so a pause before it cannot make it beat later ones.
@@ -94,16 +98,13 @@ function consistencyService(
     },
   });
   return {
-    knows: (id, write) => {
-      // Reading the clock finds a pause.
-      clock.now();
-      return consistency.isFresh && replica.knows(id, write);
-    },
+    knows: (id, write) => isFresh() && replica.knows(id, write),
+    mayCreate: (id) => isFresh() && replica.state !== "joining" && !replica.store.needsFetch(id),
     fetch: (id, write, done) => {
       if (consistency.isFresh) return driver.fetch(id, write, done);
-      consistency.reads.read(id, (isFresh) => {
-        if (isFresh && !replica.knows(id, write)) driver.fetch(id, write, done);
-        else done(isFresh);
+      consistency.reads.read(id, (isRead) => {
+        if (isRead && !replica.knows(id, write)) driver.fetch(id, write, done);
+        else done(isRead);
       });
       driver.wake();
     },

@@ -395,6 +395,8 @@ export const limits = {
   /** The bounds of the time after which it is asked again. */
   barrierRetryMsMin: 2,
   barrierRetryMsMax: 16,
+  /** How often a peer is told that it is left out. */
+  leftOutRemindMs: 100,
   /** How long a peer without the feature `consistency` stays left out. */
   legacyLeftOutMs: 10_000,
   /** A node that stood still for this long may have been left out. It looks that often. */
@@ -478,6 +480,8 @@ export const limits = {
   localBacklogMax: 4_096,
   /** How long a refused connection stays open, so that its client can read why. */
   localRefusalLingerMs: 1_000,
+  /** How long a server that closes waits for replies that wait for peers. */
+  localShutdownMs: 500,
   /** The length of `sun_path` in Linux without its closing zero. */
   localSocketPathBytesMax: 107,
   /** Symbolic links on the way to a socket, as in Linux. */

@@ -140,5 +140,11 @@ test("the numbers of frames never change", () => {
     ["vouch", 24],
     ["askMembers", 25],
     ["members", 26],
+    ["receipt", 27],
+    ["commit", 28],
+    ["claim", 29],
+    ["consent", 30],
+    ["acquire", 31],
+    ["grant", 32],
   ]);
 });

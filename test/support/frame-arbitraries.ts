@@ -164,6 +164,39 @@ export const frames: fc.Arbitrary<Frame> = fc.oneof(
     ),
   }),
   leaves,
+  fields({
+    tag: fc.constant(Tag.receipt),
+    boot: bootIds,
+    first: u48,
+    last: u48,
+    nonce: u32,
+    echoMs: u48,
+  }),
+  fields({
+    tag: fc.constant(Tag.commit),
+    nonce: u32,
+    isAwaited: fc.boolean(),
+    committed: u48,
+    settled: u48,
+    sentMs: u48,
+  }),
+  fields({ tag: fc.constant(Tag.claim), term: u32 }),
+  fields({ tag: fc.constant(Tag.consent), term: u32, isGiven: fc.boolean() }),
+  fields({
+    tag: fc.constant(Tag.acquire),
+    term: u32,
+    sentMs: u48,
+    isPartial: fc.boolean(),
+    wanted: fc.array(fields({ ticket: u32, slots: fc.array(u16) })),
+    released: fc.array(u32),
+  }),
+  fields({
+    tag: fc.constant(Tag.grant),
+    boot: bootIds,
+    term: u32,
+    isCautious: fc.boolean(),
+    leases: fc.array(fields({ ticket: u32, askedMs: u48 })),
+  }),
 );
 
 /** What one datagram may carry: no two frames of a kind. */

@@ -217,7 +217,10 @@ export class VirtualNode implements Outbox {
   sleep(ms: number): void {
     this.#sleptMs += ms;
     this.#awakeMs = this.#cluster.nowMs + ms;
-    this.#cluster.queue.push(this.#awakeMs, () => this.wake());
+    this.#cluster.queue.push(this.#awakeMs, () => {
+      if (ms >= limits.pauseMsMin) this.#replica?.resumed(ms, this.now);
+      this.wake();
+    });
   }
 
   start(): void {

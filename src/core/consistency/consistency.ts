@@ -24,7 +24,7 @@ export class Consistency {
     counters: Counters,
   ) {
     this.barrier = new WriteBarrier(parts, outbox, counters);
-    this.freshness = new Freshness(parts.peers, outbox, counters);
+    this.freshness = new Freshness(parts, outbox, counters);
     this.reads = new ReadRepair(parts, this.freshness, counters);
     this.leases = new Leases(parts, this, outbox, counters);
   }

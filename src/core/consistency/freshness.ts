@@ -1,5 +1,11 @@
 import { announcement, Feature } from "../../protocol/features.ts";
-import { type Commit, type Confirm, Tag } from "../../protocol/frames.ts";
+import {
+  type Commit,
+  type Confirm,
+  type Frame,
+  type Heartbeat,
+  Tag,
+} from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Peer } from "../membership/peer.ts";
@@ -24,15 +30,23 @@ export class Freshness {
   readonly #peers: PeerTable;
   readonly #outbox: Outbox;
   readonly #counters: Counters;
+  readonly #heartbeat: () => Heartbeat;
   #nonce = 0;
+  #resumedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(peers: PeerTable, outbox: Outbox, counters: Counters) {
+  constructor(
+    { peers, heartbeat }: { peers: PeerTable; heartbeat(): Heartbeat },
+    outbox: Outbox,
+    counters: Counters,
+  ) {
     this.#peers = peers;
+    this.#heartbeat = heartbeat;
     this.#outbox = outbox;
     this.#counters = counters;
   }
 
   resumed(pausedMs: number, nowMs: number): void {
+    this.#resumedMs = nowMs;
     for (const peer of this.inReach()) {
       const { own } = peer;
       own.pausedMs += pausedMs;
@@ -67,8 +81,9 @@ export class Freshness {
     own.receipted = Math.min(own.receipted, last - 1);
   }
 
-  onCommit({ own, incoming, replay }: Peer, commit: Commit, nowMs: number): void {
-    if (replay.taken < own.toldAt) return;
+  onCommit(peer: Peer, commit: Commit, nowMs: number): void {
+    const { own, incoming, replay } = peer;
+    if (replay.taken < own.toldAt || !sharesTime(peer)) return;
     own.toldAt = replay.taken;
     own.isAwaited = commit.isAwaited;
     own.isSynchronous ||= commit.committed > 0;
@@ -92,6 +107,7 @@ export class Freshness {
     for (const peer of this.#peers.all()) {
       const { own } = peer;
       if (takesPart(peer)) this.#talk(peer, nowMs);
+      else if (this.#awaitsTimeOf(peer, nowMs)) own.openedMs = nowMs;
       else own.unreachedMs = Math.min(own.unreachedMs, nowMs);
       if (own.unreachedMs <= nowMs) {
         const mayBeAhead = own.isSynchronous && (own.pausedMs > 0 || isAhead(peer));
@@ -105,6 +121,11 @@ export class Freshness {
     // Each of them has the writes of the others as well, unless it was left out, too.
     ahead.length = Math.min(ahead.length, limits.readSourcesMax);
     this.sources = isUnsure ? undefined : ahead;
+  }
+
+  /** The time of a suspended machine has stood still, and follows that of its peers soon. */
+  #awaitsTimeOf({ state, own }: Peer, nowMs: number): boolean {
+    return state === "up" && own.pausedMs > 0 && nowMs < this.#resumedMs + limits.timeStubbornMs;
   }
 
   /** Sends the peer a receipt if one is owed, or if a question is due. */
@@ -133,14 +154,20 @@ export class Freshness {
       nonce: isAsking ? own.nonce : 0,
       echoMs: last >= own.required ? own.echoMs : 0,
     };
-    this.#outbox.unicast(peer.address, isAsking ? [announcement(), receipt] : [receipt]);
+    const frames: Frame[] = isAsking ? [announcement(), receipt] : [receipt];
+    // A peer that has taken this node for dead verifies it again only after a heartbeat.
+    if (isAsking && own.pausedMs > 0) frames.unshift(this.#heartbeat());
+    this.#outbox.unicast(peer.address, frames);
   }
 }
 
 /** The writes of a peer that follows another time are refused, so it is as good as cut off. */
+function sharesTime({ clock, skewMs }: Peer): boolean {
+  return !clock.isApart && skewMs === 0;
+}
+
 function takesPart(peer: Peer): boolean {
-  const isAccepted = !peer.clock.isApart && peer.skewMs === 0;
-  return peer.state === "up" && isAccepted && peer.supports(Feature.consistency);
+  return peer.state === "up" && sharesTime(peer) && peer.supports(Feature.consistency);
 }
 
 function isAhead({ own, incoming, sync }: Peer): boolean {

@@ -20,7 +20,7 @@ export class PeerProgress {
 
   /** How long to wait for an answer before it is asked again. */
   get retryMs(): number {
-    const mostMs = this.state === "left_out" ? limits.heartbeatMs : limits.barrierRetryMsMax;
+    const mostMs = this.state === "left_out" ? limits.leftOutRemindMs : limits.barrierRetryMsMax;
     return Math.min(this.#timeoutMs * 2 ** this.tries, mostMs);
   }
 

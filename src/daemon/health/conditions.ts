@@ -4,6 +4,7 @@ import type { Driver } from "../../net/driver.ts";
 import { limits } from "../../protocol/limits.ts";
 import { uplinkWarnings } from "../uplink.ts";
 import { clockWarnings } from "./clock-warnings.ts";
+import { ConsistencyWarnings } from "./consistency-warnings.ts";
 import { discoveryWarnings } from "./discovery-warnings.ts";
 import { Growth } from "./growth.ts";
 import { MissingNodes } from "./missing-nodes.ts";
@@ -44,6 +45,8 @@ export function watchConditions(
     const there = { gossip, peers, address, interfaces: networkInterfaces };
     return missing.look(there, nowMs);
   });
+  const consistency = new ConsistencyWarnings();
+  warnings.watch((nowMs) => consistency.look(replica, nowMs));
   const restarts = new Restarts();
   warnings.watch((nowMs) => restarts.look(replica.peers.all(), nowMs));
   const strangers = new Strangers();

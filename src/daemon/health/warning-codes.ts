@@ -19,6 +19,7 @@ const critical = [
   "peer_time_apart",
   "peer_restarts",
   "disk_failing",
+  "leases_failing",
 ] as const;
 
 /** These warnings mean a cost in speed, memory or safety. The worst comes first. */
@@ -34,6 +35,9 @@ const lesser = [
   "peers_silent",
   "peer_vouched",
   "peer_lags",
+  "writes_unconfirmed",
+  "reads_remote",
+  "peer_without_leases",
   "name_taken",
   "memory_short",
   "sessions_evicted",

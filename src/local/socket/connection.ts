@@ -70,6 +70,7 @@ export class Connection {
   #state: "open" | "paused" | "ended" = "open";
   #isInputOver = false;
   #isClosed = false;
+  #isShuttingDown = false;
   /** Whether requests wait for their turn. */
   #isYielding = false;
   /** Whether the last requests were so costly that the next ones begin by waiting. */
@@ -174,6 +175,17 @@ export class Connection {
     this.destroy();
   }
 
+  /** Runs no new request, but answers those that have run: a client might repeat an INCR. */
+  shutDown(): void {
+    this.#isShuttingDown = true;
+    if (this.#deferred === 0 && !this.#gates.isClosed && this.#socket.writableCorked === 0) {
+      this.destroy();
+      return;
+    }
+    setTimeout(() => this.destroy(), limits.localShutdownMs).unref();
+    this.#inputEnded();
+  }
+
   destroy(): void {
     this.#socket.destroy();
     this.#end();
@@ -255,7 +267,8 @@ export class Connection {
     this.#isRunning = true;
     while (spent < budget && output.position <= roomBytes) {
       const { position } = output;
-      const cost = this.#state === "open" ? this.#protocol.runNext(budget - spent) : 0;
+      const mayRun = this.#state === "open" && !this.#isShuttingDown;
+      const cost = mayRun ? this.#protocol.runNext(budget - spent) : 0;
       if (cost === 0 || this.#state !== "open") {
         this.#isYielding = false;
         break;

@@ -14,7 +14,7 @@ interface Holder {
    */
   readonly behindSinceMs: number;
   drop(reason: string): void;
-  destroy(): void;
+  shutDown(): void;
 }
 
 /**
@@ -73,8 +73,8 @@ export class Connections {
     this.#all.delete(connection);
   }
 
-  destroyAll(): void {
-    for (const connection of this.#all) connection.destroy();
+  shutDown(): void {
+    for (const connection of this.#all) connection.shutDown();
   }
 
   /** More bytes are held for some client. */

@@ -102,7 +102,7 @@ export abstract class SocketServer<Counters extends SocketCounters> {
   /** Gives the path back and ends all connections. Further calls return the same promise. */
   close(): Promise<void> {
     this.#closing ??= this.#listener?.close() ?? Promise.resolve();
-    this.connections.destroyAll();
+    this.connections.shutDown();
     return this.#closing;
   }
 }

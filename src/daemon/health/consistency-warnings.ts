@@ -1,0 +1,60 @@
+import type { Replica } from "../../core/replica.ts";
+import { Feature } from "../../protocol/features.ts";
+import { limits } from "../../protocol/limits.ts";
+import { Growth } from "./growth.ts";
+import type { Warning } from "./warnings.ts";
+
+type Node = Pick<Replica, "counters" | "peers">;
+
+/** Warns while the nodes are not one store. The crash of a node is over too soon to count. */
+export class ConsistencyWarnings {
+  readonly #unconfirmed = new Growth();
+  readonly #remoteReads = new Growth();
+  #failures = 0;
+  #failedMs = Number.NEGATIVE_INFINITY;
+
+  look(node: Node, nowMs: number): Warning[] {
+    const { consistency, leases } = node.counters;
+    const warnings = outdatedPeers(node);
+    if (this.#unconfirmed.lasts(consistency.unconfirmed, nowMs)) {
+      warnings.push(unconfirmedWrites(node, nowMs));
+    }
+    if (this.#remoteReads.lasts(consistency.remoteReads, nowMs)) {
+      const text =
+        `${consistency.remoteReads} commands had to ask peers first, since this node may have ` +
+        "missed writes: look for a node that is short of processor time, or loses datagrams";
+      warnings.push({ code: "reads_remote", text });
+    }
+    const failures = leases.refused + leases.timedOut + leases.uncertain;
+    if (failures > this.#failures) this.#failedMs = nowMs;
+    this.#failures = failures;
+    if (nowMs < this.#failedMs + limits.growthMs) {
+      const text =
+        `${failures} conditional commands (locks, counters) got no lease or outlasted it: see ` +
+        "that all nodes reach the one that stats --all names as coordinator, and that none stalls";
+      warnings.push({ code: "leases_failing", text });
+    }
+    return warnings;
+  }
+}
+
+function unconfirmedWrites({ counters, peers }: Node, nowMs: number): Warning {
+  const about = [...peers.up()].flatMap(({ name, progress: { state, timedOutMs } }) =>
+    state === "left_out" || nowMs < timedOutMs + limits.growthMs ? [name] : [],
+  );
+  const cause =
+    about.length === 0
+      ? "all peers had them: see whether this node writes more than it can send (pacing.lagMs)"
+      : `${about.join(", ")} had them: look at processor time and the network there`;
+  const text = `${counters.consistency.unconfirmed} writes were answered before ${cause}`;
+  return { code: "writes_unconfirmed", text, about };
+}
+
+function outdatedPeers({ counters, peers }: Node): Warning[] {
+  const about = [...peers.up()].flatMap((peer) =>
+    peer.features === undefined || peer.supports(Feature.consistency) ? [] : [peer.name],
+  );
+  if (about.length === 0 || counters.leases.acquired === 0) return [];
+  const text = `locks and counters do not hold against the older release on ${about.join(", ")}: finish the update`;
+  return [{ code: "peer_without_leases", text, about }];
+}

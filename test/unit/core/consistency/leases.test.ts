@@ -1,0 +1,77 @@
+/** Leases through the failures of holders and coordinators. Time is virtual. */
+import { strict as assert } from "node:assert";
+import { test } from "node:test";
+import { commandCluster } from "../../../support/virtual-commands.ts";
+
+const many = Array.from({ length: 500 }, (_, at) => `key-${at}`);
+
+for (const [name, first, second] of [
+  ["one key", ["a"], ["a"]],
+  ["keys in another order", ["a", "b"], ["c", "b"]],
+  ["one of very many keys", many, ["key-499"]],
+  ["very many keys", ["key-499"], many],
+] as const) {
+  test(`a lease on ${name} is granted only when the one before has ended`, () => {
+    const { nodes, lease, release } = commandCluster();
+    const earlier = lease(nodes[1], ...first).result;
+    assert(earlier?.isValid(nodes[1].now.monotonicMs));
+    assert(lease(nodes[2], ...second).result);
+    assert.equal(earlier?.isValid(nodes[1].now.monotonicMs), false);
+    assert.equal(release(nodes[1], earlier), false, "its outcome is uncertain");
+  });
+}
+
+test("other keys, and those that were given back, take one round trip", () => {
+  const { nodes, lease, release } = commandCluster();
+  const { result } = lease(nodes[1], "a");
+  assert(lease(nodes[2], "b").ms < 1);
+  assert(release(nodes[1], result));
+  assert(lease(nodes[2], "a").ms < 1);
+});
+
+test("leases go on within 3 s of the coordinator's death", () => {
+  const { nodes, lease, release } = commandCluster();
+  nodes[0].kill();
+  const { result, ms } = lease(nodes[2], "a");
+  assert(ms < 2_750 && release(nodes[2], result));
+});
+
+test("a new coordinator waits for the leases of the one that has left", () => {
+  const { cluster, nodes, lease } = commandCluster();
+  const earlier = lease(nodes[2], "a").result;
+  nodes[0].leave();
+  cluster.advanceUntil(() => !nodes[0].running, 1_000);
+  assert(lease(nodes[1], "a").result);
+  assert.equal(earlier?.isValid(nodes[2].now.monotonicMs), false);
+});
+
+test("the next holder has a write that could not reach it", () => {
+  const { cluster, nodes, lease, release, write, held } = commandCluster();
+  cluster.linked = (from, to) => from + to !== 3;
+  const { result } = lease(nodes[1], "a");
+  write(nodes[1], "a", "1");
+  assert(release(nodes[1], result));
+  assert(lease(nodes[2], "a").result);
+  assert.equal(held(nodes[2], "a"), "1");
+});
+
+test("a node that alone cannot reach the coordinator gets no lease", () => {
+  const { cluster, nodes, lease } = commandCluster();
+  cluster.linked = (from, to) => from + to !== 1;
+  assert.equal(lease(nodes[1], "a").result, undefined);
+  assert.equal(nodes[1].replica.counters.leases.timedOut, 1);
+  assert(lease(nodes[2], "a").result);
+});
+
+for (const nodesMin of [1, 2]) {
+  test(`with a minimum of ${nodesMin}, ${3 - nodesMin} of the sides of a partition succeed`, () => {
+    const { cluster, nodes, lease, release, write } = commandCluster({ replica: { nodesMin } });
+    cluster.linked = (from, to) => from !== 0 && to !== 0;
+    const outcomes = [nodes[0], nodes[2]].map((node) => {
+      const { result } = lease(node, "a");
+      write(node, "a", "mine");
+      return release(node, result);
+    });
+    assert.deepEqual(outcomes, [nodesMin === 1, true]);
+  });
+}
