@@ -248,6 +248,7 @@ export class Replica {
   /** The process stood still for `pauseMsMin` or longer. Call it before any other input. */
   resumed(pausedMs: number, now: Now): void {
     this.counters.consistency.pauses += 1;
+    this.#agreement.resumed(now);
     this.consistency.resumed(pausedMs, now.monotonicMs);
   }
 

@@ -50,6 +50,8 @@ export class TimeAgreement {
   /** Since when another time than ours should be that of all; Infinity: none should. */
   #strayedMs = Number.POSITIVE_INFINITY;
   #machineIsWrong = false;
+  /** The hybrid clock when this host was last suspended. */
+  #suspendedTime = 0;
 
   constructor(self: Self, clock: HybridClock, heartbeats: HeartbeatSchedule, outbox: Outbox) {
     this.#self = self;
@@ -80,6 +82,11 @@ export class TimeAgreement {
     for (const peer of this.#self.peers.up()) this.#compare(peer, now);
     this.#lookAtMachine();
     return this.#settle(now);
+  }
+
+  /** The process stood still. If the machine's clock has jumped, its host was suspended. */
+  resumed({ wallMs }: Now): void {
+    if (this.#self.time.machineSetMs === wallMs) this.#suspendedTime = this.#clock.time;
   }
 
   #compare(peer: Peer, now: Now): void {
@@ -173,7 +180,11 @@ export class TimeAgreement {
     this.#self.join.notBefore(now.monotonicMs + limits.timeToldMs);
     const moved = { monotonicMs: now.monotonicMs, wallMs: from + byMs };
     const keptMs = this.#keptUntilMs(camp, byMs, moved.wallMs);
-    const correction = { keptTime: Math.max(0, stampTimeOf(keptMs)), byMs };
+    // The last writes before a suspension may be stamped in the millisecond of waking, or ahead of it.
+    const isJustBefore =
+      byMs > 0 && this.#suspendedTime <= stampTimeOf(keptMs + limits.clockDriftMsMax);
+    const keptTime = Math.max(isJustBefore ? this.#suspendedTime : 0, stampTimeOf(keptMs));
+    const correction = { keptTime, byMs };
     const { records, latestTime } = this.#self.store.restamp(correction, moved.wallMs);
     this.#clock.setRight(Math.max(latestTime, stampTimeOf(moved.wallMs)));
     const { clock } = this.#self.counters;
