@@ -27,6 +27,19 @@ export class Arguments {
   #isAscii = false;
   #first: string | undefined;
 
+  /** A command of these words, which have one byte in each character. */
+  static of(words: readonly string[]): Arguments {
+    const args = new Arguments();
+    let text = "";
+    for (const word of words) {
+      // The gap is room for the header that `value` writes.
+      text += `     ${word}`;
+      args.add(text.length - word.length, text.length);
+    }
+    args.locate(Buffer.from(text, "latin1"), 0);
+    return args;
+  }
+
   get count(): number {
     return this.#count;
   }
@@ -91,12 +104,14 @@ export class Arguments {
     return this.#buffer[this.#startOf(0)] as number;
   }
 
-  /** Whether the command has this name in whatever case. `name`: small letters only. */
+  /** Whether the command has this name in whatever case. `name`: in lower case. */
   isNamed(name: string): boolean {
     if (this.bytesOf(0) !== name.length) return false;
     const start = this.#startOf(0);
     for (let at = 0; at < name.length; at++) {
-      if (((this.#buffer[start + at] as number) | 0x20) !== name.charCodeAt(at)) return false;
+      const byte = this.#buffer[start + at] as number;
+      const small = byte >= 0x41 && byte <= 0x5a ? byte | 0x20 : byte;
+      if (small !== name.charCodeAt(at)) return false;
     }
     return true;
   }

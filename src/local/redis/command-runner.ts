@@ -5,7 +5,7 @@ import type { SessionService } from "../service.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Channels } from "./channels.ts";
 import type { ClientState, Transaction } from "./client-state.ts";
-import { type Call, type Command, oneKey } from "./command.ts";
+import { type Call, type Command, oneKey, placesOfKeys } from "./command.ts";
 import { findCommand } from "./command-table.ts";
 import { isConditional } from "./conditional-commands.ts";
 import { KeyEvents } from "./key-events.ts";
@@ -135,6 +135,7 @@ export class CommandRunner {
       events: this.#events,
       isQueued,
       runQueued: this.#runQueued,
+      runScripted: this.#runScripted,
     };
     command.run(call);
   }
@@ -143,6 +144,17 @@ export class CommandRunner {
     const command = findCommand(args);
     const keys = command && this.#keysOf(command, args);
     if (command !== undefined && keys !== undefined) this.#run(command, args, keys, client, true);
+  };
+
+  readonly #runScripted: Call["runScripted"] = (args, client, declared) => {
+    const command = findCommand(args);
+    if (command === undefined || !hasArity(command, args.count)) {
+      return this.#refuseUnknown(args, command);
+    }
+    const keys = this.#keysOf(command, args);
+    if (keys === undefined) return;
+    if (keys.every((key) => declared.has(key))) this.#run(command, args, keys, client, true);
+    else this.#reply.refuse("keyUndeclared");
   };
 
   #keysOf(command: Command, args: Arguments): string[] | undefined {
@@ -197,7 +209,8 @@ function hasArity({ arity }: Command, count: number): boolean {
 }
 
 /** The keys that a command names; undefined: one of them can be no session's id. */
-function keysOf({ keys: places }: Command, args: Arguments): string[] | undefined {
+function keysOf(command: Command, args: Arguments): string[] | undefined {
+  const places = placesOfKeys(command, args);
   if (places === oneKey) {
     const key = keyAt(args, 1);
     return key === undefined ? undefined : [key];

@@ -21,10 +21,12 @@ export interface Call {
   readonly cursors: ScanCursors;
   readonly channels: Channels;
   readonly events: KeyEvents;
-  /** Whether it is a part of a transaction. */
+  /** Whether it is a part of a transaction or a script. */
   readonly isQueued: boolean;
   /** Runs a command of a transaction, whose sessions are known. */
   readonly runQueued: (args: Arguments, client: ClientState) => void;
+  /** Runs a command of a script, and refuses it if it names a key that is not `declared`. */
+  readonly runScripted: (args: Arguments, client: ClientState, declared: Set<string>) => void;
 }
 
 export interface Command {
@@ -34,6 +36,8 @@ export interface Command {
   readonly arity: number;
   /** Which of them are keys: from the first to the last (negative: from the end), in steps. */
   readonly keys?: readonly [first: number, last: number, step: number];
+  /** In place of `keys`: this argument says how many keys follow it. */
+  readonly keyCountAt?: number;
   /** It concerns all keys, which a joining node does not know. */
   readonly isAboutAll?: true;
   /** A client of RESP2 may send it while it has subscriptions. */
@@ -49,6 +53,14 @@ export type RunOn = (call: Call, found: SessionView | undefined) => void;
 
 export const oneKey = [1, 1, 1] as const;
 export const allKeys = [1, -1, 1] as const;
+
+/** Which arguments are keys. A command whose count of keys is wrong has none, and refuses itself. */
+export function placesOfKeys({ keys, keyCountAt }: Command, args: Arguments): Command["keys"] {
+  if (keyCountAt === undefined) return keys;
+  const count = args.integer(keyCountAt) ?? 0;
+  const last = keyCountAt + count;
+  return count > 0 && last < args.count ? [keyCountAt + 1, last, 1] : undefined;
+}
 
 export function keyOf({ keys }: Call): string {
   return keys[0] as string;

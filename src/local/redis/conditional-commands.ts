@@ -4,7 +4,7 @@ import type { Command } from "./command.ts";
 const always: ReadonlySet<string> = new Set([
   ...["setnx", "hsetnx", "getdel", "getset", "append", "renamenx"],
   ...["incr", "decr", "incrby", "decrby", "hincrby"],
-  ...["delex", "delifeq", "eval", "evalsha", "exec"],
+  ...["delex", "delifeq", "eval", "evalsha", "eval_ro", "evalsha_ro", "exec"],
 ]);
 
 const setOptions: ReadonlySet<string> = new Set(["NX", "XX", "GET"]);

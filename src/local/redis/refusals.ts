@@ -21,6 +21,8 @@ export const refusals = {
   noSuchKey: "ERR no such key",
   noScript: "NOSCRIPT No matching script. Please use EVAL.",
   scriptUnknown: "ERR this server runs no scripts but those of known session libraries",
+  scriptFailed: "ERR the script has failed",
+  keyUndeclared: "ERR the script uses a key that it has not declared; pass every key in KEYS",
   keyChanged: "ERR another client has changed the key meanwhile",
   keyInvalid: `ERR a key has to be UTF-8 text of 1 to ${limits.sessionIdBytesMax} bytes`,
   fieldInvalid: `ERR a field has to be UTF-8 text of 1 to ${limits.attributeNameBytesMax} bytes`,

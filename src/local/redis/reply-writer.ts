@@ -61,8 +61,8 @@ export class ReplyWriter extends OutputBuffer {
   }
 
   /** Text for people: verbatim in RESP3. */
-  verbatim(text: string): void {
-    if (this.isResp3) this.#line(`=${text.length + 4}\r\ntxt:${text}\r\n`);
+  verbatim(text: string, format = "txt"): void {
+    if (this.isResp3) this.#line(`=${text.length + 4}\r\n${format}:${text}\r\n`);
     else this.bulk(text);
   }
 
@@ -117,6 +117,16 @@ export class ReplyWriter extends OutputBuffer {
   double(value: string): void {
     if (this.isResp3) this.#line(`,${value}\r\n`);
     else this.bulk(value);
+  }
+
+  boolean(value: boolean): void {
+    if (this.isResp3) this.#line(value ? "#t\r\n" : "#f\r\n");
+    else this.integer(value ? 1 : 0);
+  }
+
+  bigNumber(digits: string): void {
+    if (this.isResp3) this.#line(`(${digits}\r\n`);
+    else this.bulk(digits);
   }
 
   #header(tag: number, count: number): void {

@@ -1,0 +1,57 @@
+// The scripts that session libraries use for locks and counters, written out, so that they need no
+// Lua. Each has one key.
+import { isError, type Reply } from "./replies.ts";
+import type { RunCommand } from "./script-commands.ts";
+
+export type KnownScript = (run: RunCommand, key: string, values: readonly string[]) => Reply;
+
+/** A script that acts only if the key holds the first value, and returns 0 otherwise. */
+function ifOwner(script: KnownScript): KnownScript {
+  return (run, key, values) => {
+    const owner = run(["get", key]);
+    if (isError(owner)) return owner;
+    return owner === values[0] ? script(run, key, values) : 0n;
+  };
+}
+
+export const release = ifOwner((run, key) => run(["del", key]));
+
+const refresh = ifOwner((run, key, [, seconds = ""]) => run(["expire", key, seconds]));
+
+const reacquire = ifOwner((run, key, [, ms = ""]) => run(["pexpire", key, ms]));
+
+const reacquireIfPositive = ifOwner((run, key, [, ms = ""]) =>
+  Number(ms) <= 0 ? 1n : run(["pexpire", key, ms]),
+);
+
+function extend(keepsLock: boolean): KnownScript {
+  return ifOwner((run, key, [, ms = "", replaces]) => {
+    const leftMs = Number(run(["pttl", key]));
+    if (leftMs < 0) return 0n;
+    const newMs = Number(ms) + (replaces === "0" ? leftMs : 0);
+    return keepsLock && newMs <= 0 ? 1n : run(["pexpire", key, String(newMs)]);
+  });
+}
+
+const addIfNew: KnownScript = (run, key, [value = "", seconds = ""]) =>
+  run(["exists", key]) === 0n ? run(["setex", key, seconds, value]) : null;
+
+const increment: KnownScript = (run, key, [seconds = ""]) => {
+  const count = run(["incr", key]);
+  const expired = count === 1n ? run(["expire", key, seconds]) : null;
+  return isError(expired) ? expired : count;
+};
+
+/** By the SHA-1 of their text. */
+export const knownScripts: ReadonlyMap<string, KnownScript> = new Map([
+  ["b70c2384248f88e6b75b9f89241a180f856ad852", release], // phpredis
+  ["647c65a442733a1aa440f99908d249d13b4d6c4a", release], // Laravel
+  ["d5f94f1848f0c54fff99d99dbc4d54184a157c02", refresh], // Laravel
+  ["a08c9c69b7c07ae2485190873b90d128a23e502d", addIfNew], // Laravel
+  ["c3f8721cbb97f72bc19e972846bd7aaf91901658", release], // redis-py
+  ["a4e8783852e6b949f9ef3a97212805108459a890", extend(false)], // redis-py
+  ["1cac51482acf5858da00f6d685d68f886cd6b6b2", reacquire], // redis-py
+  ["f335028e570b0f7f958d558097d9857b8dd9b09b", extend(true)], // redis-py 8.2
+  ["86adac77e1e4eac7090cbbe12386ad98a2b4124c", reacquireIfPositive], // redis-py 8.2
+  ["ebd3cc05b1e73798b9e59a5db2d6c5dc10c862cc", increment], // Better Auth
+]);
