@@ -119,7 +119,7 @@ function describeStart(
   { configuration, origins }: LoadedConfiguration,
   sidecar: Pick<Sidecar, "node" | keyof LocalSocketPaths>,
 ): string {
-  const { cluster, gossip } = configuration;
+  const { cluster, gossip, local } = configuration;
   const command = commandName();
   const isElsewhere = origins["local.socket"] !== "default";
   const socket = isElsewhere ? ` --socket ${shellWord(sidecar.socketPath)}` : "";
@@ -134,6 +134,7 @@ function describeStart(
         ["local socket", sidecar.socketPath],
         ...ofStats,
         ...ofRedis,
+        ...(local.redisPort === "" ? [] : [["redis port", local.redisPort] as const]),
         ["gossip", `${gossipWords(gossip)}, interface ${gossip.interface}`],
         ["datagrams", sealWords(gossip)],
       ],

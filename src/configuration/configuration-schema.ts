@@ -1,6 +1,7 @@
 import type { GossipMode } from "../core/membership/group.ts";
 import { readHostPort } from "../net/address.ts";
 import { limits } from "../protocol/limits.ts";
+import { loopbackAddress } from "./loopback-address.ts";
 import { isIpv4Address, isIpv6Address, isMulticastAddress } from "./numeric-address.ts";
 import {
   choice,
@@ -34,6 +35,10 @@ export interface Configuration {
     readonly statsSocketMode: string;
     /** The path of the socket that speaks the Redis protocol, or empty for none. */
     readonly redisSocket: string;
+    /** The TCP port on loopback that speaks it, too, or empty for none; see `readPortAddress`. */
+    readonly redisPort: string;
+    /** The path of the file with that port's password. */
+    readonly redisPasswordFile: string;
     /** Whether its writes wait for all peers and take leases, or concern this node only. */
     readonly redisConsistency: "all" | "local";
     /** How long the sidecar busy-polls for the next request of a client that does not pause. */
@@ -123,6 +128,8 @@ export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationVa
   "local.statsSocket": path({ emptyMeans: "none", bytesMax: socketPathBytesMax }),
   "local.statsSocketMode": mode({ default: "0660", ownerOnly: "0600", pattern: socketModes }),
   "local.redisSocket": path({ emptyMeans: "none", bytesMax: socketPathBytesMax }),
+  "local.redisPort": loopbackAddress(),
+  "local.redisPasswordFile": path({ emptyMeans: "none", bytesMax: pathBytesMax }),
   "local.redisConsistency": choice({ default: "all", choices: ["all", "local"] }),
   "local.busyPollMicros": integer({ default: 50, min: 0, max: 10_000 }),
   "local.lingerMs": duration({

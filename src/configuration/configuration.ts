@@ -65,6 +65,8 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
       statsSocket: value("local.statsSocket"),
       statsSocketMode: value("local.statsSocketMode"),
       redisSocket: value("local.redisSocket"),
+      redisPort: value("local.redisPort"),
+      redisPasswordFile: value("local.redisPasswordFile"),
       redisConsistency: value("local.redisConsistency"),
       busyPollMicros: value("local.busyPollMicros"),
       lingerMs: value("local.lingerMs"),

@@ -1,8 +1,15 @@
 import { readFileSync } from "node:fs";
+import { OperatorError } from "../base/operator-error.ts";
 import type { Configuration } from "../configuration/configuration.ts";
+import { readPortAddress } from "../configuration/loopback-address.ts";
+import { readPasswordFile } from "../keys/password-file.ts";
 import { type LocalServer, type ServerOptions, startServer } from "../local/native/server.ts";
 import { statsVerbs } from "../local/protocol/messages.ts";
-import { type RedisServer, startRedisServer } from "../local/redis/redis-server.ts";
+import {
+  type RedisPortOptions,
+  type RedisServer,
+  startRedisServer,
+} from "../local/redis/redis-server.ts";
 import type { SessionService } from "../local/service.ts";
 import { observedBySeveral } from "../local/shared-observer.ts";
 import { daemonSocketPath } from "../local/socket/socket-path.ts";
@@ -52,11 +59,15 @@ async function open(
   sockets: LocalSockets,
   { local, service, trackedMax, log }: Parameters<typeof openLocalSockets>[1],
 ): Promise<LocalSocketPaths> {
-  const shared = local.redisSocket === "" ? () => service : observedBySeveral(service);
+  const port = redisPortOf(local);
+  const hasRedis = local.redisSocket !== "" || port !== undefined;
+  const shared = hasRedis ? observedBySeveral(service) : () => service;
   const common = { log: (...line: Parameters<Log["warn"]>) => log.warn(...line) };
   // Apps and clients of Redis share what there is.
-  const sharers = local.redisSocket === "" ? 1 : 2;
-  const files = Math.floor((openFilesMax() - limits.filesReserved) / sharers);
+  const sharers = hasRedis ? 2 : 1;
+  const allFiles = openFilesMax() - limits.filesReserved;
+  const unauthenticatedMax = Math.min(limits.redisUnauthenticatedMax, Math.ceil(allFiles / 4));
+  const files = Math.floor((allFiles - (port === undefined ? 0 : unauthenticatedMax)) / sharers);
   const forApps = {
     ...common,
     busyPollMicros: local.busyPollMicros,
@@ -86,20 +97,35 @@ async function open(
       requestsPerTurnMax: limits.localStatsPerTurnMax,
     });
   }
-  if (local.redisSocket !== "") {
+  if (hasRedis) {
     sockets.redis = await startRedisServer({
       ...forApps,
       service: shared(),
       isLocal: local.redisConsistency === "local",
       path: local.redisSocket,
+      port: port && { ...port, unauthenticatedMax },
       access: { ...accessOf(local, "socket"), key: "local.redisSocket" },
     });
   }
   return {
     socketPath: apps.path,
     statsSocketPath: sockets.stats?.path,
-    redisSocketPath: sockets.redis?.path,
+    redisSocketPath: local.redisSocket || undefined,
   };
+}
+
+/** Returns the TCP port with its password, or undefined if there is none. Throws OperatorError. */
+export function redisPortOf(local: Configuration["local"]): RedisPortOptions | undefined {
+  const address = readPortAddress(local.redisPort);
+  if (address === undefined) return undefined;
+  if (local.redisPasswordFile !== "") {
+    return { ...address, password: readPasswordFile(local.redisPasswordFile) };
+  }
+  throw new OperatorError(
+    "E_PASSWORD_FILE",
+    "local.redisPort has no password, so every user of this host could read all sessions",
+    "Make one with (umask 027; openssl rand -hex 32 > FILE), and set local.redisPasswordFile",
+  );
 }
 
 export async function closeLocalSockets({ apps, stats, redis }: LocalSockets): Promise<void> {

@@ -3,13 +3,14 @@ import { hostname } from "node:os";
 import { dirname, resolve } from "node:path";
 import { OperatorError } from "../base/operator-error.ts";
 import { type LoadedConfiguration, resolveNodeName } from "../configuration/configuration.ts";
+import { LoopbackPort } from "../local/socket/loopback-port.ts";
 import { type SocketAccess, unusable } from "../local/socket/socket-access.ts";
 import { prepareDirectory } from "../local/socket/socket-directory.ts";
 import { findStale } from "../local/socket/socket-file.ts";
 import { daemonSocketPath } from "../local/socket/socket-path.ts";
 import { openTransport } from "../net/udp-transport.ts";
 import type { Warning } from "./health/warnings.ts";
-import { accessOf } from "./local-sockets.ts";
+import { accessOf, redisPortOf } from "./local-sockets.ts";
 import { guardNetwork } from "./network-guard.ts";
 import { NodeKeys } from "./node-keys.ts";
 import { guardDisk } from "./session-disk.ts";
@@ -24,7 +25,7 @@ export interface Finding {
 /**
  * What would keep a sidecar with this configuration from starting, and what it would warn of at
  * once. Each part of a start is tried alone, as an operator wants to mend all at one time. Nothing
- * is made, sent or removed; the UDP ports are taken for a moment.
+ * is made, sent or removed; the ports are taken for a moment.
  */
 export async function checkStart({
   configuration,
@@ -51,6 +52,7 @@ export async function checkStart({
       const access = { ...accessOf(local, "socket"), key: "local.redisSocket" };
       return checkSocket(local.redisSocket, access);
     },
+    () => checkPort(local),
   ];
   const findings: Finding[] = [];
   for (const part of parts) {
@@ -72,6 +74,14 @@ async function checkNetwork(gossip: LoadedConfiguration["configuration"]["gossip
   const warnings = [...ofNetwork, ...uplinkWarnings(gossip, sockets)];
   await transport.close();
   return warnings;
+}
+
+async function checkPort(local: LoadedConfiguration["configuration"]["local"]) {
+  const address = redisPortOf(local);
+  if (address === undefined) return [];
+  const refuse = (socket: { destroy(): void }) => socket.destroy();
+  await (await LoopbackPort.open(address, "local.redisPort", refuse, () => {})).close();
+  return [];
 }
 
 /** A missing directory is no fault if the sidecar can make it. No path: there is no such socket. */

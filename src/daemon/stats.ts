@@ -135,7 +135,12 @@ function describeSockets({ apps, stats, redis }: LocalSockets): Record<string, u
     /** Of both sockets. */
     ...apps?.counters,
     ...(redis && {
-      redis: { clients: redis.clients, backlogBytes: redis.backlogBytes, ...redis.counters },
+      redis: {
+        clients: redis.clients,
+        unauthenticated: redis.unauthenticated,
+        backlogBytes: redis.backlogBytes,
+        ...redis.counters,
+      },
     }),
   };
 }

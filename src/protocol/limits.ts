@@ -562,6 +562,16 @@ export const limits = {
   redisArgumentsMax: 65_536,
   /** The longest command that is typed by hand. */
   redisInlineBytesMax: 65_536,
+  /** The password of the TCP port. Any local user can try thousands of them a second. */
+  redisPasswordLengthMin: 16,
+  redisPasswordFileBytesMax: 1_024,
+  /** How many connections to that port may not have given the password yet, and what each may use. */
+  redisUnauthenticatedMax: 1_024,
+  redisUnauthenticatedMsMax: 5_000,
+  redisUnauthenticatedBytesMax: 4_096,
+  redisUnauthenticatedCommandsMax: 16,
+  /** How many connections the kernel holds until the sidecar accepts them. */
+  localPortBacklog: 4_096,
   /**
    * With more clients of Redis than this, all that has arrived is read before any is served: then
    * their replies leave together, and so do their writes to peers.

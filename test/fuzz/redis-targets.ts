@@ -78,11 +78,11 @@ const cutting: FuzzTarget = {
   },
 };
 
-async function serve(input: Buffer): Promise<Features> {
+async function serve(input: Buffer, password?: string): Promise<Features> {
   const lone = new LoneReplica({ countMax: 50 });
   lone.settle();
   const waits = new ReplicaService(lone);
-  const { socket, counters } = redisConnection(waits.service);
+  const { socket, counters } = redisConnection(waits.service, password);
   // What is served is changed where it lies.
   for (const piece of piecesOf(Buffer.from(input))) {
     if (!socket.ended) socket.emit("data", piece);
@@ -93,6 +93,11 @@ async function serve(input: Buffer): Promise<Features> {
   const replies = allReplies(Buffer.concat(socket.taken));
   socket.destroy();
   socket.emit("close");
+  if (password !== undefined && !input.includes(password)) {
+    const isHarmless = (reply: unknown) => /^(?:-|\+OK$|\+RESET$)/.test(String(reply));
+    assert(replies.every(isHarmless), "a client without the password was served");
+    assert.equal(waits.service.saves(), 0);
+  }
   return [...counted(counters), ...replies.map((reply) => JSON.stringify(reply).slice(0, 12))];
 }
 
@@ -102,7 +107,27 @@ const serving: FuzzTarget = {
   bytesMax: 2_048,
   executions: 300,
   corpus,
-  run: serve,
+  run: (input) => serve(input),
 };
 
-export const redisTargets: readonly FuzzTarget[] = [cutting, serving];
+const portPassword = "sixteen-letters!";
+
+const guarding: FuzzTarget = {
+  name: "redis-port",
+  about: "a client of the TCP port is not served before it gives the password",
+  bytesMax: 2_048,
+  executions: 200,
+  corpus: () =>
+    [
+      ["AUTH", portPassword],
+      ["HELLO", "3", "AUTH", "default", portPassword],
+      ["AUTH", "default", "another"],
+    ].flatMap((login) =>
+      corpus().map((input) =>
+        Buffer.concat([input.subarray(0, 1), encodeCommand(login), input.subarray(1)]),
+      ),
+    ),
+  run: (input) => serve(input, portPassword),
+};
+
+export const redisTargets: readonly FuzzTarget[] = [cutting, serving, guarding];

@@ -13,8 +13,9 @@ export class RedisClient {
     socket.on("error", () => {});
   }
 
-  static async connect(path: string): Promise<RedisClient> {
-    const socket = connect(path);
+  /** Connects to a Unix socket, or to a port of loopback. */
+  static async connect(to: string | number, host = "127.0.0.1"): Promise<RedisClient> {
+    const socket = typeof to === "string" ? connect(to) : connect(to, host);
     await once(socket, "connect");
     return new RedisClient(socket);
   }
@@ -25,7 +26,7 @@ export class RedisClient {
 
   /** Resolves when the server has ended the connection. */
   async ended(): Promise<void> {
-    if (!this.#socket.destroyed) await once(this.#socket, "close");
+    if (!this.#socket.destroyed) await new Promise((done) => this.#socket.once("close", done));
   }
 
   write(octets: Buffer | string): void {

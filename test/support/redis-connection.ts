@@ -3,10 +3,15 @@ import { RedisServer } from "../../src/local/redis/redis-server.ts";
 import type { SessionService } from "../../src/local/service.ts";
 import { FakeSocket } from "./fake-socket.ts";
 
-/** A connection of the Redis protocol in memory, whose client reads at once. */
-export function redisConnection(service: SessionService) {
-  const server = new RedisServer({ path: "", service });
+/**
+ * A connection of the Redis protocol in memory, whose client reads at once. With a password, it is
+ * like one to the TCP port.
+ */
+export function redisConnection(service: SessionService, password?: string) {
+  const port = password === undefined ? undefined : { host: "localhost", port: 0, password };
+  const server = new RedisServer({ path: "", service, port });
   const socket = new FakeSocket(true, () => {});
-  server.accept(socket as unknown as Socket);
+  if (port === undefined) server.accept(socket as unknown as Socket);
+  else server.acceptOnPort(socket as unknown as Socket);
   return { socket, counters: server.counters };
 }

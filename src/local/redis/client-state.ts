@@ -2,6 +2,7 @@ import type { Stamp } from "../../session/stamp.ts";
 import type { Connection } from "../socket/connection.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Subscriber } from "./channels.ts";
+import type { Logins } from "./logins.ts";
 import type { ReadSet } from "./read-set.ts";
 
 /** Commands that a client sends between MULTI and EXEC. */
@@ -15,6 +16,9 @@ export interface Transaction {
 /** What the server knows of one client. */
 export interface ClientState extends Subscriber {
   readonly id: number;
+  /** Checks its password. Undefined: it needs none, since it could open the Unix socket. */
+  readonly logins: Logins | undefined;
+  isAuthenticated: boolean;
   name: string;
   isResp3: boolean;
   transaction: Transaction | undefined;

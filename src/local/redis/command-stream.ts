@@ -43,6 +43,8 @@ export class CommandStream {
   /** The length of the argument that comes; -1: that has not been read. */
   #argumentBytes = -1;
   #fault: string | undefined;
+  /** The bytes of empty lines and empty commands since the last real one. */
+  #skippedBytes = 0;
 
   /** `cut` is called with the commands that come next, if there are several. */
   constructor(cut: (commands: readonly Arguments[]) => void = () => {}) {
@@ -57,6 +59,11 @@ export class CommandStream {
   /** Bytes that were fed and belong to no command that `next` has returned. */
   get unread(): number {
     return this.#end - this.#base;
+  }
+
+  /** The same, and the empty lines before them. */
+  get bytesSinceCommand(): number {
+    return this.#skippedBytes + this.unread;
   }
 
   get heldBytes(): number {
@@ -135,6 +142,7 @@ export class CommandStream {
   }
 
   #complete(command: Arguments): Arguments {
+    this.#skippedBytes = 0;
     this.#place = (this.#place + 1) % (limits.localRequestsAheadMax + 1);
     this.#pool[this.#place] ??= new Arguments();
     return command;
@@ -142,6 +150,7 @@ export class CommandStream {
 
   /** The next command begins where the last one ended. */
   #begin(): void {
+    this.#skippedBytes += this.#position - this.#base;
     this.#base = this.#position;
     this.#expected = 0;
   }

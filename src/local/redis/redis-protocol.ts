@@ -1,13 +1,15 @@
 import { limits } from "../../protocol/limits.ts";
 import type { Stamp } from "../../session/stamp.ts";
 import type { Connection, Protocol } from "../socket/connection.ts";
-import type { Connections } from "../socket/connections.ts";
+import type { ClientRole, Connections } from "../socket/connections.ts";
 import type { SocketCounters } from "../socket/socket-counters.ts";
+import type { Arguments } from "./arguments.ts";
 import type { Channels } from "./channels.ts";
 import type { ClientState, Transaction } from "./client-state.ts";
 import type { CommandRunner } from "./command-runner.ts";
 import { CommandStream } from "./command-stream.ts";
 import { endSubscriptions } from "./commands/connection.ts";
+import { isHttp, type Logins, needsNoPassword } from "./logins.ts";
 import { ReadSet } from "./read-set.ts";
 import type { Refusal } from "./refusals.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
@@ -33,10 +35,11 @@ let lastId = 0;
 
 /** The Redis protocol on one connection. Its commands run strictly one after another. */
 export class RedisProtocol implements Protocol, ClientState {
-  readonly role = "app";
   readonly id = ++lastId;
   readonly connection: Connection;
   readonly input: CommandStream;
+  readonly logins: Logins | undefined;
+  isAuthenticated: boolean;
   isBlocked = false;
   name = "";
   isResp3 = false;
@@ -49,12 +52,20 @@ export class RedisProtocol implements Protocol, ClientState {
   /** Messages of its channels that wait for its turn. */
   readonly #messages: Message[] = [];
   #messageBytes = 0;
+  /** The number of commands since it was last authenticated. */
+  #unauthenticated = 0;
 
-  constructor(connection: Connection, context: RedisContext) {
+  constructor(connection: Connection, context: RedisContext, logins?: Logins) {
+    this.logins = logins;
+    this.isAuthenticated = logins === undefined;
     this.connection = connection;
     this.#context = context;
     this.readSet = new ReadSet(context.misses);
     this.input = new CommandStream((commands) => context.runner.prefetch(commands));
+  }
+
+  get role(): ClientRole {
+    return this.isAuthenticated ? "app" : "unknown";
   }
 
   get heldBytes(): number {
@@ -86,23 +97,41 @@ export class RedisProtocol implements Protocol, ClientState {
 
   runNext(countMax: number): number {
     if (this.isBlocked) return 0;
-    const args = this.input.next(countMax);
+    // Keys are looked up when commands are cut ahead, and nobody without a password may cause that.
+    const args = this.input.next(this.isAuthenticated ? countMax : 1);
     if (args === undefined) {
-      const { fault } = this.input;
+      const { fault, bytesSinceCommand } = this.input;
       if (fault !== undefined) this.refuse("protocolError", `ERR Protocol error: ${fault}`);
+      else if (!this.isAuthenticated && bytesSinceCommand > limits.redisUnauthenticatedBytesMax) {
+        this.refuse("unauthenticatedTooLong");
+      }
       return 0;
     }
     this.#context.counters.requests += 1;
-    this.#context.runner.run(args, this);
+    if (this.isAuthenticated) this.#context.runner.run(args, this);
+    else this.#runUnauthenticated(args);
     return 1 + Math.floor(args.bytes / limits.localBytesPerRequest);
   }
 
   refuse(reason: Refusal, text?: string): void {
     this.#context.reply.refuse(reason, text);
-    this.connection.close(reason);
+    this.connection.close(this.isAuthenticated ? reason : undefined);
   }
 
   release(): void {
     endSubscriptions(this, this.#context.channels);
+    this.logins?.delete(this.connection);
+  }
+
+  #runUnauthenticated(args: Arguments): void {
+    this.#unauthenticated += 1;
+    const isTooLong =
+      args.bytes > limits.redisUnauthenticatedBytesMax ||
+      this.#unauthenticated > limits.redisUnauthenticatedCommandsMax;
+    if (isHttp(args)) this.refuse("http");
+    else if (isTooLong) this.refuse("unauthenticatedTooLong");
+    else if (needsNoPassword(args)) this.#context.runner.run(args, this);
+    else this.#context.reply.refuse("passwordMissing");
+    if (this.isAuthenticated) this.#unauthenticated = 0;
   }
 }

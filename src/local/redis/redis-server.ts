@@ -1,15 +1,23 @@
+import type { Socket } from "node:net";
+import { assert } from "../../base/assert.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { SessionService } from "../service.ts";
 import type { Connection, Protocol } from "../socket/connection.ts";
+import { LoopbackPort, type PortAddress } from "../socket/loopback-port.ts";
 import { createSocketCounters, type SocketCounters } from "../socket/socket-counters.ts";
 import { type SocketOptions, SocketServer } from "../socket/socket-server.ts";
 import { Channels } from "./channels.ts";
 import { CommandRunner } from "./command-runner.ts";
+import { type LoginOptions, Logins } from "./logins.ts";
 import { type RedisContext, RedisProtocol } from "./redis-protocol.ts";
 import { createRefusalCounters, type RefusalCounters } from "./refusals.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 
+export interface RedisPortOptions extends PortAddress, LoginOptions {}
+
+/** With an empty `path` there is no Unix socket. */
 export interface RedisServerOptions extends SocketOptions {
+  readonly port?: RedisPortOptions | undefined;
   readonly service: SessionService;
   /** Whether commands neither wait for peers nor take leases. Default: false. */
   readonly isLocal?: boolean;
@@ -21,9 +29,12 @@ export interface RedisCounters extends SocketCounters {
   readonly refusals: RefusalCounters;
 }
 
-/** The server for clients of Redis. */
+/** The server for clients of Redis, on a Unix socket, a TCP port of loopback, or both. */
 export class RedisServer extends SocketServer<RedisCounters> {
   readonly #context: RedisContext;
+  readonly #options: RedisServerOptions;
+  readonly #logins: Logins | undefined;
+  #port: LoopbackPort | undefined;
 
   constructor(options: RedisServerOptions) {
     const counters = {
@@ -37,6 +48,45 @@ export class RedisServer extends SocketServer<RedisCounters> {
     const channels = new Channels();
     const runner = new CommandRunner(options, reply, channels, counters);
     this.#context = { reply, counters, connections, channels, runner, misses: new Set() };
+    this.#options = options;
+    this.#logins = options.port && new Logins(options.port, connections, counters.refusals);
+  }
+
+  override async listen(): Promise<this> {
+    const { port, log } = this.#options;
+    if (this.path !== "") await super.listen();
+    if (port === undefined) return this;
+    try {
+      this.#port = await LoopbackPort.open(
+        port,
+        "local.redisPort",
+        (socket) => this.acceptOnPort(socket),
+        (code) => log?.("accept_failed", { port: port.port, code }),
+      );
+    } catch (error) {
+      await this.close();
+      throw error;
+    }
+    return this;
+  }
+
+  /** The client has to give the password before anything else. */
+  acceptOnPort(socket: Socket): void {
+    const logins = this.#logins;
+    assert(logins !== undefined, "a server with a port has a password");
+    logins.add(this.connect(socket, (made) => new RedisProtocol(made, this.#context, logins)));
+  }
+
+  /** The number of connections to the port that have not given the password yet. */
+  get unauthenticated(): number {
+    return this.#logins?.waiting ?? 0;
+  }
+
+  override async close(): Promise<void> {
+    const port = this.#port;
+    this.#port = undefined;
+    this.#logins?.shutDown();
+    await Promise.all([port?.close(), super.close()]);
   }
 
   protected speak(connection: Connection): Protocol {

@@ -43,6 +43,11 @@ export const refusals = {
   transactionAborted: "EXECABORT Transaction discarded because of previous errors.",
   queueTooLong: "ERR too many commands in MULTI",
   wrongPassword: "WRONGPASS invalid username-password pair or user is disabled.",
+  passwordMissing: "NOAUTH Authentication required.",
+  passwordLate: "ERR no password was given in time",
+  unauthenticatedTooMany: "ERR too many connections have not given a password",
+  unauthenticatedTooLong: "NOAUTH Authentication required before more is sent.",
+  http: "ERR this port does not speak HTTP",
   noPassword:
     "ERR AUTH <password> called without any password configured for the default user. " +
     "Are you sure your configuration is correct?",

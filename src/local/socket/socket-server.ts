@@ -82,7 +82,12 @@ export abstract class SocketServer<Counters extends SocketCounters> {
   }
 
   accept(socket: Socket): void {
-    this.connections.add(new Connection(socket, this.#context, (made) => this.speak(made)));
+    this.connections.add(this.connect(socket, (made) => this.speak(made)));
+  }
+
+  /** Makes a connection that has no place among the clients yet. */
+  protected connect(socket: Socket, speak: (on: Connection) => Protocol): Connection {
+    return new Connection(socket, this.#context, speak);
   }
 
   /** The reason why new clients do not find the socket at its path, if they do not. */

@@ -4,10 +4,29 @@ import { type Call, type Command, type Run, refuseCount } from "../command.ts";
 import { eventLetters } from "../key-events.ts";
 import { configurationLike, describeServer, redisVersion } from "../server-report.ts";
 
+/** Clients that get this text of Redis send AUTH next. */
+const helloWithoutPassword =
+  "NOAUTH HELLO must be called with the client already authenticated, otherwise the " +
+  "HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select " +
+  "the RESP protocol version at the same time";
+
+/**
+ * Returns false if it has replied with a refusal. The Unix socket is like a Redis without a
+ * password: the user `default` may give any.
+ */
+function logIn({ client, reply }: Call, user: string, password: string): boolean {
+  const refusal =
+    user === "default" ? client.logins?.logIn(client.connection, password) : "wrongPassword";
+  if (refusal === undefined) client.isAuthenticated = true;
+  else reply.refuse(refusal);
+  return refusal === undefined;
+}
+
 const hello: Run = (call) => {
   const { args, client, reply, service } = call;
   let isResp3 = client.isResp3;
   let { name } = client;
+  let authAt = 0;
   if (args.count > 1) {
     const version = args.integer(1);
     if (version !== 2 && version !== 3) return reply.refuse("protocolUnsupported");
@@ -19,10 +38,12 @@ const hello: Run = (call) => {
       index += 1;
       name = args.raw(index);
     } else if (word === "AUTH" && index + 2 < args.count) {
-      if (args.raw(index + 1) !== "default") return reply.refuse("wrongPassword");
+      authAt = index;
       index += 2;
     } else return reply.refuse("syntax", `ERR Syntax error in HELLO option '${args.raw(index)}'`);
   }
+  if (authAt > 0 && !logIn(call, args.raw(authAt + 1), args.raw(authAt + 2))) return;
+  if (!client.isAuthenticated) return reply.refuse("passwordMissing", helloWithoutPassword);
   client.isResp3 = isResp3;
   client.name = name;
   reply.isResp3 = isResp3;
@@ -46,12 +67,12 @@ const hello: Run = (call) => {
   reply.bulk(service.hello().version);
 };
 
-/** As in a Redis without a password: the user `default` may give any. */
-const auth: Run = ({ args, reply }) => {
-  if (args.count === 2) return reply.refuse("noPassword");
+const auth: Run = (call) => {
+  const { args, client, reply } = call;
   if (args.count > 3) return reply.refuse("syntax");
-  if (args.raw(1) !== "default") return reply.refuse("wrongPassword");
-  reply.ok();
+  if (args.count === 2 && client.logins === undefined) return reply.refuse("noPassword");
+  const user = args.count === 2 ? "default" : args.raw(1);
+  if (logIn(call, user, args.raw(args.count - 1))) reply.ok();
 };
 
 function ping(call: Call): void {
@@ -174,6 +195,8 @@ export const connectionCommands: readonly Command[] = [
       endSubscriptions(client, channels);
       client.transaction = undefined;
       client.watched.clear();
+      client.name = "";
+      client.isAuthenticated = client.logins === undefined;
       client.isResp3 = false;
       reply.isResp3 = false;
       reply.status("RESET");

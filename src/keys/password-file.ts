@@ -1,0 +1,54 @@
+import { closeSync, constants, fstatSync, openSync, realpathSync } from "node:fs";
+import { OperatorError } from "../base/operator-error.ts";
+import { shellWord } from "../base/shell-word.ts";
+import { readText } from "../files/text-file.ts";
+import { limits } from "../protocol/limits.ts";
+import { isInSecretVolume, remedyOfDenied } from "./key-file-access.ts";
+
+const othersMask = process.platform === "win32" ? 0 : 0o007;
+
+/**
+ * Reads the password of the TCP port: the file's only line, without white space around it. Apps
+ * need the password, too, so the file's group may read it. Throws OperatorError: E_PASSWORD_FILE.
+ */
+export function readPasswordFile(path: string): string {
+  const password = readPrivate(path)?.trim();
+  const { redisPasswordLengthMin: min, redisPasswordFileBytesMax: max } = limits;
+  if (password === undefined) throw unusable(path, `has more than ${max} bytes`);
+  if (/[\r\n]/.test(password)) throw unusable(path, "has more than one line");
+  if (/[\p{Cc}\uFFFD]/u.test(password)) throw unusable(path, "is not text in UTF-8 or UTF-16");
+  if (password.length >= min) return password;
+  throw unusable(path, `has fewer than ${min} characters, so local users could guess it`);
+}
+
+/** Checks the open descriptor and not the path, since the file could be replaced in between. */
+function readPrivate(path: string): string | undefined {
+  let descriptor: number | undefined;
+  try {
+    const real = realpathSync(path);
+    // Without O_NONBLOCK a named pipe would stop the start until somebody writes to it.
+    descriptor = openSync(real, constants.O_RDONLY | (constants.O_NONBLOCK ?? 0));
+    const found = fstatSync(descriptor);
+    if (!found.isFile()) throw unusable(path, "is not a regular file", "Name a file");
+    // Only the containers that mount a secret of Kubernetes see it, whatever its mode is.
+    if ((found.mode & othersMask) !== 0 && !isInSecretVolume(real)) {
+      throw unusable(path, "is open to all users of this host", `Run chmod o= ${shellWord(path)}`);
+    }
+    return readText(descriptor, limits.redisPasswordFileBytesMax);
+  } catch (cause) {
+    if (cause instanceof OperatorError) throw cause;
+    const { code } = cause as NodeJS.ErrnoException;
+    const remedy = code === "EACCES" ? remedyOfDenied(path) : undefined;
+    throw unusable(path, `cannot be read (${code})`, remedy);
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor);
+  }
+}
+
+function unusable(path: string, fact: string, remedy?: string): OperatorError {
+  return new OperatorError(
+    "E_PASSWORD_FILE",
+    `the password file ${path} ${fact}`,
+    remedy ?? `Make a new one: (umask 027; openssl rand -hex 32 > ${shellWord(path)})`,
+  );
+}

@@ -1,0 +1,65 @@
+import { once } from "node:events";
+import { createServer, type Server, type Socket } from "node:net";
+import { OperatorError } from "../../base/operator-error.ts";
+import { limits } from "../../protocol/limits.ts";
+
+export interface PortAddress {
+  /** A numeric address of the loopback interface, or "localhost" for both usual ones. */
+  readonly host: string;
+  readonly port: number;
+}
+
+/** Errors that mean that this host has no IPv6. */
+const withoutIpv6 = new Set(["EADDRNOTAVAIL", "EAFNOSUPPORT", "EPROTONOSUPPORT"]);
+
+/**
+ * Listens on a TCP port of loopback. Clients resolve "localhost" to either family, so that name
+ * takes both: otherwise another user could listen on the free one, and be sent the password.
+ */
+export class LoopbackPort {
+  readonly #servers: Server[] = [];
+
+  /** `key` names the setting in errors. Rejects with an OperatorError if the port cannot be taken. */
+  static async open(
+    { host, port }: PortAddress,
+    key: string,
+    onConnection: (socket: Socket) => void,
+    onAcceptFailed: (code: string) => void,
+  ): Promise<LoopbackPort> {
+    const opened = new LoopbackPort();
+    for (const address of host === "localhost" ? ["127.0.0.1", "::1"] : [host]) {
+      // A client that has ended its side still gets the replies that are due.
+      const server = createServer({ allowHalfOpen: true, noDelay: true }, onConnection);
+      try {
+        server.listen({ host: address, port, backlog: limits.localPortBacklog });
+        await once(server, "listening");
+      } catch (cause) {
+        const { code = "unknown" } = cause as NodeJS.ErrnoException;
+        if (opened.#servers.length > 0 && withoutIpv6.has(code)) continue;
+        await opened.close();
+        throw notTaken({ host: address, port }, key, code, cause);
+      }
+      server.on("error", ({ code = "unknown" }: NodeJS.ErrnoException) => onAcceptFailed(code));
+      opened.#servers.push(server);
+    }
+    return opened;
+  }
+
+  /** Gives the port back. Resolves when all connections have ended. */
+  async close(): Promise<void> {
+    await Promise.all(this.#servers.map((server) => once(server.close(), "close")));
+  }
+}
+
+function notTaken(at: PortAddress, key: string, code: string, cause: unknown): OperatorError {
+  const remedies: Readonly<Record<string, string>> = {
+    EADDRINUSE: `Stop the program that listens there, perhaps Redis, or give ${key} another port`,
+    EACCES: `Give ${key} a port above 1023`,
+  };
+  return new OperatorError(
+    "E_PORT_UNUSABLE",
+    `the sidecar cannot listen on TCP port ${at.port} of ${at.host} (${code})`,
+    remedies[code] ?? `Give ${key} an address that this host has, or only a port`,
+    { cause },
+  );
+}
