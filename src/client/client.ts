@@ -4,6 +4,7 @@ import { Verb } from "../local/protocol/messages.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import type { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
 import {
+  decodeBooleanReply,
   decodeCountReply,
   decodeDestroyAllReply,
   decodeListReply,
@@ -16,17 +17,24 @@ import {
   encodeDestroyAll,
   encodeGet,
   encodeHello,
+  encodeIncrement,
   encodeList,
+  encodeLock,
   encodePatch,
   encodePlain,
   encodeRotate,
   encodeStore,
+  encodeTake,
   encodeTouch,
   type PackedAttribute,
+  type WriteExtras,
 } from "../local/protocol/request-encoder.ts";
+import type { LockRequest } from "../local/protocol/requests.ts";
 import { limits } from "../protocol/limits.ts";
-import { Connection } from "./connection.ts";
+import { requestAtomically } from "./atomic-request.ts";
+import { Connection, type Encode } from "./connection.ts";
 import { malformedReply } from "./errors.ts";
+import { acquireLock, type Lock, runLocked } from "./locks.ts";
 import { NearCache, type NearCacheStats } from "./near-cache.ts";
 import {
   checkNames,
@@ -34,15 +42,19 @@ import {
   type Duration,
   durationOption,
   textOption,
+  warnOnce,
 } from "./option-values.ts";
 import type {
   AckOptions,
   ClientOptions,
+  CreateOptions,
   DestroyAllOptions,
   DestroyAllResult,
   GetOptions,
+  IncrementOptions,
   KeyNames,
   ListOptions,
+  LockOptions,
   PatchOptions,
   RenewOptions,
   SessionList,
@@ -57,6 +69,7 @@ import { trackRequestId } from "./pending-requests.ts";
 import {
   ackRequest,
   destroyAllRequest,
+  incrementRequest,
   listRequest,
   patchRequest,
   requireId,
@@ -70,7 +83,7 @@ import { Tokens } from "./tokens.ts";
 import { unpackReport, withLargest } from "./values.ts";
 import { type SessionEvent, type Watch, Watches } from "./watches.ts";
 
-type Encode = (writer: MsgpackWriter, requestId: number) => void;
+type EncodeWrite<R> = (writer: MsgpackWriter, requestId: number, request: R) => void;
 
 const noOptions = {};
 const getNames = ["atLeast", "mutable"];
@@ -122,7 +135,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   }
 
   /** Rejects with SESSIONCAST_CONFLICT while a session of this id is alive. */
-  async create(id: string, attributes: object, options: SessionOptions = {}): Promise<WriteResult> {
+  async create(id: string, attributes: object, options: CreateOptions = {}): Promise<WriteResult> {
     return this.#store(Verb.create, { id, attributes, options });
   }
 
@@ -166,8 +179,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   /** Changes some attributes of a session and leaves the others. */
   async patch(id: string, changes: PatchOptions): Promise<WriteResult> {
     const patch = patchRequest(id, changes, this.#timeoutMs);
-    const encode: Encode = (writer, requestId) => encodePatch(writer, requestId, patch);
-    return this.#write([id], encode, patch.set);
+    return this.#write([id], encodePatch, patch, patch.set);
   }
 
   /** Counts as a use of the session. */
@@ -175,14 +187,14 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     const touch = touchRequest(id, options, this.#timeoutMs);
     // A copy shows an end that is too early then, and is not used beyond it.
     const changed = touch.idleMs === undefined ? [] : [id];
-    return this.#write(changed, (writer, requestId) => encodeTouch(writer, requestId, touch));
+    return this.#write(changed, encodeTouch, touch);
   }
 
   /** Also ends one that has yet to arrive here. Not applied: this node knew of no such session. */
   async destroy(id: string, options: AckOptions = {}): Promise<WriteResult> {
     requireId(id);
     const destroy = { id, ack: ackRequest("destroy()", options, this.#timeoutMs) };
-    return this.#write([id], (writer, requestId) => encodeDestroy(writer, requestId, destroy));
+    return this.#write([id], encodeDestroy, destroy);
   }
 
   /**
@@ -194,7 +206,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     requireId(id);
     requireId(newId);
     const rotate = { id, newId, ack: ackRequest("rotate()", options, this.#timeoutMs) };
-    return this.#write([id, newId], (writer, requestId) => encodeRotate(writer, requestId, rotate));
+    return this.#write([id, newId], encodeRotate, rotate);
   }
 
   /**
@@ -202,14 +214,52 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
    * Rejects with SESSIONCAST_UNAVAILABLE while the sidecar, just started, does not know them all.
    */
   async destroyAll(options: DestroyAllOptions): Promise<DestroyAllResult> {
-    const request = destroyAllRequest(options);
+    const request = destroyAllRequest(options, this.#timeoutMs);
     this.#near?.clear();
-    const { count, stamp, complete } = await this.#connection.request(
-      (writer, requestId) => encodeDestroyAll(writer, requestId, request),
+    const { count, stamp, complete } = await this.#send(
+      encodeDestroyAll,
+      request,
       decodeDestroyAllReply,
     );
     this.#near?.clear();
     return { count, stamp: stamp && stampText(stamp), complete };
+  }
+
+  /**
+   * Adds to a whole number in a session, atomically in the cluster, and returns the sum. A missing
+   * attribute counts as 0, and a missing session is started.
+   */
+  async increment(id: string, name: string, options: IncrementOptions = {}): Promise<number> {
+    const request = incrementRequest(id, name, options);
+    const encode: Encode = (writer, requestId) => encodeIncrement(writer, requestId, request);
+    return this.#atomically(id, encode, decodeCountReply);
+  }
+
+  /** Returns a session and destroys it. Of all callers in the cluster, only one gets it. */
+  async take<T extends object = Record<string, unknown>>(
+    id: string,
+  ): Promise<Session<T> | undefined> {
+    requireId(id);
+    const encode: Encode = (writer, requestId) => encodeTake(writer, requestId, id);
+    return this.#atomically(id, encode, (reader) => decodeSession(id, reader) as Session<T>);
+  }
+
+  /** Takes a lock for the whole cluster. Undefined: another holder has it. */
+  lock(name: string, options: LockOptions = {}): Promise<Lock | undefined> {
+    return acquireLock(this.#sendLock, name, options);
+  }
+
+  /**
+   * Waits for a lock, runs `work`, and releases the lock. It is extended for as long as the work
+   * takes; `signal` aborts if it is lost all the same. Rejects with SESSIONCAST_CONFLICT if it is
+   * not to be had, and with SESSIONCAST_UNCERTAIN if it was lost before the work was done.
+   */
+  withLock<T>(
+    name: string,
+    work: (signal: AbortSignal) => T,
+    options: LockOptions = {},
+  ): Promise<Awaited<T>> {
+    return runLocked(this.#sendLock, name, work, options);
   }
 
   /**
@@ -320,20 +370,20 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
 
   #store(
     verb: typeof Verb.create | typeof Verb.set,
-    session: { readonly id: string; readonly attributes: object; readonly options: SessionOptions },
+    session: { readonly id: string; readonly attributes: object; readonly options: CreateOptions },
   ): Promise<WriteResult> {
     const store = storeRequest(verb, session, this.#timeoutMs);
-    const encode: Encode = (writer, requestId) => encodeStore(writer, requestId, store);
-    return this.#write([store.id], encode, store.attributes);
+    return this.#write([store.id], encodeStore, store, store.attributes);
   }
 
   /**
    * `changed`: sessions whose copies end now, and again with the reply: what was read in between
    * may be older than the write.
    */
-  async #write(
+  async #write<R extends WriteExtras>(
     changed: readonly string[],
-    encode: Encode,
+    encode: EncodeWrite<R>,
+    request: R,
     attributes: readonly PackedAttribute[] = [],
   ): Promise<WriteResult> {
     const drop = () => {
@@ -341,7 +391,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     };
     drop();
     try {
-      return await this.#connection.request(encode, (reader) => {
+      return await this.#send(encode, request, (reader) => {
         drop();
         return decodeResult(reader);
       });
@@ -349,6 +399,41 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
       throw withLargest(error, attributes);
     }
   }
+
+  #send<R extends WriteExtras, T>(
+    encode: EncodeWrite<R>,
+    request: R,
+    decode: (reader: MsgpackReader) => T,
+  ): Promise<T> {
+    const { ack, atomic } = request;
+    const write: Encode = (writer, requestId) => encode(writer, requestId, this.#fitted(request));
+    if (atomic) return requestAtomically(this.#connection, write, decode);
+    // However short the timeout is, a write must not fail because a peer has died.
+    const neededMs = ack?.peers === "all" ? ack.timeoutMs + 2 * limits.barrierMsMax : 0;
+    return this.#connection.request(write, decode, Math.max(0, neededMs - this.#timeoutMs));
+  }
+
+  /** A sidecar of 0.1.0 cannot wait for all peers, so the write is answered as in that version. */
+  #fitted<R extends WriteExtras>(request: R): R {
+    if (this.#connection.isConsistent || request.ack?.peers !== "all") return request;
+    warnOnce(
+      "this sidecar cannot wait for all nodes, so saves do not: upgrade it to 0.2.0 or later",
+    );
+    return { ...request, ack: undefined };
+  }
+
+  async #atomically<T>(id: string, encode: Encode, decode: (reader: MsgpackReader) => T) {
+    try {
+      return await requestAtomically(this.#connection, encode, decode);
+    } finally {
+      this.#near?.drop(id);
+    }
+  }
+
+  readonly #sendLock = (request: Omit<LockRequest, "requestId">): Promise<boolean> => {
+    const encode: Encode = (writer, requestId) => encodeLock(writer, requestId, request);
+    return this.#atomically(request.id, encode, decodeBooleanReply);
+  };
 
   #fetch(id: string, options: GetOptions): Promise<Session | undefined> {
     checkNames("get()", options, getNames);

@@ -2,6 +2,7 @@ import { connect, type Socket } from "node:net";
 import { showValue } from "../base/shown-text.ts";
 import { expandPath, pathFault } from "../files/typed-path.ts";
 import { FrameSplitter } from "../local/protocol/framing.ts";
+import { consistencyFeature } from "../local/protocol/messages.ts";
 import { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
 import { decodeReplyHead, decodeReportReply } from "../local/protocol/reply-codec.ts";
@@ -33,6 +34,8 @@ export interface ConnectionOptions {
   /** What a watch tells; with `trackRequestId`, of which sessions copies are not valid any more. */
   event(requestId: number, reader: MsgpackReader): void;
 }
+
+export type Encode = (writer: MsgpackWriter, requestId: number) => void;
 
 /** One attempt to have a connection, and the connection that comes of it. */
 interface Link {
@@ -74,6 +77,9 @@ export class Connection {
    * tell by then came before the answer; when that is read says nothing, for a process may be busy.
    */
   #heardMs = Number.NEGATIVE_INFINITY;
+  /** The requests that wait for the greeting. They are encoded again if the sidecar is older. */
+  readonly #early: (() => void)[] = [];
+  #isConsistent = true;
   #link: Link | undefined;
   #closed = false;
   #flushDue = false;
@@ -99,16 +105,25 @@ export class Connection {
     return performance.now() - this.#heardMs > limits.nearCacheSilenceMsMax;
   }
 
-  /** `encode` must write one frame and must not throw; `decode` may, and the request rejects. */
-  request<T>(
-    encode: (writer: MsgpackWriter, requestId: number) => void,
-    decode: (reader: MsgpackReader) => T,
-  ): Promise<T> {
+  get isReady(): boolean {
+    return this.#link?.stage === "ready";
+  }
+
+  /** Whether the sidecar can wait for all peers and take leases. Before its greeting it is assumed. */
+  get isConsistent(): boolean {
+    return this.#isConsistent;
+  }
+
+  /**
+   * `encode` must write one frame and must not throw; `decode` may, and the request rejects.
+   * `extraMs` is added to the timeout. No request is ever sent twice.
+   */
+  request<T>(encode: Encode, decode: (reader: MsgpackReader) => T, extraMs = 0): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#closed) throw closedError();
       const unsent = this.#writer.position + (this.#link?.socket.writableLength ?? 0);
       if (unsent > limits.clientBacklogBytesMax) throw unavailable("the sidecar does not keep up");
-      const requestId = this.#pending.add(decode, resolve, reject);
+      const requestId = this.#pending.add(decode, resolve, reject, extraMs);
       const start = this.#writer.position;
       encode(this.#writer, requestId);
       if (this.#writer.position - start > limits.localFrameBytesMax) {
@@ -119,6 +134,7 @@ export class Connection {
           `a request has at most ${limits.localFrameBytesMax} bytes`,
         );
       }
+      if (!this.isReady) this.#early.push(() => encode(this.#writer, requestId));
       this.#send();
     });
   }
@@ -127,7 +143,7 @@ export class Connection {
   ready(): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.#closed) throw closedError();
-      if (this.#link?.stage === "ready") return resolve();
+      if (this.isReady) return resolve();
       this.#waiters.push({ resolve, reject });
       if (this.#link === undefined) this.#open();
       this.#holdProcess();
@@ -319,11 +335,19 @@ export class Connection {
 
   #greeted(link: Link): void {
     if (link.stage === "ready") return;
-    const mismatch = this.#mismatchOf(unpackReport(decodeReportReply(this.#reader)));
+    const greeting = unpackReport(decodeReportReply(this.#reader));
+    const mismatch = this.#mismatchOf(greeting);
     if (mismatch !== undefined) {
       this.#fail(link, () => mismatch);
       return;
     }
+    const features = greeting?.features;
+    this.#isConsistent = Array.isArray(features) && features.includes(consistencyFeature);
+    if (!this.#isConsistent) {
+      this.#writer.clear();
+      for (const encode of this.#early) encode();
+    }
+    this.#early.length = 0;
     link.stage = "ready";
     clearTimeout(link.timer);
     this.#failures = 0;
@@ -373,6 +397,8 @@ export class Connection {
       link.socket.destroy();
     }
     this.#writer.renew();
+    this.#early.length = 0;
+    this.#isConsistent = true;
     for (const waiter of this.#waiters.splice(0)) waiter.reject(error());
     this.#pending.rejectAll(error);
   }

@@ -12,6 +12,8 @@ import { ErrorCode } from "../local/protocol/messages.ts";
  * - `SESSIONCAST_PROTOCOL`: client and sidecar do not understand each other;
  * - `SESSIONCAST_UNAVAILABLE`: no sidecar, or the connection broke. A write may have been done;
  * - `SESSIONCAST_TIMEOUT`: no answer in time. A write may have been done, or be done yet;
+ * - `SESSIONCAST_NOT_DONE`: an atomic call has changed nothing, and may be repeated;
+ * - `SESSIONCAST_UNCERTAIN`: an atomic call may or may not have been done;
  * - `SESSIONCAST_CLOSED`: `close()` was called.
  */
 export type SessioncastErrorCode = ErrorCode | "SESSIONCAST_TIMEOUT" | "SESSIONCAST_CLOSED";

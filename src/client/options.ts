@@ -32,9 +32,15 @@ export interface OwnerOptions {
 
 /** Writes are acknowledged when the local sidecar has them, unless more is asked for. */
 export interface AckOptions {
-  /** Wait until so many other nodes have the write. */
-  readonly ack?: number | undefined;
-  /** But no longer than this; 500 by default, and less than the client's `timeoutMs`. */
+  /**
+   * Wait until so many other nodes have the write, or "all" that are in reach, or only the "local"
+   * sidecar. Calls for tokens wait for all by default.
+   */
+  readonly ack?: number | "all" | "local" | undefined;
+  /**
+   * But no longer than this; 500 by default, and less than the client's `timeoutMs`. With "all" it
+   * bounds only the time for which the write waits to be sent.
+   */
   readonly ackTimeoutMs?: Duration | undefined;
 }
 
@@ -48,6 +54,26 @@ export interface RenewOptions extends AckOptions {
 
 /** Of `create` and `set`. */
 export interface SessionOptions extends LifetimeOptions, OwnerOptions, AckOptions {}
+
+export interface AtomicOptions {
+  /** Checks and writes in one step for the whole cluster, and waits for all nodes. */
+  readonly atomic?: boolean | undefined;
+}
+
+export interface CreateOptions extends SessionOptions, AtomicOptions {}
+
+/** The lifetime is that of the session, if this call starts it. */
+export interface IncrementOptions extends LifetimeOptions {
+  /** A whole number, which may be 0 or negative; 1 by default. */
+  readonly by?: number | undefined;
+}
+
+export interface LockOptions {
+  /** How long the lock lasts unless it is extended; 10 seconds by default. */
+  readonly ttlMs?: Duration | undefined;
+  /** How long to wait for a lock that is taken: by default `lock` does not, `withLock` 10 seconds. */
+  readonly waitMs?: Duration | undefined;
+}
 
 export interface TouchOptions extends AckOptions {
   /** How long the session lives unused from now on. */
@@ -78,15 +104,15 @@ export interface GetOptions {
   readonly mutable?: boolean | undefined;
 }
 
-export interface PatchOptions extends AckOptions {
+export interface PatchOptions extends AckOptions, AtomicOptions {
   readonly set?: object | undefined;
   readonly unset?: readonly string[] | string | undefined;
   /** From now on the session is this user's; null: nobody's. */
   readonly owner?: string | null | undefined;
   /**
    * The stamp that the session was read with: rejects with SESSIONCAST_CONFLICT, and writes
-   * nothing, when this node knows of a later write. Writes of other nodes at the same moment are
-   * merged as ever.
+   * nothing, when this node knows of a later write. Without `atomic`, writes of other nodes at the
+   * same moment are merged as ever.
    */
   readonly ifStamp?: string | undefined;
 }
@@ -112,6 +138,8 @@ export interface DestroyAllOptions {
   readonly owner: string;
   /** The id of a session that stays. */
   readonly except?: string | undefined;
+  /** With "all" the call waits until every node in reach has ended the sessions. */
+  readonly ack?: "all" | "local" | undefined;
 }
 
 export interface DestroyAllResult {

@@ -13,6 +13,8 @@ interface Waiting extends PendingRequest {
   readonly id: number;
   /** By `performance.now`. */
   readonly deadlineMs: number;
+  /** How much longer it may take, because the sidecar waits for its peers. */
+  readonly extraMs: number;
 }
 
 /** On every connection, the ids of the greeting and of what tracks; others come after. */
@@ -25,7 +27,7 @@ const placesKept = 16_384;
 
 /**
  * Requests that wait for a reply. All wait equally long, so they time out in the order in which
- * they came, and one timer for the oldest does for all.
+ * they came, and one timer for the oldest does for all. One with extra time gets its own timer then.
  */
 export class PendingRequests {
   readonly #timeoutMs: number;
@@ -37,6 +39,7 @@ export class PendingRequests {
   #places = placesFor(placesMin);
   /** Those in whose place a later one is now. */
   readonly #slow = new Map<number, Waiting>();
+  readonly #overtime = new Map<number, { request: Waiting; timer: NodeJS.Timeout }>();
   #size = 0;
   readonly #emptied: () => void;
   readonly #expired: (sentMs: number) => void;
@@ -62,6 +65,7 @@ export class PendingRequests {
     decode: (reader: MsgpackReader) => T,
     resolve: (result: T) => void,
     reject: (error: SessioncastError) => void,
+    extraMs = 0,
   ): number {
     if (this.#size * 2 >= this.#places.length) this.#grow();
     const id = this.#lastId < requestIdMax ? this.#lastId + 1 : trackRequestId + 1;
@@ -69,7 +73,7 @@ export class PendingRequests {
     const before = this.#places[place];
     if (before !== undefined) this.#slow.set(before.id, before);
     const deadlineMs = performance.now() + this.#timeoutMs;
-    this.#places[place] = { id, deadlineMs, decode, resolve: resolve as never, reject };
+    this.#places[place] = { id, deadlineMs, extraMs, decode, resolve: resolve as never, reject };
     this.#lastId = id;
     this.#size += 1;
     if (this.#timer === undefined) this.#watch(this.#timeoutMs);
@@ -78,14 +82,8 @@ export class PendingRequests {
 
   /** Undefined: none waits under this id (any more). */
   take(requestId: number): Waiting | undefined {
-    const place = requestId & (this.#places.length - 1);
-    let request = this.#places[place];
-    if (request?.id === requestId) this.#places[place] = undefined;
-    else {
-      request = this.#slow.get(requestId);
-      if (request === undefined) return undefined;
-      this.#slow.delete(requestId);
-    }
+    const request = this.#remove(requestId);
+    if (request === undefined) return undefined;
     this.#size -= 1;
     if (this.#size === 0) this.#settled();
     return request;
@@ -95,12 +93,28 @@ export class PendingRequests {
     clearTimeout(this.#timer);
     this.#timer = undefined;
     if (this.#size === 0) return;
-    const requests = [...this.#byAge()];
+    const late = [...this.#overtime.keys()].flatMap((id) => this.#remove(id) ?? []);
+    const requests = [...late, ...this.#byAge()];
     this.#places = placesFor(placesMin);
     this.#slow.clear();
     this.#size = 0;
     this.#emptied();
     for (const request of requests) request.reject(error());
+  }
+
+  #remove(requestId: number): Waiting | undefined {
+    const place = requestId & (this.#places.length - 1);
+    const request = this.#places[place];
+    if (request?.id === requestId) {
+      this.#places[place] = undefined;
+      return request;
+    }
+    const late = this.#overtime.get(requestId);
+    const found = late?.request ?? this.#slow.get(requestId);
+    clearTimeout(late?.timer);
+    this.#overtime.delete(requestId);
+    this.#slow.delete(requestId);
+    return found;
   }
 
   *#byAge(): Generator<Waiting> {
@@ -142,11 +156,27 @@ export class PendingRequests {
         this.#watch(request.deadlineMs - nowMs);
         break;
       }
+      if (request.extraMs > 0) {
+        this.#prolong(request);
+        continue;
+      }
       this.take(request.id);
       lastMs = request.deadlineMs - this.#timeoutMs;
       request.reject(timedOut(this.#timeoutMs));
     }
     if (lastMs !== undefined) this.#expired(lastMs);
+  }
+
+  #prolong(request: Waiting): void {
+    const { id, deadlineMs, extraMs } = request;
+    const expire = () => {
+      if (this.take(id) === undefined) return;
+      request.reject(timedOut(this.#timeoutMs + extraMs));
+      this.#expired(deadlineMs - this.#timeoutMs);
+    };
+    this.#remove(id);
+    const timer = setTimeout(() => setImmediate(expire), extraMs).unref();
+    this.#overtime.set(id, { request, timer });
   }
 }
 

@@ -1,6 +1,7 @@
 import { Verb } from "../local/protocol/messages.ts";
 import type {
   encodeDestroyAll,
+  encodeIncrement,
   encodeList,
   encodePatch,
   encodeStore,
@@ -12,10 +13,13 @@ import { invalid } from "./errors.ts";
 import { checkNames, countOption, durationOption, wrongOption } from "./option-values.ts";
 import type {
   AckOptions,
+  AtomicOptions,
+  CreateOptions,
   DestroyAllOptions,
+  IncrementOptions,
+  LifetimeOptions,
   ListOptions,
   PatchOptions,
-  SessionOptions,
   TouchOptions,
   WatchOptions,
 } from "./options.ts";
@@ -26,29 +30,30 @@ import { packAttributes, requireName } from "./values.ts";
 
 export const ackNames = ["ack", "ackTimeoutMs"];
 const storeNames = ["idleMs", "absoluteMs", "owner", ...ackNames];
+const createNames = [...storeNames, "atomic"];
 const touchNames = ["idleMs", ...ackNames];
-const patchNames = ["set", "unset", "owner", "ifStamp", ...ackNames];
+const patchNames = ["set", "unset", "owner", "ifStamp", "atomic", ...ackNames];
 const listNames = ["prefix", "owner", "limit", "cursor"];
 
 export function storeRequest(
   verb: typeof Verb.create | typeof Verb.set,
-  session: { readonly id: string; readonly attributes: object; readonly options: SessionOptions },
+  session: { readonly id: string; readonly attributes: object; readonly options: CreateOptions },
   clientTimeoutMs: number,
 ): Parameters<typeof encodeStore>[2] {
   const { id, attributes, options } = session;
   requireId(id);
-  checkNames(verb === Verb.create ? "create()" : "set()", options, storeNames);
+  if (verb === Verb.create) checkNames("create()", options, createNames);
+  else checkNames("set()", options, storeNames);
+  const atomic = verb === Verb.create ? atomicOf(options) : undefined;
   requireOwner(options.owner);
   return {
     verb,
     id,
     attributes: packAttributes(attributes).attributes,
-    lifetime: {
-      idleMs: durationOf("idleMs", options.idleMs),
-      absoluteMs: durationOf("absoluteMs", options.absoluteMs),
-    },
+    lifetime: lifetimeOf(options),
     owner: options.owner,
-    ack: ackOf(options, clientTimeoutMs),
+    atomic,
+    ack: atomic ? undefined : ackOf(options, clientTimeoutMs),
   };
 }
 
@@ -67,13 +72,15 @@ export function patchRequest(
     requireName(name);
   }
   requireOwner(owner);
+  const atomic = atomicOf(changes);
   return {
     id,
     set: packed.attributes,
     unset: removed,
     owner,
     ifStamp: ifStamp === undefined ? undefined : parseStamp("ifStamp", ifStamp),
-    ack: ackOf(changes, clientTimeoutMs),
+    atomic,
+    ack: atomic ? undefined : ackOf(changes, clientTimeoutMs),
   };
 }
 
@@ -88,6 +95,20 @@ export function touchRequest(
   return { id, idleMs, ack: ackOf(options, clientTimeoutMs) };
 }
 
+export function incrementRequest(
+  id: string,
+  name: string,
+  options: IncrementOptions,
+): Parameters<typeof encodeIncrement>[2] {
+  requireId(id);
+  requireText("the name of the counter", name);
+  requireName(name);
+  checkNames("increment()", options, ["by", "idleMs", "absoluteMs"]);
+  const { by = 1 } = options;
+  if (!Number.isSafeInteger(by)) throw wrongOption("by", by, "a whole number");
+  return { id, name, by, lifetime: lifetimeOf(options) };
+}
+
 export function listRequest(options: ListOptions): Parameters<typeof encodeList>[2] {
   checkNames("list()", options, listNames);
   const { prefix = "", owner, limit = limits.listPageMax, cursor = "" } = options;
@@ -100,13 +121,15 @@ export function listRequest(options: ListOptions): Parameters<typeof encodeList>
 
 export function destroyAllRequest(
   options: DestroyAllOptions,
+  clientTimeoutMs: number,
 ): Parameters<typeof encodeDestroyAll>[2] {
-  checkNames("destroyAll()", options, ["owner", "except"]);
-  const { owner, except } = options;
+  checkNames("destroyAll()", options, ["owner", "except", "ack"]);
+  const { owner, except, ack = "local" } = options;
   requireText("owner", owner);
   requireOwner(owner);
   if (except !== undefined) requireText("except", except);
-  return { owner, except };
+  if (ack !== "all" && ack !== "local") throw wrongOption("ack", ack, '"all" or "local"');
+  return { owner, except, ack: ackOf({ ack }, clientTimeoutMs) };
 }
 
 export function watchedPrefix(options: WatchOptions, listener: unknown): string {
@@ -128,13 +151,30 @@ export function ackRequest(
 }
 
 function ackOf({ ack, ackTimeoutMs }: AckOptions, clientTimeoutMs: number): WriteExtras["ack"] {
-  if (ack === undefined) return undefined;
-  const peers = countOption("ack", ack, { min: 1, max: limits.peersMax });
+  if (ack === undefined || ack === "local") return undefined;
+  const peers = ack === "all" ? ack : peersOf(ack);
   const defaultMs = Math.min(limits.confirmMsDefault, clientTimeoutMs / 2);
   const bounds = { min: 1, max: limits.confirmMsMax };
   const timeoutMs = durationOption("ackTimeoutMs", ackTimeoutMs ?? defaultMs, bounds);
   if (timeoutMs < clientTimeoutMs) return { peers, timeoutMs };
   throw invalid("ackTimeoutMs is not below the timeoutMs of the client: raise that");
+}
+
+function peersOf(ack: unknown): number {
+  try {
+    return countOption("ack", ack, { min: 1, max: limits.peersMax });
+  } catch {
+    throw wrongOption("ack", ack, `a whole number from 1 to ${limits.peersMax}, "all" or "local"`);
+  }
+}
+
+function atomicOf({ atomic = false }: AtomicOptions): true | undefined {
+  if (typeof atomic !== "boolean") throw wrongOption("atomic", atomic, "true or false");
+  return atomic || undefined;
+}
+
+function lifetimeOf({ idleMs, absoluteMs }: LifetimeOptions) {
+  return { idleMs: durationOf("idleMs", idleMs), absoluteMs: durationOf("absoluteMs", absoluteMs) };
 }
 
 export function requireId(id: unknown): void {

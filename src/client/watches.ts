@@ -1,7 +1,7 @@
 import { decodeWatchEvents } from "../local/protocol/event-codec.ts";
 import { EventKind } from "../local/protocol/messages.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
-import { decodeNilReply, decodeUnwatchReply } from "../local/protocol/reply-codec.ts";
+import { decodeBooleanReply, decodeNilReply } from "../local/protocol/reply-codec.ts";
 import { encodeUnwatch, encodeWatch } from "../local/protocol/request-encoder.ts";
 import { limits } from "../protocol/limits.ts";
 import type { Connection } from "./connection.ts";
@@ -115,7 +115,7 @@ export class Watches {
   async #end(connection: Connection, watch: number): Promise<void> {
     const ended = connection.request(
       (writer, requestId) => encodeUnwatch(writer, requestId, watch),
-      decodeUnwatchReply,
+      decodeBooleanReply,
     );
     await ended.catch(() => false);
   }

@@ -469,6 +469,9 @@ export const limits = {
   localStatsHeldBytesMax: 4_194_304,
   /** The bytes that a waiting event is charged, its id included. */
   localEventBytes: 128,
+  /** A request that waits for peers is charged this, and its values. Above the sum a client pauses. */
+  localWaitingBytes: 256,
+  localWaitingBytesMax: 4_194_304,
   /** How soon a new client must say hello. */
   localHelloMsMax: 5_000,
   /** The last places are kept for an operator's commands, which may have one for this long only. */
@@ -543,6 +546,12 @@ export const limits = {
   /** A token that is not found may still be arriving, so it is looked up again after this time. */
   tokenArrivalMs: 100,
   tokenGraceMsDefault: 30_000,
+  /** How long a lock of the client lasts, and how long `withLock` waits for it, by default. */
+  lockTtlMsDefault: 10_000,
+  lockWaitMsDefault: 10_000,
+  /** The bounds of the pause between two tries to get a lock. */
+  lockRetryMsMin: 2,
+  lockRetryMsMax: 50,
   /** How deep lists and objects may nest in a value, so that the stack is never exceeded. */
   valueDepthMax: 256,
   clientReconnectMsMin: 25,

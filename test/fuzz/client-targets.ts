@@ -13,14 +13,15 @@ import {
 import { MsgpackReader } from "../../src/local/protocol/msgpack-reader.ts";
 import type { MsgpackWriter } from "../../src/local/protocol/msgpack-writer.ts";
 import {
+  decodeBooleanReply,
   decodeCountReply,
   decodeDestroyAllReply,
   decodeListReply,
   decodeNilReply,
   decodeReplyHead,
   decodeReportReply,
-  decodeUnwatchReply,
   decodeWriteReply,
+  encodeBooleanReply,
   encodeCountReply,
   encodeDestroyAllReply,
   encodeGetReply,
@@ -28,7 +29,6 @@ import {
   encodeNilReply,
   encodeRefusal,
   encodeReportReply,
-  encodeUnwatchReply,
   encodeWriteReply,
 } from "../../src/local/protocol/reply-codec.ts";
 import { readHello } from "../../src/local/socket/socket-probe.ts";
@@ -167,7 +167,7 @@ const kinds: readonly ((reader: MsgpackReader) => unknown)[] = [
   decodeListReply,
   decodeCountReply,
   decodeDestroyAllReply,
-  decodeUnwatchReply,
+  decodeBooleanReply,
   decodeNilReply,
   (reader) => decodeReportReply(reader).length,
   decodeWatchEvents,
@@ -183,7 +183,7 @@ const replies: readonly (readonly [kind: number, write: (writer: MsgpackWriter) 
   [3, (writer) => encodeListReply(writer, 7, page)],
   [4, (writer) => encodeCountReply(writer, 7, 70_000)],
   [5, (writer) => encodeDestroyAllReply(writer, 7, { count: 1, stamp, complete: true })],
-  [6, (writer) => encodeUnwatchReply(writer, 7, true)],
+  [6, (writer) => encodeBooleanReply(writer, 7, true)],
   [7, (writer) => encodeNilReply(writer, 7)],
   [8, (writer) => encodeReportReply(writer, 7, { a: 1 })],
   [9, (writer) => encodeWatchEvents(writer, 7, [{ kind: 1, id: "s-1" }])],

@@ -13,11 +13,14 @@ import {
   encodeGet,
   encodeHello,
   encodeImport,
+  encodeIncrement,
   encodeList,
+  encodeLock,
   encodePatch,
   encodePlain,
   encodeRotate,
   encodeStore,
+  encodeTake,
   encodeTouch,
   encodeTrack,
   encodeUnwatch,
@@ -103,6 +106,7 @@ const attributes = [
 ];
 const lifetime = { idleMs: 60_000, absoluteMs: undefined };
 const ack = { peers: 1, timeoutMs: 100 };
+const ackAll = { peers: "all", timeoutMs: 100 } as const;
 const stamp = { time: 911_812_147_200_000, tag: 305_441_741 };
 
 /** One of each, all about a few sessions. */
@@ -131,6 +135,14 @@ export const requests: readonly Write[] = [
   (writer) => encodeWhy(writer, 20, "s-1"),
   (writer) => encodeExport(writer, 21, 0),
   (writer) => encodeImport(writer, 22, { job: 1, evenOld: true, bytes: Buffer.alloc(9) }),
+  (writer) => encodeIncrement(writer, 23, { id: "s-1", name: "cart", by: -3, lifetime }),
+  (writer) => encodeLock(writer, 24, { verb: Verb.lock, id: "s-3", holder: "me", ttlMs: 900 }),
+  (writer) => encodeLock(writer, 25, { verb: Verb.extendLock, id: "s-3", holder: "me", ttlMs: 0 }),
+  (writer) =>
+    encodePatch(writer, 26, { id: "s-1", set: [], unset: [], ifStamp: stamp, atomic: true }),
+  (writer) => encodeTake(writer, 27, "s-1"),
+  (writer) => encodeDestroy(writer, 28, { id: "__proto__", ack: ackAll }),
+  (writer) => encodeDestroyAll(writer, 29, { owner: "ada", except: undefined, ack: ackAll }),
 ];
 
 function asPacked(values: readonly NamedValue[]) {
@@ -179,6 +191,13 @@ function rewrite(request: Request): Write {
       const owner = Buffer.from(request.owner, "latin1").toString();
       return (writer) => encodeDestroyAll(writer, requestId, { ...request, owner });
     }
+    case Verb.increment:
+      return (writer) => encodeIncrement(writer, requestId, request);
+    case Verb.take:
+      return (writer) => encodeTake(writer, requestId, request.id);
+    case Verb.lock:
+    case Verb.extendLock:
+      return (writer) => encodeLock(writer, requestId, request);
     case Verb.watch:
       return (writer) => encodeWatch(writer, requestId, request.prefix);
     case Verb.unwatch:
@@ -218,11 +237,14 @@ function checkLimits(read: Request): void {
   assert(values.length <= limits.attributesPerSessionMax + 1);
   const times = "lifetime" in read ? Object.values(read.lifetime) : [];
   if ("idleMs" in read) times.push(read.idleMs);
+  if ("ttlMs" in read) times.push(read.ttlMs);
+  if ("by" in read) assert(Number.isSafeInteger(read.by));
   for (const time of times)
     assert(time === undefined || (time >= 0 && time <= limits.durationMsMax));
   if ("query" in read) assert(read.query.limit >= 1 && read.query.limit <= limits.listPageMax);
   if ("ack" in read && read.ack !== undefined) {
-    assert(read.ack.peers <= limits.peersMax && read.ack.timeoutMs <= limits.confirmMsMax);
+    const { peers, timeoutMs } = read.ack;
+    assert((peers === "all" || peers <= limits.peersMax) && timeoutMs <= limits.confirmMsMax);
   }
 }
 

@@ -38,11 +38,14 @@ import {
   encodeGet,
   encodeHello,
   encodeImport,
+  encodeIncrement,
   encodeList,
+  encodeLock,
   encodePatch,
   encodePlain,
   encodeRotate,
   encodeStore,
+  encodeTake,
   encodeTouch,
   encodeTrack,
   encodeUnwatch,
@@ -71,7 +74,7 @@ const writes = fc.option(
 const acks = fc.option(
   fc.record(
     {
-      peers: fc.integer({ min: 1, max: limits.peersMax }),
+      peers: fc.oneof(fc.integer({ min: 1, max: limits.peersMax }), fc.constant("all" as const)),
       timeoutMs: fc.integer({ min: 1, max: limits.confirmMsMax }),
     },
     { noNullPrototype: true },
@@ -256,6 +259,35 @@ test("lists, options, watches and what else there is come out as they went in", 
   );
 });
 
+test("atomic requests come out as they went in", () => {
+  const both = (write: (writer: MsgpackWriter) => void, expected: unknown) => {
+    assert.deepEqual(decodeRequest(readerOf(write)), expected);
+  };
+  const ttls = fc.integer({ min: 1, max: limits.durationMsMax });
+  fc.assert(
+    fc.property(requestIds, names, names, fc.maxSafeInteger(), times, ttls, writes, (...drawn) => {
+      const [requestId, id, name, by, idleMs, ttlMs, ifStamp] = drawn;
+      const step = { id, name, by, lifetime: { idleMs, absoluteMs: ttlMs } };
+      both((writer) => encodeIncrement(writer, requestId, step), {
+        requestId,
+        verb: Verb.increment,
+        ...step,
+      });
+      both((writer) => encodeTake(writer, requestId, id), { requestId, verb: Verb.take, id });
+      for (const verb of [Verb.lock, Verb.extendLock]) {
+        const lock = { requestId, verb, id, holder: Buffer.from(name).toString("latin1"), ttlMs };
+        both((writer) => encodeLock(writer, requestId, lock), lock);
+      }
+      const patch = { id, set: [], unset: [], ifStamp, ack: undefined, atomic: true } as const;
+      both((writer) => encodePatch(writer, requestId, patch), {
+        requestId,
+        verb: Verb.patch,
+        ...patch,
+      });
+    }),
+  );
+});
+
 test("events come out as they went in", () => {
   const kinds = fc.constantFrom(...Object.values(EventKind));
   const events = fc.array(fc.record({ kind: kinds, id: names }, { noNullPrototype: true }));
@@ -320,7 +352,7 @@ test("all other replies come out as they went in", () => {
         return reader;
       };
       const outcome = { applied, stamp: applied ? stamp : undefined, refusal: undefined };
-      const confirmations = ack?.peers;
+      const confirmations = ack?.peers === "all" ? 0 : ack?.peers;
       const written = done((writer) => {
         encodeWriteReply(writer, requestId, outcome, confirmations);
       });

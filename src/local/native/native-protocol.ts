@@ -27,8 +27,7 @@ export class NativeProtocol implements Protocol, Caller {
   readonly connection: Connection;
   readonly subscription: Subscription;
   readonly input: RequestStream;
-  /** Replies name their requests, so later ones may pass one that waits. */
-  readonly isBlocked = false;
+  waitingBytes = 0;
   role: ClientRole = "unknown";
   readonly #context: NativeContext;
   readonly #isReserved: boolean;
@@ -48,8 +47,14 @@ export class NativeProtocol implements Protocol, Caller {
     this.#timer = setTimeout(() => this.refuse("helloMissing"), context.helloMsMax).unref();
   }
 
+  /** Replies name their requests, so later ones may pass those that wait, up to a limit. */
+  get isBlocked(): boolean {
+    return this.waitingBytes > limits.localWaitingBytesMax;
+  }
+
   get heldBytes(): number {
-    return this.input.heldBytes + this.subscription.waiting * limits.localEventBytes;
+    const eventBytes = this.subscription.waiting * limits.localEventBytes;
+    return this.input.heldBytes + this.waitingBytes + eventBytes;
   }
 
   get logFields(): LogFields {
@@ -61,6 +66,7 @@ export class NativeProtocol implements Protocol, Caller {
   }
 
   runNext(countMax: number): number {
+    if (this.isBlocked) return 0;
     const request = this.input.next(countMax);
     if (request === undefined) {
       if (this.input.oversize) this.refuse("oversizeFrame");

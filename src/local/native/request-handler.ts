@@ -1,10 +1,12 @@
 import { unreachable } from "../../base/assert.ts";
-import type { AckRequest, Refusal, WriteOutcome } from "../../core/commands/commands.ts";
+import type { AckRequest, WriteOutcome } from "../../core/commands/commands.ts";
+import { limits } from "../../protocol/limits.ts";
 import { fetchThenRun } from "../fetch-then-run.ts";
-import { type RefusalReason, Verb } from "../protocol/messages.ts";
+import { consistencyFeature, type RefusalReason, Verb } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import {
   type AllDestroyed,
+  encodeBooleanReply,
   encodeCountReply,
   encodeDestroyAllReply,
   encodeExportReply,
@@ -13,11 +15,11 @@ import {
   encodeNilReply,
   encodeRefusal,
   encodeReportReply,
-  encodeUnwatchReply,
   encodeWriteReply,
 } from "../protocol/reply-codec.ts";
 import type {
   Addressed,
+  AtomicRequest,
   BadRequest,
   DestroyAllRequest,
   ExportRequest,
@@ -28,23 +30,19 @@ import type {
   ServiceRequest,
   WriteRequest,
 } from "../protocol/requests.ts";
-import type { SessionService } from "../service.ts";
+import { runAtomically } from "../run-atomically.ts";
+import type { Lease, SessionService } from "../service.ts";
 import type { Connection } from "../socket/connection.ts";
+import { increment, lock, reasonOf, take } from "./atomic-commands.ts";
 import type { Subscription } from "./change-feed.ts";
 import type { ServerCounters } from "./server-counters.ts";
-
-const reasonOf: Readonly<Record<Refusal, RefusalReason>> = {
-  exists: "sessionExists",
-  changed: "sessionChanged",
-  too_large: "sessionTooLarge",
-  too_many_attributes: "attributesTooMany",
-  bad_id: "idInvalid",
-};
 
 /** The client whose requests are handled. */
 export interface Caller {
   readonly connection: Connection;
   readonly subscription: Subscription;
+  /** The memory of its requests that wait for all peers or for a lease. */
+  waitingBytes: number;
 }
 
 const noneDestroyed: AllDestroyed = { count: 0, stamp: undefined, complete: true };
@@ -87,8 +85,36 @@ export class RequestHandler {
       this.refuse(request.requestId, "verbForbidden");
       return;
     }
-    if (!("id" in request) || this.#knows(request)) this.#handle(request, caller);
+    if (!("id" in request)) this.#handle(request, caller);
+    else if (!isPlain(request) || "atomic" in request) this.#handleAtomically(request, caller);
+    else if (this.#knows(request)) this.#handle(request, caller);
     else this.#fetchThenHandle(request, caller);
+  }
+
+  #handleAtomically(request: Extract<ServiceRequest, Addressed>, caller: Caller): void {
+    const bytes = limits.localWaitingBytes + valueBytesOf(request);
+    caller.waitingBytes += bytes;
+    runAtomically(this.#service, caller.connection, [request.id], (lease) => {
+      caller.waitingBytes -= bytes;
+      if (lease === undefined) this.refuse(request.requestId, "leaseMissing");
+      else this.#runLeased(request, lease, caller);
+    });
+  }
+
+  /** Runs a request, and keeps its reply until it is certain that the next holder sees the write. */
+  #runLeased(request: ServiceRequest, lease: Lease, caller: Caller): void {
+    const { requestId } = request;
+    const writer = this.#writer;
+    const start = writer.position;
+    const saves = this.#service.saves();
+    this.#handle(request, caller);
+    const failure = this.#service.saves() === saves ? "leaseMissing" : "outcomeUncertain";
+    const reply = writer.written().toString("latin1", start);
+    writer.truncate(start);
+    const answer = defer(caller, reply.length);
+    lease.release((isCertain) => {
+      answer(() => (isCertain ? writer.latin1(reply) : this.refuse(requestId, failure)));
+    });
   }
 
   #fetchThenHandle(request: GetRequest | WriteRequest, caller: Caller): void {
@@ -119,30 +145,18 @@ export class RequestHandler {
         this.#get(request, caller);
         break;
       case Verb.create:
-        this.#wrote(
-          request,
-          service.create(request.id, request.attributes, request.lifetime),
-          caller,
-        );
-        break;
       case Verb.set:
-        this.#wrote(request, service.set(request.id, request.attributes, request.lifetime), caller);
-        break;
       case Verb.patch:
-        this.#wrote(
-          request,
-          service.patch(request.id, request.set, request.unset, request.ifStamp),
-          caller,
-        );
-        break;
       case Verb.touch:
-        this.#wrote(request, service.touch(request.id, request.idleMs), caller);
-        break;
       case Verb.destroy:
-        this.#wrote(request, service.destroy(request.id), caller);
-        break;
       case Verb.rotate:
-        this.#wrote(request, service.rotate(request.id, request.newId), caller);
+        this.#wrote(request, runWrite(service, request), caller);
+        break;
+      case Verb.increment:
+      case Verb.take:
+      case Verb.lock:
+      case Verb.extendLock:
+        this.#runAtomic(request);
         break;
       case Verb.list:
         if (this.#knowsAll(requestId)) {
@@ -154,7 +168,7 @@ export class RequestHandler {
         break;
       case Verb.destroyAll:
         if (this.#knowsAll(requestId)) {
-          this.#destroyAll(request, caller.connection, noneDestroyed);
+          this.#destroyAll(request, caller, noneDestroyed);
         }
         break;
       case Verb.watch:
@@ -189,7 +203,8 @@ export class RequestHandler {
   /** Tells the client who this is, and which version of the protocol both are to speak. */
   greet(requestId: number, protocol: number): void {
     const { version, node, cluster, state } = this.#service.hello();
-    const report = { protocol, version, node, cluster, state, pid: process.pid };
+    const features = [consistencyFeature];
+    const report = { protocol, version, node, cluster, state, pid: process.pid, features };
     encodeReportReply(this.#writer, requestId, report);
   }
 
@@ -197,6 +212,21 @@ export class RequestHandler {
   refuse(requestId: number, reason: RefusalReason, detail?: string): void {
     this.#counters.refusals[reason] += 1;
     encodeRefusal(this.#writer, requestId, reason, detail);
+  }
+
+  #runAtomic(request: AtomicRequest): void {
+    const { requestId } = request;
+    const service = this.#service;
+    const writer = this.#writer;
+    if (request.verb === Verb.take) {
+      take(service, request.id, (view) => encodeGetReply(writer, requestId, view));
+      return;
+    }
+    const result =
+      request.verb === Verb.increment ? increment(service, request) : lock(service, request);
+    if (typeof result === "string") this.refuse(requestId, result);
+    else if (typeof result === "number") encodeCountReply(writer, requestId, result);
+    else encodeBooleanReply(writer, requestId, result);
   }
 
   #reloadKeys(requestId: number): void {
@@ -236,8 +266,9 @@ export class RequestHandler {
    * Ends the sessions of an owner in parts, so that no other client waits however many there are.
    * It ends all of them, even if the client has gone.
    */
-  #destroyAll(request: DestroyAllRequest, connection: Connection, before: AllDestroyed): void {
-    const { requestId, owner, except } = request;
+  #destroyAll(request: DestroyAllRequest, caller: Caller, before: AllDestroyed): void {
+    const { requestId, owner, except, ack } = request;
+    const { connection } = caller;
     const outcome = this.#service.destroyAll(owner, except);
     const sum = {
       count: before.count + outcome.count,
@@ -246,17 +277,18 @@ export class RequestHandler {
     };
     const isFirst = before === noneDestroyed;
     const write = () => encodeDestroyAllReply(this.#writer, requestId, sum);
+    const finish = ack === undefined ? write : () => this.#replicate(ack.timeoutMs, caller, write);
     if (outcome.more) {
       if (isFirst) connection.defer();
-      setImmediate(() => this.#destroyAll(request, connection, sum));
-    } else if (isFirst) write();
-    else connection.reply(write);
+      setImmediate(() => this.#destroyAll(request, caller, sum));
+    } else if (isFirst) finish();
+    else connection.reply(finish);
   }
 
   #feed(request: FeedRequest, subscription: Subscription): void {
     const { requestId } = request;
     if (request.verb === Verb.unwatch) {
-      encodeUnwatchReply(this.#writer, requestId, subscription.unwatch(request.watch));
+      encodeBooleanReply(this.#writer, requestId, subscription.unwatch(request.watch));
       return;
     }
     if (request.verb === Verb.track) subscription.setTracking(requestId, request.countMax);
@@ -271,8 +303,19 @@ export class RequestHandler {
     const { requestId, ack } = request;
     if (outcome.refusal !== undefined) this.refuse(requestId, reasonOf[outcome.refusal]);
     else if (ack === undefined) encodeWriteReply(this.#writer, requestId, outcome);
-    else if (outcome.stamp === undefined) encodeWriteReply(this.#writer, requestId, outcome, 0);
+    else if (ack.peers === "all") {
+      // Even a request that wrote nothing waits: the write that made it needless may be on its way.
+      this.#replicate(ack.timeoutMs, caller, (peers) => {
+        encodeWriteReply(this.#writer, requestId, outcome, peers);
+      });
+    } else if (outcome.stamp === undefined) encodeWriteReply(this.#writer, requestId, outcome, 0);
     else this.#confirm(request, ack, outcome, caller);
+  }
+
+  /** Writes a reply when every peer in reach has all writes so far. */
+  #replicate(timeoutMs: number, caller: Caller, write: (peers: number) => void): void {
+    const answer = defer(caller, 0);
+    this.#service.replicate(timeoutMs, (peers) => answer(() => write(peers)));
   }
 
   #confirm(request: WriteRequest, ack: AckRequest, outcome: WriteOutcome, caller: Caller): void {
@@ -284,4 +327,47 @@ export class RequestHandler {
     if (waits) caller.connection.defer();
     else this.refuse(requestId, "acksTooMany");
   }
+}
+
+function runWrite(service: SessionService, request: WriteRequest): WriteOutcome {
+  const { id } = request;
+  switch (request.verb) {
+    case Verb.create:
+      return service.create(id, request.attributes, request.lifetime);
+    case Verb.set:
+      return service.set(id, request.attributes, request.lifetime);
+    case Verb.patch:
+      return service.patch(id, request.set, request.unset, request.ifStamp);
+    case Verb.touch:
+      return service.touch(id, request.idleMs);
+    case Verb.destroy:
+      return service.destroy(id);
+    case Verb.rotate:
+      return service.rotate(id, request.newId);
+  }
+}
+
+/** Announces a later reply, charges the client for it, and returns the function that gives it. */
+function defer(caller: Caller, replyBytes: number): (write: () => void) => void {
+  const bytes = limits.localWaitingBytes + replyBytes;
+  caller.waitingBytes += bytes;
+  caller.connection.defer();
+  return (write) => {
+    caller.waitingBytes -= bytes;
+    caller.connection.reply(write);
+  };
+}
+
+function isPlain(
+  request: Extract<ServiceRequest, Addressed>,
+): request is GetRequest | WriteRequest {
+  const { verb } = request;
+  return verb !== Verb.increment && verb !== Verb.take && !("holder" in request);
+}
+
+function valueBytesOf(request: ServiceRequest): number {
+  const values = "attributes" in request ? request.attributes : "set" in request ? request.set : [];
+  const names = "unset" in request ? request.unset : [];
+  const texts = [...names, ...values.flatMap(({ name, value }) => [name, value])];
+  return texts.reduce((bytes, text) => bytes + text.length, 0);
 }

@@ -28,6 +28,10 @@ export const Verb = {
   why: 18,
   exportState: 19,
   importState: 20,
+  increment: 21,
+  take: 22,
+  lock: 23,
+  extendLock: 24,
 } as const;
 
 export type Verb = (typeof Verb)[keyof typeof Verb];
@@ -43,7 +47,10 @@ export const statsVerbs: ReadonlySet<Verb> = new Set([Verb.hello, Verb.stats, Ve
 export const Status = { done: 0, refused: 1, event: 2 } as const;
 
 /** The options that may follow the arguments of a write, in a map with these numbers as keys. */
-export const Option = { ack: 1, ifStamp: 2, owner: 3 } as const;
+export const Option = { ack: 1, ifStamp: 2, owner: 3, ackAll: 4, atomic: 5 } as const;
+
+/** A sidecar names this among the `features` of hello if it has `ackAll` and the atomic requests. */
+export const consistencyFeature = "consistency";
 
 /** The events that a watch reports. `missed`: there were more than the client took in. */
 export const EventKind = { missed: 0, created: 1, changed: 2, destroyed: 3, expired: 4 } as const;
@@ -61,6 +68,8 @@ export const ErrorCode = {
   behind: "SESSIONCAST_BEHIND",
   forbidden: "SESSIONCAST_FORBIDDEN",
   keys: "SESSIONCAST_KEYS",
+  notDone: "SESSIONCAST_NOT_DONE",
+  uncertain: "SESSIONCAST_UNCERTAIN",
 } as const;
 
 export type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode];
@@ -119,6 +128,22 @@ export const refusals = {
   keysRefused: [ErrorCode.keys, "the key file cannot be used; the keys are as they were"],
   stateRefused: [ErrorCode.conflict, "this state cannot be taken over"],
   clientsTooMany: [ErrorCode.unavailable, "the sidecar has as many clients as it accepts"],
+  counterInvalid: [
+    ErrorCode.invalid,
+    "a counter, its step and their sum must be whole numbers between -2^53 and 2^53",
+  ],
+  lockInvalid: [
+    ErrorCode.invalid,
+    `a lock has a holder of 1 to ${limits.ownerBytesMax} bytes, and lasts 1 ms to ten years`,
+  ],
+  leaseMissing: [
+    ErrorCode.notDone,
+    "nothing was done, since the other nodes have not agreed in time: try again",
+  ],
+  outcomeUncertain: [
+    ErrorCode.uncertain,
+    "the write may or may not count, since the other nodes have not confirmed it in time",
+  ],
 } as const satisfies Record<string, readonly [ErrorCode, string]>;
 
 export type RefusalReason = keyof typeof refusals;

@@ -25,11 +25,8 @@ export class MsgpackWriter extends OutputBuffer {
   }
 
   number(value: number): void {
-    if (!Number.isSafeInteger(value) || value < -0x80000000) {
-      this.reserve(9);
-      this.buffer[this.end] = 0xcb;
-      this.end = this.buffer.writeDoubleBE(value, this.end + 1);
-    } else if (value < 0) {
+    if (!Number.isSafeInteger(value) || value < -0x80000000) this.float(value);
+    else if (value < 0) {
       if (value >= -32) this.#u8(256 + value);
       else this.#tagged(0xd2, value + two32, 4);
     } else if (value < 0x80) this.#u8(value);
@@ -40,6 +37,12 @@ export class MsgpackWriter extends OutputBuffer {
       this.#tagged(0xcf, Math.floor(value / two32), 4);
       this.#unsigned(value % two32, 4);
     }
+  }
+
+  float(value: number): void {
+    this.reserve(9);
+    this.buffer[this.end] = 0xcb;
+    this.end = this.buffer.writeDoubleBE(value, this.end + 1);
   }
 
   text(value: string): void {

@@ -87,7 +87,7 @@ export class OutputBuffer {
   }
 
   /** Appends a value as it is, one byte a character. */
-  protected latin1(value: Value): void {
+  latin1(value: Value): void {
     const bytes = value.length;
     this.reserve(bytes);
     // Below this length a loop is faster than a native call.

@@ -151,14 +151,10 @@ export function encodeCountReply(writer: MsgpackWriter, requestId: number, count
   writer.endFrame(body);
 }
 
-/** Encodes whether there was a watch to end. */
-export function encodeUnwatchReply(
-  writer: MsgpackWriter,
-  requestId: number,
-  existed: boolean,
-): void {
+/** Encodes whether there was a watch to end, or whether a lock was the caller's. */
+export function encodeBooleanReply(writer: MsgpackWriter, requestId: number, isSo: boolean): void {
   const body = begin(writer, requestId);
-  writer.boolean(existed);
+  writer.boolean(isSo);
   writer.endFrame(body);
 }
 
@@ -288,7 +284,7 @@ export function decodeCountReply(reader: MsgpackReader): number {
   return reader.number();
 }
 
-export function decodeUnwatchReply(reader: MsgpackReader): boolean {
+export function decodeBooleanReply(reader: MsgpackReader): boolean {
   return reader.boolean();
 }
 

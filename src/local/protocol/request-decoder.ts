@@ -12,8 +12,8 @@ import {
   isStamp,
   isWithin,
 } from "./request-rules.ts";
-import type { BadRequest, FeedRequest, Request, WriteRequest } from "./requests.ts";
-import { isWrite, withOptions } from "./write-options.ts";
+import type { BadRequest, FeedRequest, LockRequest, Request, WriteRequest } from "./requests.ts";
+import { isWrite, withAckAll, withOptions } from "./write-options.ts";
 
 /**
  * Decodes a client's bytes. It never throws: if anything is wrong with them it returns a
@@ -63,8 +63,8 @@ function decodeArguments(
       if (count !== 3 && count !== 4) break;
       return decodeList(reader, requestId, count === 4);
     case Verb.destroyAll:
-      if (count !== 2) break;
-      return decodeDestroyAll(reader, requestId);
+      if (!isWrite(count, 2)) break;
+      return decodeDestroyAll(reader, requestId, count > 2);
     case Verb.why:
       if (count !== 1) break;
       return decodeWhy(reader, requestId);
@@ -92,12 +92,68 @@ function decodeArguments(
       if (count !== 0) break;
       return { requestId, verb };
     default:
-      // The verb is of a later version: its arguments are not understood, but the frame's end is
-      // known.
-      if (!reader.failed) reader.skipRest();
-      return bad(requestId, "verbUnknown");
+      return decodeAtomic(reader, requestId, verb, count);
   }
   return bad(requestId, "malformedFrame", reader);
+}
+
+function decodeAtomic(
+  reader: MsgpackReader,
+  requestId: number,
+  verb: number,
+  count: number,
+): Request | BadRequest {
+  switch (verb) {
+    case Verb.increment:
+      if (count !== 5) break;
+      return decodeIncrement(reader, requestId);
+    case Verb.take:
+      if (count !== 1) break;
+      return decodeTake(reader, requestId);
+    case Verb.lock:
+    case Verb.extendLock:
+      if (count !== 3) break;
+      return decodeLock(reader, requestId, verb);
+    default:
+      // The verb is of a later version: its arguments are not understood, but the frame's end is
+      // known.
+      return bad(requestId, "verbUnknown", reader);
+  }
+  return bad(requestId, "malformedFrame", reader);
+}
+
+function decodeIncrement(reader: MsgpackReader, requestId: number): Request | BadRequest {
+  const id = reader.text();
+  if (!isName(reader)) return bad(requestId, "idInvalid", reader);
+  const name = reader.name();
+  if (!isName(reader)) return bad(requestId, "nameInvalid", reader);
+  const by = reader.number();
+  if (!Number.isSafeInteger(by)) return bad(requestId, "counterInvalid", reader);
+  const idleMs = readOptional(reader);
+  const absoluteMs = readOptional(reader);
+  if (!isDuration(idleMs) || !isDuration(absoluteMs)) return bad(requestId, "numberInvalid");
+  return { requestId, verb: Verb.increment, id, name, by, lifetime: { idleMs, absoluteMs } };
+}
+
+function decodeTake(reader: MsgpackReader, requestId: number): Request | BadRequest {
+  const id = reader.text();
+  return isName(reader) ? { requestId, verb: Verb.take, id } : bad(requestId, "idInvalid");
+}
+
+function decodeLock(
+  reader: MsgpackReader,
+  requestId: number,
+  verb: LockRequest["verb"],
+): Request | BadRequest {
+  const id = reader.text();
+  if (!isName(reader)) return bad(requestId, "idInvalid", reader);
+  const holder = reader.value();
+  const ttlMs = reader.number();
+  const isValid =
+    isWithin(holder.length, limits.ownerBytesMax) &&
+    isDuration(ttlMs) &&
+    (ttlMs > 0 || verb === Verb.extendLock);
+  return isValid ? { requestId, verb, id, holder, ttlMs } : bad(requestId, "lockInvalid");
 }
 
 function decodeHello(
@@ -199,12 +255,17 @@ function decodeList(
   return { requestId, verb: Verb.list, query: { prefix, owner, limit, cursor } };
 }
 
-function decodeDestroyAll(reader: MsgpackReader, requestId: number): Request | BadRequest {
+function decodeDestroyAll(
+  reader: MsgpackReader,
+  requestId: number,
+  hasOptions: boolean,
+): Request | BadRequest {
   const owner = reader.textValue();
   if (!isOwner(reader)) return bad(requestId, "ownerInvalid", reader);
   const except = reader.nil() ? undefined : reader.text();
   if (except !== undefined && !isName(reader)) return bad(requestId, "idInvalid", reader);
-  return { requestId, verb: Verb.destroyAll, owner, except };
+  const request = { requestId, verb: Verb.destroyAll, owner, except };
+  return hasOptions ? withAckAll(reader, request) : request;
 }
 
 function decodeWhy(reader: MsgpackReader, requestId: number): Request | BadRequest {

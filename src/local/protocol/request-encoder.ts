@@ -1,8 +1,8 @@
-import type { AckRequest, Lifetime, ListQuery } from "../../core/commands/commands.ts";
+import type { Lifetime, ListQuery } from "../../core/commands/commands.ts";
 import type { Stamp } from "../../session/stamp.ts";
 import { Option, Verb } from "./messages.ts";
 import type { MsgpackWriter } from "./msgpack-writer.ts";
-import type { ImportRequest, PlainVerb } from "./requests.ts";
+import type { Ack, ImportRequest, IncrementRequest, LockRequest, PlainVerb } from "./requests.ts";
 import { localVersions, type Versions } from "./versions.ts";
 
 /** An attribute as a client sends it. Only clients interpret its bytes. */
@@ -13,7 +13,8 @@ export interface PackedAttribute {
 
 /** The options of a write, as clients give them; null: the session is to have no owner. */
 export interface WriteExtras {
-  readonly ack?: AckRequest | undefined;
+  readonly ack?: Ack | undefined;
+  readonly atomic?: true | undefined;
   readonly ifStamp?: Stamp | undefined;
   readonly owner?: string | null | undefined;
 }
@@ -128,12 +129,48 @@ export function encodeList(
 export function encodeDestroyAll(
   writer: MsgpackWriter,
   requestId: number,
-  request: { readonly owner: string; readonly except: string | undefined },
+  request: Pick<WriteExtras, "ack"> & {
+    readonly owner: string;
+    readonly except: string | undefined;
+  },
 ): void {
-  const body = begin(writer, requestId, Verb.destroyAll, 2);
+  const extras = { ack: request.ack };
+  const body = beginWrite(writer, requestId, { verb: Verb.destroyAll, count: 2 }, extras);
   writer.text(request.owner);
   if (request.except === undefined) writer.nil();
   else writer.text(request.except);
+  endWrite(writer, body, extras);
+}
+
+export function encodeIncrement(
+  writer: MsgpackWriter,
+  requestId: number,
+  { id, name, by, lifetime }: Omit<IncrementRequest, "requestId" | "verb">,
+): void {
+  const body = begin(writer, requestId, Verb.increment, 5);
+  writer.text(id);
+  writer.text(name);
+  writer.number(by);
+  writeOptional(writer, lifetime.idleMs);
+  writeOptional(writer, lifetime.absoluteMs);
+  writer.endFrame(body);
+}
+
+export function encodeTake(writer: MsgpackWriter, requestId: number, id: string): void {
+  const body = begin(writer, requestId, Verb.take, 1);
+  writer.text(id);
+  writer.endFrame(body);
+}
+
+export function encodeLock(
+  writer: MsgpackWriter,
+  requestId: number,
+  { verb, id, holder, ttlMs }: Omit<LockRequest, "requestId">,
+): void {
+  const body = begin(writer, requestId, verb, 3);
+  writer.text(id);
+  writer.value(holder);
+  writer.number(ttlMs);
   writer.endFrame(body);
 }
 
@@ -199,21 +236,29 @@ function beginWrite(
 function endWrite(writer: MsgpackWriter, body: number, extras: WriteExtras): void {
   const count = optionCount(extras);
   if (count > 0) {
-    const { ack, ifStamp, owner } = extras;
+    const { ack, atomic, ifStamp, owner } = extras;
     writer.mapHeader(count);
-    if (ack !== undefined) writePair(writer, Option.ack, ack.peers, ack.timeoutMs);
+    if (ack?.peers === "all") {
+      writer.number(Option.ackAll);
+      writer.number(ack.timeoutMs);
+    } else if (ack !== undefined) writePair(writer, Option.ack, ack.peers, ack.timeoutMs);
     if (ifStamp !== undefined) writePair(writer, Option.ifStamp, ifStamp.time, ifStamp.tag);
     if (owner !== undefined) {
       writer.number(Option.owner);
       if (owner === null) writer.nil();
       else writer.text(owner);
     }
+    if (atomic) {
+      writer.number(Option.atomic);
+      writer.boolean(true);
+    }
   }
   writer.endFrame(body);
 }
 
-function optionCount({ ack, ifStamp, owner }: WriteExtras): number {
-  return Number(ack !== undefined) + Number(ifStamp !== undefined) + Number(owner !== undefined);
+function optionCount({ ack, atomic, ifStamp, owner }: WriteExtras): number {
+  const conditions = Number(atomic === true) + Number(ifStamp !== undefined);
+  return conditions + Number(ack !== undefined) + Number(owner !== undefined);
 }
 
 function writePair(writer: MsgpackWriter, option: number, first: number, second: number): void {

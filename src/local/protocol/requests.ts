@@ -17,9 +17,14 @@ export interface Addressed {
   readonly id: string;
 }
 
+/** The peers that a reply waits for. With "all", `timeoutMs` bounds only this node's backlog. */
+export type Ack = AckRequest | { readonly peers: "all"; readonly timeoutMs: number };
+
 interface Write extends Addressed {
   /** The reply waits until peers have applied the write. */
-  readonly ack: AckRequest | undefined;
+  readonly ack: Ack | undefined;
+  /** The write is checked and done under a lease; only of create and patch. */
+  readonly atomic?: true;
 }
 
 export interface GetRequest extends Addressed {
@@ -56,6 +61,28 @@ export interface TouchRequest extends Write {
   readonly idleMs: number | undefined;
 }
 
+export interface IncrementRequest extends Addressed {
+  readonly verb: typeof Verb.increment;
+  readonly name: string;
+  readonly by: number;
+  /** The lifetime of the session, if this request starts it. */
+  readonly lifetime: Lifetime;
+}
+
+export interface TakeRequest extends Addressed {
+  readonly verb: typeof Verb.take;
+}
+
+export interface LockRequest extends Addressed {
+  readonly verb: typeof Verb.lock | typeof Verb.extendLock;
+  readonly holder: Value;
+  /** How long the lock lasts from now on. With `extendLock`, 0 releases it. */
+  readonly ttlMs: number;
+}
+
+/** The verbs that always run under a lease. */
+export type AtomicRequest = IncrementRequest | TakeRequest | LockRequest;
+
 export interface ListRequest {
   readonly requestId: number;
   readonly verb: typeof Verb.list;
@@ -67,6 +94,7 @@ export interface DestroyAllRequest {
   readonly verb: typeof Verb.destroyAll;
   readonly owner: Value;
   readonly except: string | undefined;
+  readonly ack?: Ack;
 }
 
 /** Not an `Addressed`: a session that is not here must not be fetched to answer it. */
@@ -117,6 +145,7 @@ export type WriteRequest =
 export type ServiceRequest =
   | GetRequest
   | WriteRequest
+  | AtomicRequest
   | ListRequest
   | DestroyAllRequest
   | WhyRequest

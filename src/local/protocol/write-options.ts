@@ -1,18 +1,18 @@
-import type { AckRequest } from "../../core/commands/commands.ts";
 import { limits } from "../../protocol/limits.ts";
 import { ownerName, type Value } from "../../session/record.ts";
 import type { Stamp } from "../../session/stamp.ts";
 import { Option, type RefusalReason, Verb } from "./messages.ts";
 import type { MsgpackReader } from "./msgpack-reader.ts";
 import { bad, isOwner, isStamp, isWithin } from "./request-rules.ts";
-import type { BadRequest, WriteRequest } from "./requests.ts";
+import type { Ack, BadRequest, DestroyAllRequest, WriteRequest } from "./requests.ts";
 
 /** The options at the end of a write; see `Option`. */
 interface WriteOptions {
-  readonly ack?: AckRequest;
-  readonly ifStamp?: Stamp;
+  ack?: Ack;
+  ifStamp?: Stamp;
   /** Null: the session has no owner from now on. */
-  readonly owner?: Value | null;
+  owner?: Value | null;
+  atomic?: true;
 }
 
 /** Whether a write that takes this many arguments has them, possibly with options behind them. */
@@ -29,13 +29,30 @@ export function withOptions(
   if (write.verb === 0 || !hasOptions) return write;
   const options = decodeOptions(reader);
   if (typeof options === "string") return bad(write.requestId, options, reader);
-  const { ack, ifStamp, owner } = options;
+  const { ack, ifStamp, owner, atomic } = options;
   const isAllowed =
     (ifStamp === undefined || write.verb === Verb.patch) &&
-    (owner === undefined || write.verb === Verb.patch || isStart(write));
+    (owner === undefined || write.verb === Verb.patch || isStart(write)) &&
+    (!atomic || (ack === undefined && (write.verb === Verb.patch || write.verb === Verb.create)));
   if (!isAllowed) return bad(write.requestId, "optionInvalid");
   const owned = owner === undefined ? write : withOwner(write, owner);
-  return { ...owned, ack, ...(owned.verb === Verb.patch && { ifStamp }) };
+  // Nobody else has the request yet, and a copy would cost more than the rest of its decoding.
+  Object.assign(owned, { ack });
+  if (ifStamp !== undefined) Object.assign(owned, { ifStamp });
+  return atomic ? { ...owned, atomic } : owned;
+}
+
+/** Adds the only option that destroyAll has. */
+export function withAckAll(
+  reader: MsgpackReader,
+  request: DestroyAllRequest,
+): DestroyAllRequest | BadRequest {
+  const options = decodeOptions(reader);
+  if (typeof options === "string") return bad(request.requestId, options, reader);
+  const { ack, ...others } = options;
+  const isAllowed = typeof ack?.peers !== "number" && Object.keys(others).length === 0;
+  if (!isAllowed) return bad(request.requestId, "optionInvalid");
+  return ack === undefined ? request : { ...request, ack };
 }
 
 function isStart({ verb }: WriteRequest): boolean {
@@ -55,17 +72,18 @@ function withOwner(write: WriteRequest, owner: Value | null): WriteRequest {
 
 function decodeOptions(reader: MsgpackReader): WriteOptions | RefusalReason {
   const count = reader.mapHeader();
-  let options: WriteOptions = {};
+  const options: WriteOptions = {};
   let seen = 0;
   for (let index = 0; index < count && !reader.failed; index++) {
     const option = reader.number();
-    if (!isWithin(option, Option.owner) || seen & (1 << option)) {
+    if (!isWithin(option, Option.atomic) || seen & (1 << option)) {
       return "optionInvalid";
     }
     seen |= 1 << option;
     const decoded = decodeOption(reader, option);
     if (typeof decoded === "string") return decoded;
-    options = { ...options, ...decoded };
+    if (options.ack !== undefined && decoded.ack !== undefined) return "optionInvalid";
+    Object.assign(options, decoded);
   }
   return options;
 }
@@ -75,6 +93,11 @@ function decodeOption(reader: MsgpackReader, option: number): WriteOptions | Ref
     if (reader.nil()) return { owner: null };
     const owner = reader.textValue();
     return isOwner(reader) ? { owner } : "ownerInvalid";
+  }
+  if (option === Option.atomic) return reader.boolean() ? { atomic: true } : {};
+  if (option === Option.ackAll) {
+    const ack = { peers: "all", timeoutMs: reader.number() } as const;
+    return isWithin(ack.timeoutMs, limits.confirmMsMax) ? { ack } : "ackInvalid";
   }
   if (reader.arrayHeader() !== 2) reader.fail();
   const [first, second] = [reader.number(), reader.number()];

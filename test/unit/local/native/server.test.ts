@@ -25,6 +25,7 @@ test("hello tells who answers", async (t) => {
     cluster: "test",
     state: "ready",
     pid: process.pid,
+    features: ["consistency"],
   });
 });
 

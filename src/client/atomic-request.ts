@@ -1,0 +1,38 @@
+import { ErrorCode } from "../local/protocol/messages.ts";
+import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
+import { limits } from "../protocol/limits.ts";
+import type { Connection, Encode } from "./connection.ts";
+import { SessioncastError } from "./errors.ts";
+
+/** The sidecar may wait for a lease, then for its peers' copies, and then for their confirmations. */
+const extraMs = limits.leaseWaitMsMax + limits.readRepairMsMax + limits.leaseMs;
+
+const unansweredCodes = [ErrorCode.unavailable, "SESSIONCAST_TIMEOUT", "SESSIONCAST_CLOSED"];
+
+/**
+ * Sends a request that the sidecar runs under a lease. Its caller must know whether it may be
+ * repeated, so a failure before it is sent is NOT_DONE, and one without an answer is UNCERTAIN.
+ */
+export async function requestAtomically<T>(
+  connection: Connection,
+  encode: Encode,
+  decode: (reader: MsgpackReader) => T,
+): Promise<T> {
+  try {
+    while (!connection.isReady) await connection.ready();
+  } catch (cause) {
+    if (!(cause instanceof SessioncastError) || cause.code !== ErrorCode.unavailable) throw cause;
+    throw new SessioncastError(ErrorCode.notDone, `nothing was done: ${cause.message}`, { cause });
+  }
+  if (!connection.isConsistent) {
+    const message = "this sidecar has no atomic calls: upgrade the sidecar to 0.2.0 or later";
+    throw new SessioncastError(ErrorCode.protocol, message);
+  }
+  try {
+    return await connection.request(encode, decode, extraMs);
+  } catch (cause) {
+    if (!(cause instanceof SessioncastError) || !unansweredCodes.includes(cause.code)) throw cause;
+    const message = `the call may or may not have been done: ${cause.message}`;
+    throw new SessioncastError(ErrorCode.uncertain, message, { cause });
+  }
+}

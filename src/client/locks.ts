@@ -1,0 +1,145 @@
+import { randomBytes } from "node:crypto";
+import { setTimeout as pause } from "node:timers/promises";
+import { ErrorCode, Verb } from "../local/protocol/messages.ts";
+import type { LockRequest } from "../local/protocol/requests.ts";
+import { limits } from "../protocol/limits.ts";
+import { SessioncastError } from "./errors.ts";
+import { checkNames, type Duration, durationOption, wrongOption } from "./option-values.ts";
+import type { LockOptions } from "./options.ts";
+import { requireText } from "./request-arguments.ts";
+import { packAttributes } from "./values.ts";
+
+export interface Lock {
+  /** Aborts when the lock has run out or was released, by the clock of this process. */
+  readonly signal: AbortSignal;
+  /** Lets the lock last this long from now, or as long as at first. False: it is lost already. */
+  extend(ttlMs?: Duration): Promise<boolean>;
+  /** False: the lock was lost or released before. Another holder's lock stays as it is. */
+  release(): Promise<boolean>;
+}
+
+type Send = (request: Omit<LockRequest, "requestId">) => Promise<boolean>;
+
+const idPrefix = "lock:";
+const ttlBounds = { min: 1, max: limits.timerMsMax };
+
+/** Returns undefined if another holder has kept the lock for all of `waitMs`. */
+export async function acquireLock(
+  send: Send,
+  name: string,
+  options: LockOptions,
+): Promise<Lock | undefined> {
+  checkNames("lock()", options, ["ttlMs", "waitMs"]);
+  requireText("the name of the lock", name);
+  const giveUpMs = performance.now() + durationOption("waitMs", options.waitMs ?? 0);
+  const lock = new HeldLock(send, idPrefix + name, ttlOf(options));
+  for (let tries = 0; !(await lock.acquire()); tries++) {
+    const leftMs = giveUpMs - performance.now();
+    if (leftMs <= 0) return undefined;
+    const backoffMs = Math.min(limits.lockRetryMsMin * 2 ** tries, limits.lockRetryMsMax);
+    await pause(Math.min(leftMs, backoffMs * (0.5 + Math.random() / 2)));
+  }
+  return lock;
+}
+
+/** Runs `work` with the lock, extends the lock meanwhile, and releases it. */
+export async function runLocked<T>(
+  send: Send,
+  name: string,
+  work: (signal: AbortSignal) => T,
+  options: LockOptions,
+): Promise<Awaited<T>> {
+  if (typeof work !== "function") throw wrongOption("the work of withLock()", work, "a function");
+  checkNames("withLock()", options, ["ttlMs", "waitMs"]);
+  const ttlMs = ttlOf(options);
+  const waitMs = options.waitMs ?? limits.lockWaitMsDefault;
+  const lock = await acquireLock(send, name, { ttlMs, waitMs });
+  if (lock === undefined) {
+    throw new SessioncastError(
+      ErrorCode.conflict,
+      "another holder kept the lock for all of waitMs",
+    );
+  }
+  // If an extension or the release fails, the lock runs out by itself, and its signal says so.
+  const timer = setInterval(() => lock.extend().catch(() => {}), ttlMs / 3).unref();
+  let result: Awaited<T>;
+  let wasHeld: boolean;
+  try {
+    result = await work(lock.signal);
+  } finally {
+    clearInterval(timer);
+    const hasTimeLeft = !lock.signal.aborted;
+    wasHeld = await lock.release().catch(() => hasTimeLeft);
+  }
+  if (wasHeld) return result;
+  throw new SessioncastError(ErrorCode.uncertain, "the work is done, but its lock was lost before");
+}
+
+class HeldLock implements Lock {
+  readonly #send: Send;
+  readonly #id: string;
+  readonly #ttlMs: number;
+  readonly #holder = newHolder();
+  readonly #end = new AbortController();
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(send: Send, id: string, ttlMs: number) {
+    this.#send = send;
+    this.#id = id;
+    this.#ttlMs = ttlMs;
+  }
+
+  get signal(): AbortSignal {
+    return this.#end.signal;
+  }
+
+  async acquire(isRepeat = false): Promise<boolean> {
+    const endMs = performance.now() + this.#ttlMs;
+    if (!(await this.#ask(Verb.lock, this.#ttlMs))) return false;
+    // After a long wait for the other nodes, little of the time is known to be left.
+    if (!isRepeat && endMs - performance.now() < this.#ttlMs / 2) return this.acquire(true);
+    this.#endAt(endMs);
+    return true;
+  }
+
+  async extend(ttlMs: Duration = this.#ttlMs): Promise<boolean> {
+    const lengthMs = durationOption("ttlMs", ttlMs, ttlBounds);
+    if (this.signal.aborted) return false;
+    const endMs = performance.now() + lengthMs;
+    if (await this.#ask(Verb.extendLock, lengthMs)) this.#endAt(endMs);
+    else this.#abort();
+    return !this.signal.aborted;
+  }
+
+  release(): Promise<boolean> {
+    this.#abort();
+    return this.#ask(Verb.extendLock, 0);
+  }
+
+  #ask(verb: LockRequest["verb"], ttlMs: number): Promise<boolean> {
+    return this.#send({ verb, id: this.#id, holder: this.#holder, ttlMs });
+  }
+
+  /** The time counts from the request, so the lock ends here before it ends in the cluster. */
+  #endAt(endMs: number): void {
+    clearTimeout(this.#timer);
+    const leftMs = endMs - performance.now();
+    if (leftMs > 0) this.#timer = setTimeout(() => this.#abort(), leftMs).unref();
+    else this.#abort();
+  }
+
+  #abort(): void {
+    clearTimeout(this.#timer);
+    this.#end.abort();
+  }
+}
+
+function ttlOf({ ttlMs = limits.lockTtlMsDefault }: LockOptions): number {
+  return durationOption("ttlMs", ttlMs, ttlBounds);
+}
+
+/** The holder is packed like any value, so that `get` can show a lock. */
+function newHolder(): string {
+  const { attributes } = packAttributes({ holder: randomBytes(16).toString("base64url") });
+  return Buffer.concat(attributes.map(({ bytes }) => bytes)).toString("latin1");
+}

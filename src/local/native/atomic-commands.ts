@@ -1,0 +1,87 @@
+import type { PackedView, Refusal, SessionView } from "../../core/commands/commands.ts";
+import type { Value } from "../../session/record.ts";
+import { type RefusalReason, Verb } from "../protocol/messages.ts";
+import { MsgpackReader } from "../protocol/msgpack-reader.ts";
+import { MsgpackWriter } from "../protocol/msgpack-writer.ts";
+import type { IncrementRequest, LockRequest } from "../protocol/requests.ts";
+import type { SessionService } from "../service.ts";
+
+/** Commands that read and write a session in one step. Their caller holds a lease on it. */
+
+export const reasonOf: Readonly<Record<Refusal, RefusalReason>> = {
+  exists: "sessionExists",
+  changed: "sessionChanged",
+  too_large: "sessionTooLarge",
+  too_many_attributes: "attributesTooMany",
+  bad_id: "idInvalid",
+};
+
+const holderName = "holder";
+const reader = new MsgpackReader();
+const writer = new MsgpackWriter(64);
+
+/** Returns the new number. A missing session or attribute counts as 0. */
+export function increment(
+  service: SessionService,
+  { id, name, by, lifetime }: IncrementRequest,
+): number | RefusalReason {
+  const session = service.get(id);
+  const value = attributeOf(session, name);
+  const before = value === undefined ? 0 : unpackNumber(value);
+  const after = before + by;
+  if (!Number.isSafeInteger(before) || !Number.isSafeInteger(after)) return "counterInvalid";
+  const set = [{ name, value: packNumber(after) }];
+  const { refusal } =
+    session === undefined
+      ? service.create(id, set, lifetime)
+      : service.patch(id, set, [], undefined);
+  return refusal === undefined ? after : reasonOf[refusal];
+}
+
+/** Shows the session to `show`, and ends it. */
+export function take(
+  service: SessionService,
+  id: string,
+  show: (view: PackedView | undefined) => void,
+): void {
+  const view = service.read(id);
+  show(view);
+  // A destroy of a missing session would end one that another node is just starting.
+  if (view !== undefined) service.destroy(id);
+}
+
+/** Takes, extends or releases a lock. Returns false if it is not to be had, or not this holder's. */
+export function lock(
+  service: SessionService,
+  { verb, id, holder, ttlMs }: LockRequest,
+): boolean | RefusalReason {
+  const session = service.get(id);
+  const isAllowed =
+    session === undefined ? verb === Verb.lock : attributeOf(session, holderName) === holder;
+  if (!isAllowed) return false;
+  // Only the absolute end of a session is exact on all nodes, and only a new start moves it.
+  if (session !== undefined) service.destroy(id);
+  if (ttlMs === 0) return true;
+  const attributes = [{ name: holderName, value: holder }];
+  const { refusal } = service.create(id, attributes, { idleMs: 0, absoluteMs: ttlMs });
+  return refusal === undefined || reasonOf[refusal];
+}
+
+function attributeOf(session: SessionView | undefined, name: string): Value | undefined {
+  return session?.attributes.find((attribute) => attribute.name === name)?.value;
+}
+
+/** Returns NaN if the value is no number of MessagePack. */
+function unpackNumber(value: Value): number {
+  reader.reset(Buffer.from(value, "latin1"), 0, value.length);
+  const number = reader.number();
+  return reader.finished ? number : Number.NaN;
+}
+
+function packNumber(number: number): Value {
+  writer.clear();
+  // The client would unpack an integer of 64 bits as a BigInt.
+  if (number >= 2 ** 32) writer.float(number);
+  else writer.number(number);
+  return writer.written().toString("latin1");
+}
