@@ -101,6 +101,16 @@ export class Counters {
     /** Requests that had to come again. */
     tableFull: 0,
   };
+  readonly messages = {
+    published: 0,
+    received: 0,
+    /** Messages that a peer has not acknowledged, once for each such peer. It may have missed them. */
+    givenUp: 0,
+    datagramsSent: 0,
+    retries: 0,
+    /** Messages of peers that claim to be longer than the limit. */
+    malformed: 0,
+  };
   readonly membership = {
     heartbeatsSent: 0,
     heartbeatsReceived: 0,

@@ -16,6 +16,8 @@ import {
   type Heartbeat,
   type MembershipFrame,
   type Phase,
+  type Publish,
+  type Published,
   paddingTransfer,
   Tag,
 } from "../protocol/frames.ts";
@@ -27,6 +29,7 @@ import type { Group } from "./membership/group.ts";
 import type { Membership } from "./membership/membership.ts";
 import type { Peer } from "./membership/peer.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
+import type { Messages } from "./messages/messages.ts";
 import type { Outbox } from "./outbox.ts";
 import type { AntiEntropy } from "./reconcile/anti-entropy.ts";
 import type { Donor } from "./reconcile/donor.ts";
@@ -39,6 +42,7 @@ import type { OutgoingStream } from "./stream/outgoing-stream.ts";
 export interface FrameTakers {
   readonly boot: BootId;
   readonly consistency: Consistency;
+  readonly messages: Messages;
   readonly peers: PeerTable;
   readonly membership: Membership;
   readonly group: Group;
@@ -128,6 +132,10 @@ export class Dispatch {
         return;
       case Tag.confirm:
         this.#onConfirm(peer, frame);
+        return;
+      case Tag.publish:
+      case Tag.published:
+        this.#onMessages(peer, frame);
         return;
       case Tag.confirmed:
       case Tag.receipt:
@@ -282,6 +290,12 @@ export class Dispatch {
       this.#count(confirmations.onConfirmed(peer, frame) || isNews);
     } else if (frame.tag === Tag.commit) consistency.freshness.onCommit(peer, frame, monotonicMs);
     else consistency.leases.receive(peer.boot, frame);
+  }
+
+  #onMessages(peer: Peer, frame: Publish | Published): void {
+    const { boot, messages } = this.#to;
+    if (frame.boot === boot) messages.receive(peer, frame, this.#now.monotonicMs);
+    else this.#count(false);
   }
 
   #onConfirm(peer: Peer, confirm: Confirm): void {

@@ -1,6 +1,7 @@
 import { stampWallMs } from "../session/stamp.ts";
 import type { Fetcher } from "./fetch/fetcher.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
+import type { Messages } from "./messages/messages.ts";
 import type { Donor } from "./reconcile/donor.ts";
 import type { Puller } from "./reconcile/puller.ts";
 import type { Confirmations } from "./stream/confirmations.ts";
@@ -31,12 +32,13 @@ interface Buffering {
   readonly puller: Puller;
   readonly confirmations: Confirmations;
   readonly fetcher: Fetcher;
+  readonly messages: Messages;
 }
 
 /** The sizes of buffers, for `stats`: incomplete data of peers, and data of this node for peers. */
 export function bufferReport(
   peers: PeerTable,
-  { outgoing, donor, puller, confirmations, fetcher }: Buffering,
+  { outgoing, donor, puller, confirmations, fetcher, messages }: Buffering,
 ): Record<string, number> {
   let missingSequences = 0;
   let reassemblyBytes = 0;
@@ -60,5 +62,6 @@ export function bufferReport(
     fetches: fetcher.waiting,
     fetchWaiters: fetcher.waiters,
     absences: fetcher.absent,
+    messageBytes: messages.backlogBytes,
   };
 }

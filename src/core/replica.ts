@@ -22,6 +22,7 @@ import { HeartbeatSchedule } from "./membership/heartbeat-schedule.ts";
 import { Membership, type MembershipOptions } from "./membership/membership.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
 import type { Via } from "./membership/reachability.ts";
+import { Messages } from "./messages/messages.ts";
 import type { Address, Outbox } from "./outbox.ts";
 import { AntiEntropy } from "./reconcile/anti-entropy.ts";
 import { Donor } from "./reconcile/donor.ts";
@@ -83,6 +84,7 @@ export class Replica {
   readonly restoration: Restoration;
   readonly #confirmations: Confirmations;
   readonly consistency: Consistency;
+  readonly messages: Messages;
   readonly #departure: Departure;
   readonly #group: Group;
   readonly #sweep: Sweep;
@@ -150,6 +152,7 @@ export class Replica {
     this.#sweep = new Sweep(this.store, this.restoration, this.peers, this.#gaps);
     this.#agreement = new TimeAgreement(this, this.#clock, this.#heartbeats, outbox);
     this.consistency = this.#makeConsistency();
+    this.messages = new Messages(this.peers, this.consistency.barrier, outbox, counters);
     // Last, since it passes frames to all other parts.
     this.#dispatch = this.#makeDispatch();
   }
@@ -175,6 +178,7 @@ export class Replica {
         peers: this.peers,
         boot: this.#options.boot,
         consistency: this.consistency,
+        messages: this.messages,
         membership: this.#membership,
         group: this.#group,
         outgoing: this.#outgoing,
@@ -308,14 +312,21 @@ export class Replica {
     this.#gaps.tick(monotonicMs);
     this.#puller.tick(monotonicMs);
     this.join.tick(this.peers, monotonicMs);
+    this.messages.setTime(monotonicMs);
     this.consistency.tick(monotonicMs);
+    this.messages.tick(monotonicMs);
     if (!this.evidence.hasMinimum) this.fetcher.failAll();
     this.fetcher.isDoubtful = this.join.isDoubtful;
     this.fetcher.tick(this.peers, this.join.phase === "joining", monotonicMs);
     this.#antiEntropy.isRejoining = this.join.isComparing;
     if (this.#compares) this.#antiEntropy.tick(this.peers, monotonicMs);
     this.#beat(monotonicMs);
-    this.#departure.tick(this.peers, this.store, this.pending, monotonicMs);
+    this.#departure.tick(
+      this.peers,
+      this.store,
+      this.pending || this.messages.pending,
+      monotonicMs,
+    );
   }
 
   /** The monotonic time by which to call `tick` again; -Infinity: as soon as possible. */
@@ -333,6 +344,7 @@ export class Replica {
       this.fetcher.dueMs,
       this.#confirmations.dueMs,
       this.consistency.dueMs,
+      this.messages.dueMs,
       this.#compares ? this.#antiEntropy.dueMs(this.peers) : Number.POSITIVE_INFINITY,
     );
   }
@@ -388,6 +400,7 @@ export class Replica {
       puller: this.#puller,
       confirmations: this.#confirmations,
       fetcher: this.fetcher,
+      messages: this.messages,
     });
   }
 

@@ -68,6 +68,11 @@ export function sessionService(
     rotate: (id, newId) => written(replica.sessions.rotate(id, newId, clock.now())),
     destroyAll: (owner, except) => written(replica.sessions.destroyAll(owner, except, clock.now())),
     observe: (observer) => teller.observe(observer),
+    publish: (channel, text, done) =>
+      written(replica.messages.publish(channel, text, clock.now().monotonicMs, done)),
+    subscribe: (listener) => {
+      replica.messages.listener = listener;
+    },
     why: (id, done) => void teller.tell(id).then((story) => done({ ...story })),
     list: (query) => replica.sessions.list(query, clock.now()),
     count: () => replica.store.live.size,

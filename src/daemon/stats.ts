@@ -78,6 +78,7 @@ export function collectStats(sources: StatsSources): Record<string, unknown> {
     confirmations: counters.confirmations,
     consistency: { ...counters.consistency, isBehind: !replica.consistency.isFresh },
     leases: { ...counters.leases, coordinator: coordinatorOf(sources) },
+    messages: counters.messages,
     stream: counters.stream,
     reconcile: counters.reconcile,
     membership: counters.membership,

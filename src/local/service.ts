@@ -9,6 +9,7 @@ import type {
   SessionView,
   WriteOutcome,
 } from "../core/commands/commands.ts";
+import type { MessageListener } from "../core/messages/incoming-messages.ts";
 import type { Observer } from "../core/store/change.ts";
 import type { Value } from "../session/record.ts";
 import type { Stamp } from "../session/stamp.ts";
@@ -93,6 +94,13 @@ export interface SessionService {
    * nobody.
    */
   observe(observer: Observer | undefined): void;
+  /**
+   * Sends a message to all peers, at most once. With `done` it follows the writes so far, and calls
+   * back, at once or later, when every peer in reach has it.
+   */
+  publish(channel: Uint8Array, text: Uint8Array, done?: () => void): void;
+  /** Passes the messages of peers to this listener, in place of an earlier one. */
+  subscribe(listener: MessageListener): void;
   list(query: ListQuery): ListPage;
   count(): number;
   stats(): Record<string, unknown>;

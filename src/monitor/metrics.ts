@@ -32,6 +32,8 @@ const counters: readonly Row[] = [
   ["leases.acquired", "leases_acquired", "Leases taken for conditional commands."],
   ["leases.timedOut", "leases_timed_out", "Conditional commands that got no lease in time."],
   ["leases.uncertain", "leases_uncertain", "Conditional commands with an uncertain outcome."],
+  ["messages.published", "messages_published", "Messages that clients of this node published."],
+  ["messages.givenUp", "messages_given_up", "Such messages that a peer may have missed, per peer."],
   ["store.expired", "sessions_expired", "Sessions that reached their end."],
   ["store.evicted", "sessions_evicted", "Sessions that left this node for lack of room."],
   ["store.tombstonesDropped", "tombstones_dropped", "Destroyed sessions forgotten too early."],

@@ -18,6 +18,10 @@ export function chunkBytesOf(datagramBytes: number): number {
   return bodyBytesOf(datagramBytes) - 9;
 }
 
+export function publishBytesOf(datagramBytes: number): number {
+  return bodyBytesOf(datagramBytes) - 24;
+}
+
 /** The bytes of a session in the answer to a FETCH. */
 export function foundBytesOf(datagramBytes: number): number {
   return bodyBytesOf(datagramBytes) - 5;

@@ -10,9 +10,11 @@ export const Feature = {
   members: 1,
   /** The frames from `receipt` to `grant`: writes that wait for all peers, and leases. */
   consistency: 2,
+  /** The frames `publish` and `published`. */
+  messages: 4,
 } as const;
 
-const ownFeatures: number = Feature.members | Feature.consistency;
+const ownFeatures: number = Feature.members | Feature.consistency | Feature.messages;
 
 /**
  * A padding chunk, whose index announces the features of this node. Nodes without features ignore

@@ -38,6 +38,8 @@ export const Tag = {
   consent: 30,
   acquire: 31,
   grant: 32,
+  publish: 33,
+  published: 34,
 } as const;
 
 export const protocolVersion = 2;
@@ -459,6 +461,25 @@ export interface Grant {
   readonly leases: readonly GrantedLease[];
 }
 
+/** A piece of the sender's stream of messages, cut anywhere. It is repeated until PUBLISHED answers. */
+export interface Publish {
+  readonly tag: typeof Tag.publish;
+  /** The receiver, since `first` holds for no other. */
+  readonly boot: BootId;
+  /** A message begins at this offset, and nothing before it will come again. */
+  readonly first: number;
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+}
+
+/** "I need nothing before this offset." A node sends it once a turn in which PUBLISH has come. */
+export interface Published {
+  readonly tag: typeof Tag.published;
+  /** The boot whose stream is meant. */
+  readonly boot: BootId;
+  readonly next: number;
+}
+
 export type LeaseFrame = Claim | Consent | Acquire | Grant;
 
 /** The frames of the feature `consistency`. */
@@ -495,6 +516,8 @@ export type Frame =
   | Evicted
   | Confirm
   | Confirmed
+  | Publish
+  | Published
   | Leaves;
 
 /** A datagram whose header and frames were found valid. */

@@ -10,6 +10,8 @@ import {
   type LeafDigest,
   type Leaves,
   type Nak,
+  type Publish,
+  type Published,
   type RecordDigest,
   type SequenceRange,
   Tag,
@@ -64,10 +66,7 @@ function writeBody(writer: ByteWriter, frame: Frame): void {
       writer.bytes(frame.block);
       return;
     case Tag.fragment:
-      writer.u48(frame.sequence);
-      writer.u16(frame.index);
-      writer.u16(frame.count);
-      writer.bytes(frame.bytes);
+      writeFragment(writer, frame);
       return;
     case Tag.nak:
       writeNak(writer, frame);
@@ -112,6 +111,10 @@ function writeBody(writer: ByteWriter, frame: Frame): void {
       return;
     case Tag.leaves:
       writeLeaves(writer, frame);
+      return;
+    case Tag.publish:
+    case Tag.published:
+      writeMessages(writer, frame);
       return;
     case Tag.receipt:
     case Tag.commit:
@@ -159,9 +162,30 @@ function readBody(reader: ByteReader, tag: number, length: number): Frame | unde
       return readConfirmed(reader);
     case Tag.leaves:
       return readLeaves(reader);
+    case Tag.publish:
+      return readPublish(reader, length);
+    case Tag.published:
+      return { tag, boot: reader.hex(12), next: reader.u48() };
     default:
       return readConsistency(reader, tag) ?? readMembership(reader, tag);
   }
+}
+
+function writeMessages(writer: ByteWriter, frame: Publish | Published): void {
+  writer.hex(frame.boot);
+  if (frame.tag === Tag.published) writer.u48(frame.next);
+  else {
+    writer.u48(frame.first);
+    writer.u48(frame.offset);
+    writer.bytes(frame.bytes);
+  }
+}
+
+function readPublish(reader: ByteReader, length: number): Publish | undefined {
+  const [boot, first, offset] = [reader.hex(12), reader.u48(), reader.u48()];
+  // The offset of its end has to fit into the answer.
+  if (length <= 24 || first > offset || offset + length - 24 >= 2 ** 48) return undefined;
+  return { tag: Tag.publish, boot, first, offset, bytes: reader.view(length - 24) };
 }
 
 function readFetch(reader: ByteReader): Frame | undefined {
@@ -192,6 +216,13 @@ function readConfirmed(reader: ByteReader): Confirmed | undefined {
   const boot = reader.hex(12);
   const range = readConfirm(reader);
   return range && { tag: Tag.confirmed, boot, first: range.first, last: range.last };
+}
+
+function writeFragment(writer: ByteWriter, frame: Fragment): void {
+  writer.u48(frame.sequence);
+  writer.u16(frame.index);
+  writer.u16(frame.count);
+  writer.bytes(frame.bytes);
 }
 
 function readFragment(reader: ByteReader, length: number): Fragment | undefined {

@@ -306,3 +306,22 @@ test("a lock ends by its owner or its time, and then the next one gets it", asyn
     "the next one gets the lock",
   );
 });
+
+test("messages reach the subscribers of both nodes once and in order, also from MULTI", async () => {
+  const [publisher, ...subscribers] = await Promise.all([0, 0, 1].map((at) => site.connect(at)));
+  assert(publisher !== undefined);
+  for (const subscriber of subscribers) await subscriber.ask("PSUBSCRIBE", "news\xff*");
+  const texts = ["", "\x00\xfe".repeat(5_000), "in a transaction", "last"] as const;
+  assert.equal(await publisher.ask("PUBLISH", "news\xff", texts[0]), ":1");
+  await publisher.ask("PUBLISH", "news\xff", texts[1]);
+  await publisher.ask("MULTI");
+  await publisher.ask("SET", "published", "1");
+  await publisher.ask("PUBLISH", "news\xff", texts[2]);
+  assert.deepEqual(await publisher.ask("EXEC"), list("+OK", ":1"));
+  await (await site.connect(1)).ask("PUBLISH", "news\xff", texts[3]);
+  for (const subscriber of subscribers) {
+    for (const text of texts) {
+      assert.deepEqual(await subscriber.next(), list("pmessage", "news\xff*", "news\xff", text));
+    }
+  }
+});

@@ -146,5 +146,7 @@ test("the numbers of frames never change", () => {
     ["consent", 30],
     ["acquire", 31],
     ["grant", 32],
+    ["publish", 33],
+    ["published", 34],
   ]);
 });

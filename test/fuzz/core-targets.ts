@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { Prng } from "../../src/base/prng.ts";
+import { Counters } from "../../src/core/counters.ts";
 import { Peer } from "../../src/core/membership/peer.ts";
+import { encodeMessage, IncomingMessages } from "../../src/core/messages/incoming-messages.ts";
 import { BlockAssembler, framed } from "../../src/core/reconcile/block-assembler.ts";
 import { IncomingTransfer } from "../../src/core/reconcile/incoming-transfer.ts";
 import { packStubs, readStubs } from "../../src/core/reconcile/stub-block.ts";
@@ -207,4 +209,48 @@ const chunks: FuzzTarget = {
   run: runChunks,
 };
 
-export const coreTargets: readonly FuzzTarget[] = [stubBlock, reassembly, transfer, chunks];
+/** Each step is `first`, the distance of `offset` from it, a length, and so many bytes. */
+function messageSteps(): Buffer[] {
+  const message = encodeMessage(Buffer.from("news"), Buffer.from("hello"));
+  const step = (first: number, from: number, to: number) =>
+    Buffer.from([first, from, to - from, ...message.subarray(from, to)]);
+  return [
+    Buffer.concat([step(0, 0, 17), step(17, 0, 17), step(0, 0, 17)]),
+    Buffer.concat([step(0, 9, 17), step(0, 3, 12), step(0, 0, 5), step(40, 0, 3), step(60, 0, 17)]),
+  ];
+}
+
+const messages: FuzzTarget = {
+  name: "messages",
+  about:
+    "pieces of a stream of messages in any order: its place never goes back, no byte counts twice",
+  bytesMax: 512,
+  executions: 2_000,
+  corpus: messageSteps,
+  run(input) {
+    const incoming = new IncomingMessages();
+    const counters = new Counters().messages;
+    const reader = new ByteReader(input);
+    let delivered = 0;
+    const listener = (channel: Uint8Array, text: Uint8Array) => {
+      delivered += 8 + channel.length + text.length;
+    };
+    while (reader.remaining > 3) {
+      const [first, ahead, length] = [reader.u8(), reader.u8(), reader.u8()];
+      const bytes = reader.view(Math.min(length, reader.remaining));
+      const before = incoming.next;
+      const frame = { tag: Tag.publish, boot: "", first, offset: first + ahead, bytes };
+      incoming.take(frame, listener, counters);
+      assert(incoming.next >= Math.max(before, first) && delivered <= incoming.next);
+    }
+    return [sized("received", counters.received), sized("malformed", counters.malformed)];
+  },
+};
+
+export const coreTargets: readonly FuzzTarget[] = [
+  stubBlock,
+  reassembly,
+  transfer,
+  chunks,
+  messages,
+];

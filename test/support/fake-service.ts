@@ -174,6 +174,12 @@ export class FakeService implements SessionService {
     return this.#observer !== undefined;
   }
 
+  publish(_channel: Uint8Array, _text: Uint8Array, done?: () => void): void {
+    done?.();
+  }
+
+  subscribe(): void {}
+
   observe(observer: Observer | undefined): void {
     this.#observer = observer;
   }

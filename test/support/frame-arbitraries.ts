@@ -197,6 +197,23 @@ export const frames: fc.Arbitrary<Frame> = fc.oneof(
     isCautious: fc.boolean(),
     leases: fc.array(fields({ ticket: u32, askedMs: u48 })),
   }),
+  fc
+    .tuple(
+      bootIds,
+      fc.integer({ min: 0, max: 2 ** 47 }),
+      u32,
+      fc.uint8Array({ minLength: 1, maxLength: 64 }),
+    )
+    .map(
+      ([boot, first, ahead, bytes]): Frame => ({
+        tag: Tag.publish,
+        boot,
+        first,
+        offset: first + ahead,
+        bytes,
+      }),
+    ),
+  fields({ tag: fc.constant(Tag.published), boot: bootIds, next: u48 }),
 );
 
 /** What one datagram may carry: no two frames of a kind. */
@@ -238,7 +255,7 @@ export function damaged(bytes: Uint8Array, sequence: readonly Damage[]): Buffer 
 export function plain(frame: Frame): Frame {
   if (frame.tag === Tag.delta || frame.tag === Tag.found)
     return { ...frame, block: Uint8Array.from(frame.block) };
-  if (frame.tag === Tag.fragment || frame.tag === Tag.chunk) {
+  if (frame.tag === Tag.fragment || frame.tag === Tag.chunk || frame.tag === Tag.publish) {
     return { ...frame, bytes: Uint8Array.from(frame.bytes) };
   }
   return frame;

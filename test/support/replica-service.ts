@@ -52,6 +52,8 @@ export class ReplicaService {
       observe: (observer) => {
         replica.store.observer = observer;
       },
+      publish: (channel, text, done) => replica.messages.publish(channel, text, lone.nowMs, done),
+      subscribe: () => {},
       list: (query) => replica.sessions.list(query, lone.now),
       count: () => replica.store.live.size,
       why: (_id, done) => this.#waiting.push(() => done({ state: "unknown" })),

@@ -5,6 +5,7 @@ import type { BootId, Phase } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
 import { OwnProgress, PeerProgress } from "../consistency/peer-progress.ts";
+import { IncomingMessages } from "../messages/incoming-messages.ts";
 import type { Address, PeerName } from "../outbox.ts";
 import { SyncState } from "../reconcile/sync-state.ts";
 import { VainPulls } from "../reconcile/vain-pulls.ts";
@@ -117,6 +118,7 @@ export class Peer {
   readonly own = new OwnProgress();
   readonly incoming: IncomingStream;
   readonly reassembly = new Reassembly();
+  readonly messages = new IncomingMessages();
 
   constructor(boot: BootId, address: Address, nowMs: number, prng: Prng) {
     this.boot = boot;

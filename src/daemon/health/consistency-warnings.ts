@@ -10,11 +10,12 @@ type Node = Pick<Replica, "counters" | "peers">;
 export class ConsistencyWarnings {
   readonly #unconfirmed = new Growth();
   readonly #remoteReads = new Growth();
+  readonly #messages = new Growth();
   #failures = 0;
   #failedMs = Number.NEGATIVE_INFINITY;
 
   look(node: Node, nowMs: number): Warning[] {
-    const { consistency, leases } = node.counters;
+    const { consistency, leases, messages } = node.counters;
     const warnings = outdatedPeers(node);
     if (this.#unconfirmed.lasts(consistency.unconfirmed, nowMs)) {
       warnings.push(unconfirmedWrites(node, nowMs));
@@ -24,6 +25,12 @@ export class ConsistencyWarnings {
         `${consistency.remoteReads} commands had to ask peers first, since this node may have ` +
         "missed writes: look for a node that is short of processor time, or loses datagrams";
       warnings.push({ code: "reads_remote", text });
+    }
+    if (this.#messages.lasts(messages.givenUp, nowMs)) {
+      const text =
+        `${messages.givenUp} times a peer may have missed a published message: finish the update ` +
+        "if one runs an older release, or look for a node that is slow or loses datagrams";
+      warnings.push({ code: "messages_lost", text });
     }
     const failures = leases.refused + leases.timedOut + leases.uncertain;
     if (failures > this.#failures) this.#failedMs = nowMs;

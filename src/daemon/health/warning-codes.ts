@@ -36,6 +36,7 @@ const lesser = [
   "peer_vouched",
   "peer_lags",
   "writes_unconfirmed",
+  "messages_lost",
   "reads_remote",
   "peer_without_leases",
   "name_taken",

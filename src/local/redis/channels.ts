@@ -1,3 +1,5 @@
+import type { SessionService } from "../service.ts";
+import type { Connection } from "../socket/connection.ts";
 import { Glob } from "./glob.ts";
 
 /** Who gets messages. They wait until it has its turn. */
@@ -13,6 +15,14 @@ export class Channels {
   readonly #byName: Subscriptions = new Map();
   readonly #byPattern: Subscriptions = new Map();
   readonly #globs = new Map<string, Glob>();
+  readonly #service: SessionService;
+  readonly #isLocal: boolean;
+
+  constructor({ service, isLocal = false }: { service: SessionService; isLocal?: boolean }) {
+    this.#service = service;
+    this.#isLocal = isLocal;
+    service.subscribe((channel, message) => this.publish(rawOf(channel), rawOf(message)));
+  }
 
   subscribe(channel: string, subscriber: Subscriber): void {
     add(this.#byName, channel, subscriber);
@@ -32,7 +42,14 @@ export class Channels {
     if (!this.#byPattern.has(pattern)) this.#globs.delete(pattern);
   }
 
-  /** Returns how many clients are told. */
+  /** Publishes on all nodes, and holds the reply until they have the message, as after a write. */
+  broadcast(channel: string, message: string, publisher: Connection): number {
+    const done = this.#isLocal ? undefined : publisher.holdReplies();
+    this.#service.publish(Buffer.from(channel, "latin1"), Buffer.from(message, "latin1"), done);
+    return this.publish(channel, message);
+  }
+
+  /** Tells the clients of this node, and returns how many they are. */
   publish(channel: string, message: string): number {
     let told = 0;
     for (const subscriber of this.#byName.get(channel) ?? []) {
@@ -48,6 +65,10 @@ export class Channels {
     }
     return told;
   }
+}
+
+function rawOf({ buffer, byteOffset, length }: Uint8Array): string {
+  return Buffer.from(buffer, byteOffset, length).toString("latin1");
 }
 
 function add(all: Subscriptions, name: string, subscriber: Subscriber): void {

@@ -45,7 +45,7 @@ export class RedisServer extends SocketServer<RedisCounters> {
     const reply = new ReplyWriter(counters.refusals);
     super({ directClientsMax: limits.redisDirectClientsMax, ...options }, counters, reply);
     const { connections } = this;
-    const channels = new Channels();
+    const channels = new Channels(options);
     const runner = new CommandRunner(options, reply, channels, counters);
     this.#context = { reply, counters, connections, channels, runner, misses: new Set() };
     this.#options = options;

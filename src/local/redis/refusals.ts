@@ -30,6 +30,7 @@ export const refusals = {
   membersTooMany: "ERR the set has too many members",
   memberTooLong: "ERR the member is too long",
   tooLarge: `ERR a key with its value has ${limits.sessionBytesMax} bytes at most`,
+  messageTooLarge: `ERR a message with its channel has ${limits.messageBytesMax} bytes at most`,
   cursorUnknown: "ERR this scan is too old; start again with cursor 0",
   keysTooMany: `ERR there are more than ${limits.redisKeysMax} keys; use SCAN`,
   stillJoining: "LOADING this node does not have all sessions yet",

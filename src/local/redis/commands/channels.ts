@@ -1,3 +1,4 @@
+import { limits } from "../../../protocol/limits.ts";
 import type { Call, Command, Run } from "../command.ts";
 
 type Kind = "subscribe" | "unsubscribe" | "psubscribe" | "punsubscribe";
@@ -32,14 +33,16 @@ function change(kind: Kind): Run {
   };
 }
 
+/** As in Redis Cluster, the reply counts the subscribers of this node. */
+function publish({ args, channels, client, reply }: Call): void {
+  if (args.bytesOf(1) + args.bytesOf(2) > limits.messageBytesMax) reply.refuse("messageTooLarge");
+  else reply.integer(channels.broadcast(args.raw(1), args.raw(2), client.connection));
+}
+
 export const channelCommands: readonly Command[] = [
   { name: "subscribe", arity: -2, isForSubscribers: true, run: change("subscribe") },
   { name: "psubscribe", arity: -2, isForSubscribers: true, run: change("psubscribe") },
   { name: "unsubscribe", arity: -1, isForSubscribers: true, run: change("unsubscribe") },
   { name: "punsubscribe", arity: -1, isForSubscribers: true, run: change("punsubscribe") },
-  {
-    name: "publish",
-    arity: 3,
-    run: ({ args, channels, reply }) => reply.integer(channels.publish(args.raw(1), args.raw(2))),
-  },
+  { name: "publish", arity: 3, run: publish },
 ];

@@ -1,0 +1,82 @@
+import type { Publish } from "../../protocol/frames.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Counters } from "../counters.ts";
+
+/** Takes a message of a peer. The bytes are the listener's to keep. */
+export type MessageListener = (channel: Uint8Array, text: Uint8Array) => void;
+
+/** In the stream a message begins with the lengths of its channel and its text, each a u32. */
+const headBytes = 8;
+
+export function encodeMessage(channel: Uint8Array, text: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(headBytes + channel.length + text.length);
+  const head = new DataView(bytes.buffer);
+  head.setUint32(0, channel.length);
+  head.setUint32(4, text.length);
+  bytes.set(channel, headBytes);
+  bytes.set(text, headBytes + channel.length);
+  return bytes;
+}
+
+/**
+ * Puts the messages of one peer together. The place in its stream only moves forward, so no message
+ * is delivered twice or after a later one, whatever the network does.
+ */
+export class IncomingMessages {
+  /** The offset of the next byte that is needed. */
+  next = 0;
+  /** Pieces that have overtaken a missing one. */
+  #ahead: Pick<Publish, "offset" | "bytes">[] = [];
+  readonly #head = new Uint8Array(headBytes);
+  /** What is being filled: the head, or the rest of a message. Undefined: the head was invalid. */
+  #target: Uint8Array | undefined = this.#head;
+  #filled = 0;
+
+  take(frame: Publish, listener: MessageListener, counters: Counters["messages"]): void {
+    if (frame.first > this.next) {
+      // The sender has given up what lies before, or it was never meant for this node.
+      this.next = frame.first;
+      this.#begin(this.#head);
+    }
+    const pieces = [...this.#ahead, frame].sort((one, two) => one.offset - two.offset);
+    this.#ahead = [];
+    for (const piece of pieces) {
+      const { offset, bytes } = piece;
+      if (offset <= this.next) this.#read(bytes.subarray(this.next - offset), listener, counters);
+      else if (this.#ahead.length < limits.messagePiecesAheadMax) {
+        // The bytes of a frame are a view into its datagram.
+        this.#ahead.push(piece === frame ? { offset, bytes: Uint8Array.from(bytes) } : piece);
+      }
+    }
+  }
+
+  #read(bytes: Uint8Array, listener: MessageListener, counters: Counters["messages"]): void {
+    this.next += bytes.length;
+    let at = 0;
+    for (let target = this.#target; target !== undefined; target = this.#target) {
+      const part = bytes.subarray(at, at + target.length - this.#filled);
+      target.set(part, this.#filled);
+      this.#filled += part.length;
+      at += part.length;
+      if (this.#filled < target.length) return;
+      const head = new DataView(this.#head.buffer);
+      const channelBytes = head.getUint32(0);
+      const bodyBytes = channelBytes + head.getUint32(4);
+      if (target !== this.#head) {
+        this.#begin(this.#head);
+        counters.received += 1;
+        listener(target.subarray(0, channelBytes), target.subarray(channelBytes));
+      } else if (bodyBytes <= limits.messageBytesMax) this.#begin(new Uint8Array(bodyBytes));
+      else {
+        // Reading goes on at the next `first` beyond this place, which is where a message begins.
+        this.#begin(undefined);
+        counters.malformed += 1;
+      }
+    }
+  }
+
+  #begin(target: Uint8Array | undefined): void {
+    this.#target = target;
+    this.#filled = 0;
+  }
+}

@@ -1,0 +1,153 @@
+import { Feature } from "../../protocol/features.ts";
+import { type Publish, type Published, Tag } from "../../protocol/frames.ts";
+import { limits } from "../../protocol/limits.ts";
+import { isAwaited, type WriteBarrier } from "../consistency/write-barrier.ts";
+import type { Counters } from "../counters.ts";
+import type { Peer } from "../membership/peer.ts";
+import type { PeerTable } from "../membership/peer-table.ts";
+import type { Outbox } from "../outbox.ts";
+import { encodeMessage, type MessageListener } from "./incoming-messages.ts";
+import { type Message, OutgoingMessages } from "./outgoing-messages.ts";
+
+/** A publisher that waits until the peers have the stream up to `end`. */
+interface Waiter {
+  readonly end: number;
+  readonly untilMs: number;
+  readonly done: () => void;
+}
+
+/**
+ * Brings published messages to the peers that are up: each at most once, and in the order in which
+ * they were published here. They are no state, so nothing but their own retries repairs them.
+ *
+ * They go by unicast, since one unknown frame in the stream of deltas would make older nodes refuse
+ * its datagram. A message often says "look at this key", so it leaves only when the peers have the
+ * writes before it.
+ */
+export class Messages {
+  /** It is called within `Replica.receive`. */
+  listener: MessageListener = () => {};
+  readonly #peers: PeerTable;
+  readonly #barrier: WriteBarrier;
+  readonly #outbox: Outbox;
+  readonly #counters: Counters["messages"];
+  readonly #outgoing = new Map<Peer, OutgoingMessages>();
+  readonly #toAcknowledge = new Set<Peer>();
+  readonly #waiters: Waiter[] = [];
+  #newest: Message | undefined;
+  #end = 0;
+  /** The stream may leave up to this offset. The rest waits at the barrier. */
+  #released = 0;
+  #nowMs = 0;
+
+  constructor(peers: PeerTable, barrier: WriteBarrier, outbox: Outbox, counters: Counters) {
+    this.#peers = peers;
+    this.#barrier = barrier;
+    this.#outbox = outbox;
+    this.#counters = counters.messages;
+  }
+
+  /**
+   * Sends a message of at most `messageBytesMax`. `done` is called, at once or within a tick, when
+   * the peers have it or were too slow. Without `done` the message does not wait for writes.
+   */
+  publish(channel: Uint8Array, text: Uint8Array, nowMs: number, done?: () => void): void {
+    this.#nowMs = nowMs;
+    this.#counters.published += 1;
+    for (const peer of this.#peers.up()) {
+      if (lacksFeature(peer)) this.#counters.givenUp += 1;
+      else if (!this.#outgoing.has(peer)) {
+        this.#outgoing.set(peer, new OutgoingMessages(peer, this.#counters));
+      }
+    }
+    if (this.#outgoing.size === 0) {
+      done?.();
+      return;
+    }
+    const { end } = this.#append(encodeMessage(channel, text), nowMs);
+    if (done === undefined) this.#released = end;
+    else {
+      this.#barrier.wait(limits.confirmMsMax, nowMs, () => {
+        this.#released = Math.max(this.#released, end);
+        this.#waiters.push({ end, untilMs: this.#nowMs + limits.barrierMsMax, done });
+      });
+    }
+  }
+
+  receive(peer: Peer, frame: Publish | Published, nowMs: number): void {
+    if (frame.tag === Tag.published) {
+      this.#outgoing.get(peer)?.onAck(frame.next, this.#released, nowMs);
+    } else {
+      peer.messages.take(frame, this.listener, this.#counters);
+      this.#toAcknowledge.add(peer);
+    }
+  }
+
+  /** Whether some peer does not have all messages yet. */
+  get pending(): boolean {
+    return this.#newest !== undefined;
+  }
+
+  /** The bytes of the messages that wait for the slowest peer. */
+  get backlogBytes(): number {
+    const acknowledged = [...this.#outgoing.values()].map(({ acknowledged }) => acknowledged);
+    return this.#end - Math.min(this.#end, ...acknowledged);
+  }
+
+  get dueMs(): number {
+    let dueMs = this.#waiters[0]?.untilMs ?? Number.POSITIVE_INFINITY;
+    for (const outgoing of this.#outgoing.values()) dueMs = Math.min(dueMs, outgoing.dueMs);
+    return dueMs;
+  }
+
+  /** Call it before the barrier's tick, whose callbacks need the time. */
+  setTime(nowMs: number): void {
+    this.#nowMs = nowMs;
+  }
+
+  tick(nowMs: number): void {
+    for (const { address, boot, messages } of this.#toAcknowledge) {
+      this.#outbox.unicast(address, [{ tag: Tag.published, boot, next: messages.next }]);
+    }
+    if (this.#toAcknowledge.size > 0) this.#toAcknowledge.clear();
+    let isIdle = true;
+    for (const [peer, outgoing] of this.#outgoing) {
+      const isGone = peer.state !== "up" || lacksFeature(peer);
+      outgoing.giveUp(({ publishedMs }) => isGone || nowMs >= publishedMs + limits.messageMsMax);
+      if (isGone) this.#outgoing.delete(peer);
+      else if (peer.supports(Feature.messages)) outgoing.send(this.#released, this.#outbox, nowMs);
+      isIdle &&= outgoing.isIdle;
+    }
+    if (isIdle) this.#newest = undefined;
+    if (this.#waiters.length > 0) this.#answer(nowMs);
+  }
+
+  #append(bytes: Uint8Array, publishedMs: number): Message {
+    const start = this.#end;
+    this.#end += bytes.length;
+    const number = this.#counters.published;
+    const message = { number, start, end: this.#end, bytes, publishedMs, next: undefined };
+    if (this.#newest !== undefined) this.#newest.next = message;
+    this.#newest = message;
+    for (const outgoing of this.#outgoing.values()) outgoing.add(message);
+    return message;
+  }
+
+  #answer(nowMs: number): void {
+    const overdue = this.#waiters.findLast(({ untilMs }) => nowMs >= untilMs)?.end ?? 0;
+    let reached = Number.POSITIVE_INFINITY;
+    for (const [peer, outgoing] of this.#outgoing) {
+      if (outgoing.acknowledged < overdue) outgoing.isLagging = true;
+      if (isAwaited(peer) && !outgoing.isLagging)
+        reached = Math.min(reached, outgoing.acknowledged);
+    }
+    const waiting = this.#waiters.findIndex(({ end }) => end > reached);
+    const answered = this.#waiters.splice(0, waiting < 0 ? this.#waiters.length : waiting);
+    for (const { done } of answered) done();
+  }
+}
+
+/** A peer that has not announced its features yet may have this one. */
+function lacksFeature(peer: Peer): boolean {
+  return peer.features !== undefined && !peer.supports(Feature.messages);
+}

@@ -1,0 +1,120 @@
+import { publishBytesOf } from "../../protocol/datagram-room.ts";
+import { Tag } from "../../protocol/frames.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Counters } from "../counters.ts";
+import type { Peer } from "../membership/peer.ts";
+import type { Outbox } from "../outbox.ts";
+
+/** A message in this node's stream. All peers share the list, which lives as long as one needs it. */
+export interface Message {
+  readonly number: number;
+  /** Its offsets in the stream. */
+  readonly start: number;
+  readonly end: number;
+  readonly bytes: Uint8Array;
+  readonly publishedMs: number;
+  next: Message | undefined;
+}
+
+/** Sends the stream of messages to one peer, with a sliding window and go-back-N. */
+export class OutgoingMessages {
+  /** The peer needs nothing before this offset. */
+  acknowledged = 0;
+  /** Whether it was too slow, so that publishers do not wait for it until it has caught up. */
+  isLagging = false;
+  readonly #peer: Peer;
+  readonly #counters: Counters["messages"];
+  /** The oldest message that the peer does not have in full. */
+  #owed: Message | undefined;
+  #sent = 0;
+  #retries = 0;
+  #retryMs = Number.POSITIVE_INFINITY;
+
+  constructor(peer: Peer, counters: Counters["messages"]) {
+    this.#peer = peer;
+    this.#counters = counters;
+  }
+
+  get isIdle(): boolean {
+    return this.#owed === undefined;
+  }
+
+  get dueMs(): number {
+    if (this.#owed === undefined) return Number.POSITIVE_INFINITY;
+    return Math.min(this.#retryMs, this.#owed.publishedMs + limits.messageMsMax);
+  }
+
+  /** A message was appended to the list. If too much waits, the oldest are given up. */
+  add(newest: Message): void {
+    if (this.#owed === undefined) {
+      this.#owed = newest;
+      this.#advance(newest.start);
+    }
+    this.giveUp(
+      ({ start, number }) =>
+        newest.end - start > limits.messageBacklogBytesMax ||
+        newest.number - number >= limits.messageBacklogMax,
+    );
+  }
+
+  /** Gives up the oldest messages, as long as they meet the condition. */
+  giveUp(isOver: (message: Message) => boolean): void {
+    while (this.#owed !== undefined && isOver(this.#owed)) {
+      this.#counters.givenUp += 1;
+      this.#advance(this.#owed.end);
+    }
+  }
+
+  /** `end`: up to where the stream may have been sent. */
+  onAck(next: number, end: number, nowMs: number): void {
+    if (next <= this.acknowledged || next > end) return;
+    this.#advance(next);
+    this.#retries = 0;
+    this.#retryMs = Number.POSITIVE_INFINITY;
+    if (nowMs < (this.#owed?.publishedMs ?? nowMs) + limits.barrierWarnMs) this.isLagging = false;
+  }
+
+  /** Sends the stream up to `end`, as far as the window allows. */
+  send(end: number, outbox: Outbox, nowMs: number): void {
+    const { address, boot, path } = this.#peer;
+    if (nowMs >= this.#retryMs) {
+      this.#retryMs = Number.POSITIVE_INFINITY;
+      this.#retries += 1;
+      if (this.#sent > this.acknowledged) this.#counters.retries += 1;
+      if (this.#retries > 1) path.doubt(nowMs);
+      this.#sent = this.acknowledged;
+    }
+    let message = this.#owed;
+    if (message === undefined) return;
+    const first = message.start;
+    const last = Math.min(end, this.acknowledged + limits.messageWindowBytes);
+    while (this.#sent < last) {
+      const offset = this.#sent;
+      const bytes = new Uint8Array(Math.min(last - offset, publishBytesOf(path.datagramBytes)));
+      message = copyStream(message, offset, bytes);
+      outbox.unicast(address, [{ tag: Tag.publish, boot, first, offset, bytes }]);
+      this.#counters.datagramsSent += 1;
+      this.#sent += bytes.length;
+    }
+    if (this.#sent === this.acknowledged) return;
+    const pauseMs = Math.min(limits.messageRetryMs * 2 ** this.#retries, limits.messageRetryMsMax);
+    this.#retryMs = Math.min(this.#retryMs, nowMs + pauseMs);
+  }
+
+  #advance(offset: number): void {
+    this.acknowledged = offset;
+    this.#sent = Math.max(this.#sent, offset);
+    while (this.#owed !== undefined && this.#owed.end <= offset) this.#owed = this.#owed.next;
+  }
+}
+
+/** Fills `into` with the stream from `offset` on. Returns the last message that it has read. */
+function copyStream(from: Message, offset: number, into: Uint8Array): Message {
+  const end = offset + into.length;
+  for (let message = from; ; message = message.next) {
+    const { start, bytes } = message;
+    const part = bytes.subarray(Math.max(0, offset - start), end - start);
+    into.set(part, Math.max(0, start - offset));
+    if (message.end >= end || message.next === undefined) return message;
+  }
+}
