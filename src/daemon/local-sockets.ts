@@ -14,7 +14,8 @@ import type { SessionService } from "../local/service.ts";
 import { observedBySeveral } from "../local/shared-observer.ts";
 import { daemonSocketPath } from "../local/socket/socket-path.ts";
 import { limits } from "../protocol/limits.ts";
-import type { Warning } from "./health/warnings.ts";
+import { RefusalWarnings } from "./health/refusal-warnings.ts";
+import type { Warning, Warnings } from "./health/warnings.ts";
 import type { Log } from "./log.ts";
 
 /** The servers that are open: for apps, for monitoring, and for clients of Redis. */
@@ -132,8 +133,15 @@ export async function closeLocalSockets({ apps, stats, redis }: LocalSockets): P
   await Promise.all([apps?.close(), stats?.close(), redis?.close()]);
 }
 
+export function watchSockets(warnings: Warnings, sockets: LocalSockets): void {
+  warnings.watch(() => lostSocketWarnings(sockets));
+  warnings.watch(() => clientWarnings(sockets));
+  const refusals = new RefusalWarnings();
+  warnings.watch((nowMs) => refusals.look(sockets.redis?.refused.all ?? [], nowMs));
+}
+
 /** What was removed and cannot be made again; open connections go on. */
-export function lostSocketWarnings({ apps, stats, redis }: LocalSockets): Warning[] {
+function lostSocketWarnings({ apps, stats, redis }: LocalSockets): Warning[] {
   const warnings: Warning[] = [];
   for (const server of [apps, stats, redis]) {
     if (server?.fault === undefined) continue;
@@ -145,7 +153,7 @@ export function lostSocketWarnings({ apps, stats, redis }: LocalSockets): Warnin
 }
 
 /** That no more clients can be served, as long as it is so. */
-export function clientWarnings({ apps, redis }: LocalSockets): Warning[] {
+function clientWarnings({ apps, redis }: LocalSockets): Warning[] {
   const full = [apps, redis].find((server) => server?.isCrowded);
   if (full === undefined) return [];
   const text =

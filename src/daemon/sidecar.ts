@@ -16,12 +16,11 @@ import { watchEventLoop } from "./event-loop-delay.ts";
 import { watchConditions } from "./health/conditions.ts";
 import { type Condition, type Warning, Warnings } from "./health/warnings.ts";
 import {
-  clientWarnings,
   closeLocalSockets,
   type LocalSocketPaths,
   type LocalSockets,
-  lostSocketWarnings,
   openLocalSockets,
+  watchSockets,
 } from "./local-sockets.ts";
 import type { Log } from "./log.ts";
 import { boundMemory, memoryRoom, processMemory } from "./memory-room.ts";
@@ -119,8 +118,8 @@ export async function startSidecar(options: {
     throw error;
   });
   warnings.watch(() => [...ofNetwork, ...faultWarnings(configuration)]);
-  warnings.watch(() => lostSocketWarnings(sockets));
-  warnings.watch(() => [...clientWarnings(sockets), ...(disk?.look() ?? [])]);
+  watchSockets(warnings, sockets);
+  warnings.watch(() => disk?.look() ?? []);
   watchConditions(warnings, driver, node, configuration);
   for (const condition of conditions) warnings.watch(condition);
   const look = () => warnings.look(driver.now().monotonicMs);

@@ -141,6 +141,7 @@ function describeSockets({ apps, stats, redis }: LocalSockets): Record<string, u
         unauthenticated: redis.unauthenticated,
         backlogBytes: redis.backlogBytes,
         ...redis.counters,
+        refusedCommands: redis.refused.counts,
       },
     }),
   };

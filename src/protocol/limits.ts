@@ -363,6 +363,9 @@ export const limits = {
   /** A counter that grows over this time, without a longer pause than the second one, shows it. */
   growthMs: 10_000,
   growthPauseMs: 6_000,
+  /** How long a refused command of Redis is warned of, and how many names a warning has. */
+  refusalWarningMs: 3_600_000,
+  refusedShownMax: 16,
   /** A peer that sends heartbeats but has not answered for this long counts as unreachable... */
   unansweredMs: 15_000,
   /** ...and so does one that has greeted this often without hearing an answer... */

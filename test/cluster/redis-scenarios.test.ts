@@ -325,3 +325,11 @@ test("messages reach the subscribers of both nodes once and in order, also from 
     }
   }
 });
+
+test("a node warns of a refused command, also of one that has waited for a lease", async () => {
+  const client = await site.connect(1);
+  await client.ask("RPUSH", "queues:default", "job");
+  await client.ask("SET", "lock", "1", "NX", "NOSUCH");
+  const warnings = (await site.nodes[1]?.stats())?.warnings.join("\n") ?? "";
+  assert.match(warnings, /on Redis\. They are RPUSH \(1\)\n.*on Redis\. They are SET \(1\)/);
+});

@@ -52,6 +52,8 @@ export class RedisProtocol implements Protocol, ClientState {
   /** Messages of its channels that wait for its turn. */
   readonly #messages: Message[] = [];
   #messageBytes = 0;
+  /** The last command, if it had to wait. */
+  #command: Arguments | undefined;
   /** The number of commands since it was last authenticated. */
   #unauthenticated = 0;
 
@@ -84,6 +86,7 @@ export class RedisProtocol implements Protocol, ClientState {
     const { reply } = this.#context;
     // The writer is shared, and the replies that follow are for this client, too.
     reply.isResp3 = this.isResp3;
+    reply.command = this.#command;
     if (this.#messages.length === 0) return;
     for (const { pattern, channel, text } of this.#messages.splice(0)) {
       reply.push(pattern === undefined ? 3 : 4);
@@ -108,8 +111,10 @@ export class RedisProtocol implements Protocol, ClientState {
       return 0;
     }
     this.#context.counters.requests += 1;
+    this.#context.reply.command = args;
     if (this.isAuthenticated) this.#context.runner.run(args, this);
     else this.#runUnauthenticated(args);
+    this.#command = this.isBlocked ? args : undefined;
     return 1 + Math.floor(args.bytes / limits.localBytesPerRequest);
   }
 

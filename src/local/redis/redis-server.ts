@@ -11,6 +11,7 @@ import { CommandRunner } from "./command-runner.ts";
 import { type LoginOptions, Logins } from "./logins.ts";
 import { type RedisContext, RedisProtocol } from "./redis-protocol.ts";
 import { createRefusalCounters, type RefusalCounters } from "./refusals.ts";
+import { RefusedCommands } from "./refused-commands.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 
 export interface RedisPortOptions extends PortAddress, LoginOptions {}
@@ -31,6 +32,7 @@ export interface RedisCounters extends SocketCounters {
 
 /** The server for clients of Redis, on a Unix socket, a TCP port of loopback, or both. */
 export class RedisServer extends SocketServer<RedisCounters> {
+  readonly refused: RefusedCommands;
   readonly #context: RedisContext;
   readonly #options: RedisServerOptions;
   readonly #logins: Logins | undefined;
@@ -42,13 +44,15 @@ export class RedisServer extends SocketServer<RedisCounters> {
       lateWrites: 0,
       refusals: createRefusalCounters(),
     };
-    const reply = new ReplyWriter(counters.refusals);
+    const refused = new RefusedCommands();
+    const reply = new ReplyWriter(counters.refusals, refused);
     super({ directClientsMax: limits.redisDirectClientsMax, ...options }, counters, reply);
     const { connections } = this;
     const channels = new Channels(options);
     const runner = new CommandRunner(options, reply, channels, counters);
     this.#context = { reply, counters, connections, channels, runner, misses: new Set() };
     this.#options = options;
+    this.refused = refused;
     this.#logins = options.port && new Logins(options.port, connections, counters.refusals);
   }
 

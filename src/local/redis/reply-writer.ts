@@ -1,6 +1,8 @@
 import type { Value } from "../../session/record.ts";
 import { OutputBuffer } from "../protocol/output-buffer.ts";
+import type { Arguments } from "./arguments.ts";
 import { type Refusal, type RefusalCounters, refusals } from "./refusals.ts";
+import type { RefusedCommands } from "./refused-commands.ts";
 import { headerBytesOf } from "./stored-value.ts";
 
 const zero = 0x30;
@@ -9,10 +11,14 @@ const zero = 0x30;
 export class ReplyWriter extends OutputBuffer {
   /** Of the client that is served now. */
   isResp3 = false;
+  /** The command that is answered now. */
+  command: Arguments | undefined;
   readonly #counters: RefusalCounters;
+  readonly #refused: RefusedCommands | undefined;
 
-  constructor(counters: RefusalCounters) {
+  constructor(counters: RefusalCounters, refused?: RefusedCommands) {
     super();
+    this.#refused = refused;
     this.#counters = counters;
   }
 
@@ -28,6 +34,7 @@ export class ReplyWriter extends OutputBuffer {
   /** `text`: the error in place of the reason's usual one. */
   refuse(reason: Refusal, text: string = refusals[reason]): void {
     this.#counters[reason] += 1;
+    if (this.command !== undefined) this.#refused?.note(reason, this.command);
     this.#line(`-${text.replace(/[\r\n]/g, " ")}\r\n`);
   }
 

@@ -24,7 +24,10 @@ function exec(call: Call): void {
   else if (isStale) reply.nullArray();
   else {
     reply.array(transaction.queue.length);
-    for (const args of transaction.queue) runQueued(args, client);
+    for (const args of transaction.queue) {
+      reply.command = args;
+      runQueued(args, client);
+    }
   }
 }
 

@@ -40,7 +40,9 @@ export function commandsFor(call: Call, isReadOnly: boolean): RunCommand {
     }
     const { position } = reply;
     client.isResp3 = reply.isResp3 = isResp3;
-    call.runScripted(Arguments.of(words), client, declared);
+    reply.command = Arguments.of(words);
+    call.runScripted(reply.command, client, declared);
+    reply.command = call.args;
     const result = parseReply(reply.written().toString("latin1", position));
     reply.truncate(position);
     reply.isResp3 = call.client.isResp3;

@@ -1,0 +1,54 @@
+import type { Cause, RefusedCommand } from "../../local/redis/refused-commands.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Warning } from "./warnings.ts";
+
+type Refused = Readonly<RefusedCommand>;
+
+const remedies: Readonly<Record<Cause, string>> = {
+  unsupported:
+    "as sessioncast does not have them, and an app may take them for done: keep that part of the " +
+    "app, such as its queues, on Redis",
+  options:
+    "for options or arguments that sessioncast does not know: mend the call, or keep that part " +
+    "of the app on Redis",
+  limit:
+    "for a size beyond a limit (stats --all names it under refusals): store less, or keep that " +
+    "part of the app on Redis",
+  script:
+    "in or for a script: do what the error to the app says, or keep that part of the app on Redis",
+  password:
+    "for a wrong or missing password: give apps the user default, and the password that " +
+    "local.redisPasswordFile had when this node started",
+};
+
+/** Warns of refused commands of Redis, until none has come for a long time. A job may be rare. */
+export class RefusalWarnings {
+  readonly #seen = new Map<Refused, { count: number; grewMs: number }>();
+
+  look(all: readonly Refused[], nowMs: number): Warning[] {
+    const recent = all.filter((refused) => {
+      const { count } = refused;
+      const seen = this.#seen.get(refused);
+      const grewMs = seen?.count === count ? seen.grewMs : nowMs;
+      this.#seen.set(refused, { count, grewMs });
+      return nowMs < grewMs + limits.refusalWarningMs;
+    });
+    return Object.entries(remedies).flatMap(([cause, remedy]) => {
+      const some = recent.filter((refused) => refused.cause === cause);
+      return some.length === 0 ? [] : [warningOf(some, remedy)];
+    });
+  }
+}
+
+/** The newest come first, so that each is named in the log at least once. */
+function warningOf(all: readonly Refused[], remedy: string): Warning {
+  const shown = all.toReversed().slice(0, limits.refusedShownMax);
+  const list = shown.map(({ command, count }) => `${command} (${count})`).join(", ");
+  const more = all.length > shown.length ? ` and ${all.length - shown.length} more` : "";
+  return {
+    code: "commands_refused",
+    text: `commands of Redis clients were refused ${remedy}. They are ${list}${more}`,
+    // Each further digit of a count is worth another line in the log.
+    about: shown.map(({ cause, command, count }) => `${cause} ${command} ${String(count).length}`),
+  };
+}

@@ -1,0 +1,78 @@
+/** What the operator is told of commands of Redis that were refused. */
+import { strict as assert } from "node:assert";
+import { type TestContext, test } from "node:test";
+import { RefusalWarnings } from "../../../../src/daemon/health/refusal-warnings.ts";
+import { Warnings } from "../../../../src/daemon/health/warnings.ts";
+import { createLog } from "../../../../src/daemon/log.ts";
+import { limits } from "../../../../src/protocol/limits.ts";
+import { freeTcpPort } from "../../../support/free-port.ts";
+import { RedisClient } from "../../../support/redis-client.ts";
+import { serveRedis } from "../../../support/served-redis.ts";
+
+async function watched(t: TestContext) {
+  const port = { host: "127.0.0.1", port: await freeTcpPort(), password: "the right password" };
+  const { server } = await serveRedis(t, { port });
+  const lines: string[] = [];
+  const log = createLog({ level: "warn", write: (line) => lines.push(line), now: () => 0 });
+  const warnings = new Warnings(log);
+  const refusals = new RefusalWarnings();
+  warnings.watch((nowMs) => refusals.look(server.refused.all, nowMs));
+  const send = async (commands: readonly string[], to: string | number = server.path) => {
+    const client = await RedisClient.connect(to);
+    for (const command of commands) await client.ask(...command.split(" "));
+    client.close();
+  };
+  const look = (nowMs = 0) => warnings.look(nowMs).map(({ text }) => text);
+  return { send, look, lines, port: port.port };
+}
+
+test("refused commands are named with their counts and a remedy, and nothing else is", async (t) => {
+  const { send, look, port } = await watched(t);
+  await send([
+    "rpush secret secret",
+    "RPUSH secret 1",
+    "secret",
+    "JSON.secret",
+    "CLIENT TRACKING on",
+  ]);
+  await send(["MULTI", "SET secret secret secret", "EXEC", "MULTI", "XADD secret * a b", "EXEC"]);
+  await send([`APPEND secret ${"x".repeat(limits.sessionBytesMax)}`]);
+  await send(["HELLO 3 AUTH default secret", "AUTH secret", "LPOP secret"], port);
+  const texts = look();
+  assert.deepEqual(
+    texts.map((text) => text.split("They are ")[1]),
+    [
+      "XADD (1), CLIENT TRACKING (1), JSON.* (1), other commands (1), RPUSH (2)",
+      "SET (1)",
+      "APPEND (1)",
+      "commands before AUTH (1), AUTH (2)",
+    ],
+  );
+  assert.match(texts[0] ?? "", /keep that part of the app.* on Redis/);
+  assert.doesNotMatch(texts.join(), /secret/i);
+});
+
+test("probes of clients, and errors that Redis gives too, raise no alarm", async (t) => {
+  const { send, look, port } = await watched(t);
+  await send([
+    ...["HELLO 4", "AUTH x", "CLIENT MAINT_NOTIFICATIONS ON", "CLIENT CAPA redirect", "READONLY"],
+    ...["CLUSTER NODES", "SENTINEL MASTERS", "COMMAND INFO get", "MODULE LIST", "SLOWLOG GET"],
+    ...["SET a x", "INCR a", "HGET a b", "RENAME b c", `EVALSHA ${"0".repeat(40)} 0`, "EXEC"],
+  ]);
+  await send(["HELLO 3", "PING"], port);
+  assert.deepEqual(look(), []);
+});
+
+test("the log has a line for each new command and tenfold count, and the warning ends", async (t) => {
+  const { send, look, lines } = await watched(t);
+  for (const command of [...Array.from({ length: 12 }, () => "LPOP a"), "LLEN a"]) {
+    await send([command]);
+    look();
+  }
+  assert.deepEqual(
+    lines.map((line) => /commands_refused .*They are (.*)"/.exec(line)?.[1]),
+    ["LPOP (1)", "LPOP (10)", "LLEN (1), LPOP (12)"],
+  );
+  assert.equal(look(limits.refusalWarningMs - 1).length, 1);
+  assert.deepEqual(look(limits.refusalWarningMs), []);
+});
