@@ -605,6 +605,21 @@ export const limits = {
   redisBurstBytesMax: 49_152,
   /** How often WAIT counts again while it has too few peers. */
   redisWaitRetryMs: 50,
+  /**
+   * Calls and passes of loops in the code of Lua's virtual machine, for one script. The node does
+   * nothing else meanwhile, so these take about as long as its peers wait for it.
+   */
+  scriptStepsMax: 50_000_000,
+  /** A script may begin no command later than this, which is well within its lease. */
+  scriptMsMax: 1_000,
+  /** All memory of Lua, in whole pages of 64 KiB; its module needs 16 MiB at least. */
+  scriptMemoryBytesMax: 33_554_432,
+  scriptReplyBytesMax: 8_388_608,
+  scriptReplyDepthMax: 128,
+  /** The text of one script, and how many scripts and bytes of them a node keeps. */
+  scriptBytesMax: 262_144,
+  scriptsMax: 4_096,
+  scriptCacheBytesMax: 8_388_608,
   /** Commands between MULTI and EXEC. */
   redisQueueMax: 4_096,
   /** How many keys KEYS shows before it refers to SCAN, and how many scans may go on. */

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { setImmediate as turn } from "node:timers/promises";
 import { CommandStream } from "../../src/local/redis/command-stream.ts";
+import { refusals } from "../../src/local/redis/refusals.ts";
 import { LoneReplica } from "../support/lone-replica.ts";
 import { redisConnection } from "../support/redis-connection.ts";
 import { allReplies, encodeCommand } from "../support/redis-replies.ts";
@@ -130,4 +131,36 @@ const guarding: FuzzTarget = {
   run: (input) => serve(input, portPassword),
 };
 
-export const redisTargets: readonly FuzzTarget[] = [cutting, serving, guarding];
+const scripting: FuzzTarget = {
+  name: "redis-script",
+  about: "any script, and any data for its decoders, gets one reply, and Lua itself never fails",
+  bytesMax: 512,
+  executions: 150,
+  corpus: () =>
+    [
+      "#!lua flags=no-writes\nreturn { 0x1f, 1e3, '\\-', [=[1]=], redis.call('get', KEYS[1]) } -- 2",
+      "redis.setresp(3) return { map = { [redis.pcall('hset', KEYS[1], 1, 2)] = { double = 1 } } }",
+      '{"a":[1.5e3,null,true,"\\ud83d\\ude00"]}',
+      "\x82\xa1a\xdc\x00\x01\xcb\x3f\xf8\0\0\0\0\0\0\x01\xc0",
+      ">!4 i3 B c0 s d",
+    ].map((text) => Buffer.from(text, "latin1")),
+  async run(input) {
+    const text = input.toString("latin1");
+    const decode = `return { (pcall(cjson.decode, ARGV[1])), (pcall(cmsgpack.unpack, ARGV[1])),
+      (pcall(struct.unpack, ARGV[1], ARGV[1])) }`;
+    const lone = new LoneReplica();
+    lone.settle();
+    const { socket } = redisConnection(new ReplicaService(lone).service);
+    for (const script of [text, decode]) {
+      socket.emit("data", encodeCommand(["EVAL", script, "1", "k", text]));
+      await turn();
+    }
+    const replies = allReplies(Buffer.concat(socket.taken));
+    socket.emit("close");
+    assert.equal(replies.length, 2);
+    assert(!replies.includes(`-${refusals.scriptFailed}`));
+    return replies.map((reply) => JSON.stringify(reply).slice(0, 80));
+  },
+};
+
+export const redisTargets: readonly FuzzTarget[] = [cutting, serving, scripting, guarding];

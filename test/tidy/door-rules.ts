@@ -27,7 +27,7 @@ const doors: Readonly<Record<string, Door>> = {
   },
   disk: { rooms: [...pureRooms, "core", "wire"], packages: [], builtins: "any" },
   files: { rooms: ["base"], packages: [], builtins: "any" },
-  local: { rooms: [...pureRooms, "core", "files"], packages: [], builtins: "any" },
+  local: { rooms: [...pureRooms, "core", "files"], packages: ["wasmoon"], builtins: "any" },
   keys: { rooms: [...pureRooms, "wire", "files"], packages: [], builtins: "any" },
   configuration: {
     rooms: [...pureRooms, "core", "net", "files", "keys"],
@@ -62,6 +62,7 @@ const packageOwners: ReadonlyMap<string, string> = new Map([
   ["msgpackr", "src/client/values.ts"],
   // The app may not have it, and then has to be told.
   ["express-session", "src/adapters/express-base.ts"],
+  ["wasmoon", "src/local/redis/lua/lua-vm.ts"],
 ]);
 
 /**

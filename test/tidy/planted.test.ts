@@ -46,6 +46,7 @@ plant(
     ["src/client/connect.ts", 'import { Replica } from "../core/replica.ts";'],
     ["src/client/connect.ts", 'import "../local/native/server.ts";'],
     ["src/adapters/express.ts", 'import session from "express-session";'],
+    ["src/local/redis/glob.ts", 'require.resolve("wasmoon/dist/glue.wasm");'],
     ["src/cli/main.ts", "const verb = await import(place);"],
     ["src/cli/main.ts", `const verb = await import(${"`./commands/$"}{name}.ts${"`"});`],
     ["src/cli/main.ts", 'import "../net/driver.ts";'],

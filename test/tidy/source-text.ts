@@ -146,7 +146,8 @@ export function lineAt(text: string, offset: number): number {
 export function importsOf(text: string): ImportReference[] {
   const { code } = scanSource(text);
   const found: ImportReference[] = [];
-  const naming = /(?<![.\w$])(?:from\s*|import\s*|(?:import|require)\s*\(\s*)(["'`])/g;
+  const naming =
+    /(?<![.\w$])(?:from\s*|import\s*|(?:import|require(?:\.resolve)?)\s*\(\s*)(["'`])/g;
   for (const match of code.matchAll(naming)) {
     const start = match.index + match[0].length;
     const end = text.indexOf(match[1] ?? "", start);

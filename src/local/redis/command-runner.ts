@@ -10,6 +10,7 @@ import { findCommand } from "./command-table.ts";
 import { isConditional } from "./conditional-commands.ts";
 import { KeyEvents } from "./key-events.ts";
 import { Keyspace } from "./keyspace.ts";
+import { ScriptCache } from "./lua/script-cache.ts";
 import type { Refusal } from "./refusals.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import { ScanCursors } from "./scan-cursors.ts";
@@ -24,6 +25,7 @@ export class CommandRunner {
   readonly #reply: ReplyWriter;
   readonly #keyspace: Keyspace;
   readonly #cursors = new ScanCursors();
+  readonly #scripts = new ScriptCache();
   readonly #channels: Channels;
   readonly #events: KeyEvents;
 
@@ -131,6 +133,7 @@ export class CommandRunner {
       keyspace: this.#keyspace,
       service: this.#service,
       cursors: this.#cursors,
+      scripts: this.#scripts,
       channels: this.#channels,
       events: this.#events,
       isQueued,

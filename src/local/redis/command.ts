@@ -5,6 +5,7 @@ import type { Channels } from "./channels.ts";
 import type { ClientState } from "./client-state.ts";
 import type { KeyEvents } from "./key-events.ts";
 import { type Keyspace, type Kind, kindOf } from "./keyspace.ts";
+import type { ScriptCache } from "./lua/script-cache.ts";
 import type { Refusal } from "./refusals.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import type { ScanCursors } from "./scan-cursors.ts";
@@ -19,6 +20,7 @@ export interface Call {
   readonly keyspace: Keyspace;
   readonly service: SessionService;
   readonly cursors: ScanCursors;
+  readonly scripts: ScriptCache;
   readonly channels: Channels;
   readonly events: KeyEvents;
   /** Whether it is a part of a transaction or a script. */

@@ -20,7 +20,16 @@ export const refusals = {
   wrongType: "WRONGTYPE Operation against a key holding the wrong kind of value",
   noSuchKey: "ERR no such key",
   noScript: "NOSCRIPT No matching script. Please use EVAL.",
-  scriptUnknown: "ERR this server runs no scripts but those of known session libraries",
+  scriptUnknown:
+    "ERR this script needs Lua, which the sidecar lacks; run `npm install wasmoon@1.16.0` " +
+    "where sessioncast is installed (with --global if it is global)",
+  scriptTooLong: `ERR a script has ${limits.scriptBytesMax} bytes at most`,
+  scriptTooSlow:
+    `ERR the script was ended after ${limits.scriptStepsMax} steps or ${limits.scriptMsMax} ms, ` +
+    "and its writes until then stay; let it do less in one call",
+  scriptTooLarge:
+    `ERR the script was ended since it needs more than ${limits.scriptMemoryBytesMax} bytes of ` +
+    `memory or ${limits.scriptReplyBytesMax} for its reply, and its writes until then stay`,
   scriptFailed: "ERR the script has failed",
   keyUndeclared: "ERR the script uses a key that it has not declared; pass every key in KEYS",
   keyChanged: "ERR another client has changed the key meanwhile",

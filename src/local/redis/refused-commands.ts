@@ -26,6 +26,9 @@ const causes: Partial<Record<Refusal, Cause>> = {
   queueTooLong: "limit",
   scriptUnknown: "script",
   keyUndeclared: "script",
+  scriptTooLong: "script",
+  scriptTooSlow: "script",
+  scriptTooLarge: "script",
   wrongPassword: "password",
   passwordMissing: "password",
 };

@@ -1,33 +1,133 @@
-import { createHash } from "node:crypto";
+import { limits } from "../../../protocol/limits.ts";
+import type { Arguments } from "../arguments.ts";
 import { type Call, type Command, oneKey } from "../command.ts";
-import { type KnownScript, knownScripts, release } from "../lua/known-scripts.ts";
-import { writeReply } from "../lua/replies.ts";
+import { knownScripts, release } from "../lua/known-scripts.ts";
+import { translate } from "../lua/lua-5-1.ts";
+import { LuaEngine, type ScriptInput, shaOf } from "../lua/lua-engine.ts";
+import { readModule, ScriptEnded } from "../lua/lua-vm.ts";
+import { errorReply, isError, type Reply, writeReply } from "../lua/replies.ts";
+import type { CachedScript } from "../lua/script-cache.ts";
 import { commandsFor } from "../lua/script-commands.ts";
 
-function shaOf(text: string): string {
-  return createHash("sha1").update(text, "latin1").digest("hex");
+const flags: ReadonlySet<string> = new Set([
+  ...["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"],
+]);
+
+/** Made for the first script that needs it. */
+let engine: LuaEngine | undefined;
+
+/** If it returns undefined, it has refused the command. */
+function startEngine({ reply }: Call): LuaEngine | undefined {
+  try {
+    const module = readModule();
+    if (module !== undefined) return new LuaEngine(module);
+    reply.refuse("scriptUnknown");
+  } catch (thrown) {
+    // Node has no WebAssembly with --jitless, and needs much address space for it.
+    reply.refuse("scriptFailed", `ERR Lua could not be started: ${thrown}`);
+  }
+  return undefined;
 }
 
-function run(call: Call, script: KnownScript): void {
-  const { args, keys, reply } = call;
-  const values = Array.from({ length: args.count - 4 }, (_, index) => args.raw(4 + index));
-  if (keys.length !== 1) reply.refuse("scriptUnknown");
-  else writeReply(reply, script(commandsFor(call, false), args.raw(3), values));
+/** Runs or only compiles a script. If it returns undefined, it has refused the command. */
+function runLua(call: Call, script: CachedScript, input?: ScriptInput): Reply | undefined {
+  engine ??= startEngine(call);
+  try {
+    return engine?.run(script, input);
+  } catch (thrown) {
+    if (!(thrown instanceof ScriptEnded)) throw thrown;
+    call.reply.refuse(thrown.refusal);
+    return undefined;
+  }
 }
 
-function script({ args, reply }: Call): void {
+/** What is wrong with a first line such as `#!lua flags=no-writes`. */
+function faultOfShebang(line: string): string | undefined {
+  const [name, ...options] = line.trim().split(/\s+/);
+  if (name !== "#!lua") return `Unexpected engine in script shebang: ${name}`;
+  for (const option of options) {
+    if (!option.startsWith("flags=")) return `Unknown lua shebang option: ${option}`;
+    const given = option.slice("flags=".length).split(",");
+    const unknown = given.find((flag) => flag !== "" && !flags.has(flag));
+    if (unknown !== undefined) return `Unexpected flag in script shebang: ${unknown}`;
+  }
+  return undefined;
+}
+
+/** Puts a script into the cache. If it returns undefined, it has refused the command. */
+function load(call: Call, text: string, sha: string): CachedScript | undefined {
+  if (text.length > limits.scriptBytesMax) {
+    call.reply.refuse("scriptTooLong");
+    return undefined;
+  }
+  const [shebang = ""] = /^#![^\n]*/.exec(text) ?? [];
+  const fault = shebang === "" ? undefined : faultOfShebang(shebang);
+  const source = translate(text.slice(shebang.length));
+  const script = { sha, source, isReadOnly: shebang.includes("no-writes") };
+  const result = fault === undefined ? runLua(call, script) : errorReply(`ERR ${fault}`);
+  if (result === undefined) return undefined;
+  if (isError(result)) {
+    writeReply(call.reply, result);
+    return undefined;
+  }
+  call.scripts.add(script);
+  return script;
+}
+
+function wordsOf(args: Arguments, start: number, end: number): string[] {
+  return Array.from({ length: end - start }, (_, index) => args.raw(start + index));
+}
+
+function evaluate(call: Call, isBySha: boolean, isReadOnly: boolean): void {
+  const { args, reply } = call;
+  const keys = wordsOf(args, 3, 3 + (args.integer(2) as number));
+  const values = wordsOf(args, 3 + keys.length, args.count);
+  const sha = isBySha ? args.raw(1).toLowerCase() : shaOf(args.raw(1));
+  const known = keys.length === 1 ? knownScripts.get(sha) : undefined;
+  if (known !== undefined) {
+    writeReply(reply, known(commandsFor(call, isReadOnly), keys[0] as string, values));
+    return;
+  }
+  const script = call.scripts.get(sha) ?? (isBySha ? undefined : load(call, args.raw(1), sha));
+  if (script !== undefined) {
+    const runCommand = commandsFor(call, isReadOnly || script.isReadOnly);
+    const result = runLua(call, script, { keys, values, runCommand });
+    if (result !== undefined) writeReply(reply, result);
+  } else if (isBySha) reply.refuse("noScript");
+}
+
+function evalCommand(name: string): Command {
+  const run: Command["run"] = (call) => {
+    const { args, reply } = call;
+    const count = args.integer(2);
+    if (count === undefined) reply.refuse("notInteger");
+    else if (count < 0) reply.refuse("syntax", "ERR Number of keys can't be negative");
+    else if (count > args.count - 3) {
+      reply.refuse("syntax", "ERR Number of keys can't be greater than number of args");
+    } else evaluate(call, name.startsWith("evalsha"), name.endsWith("_ro"));
+  };
+  return { name, arity: -3, keyCountAt: 2, run };
+}
+
+function script(call: Call): void {
+  const { args, reply, scripts } = call;
+  const has = (sha: string): boolean => knownScripts.has(sha) || scripts.get(sha) !== undefined;
   const word = args.word(1);
   if (word === "LOAD" && args.count === 3) {
     const sha = shaOf(args.raw(2));
-    if (knownScripts.has(sha)) reply.bulk(sha);
-    else reply.refuse("scriptUnknown");
+    if (has(sha) || load(call, args.raw(2), sha) !== undefined) reply.bulk(sha);
   } else if (word === "EXISTS" && args.count > 2) {
     reply.array(args.count - 2);
-    for (let index = 2; index < args.count; index++) {
-      reply.integer(knownScripts.has(args.raw(index).toLowerCase()) ? 1 : 0);
-    }
-  } else if (word === "FLUSH") reply.ok();
-  else reply.refuse("unknownSubcommand");
+    for (const sha of wordsOf(args, 2, args.count)) reply.integer(has(sha.toLowerCase()) ? 1 : 0);
+  } else if (word === "FLUSH") {
+    if (/^(?:A?SYNC)?$/i.test(wordsOf(args, 2, args.count).join(" "))) {
+      scripts.clear();
+      reply.ok();
+    } else reply.refuse("syntax", "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+  } else if (word === "KILL") {
+    // No command is read while a script runs.
+    reply.refuse("notSupported", "NOTBUSY No scripts in execution right now.");
+  } else reply.refuse("unknownSubcommand");
 }
 
 /** Deletes a key if it holds this value: DELEX of Redis, DELIFEQ of Valkey. */
@@ -40,26 +140,7 @@ function deleteIfEqual(valueIndex: number): Command["run"] {
 }
 
 export const scriptCommands: readonly Command[] = [
-  {
-    name: "eval",
-    arity: -3,
-    keyCountAt: 2,
-    run: (call) => {
-      const found = knownScripts.get(shaOf(call.args.raw(1)));
-      if (found === undefined) call.reply.refuse("scriptUnknown");
-      else run(call, found);
-    },
-  },
-  {
-    name: "evalsha",
-    arity: -3,
-    keyCountAt: 2,
-    run: (call) => {
-      const found = knownScripts.get(call.args.raw(1).toLowerCase());
-      if (found === undefined) call.reply.refuse("noScript");
-      else run(call, found);
-    },
-  },
+  ...["eval", "evalsha", "eval_ro", "evalsha_ro"].map(evalCommand),
   { name: "script", arity: -2, run: script },
   { name: "delifeq", arity: 3, keys: oneKey, run: deleteIfEqual(2) },
   { name: "delex", arity: 4, keys: oneKey, run: deleteIfEqual(3) },

@@ -259,7 +259,7 @@ test("the manual lists all commands and no others", async (t) => {
     "utf8",
   );
   const [, list = ""] = page.split("The commands are:");
-  const listed = [...list.matchAll(/`([A-Z ]+)`/g)].flatMap(([, names = ""]) => names.split(" "));
+  const listed = [...list.matchAll(/`([A-Z_ ]+)`/g)].flatMap(([, names = ""]) => names.split(" "));
   assert.deepEqual(listed.sort(), served.sort());
 });
 

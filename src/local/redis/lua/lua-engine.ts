@@ -1,0 +1,145 @@
+import { createHash } from "node:crypto";
+import { limits } from "../../../protocol/limits.ts";
+import { luaType, pushReply, ReplyMaker, textOfNumber } from "./conversions.ts";
+import { environment } from "./environment.ts";
+import { translate } from "./lua-5-1.ts";
+import { LuaVm, ScriptEnded, type State } from "./lua-vm.ts";
+import { errorReply, isError, type Reply } from "./replies.ts";
+import type { RunCommand } from "./script-commands.ts";
+
+/** What a call of the host costs besides its strings, in steps. */
+const callSteps = 1_000;
+/** What a byte of `loadstring` costs the host, in steps. */
+const sourceByteSteps = 50;
+
+export interface Script {
+  readonly sha: string;
+  /** In Lua 5.4; see `translate`. */
+  readonly source: string;
+}
+
+export interface ScriptInput {
+  readonly keys: string[];
+  readonly values: string[];
+  readonly runCommand: RunCommand;
+}
+
+export function shaOf(text: string): string {
+  return createHash("sha1").update(text, "latin1").digest("hex");
+}
+
+/** Runs scripts, one at a time. It keeps nothing of them. */
+export class LuaEngine {
+  readonly #vm: LuaVm;
+  readonly #state: State;
+  /** These three belong to the script that is running. */
+  #runCommand: RunCommand | undefined;
+  #isResp3 = false;
+  #endMs = 0;
+
+  constructor(module: Buffer) {
+    const vm = new LuaVm(module);
+    const { api } = vm;
+    const state = api.luaL_newstate();
+    this.#vm = vm;
+    this.#state = state;
+    api.luaL_openlibs(state);
+    vm.pushChunk(state, "sessioncast", environment);
+    api.lua_createtable(state, 0, 0);
+    for (const [name, run] of Object.entries(this.#hostFunctions())) {
+      vm.pushString(state, name);
+      vm.pushFunction(state, (caller) => {
+        vm.charge(callSteps);
+        pushReply(vm, caller, run(caller), this.#isResp3);
+        return 1;
+      });
+      api.lua_rawset(state, -3);
+    }
+    vm.pushString(state, "null");
+    api.lua_pushlightuserdata(state, 0);
+    api.lua_rawset(state, -3);
+    if (!this.#call(1)) throw new Error(vm.stringAt(state, -1));
+    vm.keepImage();
+  }
+
+  /**
+   * Returns the reply of a script, or throws `ScriptEnded`. Without input it only compiles the
+   * script, and returns its SHA-1 or an error.
+   */
+  run({ source, sha }: Script, input?: ScriptInput): Reply {
+    const vm = this.#vm;
+    this.#runCommand = input?.runCommand;
+    this.#isResp3 = false;
+    this.#endMs = performance.now() + limits.scriptMsMax;
+    const seed = BigInt(Math.floor(Math.random() * 2 ** 53));
+    const values: Reply[] = [source, sha, seed, ...(input ? [input.keys, input.values] : [])];
+    try {
+      return vm.runFresh(() => {
+        for (const value of values) pushReply(vm, this.#state, value, false);
+        if (!this.#call(values.length)) throw new ScriptEnded("scriptFailed");
+        return new ReplyMaker(vm, this.#state, this.#isResp3).pop();
+      });
+    } finally {
+      this.#runCommand = undefined;
+    }
+  }
+
+  /** Calls the function below so many arguments, and returns whether it has succeeded. */
+  #call(count: number): boolean {
+    return this.#vm.api.lua_pcallk(this.#state, count, 1, 0, 0, 0) === 0;
+  }
+
+  /** All that Lua can ask of the host. */
+  #hostFunctions(): Record<string, (state: State) => Reply> {
+    const vm = this.#vm;
+    return {
+      pcall: (state) => this.#command(state),
+      call: (state) => {
+        const reply = this.#command(state);
+        if (!isError(reply)) return reply;
+        pushReply(vm, state, reply, false);
+        return vm.api.lua_error(state);
+      },
+      setResp3: (state) => {
+        this.#isResp3 = vm.api.lua_toboolean(state, 1) !== 0;
+        return null;
+      },
+      sha1: (state) => shaOf(vm.stringAt(state, 1)),
+      translate: (state) => {
+        const source = vm.stringAt(state, 1);
+        if (source.length > limits.scriptBytesMax) throw new ScriptEnded("scriptTooLarge");
+        vm.charge(source.length * sourceByteSteps);
+        return translate(source);
+      },
+    };
+  }
+
+  /** Runs the command whose words are on the stack. */
+  #command(state: State): Reply {
+    // Steps do not show what a command such as KEYS costs.
+    if (performance.now() > this.#endMs) throw new ScriptEnded("scriptTooSlow");
+    const { api } = this.#vm;
+    const count = api.lua_gettop(state);
+    if (count === 0) {
+      return errorReply("ERR Please specify at least one argument for this redis lib call");
+    }
+    const words: string[] = [];
+    let bytes = 0;
+    for (let index = 1; index <= count; index++) {
+      const type = api.lua_type(state, index);
+      if (type !== luaType.number && type !== luaType.string) {
+        return errorReply("ERR Lua redis lib command arguments must be strings or integers");
+      }
+      const word =
+        type === luaType.number
+          ? textOfNumber(api.lua_tonumberx(state, index, 0))
+          : this.#vm.stringAt(state, index);
+      bytes += word.length;
+      if (bytes > limits.redisCommandBytesMax || index > limits.redisArgumentsMax) {
+        return errorReply("ERR the command of the script is longer than a client may send");
+      }
+      words.push(word);
+    }
+    return this.#runCommand?.(words, this.#isResp3) ?? null;
+  }
+}

@@ -1,0 +1,135 @@
+/** Where scripts differ from Redis on purpose: their limits, their keys and what they can reach. */
+import { strict as assert } from "node:assert";
+import { type TestContext, test } from "node:test";
+import { shaOf } from "../../../../src/local/redis/lua/lua-engine.ts";
+import { ScriptCache } from "../../../../src/local/redis/lua/script-cache.ts";
+import { type Refusal, refusals } from "../../../../src/local/redis/refusals.ts";
+import { limits } from "../../../../src/protocol/limits.ts";
+import { RedisClient } from "../../../support/redis-client.ts";
+import type { RedisReply } from "../../../support/redis-replies.ts";
+import { serveRedis } from "../../../support/served-redis.ts";
+
+const list = (...items: RedisReply[]): RedisReply => ({ type: "*", items });
+
+async function open(t: TestContext) {
+  const { server } = await serveRedis(t);
+  const client = await RedisClient.connect(server.path);
+  t.after(() => client.close());
+  const run = (script: string, ...keys: string[]): Promise<RedisReply> =>
+    client.ask("EVAL", script, String(keys.length), ...keys);
+  return { client, run, counters: server.counters.refusals };
+}
+
+const endless: readonly (readonly [Refusal, string])[] = [
+  ["scriptTooSlow", "while true do pcall(function() while true do end end) end"],
+  ["scriptTooSlow", "while true do xpcall(error, function() end) end"],
+  ["scriptTooSlow", "coroutine.resume(coroutine.create(function() while true do end end))"],
+  ["scriptTooSlow", "pcall(string.find, ('a'):rep(1e5), '.-.-.-b')"],
+  ["scriptTooSlow", "pcall(string.rep, '', 2^50)"],
+  ["scriptTooSlow", "local s = ('x'):rep(3e6) while true do local copy = s .. 'y' end"],
+  ["scriptTooSlow", "local s = ('x'):rep(1e6) while true do redis.sha1hex(s) end"],
+  ["scriptTooSlow", "while true do redis.pcall('ping') end"],
+  ["scriptTooSlow", "local t = {} for i = 1, 60 do t = { t, t } end return t"],
+  ["scriptTooLarge", "pcall(string.rep, 'x', 1e9)"],
+  ["scriptTooLarge", "local s = 'x' while true do pcall(function() s = s .. s end) end"],
+  ["scriptTooLarge", "local s, t = ('x'):rep(1e6), {} for i = 1, 1e3 do t[i] = s end return t"],
+];
+
+test("a script that does not end by itself is ended, and the next one runs", async (t) => {
+  const { run, counters } = await open(t);
+  for (const [reason, script] of endless) {
+    const before = counters[reason];
+    assert.equal(await run(script), `-${refusals[reason]}`, script);
+    assert.equal(counters[reason], before + 1);
+    assert.equal(await run("return cjson.encode({ 1 })"), "[1]");
+  }
+});
+
+test("the writes of a script that was ended stay", async (t) => {
+  const { client, run } = await open(t);
+  const script = "redis.call('set', KEYS[1], 'v') return ('x'):rep(1e9)";
+  assert.equal(await run(script, "k"), `-${refusals.scriptTooLarge}`);
+  assert.equal(await client.ask("GET", "k"), "v");
+});
+
+test("a script begins no command after its time", async (t) => {
+  const { client, run } = await open(t);
+  const now = performance.now.bind(performance);
+  let aheadMs = 0;
+  // TIME stands for a command that takes long.
+  t.mock.method(performance, "now", () => now() + aheadMs);
+  t.mock.method(Date, "now", () => {
+    aheadMs += limits.scriptMsMax;
+    return 0;
+  });
+  const reply = await run("redis.call('time') redis.call('set', KEYS[1], 'v')", "k");
+  t.mock.restoreAll();
+  assert.equal(reply, `-${refusals.scriptTooSlow}`);
+  assert.equal(await client.ask("GET", "k"), null);
+});
+
+test("deep nesting is an error of the script", async (t) => {
+  const { run } = await open(t);
+  const nested = "local function f() redis.call('ping') return ('a'):gsub('a', f) end return f()";
+  assert.match(String(await run(nested)), /^-ERR .*stack overflow/);
+  assert.match(String(await run(`return ${"(".repeat(1_000)}`)), /^-ERR Error compiling/);
+  assert.match(JSON.stringify(await run("local t = {} t[1] = t return t")), /lua stack limit/);
+});
+
+test("a script sees nothing that another has left", async (t) => {
+  const { run } = await open(t);
+  const change = `rawset(_G, 'left', 1) string.upper = nil redis.call = nil redis.setresp(3)
+    cjson.encode_number_precision(1) getmetatable('').__add = nil math.randomseed(1)`;
+  assert.equal(await run(change), null);
+  const look = `return { rawget(_G, 'left') == nil, ('a'):upper(), cjson.encode(125), '1' + 1,
+    redis.call('get', KEYS[1]) == false }`;
+  assert.deepEqual(await run(look, "k"), list(":1", "A", "125", ":2", ":1"));
+  const draw = "return tostring(math.random())";
+  assert.notEqual(await run(draw), await run(draw));
+});
+
+test("a script has no files, processes, modules or bytecode", async (t) => {
+  const { run } = await open(t);
+  for (const name of ["io", "os", "debug", "package", "require", "dofile", "loadfile", "load"]) {
+    const reply = await run(`return loadstring('return ${name}')()`);
+    assert.match(String(reply), new RegExp(`nonexistent global variable '${name}'`));
+  }
+  assert.deepEqual(await run("return { string.dump == nil, ('').dump == nil }"), list(":1", ":1"));
+  assert.match(String(await run("\x1bLuaT")), /^-ERR Error compiling.*binary chunk/);
+  assert.match(String(await run("return select(2, loadstring('\\27Lua'))")), /binary chunk/);
+});
+
+test("a command on a key that the script has not declared is refused, and counted", async (t) => {
+  const { client, run, counters } = await open(t);
+  await client.ask("MSET", "a", "1", "b", "2");
+  const reply = await run("return redis.call('del', KEYS[1], 'b')", "a");
+  assert(String(reply).startsWith(`-${refusals.keyUndeclared}`), String(reply));
+  assert.equal(await run("return redis.pcall('get', 'b')"), `-${refusals.keyUndeclared}`);
+  assert.equal(counters.keyUndeclared, 2);
+  assert.deepEqual(await run("return redis.call('mget', 'a', 'b')", "b", "a"), list("1", "2"));
+});
+
+test("a script that is too long or does not compile is not kept", async (t) => {
+  const { client } = await open(t);
+  const [long, wrong] = [" ".repeat(limits.scriptBytesMax + 1), "return return"];
+  assert.equal(await client.ask("SCRIPT", "LOAD", long), `-${refusals.scriptTooLong}`);
+  assert.match(String(await client.ask("SCRIPT", "LOAD", wrong)), /^-ERR Error compiling script/);
+  const kept = await client.ask("SCRIPT", "EXISTS", shaOf(long), shaOf(wrong));
+  assert.deepEqual(kept, list(":0", ":0"));
+});
+
+test("a full cache drops the script that was used longest ago", () => {
+  const long = limits.scriptBytesMax;
+  for (const [count, bytes] of [
+    [limits.scriptsMax, 1],
+    [limits.scriptCacheBytesMax / long, long],
+  ] as const) {
+    const cache = new ScriptCache();
+    const add = (sha: string) => cache.add({ sha, source: " ".repeat(bytes), isReadOnly: false });
+    for (let index = 0; index < count; index++) add(String(index));
+    cache.get("0");
+    add("new");
+    const kept = ["0", "1", "2", "new"].filter((sha) => cache.get(sha) !== undefined);
+    assert.deepEqual(kept, ["0", "2", "new"]);
+  }
+});
