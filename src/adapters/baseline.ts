@@ -31,6 +31,8 @@ export class Baseline {
   standing: Standing;
   /** The idle time that the session was stored with, as far as it is known. */
   idleMs: number | undefined;
+  /** Settles when the saves that this request has begun are over. */
+  saving: Promise<unknown> | undefined;
   #owner: Owner;
   readonly #parts: Map<string, Part>;
 
@@ -61,6 +63,11 @@ export class Baseline {
     const before = this.#parts.get(name);
     if (before === part) return true;
     return before instanceof Composite && part instanceof Composite && part.isLike(before);
+  }
+
+  /** The request is not given this attribute, so its saves must not remove it. */
+  forget(name: string): void {
+    this.#parts.delete(name);
   }
 
   /** Undefined: the app does not say whose it is. */

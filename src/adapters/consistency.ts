@@ -2,7 +2,11 @@ import { createHmac, hkdfSync, timingSafeEqual } from "node:crypto";
 import { RecentMap } from "./recent-map.ts";
 
 export interface ConsistencyOptions {
-  readonly consistency?: "local" | "session" | undefined;
+  /**
+   * A save waits for "all" nodes in reach (default), or only for the "local" sidecar. With "session"
+   * it does not wait either, but the next request of the same browser waits for the save.
+   */
+  readonly consistency?: "all" | "local" | "session" | undefined;
   readonly consistencySecret?: string | readonly string[] | undefined;
   readonly consistencyCookie?: string | undefined;
 }

@@ -8,6 +8,7 @@ import {
   type StoredSession,
   storedLengthOf,
 } from "./cookie-session.ts";
+import { markName } from "./namespace.ts";
 import { Composite, partsOf, withParts } from "./parts.ts";
 import type { SessionEngine } from "./session-engine.ts";
 
@@ -52,6 +53,20 @@ export class CookieSessions {
     if (baseline.standing === "lost") parts.delete("cookie");
     const idleMs = this.#idleMsOf(baseline, session);
     await this.#engine.save(baseline, { parts, idleMs, owner: this.#engine.ownerOf(session) });
+  }
+
+  /** Whether a save would do more than prolong the session, or begin an empty one. */
+  isChanged(baseline: Baseline, session: object): boolean {
+    if (baseline.standing === "lost") return false;
+    try {
+      const parts = partsOf(session, this.#own, partWithCookie);
+      if (baseline.standing === "absent") return parts.size > Number(parts.has("cookie"));
+      const { set, unset, owner } = baseline.changesTo(parts, this.#engine.ownerOf(session));
+      return set.size > 0 || owner !== undefined || unset.some((name) => name !== markName);
+    } catch {
+      // The save will report what cannot be stored.
+      return true;
+    }
   }
 
   /**

@@ -3,12 +3,17 @@ type Method = (...given: unknown[]) => unknown;
 /** The parts of a response of `node:http` that are used. */
 export interface HttpResponse {
   readonly headersSent: boolean;
+  readonly writableEnded: boolean;
   statusCode: number;
   statusMessage: string;
   writeHead: Method;
   write: Method;
   end: Method;
+  flushHeaders: Method;
   _implicitHeader: Method;
+  cork(): void;
+  uncork(): void;
+  destroy(): unknown;
   appendHeader(name: string, value: string): unknown;
   removeHeader(name: string): unknown;
 }
@@ -16,6 +21,8 @@ export interface HttpResponse {
 /** A request as express-session leaves it. */
 export interface SessionRequest {
   readonly headers: { readonly cookie?: string | undefined };
+  /** Express sets this; Connect and `node:http` do not. */
+  readonly res?: object | undefined;
   sessionID?: string;
   session?: LiveSession | null;
 }

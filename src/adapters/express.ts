@@ -5,8 +5,10 @@ import type { CompanionCookie, Visit } from "./consistency.ts";
 import type { StoredSession } from "./cookie-session.ts";
 import { CookieSessions, type LoadedSession } from "./cookie-sessions.ts";
 import { loadExpressSession } from "./express-base.ts";
+import { holdWhileSaving } from "./express-hold.ts";
 import {
   beforeHeaders,
+  type HttpResponse,
   holdUntilEnd,
   type Middleware,
   type SessionAtEnd,
@@ -19,11 +21,14 @@ import type { StoreOptions } from "./store-options.ts";
 export type { StoredSession } from "./cookie-session.ts";
 export type SessioncastStoreOptions = StoreOptions;
 
+type Next = (error?: unknown) => void;
 type Generate = (request: SessionRequest) => void;
 
 const { Store: ExpressStore, Cookie, Session } = loadExpressSession();
 /** What session objects have, besides their methods. */
 const sessionLike: object = Object.assign(Object.create(Session.prototype), { id: "", req: null });
+/** The one name that not even a plain object can hold. */
+const plainLike: object = Object.assign(Object.create(null), { ["__proto__"]: null });
 
 /**
  * A store for express-session that keeps sessions in the sidecar of this host. Each top-level key
@@ -38,6 +43,8 @@ export class SessioncastStore extends ExpressStore {
   readonly #sessions: CookieSessions;
   readonly #baselines = new WeakMap<object, Baseline>();
   readonly #visits = new WeakMap<object, Visit>();
+  /** The requests whose responses wait for their saves. */
+  readonly #held = new WeakSet<object>();
   /** The request that express-session is being called for at this moment. */
   #visit: Visit | undefined;
   #generate: Generate | undefined;
@@ -54,7 +61,7 @@ export class SessioncastStore extends ExpressStore {
   constructor(options: SessioncastStoreOptions = {}) {
     super();
     this.#engine = new SessionEngine(options, this);
-    this.#sessions = new CookieSessions(this.#engine, sessionLike);
+    this.#sessions = new CookieSessions(this.#engine, plainLike);
   }
 
   get client() {
@@ -96,7 +103,7 @@ export class SessioncastStore extends ExpressStore {
 
   /** Destroys all sessions of this store's prefix, on all nodes. */
   clear(callback?: Callback): void {
-    settleDone(() => this.#engine.sessions.clear(), callback);
+    settleDone(() => this.#engine.sessions.clear(this.#engine.ack), callback);
   }
 
   /**
@@ -116,14 +123,18 @@ export class SessioncastStore extends ExpressStore {
   }
 
   /**
-   * Put around `session()` when the option `consistency` is "session":
-   * `app.use(store.consistent(session({ store, ... })))`. A response then leaves when its session
-   * is saved, and takes the companion cookie along.
+   * Put around `session()`: `app.use(store.consistent(session({ store, ... })))`. If a save fails,
+   * the app's error handler then answers in place of the page. `consistency: "session"` needs it,
+   * and so do servers other than Express.
    */
   consistent<M extends (...given: never[]) => unknown>(middleware: M): M {
     const { consistency } = this.#engine;
-    if (consistency === undefined) return middleware;
     const inner = middleware as unknown as Middleware;
+    if (consistency === undefined) {
+      return this.#engine.ack.ack === undefined
+        ? middleware
+        : (this.#confirmed(inner) as unknown as M);
+    }
     const outer: Middleware = (request: SessionRequest, response, next) => {
       const visit = consistency.visit(request.headers.cookie);
       this.#visits.set(request, visit);
@@ -164,6 +175,7 @@ export class SessioncastStore extends ExpressStore {
       const { session, sessionID: id = "" } = request;
       if (session) this.#baselines.set(session, new Baseline(id, "absent"));
       if (asked) this.#engine.missed(asked, id);
+      this.#holdUnwrapped(request);
     };
   }
 
@@ -190,9 +202,66 @@ export class SessioncastStore extends ExpressStore {
     this.#requireVisit(request);
     const baseline = this.#baselines.get(session);
     if (baseline?.standing === "lost") this.#lend(request, session as StoredSession);
+    // A live session has no room for the names of its own methods. What is stored there stays.
+    for (const name of Object.keys(session)) {
+      if (baseline === undefined || !(name in sessionLike)) continue;
+      Reflect.deleteProperty(session, name);
+      baseline.forget(name);
+    }
     const live = super.createSession<S & object>(request, session);
     if (baseline !== undefined) this.#baselines.set(live, baseline);
+    this.#holdUnwrapped(request);
     return live;
+  }
+
+  #confirmed(inner: Middleware): Middleware {
+    const at: SessionAtEnd = { ...this.#ending, isWorthSaving: (each) => this.#isChanged(each) };
+    return (request, response, next) => {
+      // Apps give `{}` as the response when they look up the session of a WebSocket.
+      if (typeof response.cork !== "function") return inner(request, response, next);
+      this.#held.add(request);
+      return inner(request, response, (error) => {
+        this.#hold(request, response, next);
+        saveBeforeEnd(request, response, { ...at, hold: (act) => act() }, next);
+        next(error);
+      });
+    };
+  }
+
+  #holdUnwrapped(request: SessionRequest): void {
+    const response = request.res as HttpResponse | undefined;
+    const isWanted = this.#engine.ack.ack !== undefined && typeof response?.cork === "function";
+    if (!isWanted || this.#held.has(request)) return;
+    this.#held.add(request);
+    this.#hold(request, response, undefined);
+  }
+
+  /** Without `next`, express-session meets a failure again when it saves, and reports it. */
+  #hold(request: SessionRequest, response: HttpResponse, next: Next | undefined): void {
+    const firstId = request.sessionID;
+    let savesAtEnd = next !== undefined;
+    holdWhileSaving(response, {
+      unconfirmed: () => this.#engine.unconfirmed(firstId, request.sessionID),
+      begin: (isEnd) => {
+        const { session, sessionID: id } = request;
+        if (isEnd && !savesAtEnd) return undefined;
+        if (!session || id === undefined || !this.#isChanged(session)) return undefined;
+        // express-session does not know of this save, and would miss a change that undoes it.
+        savesAtEnd = true;
+        return this.#set(id, session);
+      },
+      failed: (error) => {
+        if (next === undefined) return;
+        if (request.session) this.#ending.failed(request.session);
+        response.destroy();
+        next(error);
+      },
+    });
+  }
+
+  #isChanged(session: object): boolean {
+    const baseline = this.#baselines.get(session);
+    return baseline !== undefined && this.#sessions.isChanged(baseline, session);
   }
 
   async #get(id: string, visit: Visit | undefined): Promise<StoredSession | null> {

@@ -37,7 +37,7 @@ type HookArguments = [request: Request, reply: Reply, done: Done];
 
 /** One request on its way through the plugin. */
 interface Passage {
-  /** Undefined: consistency is `local`. */
+  /** Undefined: consistency is not `session`. */
   readonly visit: Visit | undefined;
   /** The session that was asked for and is not here. */
   missed: string | undefined;
@@ -132,9 +132,9 @@ export class SessioncastStore extends EventEmitter {
   }
 
   /**
-   * Put around the plugin: `app.register(store.consistent(fastifySession), { store, ... })`. The
-   * option `consistency: "session"` needs it, and so does a logout on a node where the session has
-   * yet to arrive: the plugin does not tell its store which request it is called for.
+   * Put around the plugin: `app.register(store.consistent(fastifySession), { store, ... })`. A
+   * reply then also waits for a save or logout that the app has not awaited. The other values of
+   * `consistency` need it, since the plugin does not tell its store which request it is called for.
    */
   consistent<P extends (...given: never[]) => unknown>(plugin: P): P {
     const outer = (app: App, options: object, done: Done) => {
@@ -143,8 +143,11 @@ export class SessioncastStore extends EventEmitter {
       app.after(() => {
         app.addHook("onRequest", (request, _reply, next) => this.#entered(request, next));
         app.addHook("onSend", (request, reply, _payload, next) => {
+          const firstId = this.#passages.get(request)?.id;
           this.#leave(request, reply);
-          next();
+          const saving = this.#engine.unconfirmed(firstId, request.session?.sessionId);
+          if (saving === undefined) next();
+          else settle(saving, () => next());
         });
       });
       done();

@@ -1,4 +1,4 @@
-import { type Client, type Session, SessioncastError } from "../client/connect.ts";
+import { type AckOptions, type Client, type Session, SessioncastError } from "../client/connect.ts";
 
 /**
  * The attribute that says which store a session is of, where stores have prefixes. Ids alone do not
@@ -53,10 +53,10 @@ export class Namespace {
     return found;
   }
 
-  async clear(): Promise<void> {
+  async clear(options: AckOptions): Promise<void> {
     for await (const ids of this.#pages()) {
       const own = this.#prefix === "" ? ids : (await this.#own(ids)).map(({ id }) => id);
-      await Promise.all(own.map((id) => this.#client.destroy(id)));
+      await Promise.all(own.map((id) => this.#client.destroy(id, options)));
     }
   }
 

@@ -43,6 +43,8 @@ const missesRemembered = 10_000;
 export class SessionEngine {
   readonly client: Client;
   readonly consistency: Consistency | undefined;
+  /** The option that every save and logout is sent with. A mere touch has none. */
+  readonly ack: { readonly ack?: "all" };
   readonly idleMs: number;
   readonly sessions: Namespace;
   readonly #settings: StoreSettings;
@@ -50,6 +52,8 @@ export class SessionEngine {
   /** When sessions that were used a moment ago will end, by what the sidecar was told. */
   readonly #ends = new RecentMap<number>(touchesRemembered);
   readonly #turns = new Turns();
+  /** The saves and logouts that wait for other nodes, by session. */
+  readonly #unconfirmed = new Map<string, Promise<unknown>>();
   #outages = new RecentOutages();
   /** Sessions that were asked for and not here, by the id that the browser was given instead. */
   readonly #missed = new RecentMap<string>(missesRemembered);
@@ -58,8 +62,11 @@ export class SessionEngine {
 
   constructor(options: StoreOptions, events: EventEmitter) {
     const settings = readStoreOptions(options);
-    this.consistency = settings.isConsistent ? new Consistency(options) : undefined;
+    this.consistency = settings.consistency === "session" ? new Consistency(options) : undefined;
     this.client = settings.client ?? new Client(settings.clientOptions);
+    // A client of 0.1.0, from another copy of this package, would refuse the option.
+    const canWait = "increment" in this.client;
+    this.ack = settings.consistency === "all" && canWait ? { ack: "all" } : {};
     this.sessions = new Namespace(this.client, settings.prefix);
     this.idleMs = settings.idleMs;
     this.#settings = settings;
@@ -133,13 +140,28 @@ export class SessionEngine {
       return;
     }
     if (this.sessions.mark !== undefined) parts.set(markName, this.sessions.mark);
+    const { saving } = baseline;
     const write = () => {
       if (idleMs <= 0) return this.#destroy(id);
       return baseline.standing === "stored"
         ? this.#change(baseline, wanted)
         : this.#begin(baseline, wanted);
     };
-    await this.#write(id, () => this.#turns.take(id, standing === "absent", write), "dropped");
+    const saved = this.#write(
+      id,
+      () => this.#turns.take(id, standing === "absent", write),
+      "dropped",
+    );
+    // An earlier save of this request may have sent the changes, and still wait for other nodes.
+    baseline.saving = this.#track(id, saved);
+    await saved;
+    await saving;
+  }
+
+  /** Resolves when the saves and logouts of these sessions that are under way have ended. */
+  unconfirmed(...ids: readonly (string | undefined)[]): Promise<unknown> | undefined {
+    const writes = ids.flatMap((id) => (id && this.#unconfirmed.get(id)) || []);
+    return writes.length === 0 ? undefined : Promise.all(writes);
   }
 
   /**
@@ -176,9 +198,11 @@ export class SessionEngine {
   async destroy(id: string): Promise<void> {
     const missed = this.#missed.get(id);
     const ids = missed === undefined ? [id] : [id, missed];
-    await this.#write(id, () =>
+    const destroyed = this.#write(id, () =>
       Promise.all(ids.map((each) => this.#turns.take(each, false, () => this.#destroy(each)))),
     );
+    void this.#track(id, destroyed);
+    await destroyed;
   }
 
   /** "Log out everywhere"; `except`: the id of a session that stays. */
@@ -186,12 +210,13 @@ export class SessionEngine {
     return this.client.destroyAll({
       owner: this.sessions.ownerOf(String(owner)),
       except: except === undefined ? undefined : this.sessions.idOf(except),
+      ...this.ack,
     });
   }
 
   async #destroy(id: string): Promise<void> {
     this.#ends.delete(id);
-    this.#note(id, await this.client.destroy(this.sessions.idOf(id)));
+    this.#note(id, await this.client.destroy(this.sessions.idOf(id), this.ack));
   }
 
   /** What a response has to carry; undefined: nothing. */
@@ -255,7 +280,7 @@ export class SessionEngine {
     idleMs: number,
     owner: Owner | undefined,
   ): Promise<WriteResult> {
-    const options = { idleMs, owner: owner ?? undefined };
+    const options = { idleMs, owner: owner ?? undefined, ...this.ack };
     try {
       return await this.client.create(id, values, options);
     } catch (error) {
@@ -264,7 +289,7 @@ export class SessionEngine {
     const replaced = await this.client.set(id, values, options);
     // It was destroyed in between, so the id is free.
     if (!replaced.applied) return this.#create(id, values, idleMs, owner);
-    return owner === null ? this.client.patch(id, { owner }) : replaced;
+    return owner === null ? this.client.patch(id, { owner, ...this.ack }) : replaced;
   }
 
   async #change(baseline: Baseline, { parts, idleMs, owner }: Wanted): Promise<void> {
@@ -278,10 +303,10 @@ export class SessionEngine {
     baseline.idleMs = idleMs;
     try {
       const storedId = this.sessions.idOf(id);
-      const patch = this.client.patch(storedId, { ...changes, set: valuesOf(set) });
+      const patch = this.client.patch(storedId, { ...changes, set: valuesOf(set), ...this.ack });
       // A change is a use, but leaves it to a touch how long the session may be unused.
       const isAsLong = idleMs === idleMsBefore;
-      const touch = isAsLong ? undefined : this.client.touch(storedId, { idleMs });
+      const touch = isAsLong ? undefined : this.client.touch(storedId, { idleMs, ...this.ack });
       const [result] = await Promise.all([patch, touch]);
       this.#note(id, result);
       this.#used(id, idleMs);
@@ -316,6 +341,16 @@ export class SessionEngine {
 
   #note(id: string, { stamp }: WriteResult): void {
     this.consistency?.noteWrite(this.sessions.idOf(id), stamp);
+  }
+
+  /** Notes a write for `unconfirmed`. The result never rejects: its caller hears of a failure. */
+  #track(id: string, write: Promise<void>): Promise<unknown> | undefined {
+    if (this.ack.ack === undefined) return undefined;
+    const all = Promise.allSettled([this.#unconfirmed.get(id), write]).then(() => {
+      if (this.#unconfirmed.get(id) === all) this.#unconfirmed.delete(id);
+    });
+    this.#unconfirmed.set(id, all);
+    return all;
   }
 
   /** `dropped`: what the policy for outages allows to leave undone. */

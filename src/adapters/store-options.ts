@@ -44,7 +44,7 @@ export interface StoreSettings {
   readonly idleMs: number;
   /** What the policy for outages is: to go on without the session. */
   readonly goesOn: boolean;
-  readonly isConsistent: boolean;
+  readonly consistency: "all" | "local" | "session";
   readonly owner: StoreOptions["owner"];
 }
 
@@ -88,7 +88,7 @@ export function readStoreOptions(options: StoreOptions): StoreSettings {
     // For ever is as long as the sidecar takes.
     idleMs: durationOption("idleMs", idleMs ?? idleMsDefault) || durationMsMax,
     goesOn: choiceOption("onUnavailable", onUnavailable, ["error", "no-session"]) !== "error",
-    isConsistent: choiceOption("consistency", consistency, ["local", "session"]) !== "local",
+    consistency: choiceOption("consistency", consistency, ["all", "local", "session"]),
     owner,
   };
 }

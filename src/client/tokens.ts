@@ -43,7 +43,11 @@ export class Tokens {
     checkNames("issue()", options, ["owner", ...ackNames]);
     const token = beginning + randomBytes(secretBytes).toString("base64url");
     const absoluteMs = durationOption("lifetime", lifetime);
-    await this.#client.create(this.#idOf(token), attributes, { ...options, idleMs: 0, absoluteMs });
+    await this.#client.create(this.#idOf(token), attributes, {
+      ...confirmed(options),
+      idleMs: 0,
+      absoluteMs,
+    });
     return token;
   }
 
@@ -51,7 +55,7 @@ export class Tokens {
     const id = this.#idOf(token);
     const known = await this.#client.get<T>(id);
     if (known !== undefined) return known;
-    // Another node may have issued it a moment ago, and who loses a token has to log in again.
+    // An issuer of 0.1.0, or one with another `ack`, has not waited for this node.
     await pause(limits.tokenArrivalMs);
     return this.#client.get<T>(id);
   }
@@ -68,7 +72,7 @@ export class Tokens {
     if (old === undefined) return undefined;
     const renewed = await this.issue(old.attributes, lifetime, { ...ack, owner: old.owner });
     const endMs = Math.min(graceEndMs, old.expiresAt ?? graceEndMs);
-    const { applied } = await this.#endAt(old.id, endMs);
+    const { applied } = await this.#endAt(old.id, endMs, confirmed(ack));
     if (applied) return renewed;
     // It was revoked meanwhile, and so is what has come of it.
     await this.revoke(renewed, ack);
@@ -76,17 +80,23 @@ export class Tokens {
   }
 
   async revoke(token: string, options: AckOptions): Promise<WriteResult> {
-    return this.#client.destroy(this.#idOf(token), options);
+    checkNames("revoke()", options, ackNames);
+    return this.#client.destroy(this.#idOf(token), confirmed(options));
   }
 
   /** To look a token up is no use of it in this sense, so it ends then whatever comes. */
-  #endAt(id: string, endMs: number): Promise<WriteResult> {
+  #endAt(id: string, endMs: number, ack: AckOptions): Promise<WriteResult> {
     const idleMs = endMs - Date.now();
-    return idleMs > 0 ? this.#client.touch(id, { idleMs }) : this.#client.destroy(id);
+    return idleMs > 0 ? this.#client.touch(id, { ...ack, idleMs }) : this.#client.destroy(id, ack);
   }
 
   #idOf(token: string): string {
     requireText("the token", token);
     return this.#prefix + createHash("sha256").update(token).digest("hex");
   }
+}
+
+/** Writes of tokens wait for all nodes unless the caller says otherwise. */
+function confirmed<O extends AckOptions>(options: O): O {
+  return { ...options, ack: options.ack ?? "all" };
 }

@@ -110,6 +110,22 @@ for (const framework of frameworks) {
     assert(two.behind() < 15, "most browsers see what they have done");
   });
 
+  test(`${name}: by default each request sees the last one, on any node`, async (t) => {
+    const lossy = { SESSIONCAST_GOSSIP_FAULT_DROP_RATE: "0.05" };
+    const { nodes } = await openNodes(t, framework, [lossy, lossy]);
+    let turn = 0;
+    for (let run = 0; run < 20; run += 1) {
+      const jar = new CookieJar();
+      const next = (path: string) => visit(nodes[turn++ % nodes.length] as Node, path, jar);
+      await next(`/login/user-${run}`);
+      assert.deepEqual(await next("/put/cart/book"), { user: `user-${run}`, cart: "book" });
+      assert.deepEqual(await next("/show"), { user: `user-${run}`, cart: "book" });
+      const stolen = jar.copy();
+      await next("/logout");
+      assert.deepEqual(await visit(nodes[turn++ % nodes.length] as Node, "/show", stolen), {});
+    }
+  });
+
   test(`${name}: a sidecar is killed and comes back while requests are served`, async (t) => {
     const { cluster, nodes } = await openNodes(t, framework, [{}, {}]);
     const [one] = nodes;

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import type { Client } from "../../src/client/connect.ts";
+import { type Client, createClient } from "../../src/client/connect.ts";
 import { readVersion } from "../../src/daemon/version.ts";
 import { DiskSite } from "../support/disk-site.ts";
 import { buildRelease, withoutCommit } from "../support/old-release.ts";
@@ -134,6 +134,39 @@ async function upgradedNodesGossip(nodes: readonly SidecarProcess[]): Promise<vo
     }, `${node.node} gossips with [${expected}]`);
   }
 }
+
+test("clients and sidecars of both releases work together", { skip }, async (context) => {
+  const site = await DiskSite.open();
+  context.after(() => site.close());
+  const [older, newer] = (await addNodes(site, "multicast")) as [SidecarProcess, SidecarProcess];
+  older.bin = previousBin;
+  await Promise.all([older.start(), newer.start()]);
+  const warnings = context.mock.method(process, "emitWarning", () => {});
+  const client = createClient({ socket: older.socket, timeoutMs: 60_000 });
+  context.after(() => client.close());
+  // These are made before the client knows which sidecar it has, and keep their order.
+  const [created, read, ended] = await Promise.all([
+    client.create("s", { a: 1 }, { owner: "ada", ack: "all" }),
+    client.get("s"),
+    client.destroyAll({ owner: "ada", ack: "all" }),
+  ]);
+  assert.deepEqual(
+    [created.confirmations, read?.attributes, ended.count],
+    [undefined, { a: 1 }, 1],
+  );
+  assert(await client.verify(await client.issue({}, "1h")));
+  assert.equal(warnings.mock.callCount(), 1);
+  const refusal = { code: "SESSIONCAST_PROTOCOL", message: /upgrade the sidecar/ };
+  await assert.rejects(client.increment("c", "n"), refusal);
+  await assert.rejects(client.create("c", {}, { atomic: true }), refusal);
+
+  const library = await import(join(buildDirectory, "dist/src/client/connect.js"));
+  const oldClient: Client = await library.connect({ socket: newer.socket, timeoutMs: 60_000 });
+  context.after(() => oldClient.close());
+  const { stamp } = await oldClient.create("t", { a: 1 }, { owner: "bob" });
+  assert((await oldClient.patch("t", { set: { a: 2 }, ifStamp: stamp, ack: 1 })).applied);
+  assert.equal((await oldClient.destroyAll({ owner: "bob" })).count, 1);
+});
 
 for (const mode of ["unicast", "multicast"]) {
   test(`a rolling upgrade and its rollback lose nothing: ${mode}`, { skip }, async (context) => {

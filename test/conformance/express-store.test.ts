@@ -343,6 +343,16 @@ test("what another program stored under a name of the session's own stays", asyn
   assert.deepEqual(stored, { save: "a file", user: "grace" });
 });
 
+test("set takes the names of a session's methods, as express-session's own store does", async (t) => {
+  const { path } = await serveFake(t);
+  const { get, set } = storeOf(t, { socket: path });
+  const data = { cookie: {}, id: "s-1", user: "ada", reload: "a page", toString: 1 };
+  await set("s-1", { ...data, save() {}, touch: () => {} });
+  assert.deepEqual(await get("s-1"), data);
+  await set("s-2", { cookie: {}, save: "a file" });
+  assert.deepEqual(await get("s-2"), { cookie: {}, save: "a file" });
+});
+
 test("a session that a tool got and sets again is changed; any other is replaced", async (t) => {
   const { path, service } = await serveFake(t);
   const { get, set } = storeOf(t, { socket: path });

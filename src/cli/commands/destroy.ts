@@ -26,7 +26,7 @@ export const destroyCommand: Command<Arguments> = {
   handler: async ({ id: typed, json, full, socket }) => {
     const { id, destroyed } = await withClient(socket, async (client) => {
       const id = await meantId(client, typed);
-      return { id, destroyed: (await client.destroy(id)).applied };
+      return { id, destroyed: (await client.destroy(id, { ack: "all" })).applied };
     });
     if (!destroyed) process.exitCode = 1;
     if (json) printJson({ ...idField(id, full), destroyed });

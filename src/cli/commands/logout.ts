@@ -29,7 +29,7 @@ export const logoutCommand: Command<Arguments> = {
   handler: async ({ owner, except, json, socket }) => {
     const outcome = await withClient(socket, async (client) => {
       const stays = except === undefined ? undefined : await meantId(client, except);
-      return await client.destroyAll({ owner, except: stays });
+      return await client.destroyAll({ owner, except: stays, ack: "all" });
     });
     if (json) printJson(outcome);
     else print(`destroyed ${count(outcome.count, "session")}`);

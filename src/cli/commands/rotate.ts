@@ -29,7 +29,7 @@ export const rotateCommand: Command<Arguments> = {
   handler: async ({ id: typed, newId, json, full, socket }) => {
     const { id, applied } = await withClient(socket, async (client) => {
       const id = await meantId(client, typed);
-      return { id, ...(await client.rotate(id, newId)) };
+      return { id, ...(await client.rotate(id, newId, { ack: "all" })) };
     });
     if (!applied) process.exitCode = 1;
     const [from, to] = [shownId(id, full), shownId(newId, full)];

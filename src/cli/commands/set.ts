@@ -78,7 +78,7 @@ async function store(change: Change): Promise<"changed" | "created"> {
   if (await patch(change)) return "changed";
   const { client, id, attributes, idleMs, owner } = change;
   try {
-    await client.create(id, attributes, { idleMs, owner });
+    await client.create(id, attributes, { idleMs, owner, ack: "all" });
     return "created";
   } catch (error) {
     const isConflict = error instanceof Error && "code" in error && error.code === conflictCode;
@@ -90,7 +90,7 @@ async function store(change: Change): Promise<"changed" | "created"> {
 }
 
 async function patch({ client, id, attributes, idleMs, owner }: Change): Promise<boolean> {
-  const { applied } = await client.patch(id, { set: attributes, owner });
-  if (applied && idleMs !== undefined) await client.touch(id, { idleMs });
+  const { applied } = await client.patch(id, { set: attributes, owner, ack: "all" });
+  if (applied && idleMs !== undefined) await client.touch(id, { idleMs, ack: "all" });
   return applied;
 }

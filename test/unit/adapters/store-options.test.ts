@@ -48,7 +48,7 @@ test("what means nothing is warned of, with the name that is right", async (t) =
     'new SessioncastStore() has no option "ttl": write idleMs, such as 60000 or "1m"',
     'new SessioncastStore() has no option "socketPath": write socket',
     'onUnavailable is "nosession", which means nothing: write "error" or "no-session"',
-    'consistency is "sesion", which means nothing: write "local" or "session"',
+    'consistency is "sesion", which means nothing: write "all" or "local" or "session"',
     "new SessioncastStore() has a client, so that timeoutMs means nothing: tell connect()",
   ]);
 });

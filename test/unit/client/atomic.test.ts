@@ -1,0 +1,164 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type TestContext, test } from "node:test";
+import { type ClientOptions, createClient } from "../../../src/client/connect.ts";
+import type { Lease } from "../../../src/local/service.ts";
+import { limits } from "../../../src/protocol/limits.ts";
+import { serveFake, socketPathFor } from "../../support/local-server.ts";
+import { served } from "../../support/served-client.ts";
+import { eventually } from "../../support/sidecar-process.ts";
+
+const invalid = { code: "SESSIONCAST_INVALID" };
+const notDone = { code: "SESSIONCAST_NOT_DONE" };
+const uncertain = { code: "SESSIONCAST_UNCERTAIN" };
+
+function clientOf(t: TestContext, socket: string, options: ClientOptions = {}) {
+  const client = createClient({ socket, timeoutMs: 60_000, ...options });
+  t.after(() => client.close());
+  return client;
+}
+
+async function faked(t: TestContext, options: ClientOptions = {}) {
+  const fake = await serveFake(t);
+  return { ...fake, client: clientOf(t, fake.path, options) };
+}
+
+function leaseWith(release: Lease["release"]) {
+  return (_ids: readonly string[], done: (lease: Lease) => void) =>
+    done({ isValid: () => true, release });
+}
+
+test("a counter is a whole number, and only its start sets its lifetime", async (t) => {
+  const { client } = await served(t, { nearCache: { maxCount: 9, maxBytes: "1MB" } });
+  assert.equal(await client.increment("c", "n", { idleMs: 0, absoluteMs: "1m" }), 1);
+  const { expiresAt } = (await client.get("c")) ?? {};
+  assert.equal(await client.increment("c", "n", { by: -40, absoluteMs: "1h" }), -39);
+  assert.equal(await client.increment("c", "n", { by: 2 ** 40 }), 2 ** 40 - 39);
+  const counter = await client.get("c");
+  assert.deepEqual([counter?.attributes, counter?.expiresAt], [{ n: 2 ** 40 - 39 }, expiresAt]);
+  const unfit = { text: "1", half: 0.5, full: Number.MAX_SAFE_INTEGER };
+  await client.set("c", unfit);
+  for (const name of Object.keys(unfit)) await assert.rejects(client.increment("c", name), invalid);
+  await assert.rejects(client.increment("c", "n", { by: 1.5 }), invalid);
+  assert.deepEqual((await client.get("c"))?.attributes, unfit);
+});
+
+test("a session is taken once, and a missing one is not destroyed", async (t) => {
+  const { client, service } = await faked(t);
+  await client.create("code", { user: "ada" }, { owner: "ada" });
+  const [first, second] = await Promise.all([client.take("code"), client.take("code")]);
+  assert.deepEqual([first?.attributes, first?.owner, second], [{ user: "ada" }, "ada", undefined]);
+  assert.equal(service.calls.filter((call) => call === "destroy").length, 1);
+});
+
+test("a lock has one holder until its end, and only that one extends or releases it", async (t) => {
+  const { client, service } = await faked(t);
+  const ttlMs = 600_000;
+  const first = await client.lock("job", { ttlMs });
+  service.nowMs += ttlMs - 1;
+  assert.equal(await first?.extend(), true);
+  service.nowMs += ttlMs - 1;
+  assert.equal(await client.lock("job", { waitMs: 10 }), undefined);
+  service.nowMs += 2;
+  const second = await client.lock("job", { ttlMs });
+  assert.deepEqual([await first?.extend(), await first?.release()], [false, false]);
+  assert.deepEqual([first?.signal.aborted, second?.signal.aborted], [true, false]);
+  assert.deepEqual([await second?.release(), await second?.release()], [true, false]);
+  const short = await client.lock("job", { ttlMs: 5 });
+  await eventually(() => short?.signal.aborted === true, "the holder hears of the end");
+});
+
+test("withLock releases after an error, and tells of a lock that is taken or lost", async (t) => {
+  const { client, service } = await faked(t);
+  const options = { ttlMs: 600_000, waitMs: 0 };
+  await assert.rejects(
+    client.withLock("job", () => Promise.reject(new RangeError()), options),
+    RangeError,
+  );
+  const nested = () => client.withLock("job", () => assert.fail(), options);
+  await assert.rejects(client.withLock("job", nested, options), { code: "SESSIONCAST_CONFLICT" });
+  assert.equal(await client.withLock("job", () => 7, options), 7);
+  const overrun = () => {
+    service.nowMs += 600_001;
+  };
+  await assert.rejects(client.withLock("job", overrun, options), uncertain);
+});
+
+test("withLock extends its lock while the work goes on", async (t) => {
+  const { client, service } = await faked(t);
+  t.mock.timers.enable({ apis: ["setInterval"] });
+  const work = async () => {
+    for (let third = 0; third < 6; third++) {
+      service.nowMs += 200_000;
+      t.mock.timers.tick(200_000);
+      await client.ping();
+    }
+    return client.lock("job");
+  };
+  assert.equal(await client.withLock("job", work, { ttlMs: 600_000 }), undefined);
+});
+
+test("errors tell a call that did nothing from one that may have been done", async (t) => {
+  await assert.rejects(clientOf(t, socketPathFor(t)).increment("c", "n"), notDone);
+  const { client, service } = await faked(t);
+  service.lease = (_ids, done) => done(undefined);
+  await assert.rejects(client.create("c", {}, { atomic: true }), notDone);
+  assert.deepEqual(service.calls, []);
+  service.lease = leaseWith((done) => done(false, 0));
+  await assert.rejects(client.take("c"), notDone);
+  await assert.rejects(client.increment("c", "n"), uncertain);
+});
+
+test("a call whose connection breaks is uncertain, and is not sent again", async (t) => {
+  const { client, service, server, path } = await faked(t);
+  service.lease = leaseWith(() => {});
+  const rejected = assert.rejects(client.increment("c", "n"), uncertain);
+  await eventually(() => service.count() === 1, "the increment has run");
+  await server.close();
+  await rejected;
+  const connected = once(client, "connect");
+  const next = await serveFake(t, { path });
+  await Promise.all([connected, client.ping()]);
+  assert.deepEqual(next.service.calls, []);
+});
+
+test("an atomic call outlasts the timeout of the client", async (t) => {
+  const { client, service } = await faked(t, { timeoutMs: 300 });
+  await eventually(() => client.ping().then(() => true), "the client is connected");
+  const held: (() => void)[] = [];
+  service.lease = leaseWith((done) => held.push(() => done(true, 1)));
+  service.unknown.set("far", () => {});
+  const sum = client.increment("c", "n");
+  const plain = assert.rejects(client.get("far"), { code: "SESSIONCAST_TIMEOUT" });
+  // The answer to this shows that the sidecar is alive.
+  await Promise.all([client.ping().catch(() => {}), plain]);
+  await eventually(() => held.length === 1, "the increment has run");
+  held[0]?.();
+  assert.equal(await sum, 1);
+});
+
+test("requests pass writes that wait for peers, until too many wait", async (t) => {
+  const { client, service } = await faked(t);
+  const waiting: ((peers: number) => void)[] = [];
+  service.replicate = (_timeoutMs, done) => void waiting.push(done);
+  const first = client.create("s", { a: 1 }, { ack: "all" });
+  assert.deepEqual((await client.get("s"))?.attributes, { a: 1 });
+  const countMax = limits.localWaitingBytesMax / limits.localWaitingBytes + 1;
+  const more = Array.from({ length: countMax + 99 }, () => client.touch("s", { ack: "all" }));
+  await eventually(() => waiting.length >= countMax, "the limit is reached");
+  assert.equal(waiting.length, countMax);
+  service.replicate = (_timeoutMs, done) => done(2);
+  for (const done of waiting) done(2);
+  const results = await Promise.all([first, ...more]);
+  assert(results.every(({ confirmations }) => confirmations === 2));
+});
+
+test("tokens wait for all nodes unless they are told not to", async (t) => {
+  const { client, service } = await faked(t);
+  const { mock } = t.mock.method(service, "replicate");
+  const token = await client.issue({}, "1h");
+  await client.revoke((await client.renew(token, "1h")) ?? "");
+  assert.equal(mock.callCount(), 4);
+  await client.revoke(await client.issue({}, "1h", { ack: "local" }), { ack: "local" });
+  assert.equal(mock.callCount(), 4);
+});
