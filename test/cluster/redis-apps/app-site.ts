@@ -1,0 +1,204 @@
+/** Two app servers for a whole app: with one Redis as the control, or with a sidecar each. */
+import { strict as assert } from "node:assert";
+import { type ChildProcess, spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
+import { freeTcpPort } from "../../support/free-port.ts";
+import { RedisClient } from "../../support/redis-client.ts";
+import { withoutRedis } from "../../support/redis-process.ts";
+import { eventually, ProcessCluster } from "../../support/sidecar-process.ts";
+
+/** What an app connects to. Redis has a password on both or on neither, so it has to know. */
+type Way = "socket" | "port";
+
+/** How the app on one server reaches its store. */
+export interface Server {
+  readonly index: number;
+  readonly socket: string;
+  readonly port: number;
+  /** A directory of its own. */
+  readonly home: string;
+}
+
+/**
+ * Runs a test twice: with Redis, which shows that its expectations are right, and with sidecars.
+ * `prepare` builds the app, and returns what is missing on this machine, if anything is.
+ */
+export function appTest(
+  name: string,
+  way: Way,
+  prepare: () => string | undefined,
+  run: (site: AppSite) => Promise<void>,
+): void {
+  const isWanted = process.env.SESSIONCAST_TEST_APPS === "1";
+  for (const isControl of [true, false]) {
+    const skip = isWanted ? isControl && withoutRedis() : "SESSIONCAST_TEST_APPS=1 runs whole apps";
+    test(`${name}: ${isControl ? "Redis" : "sidecars"}`, { skip }, async (t) => {
+      const missing = prepare();
+      if (missing !== undefined) return t.skip(missing);
+      const site = new AppSite(await ProcessCluster.sealed(), isControl, way);
+      t.after(() => site.close());
+      try {
+        await site.open();
+        await run(site);
+        await site.assertNothingRefused();
+      } catch (error) {
+        t.diagnostic(site.logs);
+        throw error;
+      }
+    });
+  }
+}
+
+export class AppSite {
+  readonly isControl: boolean;
+  readonly servers: Server[] = [];
+  /** Programs find it in the variable REDIS_PASSWORD. */
+  readonly password = randomBytes(16).toString("hex");
+  readonly cluster: ProcessCluster;
+  readonly #way: Way;
+  readonly #programs: { child: ChildProcess; log: string }[] = [];
+
+  constructor(cluster: ProcessCluster, isControl: boolean, way: Way) {
+    this.#way = way;
+    this.cluster = cluster;
+    this.isControl = isControl;
+  }
+
+  async open(): Promise<void> {
+    const { cluster, isControl, password, servers } = this;
+    for (const index of [0, 1]) {
+      const shared = isControl ? servers[0] : undefined;
+      const home = join(cluster.directory, `server-${index}`);
+      const { socket = join(home, "redis.sock"), port = await freeTcpPort() } = shared ?? {};
+      const server = { index, socket, port, home };
+      servers.push(server);
+      const passwordFile = this.write(server, "redis-password", `${password}\n`);
+      if (isControl) continue;
+      cluster.add(`node-${index}`, {
+        SESSIONCAST_LOCAL_REDIS_SOCKET: socket,
+        SESSIONCAST_LOCAL_REDIS_PORT: String(port),
+        SESSIONCAST_LOCAL_REDIS_PASSWORD_FILE: passwordFile,
+      });
+    }
+    if (isControl) await this.#startRedis(servers[0] as Server);
+    await Promise.all(cluster.nodes.map((node) => node.start()));
+    await cluster.converged();
+  }
+
+  /** The blocks of code under a heading of APPS.md, with the socket and the port of this server. */
+  snippets({ socket, port }: Server, heading: string): string[] {
+    const page = readFileSync("src/local/redis/APPS.md", "utf8");
+    const section = page.split(/^## /m).find((text) => text.startsWith(`${heading}\n`));
+    assert(section !== undefined, `APPS.md has the heading ${heading}`);
+    return [...section.matchAll(/^```\w*\n(.*?)^```/gms)].map(([, code = ""]) =>
+      code.replaceAll("6379", String(port)).replaceAll("/run/sessioncast/redis.sock", socket),
+    );
+  }
+
+  /** Writes a file in the server's directory, and returns its path. */
+  write({ home }: Server, name: string, text: string): string {
+    const path = join(home, name);
+    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    writeFileSync(path, text, { mode: 0o600 });
+    return path;
+  }
+
+  /** Starts a program in the server's directory, and resolves when it listens on `port`. */
+  async start(
+    { home }: Server,
+    port: number,
+    [program = "", ...argv]: readonly string[],
+    environment: Readonly<Record<string, string>> = {},
+  ): Promise<number> {
+    const PATH = `${process.env.PATH}:/usr/sbin`;
+    const env = { PATH, REDIS_PASSWORD: this.password, ...environment };
+    const child = spawn(program, argv, { cwd: home, env, detached: true });
+    const started = { child, log: "" };
+    this.#programs.push(started);
+    const note = (text: unknown) => {
+      started.log = `${started.log}${text}`.slice(-100_000);
+    };
+    for (const output of [child.stdout, child.stderr]) output.on("data", note);
+    child.on("error", note);
+    // A JVM on a busy machine may need longer than `eventually` waits.
+    for (let listens = false; !listens; listens = await isListening(port)) {
+      assert(child.exitCode === null && child.signalCode === null, `${program} runs`);
+      await pause(100);
+    }
+    return port;
+  }
+
+  /**
+   * Kills the second sidecar under its app, and starts it again without its sessions. Redis only
+   * drops its connections. `isWell` is the health check of a balancer.
+   */
+  async restart(isWell: () => Promise<boolean> = async () => true): Promise<void> {
+    const node = this.cluster.nodes[1];
+    if (node === undefined) {
+      const client = await this.connect(0);
+      for (const type of ["normal", "pubsub"]) await client.ask("CLIENT", "KILL", "TYPE", type);
+      client.close();
+    } else {
+      await this.assertNothingRefused();
+      await node.kill("SIGKILL");
+      await node.start();
+    }
+    await eventually(isWell, "the apps are well again");
+  }
+
+  /** A connection to the store of a server, which the caller closes. */
+  async connect(index: number): Promise<RedisClient> {
+    const client = await RedisClient.connect((this.servers[index] as Server).socket);
+    await client.ask("AUTH", "default", this.password);
+    return client;
+  }
+
+  async assertNothingRefused(): Promise<void> {
+    for (const node of this.cluster.nodes) {
+      const { warnings, warningCodes } = await node.stats();
+      assert(!warningCodes.includes("commands_refused"), warnings.join("\n"));
+    }
+  }
+
+  /** The last lines of all programs, without the frames of Java's stack traces. */
+  get logs(): string {
+    const all = [...this.#programs, ...this.cluster.nodes];
+    return all.map(({ log }) => log.replace(/^\s+at .*\n/gm, "").slice(-3_000)).join("\n----\n");
+  }
+
+  async close(): Promise<void> {
+    for (const { child } of this.#programs) {
+      if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) continue;
+      // Workers are in the group of their program.
+      process.kill(-child.pid, "SIGKILL");
+      await once(child, "exit");
+    }
+    await this.cluster.close();
+  }
+
+  async #startRedis(server: Server): Promise<void> {
+    const { port, socket } = server;
+    const lines = [`port ${port}`, "bind 127.0.0.1", `unixsocket ${socket}`, 'save ""'];
+    if (this.#way === "port") lines.push(`requirepass ${this.password}`);
+    const file = this.write(server, "redis.conf", lines.join("\n"));
+    await this.start(server, port, ["redis-server", file]);
+  }
+}
+
+async function isListening(port: number): Promise<boolean> {
+  const socket = connect(port, "127.0.0.1");
+  try {
+    await once(socket, "connect");
+    return true;
+  } catch {
+    return false;
+  } finally {
+    socket.destroy();
+  }
+}

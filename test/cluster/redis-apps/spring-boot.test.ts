@@ -1,0 +1,118 @@
+/** Spring Boot with Spring Security and Spring Session, set up by properties alone. */
+import { strict as assert } from "node:assert";
+import { eventually } from "../../support/sidecar-process.ts";
+import { buildJava, startJava } from "./app-builds.ts";
+import { type AppSite, appTest } from "./app-site.ts";
+import { inParallel, Visitor } from "./visitor.ts";
+
+const prepare = () => buildJava("spring-boot");
+const toLogin = [302, 302];
+
+/** `more`: which of the further snippets follow the first. */
+function startApps(site: AppSite, ...more: readonly number[]): Promise<number[]> {
+  const starts = site.servers.map((server) => {
+    const snippets = site.snippets(server, "Spring Boot");
+    site.write(server, "application.properties", [0, ...more].map((at) => snippets[at]).join(""));
+    return startJava(site, server, "spring-boot");
+  });
+  return Promise.all(starts);
+}
+
+/** Gets a form from one server, and sends it to the other. */
+async function submit(visitor: Visitor, path: string, fields = {}): Promise<void> {
+  const form = String(await visitor.read(path));
+  const [, _csrf = ""] = /name="_csrf"[^>]*value="([^"]+)"/.exec(form) ?? [];
+  assert.equal(await visitor.read(path, { ...fields, _csrf }), 302, `${path} after ${form}`);
+}
+
+async function logIn(ports: readonly number[], username: string): Promise<Visitor> {
+  const visitor = new Visitor(ports);
+  await submit(visitor, "/login", { username, password: "secret" });
+  return visitor;
+}
+
+async function logOut(visitor: Visitor): Promise<void> {
+  const readStolen = visitor.steal();
+  await submit(visitor, "/logout");
+  assert.deepEqual(await readStolen("/me"), toLogin);
+}
+
+/** Jedis finds a dead connection of its pool only by using it, so the check uses several. */
+async function areWell(ports: readonly number[]): Promise<boolean> {
+  const checks = Array.from({ length: 16 }, () => new Visitor(ports).readOnAll("/actuator/health"));
+  return (await Promise.all(checks)).flat().every((page) => page === '{"status":"UP"}');
+}
+
+for (const [client, more] of [
+  ["Lettuce", []],
+  ["Jedis", [1]],
+] as const) {
+  appTest(`Spring Boot with ${client}`, "port", prepare, async (site) => {
+    const ports = await startApps(site, ...more);
+    assert.equal(await new Visitor(ports).read("/open/client"), `${client}ConnectionFactory`);
+    const visitors: Visitor[] = [];
+    for (let user = 0; user < 20; user++) visitors.push(await logIn(ports, `user-${user}`));
+    const shop = async (...counts: readonly string[]) => {
+      for (const [user, visitor] of visitors.entries()) {
+        for (const count of counts) assert.equal(await visitor.read("/add"), count);
+        assert.equal(await visitor.read("/me"), `user-${user}`);
+      }
+    };
+    await shop("1", "2", "3", "4");
+    await site.restart(() => areWell(ports));
+    await shop("5", "6", "7", "8");
+    for (const visitor of visitors) await logOut(visitor);
+  });
+
+  appTest(`Spring Boot with ${client}, indexed`, "port", prepare, async (site) => {
+    const ports = await startApps(site, ...more, 2);
+    const users = Array.from({ length: client === "Lettuce" ? 10_000 : 100 }, (_, at) => `u${at}`);
+    const visitors: Visitor[] = [];
+    await inParallel(users, async (user, at) => {
+      visitors[at] = await logIn(ports, user);
+    });
+    await useIndex(site, ports, "ada");
+    await site.restart(() => areWell(ports));
+    await inParallel(visitors, async (visitor, at) => {
+      assert.deepEqual(await visitor.readOnAll("/me"), [users[at], users[at]]);
+    });
+    await eventually(() => hearOfNewSessions(ports), "both apps have subscribed again");
+    await useIndex(site, ports, "grace");
+  });
+}
+
+async function allHeard(ports: readonly number[], event: string, id: unknown): Promise<boolean> {
+  const answers = await new Visitor(ports).readOnAll(`/open/heard?event=${event}&id=${id}`);
+  return answers.every((answer) => answer === "true");
+}
+
+async function hearOfNewSessions(ports: readonly number[]): Promise<boolean> {
+  return await allHeard(ports, "Created", await new Visitor(ports).read("/open/id"));
+}
+
+/** A user has one session at most, and both apps hear of the beginning and the end of each. */
+async function useIndex(site: AppSite, ports: readonly number[], user: string): Promise<void> {
+  const heard = (event: string, id: unknown) =>
+    eventually(() => allHeard(ports, event, id), `both apps hear that a session was ${event}`);
+  const sessions = () => new Visitor(ports).readOnAll(`/open/sessions?user=${user}`);
+  await heard("Created", await new Visitor(ports).read("/open/id"));
+  const first = await logIn(ports, user);
+  assert.deepEqual(await sessions(), ["1", "1"]);
+  const second = await logIn(ports.toReversed(), user);
+  assert.match(String(await first.read("/me")), /This session has been expired/);
+  assert.deepEqual(await second.readOnAll("/me"), [user, user]);
+  const id = await second.read("/open/id");
+  await logOut(second);
+  await heard("Deleted", id);
+  assert.deepEqual(await sessions(), ["0", "0"]);
+  const idle = await logIn(ports, user);
+  const idleId = await idle.read("/brief");
+  await eventually(async () => (await sessions()).join() === "0,0", "the session has expired");
+  assert.deepEqual(await idle.readOnAll("/me"), toLogin);
+  // Among many keys, Redis finds an expired one late unless somebody asks for it.
+  const client = await site.connect(0);
+  const key = `spring:session:sessions:expires:${idleId}`;
+  await eventually(async () => (await client.ask("EXISTS", key)) === ":0", "its key has expired");
+  client.close();
+  await heard("Expired", idleId);
+}
