@@ -405,6 +405,8 @@ export const limits = {
   /** A node that stood still for this long may have been left out. It looks that often. */
   pauseMsMin: 150,
   pauseLookMs: 50,
+  /** How long it may then take to read the datagrams that have waited. */
+  pauseBacklogMs: 2_000,
   /** How often a node asks a peer whether it is awaited, and how soon one in reach answers. */
   questionRetryMs: 20,
   reachMs: 250,

@@ -32,6 +32,8 @@ export class Freshness {
   readonly #counters: Counters;
   readonly #heartbeat: () => Heartbeat;
   #nonce = 0;
+  /** When a question was last answered. */
+  #answeredMs = Number.NEGATIVE_INFINITY;
   #resumedMs = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -94,12 +96,14 @@ export class Freshness {
     own.required = Math.max(own.required, commit.committed, isLong ? commit.settled : 0);
     incoming.announce(own.required, nowMs);
     if (commit.nonce !== own.nonce || commit.nonce === 0) return;
+    this.#answeredMs = nowMs;
     own.nonce = 0;
     own.pausedMs = 0;
     own.unreachedMs = Number.POSITIVE_INFINITY;
   }
 
   tick(nowMs: number): void {
+    if (nowMs < this.#resumedMs + limits.pauseBacklogMs) this.#allowForBacklog();
     this.dueMs = Number.POSITIVE_INFINITY;
     const ahead: Peer[] = [];
     let isUnsure = false;
@@ -121,6 +125,21 @@ export class Freshness {
     // Each of them has the writes of the others as well, unless it was left out, too.
     ahead.length = Math.min(ahead.length, limits.readSourcesMax);
     this.sources = isUnsure ? undefined : ahead;
+  }
+
+  /**
+   * After a pause, answers wait in the socket behind megabytes of older datagrams. So a peer's time
+   * runs from its last datagram, and from that of any peer until the first answer has come through.
+   */
+  #allowForBacklog(): void {
+    const peers = [...this.#peers.up()];
+    const isThrough = this.#answeredMs > this.#resumedMs;
+    const sharedMs = isThrough
+      ? this.#resumedMs
+      : Math.max(...peers.map(({ lastHeardMs }) => lastHeardMs));
+    for (const { own, lastHeardMs } of peers) {
+      own.openedMs = Math.max(own.openedMs, lastHeardMs, sharedMs);
+    }
   }
 
   /** The time of a suspended machine has stood still, and follows that of its peers soon. */

@@ -64,6 +64,20 @@ for (const pausedMs of [300, 10_000]) {
   }
 }
 
+test("after a pause a node waits for answers that are behind older datagrams", () => {
+  const { cluster, nodes, save, read } = commandCluster();
+  save(nodes[0], "s", "old");
+  const awakeMs = cluster.nowMs + 240;
+  nodes[2].sleep(240);
+  cluster.faults.delayMs = 200;
+  save(nodes[0], "s", large);
+  cluster.queue.push(awakeMs + 500, () => {
+    cluster.faults.delayMs = 0.1;
+  });
+  cluster.advance(awakeMs - cluster.nowMs + 0.001);
+  assert.equal(read(nodes[2], "s"), large);
+});
+
 test("a second logout is not answered before the first has arrived everywhere", () => {
   const { cluster, nodes, save, held, replicate } = commandCluster();
   const [first, second, third] = nodes;
