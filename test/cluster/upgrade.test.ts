@@ -9,12 +9,14 @@ import { type Client, createClient } from "../../src/client/connect.ts";
 import { readVersion } from "../../src/daemon/version.ts";
 import { DiskSite } from "../support/disk-site.ts";
 import { buildRelease, withoutCommit } from "../support/old-release.ts";
+import { RedisSite } from "../support/redis-site.ts";
 import {
   binPath,
   eventually,
   freeUdpPort,
   type SidecarProcess,
 } from "../support/sidecar-process.ts";
+import { whileInReach } from "../support/stall-watch.ts";
 
 const previous = { commit: "7bb69f0", version: "0.1.0" };
 const skip = withoutCommit(previous.commit);
@@ -202,3 +204,25 @@ for (const mode of ["unicast", "multicast"]) {
     context.diagnostic(`${users.expected.size} users`);
   });
 }
+
+test("saves wait for a node of the previous release, and counters hold among the newer", {
+  skip,
+}, async (context) => {
+  const site = await RedisSite.sealed(3, { loss: 0.05, bins: [previousBin] });
+  context.after(() => site.close());
+  const [old, one, two] = await Promise.all([site.connect(0), site.connect(1), site.connect(2)]);
+  await whileInReach(context, site, site.nodes, async () => {
+    for (let round = 0; round < 50; round++) {
+      await one.ask("SET", "sess:ada", `${round}`);
+      for (const reader of [old, two])
+        assert.equal(await reader.ask("GET", "sess:ada"), `${round}`);
+      const counts = await Promise.all(
+        [one, two].map((each) => each.ask("INCR", `count:${round}`)),
+      );
+      assert.deepEqual(counts.sort(), [":1", ":2"]);
+    }
+  });
+  const isWarned = async () =>
+    (await site.nodes[1]?.stats())?.warningCodes.includes("peer_without_leases") === true;
+  await eventually(isWarned, "a newer node says that the older one takes no leases");
+});

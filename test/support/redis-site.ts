@@ -1,7 +1,18 @@
 import { join } from "node:path";
 import { RedisClient } from "./redis-client.ts";
 import type { RedisReply } from "./redis-replies.ts";
-import { ProcessCluster, type SidecarProcess } from "./sidecar-process.ts";
+import { eventually, freeUdpPort, ProcessCluster, type SidecarProcess } from "./sidecar-process.ts";
+
+type Settings = Readonly<Record<string, string>>;
+
+export interface SealedOptions {
+  readonly mode?: "multicast" | "unicast";
+  /** The share of datagrams that each node loses. */
+  readonly loss?: number;
+  readonly settings?: Settings;
+  /** The programs of the first nodes, if they are of another release. */
+  readonly bins?: readonly string[];
+}
 
 /** Real sidecars that serve clients of Redis. */
 export class RedisSite {
@@ -9,26 +20,63 @@ export class RedisSite {
   readonly nodes: readonly SidecarProcess[];
   readonly #clients: RedisClient[] = [];
 
-  private constructor(cluster: ProcessCluster, count: number, settings: Record<string, string>) {
+  private constructor(cluster: ProcessCluster, settings: readonly Settings[]) {
     this.cluster = cluster;
-    this.nodes = Array.from({ length: count }, (_, index) =>
+    this.nodes = settings.map((own, index) =>
       cluster.add(`node-${index}`, {
         SESSIONCAST_LOCAL_REDIS_SOCKET: this.socketOf(index),
-        ...settings,
+        ...own,
       }),
     );
   }
 
-  static async start(count: number, settings: Record<string, string> = {}): Promise<RedisSite> {
-    const site = new RedisSite(await ProcessCluster.open(), count, settings);
+  static async start(count: number, settings: Settings = {}): Promise<RedisSite> {
+    const all = Array.from({ length: count }, () => settings);
+    return await new RedisSite(await ProcessCluster.open(), all).#start();
+  }
+
+  /** Nodes with a key. Resolves when all have met. */
+  static async sealed(count: number, options: SealedOptions = {}): Promise<RedisSite> {
+    const { mode = "multicast", loss = 0, bins = [] } = options;
+    const ports = new Set<number>();
+    while (ports.size < count) ports.add(await freeUdpPort());
+    const peers = [...ports].map((port) => `127.0.0.1:${port}`).join();
+    const all = [...ports].map((port) => ({
+      SESSIONCAST_GOSSIP_MODE: mode,
+      SESSIONCAST_GOSSIP_FAULT_DROP_RATE: String(loss),
+      ...(mode === "unicast" && {
+        SESSIONCAST_GOSSIP_PORT: String(port),
+        SESSIONCAST_GOSSIP_PEERS: peers,
+      }),
+      ...options.settings,
+    }));
+    const site = new RedisSite(await ProcessCluster.sealed(), all);
+    for (const [index, node] of site.nodes.entries()) node.bin = bins[index] ?? node.bin;
+    return await site.#start(() => site.#met());
+  }
+
+  async #start(andThen = async () => {}): Promise<this> {
     try {
-      await Promise.all(site.nodes.map((node) => node.start()));
-      await site.cluster.converged();
-      return site;
+      await Promise.all(this.nodes.map((node) => node.start()));
+      await this.cluster.converged();
+      await andThen();
+      return this;
     } catch (error) {
-      await site.close();
+      await this.close();
       throw error;
     }
+  }
+
+  /** Resolves when each node knows that all others are ready. */
+  #met(): Promise<void> {
+    return eventually(async () => {
+      const all = await Promise.all(this.nodes.map((node) => node.stats()));
+      const counts = all.map(
+        ({ peers }) =>
+          peers.filter(({ state, phase }) => state === "up" && phase === "ready").length,
+      );
+      return counts.every((count) => count === all.length - 1);
+    }, "each node sees all others");
   }
 
   socketOf(index: number): string {

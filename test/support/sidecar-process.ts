@@ -24,6 +24,7 @@ export interface Stats {
   readonly peers: readonly {
     readonly node: string;
     readonly state: string;
+    readonly phase: string;
     readonly lastHeardMs: number;
     readonly address: string;
     readonly datagramBytes: number;
@@ -43,6 +44,9 @@ export interface Stats {
   readonly memory: Readonly<Record<`${"resident" | "heapUsed" | "external"}Bytes`, number>>;
   readonly eventLoopDelayMs: Readonly<Record<"p50" | "p99" | "p999" | "max", number>>;
   readonly confirmations: Record<string, number>;
+  /** The previous release has neither. */
+  readonly consistency?: Record<string, number>;
+  readonly leases?: { readonly coordinator?: string };
   readonly membership: Record<string, number> & { readonly ownPauses: number };
   readonly stream: Record<string, number>;
   readonly reconcile: Record<string, number>;
