@@ -1,5 +1,6 @@
 import { parseArgs } from "node:util";
 import { benchAppUpdates } from "./app-updates.ts";
+import { benchConsistency } from "./consistency.ts";
 import { benchCrowd } from "./crowd.ts";
 import { benchDeploys } from "./deploys.ts";
 import { benchDisk } from "./disk.ts";
@@ -22,7 +23,8 @@ import { benchSealing } from "./sealing.ts";
  * `replication --loss 0.1` holds a cluster that loses a tenth of all datagrams against one that
  * loses none; `memory` and `reconcile` take `--sessions 10000000`; `overload --seconds 30` offers
  * ten times what may be sent, for so long. `deploys` takes `--checkout DIRECTORY` to run the
- * sidecar of another built checkout, and `--deploys 4,5` to run only those.
+ * sidecar of another built checkout, and `--deploys 4,5` to run only those. `consistency` compares
+ * its reads with those of a `--checkout`.
  */
 const { values, positionals } = parseArgs({
   options: {
@@ -55,6 +57,16 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
       ? benchReplication(replication, print)
       : benchLoss({ ...replication, loss: Number(values.loss) }, print),
   app: () => benchAppUpdates(replication, print),
+  consistency: () =>
+    benchConsistency(
+      {
+        nodes: values.nodes === undefined && !quick ? [2, 3, 8] : nodes,
+        pairs: quick ? 1 : 12,
+        sliceMs: quick ? 50 : 120,
+        checkout: values.checkout,
+      },
+      print,
+    ),
   overload: () => benchOverload({ seconds: Number(values.seconds ?? (quick ? 3 : 30)) }, print),
   reconcile: () =>
     benchReconcile(
