@@ -45,7 +45,7 @@ export class RedisServer extends SocketServer<RedisCounters> {
       refusals: createRefusalCounters(),
     };
     const refused = new RefusedCommands();
-    const reply = new ReplyWriter(counters.refusals, refused);
+    const reply = new ReplyWriter(counters.refusals, (why, args) => refused.note(why, args));
     super({ directClientsMax: limits.redisDirectClientsMax, ...options }, counters, reply);
     const { connections } = this;
     const channels = new Channels(options);

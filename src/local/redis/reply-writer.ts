@@ -2,10 +2,11 @@ import type { Value } from "../../session/record.ts";
 import { OutputBuffer } from "../protocol/output-buffer.ts";
 import type { Arguments } from "./arguments.ts";
 import { type Refusal, type RefusalCounters, refusals } from "./refusals.ts";
-import type { RefusedCommands } from "./refused-commands.ts";
 import { headerBytesOf } from "./stored-value.ts";
 
 const zero = 0x30;
+
+type OnRefused = (reason: Refusal, command: Arguments) => void;
 
 /** Writes replies in RESP2 or RESP3, whichever the client has asked for. */
 export class ReplyWriter extends OutputBuffer {
@@ -14,11 +15,11 @@ export class ReplyWriter extends OutputBuffer {
   /** The command that is answered now. */
   command: Arguments | undefined;
   readonly #counters: RefusalCounters;
-  readonly #refused: RefusedCommands | undefined;
+  readonly #onRefused: OnRefused | undefined;
 
-  constructor(counters: RefusalCounters, refused?: RefusedCommands) {
+  constructor(counters: RefusalCounters, onRefused?: OnRefused) {
     super();
-    this.#refused = refused;
+    this.#onRefused = onRefused;
     this.#counters = counters;
   }
 
@@ -34,7 +35,7 @@ export class ReplyWriter extends OutputBuffer {
   /** `text`: the error in place of the reason's usual one. */
   refuse(reason: Refusal, text: string = refusals[reason]): void {
     this.#counters[reason] += 1;
-    if (this.command !== undefined) this.#refused?.note(reason, this.command);
+    if (this.command !== undefined) this.#onRefused?.(reason, this.command);
     this.#line(`-${text.replace(/[\r\n]/g, " ")}\r\n`);
   }
 
