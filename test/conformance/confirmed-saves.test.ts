@@ -1,9 +1,11 @@
 /** By default, no byte of a response leaves before all nodes have its save or logout. */
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { PassThrough, Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
+import { promisify } from "node:util";
 import fastifyCookie from "@fastify/cookie";
 import fastifySession from "@fastify/session";
 import express, { type Request, type Response } from "express";
@@ -16,7 +18,7 @@ import { CookieJar } from "../support/cookie-jar.ts";
 import type { FakeService } from "../support/fake-service.ts";
 import { frameworks, listen } from "../support/framework-sites.ts";
 import { serveFake } from "../support/local-server.ts";
-import { eventually } from "../support/sidecar-process.ts";
+import { binPath, eventually } from "../support/sidecar-process.ts";
 
 const timeoutMs = 60_000;
 const secret = "a secret of at least thirty-two characters";
@@ -226,4 +228,14 @@ test("Fastify with the wrapper waits for a logout that the app does not await", 
   const origin = await app.listen({ port: 0, host: "127.0.0.1" });
   const site = { origin, service, client: store.client, cookie: await logIn(origin, "/login") };
   assert.match(await heldResponse(t, site, "/logout"), /302 /);
+});
+
+test("the commands that write wait for all nodes", async (t) => {
+  const { path, service } = await serveFake(t);
+  const { mock } = t.mock.method(service, "replicate");
+  for (const command of ["set s-1 a=1", "rotate s-1 s-2", "destroy s-2", "logout ada"]) {
+    mock.resetCalls();
+    await promisify(execFile)(process.execPath, [binPath, ...command.split(" "), "--socket", path]);
+    assert(mock.callCount() > 0, command);
+  }
 });
