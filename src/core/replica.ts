@@ -162,6 +162,7 @@ export class Replica {
       boot: this.#options.boot,
       nodesMin: this.#options.nodesMin ?? 1,
       peers: this.peers,
+      evidence: this.evidence,
       store: this.store,
       puller: this.#puller,
       stream: this.#outgoing,
@@ -203,6 +204,8 @@ export class Replica {
   start(now: Now): void {
     this.#now = now;
     this.#donor.isEarly = () => this.restoration.isOpen;
+    this.#donor.isCatchingUp = (nowMs) => this.consistency.freshness.isCatchingUp(nowMs);
+    this.fetcher.onAskedAgain = (peer, nowMs) => this.consistency.freshness.question(peer, nowMs);
     this.#outgoing.onGivenUp = (record) => this.#confirmations.givenUp(record);
     this.join.start(now);
   }

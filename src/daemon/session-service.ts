@@ -102,16 +102,23 @@ function consistencyService(
       driver.wake();
     },
   });
+  const read: SessionService["fetch"] = (id, write, done) => {
+    consistency.reads.read(id, (isRead) => {
+      if (isRead && !replica.knows(id, write)) driver.fetch(id, write, done);
+      else done(isRead);
+    });
+    driver.wake();
+  };
   return {
     knows: (id, write) => isFresh() && replica.knows(id, write),
     mayCreate: (id) => isFresh() && replica.state !== "joining" && !replica.store.needsFetch(id),
     fetch: (id, write, done) => {
-      if (consistency.isFresh) return driver.fetch(id, write, done);
-      consistency.reads.read(id, (isRead) => {
-        if (isRead && !replica.knows(id, write)) driver.fetch(id, write, done);
-        else done(isRead);
+      if (!consistency.isFresh) return read(id, write, done);
+      // A joining node may meet its first peer only now.
+      driver.fetch(id, write, (isKnown) => {
+        if (isKnown && !consistency.isFresh) read(id, write, done);
+        else done(isKnown);
       });
-      driver.wake();
     },
     saves: () => replica.sessions.saves,
     replicate: (timeoutMs, done) => {

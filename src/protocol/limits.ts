@@ -410,6 +410,8 @@ export const limits = {
   /** How often a node asks a peer whether it is awaited, and how soon one in reach answers. */
   questionRetryMs: 20,
   reachMs: 250,
+  /** How long the clients of a joining node wait for a member that it has just heard of. */
+  meetingMs: 500,
   /** A node that is behind asks so many peers, for so many sessions at a time, for so long. */
   readSourcesMax: 3,
   readRepairBatchMax: 96,

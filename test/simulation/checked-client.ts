@@ -6,6 +6,7 @@ import type { StoredRecord } from "../../src/core/store/stored-record.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { hashId } from "../../src/session/fingerprint.ts";
 import { clusterIdentity } from "../../src/wire/keyring.ts";
+import type { InReach } from "./in-reach.ts";
 import type { LogoutWatch } from "./logout-watch.ts";
 import { isOver, lifeKey } from "./model.ts";
 import type { PeerWaits } from "./peer-waits.ts";
@@ -19,6 +20,7 @@ export interface ClientShell {
   readonly ledger: WriteLedger;
   readonly logouts: LogoutWatch;
   readonly waits: PeerWaits;
+  readonly reach: InReach;
   readonly nodes: readonly SimNode[];
 }
 
@@ -124,7 +126,7 @@ export class CheckedClient {
 
   /** At once, or when the session has been fetched; never if nobody could tell. */
   #whenHere(node: SimNode, id: string, act: () => void): void {
-    if (node.life?.replica.knows(id) === false) this.#fetch(node, id, act);
+    if (node.life?.service.knows(id) === false) this.#fetch(node, id, act);
     else act();
   }
 
@@ -134,14 +136,13 @@ export class CheckedClient {
     const now = node.now;
     life.stores?.checkEvicted(this.#shell.nowMs, now.wallMs);
     const elsewhere = this.#elsewhere(node, life, id);
-    const ticket = life.replica.fetch(id, undefined, now);
-    if (ticket === undefined) return;
-    node.fetching.set(ticket, (known) => {
-      if (!known) return;
-      this.#checkAbsent(node, id, elsewhere);
+    // A node that is behind reads from some peers, and answers as a node does that need not ask.
+    const isAsked = !life.replica.knows(id);
+    life.service.fetch(id, undefined, (known) => {
+      if (!known || !node.serving) return;
+      if (isAsked) this.#checkAbsent(node, id, elsewhere);
       act();
     });
-    node.wake();
   }
 
   #elsewhere(node: SimNode, life: Life, id: string): Elsewhere {
@@ -191,6 +192,8 @@ export class CheckedClient {
     for (const [holder, before, record] of holders) {
       const isSeen = life.replica.peers.get(before.boot)?.state === "up";
       if (holder.life !== before || !isSeen) continue;
+      const isSilent = life.replica.peers.get(before.boot)?.own.isSilent === true;
+      if (isSilent && !this.#shell.reach.answers(holder, node, this.#shell.nowMs)) continue;
       if (before.replica.store.peek(id) !== record) continue;
       const { must } = before.stores?.visibility(id, wallMs + 2 * limits.expirySlotMs) ?? {};
       const fact = () => `${node.label} says that there is no ${id}, and ${holder.label} has it`;

@@ -25,13 +25,17 @@ export class Faults {
   readonly #shell: FaultShell;
   readonly #cut = new Map<string, ReadonlySet<number>>();
   #healed = false;
+  /** When a fault last began or ended. */
+  changedMs = 0;
+  /** When a node last died or began to stand still. */
+  lostMs = Number.NEGATIVE_INFINITY;
 
   constructor(shell: FaultShell) {
     this.#shell = shell;
   }
 
   start(): void {
-    const { network, node, clocks } = this.#shell.options;
+    const { network, node, clocks, apps } = this.#shell.options;
     this.#recur("clog", network.clog, (prng, forMs) => this.#clog(prng, forMs));
     this.#recur("oneWay", network.oneWay, (prng, forMs) => this.#oneWay(prng, forMs));
     this.#recur("partition", network.partition, (prng, forMs) => this.#partition(prng, forMs));
@@ -50,6 +54,8 @@ export class Faults {
       const recurring = { everyMs: network.forge.everyMs, forMs: 0 };
       this.#recur("forge", recurring, () => this.#shell.network.forge());
     }
+    this.#recur("slow", apps?.slow ?? null, (prng, forMs) => this.#slowDown(prng, forMs));
+    if (apps?.rollEveryMs) this.#roll(apps.rollEveryMs);
     this.#stall();
     this.#setClocks();
   }
@@ -57,6 +63,7 @@ export class Faults {
   /** The end of chaos: everything works again, and what crashed is started or stays away. */
   heal(): void {
     this.#healed = true;
+    this.changedMs = this.#shell.nowMs;
     const { seed, network } = this.#shell.options;
     this.#shell.network.heal();
     if (network.deaf?.stays !== true) this.#shell.network.deaf.clear();
@@ -83,6 +90,7 @@ export class Faults {
     const prng = prngFor(this.#shell.options.seed, `when ${name}`);
     const again = () => {
       if (this.#healed) return;
+      this.changedMs = this.#shell.nowMs;
       act(prng, between(prng, recurring.forMs / 10, recurring.forMs));
       this.#shell.at(this.#shell.nowMs + exponential(prng, recurring.everyMs), again);
     };
@@ -92,7 +100,9 @@ export class Faults {
   /** Undoes a fault, unless everything was healed meanwhile. */
   #later(forMs: number, undo: () => void): void {
     this.#shell.at(this.#shell.nowMs + forMs, () => {
-      if (!this.#healed) undo();
+      if (this.#healed) return;
+      this.changedMs = this.#shell.nowMs;
+      undo();
     });
   }
 
@@ -193,8 +203,40 @@ export class Faults {
     const node = this.#anyNode(prng);
     if (!node.running) return;
     if (prng.chance(this.#shell.options.node.crash?.leave ?? 0) && !node.paused) node.leave();
-    else node.crash();
+    else {
+      this.lostMs = this.#shell.nowMs;
+      node.crash();
+    }
     this.#later(forMs, () => this.#start(node));
+  }
+
+  /** A rolling restart: whenever all are ready, the oldest node is next, which is the coordinator. */
+  #roll(everyMs: number): void {
+    this.#later(everyMs, () => {
+      const nodes = this.#shell.nodes.toSorted(
+        (one, other) => (one.life?.startedMs ?? 0) - (other.life?.startedMs ?? 0),
+      );
+      const [oldest] = nodes;
+      const isCalm = nodes.every((node) => node.life?.replica.state === "ready" && !node.ending);
+      if (isCalm && oldest?.paused === false) {
+        oldest.leave();
+        this.#start(oldest);
+      }
+      this.#roll(everyMs);
+    });
+  }
+
+  /** All datagrams to one node come later than a write waits. */
+  #slowDown(prng: Prng, forMs: number): void {
+    const { network, nodes, nowMs, trace } = this.#shell;
+    const to = this.#anyNode(prng).index;
+    const delayMs = between(prng, 220, 600);
+    trace.note(nowMs, "slow", to, Math.round(delayMs));
+    const links = nodes.map(({ index }) => network.linkOf(index, to));
+    for (const link of links) network.slow.set(link, delayMs);
+    this.#later(forMs, () => {
+      for (const link of links) network.slow.delete(link);
+    });
   }
 
   /** As a supervisor does: when the process before has ended. */
@@ -208,6 +250,7 @@ export class Faults {
     const node = this.#anyNode(prng);
     if (!node.running) return;
     this.#shell.trace.note(this.#shell.nowMs, "pause", node.index, Math.round(forMs));
+    this.lostMs = this.#shell.nowMs;
     node.inbox.pause(this.#shell.nowMs + Math.max(100, forMs));
   }
 

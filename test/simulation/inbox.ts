@@ -27,6 +27,8 @@ export class Inbox {
   /** Until when it was stopped, or when it last had no room: something came late, or never. */
   troubledMs = Number.NEGATIVE_INFINITY;
   overflowed = 0;
+  /** The last stop of the process, until the process has noticed it. */
+  #stop: { readonly sinceMs: number; untilMs: number } | undefined;
 
   constructor(
     shell: Shell,
@@ -57,12 +59,24 @@ export class Inbox {
 
   /** The process stops, as by a signal, a suspended machine or a long collection of garbage. */
   pause(untilMs: number): void {
+    this.#stop ??= { sinceMs: this.#shell.nowMs, untilMs };
+    this.#stop.untilMs = Math.max(this.#stop.untilMs, untilMs);
     this.busyUntilMs = Math.max(this.busyUntilMs, untilMs);
     this.troubledMs = Math.max(this.troubledMs, untilMs);
     this.paused = true;
   }
 
+  /** Returns, once, how long the process stood still before it ran again; otherwise 0. */
+  takePause(): number {
+    const stop = this.#stop;
+    if (stop === undefined || this.#shell.nowMs < stop.untilMs) return 0;
+    this.#stop = undefined;
+    return stop.untilMs - stop.sinceMs;
+  }
+
   resume(): void {
+    if (this.#stop !== undefined)
+      this.#stop.untilMs = Math.min(this.#stop.untilMs, this.#shell.nowMs);
     this.paused = false;
     this.busyUntilMs = Math.min(this.busyUntilMs, this.#shell.nowMs);
     if (this.#waiting.length === 0) return;
@@ -75,6 +89,7 @@ export class Inbox {
     this.#waiting = [];
     this.#generation += 1;
     this.#scheduled = false;
+    this.#stop = undefined;
     this.busyUntilMs = 0;
     this.paused = false;
   }

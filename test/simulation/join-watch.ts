@@ -1,6 +1,7 @@
 import type { CoreEvent } from "../../src/core/outbox.ts";
 import type { Issued } from "./issued.ts";
 import { expiryKey, isOver, type ModelSession } from "./model.ts";
+import type { PeerWaits } from "./peer-waits.ts";
 import type { Life, SimNode } from "./sim-node.ts";
 import { checkDenied } from "./truth-watch.ts";
 import { hold } from "./violation.ts";
@@ -8,6 +9,7 @@ import { hold } from "./violation.ts";
 export interface JoinShell {
   readonly nowMs: number;
   readonly issued: Issued;
+  readonly waits: PeerWaits;
   readonly nodes: readonly SimNode[];
 }
 

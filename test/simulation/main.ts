@@ -4,6 +4,8 @@
  *     npm run sim -- --seed 17 [--trace]       one run
  *     npm run sim -- --runs 1000 [--from 1]    seeds 1 to 1000
  *     npm run sim -- --runs 1000 --deploys     deploys with new addresses and late DNS
+ *     npm run sim -- --runs 1000 --consistency apps that take the cluster for one store
+ *     npm run sim -- --figures                 what their writes cost with 3, 8 and 40 nodes
  *
  * `--nodes K` overrides the number of nodes; `--disks` gives each node a disk, and `--wide` jumbo
  * frames; `--keep-going` runs on after a failure; `--json` prints one line a run. The exit code
@@ -11,6 +13,7 @@
  */
 import { parseArgs } from "node:util";
 import { Deploys, drawDeploy } from "./deploys.ts";
+import { figures } from "./figures.ts";
 import { drawOptions, type SimulationOptions } from "./options.ts";
 import { failureOf, type Outcome, runSeed } from "./run.ts";
 import { exitCodes } from "./violation.ts";
@@ -24,7 +27,9 @@ function parse() {
       nodes: { type: "string" },
       disks: { type: "boolean", default: false },
       wide: { type: "boolean", default: false },
+      consistency: { type: "boolean", default: false },
       deploys: { type: "boolean", default: false },
+      figures: { type: "boolean", default: false },
       trace: { type: "boolean", default: false },
       json: { type: "boolean", default: false },
       "keep-going": { type: "boolean", default: false },
@@ -36,7 +41,9 @@ function parse() {
     nodes: values.nodes === undefined ? undefined : whole(values.nodes, "nodes"),
     disks: values.disks,
     wide: values.wide,
+    consistency: values.consistency,
     deploys: values.deploys,
+    figures: values.figures,
     single: values.seed !== undefined,
     trace: values.trace,
     json: values.json,
@@ -92,6 +99,11 @@ function runDeploys({ first, runs, keepGoing }: ReturnType<typeof parse>): numbe
 function main(): number {
   const wishes = parse();
   if (wishes.deploys) return runDeploys(wishes);
+  if (wishes.figures) {
+    for (const line of figures(wishes.nodes === undefined ? [3, 8, 40] : [wishes.nodes]))
+      print(line);
+    return 0;
+  }
   let code = 0;
   let failed: Outcome | undefined;
   for (let run = 0; run < wishes.runs; run++) {

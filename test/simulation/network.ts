@@ -34,6 +34,9 @@ const recordedMax = 300;
 /** What is not lost but comes later than this may be asked for again, as if it were lost. */
 export const lateMs = 3;
 
+/** A link is cut if so many datagrams in a row are lost, or take longer than this. */
+const cutAfter = { datagrams: 4, ms: 60 };
+
 /** Links from each node to each other one, with the faults of the run until they are healed. */
 export class Network {
   readonly #shell: NetworkShell;
@@ -44,9 +47,13 @@ export class Network {
   readonly #cloggedUntilMs = new Map<number, number>();
   /** When a link last kept back for a while, or for good, what was to pass it. */
   readonly #troubledMs = new Map<number, number>();
+  readonly #failedInRow = new Map<number, number>();
+  readonly #cutMs = new Map<number, number>();
   readonly #recorded: { to: number; packet: Packet }[] = [];
   /** Links that pass nothing, by `linkOf`. */
   readonly blocked = new Set<number>();
+  /** Links that add this delay to each datagram. */
+  readonly slow = new Map<number, number>();
   /** Links that pass unicast, but no multicast. */
   readonly deaf = new Set<number>();
   /** The largest datagram that all other links pass, its seal included. */
@@ -74,6 +81,11 @@ export class Network {
     return this.#troubledMs.get(this.linkOf(from, to)) ?? Number.NEGATIVE_INFINITY;
   }
 
+  /** Until when datagrams last did not pass in time, by whatever fault. */
+  cutMs(from: number, to: number): number {
+    return this.#cutMs.get(this.linkOf(from, to)) ?? Number.NEGATIVE_INFINITY;
+  }
+
   clog(from: number, to: number, untilMs: number): void {
     this.#cloggedUntilMs.set(this.linkOf(from, to), untilMs);
   }
@@ -81,6 +93,7 @@ export class Network {
   heal(): void {
     this.healed = true;
     this.blocked.clear();
+    this.slow.clear();
     this.#cloggedUntilMs.clear();
     this.#badLinks.clear();
   }
@@ -102,6 +115,7 @@ export class Network {
     if (to === packet.from || !(to >= 0 && to < this.#shell.nodeCount)) return;
     this.datagrams += 1;
     if (this.#isTooLarge(to, packet) || this.#isLost(packet.from, to)) {
+      this.#failed(this.linkOf(packet.from, to), this.#shell.nowMs);
       this.lost(packet);
       return;
     }
@@ -137,6 +151,7 @@ export class Network {
   /** It goes where this node was before it moved. */
   misdirected(to: number, packet: Packet): void {
     this.#troubledMs.set(this.linkOf(packet.from, to), this.#shell.nowMs);
+    this.#cut(this.linkOf(packet.from, to), this.#shell.nowMs);
     this.lost(packet);
   }
 
@@ -150,14 +165,27 @@ export class Network {
 
   #deliver(to: number, packet: Packet): void {
     const { nowMs } = this.#shell;
-    const delayMs = this.#delayMs();
     const link = this.linkOf(packet.from, to);
+    const delayMs = this.#delayMs() + (this.slow.get(link) ?? 0);
     const cloggedMs = this.#cloggedUntilMs.get(link) ?? 0;
     if (cloggedMs > nowMs) this.#troubledMs.set(link, cloggedMs);
     const atMs = Math.max(nowMs + delayMs, cloggedMs);
     if (atMs - nowMs > lateMs) this.late(packet);
     const sent = this.#corrupted(packet);
+    if (cloggedMs > nowMs || this.slow.has(link)) this.#cut(link, atMs);
+    else if (!sent.intact || atMs - nowMs > cutAfter.ms) this.#failed(link, atMs);
+    else this.#failedInRow.delete(link);
     this.#shell.at(atMs, () => this.#shell.arrive(to, sent));
+  }
+
+  #failed(link: number, atMs: number): void {
+    const inRow = (this.#failedInRow.get(link) ?? 0) + 1;
+    this.#failedInRow.set(link, inRow);
+    if (inRow >= cutAfter.datagrams || this.blocked.has(link)) this.#cut(link, atMs);
+  }
+
+  #cut(link: number, untilMs: number): void {
+    this.#cutMs.set(link, Math.max(untilMs, this.#cutMs.get(link) ?? 0));
   }
 
   #delayMs(): number {

@@ -153,6 +153,18 @@ export interface WorkloadOptions {
 
 export type WorkloadAction = "create" | "set" | "patch" | "unset" | "touch" | "destroy" | "get";
 
+/** Apps that take the cluster for one store, and the faults that only their runs have. */
+export interface AppOptions {
+  readonly visitors: number;
+  /** How many compete for counters, locks and codes. */
+  readonly competitors: number;
+  readonly thinkMs: number;
+  readonly valueBytes: number;
+  readonly nodesMin: number;
+  readonly slow: Recurring | null;
+  readonly rollEveryMs: number | null;
+}
+
 export interface SimulationOptions {
   readonly seed: number;
   readonly profile: Profile;
@@ -165,6 +177,8 @@ export interface SimulationOptions {
   readonly clocks: ClockOptions;
   readonly node: NodeOptions;
   readonly workload: WorkloadOptions;
+  /** They take the place of the workload. */
+  readonly apps: AppOptions | null;
   /** Longer than any node is cut off, as an operator has to see to. */
   readonly tombstoneRetentionMs: number;
   /** Real seals; `rotates`: one node after the other changes keys. null: the simulation seals. */
@@ -181,6 +195,8 @@ export interface Wishes {
   readonly disks?: boolean | undefined;
   /** Hosts have jumbo frames. */
   readonly wide?: boolean | undefined;
+  /** Apps take the cluster for one store. */
+  readonly consistency?: boolean | undefined;
 }
 
 const yearMs = 31_557_600_000;
@@ -188,6 +204,84 @@ const yearMs = 31_557_600_000;
 export const retentionMsDefault = 86_400_000;
 
 export function drawOptions(seed: number, wishes: Wishes = {}): SimulationOptions {
+  const options = drawCluster(seed, wishes);
+  return wishes.consistency === true ? withApps(options, wishes) : options;
+}
+
+/** A LAN with room for all keys and fairly right clocks, on which anything else may happen. */
+function withApps(options: SimulationOptions, wishes: Wishes): SimulationOptions {
+  const { seed } = options;
+  const prng = prngFor(seed, "shape of apps");
+  const nodes = wishes.nodes ?? oneOf(prng, [2, 3, 3, 3, 4, 5, 8]);
+  const isMajority = nodes > 2 && prng.chance(0.4);
+  const often = (name: string, share: number, forMs: number) =>
+    maybe(seed, name, share, (each) => ({
+      everyMs: scaled(each, 1_500, 10_000),
+      forMs: scaled(each, 200, forMs),
+    }));
+  const cuts = isMajority ? 0.5 : 0.12;
+  const [partition, crash] = [often("partition", cuts, 12_000), often("crash", 0.45, 6_000)];
+  const network: NetworkOptions = {
+    ...gentleNetwork(seed),
+    delayMs: scaled(prng, 0.05, 2),
+    jitterMs: scaled(prng, 0.05, 2),
+    loss: maybe(seed, "loss", 0.6, (each) => scaled(each, 0.005, 0.1)) ?? 0,
+    reorder: maybe(seed, "reorder", 0.4, (each) => ({ chance: 0.1, ms: scaled(each, 2, 40) })),
+    clog: often("clog", cuts / 2, 5_000),
+    oneWay: often("oneWay", cuts / 2, 8_000),
+    partition: partition && { ...partition, symmetric: prng.chance(0.7) },
+    replay: maybe(seed, "replay", 0.15, (each) => ({ everyMs: scaled(each, 5, 500) })),
+  };
+  return {
+    ...options,
+    profile: "swarm",
+    nodes,
+    chaosMs: integer(prng, 8_000, 20_000),
+    network,
+    paths: prng.chance(0.3) ? { unicast: true, seeds: true } : { unicast: false, seeds: false },
+    clocks: { ...drawClocks(seed, nodes, true), offsetMs: oneOf(prng, [0, 5, 100]) },
+    node: {
+      ...undisturbed,
+      crash: crash && { ...crash, leave: oneOf(prng, [0, 0.5, 1]) },
+      pause: often("pause", 0.45, 8_000),
+      startSpreadMs: oneOf(prng, [0, 1_000, 6_000]),
+    },
+    apps: {
+      visitors: integer(prng, 1, 4),
+      competitors: integer(prng, 2, 5),
+      thinkMs: scaled(prng, 60, 400),
+      valueBytes: oneOf(prng, [10, 200, 200, 4_000]),
+      nodesMin: isMajority ? Math.floor(nodes / 2) + 1 : 1,
+      slow: often("slow", 0.1, 6_000),
+      rollEveryMs: maybe(seed, "roll", 0.3, (each) => scaled(each, 100, 3_000)),
+    },
+    tombstoneRetentionMs: retentionMsDefault,
+    limits: drawSlices(seed),
+  };
+}
+
+/** For scripts, which make their own faults and requests. */
+export function calmOptions(
+  nodes: number,
+  network: Partial<NetworkOptions>,
+  nodesMin: number,
+): SimulationOptions {
+  const reliable = { loss: 0, sharedLoss: 0, duplicate: 0, reorder: null, jitterMs: 0.02 };
+  const idle = { visitors: 0, competitors: 0, thinkMs: 0, valueBytes: 0 };
+  return {
+    ...drawCluster(1, { nodes }),
+    profile: "swarm",
+    network: { ...gentleNetwork(1), ...reliable, ...network },
+    paths: { unicast: false, seeds: false },
+    clocks: drawClocks(1, nodes, true),
+    node: undisturbed,
+    apps: { ...idle, nodesMin, slow: null, rollEveryMs: null },
+    seal: null,
+    limits: {},
+  };
+}
+
+function drawCluster(seed: number, wishes: Wishes): SimulationOptions {
   const prng = prngFor(seed, "shape");
   const profile: Profile = prng.chance(0.2) ? "gentle" : prng.chance(0.08) ? "unsealed" : "swarm";
   const drawn = prng.chance(0.001) ? 64 : integer(prng, 1, oneOf(prng, [3, 5, 8, 12]));
@@ -209,6 +303,7 @@ export function drawOptions(seed: number, wishes: Wishes = {}): SimulationOption
     clocks,
     node,
     workload: drawWorkload(seed, many, calm),
+    apps: null,
     tombstoneRetentionMs: many ? retentionMsDefault : drawRetention(seed, chaosMs),
     seal: profile === "unsealed" ? null : drawSeal(seed, node.foreign?.by === "key"),
     disks: wishes.disks === true ? drawDisks(seed) : null,

@@ -1,7 +1,9 @@
 import type { Prng } from "../../src/base/prng.ts";
+import { limits } from "../../src/protocol/limits.ts";
 import type { SessionDelta } from "../../src/session/record.ts";
 import type { Stamp } from "../../src/session/stamp.ts";
 import { between, prngFor } from "./chance.ts";
+import type { Answered, InReach } from "./in-reach.ts";
 import type { Issued } from "./issued.ts";
 import { type Cell, cellsOf, expiryKey, isOver, type ModelSession } from "./model.ts";
 import type { SimulationOptions } from "./options.ts";
@@ -13,6 +15,8 @@ export interface WaitsShell {
   readonly options: SimulationOptions;
   readonly nodes: readonly SimNode[];
   readonly issued: Issued;
+  readonly reach: InReach;
+  at(atMs: number, run: () => void): void;
 }
 
 interface Written {
@@ -33,6 +37,8 @@ export class PeerWaits {
   readonly #shell: WaitsShell;
   readonly #prng: Prng;
   readonly #misses: Prng;
+  /** The last write to each session that was answered after it had waited for all. */
+  readonly #answered = new Map<string, Answered>();
 
   constructor(shell: WaitsShell) {
     this.#shell = shell;
@@ -49,8 +55,21 @@ export class PeerWaits {
     const cells = cellsOf(delta);
     const state = writer.life?.stores?.known(delta.id)?.clone();
     const written = { id: delta.id, cells, writer, atMs: this.#shell.nowMs, state };
-    if (this.#prng.chance(0.5)) this.#confirm(written);
+    const wait = this.#prng.below(3);
+    if (wait === 0) this.#confirm(written);
+    else if (wait === 1) this.#replicate(written);
     else this.#readElsewhere(written, write);
+  }
+
+  /** A node that answers from its memory has the last write that has waited for all. */
+  checkAnswered(reader: SimNode, id: string): void {
+    const write = this.#answered.get(id);
+    if (write === undefined || !reader.serving || reader.paused || !reader.correct) return;
+    if (write.isAt(reader) || reader.life?.service.knows(id) !== true) return;
+    const { nowMs, reach } = this.#shell;
+    const fact = () =>
+      `${reader.label} answers for ${id} at ${nowMs} ms without what ${write.writer.label} wrote at ${write.writtenMs} ms`;
+    hold(reach.mayMiss(reader, write, nowMs), "reads-include-answered-writes", fact);
   }
 
   /** Clients read, again and again, what nobody ever wrote. */
@@ -69,6 +88,21 @@ export class PeerWaits {
     const now = reader.now;
     if (!replica.knows(id)) replica.fetch(id, undefined, now);
     else if (replica.phase === "joining") life.fetches?.claimedAbsent(id, this.#shell.nowMs);
+  }
+
+  #replicate(written: Written): void {
+    const { writer, id, atMs } = written;
+    const { life } = writer;
+    // The promise needs room for all sessions on every node.
+    if (writer.foreign || this.#shell.options.node.tiny !== null) return;
+    life?.service.replicate(limits.confirmMsMax, () => {
+      if (!writer.serving) return;
+      const isAt = (node: SimNode) => this.#holds(node, written);
+      this.#answered.set(id, { writer, writtenMs: atMs, isAt });
+      this.#shell.at(this.#shell.nowMs, () => {
+        for (const node of this.#shell.nodes) this.checkAnswered(node, id);
+      });
+    });
   }
 
   #confirm(written: Written): void {
@@ -137,12 +171,16 @@ export class PeerWaits {
 
   /** Whether the node holds the write, or has lost it by no fault of its own. */
   #has(node: SimNode, written: Written): boolean {
+    const { life } = node;
+    return life === undefined || life.startedMs > written.atMs || this.#holds(node, written);
+  }
+
+  #holds(node: SimNode, written: Written): boolean {
     const { id, cells, writer, atMs } = written;
     const { life } = node;
-    if (life === undefined || life.startedMs > atMs) return true;
     // What a wrong clock stamped bears another stamp once the clock was set right.
     if (Math.max(node.timeMovedMs, writer.timeMovedMs) >= atMs) return true;
-    if (life.stores === undefined) return true;
+    if (life?.stores === undefined) return true;
     const states = [life.stores.known(id), life.stores.evictedSince(id, atMs)];
     const known = states.filter((state) => state !== undefined);
     if (known.length === 0) return this.#isOver(node, written);

@@ -3,6 +3,7 @@ import { Prng } from "../../src/base/prng.ts";
 import type { Via } from "../../src/core/membership/reachability.ts";
 import type { Address, CoreEvent, Outbox } from "../../src/core/outbox.ts";
 import { Replica } from "../../src/core/replica.ts";
+import type { SessionService } from "../../src/local/service.ts";
 import { Gate, type Receiver } from "../../src/net/gate.ts";
 import { type BootId, type Datagram, type Frame, Tag } from "../../src/protocol/frames.ts";
 import { limits } from "../../src/protocol/limits.ts";
@@ -17,6 +18,7 @@ import { Inbox } from "./inbox.ts";
 import type { Issued } from "./issued.ts";
 import { type Network, type Packet, packetOf } from "./network.ts";
 import { NodeDisk } from "./node-disk.ts";
+import { nodeService } from "./node-service.ts";
 import type { ForeignOptions, SimulationOptions } from "./options.ts";
 import { PaceWatch } from "./pace-watch.ts";
 import { RangeWatch } from "./range-watch.ts";
@@ -56,6 +58,7 @@ export interface World {
 export interface Life {
   readonly boot: string;
   readonly replica: Replica;
+  readonly service: SessionService;
   readonly codec: DatagramCodec;
   readonly gate: Gate;
   readonly guard: GuardWatch | undefined;
@@ -65,6 +68,8 @@ export interface Life {
   readonly fetches: FetchWatch | undefined;
   readonly ranges: RangeWatch | undefined;
   readonly startedMs: number;
+  /** Infinity while it joins. */
+  readyMs: number;
 }
 
 const roomy = { count: 1_000_000, bytes: 1 << 28, tombstones: 100_000, stubs: 100_000 };
@@ -98,6 +103,7 @@ export class SimNode implements Outbox {
   /** Told to stop it first waits for somebody who has everything. */
   #end: "handing over" | "leaving" | undefined;
   bytesSent = 0;
+  datagramsSent = 0;
   /** When it last went over to the time of others, and what it had stamped with it. */
   timeMovedMs = 0;
 
@@ -180,6 +186,20 @@ export class SimNode implements Outbox {
     return this.#life?.replica.time.at(monotonicMs, wallMs) ?? { monotonicMs, wallMs };
   }
 
+  /** Reads the clock as the driver does for each input, and so finds a pause. */
+  look(): Now {
+    const pausedMs = this.inbox.takePause();
+    if (pausedMs >= limits.pauseMsMin) this.#life?.replica.resumed(pausedMs, this.now);
+    return this.now;
+  }
+
+  /** Runs this at once, or when a pause is over, unless the process has ended by then. */
+  whenRunning(run: () => void, life = this.#life): void {
+    if (this.#life !== life) return;
+    if (this.paused) this.#world.at(this.inbox.busyUntilMs, () => this.whenRunning(run, life));
+    else run();
+  }
+
   /** Whether the two go by one time, and know it: before, neither takes what the other writes. */
   agreesWith(other: SimNode): boolean {
     const [own, theirs] = [this.#life, other.#life];
@@ -242,13 +262,14 @@ export class SimNode implements Outbox {
         rateBytesPerSecondMax: this.#rateMax,
         handoverMs,
         discoveryMs,
+        nodesMin: options.apps?.nodesMin ?? 1,
         seeds: options.paths.seeds ? ["all"] : [],
       },
       deltaCodec,
       this,
       new Prng(this.#world.boots.uint32()),
     );
-    const watched = options.profile !== "unsealed";
+    const watched = options.profile !== "unsealed" && options.apps === null;
     const { label, foreign, tiny: mayEvict, retentionMs: tombstoneRetentionMs } = this;
     const tag = tagOf(boot);
     const watch = { label, tag, foreign, tombstoneRetentionMs, mayEvict };
@@ -264,6 +285,10 @@ export class SimNode implements Outbox {
     this.#life = {
       boot,
       replica,
+      service: nodeService(this, replica, (run) => {
+        const life = this.#life;
+        this.#world.at(this.#world.nowMs, () => this.whenRunning(run, life));
+      }),
       codec,
       gate: new Gate(codec, receiver, prngFor(options.seed, `gate ${boot}`)),
       guard: watched ? new GuardWatch(label, replica, this.#world.deadNow()) : undefined,
@@ -273,6 +298,7 @@ export class SimNode implements Outbox {
       fetches: watched ? new FetchWatch(label, nowMs) : undefined,
       ranges: watched ? new RangeWatch() : undefined,
       startedMs: nowMs,
+      readyMs: Number.POSITIVE_INFINITY,
     };
     trace.note(nowMs, "start", this.index, boot);
     this.#world.onStart(this);
@@ -372,7 +398,7 @@ export class SimNode implements Outbox {
     const life = this.#life;
     if (life === undefined) return;
     const { nowMs } = this.#world;
-    life.replica.tick(this.now);
+    life.replica.tick(this.look());
     life.streams?.ticked(nowMs);
     life.fetches?.checkHeld(life.replica.buffers.absences ?? 0, nowMs);
     this.#world.afterTurn(this);
@@ -389,7 +415,7 @@ export class SimNode implements Outbox {
     const packet = this.#pack(frames, "multicast", fanOut);
     const receivers = copies.flatMap((address) => this.#world.nodeAt(address) ?? []);
     if (!this.#isUnicast) {
-      this.bytesSent += packet.bytes.length;
+      this.#count(packet);
       network.multicast(packet, receivers);
     } else if (packet.numbered) {
       // Who is down for this node is sent nothing, and asks for it all once it hears of it.
@@ -418,8 +444,13 @@ export class SimNode implements Outbox {
     return `node:${this.index}:${this.#moves}`;
   }
 
+  #count({ bytes }: Packet): void {
+    this.bytesSent += bytes.length;
+    this.datagramsSent += 1;
+  }
+
   #send(address: Address, packet: Packet): void {
-    this.bytesSent += packet.bytes.length;
+    this.#count(packet);
     const { network } = this.#world;
     const to = this.#world.nodeAt(address);
     if (to !== undefined) network.unicast(to, packet);
@@ -444,6 +475,7 @@ export class SimNode implements Outbox {
 
   notify(event: CoreEvent): void {
     this.#world.trace.note(this.#world.nowMs, event.event, this.index, 0);
+    if (event.event === "ready" && this.#life !== undefined) this.#life.readyMs = this.#world.nowMs;
     if (event.event === "time_followed") {
       this.timeMovedMs = this.#world.nowMs;
       this.disk?.timeMoved();
@@ -486,7 +518,7 @@ export class SimNode implements Outbox {
     trace.note(nowMs, "receive", this.index, packet.checksum);
     // A buffer of its own, made worthless afterwards: whoever keeps a view into it shows.
     const bytes = Buffer.from(packet.bytes);
-    const passage = life.gate.take(bytes, packet.source, packet.via, this.now);
+    const passage = life.gate.take(bytes, packet.source, packet.via, this.look());
     bytes.fill(0xee);
     // It has moved, and the node does not know yet.
     if (passage === "strayed") network.lost(packet);
@@ -531,7 +563,9 @@ export class SimNode implements Outbox {
       () => `${this.label} sends ${bytes.length} octets`,
     );
     const sendsCopies = this.#isUnicast || life.replica.counters.paths.copiesGranted > 0;
-    life.streams?.sent(frames, nowMs, sendsCopies ? to : "");
+    if (life.streams?.isProbe(life.replica.counters.consistency.probes) === false) {
+      life.streams.sent(frames, nowMs, sendsCopies ? to : "");
+    }
     life.pace.sent(frames, bytes.length, fanOut, monotonicMs);
     life.fetches?.sent(frames, nowMs);
     life.ranges?.sent(frames);

@@ -3,9 +3,11 @@ import type { Address, CoreEvent } from "../../src/core/outbox.ts";
 import type { BootId } from "../../src/protocol/frames.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { EventQueue } from "../support/event-queue.ts";
+import { Apps } from "./apps.ts";
 import { checkBounds, checkClock, NameWatch } from "./bounds.ts";
 import { between, prngFor } from "./chance.ts";
 import { Faults } from "./faults.ts";
+import { InReach } from "./in-reach.ts";
 import { Issued } from "./issued.ts";
 import { JoinWatch } from "./join-watch.ts";
 import { LeaveWatch } from "./leave-watch.ts";
@@ -55,6 +57,7 @@ export interface Statistics {
   convergedMs: number;
   operations: number;
   writes: number;
+  judged?: Apps["tally"];
 }
 
 /** One cluster through chaos to rest. Throws a `Violation` when a demand does not hold. */
@@ -64,13 +67,14 @@ export class Simulation implements World {
   readonly network: Network;
   readonly issued = new Issued();
   readonly nodes: SimNode[] = [];
+  readonly reach = new InReach(this);
   readonly ledger: WriteLedger;
   readonly logouts: LogoutWatch;
   readonly waits: PeerWaits;
   readonly boots: Prng;
   readonly statistics: Statistics = { events: 0, convergedMs: 0, operations: 0, writes: 0 };
   readonly #queue = new EventQueue();
-  readonly #faults: Faults;
+  readonly faults: Faults;
   readonly #joins: JoinWatch;
   readonly #leaves: LeaveWatch;
   readonly #members = new MembershipWatch();
@@ -96,7 +100,7 @@ export class Simulation implements World {
       this.nodes.push(new SimNode(this, index));
       this.#names.push(new NameWatch());
     }
-    this.#faults = new Faults(this);
+    this.faults = new Faults(this);
     this.#joins = new JoinWatch(this);
     this.ledger = new WriteLedger(this);
     this.logouts = new LogoutWatch(this);
@@ -111,7 +115,7 @@ export class Simulation implements World {
   run(): void {
     const { options } = this;
     const prng = prngFor(options.seed, "starts");
-    this.#faults.start();
+    this.faults.start();
     for (const node of this.nodes) {
       const atMs = this.nowMs + between(prng, 0, options.node.startSpreadMs);
       this.at(atMs, () => {
@@ -121,14 +125,19 @@ export class Simulation implements World {
     if (options.seal?.rotates) this.#rotate();
     // A gentle run is about repair, so all are ready before the first write.
     const startMs = options.profile === "gentle" ? 2_000 : this.nowMs;
-    const workload = new Workload(this, startMs, startMs + options.chaosMs);
-    this.#advance(startMs + options.chaosMs);
-    this.statistics.operations = workload.operations;
+    const endMs = startMs + options.chaosMs;
+    const clients =
+      options.apps === null
+        ? new Workload(this, startMs, endMs)
+        : new Apps(this, options.apps, endMs);
+    this.advance(endMs);
+    this.statistics.operations = clients.operations;
     this.statistics.writes = this.ledger.writes;
-    this.#faults.heal();
+    this.faults.heal();
     this.trace.note(this.nowMs, "healed", -1, 0);
-    if (options.profile === "unsealed") this.#advance(this.nowMs + settleMs);
+    if (options.profile === "unsealed") this.advance(this.nowMs + settleMs);
     else this.#demandConvergence();
+    if (clients instanceof Apps) this.statistics.judged = clients.check();
   }
 
   /** One node after the other, as an operator would, some only when all is healed. */
@@ -216,9 +225,9 @@ export class Simulation implements World {
     this.#healedMs = healedMs;
     this.#demandEqual(healedMs + convergeMsMax);
     this.statistics.convergedMs = this.nowMs - healedMs;
-    this.#advance(Math.max(this.nowMs, healedMs + settleMs / 2) + settleMs);
+    this.advance(Math.max(this.nowMs, healedMs + settleMs / 2) + settleMs);
     let before = this.#standing();
-    this.#advance(this.nowMs + idleMs);
+    this.advance(this.nowMs + idleMs);
     const untilMs = this.nowMs + (idleWindowsMax - 1) * idleMs;
     const refilledMs = untilMs + this.#refillMsMax();
     while (
@@ -226,7 +235,7 @@ export class Simulation implements World {
       (this.nowMs < refilledMs && (this.#refillsSince(before) || this.#mayRefill))
     ) {
       before = this.#standing();
-      this.#advance(this.nowMs + idleMs);
+      this.advance(this.nowMs + idleMs);
     }
     // Clocks may differ, so one node may have forgotten a session that another will in a moment.
     this.#demandEqual(this.nowMs + settleMs);
@@ -237,7 +246,7 @@ export class Simulation implements World {
     this.ledger.checkDelays();
     if (this.#restExpected) checkIdleTraffic(this, before, idleMs);
     checkRepairTraffic(this.network, [...this.#streams]);
-    checkReach(this, (forMs) => this.#advance(this.nowMs + forMs));
+    checkReach(this, (forMs) => this.advance(this.nowMs + forMs));
     if (options.tombstoneRetentionMs < retentionMsDefault)
       this.#outliveTombstones(heritage.survivors);
   }
@@ -245,7 +254,7 @@ export class Simulation implements World {
   /** What was destroyed before all was healed is forgotten by all, and does not come back. */
   #outliveTombstones(expected: Survivors): void {
     const endMs = this.#healedMs + this.options.tombstoneRetentionMs + 3 * limits.expirySlotMs;
-    this.#advance(Math.max(endMs, this.nowMs));
+    this.advance(Math.max(endMs, this.nowMs));
     for (const { label, life } of correctNodes(this.nodes)) {
       const { tombstoneCount } = life.replica.store;
       const fact = () => `${label} has ${tombstoneCount} tombstones`;
@@ -253,7 +262,7 @@ export class Simulation implements World {
     }
     // Somebody sends again what was recorded while the sessions lived.
     for (let count = 0; count < replays; count++) this.network.replay();
-    this.#advance(this.nowMs + settleMs);
+    this.advance(this.nowMs + settleMs);
     this.#demandEqual(this.nowMs + settleMs);
     checkContents(this, expected);
     checkDestroyed(this, expected);
@@ -326,11 +335,12 @@ export class Simulation implements World {
       if (this.nowMs >= untilMs) {
         throw new Violation("converges", whyNotConverged(this.nodes), "liveness");
       }
-      this.#advance(this.nowMs + 100);
+      this.advance(this.nowMs + 100);
     }
   }
 
-  #advance(untilMs: number): void {
+  /** Runs the events up to this time. */
+  advance(untilMs: number): void {
     let instant = 0;
     while (this.#queue.nextAtMs <= untilMs) {
       const atMs = this.#queue.nextAtMs;

@@ -38,6 +38,7 @@ export class StreamWatch {
   readonly #heard = new Map<string, Heard>();
   readonly #repairs = new Map<string, Repairs>();
   #sent = 0;
+  #probes = 0;
   /** When the latest number was sent that no heartbeat has told yet. */
   #untoldMs = Number.POSITIVE_INFINITY;
   repairs = 0;
@@ -73,6 +74,16 @@ export class StreamWatch {
         known.oldest = Math.max(known.oldest, Math.min(frame.oldest, known.highest + 1));
       }
     }
+  }
+
+  /**
+   * Whether the datagram that leaves now is a tail loss probe, by the node's count of them. No NAK
+   * has asked for it, so it is no repair.
+   */
+  isProbe(probes: number): boolean {
+    const isNew = probes > this.#probes;
+    this.#probes = probes;
+    return isNew;
   }
 
   /** `to`: the receiver, if this node sends copies, and so repairs for each alone. */

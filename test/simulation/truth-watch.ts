@@ -1,23 +1,29 @@
 import { limits } from "../../src/protocol/limits.ts";
 import { stampWallMs } from "../../src/session/stamp.ts";
 import { lifeKey } from "./model.ts";
+import type { PeerWaits } from "./peer-waits.ts";
 import type { Life, SimNode } from "./sim-node.ts";
 import { hold } from "./violation.ts";
 
-/** For so long a new session may be on its way: repair, and copies where multicast is lost. */
+/**
+ * For so long a new session may be on its way if its write has waited for nobody, or was made out of
+ * reach: repair, and copies where multicast is lost.
+ */
 const underWayMs = 8_000;
 /** Who was heard so long ago counts as heard. */
 const heardMs = 2 * limits.heartbeatMs;
 
 interface TruthShell {
   readonly nodes: readonly SimNode[];
+  readonly waits: PeerWaits;
 }
 
 /**
  * A node that is ready does not say that there is no session while another has it, whom it hears.
  * To be asked when a client finds nothing and did not have to wait for peers.
  */
-export function checkDenied({ nodes }: TruthShell, node: SimNode, id: string): void {
+export function checkDenied({ nodes, waits }: TruthShell, node: SimNode, id: string): void {
+  waits.checkAnswered(node, id);
   const { life } = node;
   if (life?.replica.phase !== "ready" || node.foreign || !life.replica.knows(id)) return;
   // It has ended here, as far as this node knows.

@@ -124,7 +124,7 @@ export function checkContents(demands: Demands, expected: Survivors): void {
   for (const node of nodes) {
     const { retentionMs } = node;
     node.life.stores?.checkAll();
-    checkDigest(node);
+    if (node.life.stores !== undefined) checkDigest(node);
     for (const [id, states] of expected) {
       const { wallMs } = node.now;
       const model = whatHasNotEnded(states, wallMs, retentionMs);

@@ -1,6 +1,7 @@
 import type { Prng } from "../../src/base/prng.ts";
 import { between, exponential, oneOf, prngFor } from "./chance.ts";
 import { CheckedClient } from "./checked-client.ts";
+import type { InReach } from "./in-reach.ts";
 import type { LogoutWatch } from "./logout-watch.ts";
 import type { SimulationOptions, WorkloadAction } from "./options.ts";
 import type { PeerWaits } from "./peer-waits.ts";
@@ -14,6 +15,7 @@ export interface WorkloadShell {
   readonly ledger: WriteLedger;
   readonly logouts: LogoutWatch;
   readonly waits: PeerWaits;
+  readonly reach: InReach;
   at(atMs: number, run: () => void): void;
 }
 

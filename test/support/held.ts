@@ -42,7 +42,8 @@ export function checkReplica(replica: Replica, capacity: Capacity, check: HeldCh
   check("transfers out", outgoingTransfers, limits.transferOutgoingMax);
   // As many for a join as for all else.
   check("transfers in", incomingTransfers, 2 * limits.transferIncomingMax);
-  check("chunks ahead", chunksAhead, incomingTransfers * limits.transferWindowChunks);
+  // Plain and conditional commands may each read from every peer.
+  check("chunks ahead", chunksAhead, (incomingTransfers + 2 * peers) * limits.transferWindowChunks);
   check("ranges to be pulled", rangesWaiting, limits.rangesWaitingMax);
   check("writes that wait for peers", confirmations, limits.confirmationsMax);
   check("sessions asked for", fetches, limits.fetchesMax);

@@ -2,7 +2,7 @@ import type { HybridClock } from "../../session/hybrid-clock.ts";
 import type { Counters } from "../counters.ts";
 import type { Outbox } from "../outbox.ts";
 import type { OutgoingStream } from "../stream/outgoing-stream.ts";
-import { Freshness } from "./freshness.ts";
+import { Freshness, type FreshnessParts } from "./freshness.ts";
 import { type LeaseParts, Leases } from "./leases.ts";
 import { ReadRepair } from "./read-repair.ts";
 import { WriteBarrier } from "./write-barrier.ts";
@@ -19,7 +19,8 @@ export class Consistency {
   readonly leases: Leases;
 
   constructor(
-    parts: LeaseParts & { readonly stream: OutgoingStream; readonly clock: HybridClock },
+    parts: LeaseParts &
+      FreshnessParts & { readonly stream: OutgoingStream; readonly clock: HybridClock },
     outbox: Outbox,
     counters: Counters,
   ) {

@@ -4,22 +4,34 @@ import {
   type Confirm,
   type Frame,
   type Heartbeat,
+  type Phase,
   Tag,
 } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
+import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
+
+export interface FreshnessParts {
+  readonly peers: PeerTable;
+  readonly evidence: Pick<Evidence, "introducedMs">;
+  phase(): Phase;
+  heartbeat(): Heartbeat;
+}
 
 /**
  * The receiving side of `WriteBarrier`: confirms the peers' writes once a turn, and knows whether
  * this node may answer from its memory. It may not while it is behind a peer, which means that
  * - the peer's writes do not wait for it,
- * - writes that the peer has answered are still being repaired, or
- * - repair has given some up, and anti-entropy has not brought them yet.
+ * - writes that the peer has answered are still being repaired,
+ * - repair has given some up, and anti-entropy has not brought them yet, or
+ * - this node joins, and the peer has answered writes before.
  *
- * A node that stood still may have been left out without hearing of it, so it asks each peer first.
+ * A node that stood still may have been left out without hearing of it, so it asks each peer first,
+ * also those that have started meanwhile.
+ * One that joins first meets the members: their writes do not wait for it, nor its own for them.
  * A peer that does not answer in time is out of reach. The others stand in for it until
  * anti-entropy has had its time, since they were awaited.
  */
@@ -30,33 +42,43 @@ export class Freshness {
   readonly #peers: PeerTable;
   readonly #outbox: Outbox;
   readonly #counters: Counters;
-  readonly #heartbeat: () => Heartbeat;
+  readonly #self: FreshnessParts;
   #nonce = 0;
   /** When a question was last answered. */
   #answeredMs = Number.NEGATIVE_INFINITY;
   #resumedMs = Number.NEGATIVE_INFINITY;
+  /** The end of the last pause in which a new member may have begun to write without this node. */
+  #absentMs = Number.NEGATIVE_INFINITY;
+  /** Since when this node is behind a ready peer, or does not know; Infinity: it is not. */
+  #behindMs = Number.POSITIVE_INFINITY;
 
-  constructor(
-    { peers, heartbeat }: { peers: PeerTable; heartbeat(): Heartbeat },
-    outbox: Outbox,
-    counters: Counters,
-  ) {
-    this.#peers = peers;
-    this.#heartbeat = heartbeat;
+  constructor(parts: FreshnessParts, outbox: Outbox, counters: Counters) {
+    this.#peers = parts.peers;
+    this.#self = parts;
     this.#outbox = outbox;
     this.#counters = counters;
   }
 
   resumed(pausedMs: number, nowMs: number): void {
     this.#resumedMs = nowMs;
+    this.#behindMs = nowMs;
+    if (pausedMs >= limits.meetingMs) this.#absentMs = nowMs;
+    this.sources = undefined;
     for (const peer of this.inReach()) {
       const { own } = peer;
       own.pausedMs += pausedMs;
       // An answer that has waited in the socket is from before the pause.
       own.nonce = 0;
       this.question(peer, nowMs);
-      this.sources = undefined;
     }
+  }
+
+  /**
+   * Whether a joining node must not take this one's state for complete. That ends after a while, or
+   * a node that stays behind would keep others from ever getting ready.
+   */
+  isCatchingUp(nowMs: number): boolean {
+    return this.#behindMs <= nowMs && nowMs < this.#behindMs + limits.cautionMs;
   }
 
   /** Asks the peer how this node stands, and so finds out whether it is in reach. */
@@ -106,7 +128,8 @@ export class Freshness {
     if (nowMs < this.#resumedMs + limits.pauseBacklogMs) this.#allowForBacklog();
     this.dueMs = Number.POSITIVE_INFINITY;
     const ahead: Peer[] = [];
-    let isUnsure = false;
+    const isJoining = this.#self.phase() === "joining";
+    let isUnsure = isJoining && this.#isMeeting(nowMs);
     let needsStandIn = false;
     for (const peer of this.#peers.all()) {
       const { own } = peer;
@@ -117,11 +140,16 @@ export class Freshness {
         const mayBeAhead = own.isSynchronous && (own.pausedMs > 0 || isAhead(peer));
         needsStandIn ||= mayBeAhead && nowMs < own.unreachedMs + limits.cautionMs;
       } else if (own.pausedMs > 0) isUnsure = true;
-      else if (isAhead(peer)) ahead.push(peer);
+      else if (isAhead(peer) || (isJoining && own.isSynchronous)) ahead.push(peer);
     }
-    if (needsStandIn) {
-      ahead.push(...this.inReach().filter((peer) => peer.phase === "ready" && !isAhead(peer)));
+    const newcomers = this.#newcomers(nowMs);
+    isUnsure ||= nowMs < this.#absentMs + limits.meetingMs && newcomers.some(isUnmet);
+    if (needsStandIn || newcomers.length > 0) {
+      const isOther = (peer: Peer) => peer.phase === "ready" && !ahead.includes(peer);
+      ahead.push(...this.inReach().filter(isOther));
     }
+    const isBehind = !isJoining && (isUnsure || ahead.some(({ phase }) => phase === "ready"));
+    this.#behindMs = isBehind ? Math.min(this.#behindMs, nowMs) : Number.POSITIVE_INFINITY;
     // Each of them has the writes of the others as well, unless it was left out, too.
     ahead.length = Math.min(ahead.length, limits.readSourcesMax);
     this.sources = isUnsure ? undefined : ahead;
@@ -140,6 +168,19 @@ export class Freshness {
     for (const { own, lastHeardMs } of peers) {
       own.openedMs = Math.max(own.openedMs, lastHeardMs, sharedMs);
     }
+  }
+
+  /** The peers that this node has heard since a long pause, and had not verified before. */
+  #newcomers(nowMs: number): readonly Peer[] {
+    const sinceMs = this.#absentMs;
+    if (nowMs >= sinceMs + limits.cautionMs) return [];
+    return [...this.#peers.all()].filter(({ state, lastHeardMs, listRequest }) =>
+      state === "up" ? listRequest.upSinceMs >= sinceMs : lastHeardMs >= sinceMs,
+    );
+  }
+
+  #isMeeting(nowMs: number): boolean {
+    return nowMs < this.#self.evidence.introducedMs(limits.meetingMs);
   }
 
   /** The time of a suspended machine has stood still, and follows that of its peers soon. */
@@ -175,7 +216,7 @@ export class Freshness {
     };
     const frames: Frame[] = isAsking ? [announcement(), receipt] : [receipt];
     // A peer that has taken this node for dead verifies it again only after a heartbeat.
-    if (isAsking && own.pausedMs > 0) frames.unshift(this.#heartbeat());
+    if (isAsking && own.pausedMs > 0) frames.unshift(this.#self.heartbeat());
     this.#outbox.unicast(peer.address, frames);
   }
 }
@@ -189,6 +230,10 @@ function takesPart(peer: Peer): boolean {
   return peer.state === "up" && sharesTime(peer) && peer.supports(Feature.consistency);
 }
 
+function isUnmet({ state, replaced, own }: Peer): boolean {
+  return state !== "left" && !replaced && own.settled < 0;
+}
+
 function isAhead({ own, incoming, sync }: Peer): boolean {
   return !own.isAwaited || incoming.contiguous < own.required || (own.isSynchronous && sync.hasGap);
 }
@@ -196,6 +241,5 @@ function isAhead({ own, incoming, sync }: Peer): boolean {
 function askDueMs({ own, isEnrolled }: Peer): number {
   const isReached = own.unreachedMs === Number.POSITIVE_INFINITY;
   if (own.nonce === 0 && isReached && isEnrolled) return Number.POSITIVE_INFINITY;
-  const isSilent = own.nonce !== 0 && own.askedMs >= own.openedMs + limits.reachMs;
-  return own.askedMs + (isSilent ? limits.reachMs : limits.questionRetryMs);
+  return own.askedMs + (own.isSilent ? limits.reachMs : limits.questionRetryMs);
 }

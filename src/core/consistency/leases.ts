@@ -9,6 +9,7 @@ import {
 } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
+import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
 import type { Puller } from "../reconcile/puller.ts";
@@ -43,7 +44,9 @@ export interface LeaseParts {
  * and there is no log. A key's slot is its leaf in the digest trie.
  *
  * With `nodesMin`, a command is certain only if so many nodes have it. If that is a majority, the
- * cautious reads under the next coordinator meet one of them.
+ * cautious reads under the next coordinator meet one of them. A command also runs only if so many
+ * have answered a read lately, so they cannot have gone on without this node. Otherwise its write,
+ * though never confirmed, would replace theirs when a partition heals.
  */
 export class Leases {
   readonly #parts: LeaseParts;
@@ -58,6 +61,8 @@ export class Leases {
   readonly #inbox: { readonly from: BootId; readonly frame: LeaseFrame }[] = [];
   #view: View = { coordinator: undefined, peers: [], untilMs: Number.POSITIVE_INFINITY };
   #nowMs = 0;
+  /** When the last read began that `nodesMin` nodes have answered, this one included. */
+  #quorumMs: number;
 
   constructor(
     parts: LeaseParts,
@@ -66,6 +71,7 @@ export class Leases {
     counters: Counters,
   ) {
     this.#parts = parts;
+    this.#quorumMs = parts.nodesMin > 1 ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
     this.#barrier = barrier;
     this.#freshness = freshness;
     this.#outbox = outbox;
@@ -99,8 +105,10 @@ export class Leases {
     }
     const slots = [...new Set(ids.map((id) => store.leafOf(id)))];
     this.#holder.acquire(slots.length > limits.leaseSlotsMax ? [] : slots, nowMs, (held) => {
+      const hasQuorum = Math.max(nowMs, this.#nowMs) < this.#quorumMs + limits.leaseMs / 2;
       if (held === undefined) done();
-      else if (held.isCautious || phase() === "joining") this.#readFirst(ids, held, done);
+      else if (held.isCautious || !hasQuorum || phase() === "joining")
+        this.#readFirst(ids, held, done);
       else done(this.#lend(held));
     });
   }
@@ -130,20 +138,24 @@ export class Leases {
     }
     this.#holder.tick(nowMs);
     this.#coordinator.tick(this.#view, nowMs);
-    if (this.#cautiousReads.isIdle) return;
-    const sources = this.#freshness.inReach().filter((peer) => this.#view.peers.includes(peer));
-    this.#cautiousReads.tick(sources, nowMs);
+    if (!this.#cautiousReads.isIdle) this.#cautiousReads.tick(this.#sources, nowMs);
+  }
+
+  get #sources(): Peer[] {
+    return this.#freshness.inReach().filter((peer) => this.#view.peers.includes(peer));
   }
 
   #readFirst(ids: readonly string[], held: HeldLease, done: (lease?: KeyLease) => void): void {
+    const beganMs = this.#nowMs;
     let open = ids.length;
     let areFresh = true;
     for (const id of ids) {
       this.#cautiousReads.read(id, (isFresh) => {
-        areFresh &&= isFresh && this.#freshness.inReach().length + 1 >= this.#parts.nodesMin;
+        areFresh &&= isFresh && this.#sources.length + 1 >= this.#parts.nodesMin;
         open -= 1;
         if (open > 0) return;
-        if (!areFresh) this.#holder.release(held, false, this.#nowMs);
+        if (areFresh) this.#quorumMs = Math.max(this.#quorumMs, beganMs);
+        else this.#holder.release(held, false, this.#nowMs);
         done(areFresh ? this.#lend(held) : undefined);
       });
     }
@@ -151,7 +163,8 @@ export class Leases {
 
   /** `held` is undefined on a node without peers. */
   #lend(held: HeldLease | undefined): KeyLease {
-    const isValid = (nowMs: number) => held === undefined || nowMs < held.validUntilMs;
+    const isValid = (nowMs: number) =>
+      held === undefined || nowMs < Math.min(held.validUntilMs, this.#quorumMs + limits.leaseMs);
     const release: KeyLease["release"] = (nowMs, done) =>
       this.#barrier.wait(limits.leaseMs, nowMs, (peers, extent) => {
         const isSpread = extent !== "unsent" && peers + 1 >= this.#parts.nodesMin;

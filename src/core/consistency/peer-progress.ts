@@ -52,4 +52,9 @@ export class OwnProgress {
   pausedMs = 0;
   /** Since when the peer is out of reach, or Infinity. */
   unreachedMs = Number.POSITIVE_INFINITY;
+
+  /** Whether the peer has been asked for too long in vain. */
+  get isSilent(): boolean {
+    return this.nonce !== 0 && this.askedMs >= this.openedMs + limits.reachMs;
+  }
 }

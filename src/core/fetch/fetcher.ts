@@ -77,6 +77,8 @@ export class Fetcher {
    * Whether what this node holds is from before a restart, so that a peer has to confirm it.
    */
   isDoubtful = false;
+  /** A peer is asked again, and may be out of reach. */
+  onAskedAgain: (peer: Peer, nowMs: number) => void = () => {};
   #ticket = 0;
   #isJoining = true;
 
@@ -173,11 +175,13 @@ export class Fetcher {
 
   /**
    * Whether all peers that are up have said that they do not hold the session. This node must have
-   * joined, and know nothing of the session itself.
+   * joined, and know nothing of the session itself. If a ready peer has answered, those out of reach
+   * do not count, or each new session would fail until a dead peer is found to be down.
    */
   #isNowhere(peers: PeerTable, { id, write, without }: Fetch): boolean {
     if (this.#isJoining || write !== undefined || this.#store.needsFetch(id)) return false;
-    return [...peers.up()].every((peer) => without.has(peer));
+    const hasWitness = [...without].some(({ phase }) => phase === "ready");
+    return [...peers.up()].every((peer) => without.has(peer) || (hasWitness && peer.own.isSilent));
   }
 
   /** Whether the session is held, and not only a part of it. */
@@ -337,7 +341,10 @@ export class Fetcher {
       asked.add(peer);
       more += 1;
     }
-    for (const peer of asked) this.#outbox.unicast(peer.address, [{ tag: Tag.fetch, nonce, id }]);
+    for (const peer of asked) {
+      this.#outbox.unicast(peer.address, [{ tag: Tag.fetch, nonce, id }]);
+      if (fetch.tries > 1) this.onAskedAgain(peer, nowMs);
+    }
   }
 
   /**

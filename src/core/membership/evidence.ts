@@ -98,11 +98,11 @@ export class Evidence {
   }
 
   /** The time until which to wait for all members to know this node, and for it to know them. */
-  introducedMs(): number {
+  introducedMs(patienceMs: number = limits.introductionMs): number {
     const unmet = this.#discovery.unmet().map(({ firstMs }) => firstMs);
     const open = [...this.#peers.up()].filter((peer) => !peer.isIntroduced || !peer.isEnrolled);
     const sinceMs = Math.max(...unmet, ...open.map(({ listRequest }) => listRequest.upSinceMs));
-    return sinceMs + limits.introductionMs;
+    return sinceMs + patienceMs;
   }
 
   /** The time from which this node may conclude that no ready member has sessions. */

@@ -8,6 +8,7 @@ import { stampTimeOf } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Outbox } from "../outbox.ts";
+import { leafLevel } from "../store/digest-trie.ts";
 import type { Store } from "../store/store.ts";
 import { endOfTransfer } from "./incoming-transfer.ts";
 import { OutgoingTransfer } from "./outgoing-transfer.ts";
@@ -24,6 +25,8 @@ export class Donor {
   readonly #transfers = new Map<string, OutgoingTransfer>();
   /** Whoever asks while this node reads its disk would take a part of that for all. */
   isEarly: () => boolean = () => false;
+  /** A joining node would miss the answered writes that this one still lacks. */
+  isCatchingUp: (nowMs: number) => boolean = () => false;
 
   constructor(store: Store, codec: DeltaCodec, outbox: Outbox, counters: Counters) {
     this.#store = store;
@@ -43,7 +46,9 @@ export class Donor {
       const isFull =
         this.transferCount >= limits.transferOutgoingMax ||
         this.#transfers.size >= limits.transfersKeptMax;
-      if (this.isEarly() || isFull) {
+      // A node that reads single records asks several peers, and does not rely on one.
+      const isRead = want.ranges.every(({ level }) => level > leafLevel);
+      if (this.isEarly() || isFull || (!isRead && this.#wouldMislead(peer, nowMs))) {
         this.#counters.reconcile.transfersRefused += 1;
         this.#outbox.unicast(peer.address, [endOfTransfer(want.transfer)]);
         return;
@@ -66,6 +71,7 @@ export class Donor {
 
   /** Answers for one session, with the whole record if it fits a datagram. */
   onFetch(peer: Peer, fetch: Fetch, nowMs: number): void {
+    if (this.#wouldMislead(peer, nowMs)) return;
     const { nonce } = fetch;
     const record = this.#store.find(fetch.id);
     // A record without its create or destroy says no more than a stub: there is, or was, such a
@@ -89,6 +95,10 @@ export class Donor {
   /** Short transfers do not count, since each one whose end is lost stays for seconds. */
   get transferCount(): number {
     return [...this.#transfers.values()].filter(({ isShort }) => !isShort).length;
+  }
+
+  #wouldMislead({ phase }: Peer, nowMs: number): boolean {
+    return phase === "joining" && this.isCatchingUp(nowMs);
   }
 
   #open(peer: Peer, want: Want, { monotonicMs, wallMs }: Now): OutgoingTransfer {

@@ -69,6 +69,7 @@ for (const nodesMin of [1, 2]) {
     cluster.linked = (from, to) => from !== 0 && to !== 0;
     const outcomes = [nodes[0], nodes[2]].map((node) => {
       const { result } = lease(node, "a");
+      if (result === undefined) return false;
       write(node, "a", "mine");
       return release(node, result);
     });

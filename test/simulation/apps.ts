@@ -1,0 +1,117 @@
+import type { Prng } from "../../src/base/prng.ts";
+import { exponential, prngFor } from "./chance.ts";
+import { ConditionalKeys } from "./conditional-keys.ts";
+import type { Faults } from "./faults.ts";
+import type { InReach, InReachShell } from "./in-reach.ts";
+import type { AppOptions, SimulationOptions } from "./options.ts";
+import { PlainKeys } from "./plain-keys.ts";
+import { type Reply, Request } from "./request.ts";
+import type { SimNode } from "./sim-node.ts";
+import { hold } from "./violation.ts";
+
+export interface AppsShell extends InReachShell {
+  readonly options: SimulationOptions;
+  readonly faults: Faults;
+  readonly reach: InReach;
+  at(atMs: number, run: () => void): void;
+}
+
+/** The apps of a cluster without sticky sessions, which take it for one store. */
+export class Apps {
+  readonly reach: InReach;
+  /** How many answers were judged, and how many wrong ones the manual's limits excuse. */
+  readonly tally = { reads: 0, readsExcused: 0, commands: 0 };
+  readonly #shell: AppsShell;
+  readonly #options: AppOptions;
+  readonly #prng: Prng;
+  readonly #endMs: number;
+  readonly #plain: PlainKeys;
+  readonly #conditional: ConditionalKeys;
+  readonly #open = new Set<Request>();
+  operations = 0;
+
+  constructor(shell: AppsShell, options: AppOptions, endMs: number) {
+    const { seed } = shell.options;
+    this.#shell = shell;
+    this.#options = options;
+    this.#prng = prngFor(seed, "apps");
+    this.#endMs = endMs;
+    this.reach = shell.reach;
+    this.#plain = new PlainKeys(this, seed);
+    this.#conditional = new ConditionalKeys(this, seed);
+    for (let count = 0; count < options.visitors; count++) {
+      this.#plain.addVisitor();
+      this.#plain.addReader();
+    }
+    for (let count = 0; count < options.competitors; count++) this.#conditional.addApp();
+  }
+
+  get nowMs(): number {
+    return this.#shell.nowMs;
+  }
+
+  get nodes(): readonly SimNode[] {
+    return this.#shell.nodes;
+  }
+
+  get faults(): Faults {
+    return this.#shell.faults;
+  }
+
+  get hasMajority(): boolean {
+    return 2 * this.#options.nodesMin > this.nodes.length;
+  }
+
+  /** Call it when the cluster has come to rest. */
+  check(): Apps["tally"] {
+    for (const { node, sentMs } of this.#open) {
+      hold(false, "requests-are-answered", () => `${node.label} keeps one of ${sentMs} ms`);
+    }
+    const serving = this.nodes.filter((node) => node.serving);
+    if (serving[0] !== undefined) this.#conditional.check(serving[0]);
+    for (const node of serving) this.#plain.readAll(node);
+    return this.tally;
+  }
+
+  afterThinking(act: () => void): void {
+    const atMs = this.nowMs + exponential(this.#prng, this.#options.thinkMs);
+    if (atMs < this.#endMs) this.#shell.at(atMs, act);
+  }
+
+  /** A balancer needs a moment to notice that a node stands still. */
+  anyNode(): SimNode | undefined {
+    const takesPaused = this.#prng.chance(0.1);
+    return this.#prng.pick(
+      this.nodes.filter((node) => node.serving && (takesPaused || !node.paused)),
+    );
+  }
+
+  /** `onReply` is called outside the node's turn, as a socket would. */
+  request(
+    node: SimNode | undefined,
+    onReply: (reply: Reply, request: Request) => void,
+  ): Request | undefined {
+    if (node === undefined) return undefined;
+    this.operations += 1;
+    const request: Request = new Request(this.#shell, node, (reply) => {
+      this.#open.delete(request);
+      this.#shell.at(this.nowMs, () => onReply(reply, request));
+    });
+    this.#open.add(request);
+    return request;
+  }
+
+  /** A number as a value of the run's size. */
+  padded(number: number): string {
+    return String(number).padEnd(this.#prng.below(this.#options.valueBytes));
+  }
+
+  /** Whether the node was ready, ran, and had enough nodes in reach all through the request. */
+  mustServe({ node, life, sentMs }: Request): boolean {
+    const { reach, nodes } = this;
+    if (life.readyMs > sentMs || node.inbox.troubledMs >= sentMs) return false;
+    const peers = nodes.filter((peer) => peer !== node && reach.answers(peer, node, sentMs));
+    if (peers.length === 0 && life.replica.peers.mayKnowMore) return false;
+    return !reach.wasAnyCut(sentMs) && peers.length + 1 >= this.#options.nodesMin;
+  }
+}

@@ -1,0 +1,50 @@
+import type { Replica } from "../../src/core/replica.ts";
+import { type ServiceHost, sessionService } from "../../src/daemon/session-service.ts";
+import type { SessionService } from "../../src/local/service.ts";
+import type { SimNode } from "./sim-node.ts";
+
+function notSimulated(): never {
+  throw new Error("the simulator has no operators");
+}
+
+/** The service of the local sockets, with a simulated node in place of the driver. */
+export function nodeService(
+  node: SimNode,
+  replica: Replica,
+  later: (run: () => void) => void,
+): SessionService {
+  let isWoken = false;
+  const host: ServiceHost = {
+    replica,
+    now: () => node.look(),
+    wake: () => {
+      if (isWoken) return;
+      isWoken = true;
+      later(() => {
+        isWoken = false;
+        node.wake();
+      });
+    },
+    fetch: (id, write, done) => {
+      const ticket = replica.fetch(id, write, host.now());
+      if (ticket === undefined) later(() => done(false));
+      else node.fetching.set(ticket, done);
+      host.wake();
+    },
+    confirm: (id, ack, done) => {
+      const ticket = replica.confirm(id, ack, host.now());
+      if (ticket !== undefined) node.confirming.set(ticket, done);
+      host.wake();
+      return ticket !== undefined;
+    },
+  };
+  const teller = { observe: notSimulated, tell: notSimulated };
+  const about = {
+    hello: notSimulated,
+    stats: notSimulated,
+    reloadKeys: notSimulated,
+    exportState: notSimulated,
+    importState: notSimulated,
+  };
+  return sessionService(host, teller, about, { beginBatch: () => {}, now: host.now });
+}

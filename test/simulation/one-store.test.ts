@@ -1,0 +1,92 @@
+/** Cases in which a cluster once did not act as one store. They use the service of the sockets. */
+import { strict as assert } from "node:assert";
+import { test } from "node:test";
+import { limits } from "../../src/protocol/limits.ts";
+import { CalmCluster } from "./calm-cluster.ts";
+
+function threeNodes() {
+  const cluster = new CalmCluster(3);
+  return [cluster, cluster.node(0), cluster.node(1), cluster.node(2)] as const;
+}
+
+test("a joining node answers no write before the members wait for it", () => {
+  const [cluster, first, second, joiner] = threeNodes();
+  cluster.save(first, "cart", "old");
+  joiner.crash();
+  cluster.network.clog(second.index, joiner.index, cluster.nowMs + 40);
+  joiner.start();
+  assert.equal(cluster.save(joiner, "cart", "new").reply, "done");
+  assert.equal(cluster.read(second, "cart").value, "new");
+});
+
+test("a joining node does not take over the state of a donor that stood still", () => {
+  const [cluster, writer, donor, joiner] = threeNodes();
+  for (let count = 0; count < 50; count++) cluster.save(writer, `cart-${count}`, "old");
+  joiner.crash();
+  donor.inbox.pause(cluster.nowMs + 900);
+  // The donor has lost these writes, and needs a moment to get them again.
+  cluster.network.blocked.add(cluster.network.linkOf(writer.index, donor.index));
+  for (let count = 0; count < 50; count++) cluster.save(writer, `cart-${count}`, "new");
+  cluster.until(() => !donor.paused);
+  joiner.start();
+  cluster.pass(100);
+  cluster.network.blocked.clear();
+  cluster.until(() => joiner.life?.replica.phase === "ready");
+  for (let count = 0; count < 50; count++) {
+    assert.equal(cluster.read(joiner, `cart-${count}`).value, "new");
+  }
+});
+
+for (const fate of ["lives", "is dead", "is the only other node"]) {
+  test(`a node that stood still has the write of one that started meanwhile and ${fate}`, () => {
+    const [cluster, third, paused, newcomer] = threeNodes();
+    cluster.save(paused, "cart", "old");
+    newcomer.crash();
+    if (fate === "is the only other node") third.crash();
+    cluster.pass(limits.isolatedDownAfterMs + limits.cautionMs);
+    paused.inbox.pause(cluster.nowMs + 2_500);
+    cluster.pass(10);
+    newcomer.start();
+    cluster.until(() => newcomer.life?.replica.phase === "ready");
+    cluster.save(newcomer, "cart", "new");
+    if (fate === "is dead") newcomer.crash();
+    assert(paused.paused);
+    assert.equal(cluster.read(paused, "cart").value, "new");
+  });
+}
+
+test("a dead peer that may know more fails no new session", () => {
+  const [cluster, first, , dead] = threeNodes();
+  cluster.save(first, "cart", "any");
+  dead.crash();
+  first.inbox.pause(cluster.nowMs + limits.ownPauseMsMin);
+  assert.equal(cluster.save(first, "login", "any").reply, "done");
+  assert(cluster.save(first, "next login", "any").ms < 5);
+});
+
+test("a minority overwrites no lock of the majority", () => {
+  const cluster = new CalmCluster(5, {}, 3);
+  const { network, nodes } = cluster;
+  const [former, next] = [cluster.node(0), cluster.node(2)];
+  // The minority has heard the majority last, so it is the later one to notice the cut.
+  for (const node of nodes) {
+    cluster.save(node, "sign of life", node.name);
+    cluster.pass(2);
+  }
+  for (const { index: few } of nodes.slice(0, 2)) {
+    for (const { index: many } of nodes.slice(2)) {
+      network.blocked.add(network.linkOf(few, many));
+      network.blocked.add(network.linkOf(many, few));
+    }
+  }
+  cluster.pass(limits.failoverMs - 100);
+  const ofMajority = cluster.send(next, "lock", "conditional", (held) => held ?? "majority");
+  cluster.until(() => next.life?.service.get("lock") !== undefined);
+  cluster.pass(2);
+  const ofMinority = cluster.send(former, "lock", "conditional", (held) => held ?? "minority");
+  assert.equal(cluster.answerOf(ofMajority).reply, "done");
+  cluster.answerOf(ofMinority);
+  network.heal();
+  cluster.pass(limits.cautionMs);
+  assert.equal(cluster.read(next, "lock").value, "majority");
+});
