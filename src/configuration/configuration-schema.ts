@@ -41,6 +41,10 @@ export interface Configuration {
     readonly redisPasswordFile: string;
     /** Whether its writes wait for all peers and take leases, or concern this node only. */
     readonly redisConsistency: "all" | "local";
+    /** Whether its 16 database numbers name as many databases, or one. */
+    readonly redisDatabases: "separate" | "shared";
+    /** Entries of the form `rule=pattern`, which say what a write after a logout does. */
+    readonly redisLogoutRules: readonly string[];
     /** How long the sidecar busy-polls for the next request of a client that does not pause. */
     readonly busyPollMicros: number;
     /** How long after SIGTERM the node waits at most for its apps to leave, or for a successor. */
@@ -131,6 +135,13 @@ export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationVa
   "local.redisPort": loopbackAddress(),
   "local.redisPasswordFile": path({ emptyMeans: "none", bytesMax: pathBytesMax }),
   "local.redisConsistency": choice({ default: "all", choices: ["all", "local"] }),
+  "local.redisDatabases": choice({ default: "separate", choices: ["separate", "shared"] }),
+  "local.redisLogoutRules": list({
+    allowed:
+      'a list such as "never=shop:sess:*,off=sess:cache:*"; the rules are never, spring, connection, pool and off',
+    max: limits.redisLogoutRulesMax,
+    accept: (entry) => /^(?:never|spring|connection|pool|off)=./i.test(entry),
+  }),
   "local.busyPollMicros": integer({ default: 50, min: 0, max: 10_000 }),
   "local.lingerMs": duration({
     default: limits.lingerMsDefault,

@@ -68,6 +68,8 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
       redisPort: value("local.redisPort"),
       redisPasswordFile: value("local.redisPasswordFile"),
       redisConsistency: value("local.redisConsistency"),
+      redisDatabases: value("local.redisDatabases"),
+      redisLogoutRules: value("local.redisLogoutRules"),
       busyPollMicros: value("local.busyPollMicros"),
       lingerMs: value("local.lingerMs"),
     },

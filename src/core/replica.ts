@@ -7,6 +7,7 @@ import { HybridClock } from "../session/hybrid-clock.ts";
 import { showsWrite } from "../session/record.ts";
 import { type Stamp, tagOf } from "../session/stamp.ts";
 import type { AckRequest } from "./commands/commands.ts";
+import { KeyCommands } from "./commands/key-commands.ts";
 import { Sessions } from "./commands/sessions.ts";
 import { Consistency } from "./consistency/consistency.ts";
 import { Counters } from "./counters.ts";
@@ -70,6 +71,7 @@ export class Replica {
   readonly #gaps: Gaps;
   /** The commands of clients. Ask `knows` first. */
   readonly sessions: Sessions;
+  readonly keyCommands: KeyCommands;
   readonly #intake: Intake;
   readonly #pacer: Pacer;
   readonly #rateControl: RateControl;
@@ -121,6 +123,7 @@ export class Replica {
         toMachineTime: (wallMs) => this.time.onMachine(wallMs),
       },
     );
+    this.keyCommands = new KeyCommands(this, absoluteMsDefault);
     this.#intake = new Intake(codec, this.store, this.#clock, counters, {
       isJoining: () => this.join.phase === "joining",
       written: (id) => this.fetcher.askAnew(id),

@@ -1,7 +1,8 @@
 import { limits } from "../protocol/limits.ts";
 import { hashId } from "../session/fingerprint.ts";
-import type { SessionState } from "../session/record.ts";
+import { isFixed, type SessionState } from "../session/record.ts";
 import type { Stamp } from "../session/stamp.ts";
+import { stampWallMs } from "../session/stamp.ts";
 
 /** What is remembered of a session that has expired. */
 export interface Expired {
@@ -35,7 +36,9 @@ export class ExpiredSessions {
   note({ id, life, expiry }: SessionState, endedMs: number): void {
     if (this.#noted === 0) this.#table = new Float64Array(columns * this.#max);
     const { time, tag } = life.stamp;
-    const usedMs = Math.max(0, expiry.idleDeadlineMs - expiry.idleMs);
+    const usedMs = isFixed(expiry)
+      ? stampWallMs(expiry.stamp.time)
+      : Math.max(0, expiry.idleDeadlineMs - expiry.idleMs);
     this.#table.set([keyOf(id), endedMs, usedMs, time, tag], columns * (this.#noted % this.#max));
     this.#noted += 1;
   }

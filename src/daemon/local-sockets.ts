@@ -103,6 +103,8 @@ async function open(
       ...forApps,
       service: shared(),
       isLocal: local.redisConsistency === "local",
+      isShared: local.redisDatabases === "shared",
+      logoutRules: local.redisLogoutRules,
       path: local.redisSocket,
       port: port && { ...port, unauthenticatedMax },
       access: { ...accessOf(local, "socket"), key: "local.redisSocket" },

@@ -1,6 +1,6 @@
 import type { Now } from "../base/now.ts";
 import type { KeyLease } from "../core/consistency/leases.ts";
-import type { Lease, SessionService } from "../local/service.ts";
+import type { KeyService, Lease, SessionService } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
 import type { StoryTeller } from "./session-story.ts";
 
@@ -64,7 +64,7 @@ export function sessionService(
     patch: (id, set, unset, ifStamp) =>
       written(replica.sessions.patch(id, set, unset, clock.now(), ifStamp)),
     touch: (id, idleMs) => written(replica.sessions.touch(id, idleMs, clock.now())),
-    destroy: (id) => written(replica.sessions.destroy(id, clock.now())),
+    destroy: (id, isConfirmed) => written(replica.sessions.destroy(id, clock.now(), isConfirmed)),
     rotate: (id, newId) => written(replica.sessions.rotate(id, newId, clock.now())),
     destroyAll: (owner, except) => written(replica.sessions.destroyAll(owner, except, clock.now())),
     observe: (observer) => teller.observe(observer),
@@ -76,6 +76,39 @@ export function sessionService(
     why: (id, done) => void teller.tell(id).then((story) => done({ ...story })),
     list: (query) => replica.sessions.list(query, clock.now()),
     count: () => replica.store.live.size,
+    keys: keyService(driver, clock),
+  };
+}
+
+export function keyService(
+  driver: Pick<ServiceHost, "replica" | "wake">,
+  clock: Pick<Clock, "now">,
+): KeyService {
+  const { replica } = driver;
+  const { keyCommands, store } = replica;
+  return {
+    nowMs: () => keyCommands.machineMs(clock.now()),
+    lookUp: (id, isUse) => keyCommands.lookUp(id, isUse, clock.now()),
+    edit: (id, held, edit) => {
+      const stamp = keyCommands.edit(id, held, edit, clock.now());
+      driver.wake();
+      return stamp;
+    },
+    discard: (held, by) => {
+      keyCommands.discard(held, by, clock.now());
+      driver.wake();
+    },
+    ids: (prefix, after, countMax) => {
+      const ids: string[] = [];
+      for (const id of store.live.ids(prefix, after, undefined)) {
+        if (ids.push(id) >= countMax) break;
+      }
+      return ids;
+    },
+    count: (prefix) => store.live.countWith(prefix),
+    isEvicted: (id) => store.hasStub(id),
+    hasOldMembers: () => keyCommands.hasOldMembers,
+    mayBeBehind: () => replica.state !== "ready" || keyCommands.mayBeBehind,
   };
 }
 

@@ -55,9 +55,9 @@ export class StoryTeller {
     this.#startedMs = driver.now().wallMs;
     this.met(self);
     const { store } = driver.replica;
-    store.observer = (id, change, last) => {
-      if (last !== undefined) this.expired.note(last, driver.now().wallMs);
-      this.#observer?.(id, change);
+    store.observer = (id, change, state) => {
+      if (change === "expired" && state) this.expired.note(state, driver.now().wallMs);
+      this.#observer?.(id, change, state);
     };
   }
 

@@ -9,6 +9,7 @@ import type {
   SessionView,
   WriteOutcome,
 } from "../core/commands/commands.ts";
+import type { Edit, Held } from "../core/commands/key-commands.ts";
 import type { MessageListener } from "../core/messages/incoming-messages.ts";
 import type { Observer } from "../core/store/change.ts";
 import type { Value } from "../session/record.ts";
@@ -81,7 +82,8 @@ export interface SessionService {
   ): WriteOutcome;
   /** Extends a live session; `idleMs` changes how long it may stay unused. */
   touch(id: string, idleMs: number | undefined): WriteOutcome;
-  destroy(id: string): WriteOutcome;
+  /** `isConfirmed`: the client's writes wait for all peers, so it spares a session made later. */
+  destroy(id: string, isConfirmed?: boolean): WriteOutcome;
   /**
    * Moves a live session to a new id, and destroys the old one. Refused with `exists` while the new
    * one is alive; `applied: false`: there is no session with the old id.
@@ -103,6 +105,7 @@ export interface SessionService {
   subscribe(listener: MessageListener): void;
   list(query: ListQuery): ListPage;
   count(): number;
+  readonly keys: KeyService;
   stats(): Record<string, unknown>;
   /** Calls back later with what all nodes know of the life of a session. */
   why(id: string, done: (story: Record<string, unknown>) => void): void;
@@ -118,6 +121,22 @@ export interface SessionService {
   exportState(job: number): StatePiece | string;
   /** Merges the next piece of such a file. A text says why it is not taken. */
   importState(job: number, evenOld: boolean, bytes: Buffer): StateReport | string;
+}
+
+/** What the keys of Redis are built on, besides the above; see `KeyCommands`. */
+export interface KeyService {
+  /** The time by which keys end, in milliseconds since 1970. */
+  nowMs(): number;
+  lookUp(id: string, isUse: boolean): Held | undefined;
+  edit(id: string, held: Held | undefined, edit: Edit): Stamp;
+  discard(held: Held, by: "expiry" | "tombstone"): void;
+  /** The first ids with this prefix behind `after`, in order. Some may have just expired. */
+  ids(prefix: string, after: string, countMax: number): string[];
+  count(prefix: string): number;
+  /** Whether there is such a record, which this node has evicted. */
+  isEvicted(id: string): boolean;
+  hasOldMembers(): boolean;
+  mayBeBehind(): boolean;
 }
 
 /** The right to run one conditional command, which no other node has for the same sessions. */

@@ -629,8 +629,25 @@ export const limits = {
   /** How many keys KEYS shows before it refers to SCAN, and how many scans may go on. */
   redisKeysMax: 100_000,
   redisCursorsMax: 1_024,
-  /** How many sessions a set may take, each with as many members as attributes. */
+  redisKeyBytesMax: 16_384,
+  /** How many pages a set may take in the form that the first releases read. */
   redisPagesMax: 256,
+  /** A page of a large collection takes no new item once it has so many, or so many bytes. */
+  redisPageItemsMax: 32,
+  redisPageBytesMax: 32_768,
+  /** How often one command waits for evicted pages. */
+  redisPageFetchesMax: 32,
+  /** How many records SCAN looks at, at least, for the keys that it is to return. */
+  redisScanMin: 1_000,
+  /** Garbage is collected in steps of so many records, after a flush at the shorter interval. */
+  redisCollectedPerStepMax: 512,
+  redisCollectEveryMs: 1_000,
+  redisFlushEveryMs: 20,
+  /** An emptied collection and the pages of a deleted one are kept this long for late writes. */
+  redisGarbageAgeMs: 20_000,
+  /** So many of each wait for that. Further ones end by their TTL or by eviction. */
+  redisGarbageMax: 65_536,
+  redisLogoutRulesMax: 64,
   /** Hashes and sets that are begun on several nodes within this time are one. */
   redisTogetherMs: 10_000,
   /** Of so many sessions it is remembered what a client was told. */

@@ -33,10 +33,15 @@ export interface Life {
 
 export interface Expiry {
   readonly stamp: Stamp;
-  /** How long an unused session lives; 0: for ever. */
+  /** How long an unused session lives; 0: no use moves the deadline. */
   readonly idleMs: number;
   /** When it ends, counted from the last replicated use, in milliseconds since 1970; 0: never. */
   readonly idleDeadlineMs: number;
+}
+
+/** Whether there is a deadline that no use moves, as keys of Redis have. */
+export function isFixed({ idleMs, idleDeadlineMs }: Expiry): boolean {
+  return idleMs === 0 && idleDeadlineMs > 0;
 }
 
 export const unborn: Life = Object.freeze({

@@ -9,6 +9,7 @@ import { type Client, createClient } from "../../src/client/connect.ts";
 import { readVersion } from "../../src/daemon/version.ts";
 import { DiskSite } from "../support/disk-site.ts";
 import { buildRelease, withoutCommit } from "../support/old-release.ts";
+import { RedisClient } from "../support/redis-client.ts";
 import { RedisSite } from "../support/redis-site.ts";
 import {
   binPath,
@@ -225,4 +226,61 @@ test("saves wait for a node of the previous release, and counters hold among the
   const isWarned = async () =>
     (await site.nodes[1]?.stats())?.warningCodes.includes("peer_without_leases") === true;
   await eventually(isWarned, "a newer node says that the older one takes no leases");
+});
+
+test("keys of Redis are found through their database during and after an upgrade", {
+  skip,
+}, async (context) => {
+  const site = await DiskSite.open();
+  context.after(() => site.close());
+  const socketOf = (name: string) => join(site.cluster.directory, `${name}.redis`);
+  const nodes = ["a", "b"].map((name) =>
+    site.add(name, { SESSIONCAST_LOCAL_REDIS_SOCKET: socketOf(name) }),
+  );
+  const [a, b] = nodes as [SidecarProcess, SidecarProcess];
+  const ask = async ({ node }: SidecarProcess, database: number, ...command: string[]) => {
+    await site.cluster.converged();
+    const client = await RedisClient.connect(socketOf(node));
+    await client.ask("SELECT", String(database));
+    return await client.ask(...command).finally(() => client.close());
+  };
+  const members = (prefix: string) => Array.from({ length: 400 }, (_, index) => prefix + index);
+  const store = async (node: SidecarProcess, name: string) => {
+    await ask(node, 2, "SET", `sess:${name}`, name, "EX", "600");
+    await ask(node, 2, "HSET", `hash:${name}`, "user", name);
+    await ask(node, 2, "SADD", "index", ...members(name));
+  };
+  const assertStored = async (node: SidecarProcess, ...names: string[]) => {
+    for (const name of names) {
+      assert.equal(await ask(node, 2, "GET", `sess:${name}`), name);
+      assert.deepEqual(await ask(node, 2, "HGETALL", `hash:${name}`), {
+        type: "*",
+        items: ["user", name],
+      });
+    }
+    assert.equal(await ask(node, 2, "SCARD", "index"), `:${400 * names.length}`);
+  };
+  const upgrade = async (node: SidecarProcess) => {
+    assert.equal(await node.kill(), 0, node.log);
+    node.bin = binPath;
+    await node.start();
+  };
+  for (const node of nodes) node.bin = previousBin;
+  await Promise.all(nodes.map((node) => node.start()));
+  await store(a, "old");
+
+  await upgrade(a);
+  await store(a, "mixed");
+  for (const node of nodes) await assertStored(node, "old", "mixed");
+  assert.match(String(await ask(a, 1, "FLUSHDB")), /^-ERR nodes of release 0.1.0/);
+
+  await upgrade(b);
+  await store(a, "new");
+  assert.equal(await ask(b, 1, "GET", "sess:new"), null);
+  assert.equal(await ask(b, 1, "FLUSHDB"), "+OK");
+  await site.cluster.converged();
+  for (const node of nodes) await node.kill();
+  await Promise.all(nodes.map((node) => node.start()));
+  await assertStored(b, "old", "mixed", "new");
+  assert.equal(await ask(b, 1, "DBSIZE"), ":0");
 });

@@ -9,8 +9,8 @@ import { serveRedis } from "../support/served-redis.ts";
 
 type Command = readonly string[];
 
-const key = fc.constantFrom("a", "b", "lock:c");
-const field = fc.constantFrom("f", "g", "\xc3\xa9");
+const key = fc.constantFrom("a", "b", "lock:c", "\xac\xed");
+const field = fc.constantFrom("f", "g", "\xc3\xa9", "\xff");
 const value = fc.constantFrom("", "0", "-7", "41", "9223372036854775807", "text", "\xff\x00\r\n");
 const seconds = fc.constantFrom("100", "5000", "0", "-1", "x");
 const score = fc.constantFrom("1", "2.5", "-3", "(2", "+inf", "x");
@@ -66,6 +66,23 @@ const commands: readonly fc.Arbitrary<Command>[] = [
   command(word("ZRANGEBYSCORE", "ZREVRANGEBYSCORE"), key, score, score),
   command("ZRANGEBYSCORE", key, "-inf", score, "LIMIT", word("0", "1"), word("-1", "1")),
   command("KEYS", word("*", "[a-b]", "lock:*", "?")),
+  command("SELECT", word("0", "0", "1")),
+  command(word("FLUSHDB", "DBSIZE")),
+  command("MSETNX", key, value, key, value),
+  // Redis rounds sums of 20 digits, so these have a key and a field without the largest integer.
+  command("INCRBYFLOAT", "float", word("2.5", "-1", "x", "inf")),
+  command("HINCRBYFLOAT", key, "float", word("2.5", "-1", "x")),
+  command("EXPIRE", key, seconds, word("NX", "GT", "ZZ"), word("XX", "LT")),
+  command("SMISMEMBER", key, value, value),
+  command("ZADD", key, word("NX", "XX", "GT", "LT"), word("CH", "INCR", "NX"), score, value),
+  command("ZINCRBY", key, score, value),
+  command(word("ZCOUNT", "ZREMRANGEBYSCORE"), key, score, score),
+  command(
+    word("ZREMRANGEBYRANK", "ZRANGE"),
+    key,
+    word("0", "1", "-2", "-9"),
+    word("-1", "-3", "0"),
+  ),
   command("NONE", key, word("x")),
 ];
 
@@ -94,15 +111,18 @@ for (const version of ["2", "3"]) {
     const [model, ours] = await openBoth(t);
     await Promise.all([model.ask("HELLO", version), ours.ask("HELLO", version)]);
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.oneof(...commands), { maxLength: 30 }), async (all) => {
-        const clean = ["DEL", "a", "b", "lock:c"];
-        await Promise.all([model.ask(...clean), ours.ask(...clean)]);
-        for (const one of all) {
-          const [expected, actual] = [await model.ask(...one), await ours.ask(...one)];
-          assert.deepEqual(comparable(one, actual), comparable(one, expected), one.join(" "));
-        }
-      }),
-      { numRuns: 200, seed: 1 },
+      fc.asyncProperty(
+        fc.array(fc.oneof(...commands), { maxLength: 30, size: "max" }),
+        async (all) => {
+          const clean = ["FLUSHALL"];
+          await Promise.all([model.ask(...clean), ours.ask(...clean)]);
+          for (const one of all) {
+            const [expected, actual] = [await model.ask(...one), await ours.ask(...one)];
+            assert.deepEqual(comparable(one, actual), comparable(one, expected), one.join(" "));
+          }
+        },
+      ),
+      { numRuns: 300, seed: 1 },
     );
   });
 }

@@ -41,6 +41,10 @@ export class FakeService implements SessionService {
   #writes = 0;
   #observer: Observer | undefined;
 
+  get keys(): never {
+    throw new Error("clients of Redis need a ReplicaService");
+  }
+
   hello(): HelloReply {
     return { version: "0.1.0-test", node: "app-1", cluster: "test", state: this.state };
   }
@@ -230,11 +234,11 @@ export class FakeService implements SessionService {
   }
 
   /** What a test wants to be answered. */
-  keys: KeyNames | string = { uses: "1a2b3c4d", opens: ["5e6f7a8b"] };
+  keyNames: KeyNames | string = { uses: "1a2b3c4d", opens: ["5e6f7a8b"] };
 
   reloadKeys(): KeyNames | string {
     this.calls.push("reloadKeys");
-    return this.keys;
+    return this.keyNames;
   }
 
   exportState(job: number): StatePiece {

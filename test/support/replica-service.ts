@@ -1,3 +1,4 @@
+import { keyService } from "../../src/daemon/session-service.ts";
 import type { SessionService } from "../../src/local/service.ts";
 import type { LoneReplica } from "./lone-replica.ts";
 
@@ -46,7 +47,7 @@ export class ReplicaService {
       set: (id, attributes, lifetime) => replica.sessions.set(id, attributes, lifetime, lone.now),
       patch: (id, set, unset, ifStamp) => replica.sessions.patch(id, set, unset, lone.now, ifStamp),
       touch: (id, idleMs) => replica.sessions.touch(id, idleMs, lone.now),
-      destroy: (id) => replica.sessions.destroy(id, lone.now),
+      destroy: (id, isConfirmed) => replica.sessions.destroy(id, lone.now, isConfirmed),
       rotate: (id, newId) => replica.sessions.rotate(id, newId, lone.now),
       destroyAll: (owner, except) => replica.sessions.destroyAll(owner, except, lone.now),
       observe: (observer) => {
@@ -56,6 +57,7 @@ export class ReplicaService {
       subscribe: () => {},
       list: (query) => replica.sessions.list(query, lone.now),
       count: () => replica.store.live.size,
+      keys: keyService({ replica, wake: () => {} }, { now: () => lone.now }),
       why: (_id, done) => this.#waiting.push(() => done({ state: "unknown" })),
       exportState: () => "this sidecar has no key",
       importState: () => "this sidecar has no key",

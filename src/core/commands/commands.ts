@@ -11,11 +11,6 @@ export interface NamedValue {
 export interface Lifetime {
   readonly idleMs: number | undefined;
   readonly absoluteMs: number | undefined;
-  /**
-   * Others may start the session at the same time: what they have put in within so many
-   * milliseconds before stays. Undefined: nothing stays.
-   */
-  readonly togetherMs?: number | undefined;
 }
 
 export interface SessionView {

@@ -33,7 +33,9 @@ interface OwnerEnd {
  * Only sessions that were started before the destroy are ended. Where clocks differ, a session may
  * be stamped later than a destroy that followed it. An id hardly ever comes twice, so for ids the
  * whole difference that accepted clocks can have counts as before. Owners log in again at once, so
- * for owners the stamps are taken literally.
+ * for owners the stamps are taken literally. A client whose writes wait for all peers has seen every
+ * earlier session, unless there is a partition. Its destroy ends only what is older by that whole
+ * difference, and so never a lock or a cache entry that is made again.
  *
  * Only the latest destroys are remembered, and only in this process. Their times are kept by the
  * monotonic clock, since the wall clock may be corrected before the session arrives.
@@ -50,8 +52,8 @@ export class PendingDestroys {
     this.#counters = counters;
   }
 
-  endSession(id: string, { monotonicMs }: Now): void {
-    this.#note(this.#ofSessions, id, monotonicMs);
+  endSession(id: string, isConfirmed: boolean, { monotonicMs }: Now): void {
+    this.#note(this.#ofSessions, id, monotonicMs + (isConfirmed ? -1 : 1) * limits.clockDriftMsMax);
   }
 
   endOwner(owner: Value, except: string | undefined, { monotonicMs }: Now): void {
@@ -69,10 +71,8 @@ export class PendingDestroys {
   include({ id, life, attributes }: Arrived, delta: SessionDelta, now: Now): boolean {
     if (life?.alive !== true) return false;
     const endedMs = delta.life === undefined ? undefined : this.#ofSessions.get(id);
-    if (endedMs !== undefined) {
-      const latestMs = wallThen(endedMs, now) + limits.clockDriftMsMax;
-      if (stampWallMs(life.stamp.time) <= latestMs) return true;
-    }
+    if (endedMs !== undefined && stampWallMs(life.stamp.time) <= wallThen(endedMs, now))
+      return true;
     if (this.#ofOwners.size === 0 || !mayChangeOwner(delta)) return false;
     const owner = attributes.find(({ name }) => name === ownerName);
     const end = this.#ofOwners.get(owner?.value ?? "");

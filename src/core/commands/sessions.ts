@@ -5,6 +5,7 @@ import {
   type Attribute,
   type Expiry,
   findAttribute,
+  isFixed,
   type Life,
   ownerName,
   type SessionDelta,
@@ -148,7 +149,7 @@ export class Sessions {
     if (ifStamp !== undefined && compareStamps(ifStamp, record.newest) !== 0) {
       return refused("changed");
     }
-    const stamp = this.#stamp(wallMs);
+    const stamp = this.stamp(wallMs);
     const attributes: Attribute[] = stamped(set, stamp);
     for (const name of unset) {
       if (findAttribute(record, name) !== undefined) {
@@ -163,9 +164,9 @@ export class Sessions {
       const kept = overlay(record.attributes, attributes).filter(isKept);
       return this.#replace(record, kept.map(asNamedValue), unchangedLifetime, wallMs);
     }
-    const expiry = this.#used(record, record.expiry.idleMs, stamp, wallMs);
+    const expiry = this.#used(record, undefined, stamp, wallMs);
     if (attributes.length === 0 && expiry === undefined) return onlyUsed;
-    return this.#write(
+    return this.write(
       { id, life: undefined, floor: undefined, attributes, expiry },
       wallMs,
       stamp,
@@ -176,23 +177,24 @@ export class Sessions {
   touch(id: string, idleMs: number | undefined, { wallMs }: Now): WriteOutcome {
     const record = this.#visible(id, wallMs);
     if (record === undefined) return nothingWritten;
-    const stamp = this.#stamp(wallMs);
-    const expiry = this.#used(record, idleMs ?? record.expiry.idleMs, stamp, wallMs);
+    const stamp = this.stamp(wallMs);
+    const expiry = this.#used(record, idleMs, stamp, wallMs);
     if (expiry === undefined) return onlyUsed;
     if (isOtherIdleTime(record, expiry.idleMs)) this.saves += 1;
     const delta = { id, life: undefined, floor: undefined, attributes: [], expiry };
-    return this.#write(delta, wallMs, stamp);
+    return this.write(delta, wallMs, stamp);
   }
 
   /**
    * Leaves a tombstone if the session is here, or if a part or a stub shows that it may be
    * elsewhere. An unknown id leaves none; if its session arrives later, it is ended then.
+   * `isConfirmed`: the client's writes wait for all peers; see `PendingDestroys`.
    */
-  destroy(id: string, now: Now): WriteOutcome {
+  destroy(id: string, now: Now, isConfirmed = false): WriteOutcome {
     const { wallMs } = now;
     const held = this.#store.find(id);
     const visible = held !== undefined && isVisible(held, wallMs);
-    if (!visible) this.#pendingDestroys.endSession(id, now);
+    if (!visible) this.#pendingDestroys.endSession(id, isConfirmed, now);
     // The earlier destroy may still be on its way, and this client must not be answered before it.
     if (
       held?.place === "tombstones" &&
@@ -203,8 +205,8 @@ export class Sessions {
     }
     const isKnown = held === undefined ? this.#store.hasStub(id) : held.place !== "tombstones";
     if (!isKnown) return nothingWritten;
-    const stamp = this.#stamp(wallMs);
-    return { ...this.#write(tombstone(id, stamp), wallMs, stamp), applied: visible };
+    const stamp = this.stamp(wallMs);
+    return { ...this.write(tombstone(id, stamp), wallMs, stamp), applied: visible };
   }
 
   /**
@@ -213,8 +215,8 @@ export class Sessions {
    */
   arrived(session: Arrived, delta: SessionDelta, now: Now): void {
     if (!this.#pendingDestroys.include(session, delta, now)) return;
-    const stamp = this.#stamp(now.wallMs);
-    this.#write(tombstone(session.id, stamp), now.wallMs, stamp);
+    const stamp = this.stamp(now.wallMs);
+    this.write(tombstone(session.id, stamp), now.wallMs, stamp);
     this.#counters.store.endedOnArrival += 1;
   }
 
@@ -227,20 +229,20 @@ export class Sessions {
     if (record === undefined) return nothingWritten;
     if (id === newId || this.#visible(newId, wallMs) !== undefined) return refused("exists");
     const kept = record.attributes.filter(isKept);
-    const { idleMs } = record.expiry;
+    const { expiry } = record;
     const { absoluteDeadlineMs } = record.life;
-    const stamp = this.#stamp(wallMs);
+    const stamp = this.stamp(wallMs);
     const moved: SessionDelta = {
       id: newId,
       life: { stamp, alive: true, absoluteDeadlineMs },
       floor: stamp,
       attributes: kept.map(({ name, value }) => ({ name, stamp, value })),
-      expiry: expiryAt(stamp, idleMs, wallMs),
+      expiry: isFixed(expiry) ? { ...expiry, stamp } : expiryAt(stamp, expiry.idleMs, wallMs),
     };
     const refusal = refusalOf(newId, sizeOf(moved.attributes));
     if (refusal !== undefined) return refused(refusal);
-    this.#write(tombstone(id, stamp), wallMs, stamp, record);
-    const outcome = this.#write(moved, wallMs, stamp);
+    this.write(tombstone(id, stamp), wallMs, stamp, record);
+    const outcome = this.write(moved, wallMs, stamp);
     const target = this.#store.peek(newId);
     if (target !== undefined) this.#movedTogether(record, target);
     return outcome;
@@ -262,8 +264,8 @@ export class Sessions {
     }
     let last: Stamp | undefined;
     for (const id of ids) {
-      last = this.#stamp(wallMs);
-      this.#write(tombstone(id, last), wallMs, last);
+      last = this.stamp(wallMs);
+      this.write(tombstone(id, last), wallMs, last);
     }
     this.#pendingDestroys.endOwner(owner, except, now);
     return { count: ids.length, stamp: last, complete: !this.#store.isIncomplete, more };
@@ -305,24 +307,21 @@ export class Sessions {
     lifetime: Lifetime,
     wallMs: number,
   ): WriteOutcome {
-    const stamp = this.#stamp(wallMs);
+    const stamp = this.stamp(wallMs);
     const attributes = stamped(values, stamp);
     const refusal = refusalOf(id, sizeOf(attributes));
     if (refusal !== undefined) return refused(refusal);
     const idleMs = lifetime.idleMs ?? this.#options.idleMsDefault;
     const absoluteMs = lifetime.absoluteMs ?? this.#options.absoluteMsDefault;
     const absoluteDeadlineMs = absoluteMs === 0 ? 0 : Math.floor(wallMs) + absoluteMs;
-    const { togetherMs } = lifetime;
-    // What is left of a session that has ended must not stay.
-    const isAlone = togetherMs === undefined || this.#store.peek(id)?.life.alive === true;
     const delta: SessionDelta = {
       id,
       life: { stamp, alive: true, absoluteDeadlineMs },
-      floor: isAlone ? stamp : { time: Math.max(0, stampTimeOf(wallMs - togetherMs)), tag: 0 },
+      floor: stamp,
       attributes,
       expiry: expiryAt(stamp, idleMs, wallMs),
     };
-    return this.#write(delta, wallMs, stamp);
+    return this.write(delta, wallMs, stamp);
   }
 
   #replace(
@@ -331,7 +330,7 @@ export class Sessions {
     lifetime: Lifetime,
     wallMs: number,
   ): WriteOutcome {
-    const stamp = this.#stamp(wallMs);
+    const stamp = this.stamp(wallMs);
     const attributes = stamped(values, stamp);
     const owner = findAttribute(record, ownerName)?.value;
     // The owner changes only if a request names one.
@@ -340,16 +339,24 @@ export class Sessions {
     }
     const refusal = refusalOf(record.id, sizeOf(attributes));
     if (refusal !== undefined) return refused(refusal);
-    const expiry = this.#used(record, lifetime.idleMs ?? record.expiry.idleMs, stamp, wallMs);
+    const expiry = this.#used(record, lifetime.idleMs, stamp, wallMs);
     const delta = { id: record.id, life: undefined, floor: stamp, attributes, expiry };
-    return this.#write(delta, wallMs, stamp, record);
+    return this.write(delta, wallMs, stamp, record);
   }
 
   /**
    * The session was used now. The new deadline is replicated only if it moves by more than the
-   * window that all peers grant; otherwise the use is noted on this node alone.
+   * window that all peers grant; otherwise the use is noted on this node alone. `given`: the
+   * idle time that the client has named.
    */
-  #used(record: StoredRecord, idleMs: number, stamp: Stamp, wallMs: number): Expiry | undefined {
+  #used(
+    record: StoredRecord,
+    given: number | undefined,
+    stamp: Stamp,
+    wallMs: number,
+  ): Expiry | undefined {
+    if (given === undefined && isFixed(record.expiry)) return undefined;
+    const idleMs = given ?? record.expiry.idleMs;
     const next = expiryAt(stamp, idleMs, wallMs);
     const moved = next.idleDeadlineMs - record.expiry.idleDeadlineMs;
     const isOther = isOtherIdleTime(record, idleMs);
@@ -359,8 +366,8 @@ export class Sessions {
     return undefined;
   }
 
-  /** `held`: the record, if it was found already. */
-  #write(delta: SessionDelta, wallMs: number, stamp: Stamp, held?: StoredRecord): WriteOutcome {
+  /** Merges a write and has all from `stamp` on sent. `held`: the record, if it was found already. */
+  write(delta: SessionDelta, wallMs: number, stamp: Stamp, held?: StoredRecord): WriteOutcome {
     if (delta.life?.alive === true) this.#pendingDestroys.forget(delta.id);
     if (!isUse(delta)) this.saves += 1;
     const applied = this.#store.apply(delta, wallMs, held);
@@ -370,7 +377,7 @@ export class Sessions {
     return { applied: true, stamp, refusal: undefined };
   }
 
-  #stamp(wallMs: number): Stamp {
+  stamp(wallMs: number): Stamp {
     return { time: this.#clock.issue(wallMs), tag: this.#options.tag };
   }
 }
@@ -379,10 +386,10 @@ const unchangedLifetime: Lifetime = { idleMs: undefined, absoluteMs: undefined }
 
 /** A client that counts a time to live from the end gets a slightly different one for each use. */
 function isOtherIdleTime({ expiry }: StoredRecord, idleMs: number): boolean {
-  return Math.abs(idleMs - expiry.idleMs) > touchSlackMs(idleMs);
+  return isFixed(expiry) || Math.abs(idleMs - expiry.idleMs) > touchSlackMs(idleMs);
 }
 
-function tombstone(id: string, stamp: Stamp): SessionDelta {
+export function tombstone(id: string, stamp: Stamp): SessionDelta {
   const life: Life = { stamp, alive: false, absoluteDeadlineMs: 0 };
   return { id, life, floor: stamp, attributes: [], expiry: undefined };
 }

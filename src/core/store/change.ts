@@ -15,10 +15,10 @@ import type { StoredRecord } from "./stored-record.ts";
 export type Change = "created" | "changed" | "touched" | "destroyed" | "expired" | "evicted";
 
 /**
- * Called at each change, in the same turn. It must not change the store. `last`: an expired session
- * as it was.
+ * Called at each change, in the same turn. It must not change the store. `state`: the session as
+ * it is, or as it was before its end; undefined: its content is not here, or has not changed.
  */
-export type Observer = (id: string, change: Change, last?: SessionState) => void;
+export type Observer = (id: string, change: Change, state?: SessionState) => void;
 
 /** How clients see the result of a merge; undefined: they cannot see it. */
 export function changeOf({ life }: StoredRecord, merged: Merged, before: Life): Change | undefined {

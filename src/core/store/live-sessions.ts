@@ -26,6 +26,12 @@ export class LiveSessions {
     return this.#ids.size;
   }
 
+  /** The number of ids with this prefix. No UTF-8 has the byte 255. */
+  countWith(prefix: string): number {
+    const first = this.#sessions.utf8Of(prefix);
+    return this.#ids.rank(Uint8Array.of(...first, 255)) - this.#ids.rank(first);
+  }
+
   add(record: StoredRecord): void {
     this.#ids.add(record.row, this.#sessions.idBytes(record.row));
     this.own(record);

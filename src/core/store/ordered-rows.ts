@@ -83,6 +83,14 @@ export class OrderedRows {
     }
   }
 
+  /** The number of rows before this text. */
+  rank(text: Uint8Array): number {
+    const index = this.#indexOf(text);
+    let rank = this.#placeIn(this.#at(index), text);
+    for (let before = 0; before < index; before++) rank += this.#at(before).length;
+    return rank;
+  }
+
   #at(index: number): Block {
     return this.#blocks[index] as Block;
   }

@@ -5,7 +5,7 @@ import { hasLife, type SessionDelta, type Value } from "../../session/record.ts"
 import { type Correction, earliestTime, restamp } from "../../session/restamp.ts";
 import type { Counters } from "../counters.ts";
 import { type CapacityBounds, StoreCapacity, type StoreMemory } from "./capacity.ts";
-import { type Change, changeOf, isUse, type Observer } from "./change.ts";
+import { changeOf, isUse, type Observer } from "./change.ts";
 import { DigestTrie } from "./digest-trie.ts";
 import { ExpiryQueue } from "./expiry-queue.ts";
 import { currentSlot, isPast, slotOf } from "./expiry-wheel.ts";
@@ -156,7 +156,7 @@ export class Store {
     const isCurrent = found !== undefined && this.records.isCurrent(found);
     const held = isCurrent ? found : this.find(delta.id);
     const record = held ?? new StoredRecord(delta.id, this.records.hashOf(delta.id));
-    const { expiry, life } = record;
+    const { expiry, life, floor, attributes } = record;
     const owner = ownerOf(record);
     const difference = { high: 0, low: 0 };
     const merged = merge(record, delta, record.idHash, difference);
@@ -178,15 +178,14 @@ export class Store {
       this.#expiryQueue.schedule(record.row, forgetAt, wallMs);
     }
     // A record that comes back from a peer existed all the time, unless it has ended meanwhile.
-    if (!wasStub) this.#tell(record, changeOf(record, merged, life));
-    else if (hasLife(record) && !record.life.alive) this.#tell(record, "destroyed");
+    const isDestroyed = hasLife(record) && !record.life.alive;
+    const change = wasStub ? isDestroyed && "destroyed" : changeOf(record, merged, life);
+    if (change === "destroyed") {
+      this.observer?.(record.id, change, { id: record.id, life, floor, attributes, expiry });
+    } else if (change) this.observer?.(record.id, change, record);
     this.#capacity.put(record);
     this.records.tidy();
     return { record, changed };
-  }
-
-  #tell({ id }: StoredRecord, change: Change | undefined): void {
-    if (change !== undefined) this.observer?.(id, change);
   }
 
   /** Packs a changed record where it belongs now, and keeps the index of live sessions. */
@@ -394,6 +393,6 @@ export class Store {
 }
 
 /** The latest stamp time in the record. */
-function latestOf({ newest, expiry }: StoredRecord): number {
+export function latestOf({ newest, expiry }: StoredRecord): number {
   return Math.max(newest.time, expiry.stamp.time);
 }

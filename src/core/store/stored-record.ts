@@ -115,6 +115,6 @@ function withHoles(bytes: number): number {
 }
 
 /** The bytes of an attribute, as limited per session. */
-export function attributeBytes(attribute: Attribute): number {
+export function attributeBytes(attribute: Omit<Attribute, "stamp">): number {
   return attribute.name.length + (attribute.value?.length ?? 0) + 16;
 }

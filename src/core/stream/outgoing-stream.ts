@@ -114,8 +114,9 @@ export class OutgoingStream {
   /** A local write with this stamp is to be sent. */
   changed(record: StoredRecord, stamp: Stamp): void {
     this.#lastChanged = record;
-    if (record.dirtySince !== undefined) return;
-    record.dirtySince = stamp.time;
+    const { dirtySince } = record;
+    record.dirtySince = Math.min(dirtySince ?? stamp.time, stamp.time);
+    if (dirtySince !== undefined) return;
     this.#keeper.hold(record);
     if (this.#dirty.push(record)) this.#dirty.sweep((waiting) => this.#isWanted(waiting));
   }

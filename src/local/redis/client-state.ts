@@ -1,7 +1,7 @@
-import type { Stamp } from "../../session/stamp.ts";
 import type { Connection } from "../socket/connection.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Subscriber } from "./channels.ts";
+import type { Keyspace } from "./keyspace.ts";
 import type { Logins } from "./logins.ts";
 import type { ReadSet } from "./read-set.ts";
 
@@ -13,6 +13,13 @@ export interface Transaction {
   isBroken: boolean;
 }
 
+export interface Watch {
+  readonly keyspace: Keyspace;
+  readonly key: string;
+  /** What the key was like when the watch began. */
+  readonly version: string;
+}
+
 /** What the server knows of one client. */
 export interface ClientState extends Subscriber {
   readonly id: number;
@@ -20,10 +27,11 @@ export interface ClientState extends Subscriber {
   readonly logins: Logins | undefined;
   isAuthenticated: boolean;
   name: string;
+  database: number;
   isResp3: boolean;
   transaction: Transaction | undefined;
-  /** The keys that it watches, with their last write when it began; undefined: there was none. */
-  readonly watched: Map<string, Stamp | undefined>;
+  /** By the id of the key. */
+  readonly watched: Map<string, Watch>;
   readonly readSet: ReadSet;
   /** What it is subscribed to. */
   readonly channels: Set<string>;

@@ -8,39 +8,39 @@ import type { ClientState, Transaction } from "./client-state.ts";
 import { type Call, type Command, oneKey, placesOfKeys } from "./command.ts";
 import { findCommand } from "./command-table.ts";
 import { isConditional } from "./conditional-commands.ts";
-import { KeyEvents } from "./key-events.ts";
-import { Keyspace } from "./keyspace.ts";
+import type { Databases } from "./databases.ts";
+import { keyOfBytes } from "./key-ids.ts";
 import { ScriptCache } from "./lua/script-cache.ts";
+import { fetchingPages, PageMissing } from "./pages.ts";
 import type { Refusal } from "./refusals.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import { ScanCursors } from "./scan-cursors.ts";
 
 /** How much of an unknown command an error repeats. */
 const shownBytesMax = 128;
+const noPages: readonly string[] = [];
 
 /** Checks commands and runs them, or queues them for a transaction. */
 export class CommandRunner {
   readonly #service: SessionService;
   readonly #isLocal: boolean;
   readonly #reply: ReplyWriter;
-  readonly #keyspace: Keyspace;
+  readonly #databases: Databases;
   readonly #cursors = new ScanCursors();
   readonly #scripts = new ScriptCache();
   readonly #channels: Channels;
-  readonly #events: KeyEvents;
 
   constructor(
     { service, isLocal = false }: { service: SessionService; isLocal?: boolean },
     reply: ReplyWriter,
     channels: Channels,
-    counters: { lateWrites: number },
+    databases: Databases,
   ) {
-    this.#service = service;
+    this.#service = fetchingPages(service);
     this.#isLocal = isLocal;
     this.#reply = reply;
-    this.#keyspace = new Keyspace(service, counters);
+    this.#databases = databases;
     this.#channels = channels;
-    this.#events = new KeyEvents(service, channels);
   }
 
   /** These commands come next. Looking up their keys together costs less than one by one. */
@@ -66,87 +66,129 @@ export class CommandRunner {
       this.#queue(transaction, args);
       return;
     }
-    const keys = this.#keysOf(command, args);
-    if (keys === undefined) return;
-    if (command.name === "exec") addKeysOfTransaction(keys, client);
-    if (!this.#isLocal && keys.length > 0 && isConditional(command, args)) {
-      this.#runAtomically(command, args, keys, client);
-    } else if (keys.some(this.#isUnknown)) this.#fetchThenRun(command, args, keys, client);
-    else this.#runAndReplicate(command, args, keys, client);
+    const call = this.#call(command, args, client, false);
+    if (!this.#needsLease(call) && call.ids.some(this.#isUnknown)) this.#fetchThenRun(call);
+    else this.#start(call, noPages);
   }
 
-  #fetchThenRun(command: Command, args: Arguments, keys: string[], client: ClientState): void {
+  #needsLease({ command, args, ids }: Call): boolean {
+    return !this.#isLocal && ids.length > 0 && isConditional(command, args);
+  }
+
+  #fetchThenRun(call: Call): void {
+    const { client, ids } = call;
     client.isBlocked = true;
-    fetchThenRun(this.#service, client.connection, keys, undefined, (isKnown) => {
-      client.isBlocked = false;
-      if (isKnown) this.#runAndReplicate(command, args, keys, client);
-      else this.#refuseLate(command, "stillJoining", client);
-    });
+    fetchThenRun(this.#service, client.connection, ids, undefined, (isKnown) =>
+      this.#resume(call, isKnown, noPages),
+    );
   }
 
-  #runAndReplicate(command: Command, args: Arguments, keys: string[], client: ClientState): void {
+  #resume(call: Call, isKnown: boolean, fetched: readonly string[]): void {
+    call.client.isBlocked = false;
+    if (isKnown) this.#start(call, fetched);
+    else this.#refuseLate(call, "stillJoining");
+  }
+
+  /** `fetched`: the pages that earlier tries of the command have missed. */
+  #start(call: Call, fetched: readonly string[]): void {
+    if (this.#needsLease(call)) {
+      this.#runAtomically(call, fetched);
+      return;
+    }
     const saves = this.#service.saves();
-    this.#run(command, args, keys, client);
-    if (this.#isLocal || this.#service.saves() === saves) return;
-    this.#service.replicate(limits.confirmMsMax, client.connection.holdReplies());
+    const missing = this.#run(call);
+    if (missing !== undefined) this.#fetchPage(call, missing, fetched);
+    else if (!this.#isLocal && this.#service.saves() !== saves) {
+      this.#service.replicate(limits.confirmMsMax, call.client.connection.holdReplies());
+    }
   }
 
-  #runAtomically(command: Command, args: Arguments, keys: string[], client: ClientState): void {
+  #runAtomically(call: Call, fetched: readonly string[]): void {
+    const { client } = call;
     const { connection } = client;
     client.isBlocked = true;
-    runAtomically(this.#service, connection, keys, (lease) => {
+    runAtomically(this.#service, connection, call.ids, (lease) => {
       client.isBlocked = false;
       if (lease === undefined) {
-        const reason = this.#service.knowsAll() ? "leaseMissing" : "stillJoining";
-        return this.#refuseLate(command, reason, client);
+        return this.#refuseLate(call, this.#service.knowsAll() ? "leaseMissing" : "stillJoining");
       }
-      this.#run(command, args, keys, client);
+      const missing = this.#run(call);
+      if (missing !== undefined) {
+        lease.release(() => {});
+        return this.#fetchPage(call, missing, fetched);
+      }
       const send = connection.holdReplies();
       // Clients of Redis take an error for "not done", and a lost connection for "perhaps".
       lease.release((isCertain) => (isCertain ? send() : connection.drop("outcome uncertain")));
     });
   }
 
-  #refuseLate(command: Command, reason: Refusal, client: ClientState): void {
+  #fetchPage(call: Call, id: string, fetched: readonly string[]): void {
+    if (fetched.includes(id) || fetched.length >= limits.redisPageFetchesMax) {
+      this.#reply.refuse("pageMissing");
+      return;
+    }
+    const { connection } = call.client;
+    call.client.isBlocked = true;
+    connection.defer();
+    this.#service.fetch(id, undefined, (isKnown) =>
+      connection.reply(() => this.#resume(call, isKnown, [...fetched, id])),
+    );
+  }
+
+  #refuseLate({ command, client }: Call, reason: Refusal): void {
     // Whatever became of EXEC, its client believes that the transaction has ended.
     client.transaction = undefined;
     if (command.name === "exec") client.watched.clear();
     this.#reply.refuse(reason);
   }
 
-  #run(
-    command: Command,
-    args: Arguments,
-    keys: string[],
-    client: ClientState,
-    isQueued = false,
-  ): void {
-    if (command.isAboutAll === true && !this.#service.knowsAll()) {
-      this.#reply.refuse("stillJoining");
-      return;
-    }
-    const call: Call = {
+  #call(command: Command, args: Arguments, client: ClientState, isQueued: boolean): Call {
+    const keyspace = this.#databases.get(client.database);
+    const keys = keysOf(command, args);
+    return {
+      command,
       args,
       keys,
+      ids: command.name === "exec" ? this.#idsOfTransaction(client) : keyspace.idsOf(keys),
       client,
       reply: this.#reply,
-      keyspace: this.#keyspace,
+      keyspace,
+      databases: this.#databases,
       service: this.#service,
       cursors: this.#cursors,
       scripts: this.#scripts,
       channels: this.#channels,
-      events: this.#events,
+      events: this.#databases.events,
       isQueued,
       runQueued: this.#runQueued,
       runScripted: this.#runScripted,
     };
-    command.run(call);
+  }
+
+  /** Returns the id of a missing page, if the command has done nothing for want of it. */
+  #run(call: Call): string | undefined {
+    try {
+      if (call.command.isAboutAll && !this.#service.knowsAll()) this.#reply.refuse("stillJoining");
+      else call.command.run(call);
+      return undefined;
+    } catch (error) {
+      if (error instanceof PageMissing) return error.id;
+      throw error;
+    }
+  }
+
+  /** A transaction or script cannot wait for a page, but its next try finds it. */
+  #runAtOnce(call: Call): void {
+    const missing = this.#run(call);
+    if (missing === undefined) return;
+    this.#service.fetch(missing, undefined, () => {});
+    this.#reply.refuse("pageMissing");
   }
 
   readonly #runQueued = (args: Arguments, client: ClientState): void => {
     const command = findCommand(args);
-    const keys = command && this.#keysOf(command, args);
-    if (command !== undefined && keys !== undefined) this.#run(command, args, keys, client, true);
+    if (command !== undefined) this.#runAtOnce(this.#call(command, args, client, true));
   };
 
   readonly #runScripted: Call["runScripted"] = (args, client, declared) => {
@@ -154,16 +196,26 @@ export class CommandRunner {
     if (command === undefined || !hasArity(command, args.count)) {
       return this.#refuseUnknown(args, command);
     }
-    const keys = this.#keysOf(command, args);
-    if (keys === undefined) return;
-    if (keys.every((key) => declared.has(key))) this.#run(command, args, keys, client, true);
+    const call = this.#call(command, args, client, true);
+    // The keys of a script are declared in the database of its client.
+    const isElsewhere = command.name === "select" && args.integer(1) !== client.database;
+    if (!isElsewhere && call.keys.every((key) => declared.has(key))) this.#runAtOnce(call);
     else this.#reply.refuse("keyUndeclared");
   };
 
-  #keysOf(command: Command, args: Arguments): string[] | undefined {
-    const keys = keysOf(command, args);
-    if (keys === undefined) this.#reply.refuse("keyInvalid");
-    return keys;
+  #idsOfTransaction({ transaction, watched, database }: ClientState): string[] {
+    if (transaction === undefined) return [];
+    const ids = new Set(
+      [...watched.values()].flatMap(({ keyspace, key }) => keyspace.idsOf([key])),
+    );
+    let keyspace = this.#databases.get(database);
+    for (const args of transaction.queue) {
+      const command = findCommand(args) as Command;
+      if (command.name === "select")
+        keyspace = this.#databases.get(args.integer(1) ?? -1) ?? keyspace;
+      for (const id of keyspace.idsOf(keysOf(command, args))) ids.add(id);
+    }
+    return [...ids];
   }
 
   /** Whether this node cannot answer for a key by itself. */
@@ -197,40 +249,21 @@ export class CommandRunner {
   }
 }
 
-function addKeysOfTransaction(keys: string[], { transaction, watched }: ClientState): void {
-  if (transaction === undefined) return;
-  const all = new Set(watched.keys());
-  for (const queued of transaction.queue) {
-    const command = findCommand(queued);
-    for (const key of (command && keysOf(command, queued)) ?? []) all.add(key);
-  }
-  for (const key of all) keys.push(key);
-}
-
 function hasArity({ arity }: Command, count: number): boolean {
   return arity < 0 ? count >= -arity : count === arity;
 }
 
-/** The keys that a command names; undefined: one of them can be no session's id. */
-function keysOf(command: Command, args: Arguments): string[] | undefined {
+function keysOf(command: Command, args: Arguments): string[] {
   const places = placesOfKeys(command, args);
-  if (places === oneKey) {
-    const key = keyAt(args, 1);
-    return key === undefined ? undefined : [key];
-  }
+  if (places === oneKey) return [keyAt(args, 1)];
   const keys: string[] = [];
   if (places === undefined) return keys;
   const [first, last, step] = places;
   const end = last < 0 ? args.count + last : Math.min(last, args.count - 1);
-  for (let index = first; index <= end; index += step) {
-    const key = keyAt(args, index);
-    if (key === undefined) return undefined;
-    keys.push(key);
-  }
+  for (let index = first; index <= end; index += step) keys.push(keyAt(args, index));
   return keys;
 }
 
-function keyAt(args: Arguments, index: number): string | undefined {
-  const bytes = args.bytesOf(index);
-  return bytes === 0 || bytes > limits.sessionIdBytesMax ? undefined : args.text(index);
+function keyAt(args: Arguments, index: number): string {
+  return args.text(index) ?? keyOfBytes(args.raw(index));
 }

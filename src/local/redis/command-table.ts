@@ -2,6 +2,7 @@ import type { Arguments } from "./arguments.ts";
 import type { Command } from "./command.ts";
 import { channelCommands } from "./commands/channels.ts";
 import { connectionCommands } from "./commands/connection.ts";
+import { counterCommands } from "./commands/counters.ts";
 import { expiryCommands } from "./commands/expiry.ts";
 import { hashCommands } from "./commands/hashes.ts";
 import { keyCommands } from "./commands/keys.ts";
@@ -39,6 +40,7 @@ const all: readonly Command[] = [
   ...connectionCommands,
   ...keyCommands,
   ...expiryCommands,
+  ...counterCommands,
   ...hashCommands,
   ...scriptCommands,
   ...transactionCommands,

@@ -1,23 +1,30 @@
-import type { SessionView } from "../../core/commands/commands.ts";
 import type { SessionService } from "../service.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Channels } from "./channels.ts";
 import type { ClientState } from "./client-state.ts";
+import { Collection } from "./collection.ts";
+import type { Databases } from "./databases.ts";
 import type { KeyEvents } from "./key-events.ts";
-import { type Keyspace, type Kind, kindOf } from "./keyspace.ts";
+import type { Keyspace } from "./keyspace.ts";
 import type { ScriptCache } from "./lua/script-cache.ts";
+import type { CollectionKind, Entry } from "./record-layout.ts";
 import type { Refusal } from "./refusals.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import type { ScanCursors } from "./scan-cursors.ts";
 
 /** A command as it runs. It writes exactly one reply. */
 export interface Call {
+  readonly command: Command;
   readonly args: Arguments;
   /** The keys that the command names, as text. */
   readonly keys: readonly string[];
+  /** The records in which they may lie. The first is the own id of the first key. */
+  readonly ids: readonly string[];
   readonly client: ClientState;
   readonly reply: ReplyWriter;
+  /** The database that the client has selected. */
   readonly keyspace: Keyspace;
+  readonly databases: Databases;
   readonly service: SessionService;
   readonly cursors: ScanCursors;
   readonly scripts: ScriptCache;
@@ -50,8 +57,6 @@ export interface Command {
 }
 
 export type Run = Command["run"];
-/** The same for a command on a key that was looked up; undefined: there is none. */
-export type RunOn = (call: Call, found: SessionView | undefined) => void;
 
 export const oneKey = [1, 1, 1] as const;
 export const allKeys = [1, -1, 1] as const;
@@ -68,21 +73,46 @@ export function keyOf({ keys }: Call): string {
   return keys[0] as string;
 }
 
+/** The arguments from this one on, as bytes. */
+export function argumentsFrom({ args }: Call, first: number): string[] {
+  return Array.from({ length: args.count - first }, (_, at) => args.raw(first + at));
+}
+
 /** Looks a key up for a client, and notes if it is told that there is none. */
-export function findFor({ keyspace, client }: Call, key: string): SessionView | undefined {
+export function findFor({ keyspace, client }: Call, key: string): Entry | undefined {
   const found = keyspace.find(key);
   if (found === undefined) client.readSet.missed(key);
-  else client.readSet.forget(key);
   return found;
 }
 
-/** A command on a key that holds this kind of value, or nothing. */
-export function on(kind: Kind, run: RunOn): Command["run"] {
+export type RunOn = (call: Call, items: Collection) => void;
+
+/** A command that reads a key that holds this kind of collection, or nothing. */
+export function reading(kind: CollectionKind, run: RunOn): Run {
+  return on(kind, true, run);
+}
+
+/** The same for one that writes, and so does not tell its client of a logout. */
+export function writing(kind: CollectionKind, run: RunOn): Run {
+  return on(kind, false, run);
+}
+
+function on(kind: CollectionKind, isRead: boolean, run: RunOn): Run {
   return (call) => {
-    const found = findFor(call, keyOf(call));
-    if (found !== undefined && kindOf(found) !== kind) call.reply.refuse("wrongType");
-    else run(call, found);
+    const { client, keyspace, reply } = call;
+    const slot = keyspace.locate(keyOf(call));
+    const exists = keyspace.exists(slot);
+    if (exists && slot.kind !== kind) return reply.refuse("wrongType");
+    if (!exists && isRead) client.readSet.missed(slot.key);
+    run(call, new Collection(keyspace, slot, kind, exists));
   };
+}
+
+/** Writes the changes of a collection. Returns false if that was refused, and the client told so. */
+export function commit({ client, reply }: Call, items: Collection): boolean {
+  const refusal = items.commit(client.readSet);
+  if (refusal !== undefined) reply.refuse(refusal);
+  return refusal === undefined;
 }
 
 /** The command has too many arguments, or one too few. */

@@ -1,26 +1,39 @@
-import type { Arguments } from "./arguments.ts";
-import type { Refusal } from "./refusals.ts";
+import type { Call } from "./command.ts";
+import { integerOf, isInt64 } from "./numbers.ts";
 
-/** How the options that set a time to live count: in seconds or not, from now or from 1970. */
-const options: ReadonlyMap<string, { readonly unitMs: number; readonly isTime: boolean }> = new Map(
-  [
-    ["EX", { unitMs: 1_000, isTime: false }],
-    ["PX", { unitMs: 1, isTime: false }],
-    ["EXAT", { unitMs: 1_000, isTime: true }],
-    ["PXAT", { unitMs: 1, isTime: true }],
-  ],
-);
+/** How a time is given: in seconds or not, from now or from 1970. */
+const units = {
+  EX: { unitMs: 1_000, isTime: false },
+  PX: { unitMs: 1, isTime: false },
+  EXAT: { unitMs: 1_000, isTime: true },
+  PXAT: { unitMs: 1, isTime: true },
+} as const;
 
-export function isExpiryOption(word: string): boolean {
-  return options.has(word);
+export type ExpiryUnit = keyof typeof units;
+
+export function isExpiryUnit(word: string): word is ExpiryUnit {
+  return Object.hasOwn(units, word);
 }
 
-/** The time to live that an option and the number behind it give; it may be over already. */
-export function readExpiry(args: Arguments, word: string, index: number): number | Refusal {
-  const option = options.get(word);
-  if (option === undefined || index >= args.count) return "syntax";
-  const given = args.integer(index);
-  if (given === undefined) return "notInteger";
-  if (given <= 0 || !Number.isSafeInteger(given * option.unitMs)) return "notTimeout";
-  return given * option.unitMs - (option.isTime ? Date.now() : 0);
+/**
+ * Returns the end that an argument names, in milliseconds since 1970, or refuses the command. The
+ * end may be past, but is never 0. `mayBePast`: the number itself may be 0 or negative.
+ */
+export function readExpiry(
+  { args, command, keyspace, reply }: Call,
+  unit: ExpiryUnit,
+  index: number,
+  mayBePast = false,
+): number | undefined {
+  const { unitMs, isTime } = units[unit];
+  const fromMs = isTime ? 0 : keyspace.keys.nowMs();
+  const small = args.integer(index);
+  if (small !== undefined && small > 0 && small < 2 ** 42) return fromMs + small * unitMs;
+  const given = integerOf(args.raw(index));
+  if (given === undefined) return void reply.refuse("notInteger");
+  const ms = given * BigInt(unitMs);
+  if ((given <= 0n && !mayBePast) || !isInt64(ms) || !isInt64(ms + BigInt(fromMs))) {
+    return void reply.refuse("notTimeout", `ERR invalid expire time in '${command.name}' command`);
+  }
+  return Math.min(Math.max(1, Number(ms) + fromMs), Number.MAX_SAFE_INTEGER);
 }

@@ -1,10 +1,11 @@
 import type { Change } from "../../core/store/change.ts";
-import type { SessionService } from "../service.ts";
+import type { SessionState } from "../../session/record.ts";
 import type { Channels } from "./channels.ts";
-import { isPage } from "./keyspace.ts";
-
-/** What Redis calls the end of a key. */
-const names: Partial<Record<Change, string>> = { destroyed: "del", expired: "expired" };
+import type { Flushes } from "./flushes.ts";
+import { bytesOfKey, isPlain, parseId } from "./key-ids.ts";
+import { linksOf } from "./pages.ts";
+import { isItem, isMarked, keyName, kindOf, valueIn } from "./record-layout.ts";
+import { rawOf } from "./stored-value.ts";
 
 /** What `notify-keyspace-events` is always set to: all events, in both kinds of channels. */
 export const eventLetters = "AKE";
@@ -14,24 +15,52 @@ export const eventLetters = "AKE";
  * subscribes need not set anything first, as a setting would be gone when this node restarts.
  */
 export class KeyEvents {
-  readonly #service: SessionService;
   readonly #channels: Channels;
+  readonly #flushes: Flushes;
+  /** A record that shows in all databases is announced in those that clients have selected. */
+  readonly #selected = new Set([0]);
+  #isWanted = false;
 
-  constructor(service: SessionService, channels: Channels) {
-    this.#service = service;
+  constructor(channels: Channels, flushes: Flushes) {
     this.#channels = channels;
+    this.#flushes = flushes;
   }
 
   /** A client has subscribed. Until the first does, nobody looks at changes. */
   begin(): void {
-    this.#service.observe(this.#onChange);
+    this.#isWanted = true;
   }
 
-  readonly #onChange = (id: string, change: Change): void => {
-    const name = names[change];
-    if (name === undefined || isPage(id)) return;
-    const key = Buffer.from(id).toString("latin1");
-    this.#channels.publish(`__keyevent@0__:${name}`, key);
-    this.#channels.publish(`__keyspace@0__:${key}`, name);
-  };
+  selected(database: number): void {
+    this.#selected.add(database);
+  }
+
+  changed(id: string, change: Change, state: SessionState | undefined): void {
+    if (!this.#isWanted || state === undefined) return;
+    const name = eventOf(change, state);
+    if (name === undefined) return;
+    const parsed = isPlain(id)
+      ? { key: id, database: isMarked(state) ? 0 : undefined }
+      : parseId(id);
+    if (parsed === undefined) return;
+    const stored = valueIn(state, keyName);
+    const key = parsed.key === undefined ? stored && rawOf(stored) : bytesOfKey(parsed.key);
+    if (key === undefined) return;
+    const { time } = state.life.stamp;
+    for (const database of parsed.database === undefined ? this.#selected : [parsed.database]) {
+      if (time > 0 && time < this.#flushes.timeOf(database)) continue;
+      this.#channels.publish(`__keyevent@${database}__:${name}`, key);
+      this.#channels.publish(`__keyspace@${database}__:${key}`, name);
+    }
+  }
+}
+
+/** A collection without pages ends with its last item, and any other with its record. */
+function eventOf(change: Change, state: SessionState): "del" | "expired" | undefined {
+  if (change !== "changed" && change !== "destroyed" && change !== "expired") return undefined;
+  const isEmptied =
+    !state.attributes.some(isItem) && kindOf(state) !== "string" && linksOf(state).length === 0;
+  if (change === "changed") return isEmptied ? "del" : undefined;
+  if (isEmptied) return undefined;
+  return change === "expired" ? "expired" : "del";
 }

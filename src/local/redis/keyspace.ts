@@ -1,258 +1,308 @@
-import type {
-  Lifetime,
-  NamedValue,
-  SessionView,
-  WriteOutcome,
-} from "../../core/commands/commands.ts";
+import type { Edit, Held } from "../../core/commands/key-commands.ts";
+import { attributeBytes } from "../../core/store/stored-record.ts";
 import type { RecordReader } from "../../protocol/delta-codec.ts";
 import { limits } from "../../protocol/limits.ts";
-import { ownerName, type Value } from "../../session/record.ts";
-import type { SessionService } from "../service.ts";
-import { mayBeginAgain, reuseOf } from "./logout-rule.ts";
+import type { Value } from "../../session/record.ts";
+import type { KeyService, SessionService } from "../service.ts";
+import type { Flushes } from "./flushes.ts";
+import type { GarbageCollector } from "./garbage-collector.ts";
+import { bytesOfKey, idOf, isPlain, parseId, treePrefix } from "./key-ids.ts";
+import { isPartialSpringSave, type LogoutRules } from "./logout-rules.ts";
+import { chainId, chainOf, hasItems, linksOf, ownerIdName, ownerIdValue } from "./pages.ts";
 import type { ReadSet } from "./read-set.ts";
+import {
+  type Change,
+  type CollectionKind,
+  databaseMark,
+  type Entry,
+  isMarked,
+  keyName,
+  kindOf,
+  type Slot,
+  stringName,
+} from "./record-layout.ts";
 import type { Refusal } from "./refusals.ts";
-import { emptyText } from "./stored-value.ts";
+import { emptyText, storedValue } from "./stored-value.ts";
 
-export type Kind = "string" | "hash" | "set" | "zset";
-
-/** Names that fields of a hash cannot have. */
-export const reservedPrefix = "sessioncast.";
-
-/** A string is a session with this attribute alone; the fields of a hash are the attributes. */
-export const stringName = `${reservedPrefix}string`;
-
-/** The attributes that tell what a session is, unless it is a hash. */
-const marks = { set: `${reservedPrefix}set`, zset: `${reservedPrefix}sorted-set` } as const;
-const kinds: ReadonlyMap<string, Kind> = new Map([
-  [stringName, "string"],
-  [marks.set, "set"],
-  [marks.zset, "zset"],
-]);
-
-/** What the ids of further pages of a set end with; see `Members`. */
-const pageMark = "\0page";
-
-const refusalOf = {
-  exists: "keyChanged",
-  changed: "keyChanged",
-  too_large: "tooLarge",
-  too_many_attributes: "fieldsTooMany",
-  bad_id: "keyInvalid",
-} as const satisfies Record<NonNullable<WriteOutcome["refusal"]>, Refusal>;
-
-/** Redis has no empty hashes: a session without attributes is an empty string. */
-export function kindOf({ attributes }: SessionView): Kind {
-  let isEmpty = true;
-  for (const { name, value } of attributes) {
-    if (value === undefined) continue;
-    isEmpty = false;
-    const kind = name.startsWith(reservedPrefix) ? kinds.get(name) : undefined;
-    if (kind !== undefined) return kind;
-  }
-  return isEmpty ? "string" : "hash";
+/** What the databases of a server share. */
+export interface KeyspaceParts {
+  readonly service: SessionService;
+  readonly flushes: Flushes;
+  readonly garbage: GarbageCollector;
+  readonly rules: LogoutRules;
+  readonly counters: { lateWrites: number };
+  /** Whether writes do not wait for peers. */
+  readonly isLocal: boolean;
+  /** Whether all numbers name one database. */
+  readonly isShared: boolean;
 }
 
-export function markOf(kind: keyof typeof marks): string {
-  return marks[kind];
-}
-
-export function pageOf(key: string, page: number): string {
-  return page === 0 ? key : `${key}${pageMark}${page}`;
-}
-
-export function isPage(id: string): boolean {
-  return id.includes(pageMark);
-}
-
-export function stringOf(view: SessionView): Value | undefined {
-  if (kindOf(view) !== "string") return undefined;
-  return view.attributes.find(({ name }) => name === stringName)?.value ?? emptyText;
-}
-
-/** The fields of a hash, in the order in which they were written. */
-export function fieldsOf({ attributes }: SessionView): NamedValue[] {
-  const fields: NamedValue[] = [];
-  for (const { name, value } of attributes) {
-    if (value !== undefined && name !== ownerName) fields.push({ name, value });
-  }
-  return fields;
-}
-
-/** How long a key has to live, in milliseconds; 0: for ever. */
-export function remainingMs({ expiresAtMs }: SessionView): number {
-  // It may outlive its time by a little, since nodes do not tell each other of every use.
-  return expiresAtMs === 0 ? 0 : Math.max(1, Math.ceil(expiresAtMs - Date.now()));
-}
-
-export function idleMsOf(milliseconds: number): number {
-  return Math.min(Math.ceil(milliseconds), limits.durationMsMax);
+/** How a string is written. */
+export interface StringWrite {
+  readonly value: Value;
+  /** In milliseconds since 1970; 0: never; undefined: as it is. */
+  readonly expiresAtMs: number | undefined;
+  /** Whether the client has asked that there be no such key, so that no logout rule applies. */
+  readonly isNew?: boolean;
 }
 
 const stringNameBytes = Buffer.from(stringName);
+
+/**
+ * The keys of one database, as records. A key has an id of its own in each database; see
+ * key-ids.ts. Releases with one database stored every key under its plain id, and nobody knows
+ * through which number. So such a record is found through all numbers, and is written in place
+ * until it ends. While members of those releases are about, new keys are made in that form, too.
+ */
+export class Keyspace {
+  readonly database: number;
+  readonly keys: KeyService;
+  readonly #parts: KeyspaceParts;
+
+  constructor(database: number, parts: KeyspaceParts) {
+    this.database = database;
+    this.keys = parts.service.keys;
+    this.#parts = parts;
+  }
+
+  /** The ids under which these keys may lie. */
+  idsOf(keys: readonly string[]): readonly string[] {
+    if (this.database === 0 && keys.every(isPlain)) return keys;
+    return keys.flatMap((key) => {
+      const id = idOf(this.database, key);
+      return id !== key && isPlain(key) ? [id, key] : [id];
+    });
+  }
+
+  /** `isUse`: whether it counts in the order of eviction. */
+  locate(key: string, isUse = true): Slot {
+    const own = this.#slot(key, idOf(this.database, key), isUse);
+    if (own.kind !== undefined || own.id === key || !isPlain(key)) return own;
+    const plain = this.#slot(key, key, false);
+    if (!plain.held?.isVisible) return this.keys.hasOldMembers() ? plain : own;
+    return plain.kind === undefined || isMarked(plain.held.record)
+      ? own
+      : this.#slot(key, key, isUse);
+  }
+
+  exists(slot: Slot): slot is Entry {
+    if (slot.kind === undefined || slot.held === undefined) return false;
+    return slot.kind === "string" || hasItems(this.keys, slot.held);
+  }
+
+  find(key: string): Entry | undefined {
+    const slot = this.locate(key);
+    return this.exists(slot) ? slot : undefined;
+  }
+
+  /**
+   * Finds a string in the store's memory without copying it: it is the attribute that the reader has
+   * read last, until the next command. Undefined: `find` has to tell.
+   */
+  locateString(key: string, id: string, readSet: ReadSet): RecordReader | undefined {
+    const flushTime = this.#parts.flushes.timeOf(this.database);
+    const record = this.#parts.service.read(id)?.record;
+    if (record === undefined || record.lifeTime < flushTime) return undefined;
+    for (let left = record.count; left > 0; left--) {
+      record.next();
+      if (record.valueBytes < 0 || !isStringName(record)) continue;
+      readSet.read(key, record.lifeTime, record.floorTime);
+      return record;
+    }
+    return undefined;
+  }
+
+  /** Sets a key to a string, whatever it held. A write that a logout rule drops is no refusal. */
+  setString(slot: Slot, write: StringWrite, readSet: ReadSet): Refusal | undefined {
+    const { key, held } = slot;
+    const string = { name: stringName, value: write.value };
+    const refusal = refusalOfString(key, write.value);
+    if (refusal !== undefined) return refusal;
+    const begins = !this.exists(slot);
+    // PHP stores an empty session when it has found none, which may just be on its way from a peer.
+    // Without an attribute it removes nothing, and a tombstone stays.
+    const isBlank = write.value === emptyText && !write.isNew && readSet.hasMissed(key);
+    if (isBlank && (!begins || isTombstone(held))) return undefined;
+    if (!write.isNew && this.#isLate(slot, readSet)) return undefined;
+    if (slot.kind !== "string") this.#destroyChain(slot);
+    const stamp = this.keys.edit(slot.id, held, {
+      begins,
+      keeps: isBlank ? "concurrent" : "none",
+      attributes: this.#withMark(slot, isBlank ? [] : [string]),
+      expiresAtMs: write.expiresAtMs ?? (begins ? 0 : undefined),
+    });
+    readSet.wrote(key, stamp.time);
+    return undefined;
+  }
+
+  /** Writes to the record of a collection. `late`: a logout rule has dropped the write. */
+  change(
+    slot: Slot,
+    kind: CollectionKind,
+    changes: Change[],
+    { begins, readSet }: { begins: boolean; readSet: ReadSet },
+  ): Refusal | "late" | undefined {
+    const { key, id, held } = slot;
+    if (!begins) {
+      if (changes.length === 0) return undefined;
+      // The mark is a removal, and would be shed with the oldest ones.
+      if (held !== undefined && isMarked(held.record)) changes.push(databaseMark);
+      this.keys.edit(id, held, {
+        begins,
+        keeps: "all",
+        attributes: changes,
+        expiresAtMs: undefined,
+      });
+      return undefined;
+    }
+    const refusal = refusalOf(key);
+    if (refusal !== undefined) return refusal;
+    if (this.#isLate(slot, readSet, kind === "hash" ? changes : undefined)) return "late";
+    // What slow requests have written on other nodes since a logout must not show again.
+    const isAfterLogout = isTombstone(held) && this.#parts.rules.isReused(key);
+    const keeps: Edit["keeps"] = slot.kind === kind ? "all" : isAfterLogout ? "none" : "concurrent";
+    const attributes = this.#withMark(slot, changes);
+    this.keys.edit(id, held, { begins, keeps, attributes, expiresAtMs: 0 });
+    return undefined;
+  }
+
+  /**
+   * Items were removed. A collection without any stays as a record for a while, since a tombstone
+   * would also end an item that another node is adding. Old members would take it for a string.
+   */
+  mayBeEmpty(key: string): void {
+    const slot = this.locate(key);
+    if (slot.kind === undefined || this.exists(slot)) return;
+    if (this.isReadByOldMembers(slot)) this.#destroy(slot);
+    else this.#parts.garbage.emptied(slot.id);
+  }
+
+  isReadByOldMembers({ key, id }: Slot): boolean {
+    return id === key && this.keys.hasOldMembers();
+  }
+
+  /** `expiresAtMs`: in milliseconds since 1970; 0: never. */
+  expire({ id, held }: Entry, expiresAtMs: number): void {
+    const edit = { begins: false, keeps: "all", attributes: [], expiresAtMs } as const;
+    const chain = chainOf(this.keys, held);
+    this.keys.edit(id, held, edit);
+    for (const page of chain) this.keys.edit(page, this.keys.lookUp(page, true), edit);
+  }
+
+  /** Returns whether there was such a key. */
+  delete(key: string, readSet: ReadSet): boolean {
+    const slot = this.locate(key);
+    const existed = this.exists(slot);
+    readSet.deleted(key);
+    // What a flush hides may be a session of the native socket.
+    if (slot.kind !== undefined || !slot.held?.isVisible) this.#destroy(slot);
+    if (slot.kind === undefined || this.database === 0) return existed;
+    const other = this.locate(key);
+    if (other.kind !== undefined) this.#destroy(other);
+    else if (slot.id === key && other.id !== key && this.#parts.rules.ruleOf(key) !== "off") {
+      // The next write looks for the tombstone under the id of this database.
+      const edit = { begins: true, keeps: "none", attributes: [], expiresAtMs: 0 } as const;
+      this.keys.edit(other.id, other.held, edit);
+      this.#destroy(other);
+    }
+    return existed;
+  }
+
+  /** Moves a key over another one. Its trees stay where they are. */
+  rename(source: Entry, newKey: string, readSet: ReadSet): Refusal | undefined {
+    const refusal = refusalOf(newKey);
+    if (refusal !== undefined) return refusal;
+    const target = this.locate(newKey);
+    const chain = chainOf(this.keys, source.held);
+    const fitsChain = target.id === newKey && isPlain(`${newKey}-page${chain.length}`);
+    if (chain.length > 0 && !fitsChain) return "membersTooMany";
+    const pages = chain.map((id) => this.keys.lookUp(id, true));
+    if (pages.includes(undefined)) return "pageMissing";
+    const { expiresAtMs } = source.held;
+    const copy = (id: string, attributes: Change[]) => {
+      const edit = { begins: true, keeps: "none", attributes, expiresAtMs } as const;
+      this.keys.edit(id, this.keys.lookUp(id, true), edit);
+    };
+    this.#destroyChain(target);
+    const content = contentOf(source.held);
+    copy(target.id, chain.length > 0 ? content : this.#withMark(target, content));
+    for (const [index, page] of pages.entries()) {
+      copy(chainId(target.id, index + 1), contentOf(page as Held));
+    }
+    for (const tree of linksOf(source.held.record)) {
+      const attributes = [{ name: ownerIdName, value: ownerIdValue(target.id) }];
+      const edit = { begins: false, keeps: "all", attributes, expiresAtMs: undefined } as const;
+      this.keys.edit(treePrefix + tree, undefined, edit);
+    }
+    this.delete(source.key, readSet);
+    return undefined;
+  }
+
+  #slot(key: string, id: string, isUse: boolean): Slot {
+    const flushTime = this.#parts.flushes.timeOf(this.database);
+    const held = this.keys.lookUp(id, isUse);
+    const isThere = held?.isVisible === true && held.record.life.stamp.time >= flushTime;
+    return { key, id, held, kind: isThere ? kindOf(held.record) : undefined };
+  }
+
+  /** Adds what tells the database or the key of a record that is begun or replaced. */
+  #withMark({ key, id }: Slot, attributes: Change[]): Change[] {
+    if (id === key) {
+      const isOwn = this.database === 0 && !this.#parts.isShared && !this.keys.hasOldMembers();
+      if (isOwn) attributes.push(databaseMark);
+    } else if (parseId(id)?.key === undefined) {
+      attributes.push({ name: keyName, value: storedValue(bytesOfKey(key)) });
+    }
+    return attributes;
+  }
+
+  /** Whether a write comes from a request that began before a logout; see logout-rules.ts. */
+  #isLate({ key, held, kind }: Slot, readSet: ReadSet, fields?: readonly Change[]): boolean {
+    const { rules, counters } = this.#parts;
+    let isLate = false;
+    if (kind !== undefined && held !== undefined)
+      isLate = readSet.isOfEarlierLife(key, held.record);
+    else if (fields !== undefined && isPartialSpringSave(fields)) {
+      isLate = rules.dropsPartialSave(key, isTombstone(held));
+    }
+    isLate ||= isTombstone(held) && readSet.isBeforeLogout(key, held.record.life.stamp.time);
+    if (isLate) counters.lateWrites += 1;
+    return isLate;
+  }
+
+  #destroy(slot: Slot): void {
+    const { service, isLocal, rules } = this.#parts;
+    this.#destroyChain(slot);
+    service.destroy(slot.id, !isLocal || rules.ruleOf(slot.key) === "off");
+  }
+
+  #destroyChain({ held, kind }: Slot): void {
+    if (held === undefined || kind === undefined) return;
+    for (const id of chainOf(this.keys, held)) this.#parts.service.destroy(id, true);
+  }
+}
+
+function isTombstone(held: Held | undefined): held is Held {
+  return held?.record.place === "tombstones";
+}
+
+function contentOf({ record }: Held): Change[] {
+  return record.attributes.filter(({ name, value }) => value !== undefined && name !== keyName);
+}
+
+function refusalOf(key: string): Refusal | undefined {
+  const max = limits.redisKeyBytesMax;
+  return 3 * key.length > max && bytesOfKey(key).length > max ? "keyInvalid" : undefined;
+}
+
+export function refusalOfString(key: string, value: Value): Refusal | undefined {
+  const isLarge = attributeBytes({ name: stringName, value }) > limits.sessionBytesMax;
+  return isLarge ? "tooLarge" : refusalOf(key);
+}
 
 function isStringName({ bytes, nameAt }: RecordReader): boolean {
   if (bytes[nameAt] !== stringNameBytes.length) return false;
   let at = 0;
   while (at < stringNameBytes.length && bytes[nameAt + 1 + at] === stringNameBytes[at]) at += 1;
   return at === stringNameBytes.length;
-}
-
-/** `togetherMs`: see `Lifetime`. */
-function lifetimeOf(idleMs: number, togetherMs?: number): Lifetime {
-  return { idleMs, absoluteMs: undefined, togetherMs };
-}
-
-const togetherMs = limits.redisTogetherMs;
-
-/** Redis' keys as sessions. */
-export class Keyspace {
-  readonly #service: SessionService;
-  readonly #counters: { lateWrites: number };
-
-  constructor(service: SessionService, counters: { lateWrites: number }) {
-    this.#service = service;
-    this.#counters = counters;
-  }
-
-  find(key: string): SessionView | undefined {
-    return this.#service.get(key);
-  }
-
-  /**
-   * Finds a string where it lies, without making one: the value of the attribute that the record
-   * has read last. It is valid until the next command.
-   */
-  locateString(key: string, readSet: ReadSet): RecordReader | "empty" | "otherKind" | undefined {
-    const record = this.#service.read(key)?.record;
-    if (record === undefined) {
-      readSet.missed(key);
-      return undefined;
-    }
-    readSet.read(key, record);
-    let isEmpty = true;
-    for (let left = record.count; left > 0; left--) {
-      record.next();
-      if (record.valueBytes < 0) continue;
-      if (isStringName(record)) return record;
-      isEmpty = false;
-    }
-    return isEmpty ? "empty" : "otherKind";
-  }
-
-  /** Sets a key to this string, whatever it held; `idleMs` 0: for ever. */
-  setString(key: string, value: Value, idleMs: number, readSet: ReadSet): Refusal | undefined {
-    if (this.#isBegunAnew(key, readSet)) return this.#dropLate();
-    if (value !== emptyText || !readSet.hasMissed(key)) {
-      return this.#set(key, [{ name: stringName, value }], lifetimeOf(idleMs), readSet);
-    }
-    // PHP stores an empty session when it has found none, which may just be on its way from a peer.
-    // Without an attribute it removes nothing, and a tombstone stays.
-    if (this.#service.read(key) !== undefined) return undefined;
-    return this.#refusal(this.#service.set(key, [], lifetimeOf(idleMs, togetherMs)));
-  }
-
-  /**
-   * Whether the session that a client has read has ended, and another one has its id. A later start
-   * alone does not say so: two nodes may start one session together.
-   */
-  #isBegunAnew(key: string, readSet: ReadSet): boolean {
-    const read = readSet.versionOf(key);
-    if (read === undefined) return false;
-    const held = this.#service.read(key)?.record;
-    return held !== undefined && held.lifeTime > read.lifeTime && held.floorTime > read.floorTime;
-  }
-
-  #dropLate(): undefined {
-    this.#counters.lateWrites += 1;
-  }
-
-  /** Makes a hash where there is no key. Another node may do so at the same time. */
-  beginHash(key: string, fields: readonly NamedValue[], readSet: ReadSet): Refusal | undefined {
-    return this.#set(key, fields, lifetimeOf(0, togetherMs), readSet);
-  }
-
-  /**
-   * A write that comes after a logout is dropped, unless its client knows of the logout; see
-   * logout-rule.ts.
-   */
-  #set(
-    key: string,
-    attributes: readonly NamedValue[],
-    lifetime: Lifetime,
-    readSet: ReadSet,
-  ): Refusal | undefined {
-    let outcome = this.#service.set(key, attributes, lifetime);
-    if (!outcome.applied && outcome.refusal === undefined) {
-      if (!mayBeginAgain(key, readSet.hasMissed(key))) return this.#dropLate();
-      // What slow requests have written on other nodes since a logout must not show again.
-      const anew = reuseOf(key) === undefined ? lifetime : { ...lifetime, togetherMs: undefined };
-      outcome = this.#service.create(key, attributes, anew);
-    }
-    readSet.wrote(key, outcome);
-    return this.#refusal(outcome);
-  }
-
-  createString(key: string, value: Value, idleMs: number, readSet: ReadSet): Refusal | undefined {
-    const attributes = [{ name: stringName, value }];
-    const outcome = this.#service.create(key, attributes, lifetimeOf(idleMs));
-    readSet.wrote(key, outcome);
-    return this.#refusal(outcome);
-  }
-
-  /** Makes a page of a set. Another node may do so at the same time. */
-  beginPage(id: string, members: readonly NamedValue[], idleMs: number): Refusal | undefined {
-    return this.#refusal(this.#service.create(id, members, lifetimeOf(idleMs, togetherMs)));
-  }
-
-  /** Changes fields of a hash, which keeps its time to live. */
-  patch(
-    key: string,
-    view: SessionView,
-    set: readonly NamedValue[],
-    unset: readonly string[],
-  ): Refusal | undefined {
-    const refusal = this.#refusal(this.#service.patch(key, set, unset, undefined));
-    this.#keepTime(key, view);
-    return refusal;
-  }
-
-  /** The ids of the sessions that a key consists of. */
-  *pages(key: string): Generator<string> {
-    yield key;
-    for (let page = 1; this.find(pageOf(key, page)) !== undefined; page++) yield pageOf(key, page);
-  }
-
-  /** Returns whether there is such a key. */
-  expire(key: string, idleMs: number): boolean {
-    let isThere = false;
-    for (const id of this.pages(key)) isThere = this.#service.touch(id, idleMs).applied || isThere;
-    return isThere;
-  }
-
-  /** Returns whether there was such a key. */
-  delete(key: string): boolean {
-    const [first = key, ...more] = this.pages(key);
-    for (const id of more) this.#service.destroy(id);
-    return this.#service.destroy(first).applied;
-  }
-
-  /** Moves a key over another one. */
-  rename(key: string, view: SessionView, newKey: string): Refusal | undefined {
-    this.delete(newKey);
-    let refusal: Refusal | undefined;
-    for (const [page, id] of [...this.pages(key)].entries()) {
-      refusal ??= this.#refusal(this.#service.rotate(id, pageOf(newKey, page)));
-      this.#keepTime(pageOf(newKey, page), view);
-    }
-    return refusal;
-  }
-
-  /** A write counts as a use and prolongs a session, but not a key of Redis. */
-  #keepTime(key: string, view: SessionView): void {
-    if (view.expiresAtMs > 0) this.#service.touch(key, remainingMs(view));
-  }
-
-  #refusal({ refusal }: WriteOutcome): Refusal | undefined {
-    return refusal === undefined ? undefined : refusalOf[refusal];
-  }
 }

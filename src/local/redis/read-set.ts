@@ -1,60 +1,91 @@
-import type { WriteOutcome } from "../../core/commands/commands.ts";
-import type { RecordReader } from "../../protocol/delta-codec.ts";
 import { limits } from "../../protocol/limits.ts";
-import { reuseOf } from "./logout-rule.ts";
+import type { SessionState } from "../../session/record.ts";
+import type { LogoutRules } from "./logout-rules.ts";
 
 const { redisMissesMax, redisReadSetMax } = limits;
 
 /** When a session was begun, and when its content was last replaced. */
-type Version = Pick<RecordReader, "lifeTime" | "floorTime">;
+interface Version {
+  readonly lifeTime: number;
+  readonly floorTime: number;
+}
+
+/** What all clients of a node share. */
+export interface SharedReads {
+  readonly rules: LogoutRules;
+  /** The keys of which any client was told that they are missing, since this stamp time. */
+  readonly misses: Set<string>;
+  readonly sinceTime: number;
+}
 
 /**
  * What a client was last told of sessions whose ids are used again. That shows whether its write
- * knows of a logout; see logout-rule.ts.
+ * knows of a logout; see logout-rules.ts.
  */
 export class ReadSet {
   readonly #own = new Map<string, Version | "missing">();
-  /** What any client of this node has missed, for libraries with a pool of connections. */
-  readonly #shared: Set<string>;
+  readonly #shared: SharedReads;
 
-  constructor(shared: Set<string>) {
+  constructor(shared: SharedReads) {
     this.#shared = shared;
   }
 
   /** The client is told that there is no such key. */
   missed(key: string): void {
-    this.forget(key);
-    const reuse = reuseOf(key);
-    if (reuse === "byConnection") trim(this.#own.set(key, "missing"), redisReadSetMax);
-    else if (reuse === "byPool") trim(this.#shared.add(key), redisMissesMax);
+    const { rules, misses } = this.#shared;
+    if (!rules.isReused(key)) return;
+    this.#note(key, "missing");
+    misses.delete(key);
+    trim(misses.add(key), redisMissesMax);
   }
 
-  /** The client is given a string, which it may save again. */
-  read(key: string, { lifeTime, floorTime }: Version): void {
-    this.forget(key);
-    if (reuseOf(key) !== "byConnection") return;
-    trim(this.#own.set(key, { lifeTime, floorTime }), redisReadSetMax);
+  deleted(key: string): void {
+    if (this.#shared.rules.isReused(key)) this.#note(key, "missing");
+  }
+
+  /** The client is given a session, which it may save again. */
+  read(key: string, lifeTime: number, floorTime: number): void {
+    if (!this.#shared.rules.isReused(key)) return;
+    this.#note(key, { lifeTime, floorTime });
+    this.#shared.misses.delete(key);
   }
 
   /** The client has saved a whole session, and so knows of it up to that write. */
-  wrote(key: string, { stamp }: WriteOutcome): void {
-    if (stamp === undefined || this.#own.size === 0 || !this.#own.has(key)) return;
-    this.#own.set(key, { lifeTime: stamp.time, floorTime: stamp.time });
-  }
-
-  /** The client knows of the key as it is now, so what it was told before does not matter. */
-  forget(key: string): void {
-    if (this.#own.size > 0) this.#own.delete(key);
-    if (this.#shared.size > 0) this.#shared.delete(key);
+  wrote(key: string, time: number): void {
+    this.read(key, time, time);
   }
 
   hasMissed(key: string): boolean {
-    return this.#own.get(key) === "missing" || this.#shared.has(key);
+    const { rules, misses } = this.#shared;
+    return this.#own.get(key) === "missing" || (misses.has(key) && rules.ruleOf(key) === "pool");
   }
 
-  versionOf(key: string): Version | undefined {
+  /** Whether a write of this client does not know of the logout with this stamp time. */
+  isBeforeLogout(key: string, time: number): boolean {
+    const { rules, misses, sinceTime } = this.#shared;
+    const rule = rules.ruleOf(key);
+    if (rule === "pool") return !misses.has(key) && time >= sinceTime;
+    if (rule !== "connection") return rule !== "off";
+    const told = this.#own.get(key);
+    if (told !== undefined) return told !== "missing";
+    // A new login must not be dropped because its request has lost a connection, or its sidecar.
+    return !misses.has(key) && time >= sinceTime;
+  }
+
+  /**
+   * Whether the session that this client has read has ended, and another one has its id. A later
+   * start alone does not say so: two nodes may start one session together.
+   */
+  isOfEarlierLife(key: string, { life, floor }: SessionState): boolean {
     const told = this.#own.size > 0 ? this.#own.get(key) : undefined;
-    return told === "missing" ? undefined : told;
+    if (told === undefined || told === "missing") return false;
+    return life.stamp.time > told.lifeTime && floor.time > told.floorTime;
+  }
+
+  #note(key: string, told: Version | "missing"): void {
+    if (this.#shared.rules.ruleOf(key) !== "connection") return;
+    this.#own.delete(key);
+    trim(this.#own.set(key, told), redisReadSetMax);
   }
 }
 

@@ -1,16 +1,15 @@
 import { limits } from "../../protocol/limits.ts";
-import type { Stamp } from "../../session/stamp.ts";
 import type { Connection, Protocol } from "../socket/connection.ts";
 import type { ClientRole, Connections } from "../socket/connections.ts";
 import type { SocketCounters } from "../socket/socket-counters.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Channels } from "./channels.ts";
-import type { ClientState, Transaction } from "./client-state.ts";
+import type { ClientState, Transaction, Watch } from "./client-state.ts";
 import type { CommandRunner } from "./command-runner.ts";
 import { CommandStream } from "./command-stream.ts";
 import { endSubscriptions } from "./commands/connection.ts";
 import { isHttp, type Logins, needsNoPassword } from "./logins.ts";
-import { ReadSet } from "./read-set.ts";
+import { ReadSet, type SharedReads } from "./read-set.ts";
 import type { Refusal } from "./refusals.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 
@@ -18,8 +17,7 @@ import type { ReplyWriter } from "./reply-writer.ts";
 export interface RedisContext {
   readonly runner: CommandRunner;
   readonly channels: Channels;
-  /** Keys that clients were told do not exist; see `ReadSet`. */
-  readonly misses: Set<string>;
+  readonly reads: SharedReads;
   readonly reply: ReplyWriter;
   readonly counters: SocketCounters;
   readonly connections: Connections;
@@ -42,9 +40,10 @@ export class RedisProtocol implements Protocol, ClientState {
   isAuthenticated: boolean;
   isBlocked = false;
   name = "";
+  database = 0;
   isResp3 = false;
   transaction: Transaction | undefined;
-  readonly watched = new Map<string, Stamp | undefined>();
+  readonly watched = new Map<string, Watch>();
   readonly readSet: ReadSet;
   readonly channels = new Set<string>();
   readonly patterns = new Set<string>();
@@ -62,7 +61,7 @@ export class RedisProtocol implements Protocol, ClientState {
     this.isAuthenticated = logins === undefined;
     this.connection = connection;
     this.#context = context;
-    this.readSet = new ReadSet(context.misses);
+    this.readSet = new ReadSet(context.reads);
     this.input = new CommandStream((commands) => context.runner.prefetch(commands));
   }
 

@@ -1,13 +1,13 @@
 import type { Socket } from "node:net";
 import { assert } from "../../base/assert.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { SessionService } from "../service.ts";
 import type { Connection, Protocol } from "../socket/connection.ts";
 import { LoopbackPort, type PortAddress } from "../socket/loopback-port.ts";
 import { createSocketCounters, type SocketCounters } from "../socket/socket-counters.ts";
 import { type SocketOptions, SocketServer } from "../socket/socket-server.ts";
 import { Channels } from "./channels.ts";
 import { CommandRunner } from "./command-runner.ts";
+import { type DatabaseOptions, Databases } from "./databases.ts";
 import { type LoginOptions, Logins } from "./logins.ts";
 import { type RedisContext, RedisProtocol } from "./redis-protocol.ts";
 import { createRefusalCounters, type RefusalCounters } from "./refusals.ts";
@@ -17,15 +17,12 @@ import { ReplyWriter } from "./reply-writer.ts";
 export interface RedisPortOptions extends PortAddress, LoginOptions {}
 
 /** With an empty `path` there is no Unix socket. */
-export interface RedisServerOptions extends SocketOptions {
+export interface RedisServerOptions extends SocketOptions, Omit<DatabaseOptions, "log"> {
   readonly port?: RedisPortOptions | undefined;
-  readonly service: SessionService;
-  /** Whether commands neither wait for peers nor take leases. Default: false. */
-  readonly isLocal?: boolean;
 }
 
 export interface RedisCounters extends SocketCounters {
-  /** Writes that were dropped since their session was destroyed before; see logout-rule.ts. */
+  /** Writes that were dropped since their session was destroyed before; see logout-rules.ts. */
   lateWrites: number;
   readonly refusals: RefusalCounters;
 }
@@ -33,6 +30,7 @@ export interface RedisCounters extends SocketCounters {
 /** The server for clients of Redis, on a Unix socket, a TCP port of loopback, or both. */
 export class RedisServer extends SocketServer<RedisCounters> {
   readonly refused: RefusedCommands;
+  readonly databases: Databases;
   readonly #context: RedisContext;
   readonly #options: RedisServerOptions;
   readonly #logins: Logins | undefined;
@@ -49,8 +47,9 @@ export class RedisServer extends SocketServer<RedisCounters> {
     super({ directClientsMax: limits.redisDirectClientsMax, ...options }, counters, reply);
     const { connections } = this;
     const channels = new Channels(options);
-    const runner = new CommandRunner(options, reply, channels, counters);
-    this.#context = { reply, counters, connections, channels, runner, misses: new Set() };
+    this.databases = new Databases(options, channels, counters);
+    const runner = new CommandRunner(options, reply, channels, this.databases);
+    this.#context = { reply, counters, connections, channels, runner, reads: this.databases.reads };
     this.#options = options;
     this.refused = refused;
     this.#logins = options.port && new Logins(options.port, connections, counters.refusals);
@@ -90,6 +89,7 @@ export class RedisServer extends SocketServer<RedisCounters> {
     const port = this.#port;
     this.#port = undefined;
     this.#logins?.shutDown();
+    this.databases.garbage.stop();
     await Promise.all([port?.close(), super.close()]);
   }
 

@@ -14,6 +14,7 @@ export const refusals = {
   protocolUnsupported: "NOPROTO unsupported protocol version",
   notInteger: "ERR value is not an integer or out of range",
   notFloat: "ERR value is not a valid float",
+  notNumber: "ERR resulting score is not a number (NaN)",
   notRange: "ERR min or max is not a float",
   notTimeout: "ERR invalid expire time",
   overflow: "ERR increment or decrement would overflow",
@@ -32,13 +33,11 @@ export const refusals = {
     `memory or ${limits.scriptReplyBytesMax} for its reply, and its writes until then stay`,
   scriptFailed: "ERR the script has failed",
   keyUndeclared: "ERR the script uses a key that it has not declared; pass every key in KEYS",
-  keyChanged: "ERR another client has changed the key meanwhile",
-  keyInvalid: `ERR a key has to be UTF-8 text of 1 to ${limits.sessionIdBytesMax} bytes`,
-  fieldInvalid: `ERR a field has to be UTF-8 text of 1 to ${limits.attributeNameBytesMax} bytes`,
-  fieldsTooMany: `ERR a key has ${limits.attributesPerSessionMax} fields at most`,
-  membersTooMany: "ERR the set has too many members",
-  memberTooLong: "ERR the member is too long",
-  tooLarge: `ERR a key with its value has ${limits.sessionBytesMax} bytes at most`,
+  keyInvalid: `ERR a key has ${limits.redisKeyBytesMax} bytes at most`,
+  membersTooMany: "ERR a large set of release 0.1.0 cannot move to this key; copy its members",
+  pageMissing: "ERR a part of this key was evicted; try again, or delete the key",
+  flushWithOldMembers: "ERR nodes of release 0.1.0 have one database only; update them first",
+  tooLarge: `ERR a value with its name and header has ${limits.sessionBytesMax} bytes at most`,
   messageTooLarge: `ERR a message with its channel has ${limits.messageBytesMax} bytes at most`,
   cursorUnknown: "ERR this scan is too old; start again with cursor 0",
   keysTooMany: `ERR there are more than ${limits.redisKeysMax} keys; use SCAN`,
@@ -63,10 +62,15 @@ export const refusals = {
     "Are you sure your configuration is correct?",
 } as const;
 
+/** Nothing is refused for these reasons, but programs may read their counters. */
+const retired = ["keyChanged", "fieldInvalid", "fieldsTooMany", "memberTooLong"];
+
 export type Refusal = keyof typeof refusals;
 export type RefusalCounters = Record<Refusal, number>;
 
 export function createRefusalCounters(): RefusalCounters {
-  const none = Object.fromEntries(Object.keys(refusals).map((reason) => [reason, 0]));
+  const none = Object.fromEntries(
+    [...Object.keys(refusals), ...retired].map((reason) => [reason, 0]),
+  );
   return none as RefusalCounters;
 }

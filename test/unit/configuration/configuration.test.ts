@@ -66,6 +66,8 @@ function otherValueOf(key: ConfigurationKey): string {
   if (key === "gossip.group") return "224.0.1.9";
   if (key === "gossip.mode") return "unicast";
   if (key === "local.redisConsistency") return "local";
+  if (key === "local.redisDatabases") return "shared";
+  if (key === "local.redisLogoutRules") return "never=shop:*";
   if (key === "local.redisPort") return "6380";
   if (key === "log.level") return "warn";
   if (key === "gossip.faultDropRate") return "0.25";

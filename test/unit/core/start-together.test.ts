@@ -2,22 +2,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Tag } from "../../../src/protocol/frames.ts";
-import { limits } from "../../../src/protocol/limits.ts";
 import { wholeDelta } from "../../../src/session/record.ts";
 import { deltaCodec } from "../../../src/wire/delta-codec.ts";
 import { created, type LoneReplica, withReadyPeer } from "../../support/lone-replica.ts";
 
-const togetherMs = 10_000;
-const lifetime = { idleMs: 1_000, absoluteMs: undefined, togetherMs };
-
-function start(lone: LoneReplica): string[] {
-  const { applied } = lone.replica.sessions.create(
-    "s",
-    [{ name: "own", value: "1" }],
-    lifetime,
-    lone.now,
-  );
-  assert.equal(applied, true);
+function start(lone: LoneReplica, name = "own"): string[] {
+  const { keyCommands } = lone.replica;
+  const attributes = [{ name, value: "1" }];
+  const expiresAtMs = lone.now.wallMs + 1_000;
+  const edit = { begins: true, keeps: "concurrent", attributes, expiresAtMs } as const;
+  keyCommands.edit("s", keyCommands.lookUp("s", true, lone.now), edit, lone.now);
   return namesOf(lone);
 }
 
@@ -64,7 +58,7 @@ test("what was destroyed or has ended before does not", () => {
   assert.deepEqual(namesOf(lone), ["own"]);
 
   const other = withReadyPeer();
-  other.replica.sessions.create("s", [{ name: "old", value: "1" }], lifetime, other.now);
-  other.nowMs += 1_000 + limits.touchWindowMsMin;
+  start(other, "old");
+  other.nowMs += 1_000;
   assert.deepEqual(start(other), ["own"]);
 });

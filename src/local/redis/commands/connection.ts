@@ -2,6 +2,7 @@ import type { Channels } from "../channels.ts";
 import type { ClientState } from "../client-state.ts";
 import { type Call, type Command, type Run, refuseCount } from "../command.ts";
 import { eventLetters } from "../key-events.ts";
+import { databaseCount } from "../key-ids.ts";
 import { configurationLike, describeServer, redisVersion } from "../server-report.ts";
 
 /** Clients that get this text of Redis send AUTH next. */
@@ -97,7 +98,9 @@ function clientCommand({ args, client, reply }: Call): void {
     else reply.bulk(client.name);
   } else if (word === "ID") reply.integer(client.id);
   else if (word === "INFO" || word === "LIST") {
-    reply.verbatim(`id=${client.id} name=${client.name} db=0 resp=${client.isResp3 ? 3 : 2}\n`);
+    reply.verbatim(
+      `id=${client.id} name=${client.name} db=${client.database} resp=${client.isResp3 ? 3 : 2}\n`,
+    );
   } else if (word === "SETINFO" || word === "NO-EVICT" || word === "NO-TOUCH") reply.ok();
   else {
     const text = `ERR unknown subcommand '${args.raw(1).slice(0, 128)}'. Try CLIENT HELP.`;
@@ -127,12 +130,14 @@ const config: Run = ({ args, reply }) => {
   }
 };
 
-function select({ args, reply }: Call): void {
+const select: Run = ({ args, client, events, reply }) => {
   const database = args.integer(1);
-  if (database === undefined) reply.refuse("notInteger");
-  else if (database < 0 || database > 15) reply.refuse("databaseInvalid");
-  else reply.ok();
-}
+  if (database === undefined) return reply.refuse("notInteger");
+  if (database < 0 || database >= databaseCount) return reply.refuse("databaseInvalid");
+  client.database = database;
+  events.selected(database);
+  reply.ok();
+};
 
 /** A client that leaves is told nothing more. */
 export function endSubscriptions(client: ClientState, channels: Channels): void {
@@ -195,6 +200,7 @@ export const connectionCommands: readonly Command[] = [
       endSubscriptions(client, channels);
       client.transaction = undefined;
       client.watched.clear();
+      client.database = 0;
       client.name = "";
       client.isAuthenticated = client.logins === undefined;
       client.isResp3 = false;

@@ -1,9 +1,10 @@
-import { type Call, type Command, keyOf, oneKey } from "../command.ts";
-import { idleMsOf, remainingMs } from "../keyspace.ts";
+import { argumentsFrom, type Call, type Command, keyOf, oneKey, type Run } from "../command.ts";
+import { type ExpiryUnit, readExpiry } from "../expiry-option.ts";
+import type { Entry } from "../record-layout.ts";
 
 type Condition = (newMs: number, oldMs: number) => boolean;
 
-/** When a new time to live takes the place of the old one; Infinity: for ever. */
+/** When a new end takes the place of the old one; Infinity: never. */
 const conditions: ReadonlyMap<string, Condition> = new Map<string, Condition>([
   ["NX", (_, oldMs) => oldMs === Number.POSITIVE_INFINITY],
   ["XX", (_, oldMs) => oldMs !== Number.POSITIVE_INFINITY],
@@ -11,49 +12,65 @@ const conditions: ReadonlyMap<string, Condition> = new Map<string, Condition>([
   ["LT", (newMs, oldMs) => newMs < oldMs],
 ]);
 
-/** EXPIRE and its relatives: in which unit they count, and whether from 1970. */
-function expire(unitMs: number, isTime: boolean): Command["run"] {
-  return (call: Call) => {
-    const { args, keyspace, reply } = call;
-    const key = keyOf(call);
-    const given = args.integer(2);
-    if (given === undefined) return reply.refuse("notInteger");
-    const leftMs = given * unitMs - (isTime ? Date.now() : 0);
-    const wanted: Condition[] = [];
-    for (let index = 3; index < args.count; index++) {
-      const condition = conditions.get(args.word(index));
-      if (condition === undefined) {
-        return reply.refuse("syntax", `ERR Unsupported option ${args.raw(index)}`);
-      }
-      wanted.push(condition);
-    }
-    if (wanted.length > 0) {
-      const found = keyspace.find(key);
-      const oldMs = (found && remainingMs(found)) || Number.POSITIVE_INFINITY;
-      if (found === undefined || !wanted.every((isMet) => isMet(leftMs, oldMs))) {
-        return reply.integer(0);
-      }
-    }
-    const isThere = leftMs <= 0 ? keyspace.delete(key) : keyspace.expire(key, idleMsOf(leftMs));
-    reply.integer(isThere ? 1 : 0);
+/** Returns the error in Redis' words, if there is one. */
+function faultOfOptions(given: readonly string[]): string | undefined {
+  const unknown = given.find((option) => !conditions.has(option.toUpperCase()));
+  if (unknown !== undefined) return `ERR Unsupported option ${unknown}`;
+  const options = new Set(given.map((option) => option.toUpperCase()));
+  if (options.has("NX") && options.size > 1) {
+    return "ERR NX and XX, GT or LT options at the same time are not compatible";
+  }
+  const isBoth = options.has("GT") && options.has("LT");
+  return isBoth ? "ERR GT and LT options at the same time are not compatible" : undefined;
+}
+
+/** Gives a key another end, which may be past; 0: none. */
+export function expireAt({ client, keyspace }: Call, found: Entry, endMs: number): void {
+  if (endMs > 0 && endMs <= keyspace.keys.nowMs()) keyspace.delete(found.key, client.readSet);
+  else if (endMs > 0 || found.held.expiresAtMs > 0) keyspace.expire(found, endMs);
+}
+
+function expire(unit: ExpiryUnit): Run {
+  return (call) => {
+    const { keyspace, reply } = call;
+    const options = argumentsFrom(call, 3);
+    const fault = options.length > 0 ? faultOfOptions(options) : undefined;
+    if (fault !== undefined) return reply.refuse("syntax", fault);
+    const endMs = readExpiry(call, unit, 2, true);
+    if (endMs === undefined) return;
+    const found = keyspace.find(keyOf(call));
+    const oldMs = found?.held.expiresAtMs || Number.POSITIVE_INFINITY;
+    const isMet = options.every((option) => conditions.get(option.toUpperCase())?.(endMs, oldMs));
+    if (found !== undefined && isMet) expireAt(call, found, endMs);
+    reply.integer(found !== undefined && isMet ? 1 : 0);
+  };
+}
+
+function persist(call: Call): void {
+  const found = call.keyspace.find(keyOf(call));
+  if (found !== undefined) expireAt(call, found, 0);
+  call.reply.integer(found?.held.expiresAtMs ? 1 : 0);
+}
+
+/** The unit of the reply, and whether it counts from 1970. */
+function timeLeft(unitMs: number, isTime: boolean): Run {
+  return (call) => {
+    const { keyspace, reply } = call;
+    const endMs = keyspace.find(keyOf(call))?.held.expiresAtMs;
+    if (endMs === undefined || endMs === 0) return reply.integer(endMs === 0 ? -1 : -2);
+    // A session of the native socket may outlive its time by its touch window.
+    reply.integer(Math.round(Math.max(1, endMs - (isTime ? 0 : keyspace.keys.nowMs())) / unitMs));
   };
 }
 
 export const expiryCommands: readonly Command[] = [
-  { name: "expire", arity: -3, keys: oneKey, run: expire(1_000, false) },
-  { name: "pexpire", arity: -3, keys: oneKey, run: expire(1, false) },
-  { name: "expireat", arity: -3, keys: oneKey, run: expire(1_000, true) },
-  { name: "pexpireat", arity: -3, keys: oneKey, run: expire(1, true) },
-  {
-    name: "persist",
-    arity: 2,
-    keys: oneKey,
-    run: (call) => {
-      const { keyspace, reply } = call;
-      const found = keyspace.find(keyOf(call));
-      const hasTime = found !== undefined && found.expiresAtMs > 0;
-      if (hasTime) keyspace.expire(keyOf(call), 0);
-      reply.integer(hasTime ? 1 : 0);
-    },
-  },
+  { name: "expire", arity: -3, keys: oneKey, run: expire("EX") },
+  { name: "pexpire", arity: -3, keys: oneKey, run: expire("PX") },
+  { name: "expireat", arity: -3, keys: oneKey, run: expire("EXAT") },
+  { name: "pexpireat", arity: -3, keys: oneKey, run: expire("PXAT") },
+  { name: "persist", arity: 2, keys: oneKey, run: persist },
+  { name: "ttl", arity: 2, keys: oneKey, run: timeLeft(1_000, false) },
+  { name: "pttl", arity: 2, keys: oneKey, run: timeLeft(1, false) },
+  { name: "expiretime", arity: 2, keys: oneKey, run: timeLeft(1_000, true) },
+  { name: "pexpiretime", arity: 2, keys: oneKey, run: timeLeft(1, true) },
 ];

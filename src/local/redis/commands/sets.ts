@@ -1,53 +1,31 @@
-import { type Call, type Command, keyOf, on, oneKey, type RunOn } from "../command.ts";
-import { Members } from "../members.ts";
+import {
+  argumentsFrom,
+  type Command,
+  commit,
+  oneKey,
+  type RunOn,
+  reading,
+  writing,
+} from "../command.ts";
+import { countItems, onItem, onItems, removeItems, replyExists, scanItems } from "./items.ts";
 
-function membersOf(call: Call): Members {
-  return new Members(call.keyspace, keyOf(call), "set");
-}
-
-/** The arguments behind the key. */
-function given({ args }: Call): string[] {
-  return Array.from({ length: args.count - 2 }, (_, at) => args.raw(at + 2));
-}
-
-const add: RunOn = (call) => {
-  const members = membersOf(call);
-  let added = 0;
-  for (const member of given(call)) {
-    const isNew = members.add(member);
-    if (typeof isNew === "string") return call.reply.refuse(isNew);
-    if (isNew) added += 1;
-  }
-  call.reply.integer(added);
+const add: RunOn = (call, members) => {
+  const added = argumentsFrom(call, 2).filter((member) => members.put(member));
+  if (commit(call, members)) call.reply.integer(added.length);
 };
 
-const show: RunOn = (call) => {
-  const members = membersOf(call).all();
-  call.reply.set(members.size);
-  for (const member of members.keys()) call.reply.bulk(member);
+const show: RunOn = ({ reply }, members) => {
+  const all = members.all();
+  reply.set(all.size);
+  for (const member of all.keys()) reply.bulk(member);
 };
 
 export const setCommands: readonly Command[] = [
-  { name: "sadd", arity: -3, keys: oneKey, run: on("set", add) },
-  {
-    name: "srem",
-    arity: -3,
-    keys: oneKey,
-    run: on("set", (call) => call.reply.integer(membersOf(call).remove(given(call)))),
-  },
-  { name: "smembers", arity: 2, keys: oneKey, run: on("set", show) },
-  {
-    name: "sismember",
-    arity: 3,
-    keys: oneKey,
-    run: on("set", (call) => {
-      call.reply.integer(membersOf(call).all().has(call.args.raw(2)) ? 1 : 0);
-    }),
-  },
-  {
-    name: "scard",
-    arity: 2,
-    keys: oneKey,
-    run: on("set", (call) => call.reply.integer(membersOf(call).all().size)),
-  },
+  { name: "sadd", arity: -3, keys: oneKey, run: writing("set", add) },
+  { name: "srem", arity: -3, keys: oneKey, run: removeItems("set") },
+  { name: "smembers", arity: 2, keys: oneKey, run: reading("set", show) },
+  { name: "sismember", arity: 3, keys: oneKey, run: onItem("set", replyExists) },
+  { name: "smismember", arity: -3, keys: oneKey, run: onItems("set", replyExists) },
+  { name: "scard", arity: 2, keys: oneKey, run: countItems("set") },
+  { name: "sscan", arity: -3, keys: oneKey, run: scanItems("set") },
 ];

@@ -1,13 +1,26 @@
-import { compareStamps } from "../../../session/stamp.ts";
 import { allKeys, type Call, type Command } from "../command.ts";
+import { idOf } from "../key-ids.ts";
+import type { Keyspace } from "../keyspace.ts";
+import { walkPages } from "../pages.ts";
 
-/** Whether a key that the client watches was written since. */
-function isChanged({ client, keyspace }: Call): boolean {
-  for (const [key, before] of client.watched) {
-    const now = keyspace.find(key)?.stamp;
-    if (now === undefined || before === undefined) {
-      if (now !== before) return true;
-    } else if (compareStamps(now, before) !== 0) return true;
+/** Changes with each write to a key, also to its TTL or to one of its pages, and with its end. */
+function versionOf(keyspace: Keyspace, key: string): string {
+  const slot = keyspace.locate(key);
+  const { held } = slot;
+  if (held === undefined) return "";
+  if (slot.kind === undefined) {
+    return held.record.place === "tombstones" ? `deleted ${held.record.life.stamp.time}` : "";
+  }
+  let sum = BigInt(held.record.expiry.stamp.time) + BigInt(held.record.floor.time);
+  for (const page of walkPages(keyspace.keys, held)) {
+    for (const { stamp } of page?.record.attributes ?? []) sum += BigInt(stamp.time);
+  }
+  return String(sum);
+}
+
+function isChanged({ client }: Call): boolean {
+  for (const { keyspace, key, version } of client.watched.values()) {
+    if (versionOf(keyspace, key) !== version) return true;
   }
   return false;
 }
@@ -64,7 +77,9 @@ export const transactionCommands: readonly Command[] = [
     run: ({ client, keys, keyspace, reply }) => {
       if (client.transaction !== undefined) return reply.refuse("watchInMulti");
       for (const key of keys) {
-        if (!client.watched.has(key)) client.watched.set(key, keyspace.find(key)?.stamp);
+        const id = idOf(keyspace.database, key);
+        if (client.watched.has(id)) continue;
+        client.watched.set(id, { keyspace, key, version: versionOf(keyspace, key) });
       }
       reply.ok();
     },

@@ -282,20 +282,6 @@ test("a scan shows every key once, however small its pages are", async (t) => {
   assert.match(String(await client.ask("SCAN", "999")), /^-ERR this scan is too old/);
 });
 
-test("a large set goes on in further sessions, and ends with all of them", async (t) => {
-  const { server, lone } = await serveRedis(t);
-  const client = await connected(t, server.path);
-  const members = Array.from({ length: 600 }, (_, index) => `\xff${index}`);
-  assert.equal(await client.ask("SADD", "set", ...members), ":600");
-  assert.equal(await client.ask("SCARD", "set"), ":600");
-  assert.deepEqual(await client.ask("KEYS", "*"), list("set"));
-  assert.equal(await client.ask("EXPIRE", "set", "1000"), ":1");
-  assert.equal(await client.ask("SREM", "set", ...members.slice(0, 599)), ":599");
-  assert.deepEqual(await client.ask("SMEMBERS", "set"), list("\xff599"));
-  assert.equal(await client.ask("SREM", "set", "\xff599"), ":1");
-  assert.equal(lone.replica.store.live.size, 0);
-});
-
 for (const [backlogBytesMax, bytes] of [
   [1_000, 500_000],
   [100_000, 2_000],

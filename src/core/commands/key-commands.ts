@@ -1,0 +1,186 @@
+import type { Now } from "../../base/now.ts";
+import { Feature } from "../../protocol/features.ts";
+import { limits } from "../../protocol/limits.ts";
+import {
+  type Attribute,
+  type Expiry,
+  hasLife,
+  type SessionState,
+  type Value,
+} from "../../session/record.ts";
+import { compareStamps, type Stamp, stampTimeOf, stampWallMs } from "../../session/stamp.ts";
+import type { PeerTable } from "../membership/peer-table.ts";
+import { deadlinesOf, expiresAtMs, isVisible, touchSlackMs } from "../store/lifetime.ts";
+import { latestOf, type Store } from "../store/store.ts";
+import type { StoredRecord } from "../store/stored-record.ts";
+import type { ClusterTime } from "../time/cluster-time.ts";
+import { names } from "./session-size.ts";
+import { type Sessions, tombstone } from "./sessions.ts";
+
+/** A record with its stamps. It is valid until that record is written. */
+export interface Held {
+  readonly record: StoredRecord;
+  /** False: it was destroyed or has expired, or its create has not arrived. */
+  readonly isVisible: boolean;
+  /** By the machine's clock; 0: never. */
+  readonly expiresAtMs: number;
+}
+
+/** One write to one record. The caller has checked its size. */
+export interface Edit {
+  /** Whether it begins a new life, which also ends that of a tombstone. */
+  readonly begins: boolean;
+  /**
+   * Which of the other attributes stay. `concurrent`: only those that peers have written a moment
+   * ago and that are not here yet, so that a record that is begun on two nodes at once has both.
+   */
+  readonly keeps: "all" | "concurrent" | "none";
+  /** A value of undefined removes an attribute. */
+  readonly attributes: readonly { readonly name: string; readonly value: Value | undefined }[];
+  /** The exact end by the machine's clock; 0: never; undefined: as it is. */
+  readonly expiresAtMs: number | undefined;
+  /** Whether the configured absolute lifetime does not apply. */
+  readonly isUnlimited?: true;
+}
+
+/**
+ * The commands on which the keys of Redis are built. They differ from `Sessions` in that a record
+ * has a deadline and no idle time. Such an expiry has no touch window on any release, so the record
+ * ends at the same moment on all nodes, and no use moves that.
+ */
+export class KeyCommands {
+  readonly #store: Store;
+  readonly #sessions: Sessions;
+  readonly #peers: PeerTable;
+  readonly #time: ClusterTime;
+  readonly #absoluteMs: number;
+
+  constructor(
+    parts: { store: Store; sessions: Sessions; peers: PeerTable; time: ClusterTime },
+    absoluteMs: number,
+  ) {
+    this.#store = parts.store;
+    this.#sessions = parts.sessions;
+    this.#peers = parts.peers;
+    this.#time = parts.time;
+    this.#absoluteMs = absoluteMs;
+  }
+
+  /** Whether a member runs a release that has one database only. */
+  get hasOldMembers(): boolean {
+    for (const peer of this.#peers.all()) {
+      const isOld = peer.features !== undefined && !peer.supports(Feature.consistency);
+      if (isOld && (peer.state === "up" || peer.state === "down")) return true;
+    }
+    return false;
+  }
+
+  /** Whether a member may have writes that this node lacks for more than a moment. */
+  get mayBeBehind(): boolean {
+    return this.#peers.mayKnowMore || [...this.#peers.all()].some(({ state }) => state === "down");
+  }
+
+  machineMs({ wallMs }: Now): number {
+    return this.#time.onMachine(Math.floor(wallMs));
+  }
+
+  /** `isUse`: whether it counts in the order of eviction. */
+  lookUp(id: string, isUse: boolean, { wallMs }: Now): Held | undefined {
+    const record = isUse ? this.#store.find(id) : this.#store.peek(id);
+    if (record === undefined) return undefined;
+    const endMs = expiresAtMs(deadlinesOf(record), record.ownDeadlineMs);
+    return {
+      record,
+      isVisible: isVisible(record, wallMs),
+      expiresAtMs: this.#time.onMachine(endMs),
+    };
+  }
+
+  /** `held`: what `lookUp` has just shown of this id. */
+  edit(id: string, held: Held | undefined, edit: Edit, now: Now): Stamp {
+    const { wallMs } = now;
+    const record = held?.record;
+    const stamp = this.#sessions.stamp(wallMs);
+    const attributes = edit.attributes.map(({ name, value }) => ({ name, stamp, value }));
+    const absoluteMs = edit.isUnlimited ? 0 : this.#absoluteMs;
+    const absoluteDeadlineMs = absoluteMs === 0 ? 0 : Math.floor(wallMs) + absoluteMs;
+    const life = edit.begins ? { stamp, alive: true, absoluteDeadlineMs } : undefined;
+    const expiry = this.#expiry(edit.expiresAtMs, stamp, now);
+    if (expiry !== undefined && record !== undefined && !isTouch(record, expiry, wallMs)) {
+      this.#sessions.saves += 1;
+    }
+    let floor: Stamp | undefined;
+    let since = stamp;
+    if (edit.keeps === "none") floor = stamp;
+    else if (edit.keeps === "concurrent") {
+      const heldTime = record !== undefined && hasLife(record) ? latestOf(record) + 1 : 0;
+      floor = { time: Math.max(heldTime, settledTime(wallMs)), tag: 0 };
+    } else if (record !== undefined && attributes.length > 0) {
+      floor = shedRemovals(record, attributes, stamp.tag, wallMs);
+      since = floor ?? stamp;
+    }
+    this.#sessions.write({ id, life, floor, attributes, expiry }, wallMs, since, record);
+    return stamp;
+  }
+
+  /**
+   * Ends a record that nobody can see any more. The end is stamped directly after the last write
+   * that is here, so it loses against a new life that is on its way.
+   */
+  discard({ record }: Held, by: "expiry" | "tombstone", { wallMs }: Now): void {
+    const { id } = record;
+    const stamp = { time: latestOf(record) + 1, tag: this.#sessions.stamp(wallMs).tag };
+    const expiry = { stamp, idleMs: 0, idleDeadlineMs: Math.floor(wallMs) };
+    const expired = { id, life: undefined, floor: undefined, attributes: [], expiry };
+    this.#sessions.write(by === "expiry" ? expired : tombstone(id, stamp), wallMs, stamp, record);
+  }
+
+  #expiry(machineMs: number | undefined, stamp: Stamp, now: Now): Expiry | undefined {
+    if (machineMs === undefined) return undefined;
+    const endMs = machineMs - (this.machineMs(now) - Math.floor(now.wallMs));
+    const idleDeadlineMs = machineMs === 0 ? 0 : Math.min(endMs, Number.MAX_SAFE_INTEGER);
+    return { stamp, idleMs: 0, idleDeadlineMs };
+  }
+}
+
+/** No write that is stamped before this time is still on its way among nodes in reach. */
+function settledTime(wallMs: number): number {
+  return Math.max(1, stampTimeOf(wallMs - limits.redisTogetherMs));
+}
+
+/** Whether the same time to live is renewed, long before the record would have ended anywhere. */
+function isTouch({ expiry }: SessionState, next: Expiry, wallMs: number): boolean {
+  const [beforeMs, afterMs] = [ttlMsOf(expiry), ttlMsOf(next)];
+  const isFarOff = expiry.idleDeadlineMs > wallMs + limits.underWayMs;
+  return isFarOff && Math.abs(afterMs - beforeMs) <= touchSlackMs(beforeMs);
+}
+
+function ttlMsOf({ stamp, idleDeadlineMs }: Expiry): number {
+  return idleDeadlineMs - stampWallMs(stamp.time);
+}
+
+/**
+ * Returns a floor that drops the oldest marks of removed attributes, if they have piled up, and adds
+ * what has to stay to `changes`. That gets the stamp of the floor, which is so old that every
+ * concurrent write beats it.
+ */
+function shedRemovals(
+  record: SessionState,
+  changes: Attribute[],
+  tag: number,
+  wallMs: number,
+): Stamp | undefined {
+  if (record.attributes.length <= limits.removalsPerSessionMax) return undefined;
+  const removals = record.attributes.filter(({ value }) => value === undefined);
+  if (removals.length <= limits.removalsPerSessionMax) return undefined;
+  const times = removals.map(({ stamp }) => stamp.time).sort((a, b) => a - b);
+  const wanted = times[times.length - limits.removalsPerSessionMax / 2] as number;
+  const floor = { time: Math.min(wanted + 1, settledTime(wallMs)), tag };
+  // A floor that drops few marks is not worth sending the record again.
+  if (floor.time <= (times[limits.removalsPerSessionMax / 4] as number)) return undefined;
+  for (const { name, stamp, value } of record.attributes) {
+    const isDropped = compareStamps(stamp, floor) < 0 && !names(changes, name);
+    if (isDropped && value !== undefined) changes.push({ name, stamp: floor, value });
+  }
+  return floor;
+}

@@ -1,0 +1,307 @@
+import { randomBytes } from "node:crypto";
+import type { Held } from "../../core/commands/key-commands.ts";
+import { attributeBytes } from "../../core/store/stored-record.ts";
+import { limits } from "../../protocol/limits.ts";
+import { hashId } from "../../session/fingerprint.ts";
+import type { Attribute, Value } from "../../session/record.ts";
+import { compareStamps, stampTimeOf } from "../../session/stamp.ts";
+import type { KeyService } from "../service.ts";
+import { isShortText, reservedPrefix, treePrefix } from "./key-ids.ts";
+import type { Keyspace } from "./keyspace.ts";
+import {
+  chainId,
+  chainOf,
+  childOf,
+  linksOf,
+  linkTo,
+  ownerIdName,
+  ownerIdValue,
+  PageMissing,
+  walkPages,
+} from "./pages.ts";
+import type { ReadSet } from "./read-set.ts";
+import {
+  type Change,
+  type CollectionKind,
+  databaseMark,
+  isItem,
+  kindNames,
+  nameOfItem,
+  packItem,
+  type Slot,
+  unpackItem,
+} from "./record-layout.ts";
+import type { Refusal } from "./refusals.ts";
+import { emptyText } from "./stored-value.ts";
+
+/** The levels of a tree below its top, one for each hex digit of the hash. */
+const depthMax = 8;
+
+/** One record of a collection, with what the command has changed in it so far. */
+class Page {
+  readonly id: string;
+  readonly held: Held | undefined;
+  readonly changes = new Map<string, Value | undefined>();
+  #load: { count: number; bytes: number } | undefined;
+
+  constructor(id: string, held: Held | undefined) {
+    this.id = id;
+    this.held = held;
+  }
+
+  stored(name: string): Attribute | undefined {
+    for (const attribute of this.held?.record.attributes ?? []) {
+      if (attribute.name === name) return attribute;
+    }
+    return undefined;
+  }
+
+  get(name: string): Value | undefined {
+    return this.changes.has(name) ? this.changes.get(name) : this.stored(name)?.value;
+  }
+
+  set(name: string, value: Value | undefined): void {
+    if (this.#load !== undefined) {
+      const before = this.get(name);
+      if (before === undefined) this.#load.count += 1;
+      this.#load.bytes += bytesOf(name, value) - bytesOf(name, before);
+    }
+    this.changes.set(name, value);
+  }
+
+  /** A removal counts until it can be shed, so that a busy collection spreads over pages. */
+  load(nowMs: number): { count: number; bytes: number } {
+    if (this.#load !== undefined) return this.#load;
+    const settledTime = stampTimeOf(nowMs - limits.redisTogetherMs);
+    const load = { count: this.changes.size, bytes: 0 };
+    for (const [name, value] of this.changes) load.bytes += bytesOf(name, value);
+    for (const { name, stamp, value } of this.held?.record.attributes ?? []) {
+      if (this.changes.has(name) || name === databaseMark.name) continue;
+      if (value !== undefined || stamp.time > settledTime) load.count += 1;
+      load.bytes += bytesOf(name, value);
+    }
+    this.#load = load;
+    return load;
+  }
+}
+
+function bytesOf(name: string, value: Value | undefined): number {
+  return value === undefined ? 0 : attributeBytes({ name, value });
+}
+
+/**
+ * A hash, set or sorted set, as one command works on it. Each field or member is an attribute, so
+ * changes of different ones on different nodes all count. The first ones lie in the record of the
+ * key, and further ones in pages; see pages.ts. Any call may throw `PageMissing`, so nothing is
+ * written before `commit`.
+ */
+export class Collection {
+  readonly #keyspace: Keyspace;
+  readonly #keys: KeyService;
+  readonly #slot: Slot;
+  readonly #kind: CollectionKind;
+  readonly #top: Page;
+  readonly #pages = new Map<string, Page>();
+  readonly #chain: string[];
+  readonly #trees: string[];
+  /** Whether the key had items when the command began. */
+  readonly existed: boolean;
+  #hasAdded = false;
+  #refusal: Refusal | undefined;
+
+  constructor(keyspace: Keyspace, slot: Slot, kind: CollectionKind, existed: boolean) {
+    this.#keyspace = keyspace;
+    this.#keys = keyspace.keys;
+    this.#slot = slot;
+    this.#kind = kind;
+    this.existed = existed;
+    const held = slot.kind === kind ? slot.held : undefined;
+    this.#top = new Page(slot.id, held);
+    this.#chain = held === undefined ? [] : chainOf(this.#keys, held);
+    this.#trees = held === undefined ? [] : linksOf(held.record);
+    if (kind !== "hash" && !existed) this.#top.set(kindNames[kind], emptyText);
+  }
+
+  /** `item`: a field or member, one character a byte. */
+  get(item: string): Value | undefined {
+    const name = nameOfItem(this.#kind, item);
+    const packed = this.#holders(name)[0]?.get(name);
+    return packed === undefined ? undefined : unpackItem(this.#kind, name, packed)[1];
+  }
+
+  /** All items as they were when the command began. */
+  all(): Map<string, Value> {
+    const latest = new Map<string, Attribute>();
+    const { held } = this.#top;
+    for (const page of held === undefined ? [] : walkPages(this.#keys, held)) {
+      if (page === undefined) throw new PageMissing(this.#slot.id);
+      for (const attribute of page.record.attributes) {
+        if (!isItem(attribute)) continue;
+        const other = latest.get(attribute.name);
+        const isLatest = other === undefined || compareStamps(attribute.stamp, other.stamp) > 0;
+        if (isLatest) latest.set(attribute.name, attribute);
+      }
+    }
+    const items = new Map<string, Value>();
+    for (const { name, value = emptyText } of latest.values()) {
+      items.set(...unpackItem(this.#kind, name, value));
+    }
+    return items;
+  }
+
+  /** Returns whether the item is new. A member of a set has no value. */
+  put(item: string, value?: Value): boolean {
+    const name = nameOfItem(this.#kind, item);
+    const [holder, ...others] = this.#holders(name);
+    if (holder !== undefined && value === undefined) return false;
+    const packed = packItem(name, item, value ?? emptyText);
+    const bytes = bytesOf(name, packed);
+    if (bytes > limits.sessionBytesMax) this.#refusal ??= "tooLarge";
+    for (const page of others) page.set(name, undefined);
+    const grownBytes = bytes - bytesOf(name, holder?.get(name));
+    const stays = holder !== undefined && (grownBytes <= 0 || this.#fits(holder, grownBytes));
+    if (!stays) holder?.set(name, undefined);
+    (stays ? holder : this.#roomFor(name, bytes)).set(name, packed);
+    this.#hasAdded = true;
+    return holder === undefined;
+  }
+
+  /** Returns whether the item was there. */
+  remove(item: string): boolean {
+    const name = nameOfItem(this.#kind, item);
+    const holders = this.#holders(name);
+    for (const page of holders) page.set(name, undefined);
+    return holders.length > 0;
+  }
+
+  /** Writes all changes, or none. */
+  commit(readSet: ReadSet): Refusal | undefined {
+    if (this.#refusal !== undefined || !(this.existed || this.#hasAdded)) return this.#refusal;
+    const outcome = this.#keyspace.change(this.#slot, this.#kind, changesOf(this.#top), {
+      begins: !this.existed,
+      readSet,
+    });
+    if (outcome !== undefined) return outcome === "late" ? undefined : outcome;
+    for (const page of this.#pages.values()) if (page.changes.size > 0) this.#write(page);
+    if (!this.#hasAdded) this.#keyspace.mayBeEmpty(this.#slot.key);
+    return undefined;
+  }
+
+  #write(page: Page): void {
+    const { id, held } = page;
+    const attributes = changesOf(page);
+    if (held !== undefined) {
+      this.#keys.edit(id, held, {
+        begins: false,
+        keeps: "all",
+        attributes,
+        expiresAtMs: undefined,
+      });
+    } else if (id.startsWith(reservedPrefix)) {
+      const edit = { begins: true, keeps: "all", attributes, expiresAtMs: 0 } as const;
+      this.#keys.edit(id, undefined, { ...edit, isUnlimited: true });
+    } else {
+      const expiresAtMs = this.#top.held?.expiresAtMs ?? 0;
+      const edit = { begins: true, keeps: "concurrent", attributes, expiresAtMs } as const;
+      this.#keys.edit(id, this.#keys.lookUp(id, false), edit);
+    }
+  }
+
+  /** The pages that have an item, the latest first. Nodes that add it at once may choose two. */
+  #holders(name: string): Page[] {
+    const pages = [this.#top];
+    for (const id of this.#chain) pages.push(this.#page(id));
+    for (const tree of this.#trees) pages.push(...this.#path(tree, name));
+    const timeIn = (page: Page) => page.stored(name)?.stamp.time ?? 0;
+    return pages
+      .filter((page) => page.get(name) !== undefined)
+      .sort((a, b) => timeIn(b) - timeIn(a));
+  }
+
+  #path(tree: string, name: string): Page[] {
+    const digits = digitsOf(tree, name);
+    let page = this.#page(treePrefix + tree);
+    const path = [page];
+    for (const digit of digits) {
+      if (page.get(linkTo(digit)) === undefined) break;
+      page = this.#page(childOf(page.id, digit));
+      path.push(page);
+    }
+    return path;
+  }
+
+  #page(id: string): Page {
+    const known = this.#pages.get(id);
+    if (known !== undefined) return known;
+    const held = this.#keys.lookUp(id, true);
+    if (!held?.isVisible) throw new PageMissing(id);
+    return this.#add(id, held);
+  }
+
+  #add(id: string, held?: Held): Page {
+    const page = new Page(id, held);
+    this.#pages.set(id, page);
+    return page;
+  }
+
+  #fits(page: Page, bytes: number): boolean {
+    return page.load(this.#keys.nowMs()).bytes + bytes <= limits.sessionBytesMax;
+  }
+
+  #roomFor(name: string, bytes: number): Page {
+    const nowMs = this.#keys.nowMs();
+    const isRoomy = (page: Page) =>
+      page.load(nowMs).count < limits.attributesPerSessionMax && this.#fits(page, bytes);
+    if (isRoomy(this.#top)) return this.#top;
+    const chained = this.#mayChain ? this.#roomInChain(isRoomy) : undefined;
+    if (chained !== undefined) return chained;
+    const tree = this.#trees[0] ?? this.#plant();
+    const path = this.#path(tree, name);
+    const roomy = path.find((page) => {
+      const load = page.load(nowMs);
+      return (
+        load.count < limits.redisPageItemsMax && load.bytes + bytes <= limits.redisPageBytesMax
+      );
+    });
+    const last = path.at(-1) as Page;
+    if (roomy !== undefined || path.length > depthMax) return roomy ?? last;
+    const digit = digitsOf(tree, name).charAt(path.length - 1);
+    last.set(linkTo(digit), emptyText);
+    return this.#add(childOf(last.id, digit));
+  }
+
+  /** Members of the first releases would not find what is in a tree. */
+  get #mayChain(): boolean {
+    return this.#kind !== "hash" && this.#keyspace.isReadByOldMembers(this.#slot);
+  }
+
+  #roomInChain(isRoomy: (page: Page) => boolean): Page | undefined {
+    const roomy = this.#chain.map((id) => this.#page(id)).find(isRoomy);
+    const index = this.#chain.length + 1;
+    const id = chainId(this.#slot.id, index);
+    const mayGrow = index < limits.redisPagesMax && isShortText(id, limits.sessionIdBytesMax);
+    if (roomy !== undefined || !mayGrow || this.#kind === "hash") return roomy;
+    this.#chain.push(id);
+    const page = this.#add(id);
+    page.set(kindNames[this.#kind], emptyText);
+    return page;
+  }
+
+  #plant(): string {
+    const tree = randomBytes(12).toString("base64url");
+    this.#trees.push(tree);
+    this.#top.set(linkTo(tree), emptyText);
+    this.#add(treePrefix + tree).set(ownerIdName, ownerIdValue(this.#slot.id));
+    return tree;
+  }
+}
+
+function changesOf({ changes }: Page): Change[] {
+  return Array.from(changes, ([name, value]) => ({ name, value }));
+}
+
+/** The random id of the tree seeds the hash, so that clients cannot crowd one path. */
+function digitsOf(tree: string, name: string): string {
+  const { high } = hashId(hashId({ high: 0, low: 0 }, tree), name);
+  return (high >>> 0).toString(16).padStart(depthMax, "0");
+}

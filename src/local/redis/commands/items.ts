@@ -1,0 +1,51 @@
+/** What hashes, sets and sorted sets have in common. */
+import type { Value } from "../../../session/record.ts";
+import { argumentsFrom, type Call, commit, type Run, reading, writing } from "../command.ts";
+import type { CollectionKind } from "../record-layout.ts";
+import { readScan } from "./keys.ts";
+
+export function removeItems(kind: CollectionKind): Run {
+  return writing(kind, (call, items) => {
+    const removed = argumentsFrom(call, 2).filter((item) => items.remove(item));
+    if (commit(call, items)) call.reply.integer(removed.length);
+  });
+}
+
+export function countItems(kind: CollectionKind): Run {
+  return reading(kind, ({ reply }, items) => reply.integer(items.all().size));
+}
+
+/** A command about one item. */
+export function onItem(kind: CollectionKind, show: (call: Call, value?: Value) => void): Run {
+  return reading(kind, (call, items) => show(call, items.get(call.args.raw(2))));
+}
+
+/** The same about several, whose replies form an array. */
+export function onItems(kind: CollectionKind, show: (call: Call, value?: Value) => void): Run {
+  return reading(kind, (call, items) => {
+    const values = argumentsFrom(call, 2).map((item) => items.get(item));
+    call.reply.array(values.length);
+    for (const value of values) show(call, value);
+  });
+}
+
+export function replyExists({ reply }: Call, value?: Value): void {
+  reply.integer(value === undefined ? 0 : 1);
+}
+
+/** All items come at once, as Redis does with small collections. */
+export function scanItems(kind: CollectionKind): Run {
+  return reading(kind, (call, items) => {
+    const { reply } = call;
+    const scan = readScan(call, 2);
+    if (scan === undefined) return;
+    const shown = [...items.all()].filter(([item]) => scan.glob.matches(item));
+    reply.array(2);
+    reply.bulk("0");
+    reply.array(kind === "set" ? shown.length : 2 * shown.length);
+    for (const [item, value] of shown) {
+      reply.bulk(item);
+      if (kind !== "set") reply.value(value);
+    }
+  });
+}

@@ -1,0 +1,70 @@
+import type { Change } from "../../core/store/change.ts";
+import type { SessionState } from "../../session/record.ts";
+import { stampTimeOf } from "../../session/stamp.ts";
+import type { SessionService } from "../service.ts";
+import type { Channels } from "./channels.ts";
+import { Flushes } from "./flushes.ts";
+import { GarbageCollector } from "./garbage-collector.ts";
+import { KeyEvents } from "./key-events.ts";
+import { databaseCount, flushesId } from "./key-ids.ts";
+import { Keyspace } from "./keyspace.ts";
+import { LogoutRules } from "./logout-rules.ts";
+import type { SharedReads } from "./read-set.ts";
+import type { Refusal } from "./refusals.ts";
+
+export interface DatabaseOptions {
+  readonly service: SessionService;
+  /** Whether commands neither wait for peers nor take leases. Default: false. */
+  readonly isLocal?: boolean;
+  /** Whether all numbers name one database. Default: false. */
+  readonly isShared?: boolean;
+  /** Entries of the form `rule=pattern`; see logout-rules.ts. */
+  readonly logoutRules?: readonly string[];
+  readonly log?: ((event: string, fields: Record<string, string | number>) => void) | undefined;
+}
+
+const numbers = Array.from({ length: databaseCount }, (_, database) => database);
+
+/** The databases of a server, and what they share. */
+export class Databases {
+  readonly events: KeyEvents;
+  readonly reads: SharedReads;
+  readonly garbage: GarbageCollector;
+  readonly #options: DatabaseOptions;
+  readonly #flushes: Flushes;
+  readonly #keyspaces: readonly Keyspace[];
+
+  constructor(options: DatabaseOptions, channels: Channels, counters: { lateWrites: number }) {
+    const { service, isLocal = false, isShared = false } = options;
+    const flushes = new Flushes(service.keys);
+    const garbage = new GarbageCollector(service.keys, flushes);
+    const rules = new LogoutRules(options.logoutRules);
+    const parts = { service, flushes, garbage, rules, counters, isLocal, isShared };
+    this.#options = options;
+    this.#flushes = flushes;
+    this.#keyspaces = numbers.map((database) => new Keyspace(isShared ? 0 : database, parts));
+    this.garbage = garbage;
+    this.events = new KeyEvents(channels, flushes);
+    this.reads = { rules, misses: new Set(), sinceTime: stampTimeOf(service.keys.nowMs()) };
+    service.observe(this.#onChange);
+  }
+
+  get(database: number): Keyspace {
+    return this.#keyspaces[database] as Keyspace;
+  }
+
+  /** `database` undefined: all of them. */
+  flush(database: number | undefined, client: string): Refusal | undefined {
+    const { service, isShared, log } = this.#options;
+    if (service.keys.hasOldMembers()) return "flushWithOldMembers";
+    this.#flushes.flush(database === undefined || isShared ? numbers : [database]);
+    this.garbage.flushed();
+    log?.("redis_flushed", { database: database ?? "all", client });
+    return undefined;
+  }
+
+  readonly #onChange = (id: string, change: Change, state?: SessionState): void => {
+    if (id === flushesId) this.#flushes.changed(state);
+    else this.events.changed(id, change, state);
+  };
+}

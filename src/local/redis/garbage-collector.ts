@@ -1,0 +1,140 @@
+import type { Held } from "../../core/commands/key-commands.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { KeyService } from "../service.ts";
+import type { Flushes } from "./flushes.ts";
+import { databaseCount, isPlain, parseId, treePrefix } from "./key-ids.ts";
+import { chainOf, hasItems, linksOf, ownerIdName, pagesPrefixOf } from "./pages.ts";
+import { isMarked, kindOf, stringName, valueIn } from "./record-layout.ts";
+import { rawOf } from "./stored-value.ts";
+
+const stepMax = limits.redisCollectedPerStepMax;
+
+/**
+ * Frees records that no client can see any more: keys that a flush hides, collections without items,
+ * and trees whose key has ended in whatever way. No reply depends on it, so it works in small steps.
+ */
+export class GarbageCollector {
+  readonly #keys: KeyService;
+  readonly #flushes: Flushes;
+  /** Since when each of these ids looks like garbage, the oldest first. */
+  readonly #emptied = new Map<string, number>();
+  readonly #orphans = new Map<string, number>();
+  #treeCursor = "";
+  /** Undefined: no flush is being collected. */
+  #flushCursor: string | undefined;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(keys: KeyService, flushes: Flushes) {
+    this.#keys = keys;
+    this.#flushes = flushes;
+    this.#schedule(false);
+  }
+
+  stop(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+  }
+
+  emptied(id: string): void {
+    this.#emptied.delete(id);
+    if (this.#emptied.size < limits.redisGarbageMax) this.#emptied.set(id, this.#keys.nowMs());
+  }
+
+  flushed(): void {
+    this.#flushCursor = "";
+    if (this.#timer !== undefined) this.#schedule(this.#collectFlushed());
+  }
+
+  /** Returns whether more is to be done at once. */
+  step(): boolean {
+    this.#flushes.refresh();
+    const dueMs = this.#keys.nowMs() - limits.redisGarbageAgeMs;
+    // The other side of a partition may have added to what looks like garbage here.
+    if (this.#keys.mayBeBehind()) return this.#collectFlushed();
+    this.#findOrphans();
+    const more = [this.#collectFlushed(), this.#collectEmptied(dueMs), this.#collectOrphans(dueMs)];
+    return more.includes(true);
+  }
+
+  #schedule(isBusy: boolean): void {
+    clearTimeout(this.#timer);
+    const delayMs = isBusy ? limits.redisFlushEveryMs : limits.redisCollectEveryMs;
+    this.#timer = setTimeout(() => this.#schedule(this.step()), delayMs).unref();
+  }
+
+  #collectFlushed(): boolean {
+    if (this.#flushCursor === undefined) return false;
+    const ids = this.#keys.ids("", this.#flushCursor, stepMax);
+    for (const id of ids) {
+      const held = this.#keys.lookUp(id, false);
+      const isFlushed = held?.isVisible && held.record.life.stamp.time < this.#flushTimeOf(held);
+      if (isFlushed) this.#discard(held, "expiry");
+    }
+    this.#flushCursor = ids.length < stepMax ? undefined : ids.at(-1);
+    return this.#flushCursor !== undefined;
+  }
+
+  /** A hash without a mark may be a session of the native socket, and is never removed. */
+  #flushTimeOf({ record }: Held): number {
+    const database = isMarked(record) ? 0 : parseId(record.id)?.database;
+    if (database !== undefined) return this.#flushes.timeOf(database) ?? 0;
+    const isKey = /set/.test(kindOf(record)) || valueIn(record, stringName) !== undefined;
+    if (!isKey || !isPlain(record.id)) return 0;
+    return Math.min(...Array.from({ length: databaseCount }, (_, at) => this.#flushes.timeOf(at)));
+  }
+
+  #collectEmptied(dueMs: number): boolean {
+    let left: number = stepMax;
+    for (const [id, sinceMs] of this.#emptied) {
+      if (sinceMs > dueMs || left-- === 0) break;
+      this.#emptied.delete(id);
+      const held = this.#keys.lookUp(id, false);
+      if (!held?.isVisible || kindOf(held.record) === "string") continue;
+      if (!hasItems(this.#keys, held)) this.#discard(held, "tombstone");
+    }
+    return left < 0;
+  }
+
+  #discard(held: Held, by: "expiry" | "tombstone"): void {
+    const pages = chainOf(this.#keys, held).map((id) => this.#keys.lookUp(id, false));
+    for (const page of [held, ...pages]) if (page !== undefined) this.#keys.discard(page, by);
+  }
+
+  #findOrphans(): void {
+    const ids = this.#keys.ids(treePrefix, this.#treeCursor, stepMax);
+    for (const id of ids) {
+      const isNew = !this.#orphans.has(id) && this.#orphans.size < limits.redisGarbageMax;
+      if (isNew && this.#isOrphan(id)) this.#orphans.set(id, this.#keys.nowMs());
+    }
+    this.#treeCursor = ids.length < stepMax ? "" : (ids.at(-1) as string);
+  }
+
+  #isOrphan(treeId: string): boolean {
+    const top = this.#keys.lookUp(treeId, false);
+    const owner = top?.isVisible ? valueIn(top.record, ownerIdName) : undefined;
+    if (owner === undefined) return false;
+    const id = Buffer.from(rawOf(owner), "latin1").toString();
+    const held = this.#keys.lookUp(id, false);
+    if (!held?.isVisible) return !this.#keys.isEvicted(id);
+    return !linksOf(held.record).includes(treeId.slice(treePrefix.length));
+  }
+
+  /** The top of a tree goes last, so that any node finds what is left if this one stops. */
+  #collectOrphans(dueMs: number): boolean {
+    let left: number = stepMax;
+    for (const [treeId, sinceMs] of this.#orphans) {
+      if (sinceMs > dueMs) break;
+      const ids = this.#isOrphan(treeId)
+        ? [...this.#keys.ids(pagesPrefixOf(treeId), "", Number.POSITIVE_INFINITY), treeId]
+        : [];
+      for (const id of ids) {
+        const held = this.#keys.lookUp(id, false);
+        if (!held?.isVisible) continue;
+        if (left-- === 0) return true;
+        this.#keys.discard(held, "expiry");
+      }
+      this.#orphans.delete(treeId);
+    }
+    return false;
+  }
+}

@@ -1,0 +1,54 @@
+/** Reads and writes numbers as Redis does. */
+
+/** As in Redis. */
+const floatBytesMax = 5_120;
+const int64 = { min: -(2n ** 63n), max: 2n ** 63n - 1n };
+
+export function isInt64(value: bigint): boolean {
+  return value >= int64.min && value <= int64.max;
+}
+
+/** Undefined: it is no integer of 64 bits, or not written as Redis writes one. */
+export function integerOf(text: string): bigint | undefined {
+  if (!/^(?:0|-?[1-9]\d{0,18})$/.test(text)) return undefined;
+  const value = BigInt(text);
+  return isInt64(value) ? value : undefined;
+}
+
+/** Undefined: it is no number, or too large for one. */
+export function floatOf(text: string): number | undefined {
+  if (/^[+-]?inf(?:inity)?$/i.test(text)) return text.startsWith("-") ? -Infinity : Infinity;
+  if (text.length > floatBytesMax) return undefined;
+  const isDecimal = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i.test(text);
+  const value = isDecimal || /^0x[\da-f]+$/i.test(text) ? Number(text) : Number.NaN;
+  return Number.isFinite(value) ? value : undefined;
+}
+
+export function scoreText(score: number): string {
+  if (Number.isFinite(score)) return String(score);
+  return score > 0 ? "inf" : "-inf";
+}
+
+/**
+ * The sum of two finite numbers, without an exponent. Redis adds with more digits than it shows, so
+ * that 0.1 + 0.2 is 0.3. Adding their decimal forms gives the same.
+ */
+export function decimalSum(left: string, right: string): string {
+  const sum = scaled(left) + scaled(right);
+  const digits = String(sum < 0n ? -sum : sum).padStart(places + 1, "0");
+  const text = `${digits.slice(0, -places)}.${digits.slice(-places)}`.replace(/\.?0*$/, "");
+  return sum < 0n ? `-${text}` : text;
+}
+
+const places = 17;
+
+function scaled(text: string): bigint {
+  if (/^0x/i.test(text)) return BigInt(text) * 10n ** BigInt(places);
+  // The number itself bounds the exponent, unless it is nothing.
+  if (Number(text) === 0) return 0n;
+  const [mantissa = "", exponent = "0"] = text.split(/e/i);
+  const [whole = "", fraction = ""] = mantissa.split(".");
+  const shift = BigInt(Number(exponent) - fraction.length + places);
+  const digits = BigInt(whole + fraction);
+  return shift < 0n ? digits / 10n ** -shift : digits * 10n ** shift;
+}

@@ -1,0 +1,128 @@
+/**
+ * Finds the pages of a collection that is too large for one record.
+ *
+ * They form a hash trie whose items never move. An item goes into the first page on its path that has
+ * room, and a page has a link attribute for each child. So nodes add items and pages at the same time
+ * without a lease, and a page that was evicted is missed. A tree has a random id, which no later key
+ * has. If two nodes begin one at once, the key has both.
+ *
+ * Sets of the first releases go on in a chain of pages instead, which has no links.
+ */
+import type { Held } from "../../core/commands/key-commands.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { SessionState, Value } from "../../session/record.ts";
+import { fetchAll } from "../fetch-then-run.ts";
+import type { KeyService, SessionService } from "../service.ts";
+import { chainMark, pagePrefix, reservedPrefix, treePrefix } from "./key-ids.ts";
+import { isItem, isMarked, kindOf } from "./record-layout.ts";
+import { storedValue } from "./stored-value.ts";
+
+/** Holds the id of the key in the top page of a tree. */
+export const ownerIdName = `${reservedPrefix}of`;
+
+export function ownerIdValue(id: string): Value {
+  return storedValue(Buffer.from(id).toString("latin1"));
+}
+
+const linkPrefix = `${reservedPrefix}>`;
+
+/** A command needs a page that is not here. It has written nothing. */
+export class PageMissing extends Error {
+  /** The record to fetch with all below it: the page, or the key if the command reads all. */
+  readonly id: string;
+
+  constructor(id: string) {
+    super("a page is missing");
+    this.id = id;
+  }
+}
+
+/** The attribute that links a key to a tree, or a page to its child with this hex digit. */
+export function linkTo(treeOrDigit: string): string {
+  return linkPrefix + treeOrDigit;
+}
+
+export function linksOf(record: SessionState): string[] {
+  const links: string[] = [];
+  for (const { name, value } of record.attributes) {
+    if (value !== undefined && name.startsWith(linkPrefix))
+      links.push(name.slice(linkPrefix.length));
+  }
+  return links;
+}
+
+/** The id of a page: the tree, and one digit for each level below its top. */
+export function childOf(id: string, link: string): string {
+  if (id.startsWith(pagePrefix)) return id + link;
+  return id.startsWith(treePrefix) ? pagesPrefixOf(id) + link : treePrefix + link;
+}
+
+/** What the ids of all pages below the top of a tree begin with. */
+export function pagesPrefixOf(treeId: string): string {
+  return `${pagePrefix}${treeId.slice(treePrefix.length)}/`;
+}
+
+export function chainId(id: string, index: number): string {
+  return `${id}${chainMark}${index}`;
+}
+
+/** The ids of the chain behind the record of a key, also of pages that were evicted. */
+export function chainOf(keys: KeyService, { record }: Held): string[] {
+  const ids: string[] = [];
+  if (record.id.startsWith(reservedPrefix) || isMarked(record)) return ids;
+  const kind = kindOf(record);
+  if (kind !== "set" && kind !== "zset") return ids;
+  for (;;) {
+    const id = chainId(record.id, ids.length + 1);
+    if (!keys.lookUp(id, false)?.isVisible && !keys.isEvicted(id)) return ids;
+    ids.push(id);
+  }
+}
+
+function childrenOf(keys: KeyService, held: Held): string[] {
+  const linked = linksOf(held.record).map((link) => childOf(held.record.id, link));
+  return held.record.id.includes(chainMark) ? linked : [...linked, ...chainOf(keys, held)];
+}
+
+/** A record and all pages below it, depth first. Undefined stands for one that is missing. */
+export function* walkPages(keys: KeyService, top: Held): Generator<Held | undefined> {
+  yield top;
+  for (const id of childrenOf(keys, top)) {
+    const child = keys.lookUp(id, true);
+    if (child?.isVisible) yield* walkPages(keys, child);
+    else yield undefined;
+  }
+}
+
+/** A collection with a missing page counts as one that has items. */
+export function hasItems(keys: KeyService, top: Held): boolean {
+  if (top.record.attributes.some(isItem)) return true;
+  for (const page of walkPages(keys, top)) {
+    if (page === undefined || page.record.attributes.some(isItem)) return true;
+  }
+  return false;
+}
+
+/** The same service, but a fetch also brings the pages that this node cannot answer for. */
+export function fetchingPages(service: SessionService): SessionService {
+  const { keys } = service;
+  const descend = (fetched: string[], wanted: string[], done: (isKnown: boolean) => void) => {
+    for (let id = fetched.pop(); id !== undefined; id = fetched.pop()) {
+      const held = keys.lookUp(id, true);
+      for (const child of held?.isVisible ? childrenOf(keys, held) : []) {
+        const isHere = service.knows(child) && keys.lookUp(child, false) !== undefined;
+        (isHere ? fetched : wanted).push(child);
+      }
+    }
+    const batch = wanted.splice(0, limits.readRepairBatchMax);
+    if (batch.length === 0) return done(true);
+    fetchAll(service, batch, undefined, (areKnown) =>
+      areKnown ? descend(batch, wanted, done) : done(false),
+    );
+  };
+  return {
+    ...service,
+    fetch: (id, write, done) =>
+      service.fetch(id, write, (isKnown) => (isKnown ? descend([id], [], done) : done(false))),
+  };
+}

@@ -1,0 +1,110 @@
+/** Which attributes the record of a key has. LAYOUT.md describes that for readers of the files. */
+import type { Held } from "../../core/commands/key-commands.ts";
+import { limits } from "../../protocol/limits.ts";
+import { ownerName, type SessionState, type Value } from "../../session/record.ts";
+import { bytesOfKey, hashOf, isShortText, keyOfBytes, reservedPrefix } from "./key-ids.ts";
+import { emptyText, rawOf, storedValue } from "./stored-value.ts";
+
+export type CollectionKind = "hash" | "set" | "zset";
+export type Kind = "string" | CollectionKind;
+
+export interface Change {
+  readonly name: string;
+  readonly value: Value | undefined;
+}
+
+/** Where a key lies, or would be made. */
+export interface Slot {
+  readonly key: string;
+  readonly id: string;
+  readonly held: Held | undefined;
+  /** What the record holds, which may be a collection without items; undefined: it is over. */
+  readonly kind: Kind | undefined;
+}
+
+/** A key that exists. */
+export interface Entry extends Slot {
+  readonly held: Held;
+  readonly kind: Kind;
+}
+
+type Attributes = Pick<SessionState, "attributes">;
+
+export const stringName = `${reservedPrefix}string`;
+/** Holds the key if the id has only its hash. */
+export const keyName = `${reservedPrefix}key`;
+/** These tell what a record is, unless it is a hash. */
+export const kindNames = {
+  set: `${reservedPrefix}set`,
+  zset: `${reservedPrefix}sorted-set`,
+} as const;
+
+/**
+ * Says that a record with a plain id is a key of database 0. Without it, it may be a session of the
+ * native socket or a key of a release with one database, and shows in all databases. It is an
+ * attribute that was removed, so no client of any release sees it.
+ */
+export const databaseMark: Change = { name: "\0", value: undefined };
+
+const memberPrefix = "=";
+/** An item whose name is binary or long has its hash as the name, and itself before the value. */
+const hashedPrefix = `${reservedPrefix}#`;
+
+/** A record that never had attributes is an empty string. */
+export function kindOf({ attributes }: Attributes): Kind {
+  let kind: Kind = "string";
+  for (const { name, value } of attributes) {
+    if (name === databaseMark.name && value === undefined) continue;
+    if (name === keyName) continue;
+    kind = "hash";
+    if (value === undefined || !name.startsWith(reservedPrefix)) continue;
+    if (name === stringName) return "string";
+    if (name === kindNames.set) return "set";
+    if (name === kindNames.zset) return "zset";
+  }
+  return kind;
+}
+
+export function isMarked({ attributes }: Attributes): boolean {
+  return attributes.some(({ name, value }) => name === databaseMark.name && value === undefined);
+}
+
+export function valueIn({ attributes }: Attributes, wanted: string): Value | undefined {
+  for (const { name, value } of attributes) if (name === wanted) return value;
+  return undefined;
+}
+
+export function stringOf({ held, kind }: Entry): Value | undefined {
+  return kind === "string" ? (valueIn(held.record, stringName) ?? emptyText) : undefined;
+}
+
+/** The name of the attribute of a field or member, which is given as bytes. */
+export function nameOfItem(kind: CollectionKind, item: string): string {
+  const name = kind === "hash" ? keyOfBytes(item) : memberPrefix + item;
+  const isOwn = name.startsWith(reservedPrefix) || name === databaseMark.name;
+  return isOwn || !isShortText(name, limits.attributeNameBytesMax)
+    ? hashedPrefix + hashOf(item)
+    : name;
+}
+
+export function isItem({ name, value }: Change): boolean {
+  if (value === undefined || name === ownerName) return false;
+  return !name.startsWith(reservedPrefix) || name.startsWith(hashedPrefix);
+}
+
+/** What the attribute of an item holds. */
+export function packItem(name: string, item: string, value: Value): Value {
+  return name.startsWith(hashedPrefix)
+    ? storedValue(`${item.length}:${item}${rawOf(value)}`)
+    : value;
+}
+
+export function unpackItem(kind: CollectionKind, name: string, packed: Value): [string, Value] {
+  if (!name.startsWith(hashedPrefix)) {
+    return [kind === "hash" ? bytesOfKey(name) : name.slice(memberPrefix.length), packed];
+  }
+  const raw = rawOf(packed);
+  const start = raw.indexOf(":") + 1;
+  const end = start + Number.parseInt(raw, 10);
+  return [raw.slice(start, end), storedValue(raw.slice(end))];
+}

@@ -1,0 +1,112 @@
+import { strict as assert } from "node:assert";
+import type { Socket } from "node:net";
+import type { TestContext } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import { sessionService } from "../../src/daemon/session-service.ts";
+import { RedisServer, type RedisServerOptions } from "../../src/local/redis/redis-server.ts";
+import { limits } from "../../src/protocol/limits.ts";
+import { FakeService } from "./fake-service.ts";
+import { FakeSocket } from "./fake-socket.ts";
+import { encodeCommand, type RedisReply, ReplyReader } from "./redis-replies.ts";
+import { type ClusterOptions, VirtualCluster, type VirtualNode } from "./virtual-cluster.ts";
+
+/** Sends a command and returns its reply, or with no command the next message. */
+export type Ask = (...command: (string | number)[]) => Promise<RedisReply>;
+
+/** The Redis protocol on two virtual nodes. Virtual time passes only while a reply is awaited. */
+export function virtualRedis(
+  t: TestContext,
+  options: Partial<RedisServerOptions> = {},
+  clusterOptions: Partial<ClusterOptions> = {},
+) {
+  const cluster = new VirtualCluster({ seed: 1, nodes: 2, ...clusterOptions });
+  cluster.startAll();
+  cluster.advance(3_000 + limits.cautionMs);
+  assert(cluster.ready);
+  const fetches = new Set<() => void>();
+
+  function serve(node: VirtualNode) {
+    const { replica } = node;
+    const now = () => node.now;
+    // As in the driver, no tick comes in the middle of a command.
+    let isWaking = false;
+    const wake = () => {
+      if (isWaking) return;
+      isWaking = true;
+      cluster.queue.push(cluster.nowMs, () => {
+        isWaking = false;
+        node.wake();
+      });
+    };
+    const fetch: Parameters<typeof sessionService>[0]["fetch"] = (id, write, done) => {
+      const ticket = replica.fetch(id, write, node.now);
+      if (ticket === undefined) return done(false);
+      const poll = () => {
+        const isKnown = node.fetches.get(ticket);
+        if (isKnown !== undefined && fetches.delete(poll)) done(isKnown);
+      };
+      fetches.add(poll);
+      wake();
+    };
+    const about = new FakeService();
+    const service = sessionService(
+      { replica, now, wake, fetch, confirm: () => false },
+      {
+        observe: (observer) => {
+          replica.store.observer = observer;
+        },
+        tell: assert.fail,
+      },
+      {
+        hello: () => about.hello(),
+        stats: () => ({}),
+        reloadKeys: () => "",
+        exportState: () => "",
+        importState: () => "",
+      },
+      { beginBatch: () => {}, now },
+    );
+    const server = new RedisServer({ path: "", service, ...options });
+    t.after(() => server.close());
+    return { node, server, service, connect: () => connect(server) };
+  }
+
+  function connect(server: RedisServer): Ask {
+    const replies = new ReplyReader();
+    const socket = new FakeSocket(true, () => {});
+    server.accept(socket as unknown as Socket);
+    return async (...command) => {
+      if (command.length > 0) socket.emit("data", encodeCommand(command.map(String)));
+      for (let left = 100_000; left > 0; left--) {
+        for (const chunk of socket.taken.splice(0)) replies.feed(chunk);
+        const reply = replies.next();
+        if (reply !== undefined) return reply;
+        await turn();
+        cluster.advance(0.25);
+        for (const poll of [...fetches]) poll();
+      }
+      assert.fail(`no reply to ${command[0]}`);
+    };
+  }
+
+  const sides = [serve(cluster.node(0)), serve(cluster.node(1))] as const;
+  return {
+    cluster,
+    sides,
+    one: sides[0].connect(),
+    two: sides[1].connect(),
+    /** Lets the garbage get old, and both nodes collect it. */
+    collect(): void {
+      for (let round = 0; round < 3; round++) {
+        for (const { server } of sides) while (server.databases.garbage.step());
+        cluster.advance(limits.redisGarbageAgeMs);
+      }
+    },
+  };
+}
+
+/** The items of an array, set or map, in order of their text. */
+export function sortedItems(reply: RedisReply): RedisReply[] {
+  assert(reply !== null && typeof reply !== "string", `a list, and not ${reply}`);
+  return [...reply.items].sort();
+}
