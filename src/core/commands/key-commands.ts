@@ -9,6 +9,7 @@ import {
   type Value,
 } from "../../session/record.ts";
 import { compareStamps, type Stamp, stampTimeOf, stampWallMs } from "../../session/stamp.ts";
+import type { Discovery } from "../membership/discovery.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import { deadlinesOf, expiresAtMs, isVisible, touchSlackMs } from "../store/lifetime.ts";
 import { latestOf, type Store } from "../store/store.ts";
@@ -52,16 +53,24 @@ export class KeyCommands {
   readonly #store: Store;
   readonly #sessions: Sessions;
   readonly #peers: PeerTable;
+  readonly #discovery: Discovery;
   readonly #time: ClusterTime;
   readonly #absoluteMs: number;
 
   constructor(
-    parts: { store: Store; sessions: Sessions; peers: PeerTable; time: ClusterTime },
+    parts: {
+      store: Store;
+      sessions: Sessions;
+      peers: PeerTable;
+      discovery: Discovery;
+      time: ClusterTime;
+    },
     absoluteMs: number,
   ) {
     this.#store = parts.store;
     this.#sessions = parts.sessions;
     this.#peers = parts.peers;
+    this.#discovery = parts.discovery;
     this.#time = parts.time;
     this.#absoluteMs = absoluteMs;
   }
@@ -70,14 +79,14 @@ export class KeyCommands {
   get hasOldMembers(): boolean {
     for (const peer of this.#peers.all()) {
       const isOld = peer.features !== undefined && !peer.supports(Feature.consistency);
-      if (isOld && (peer.state === "up" || peer.state === "down")) return true;
+      if (isOld && (peer.state === "up" || this.#discovery.isMember(peer))) return true;
     }
     return false;
   }
 
   /** Whether a member may have writes that this node lacks for more than a moment. */
   get mayBeBehind(): boolean {
-    return this.#peers.mayKnowMore || [...this.#peers.all()].some(({ state }) => state === "down");
+    return this.#peers.mayKnowMore || this.#discovery.unreachable().length > 0;
   }
 
   machineMs({ wallMs }: Now): number {

@@ -127,7 +127,7 @@ export class Discovery {
   /** The members that this node has met itself. */
   #members(): Member[] {
     return [...this.#peers.all()]
-      .filter((peer) => this.#isMember(peer))
+      .filter((peer) => this.isMember(peer))
       .map((peer) => ({ ...peer.who, isReachable: this.#isReached(peer) }));
   }
 
@@ -166,7 +166,7 @@ export class Discovery {
     return state !== "up" && address === listedAddress && !this.seeds.listed.has(address);
   }
 
-  #isMember(peer: Peer): boolean {
+  isMember(peer: Peer): boolean {
     if (!peer.wasUp || peer.replaced || peer.phase === "leaving") return false;
     return peer.state === "up" || (!this.isRetired(peer) && !this.#wasNeverListed(peer));
   }
