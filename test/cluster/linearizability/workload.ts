@@ -1,0 +1,150 @@
+import assert from "node:assert/strict";
+import { setTimeout as pause } from "node:timers/promises";
+import type { Calls, Request } from "./calls.ts";
+import type { Operation } from "./history.ts";
+
+/** Keys change after so many uses, which keeps their histories short enough to check and to read. */
+const usesPerKey = 24;
+const writesPerSession = 5;
+
+interface Session {
+  readonly user: string;
+  number: number;
+  writes: number;
+  isWriting: boolean;
+}
+
+/** Returns the reply; undefined: there is none. */
+type Ask = (kind: Request["kind"], key: string, value?: string) => Promise<string | undefined>;
+
+interface App {
+  readonly node: string;
+  readonly history: Operation[];
+  answers: number;
+  connect(): Promise<Calls | undefined>;
+  round(ask: Ask): Promise<void>;
+}
+
+/** Apps on all nodes that contend for the same few keys, and record what they are told. */
+export class Workload {
+  readonly conditional: Operation[] = [];
+  readonly plain: Operation[] = [];
+  readonly #apps: App[] = [];
+  readonly #runs: Promise<void>[] = [];
+  #isStopped = false;
+  #failure: unknown;
+  #rounds = 0;
+  #codes = 0;
+  #code: string | undefined;
+  #visits = 0;
+  /** A frozen app keeps one of them from being written. */
+  readonly #sessions: readonly Session[] = ["ada", "grace"].map((user) => ({
+    user,
+    number: 1,
+    writes: 0,
+    isWriting: false,
+  }));
+
+  /** Starts the apps of one node. They use it whenever it listens, even before it is ready. */
+  add(node: string, connect: () => Promise<Calls | undefined>): void {
+    this.#start({
+      node,
+      connect,
+      answers: 0,
+      history: this.conditional,
+      round: (ask) => this.#contend(ask),
+    });
+    this.#start({
+      node,
+      connect,
+      answers: 0,
+      history: this.plain,
+      round: (ask) => this.#visit(ask),
+    });
+  }
+
+  /** How many answers the node has given to the app that has got the fewest. */
+  answersOf(node: string): number {
+    assert.ifError(this.#failure);
+    return Math.min(...this.#apps.filter((app) => app.node === node).map(({ answers }) => answers));
+  }
+
+  /** Counts answers from 0 again. */
+  recount(): void {
+    for (const app of this.#apps) app.answers = 0;
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await Promise.all(this.#runs);
+    assert.ifError(this.#failure);
+  }
+
+  #start(app: App): void {
+    this.#apps.push(app);
+    const keepFailure = (error: unknown) => {
+      this.#failure ??= error;
+    };
+    this.#runs.push(this.#run(app).catch(keepFailure));
+  }
+
+  async #run(app: App): Promise<void> {
+    const { node, connect, history, round } = app;
+    let calls: Calls | undefined;
+    const ask: Ask = async (kind, key, value = "") => {
+      if (calls === undefined) return undefined;
+      const callMs = performance.now();
+      const outcome = await calls.run({ key, kind, value });
+      if (outcome === "refused") return undefined;
+      const reply = outcome === "uncertain" ? undefined : { ...outcome, atMs: performance.now() };
+      history.push({ key, node, kind, value, callMs, reply });
+      if (reply !== undefined) {
+        app.answers += 1;
+        return reply.value;
+      }
+      await calls.close();
+      calls = undefined;
+      return undefined;
+    };
+    while (!this.#isStopped) {
+      calls ??= await connect();
+      if (calls !== undefined) await round(ask);
+      // This limits the rate, so that a starting sidecar gets its share of the processor.
+      await pause(calls === undefined ? 50 : 10);
+    }
+    await calls?.close();
+  }
+
+  async #contend(ask: Ask): Promise<void> {
+    const token = String(++this.#rounds);
+    const number = Math.floor(this.#rounds / usesPerKey);
+    const lock = `lock-${number}`;
+    const isHeld = (await ask("lock", lock, token)) === "true";
+    await ask("increment", `counter-${number}`);
+    if (isHeld) await ask("unlock", lock, token);
+    if (this.#code !== undefined && (await ask("take", this.#code)) !== "") return;
+    // A plain write takes no lease, so others learn of a code only when it has been answered.
+    const code = `code-${++this.#codes}`;
+    if (await ask("set", code, token)) this.#code = code;
+  }
+
+  /** Reads a session, and writes it unless another app does. */
+  async #visit(ask: Ask): Promise<void> {
+    const session = this.#sessions[this.#visits++ % this.#sessions.length] as Session;
+    const keyOf = (number: number) => `sess:${session.user}-${number}`;
+    // Between two sessions, the last one shows whether its logout holds.
+    await ask("get", keyOf(session.writes === 0 ? session.number - 1 : session.number));
+    if (session.isWriting) return;
+    session.isWriting = true;
+    const key = keyOf(session.number);
+    const isLast = session.writes === writesPerSession;
+    const reply = await (isLast ? ask("delete", key) : ask("set", key, `${session.writes + 1}`));
+    session.isWriting = false;
+    session.writes += 1;
+    // An uncertain write might overtake the next one.
+    if (isLast || reply === undefined) {
+      session.number += 1;
+      session.writes = 0;
+    }
+  }
+}
