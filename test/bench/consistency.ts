@@ -1,4 +1,5 @@
 import { resolve } from "node:path";
+import { Redis } from "ioredis";
 import { freeTcpPort } from "../support/nginx-process.ts";
 import { RedisClient } from "../support/redis-client.ts";
 import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
@@ -35,14 +36,16 @@ type Compare = (
 ) => Promise<void>;
 
 const inFlight = 64;
+const keys = 1_000;
+const value = "x".repeat(300);
 const commandsOf = (command: (key: number) => string[]) =>
-  Array.from({ length: 1_000 }, (_, key) => encodeCommand(command(key)));
-const sets = commandsOf((key) => ["SET", `sess:${key}`, "x".repeat(300), "EX", "1800"]);
+  Array.from({ length: keys }, (_, key) => encodeCommand(command(key)));
+const sets = commandsOf((key) => ["SET", `sess:${key}`, value, "EX", "1800"]);
 const gets = commandsOf((key) => ["GET", `sess:${key}`]);
 const increments = commandsOf((key) => ["INCR", `count:${key}`]);
 
 const lone = (commands: Buffer[]): Shape => ({ commands, connections: 1, inFlightEach: 1 });
-const pipeline = (commands: Buffer[]): Shape => ({
+const batches = (commands: Buffer[]): Shape => ({
   commands,
   connections: 1,
   inFlightEach: inFlight,
@@ -89,14 +92,15 @@ async function measure(
   checkout: string | undefined,
 ): Promise<void> {
   const site = await servers.sidecars();
-  const ours = await servers.onFollower(site, "never");
+  const path = await followerOf(site);
+  const ours = await servers.load([path], "never");
   const local = await servers.sidecars({
     settings: { SESSIONCAST_LOCAL_REDIS_CONSISTENCY: "local" },
   });
   // The last WAIT keeps a run from leaving work for the next one.
-  const unconfirmed = await servers.onFollower(local, "at the end");
-  const redis = await servers.redis();
-  await compare("64 pipelined writes, to unconfirmed", "per second", pipeline(sets), [
+  const unconfirmed = await servers.load([local.socketOf(0)], "at the end");
+  const apps = [servers.app(path, "never"), servers.app(local.socketOf(0), "at the end")] as const;
+  await compare("batches of 64 writes, to unconfirmed", "per second", batches(sets), [
     ours,
     unconfirmed,
   ]);
@@ -104,8 +108,10 @@ async function measure(
     ours,
     unconfirmed,
   ]);
+  await compare("ioredis with 64 in flight, to unconfirmed", "per second", batches(sets), apps);
   await local.close();
-  await compare("64 pipelined writes, to Redis", "per second", pipeline(sets), [ours, redis]);
+  const redis = await servers.redis();
+  await compare("batches of 64 writes, to Redis", "per second", batches(sets), [ours, redis]);
   await compare("lone write, to Redis", "p50, ms", lone(sets), [ours, redis]);
   await compare("INCR of 64 clients, to Redis", "per second", crowd(increments), [ours, redis]);
   const everywhere = await servers.load(
@@ -118,17 +124,21 @@ async function measure(
   ]);
   await compare("lone INCR, to Redis", "p50, ms", lone(increments), [ours, redis]);
   const lossy = await servers.sidecars({ loss: 0.01 });
-  await compare("lone write with 1 % loss, to none", "p99, ms", lone(sets), [
-    await servers.onFollower(lossy, "never"),
-    ours,
-  ]);
+  const losing = await servers.load([lossy.socketOf(0)], "never");
+  await compare("lone write with 1 % loss, to none", "p99, ms", lone(sets), [losing, ours]);
   await lossy.close();
   if (checkout === undefined) return;
   const bins = site.nodes.map(() => resolve(checkout, "bin/sessioncast.js"));
-  const other = await servers.onFollower(await servers.sidecars({ bins }), "never");
-  await other({ ...pipeline(sets), durationMs: 1_000 });
+  const other = await servers.load([(await servers.sidecars({ bins })).socketOf(0)], "never");
+  await other({ ...batches(sets), inFlightEach: keys, durationMs: 500 });
+  await compare("batches of 64 reads, to the checkout", "per second", batches(gets), [ours, other]);
   await compare("lone read, to the checkout", "p50, ms", lone(gets), [ours, other]);
-  await compare("64 pipelined reads, to the checkout", "per second", pipeline(gets), [ours, other]);
+}
+
+/** The socket of a node that has to ask another for its leases, as most nodes do. */
+async function followerOf(site: RedisSite): Promise<string> {
+  const stats = await site.nodes[0]?.stats();
+  return site.socketOf(stats?.leases?.coordinator === stats?.node ? 1 : 0);
 }
 
 /** The first third of the pairs is not counted: code is not compiled yet. */
@@ -169,11 +179,22 @@ class Servers {
     return this.#keep(await RedisSite.sealed(this.#nodes, options));
   }
 
-  /** Clients of a node that has to ask another for its leases, as most nodes do. */
-  async onFollower(site: RedisSite, wait: Wait): Promise<Side> {
-    const stats = await site.nodes[0]?.stats();
-    const isCoordinator = stats?.leases?.coordinator === stats?.node;
-    return await this.load([site.socketOf(isCoordinator ? 1 : 0)], wait);
+  /** An app with ioredis, in which each caller makes its next write when it has its reply. */
+  app(path: string, wait: Exclude<Wait, "always">): Side {
+    const client = new Redis({ path }).on("error", () => {});
+    this.#keep({ close: () => client.disconnect() });
+    return async ({ inFlightEach, durationMs }) => {
+      const beganMs = performance.now();
+      let writes = 0;
+      const call = async () => {
+        while (performance.now() < beganMs + durationMs) {
+          await client.set(`sess:${writes++ % keys}`, value, "EX", 1_800);
+        }
+      };
+      await Promise.all(Array.from({ length: inFlightEach }, call));
+      if (wait === "at the end") await client.wait(this.#nodes - 1, 0);
+      return { perSecond: (1_000 * writes) / (performance.now() - beganMs), latenciesMs: [] };
+    };
   }
 
   async redis(): Promise<Side> {

@@ -62,7 +62,7 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
       {
         nodes: values.nodes === undefined && !quick ? [2, 3, 8] : nodes,
         pairs: quick ? 1 : 12,
-        sliceMs: quick ? 50 : 120,
+        sliceMs: quick ? 50 : 100,
         checkout: values.checkout,
       },
       print,
