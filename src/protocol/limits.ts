@@ -405,11 +405,11 @@ export const limits = {
   /** A node that stood still for this long may have been left out. It looks that often. */
   pauseMsMin: 150,
   pauseLookMs: 50,
-  /** How long it may then take to read the datagrams that have waited. */
-  pauseBacklogMs: 2_000,
   /** How often a node asks a peer whether it is awaited, and how soon one in reach answers. */
   questionRetryMs: 20,
   reachMs: 250,
+  /** How long the answer may take while other datagrams of the peer arrive. */
+  reachHeardMs: 2_000,
   /** How long the clients of a joining node wait for a member that it has just heard of. */
   meetingMs: 500,
   /** A node that is behind asks so many peers, for so many sessions at a time, for so long. */

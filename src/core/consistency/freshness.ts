@@ -125,7 +125,6 @@ export class Freshness {
   }
 
   tick(nowMs: number): void {
-    if (nowMs < this.#resumedMs + limits.pauseBacklogMs) this.#allowForBacklog();
     this.dueMs = Number.POSITIVE_INFINITY;
     const ahead: Peer[] = [];
     const isJoining = this.#self.phase() === "joining";
@@ -156,18 +155,15 @@ export class Freshness {
   }
 
   /**
-   * After a pause, answers wait in the socket behind megabytes of older datagrams. So a peer's time
-   * runs from its last datagram, and from that of any peer until the first answer has come through.
+   * When a peer that has not answered is out of reach. While it is heard, this node may be the slow
+   * one, and find the answer behind megabytes of older datagrams. After a pause those may be from
+   * any peer, until the first answer has come through.
    */
-  #allowForBacklog(): void {
-    const peers = [...this.#peers.up()];
-    const isThrough = this.#answeredMs > this.#resumedMs;
-    const sharedMs = isThrough
-      ? this.#resumedMs
-      : Math.max(...peers.map(({ lastHeardMs }) => lastHeardMs));
-    for (const { own, lastHeardMs } of peers) {
-      own.openedMs = Math.max(own.openedMs, lastHeardMs, sharedMs);
-    }
+  #outOfReachMs(peer: Peer): number {
+    const { openedMs } = peer.own;
+    const senders = this.#answeredMs >= this.#resumedMs ? [peer] : [...this.#peers.up()];
+    const heardMs = Math.max(openedMs, ...senders.map(({ lastHeardMs }) => lastHeardMs));
+    return Math.min(heardMs + limits.reachMs, openedMs + limits.reachHeardMs);
   }
 
   /** The peers that this node has heard since a long pause, and had not verified before. */
@@ -195,7 +191,7 @@ export class Freshness {
     const isAsking = nowMs >= askDueMs(peer);
     if (isAsking) {
       if (own.nonce === 0) this.question(peer, nowMs);
-      else if (nowMs >= own.openedMs + limits.reachMs) {
+      else if (nowMs >= this.#outOfReachMs(peer)) {
         own.unreachedMs = Math.min(own.unreachedMs, nowMs);
       }
       own.askedMs = nowMs;
@@ -241,5 +237,5 @@ function isAhead({ own, incoming, sync }: Peer): boolean {
 function askDueMs({ own, isEnrolled }: Peer): number {
   const isReached = own.unreachedMs === Number.POSITIVE_INFINITY;
   if (own.nonce === 0 && isReached && isEnrolled) return Number.POSITIVE_INFINITY;
-  return own.askedMs + (own.isSilent ? limits.reachMs : limits.questionRetryMs);
+  return own.askedMs + (own.isSilent && !isReached ? limits.reachMs : limits.questionRetryMs);
 }

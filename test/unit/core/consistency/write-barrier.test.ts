@@ -78,6 +78,28 @@ test("after a pause a node waits for answers that are behind older datagrams", (
   assert.equal(read(nodes[2], "s"), large);
 });
 
+test("a slow node that is left out waits for the peers that it still hears", () => {
+  const { cluster, nodes, save, read } = commandCluster();
+  save(nodes[0], "s", "old");
+  cluster.faults.delayMs = 140;
+  save(nodes[0], "other", "1");
+  cluster.advance(500);
+  cluster.passes = (_, to) => (to === 2 ? 600 : 1_500);
+  save(nodes[0], "s", large);
+  cluster.queue.push(cluster.nowMs + 600, () => {
+    cluster.passes = () => 1_500;
+  });
+  assert.equal(read(nodes[2], "s"), large);
+});
+
+test("a node that hears its peers and is not heard answers from what it has", () => {
+  const { cluster, nodes, save, read } = commandCluster();
+  save(nodes[0], "s", "1");
+  cluster.linked = (from) => from !== 2;
+  save(nodes[0], "other", "1");
+  assert.equal(read(nodes[2], "s"), "1");
+});
+
 test("a second logout is not answered before the first has arrived everywhere", () => {
   const { cluster, nodes, save, held, replicate } = commandCluster();
   const [first, second, third] = nodes;
