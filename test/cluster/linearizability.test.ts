@@ -37,9 +37,9 @@ async function disturb(site: RedisSite, load: Workload, stalls: StallWatch): Pro
     if (signal === "SIGSTOP") node.signal(signal);
     else await node.kill(signal);
     await served(site.nodes.filter((other) => other !== node));
+    stalls.watch(socket);
     if (signal === "SIGSTOP") node.signal("SIGCONT");
     else await node.launch();
-    stalls.watch(socket);
     await eventually(async () => (await node.stats()).state === "ready", `${node.node} is ready`);
     await served(site.nodes);
   };

@@ -15,16 +15,22 @@ const aftermathMs = 4 * limits.reachMs;
  */
 export class StallWatch {
   readonly #stalls: { readonly fromMs: number; readonly toMs: number }[] = [];
+  /** `heardMs` is Infinity while the node does not listen yet. */
   readonly #watched = new Map<string, { readonly socket: Socket; heardMs: number }>();
   readonly #timer = setInterval(() => {
-    for (const { socket } of this.#watched.values()) socket.write("PING\r\n");
+    for (const [path, { socket }] of this.#watched) {
+      if (socket.destroyed) this.watch(path);
+      else socket.write("PING\r\n");
+    }
   }, 20);
 
-  /** `path`: the Redis socket of a node that runs. */
+  /** `path`: the Redis socket of a node that runs, or is about to. */
   watch(path: string): void {
     const node = { socket: connect(path), heardMs: performance.now() };
     this.#watched.set(path, node);
-    node.socket.on("error", () => {});
+    node.socket.on("error", () => {
+      node.heardMs = Number.POSITIVE_INFINITY;
+    });
     node.socket.on("data", () => {
       this.#note(node.heardMs);
       node.heardMs = performance.now();
