@@ -302,6 +302,9 @@ describe("session libraries made for Redis", () => {
       if (!locks) await saveAfterNextPage(site, both, usesIdsAgain);
       await touchAndExpire(site, both);
       await more?.(site, both);
+      for (const node of site.nodes) {
+        assert.doesNotMatch((await node.stats()).warnings.join(), /were refused/);
+      }
     });
   }
 });
