@@ -1,3 +1,4 @@
+import { refusals } from "../../local/redis/refusals.ts";
 import type { Cause, RefusedCommand } from "../../local/redis/refused-commands.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Warning } from "./warnings.ts";
@@ -12,10 +13,14 @@ const remedies: Readonly<Record<Cause, string>> = {
     "for options or arguments that sessioncast does not know: mend the call, or keep that part " +
     "of the app on Redis",
   limit:
-    "for a size beyond a limit (stats --all names it under refusals): store less, or keep that " +
-    "part of the app on Redis",
+    "for a limit that stats --all names under redis.refusals: ask for less, or keep that part " +
+    "of the app on Redis",
+  evicted: "since a part of a large key was evicted: raise sessions.bytesMax, and delete the key",
+  update: "since nodes of release 0.1.0 have one database only: finish the update",
+  lua: `since ${refusals.scriptUnknown.replace("ERR this", "a")}`,
   script:
-    "in or for a script: do what the error to the app says, or keep that part of the app on Redis",
+    "since a script uses a key that is not in KEYS, or too much time or memory: change the " +
+    "script, or keep that part of the app on Redis",
   password:
     "for a wrong or missing password: give apps the user default, and the password that " +
     "local.redisPasswordFile had when this node started",

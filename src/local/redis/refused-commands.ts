@@ -3,11 +3,31 @@ import { loggedNameOf } from "./command-names.ts";
 import type { Refusal } from "./refusals.ts";
 
 /** Why a command that may work with Redis was refused here. Each cause has its own remedy. */
-export type Cause = "unsupported" | "options" | "limit" | "script" | "password";
+export type Cause =
+  | "unsupported"
+  | "options"
+  | "limit"
+  | "evicted"
+  | "update"
+  | "lua"
+  | "script"
+  | "password";
+
+/** Answers that Redis gives, too. */
+type Ordinary =
+  | `not${"Integer" | "Float" | "Number" | "Range" | "Timeout"}`
+  | ("overflow" | "wrongType" | "noSuchKey" | "noScript" | "scriptFailed" | "databaseInvalid")
+  | ("nestedMulti" | "watchInMulti" | "withoutMulti" | "transactionAborted" | "subscriberOnly")
+  | ("protocolUnsupported" | "noPassword");
+
+/** These end the connection, or come with a state of the node that `doctor` shows anyway. */
+type Noticed =
+  | ("protocolError" | "clientsTooMany" | "stillJoining" | "leaseMissing")
+  | ("passwordLate" | "unauthenticatedTooMany" | "unauthenticatedTooLong" | "http");
 
 /**
- * Other refusals are answers that Redis gives, too, or they pass and have a warning of their own.
- * An error of syntax counts, because it is also the answer to an option that the sidecar lacks.
+ * The compiler demands a cause for each other refusal. An error of syntax has one, because it is
+ * also the answer to an option that the sidecar lacks.
  */
 const causes: Partial<Record<Refusal, Cause>> = {
   unknownCommand: "unsupported",
@@ -21,14 +41,17 @@ const causes: Partial<Record<Refusal, Cause>> = {
   messageTooLarge: "limit",
   keysTooMany: "limit",
   queueTooLong: "limit",
-  scriptUnknown: "script",
+  cursorUnknown: "limit",
+  pageMissing: "evicted",
+  flushWithOldMembers: "update",
+  scriptUnknown: "lua",
   keyUndeclared: "script",
   scriptTooLong: "script",
   scriptTooSlow: "script",
   scriptTooLarge: "script",
   wrongPassword: "password",
   passwordMissing: "password",
-};
+} satisfies Record<Exclude<Refusal, Ordinary | Noticed>, Cause>;
 
 export interface RefusedCommand {
   readonly command: string;
