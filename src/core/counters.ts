@@ -172,8 +172,14 @@ export class Counters {
   };
   readonly store = {
     evicted: 0,
+    /** Those of the evicted sessions that nobody had come back for. */
+    evictedOneVisit: 0,
+    /** Reads that told peers that somebody has come back for a session. */
+    returnsTold: 0,
     expired: 0,
+    /** Tombstones of logouts that were dropped early, and those of locks and cache keys. */
     tombstonesDropped: 0,
+    minorTombstonesDropped: 0,
     stubsDropped: 0,
     /** Sessions ended on arrival, because a client here had destroyed them before. */
     endedOnArrival: 0,

@@ -11,10 +11,10 @@ import type { Pacer } from "./stream/pacer.ts";
 /** How fast deltas are sent, for `stats`. */
 export function pacingReport(
   { rate, rateMax, limitedMs }: Pacer,
-  { oldestDirty, dirtyRecords }: OutgoingStream,
+  { queuedTime, dirtyRecords }: OutgoingStream,
   wallMs: number,
 ): Record<string, number> {
-  const lagMs = oldestDirty === undefined ? 0 : Math.max(0, wallMs - stampWallMs(oldestDirty));
+  const lagMs = queuedTime === undefined ? 0 : Math.max(0, wallMs - stampWallMs(queuedTime));
   return {
     rateBytesPerSecond: Math.round(rate),
     rateBytesPerSecondMax: rateMax,

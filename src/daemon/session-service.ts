@@ -46,6 +46,7 @@ export function sessionService(
     driver.wake();
     return outcome;
   };
+  const told = wakingAfterReturns(driver);
   return {
     ...about,
     ...consistencyService(driver, clock),
@@ -56,7 +57,7 @@ export function sessionService(
       replica.store.prefetch(sought);
     },
     get: (id) => replica.sessions.get(id, clock.now()),
-    read: (id) => replica.sessions.read(id, clock.now()),
+    read: (id, readsBack) => told(replica.sessions.read(id, clock.now(), readsBack)),
     create: (id, attributes, lifetime) =>
       written(replica.sessions.create(id, attributes, lifetime, clock.now())),
     set: (id, attributes, lifetime) =>
@@ -64,7 +65,7 @@ export function sessionService(
     patch: (id, set, unset, ifStamp) =>
       written(replica.sessions.patch(id, set, unset, clock.now(), ifStamp)),
     touch: (id, idleMs) => written(replica.sessions.touch(id, idleMs, clock.now())),
-    destroy: (id, isConfirmed) => written(replica.sessions.destroy(id, clock.now(), isConfirmed)),
+    destroy: (id, ending) => written(replica.sessions.destroy(id, clock.now(), ending)),
     rotate: (id, newId) => written(replica.sessions.rotate(id, newId, clock.now())),
     destroyAll: (owner, except) => written(replica.sessions.destroyAll(owner, except, clock.now())),
     observe: (observer) => teller.observe(observer),
@@ -80,15 +81,27 @@ export function sessionService(
   };
 }
 
+/** Passes on the result of a read, and wakes the driver if that has something to tell peers. */
+function wakingAfterReturns(driver: Pick<ServiceHost, "replica" | "wake">): <T>(result: T) => T {
+  const { store } = driver.replica.counters;
+  let { returnsTold } = store;
+  return (result) => {
+    if (returnsTold !== store.returnsTold) driver.wake();
+    returnsTold = store.returnsTold;
+    return result;
+  };
+}
+
 export function keyService(
   driver: Pick<ServiceHost, "replica" | "wake">,
   clock: Pick<Clock, "now">,
 ): KeyService {
   const { replica } = driver;
   const { keyCommands, store } = replica;
+  const told = wakingAfterReturns(driver);
   return {
     nowMs: () => keyCommands.machineMs(clock.now()),
-    lookUp: (id, isUse) => keyCommands.lookUp(id, isUse, clock.now()),
+    lookUp: (id, isUse) => told(keyCommands.lookUp(id, isUse, clock.now())),
     edit: (id, held, edit) => {
       const stamp = keyCommands.edit(id, held, edit, clock.now());
       driver.wake();

@@ -1,6 +1,7 @@
 import type {
   AckRequest,
   DestroyedAll,
+  Ending,
   Lifetime,
   ListPage,
   ListQuery,
@@ -59,8 +60,8 @@ export interface SessionService {
    */
   prefetch(sought: readonly { readonly id: string }[]): void;
   get(id: string): SessionView | undefined;
-  /** The same as it lies in the store, for replies. It is valid until the next call. */
-  read(id: string): PackedView | undefined;
+  /** The same as it lies in the store, for replies. It is valid until the next call; see `Sessions.read`. */
+  read(id: string, readsBack?: boolean): PackedView | undefined;
   /**
    * Starts a session. Refused with `exists` while one with this id is alive. A dead one is revived.
    */
@@ -82,8 +83,7 @@ export interface SessionService {
   ): WriteOutcome;
   /** Extends a live session; `idleMs` changes how long it may stay unused. */
   touch(id: string, idleMs: number | undefined): WriteOutcome;
-  /** `isConfirmed`: the client's writes wait for all peers, so it spares a session made later. */
-  destroy(id: string, isConfirmed?: boolean): WriteOutcome;
+  destroy(id: string, ending?: Ending): WriteOutcome;
   /**
    * Moves a live session to a new id, and destroys the old one. Refused with `exists` while the new
    * one is alive; `applied: false`: there is no session with the old id.

@@ -36,6 +36,7 @@ const counters: readonly Row[] = [
   ["messages.givenUp", "messages_given_up", "Such messages that a peer may have missed, per peer."],
   ["store.expired", "sessions_expired", "Sessions that reached their end."],
   ["store.evicted", "sessions_evicted", "Sessions that left this node for lack of room."],
+  ["store.evictedOneVisit", "sessions_evicted_one_visit", "Those that nobody had come back for."],
   ["store.tombstonesDropped", "tombstones_dropped", "Destroyed sessions forgotten too early."],
   ["membership.suspicions", "peer_suspicions", "How often a peer was silent for a moment."],
   ["local.requests", "requests", "Requests of local clients."],

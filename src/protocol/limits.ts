@@ -72,6 +72,12 @@ export const limits = {
   removalsPerSessionMax: 64,
   /** The encoded session, with all its attributes. */
   sessionBytesMax: 1_048_576,
+  /** Writes on one node within this time of a create are of the same request. */
+  oneVisitMs: 250,
+  /** A read tells peers that somebody has come back once the session is this old. */
+  returnToldAfterMs: 1_000,
+  /** The share of the room that new sessions keep against those of returning users. */
+  probationShare: 0.1,
   /** The longest idle or absolute time of a session: ten years. */
   durationMsMax: 315_360_000_000,
   /** The shortest configurable time for which a destroyed session is remembered. */

@@ -27,8 +27,14 @@ export interface Life {
   readonly alive: boolean;
   /**
    * When the session ends whatever its use, in milliseconds since 1970; 0: there is no such limit.
+   * In a tombstone see `isMinorEnd`.
    */
   readonly absoluteDeadlineMs: number;
+}
+
+/** Whether this is the end of a lock or a cache key, and no logout. A tombstone needs no deadline. */
+export function isMinorEnd({ alive, absoluteDeadlineMs }: Life): boolean {
+  return !alive && absoluteDeadlineMs > 0;
 }
 
 export interface Expiry {

@@ -41,13 +41,13 @@ export class ReplicaService {
       lease: (_ids, done) => done({ isValid: () => true, release: (then) => then(true, 0) }),
       prefetch: (sought) => replica.store.prefetch(sought),
       get: (id) => replica.sessions.get(id, lone.now),
-      read: (id) => replica.sessions.read(id, lone.now),
+      read: (id, readsBack) => replica.sessions.read(id, lone.now, readsBack),
       create: (id, attributes, lifetime) =>
         replica.sessions.create(id, attributes, lifetime, lone.now),
       set: (id, attributes, lifetime) => replica.sessions.set(id, attributes, lifetime, lone.now),
       patch: (id, set, unset, ifStamp) => replica.sessions.patch(id, set, unset, lone.now, ifStamp),
       touch: (id, idleMs) => replica.sessions.touch(id, idleMs, lone.now),
-      destroy: (id, isConfirmed) => replica.sessions.destroy(id, lone.now, isConfirmed),
+      destroy: (id, ending) => replica.sessions.destroy(id, lone.now, ending),
       rotate: (id, newId) => replica.sessions.rotate(id, newId, lone.now),
       destroyAll: (owner, except) => replica.sessions.destroyAll(owner, except, lone.now),
       observe: (observer) => {

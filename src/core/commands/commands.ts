@@ -13,6 +13,13 @@ export interface Lifetime {
   readonly absoluteMs: number | undefined;
 }
 
+export interface Ending {
+  /** The client's writes wait for all peers, so a session that is made later is spared. */
+  readonly isConfirmed?: boolean;
+  /** It is a lock or a cache key, whose tombstone gives way to those of logouts. */
+  readonly isMinor?: boolean;
+}
+
 export interface SessionView {
   /** Attributes with an undefined value were removed and are not shown. */
   readonly attributes: readonly Attribute[];

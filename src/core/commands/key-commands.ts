@@ -12,6 +12,7 @@ import { compareStamps, type Stamp, stampTimeOf, stampWallMs } from "../../sessi
 import type { Discovery } from "../membership/discovery.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import { deadlinesOf, expiresAtMs, isVisible, touchSlackMs } from "../store/lifetime.ts";
+import { visitTime } from "../store/returning.ts";
 import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import type { ClusterTime } from "../time/cluster-time.ts";
@@ -94,13 +95,18 @@ export class KeyCommands {
   }
 
   /** `isUse`: whether it counts in the order of eviction. */
-  lookUp(id: string, isUse: boolean, { wallMs }: Now): Held | undefined {
+  lookUp(id: string, isUse: boolean, now: Now): Held | undefined {
     const record = isUse ? this.#store.find(id) : this.#store.peek(id);
     if (record === undefined) return undefined;
+    const isThere = isVisible(record, now.wallMs);
+    const begun = record.life.stamp;
+    if (isUse && isThere && latestOf(record) < begun.time + visitTime) {
+      this.#sessions.visited(id, begun, true, now, record);
+    }
     const endMs = expiresAtMs(deadlinesOf(record), record.ownDeadlineMs);
     return {
       record,
-      isVisible: isVisible(record, wallMs),
+      isVisible: isThere,
       expiresAtMs: this.#time.onMachine(endMs),
     };
   }
@@ -141,7 +147,12 @@ export class KeyCommands {
     const stamp = { time: latestOf(record) + 1, tag: this.#sessions.stamp(wallMs).tag };
     const expiry = { stamp, idleMs: 0, idleDeadlineMs: Math.floor(wallMs) };
     const expired = { id, life: undefined, floor: undefined, attributes: [], expiry };
-    this.#sessions.write(by === "expiry" ? expired : tombstone(id, stamp), wallMs, stamp, record);
+    this.#sessions.write(
+      by === "expiry" ? expired : tombstone(id, stamp, true),
+      wallMs,
+      stamp,
+      record,
+    );
   }
 
   #expiry(machineMs: number | undefined, stamp: Stamp, now: Now): Expiry | undefined {

@@ -11,7 +11,7 @@ import {
   type SessionDelta,
   type Value,
 } from "../../session/record.ts";
-import { compareStamps, type Stamp, stampTimeOf } from "../../session/stamp.ts";
+import { compareStamps, type Stamp, stampTimeOf, stampWallMs } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import { isUse } from "../store/change.ts";
 import {
@@ -22,10 +22,12 @@ import {
   touchSlackMs,
   touchWindowMs,
 } from "../store/lifetime.ts";
+import { visitTime } from "../store/returning.ts";
 import type { Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import type {
   DestroyedAll,
+  Ending,
   Lifetime,
   ListPage,
   ListQuery,
@@ -102,13 +104,56 @@ export class Sessions {
     };
   }
 
-  /** The same without a copy, for replies. */
-  read(id: string, { wallMs }: Now): PackedView | undefined {
-    const found = this.#store.open(id);
-    if (found === undefined) return undefined;
+  /**
+   * The same without a copy, for replies. `readsBack`: the client may read a session in the request
+   * that has made it, so that this need not mean that somebody has come back.
+   */
+  read(id: string, now: Now, readsBack = false): PackedView | undefined {
+    let found = this.#store.open(id);
+    if (found === undefined || !found.record.isAlive || !isBefore(now.wallMs, found.record)) {
+      return undefined;
+    }
+    const { lifeTime, latestTime, newestTag } = found.record;
+    if (latestTime < lifeTime + visitTime) {
+      this.visited(id, { time: lifeTime, tag: newestTag }, readsBack, now);
+      found = this.#store.open(id) ?? found;
+    }
     const { record, ownDeadlineMs } = found;
-    if (!record.isAlive || !isBefore(wallMs, record)) return undefined;
     return { record, expiresAtMs: this.#toMachineTime(expiresAtMs(record, ownDeadlineMs)) };
+  }
+
+  /**
+   * A client has read a live session whose stamps do not show a later visit. Peers are told by the
+   * same expiry under a stamp just after the first visit, which so loses against every real change.
+   * `held`: the record, if it was found already.
+   */
+  visited(
+    id: string,
+    begun: Stamp,
+    readsBack: boolean,
+    { wallMs }: Now,
+    held?: StoredRecord,
+  ): void {
+    const { tag } = this.#options;
+    const ageMs = wallMs - stampWallMs(begun.time);
+    if (ageMs < limits.returnToldAfterMs) {
+      if (!readsBack || begun.tag !== tag || ageMs >= limits.oneVisitMs) this.#store.protect(id);
+      return;
+    }
+    const record = held ?? this.#store.peek(id);
+    if (record === undefined || this.#store.isPartial(id)) return;
+    const stamp = { time: begun.time + visitTime, tag };
+    const expiry = { ...record.expiry, stamp };
+    const { ownDeadlineMs } = record;
+    this.write(
+      { id, life: undefined, floor: undefined, attributes: [], expiry },
+      wallMs,
+      stamp,
+      record,
+    );
+    record.ownDeadlineMs = ownDeadlineMs;
+    if (record.place === "sessions") this.#store.records.sessions.noteUse(record);
+    this.#counters.store.returnsTold += 1;
   }
 
   create(
@@ -188,9 +233,12 @@ export class Sessions {
   /**
    * Leaves a tombstone if the session is here, or if a part or a stub shows that it may be
    * elsewhere. An unknown id leaves none; if its session arrives later, it is ended then.
-   * `isConfirmed`: the client's writes wait for all peers; see `PendingDestroys`.
    */
-  destroy(id: string, now: Now, isConfirmed = false): WriteOutcome {
+  destroy(
+    id: string,
+    now: Now,
+    { isConfirmed = false, isMinor = false }: Ending = {},
+  ): WriteOutcome {
     const { wallMs } = now;
     const held = this.#store.find(id);
     const visible = held !== undefined && isVisible(held, wallMs);
@@ -206,7 +254,7 @@ export class Sessions {
     const isKnown = held === undefined ? this.#store.hasStub(id) : held.place !== "tombstones";
     if (!isKnown) return nothingWritten;
     const stamp = this.stamp(wallMs);
-    return { ...this.write(tombstone(id, stamp), wallMs, stamp), applied: visible };
+    return { ...this.write(tombstone(id, stamp, isMinor), wallMs, stamp), applied: visible };
   }
 
   /**
@@ -373,6 +421,7 @@ export class Sessions {
     const applied = this.#store.apply(delta, wallMs, held);
     // A session that ends the moment it starts is not worth keeping.
     if (applied === undefined) return { applied: true, stamp, refusal: undefined };
+    if (applied.record.dirtySince === undefined) applied.record.queuedTime = stampTimeOf(wallMs);
     this.#changed(applied.record, stamp);
     return { applied: true, stamp, refusal: undefined };
   }
@@ -389,8 +438,8 @@ function isOtherIdleTime({ expiry }: StoredRecord, idleMs: number): boolean {
   return isFixed(expiry) || Math.abs(idleMs - expiry.idleMs) > touchSlackMs(idleMs);
 }
 
-export function tombstone(id: string, stamp: Stamp): SessionDelta {
-  const life: Life = { stamp, alive: false, absoluteDeadlineMs: 0 };
+export function tombstone(id: string, stamp: Stamp, isMinor = false): SessionDelta {
+  const life: Life = { stamp, alive: false, absoluteDeadlineMs: Number(isMinor) };
   return { id, life, floor: stamp, attributes: [], expiry: undefined };
 }
 

@@ -1,8 +1,10 @@
 import { assert } from "../../base/assert.ts";
+import { limits } from "../../protocol/limits.ts";
 import { hasLife } from "../../session/record.ts";
 import type { PackedSessions } from "./packed-sessions.ts";
-import type { PackedTombstones } from "./packed-tombstones.ts";
+import { hasReturned } from "./returning.ts";
 import { measureBytes, type StoredRecord, tombstoneBytesMax } from "./stored-record.ts";
+import type { Tombstones } from "./tombstones.ts";
 import { UseOrder } from "./use-order.ts";
 
 export interface CapacityBounds {
@@ -25,7 +27,7 @@ export interface StoreMemory {
 export interface Leavers {
   read(row: number): StoredRecord;
   /** The record has to leave the store. It is in no order of use any more. */
-  evicted(record: StoredRecord): void;
+  evicted(record: StoredRecord, wasProtected: boolean): void;
   /** The oldest tombstone has to leave. */
   dropTombstone(): void;
 }
@@ -39,34 +41,39 @@ const fullShare = 0.97;
 const roomyShare = 0.8;
 
 /**
- * Decides whether there is room for a record. Sessions are bounded by bytes and by count, and the
- * least recently used leaves first. Tombstones have bounds of their own, and the oldest leaves
- * first. Both share the memory that there is: tombstones take half of it at most, or what sessions
- * may not take anyway.
+ * Decides whether there is room for a record. Sessions are bounded by bytes and by count, in a
+ * segmented LRU (Karedla, Love and Wherry 1994): a session is on probation until somebody comes back
+ * for it, and those on probation leave first, so that a crawler evicts only its own. They keep a share
+ * of the room, or no new user could come back.
+ *
+ * Tombstones have bounds of their own. Both share the memory that there is: tombstones take half of it
+ * at most, or what sessions may not take anyway.
  */
 export class StoreCapacity implements StoreMemory {
   readonly #bounds: CapacityBounds;
   readonly #leavers: Leavers;
   readonly #packed: Pick<PackedSessions, "isFull">;
-  readonly #sessions: UseOrder;
-  readonly #tombstones: Pick<PackedTombstones, "size" | "bytes" | "isFull">;
+  readonly #probation: UseOrder;
+  readonly #protected: UseOrder;
+  readonly #tombstones: Pick<Tombstones, "size" | "bytes" | "isFull">;
   #memoryMax = Number.POSITIVE_INFINITY;
 
   constructor(
     bounds: CapacityBounds,
     sessions: Pick<PackedSessions, "rows" | "isFull">,
-    tombstones: Pick<PackedTombstones, "size" | "bytes" | "isFull">,
+    tombstones: Pick<Tombstones, "size" | "bytes" | "isFull">,
     leavers: Leavers,
   ) {
     this.#bounds = bounds;
     this.#packed = sessions;
-    this.#sessions = new UseOrder(sessions.rows);
+    this.#probation = new UseOrder(sessions.rows, false);
+    this.#protected = new UseOrder(sessions.rows, true);
     this.#tombstones = tombstones;
     this.#leavers = leavers;
   }
 
   get sessions(): number {
-    return this.#sessions.size;
+    return this.#probation.size + this.#protected.size;
   }
 
   get tombstones(): number {
@@ -75,11 +82,11 @@ export class StoreCapacity implements StoreMemory {
 
   /** The charge of the sessions. */
   get bytes(): number {
-    return this.#sessions.bytes;
+    return this.#probation.bytes + this.#protected.bytes;
   }
 
   get chargedBytes(): number {
-    return this.#sessions.bytes + this.#tombstones.bytes;
+    return this.bytes + this.#tombstones.bytes;
   }
 
   get memoryMax(): number {
@@ -101,8 +108,23 @@ export class StoreCapacity implements StoreMemory {
    * full.
    */
   used(row: number): void {
-    const { size, bytes } = this.#sessions;
-    if (size * 2 > this.#bounds.countMax || bytes * 2 > this.bytesMax) this.#sessions.use(row);
+    const isHalfFull = this.sessions * 2 > this.#bounds.countMax || this.bytes * 2 > this.bytesMax;
+    if (isHalfFull) this.#orderOf(row).use(row);
+  }
+
+  /** Somebody has come back for a session. */
+  protect(row: number): void {
+    if (this.#protected.has(row)) return;
+    const { bytes } = this.#leavers.read(row);
+    this.#probation.remove(row, bytes);
+    this.#protected.add(row, bytes);
+  }
+
+  /** Whether sessions on probation would give way to a protected one. */
+  get hasSurplus(): boolean {
+    const { size, bytes } = this.#probation;
+    const share = limits.probationShare;
+    return bytes > this.bytesMax * share || size > this.#bounds.countMax * share;
   }
 
   /** Makes room for a new or changed record, which was packed where it belongs. */
@@ -113,16 +135,19 @@ export class StoreCapacity implements StoreMemory {
       return;
     }
     const bytes = measureBytes(record);
+    const before = record.place === "sessions" ? this.#orderOf(record.row) : undefined;
+    const order =
+      before === this.#protected || hasReturned(record) ? this.#protected : this.#probation;
     // A record whose charge is the same keeps its turn.
-    if (record.place === "sessions" && bytes === record.bytes) return;
+    if (order === before && bytes === record.bytes) return;
     this.take(record);
     record.bytes = bytes;
-    this.#putSession(record);
+    this.#putSession(record, order);
   }
 
   /** The session leaves the order of use, and is charged for no longer. */
   take(record: StoredRecord): void {
-    if (record.place === "sessions") this.#sessions.remove(record.row, record.bytes);
+    if (record.place === "sessions") this.#orderOf(record.row).remove(record.row, record.bytes);
     record.place = "none";
   }
 
@@ -156,15 +181,19 @@ export class StoreCapacity implements StoreMemory {
     return Math.max(this.#memoryMax / 2, this.#memoryMax - this.#bounds.bytesMax);
   }
 
-  #putSession(record: StoredRecord): void {
+  #orderOf(row: number): UseOrder {
+    return this.#protected.has(row) ? this.#protected : this.#probation;
+  }
+
+  #putSession(record: StoredRecord, order: UseOrder): void {
     const { bytesMax } = this;
     if (record.bytes > bytesMax) {
-      this.#leavers.evicted(record);
+      this.#leavers.evicted(record, order === this.#protected);
       return;
     }
     while (this.bytes + record.bytes > bytesMax) this.#evictOldest();
     record.place = "sessions";
-    this.#sessions.add(record.row, record.bytes);
+    order.add(record.row, record.bytes);
     // Large sessions have pages of their own, and the number of pages is limited.
     while (this.sessions > this.#bounds.countMax || this.#packed.isFull) this.#evictOldest();
   }
@@ -184,10 +213,11 @@ export class StoreCapacity implements StoreMemory {
   }
 
   #evictOldest(): void {
-    const { oldest } = this.#sessions;
+    const isProtected = this.#protected.size > 0 && !this.hasSurplus;
+    const { oldest } = isProtected ? this.#protected : this.#probation;
     assert(oldest > 0, "without sessions there is room for one");
     const record = this.#leavers.read(oldest);
     this.take(record);
-    this.#leavers.evicted(record);
+    this.#leavers.evicted(record, isProtected);
   }
 }

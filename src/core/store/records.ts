@@ -3,10 +3,10 @@ import type { DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import type { TrieRange } from "../../protocol/frames.ts";
 import { type Hash64, type HashKey, hashId } from "../../session/fingerprint.ts";
 import { PackedSessions } from "./packed-sessions.ts";
-import { PackedTombstones } from "./packed-tombstones.ts";
 import { RecordTable } from "./record-table.ts";
 import type { StoredRecord } from "./stored-record.ts";
 import { compareHashes } from "./stubs.ts";
+import { Tombstones } from "./tombstones.ts";
 
 /**
  * All records of a store, dead or alive, packed outside the heap. Whoever looks for one gets a copy
@@ -16,7 +16,7 @@ import { compareHashes } from "./stubs.ts";
  */
 export class Records {
   readonly sessions: PackedSessions;
-  readonly tombstones: PackedTombstones;
+  readonly tombstones: Tombstones;
   readonly #held = new RecordTable();
   #heldCount = 0;
   /** Held records that got their content in this turn. */
@@ -36,7 +36,7 @@ export class Records {
 
   constructor(codec: DeltaCodec, hashKey: HashKey) {
     this.sessions = new PackedSessions(codec, hashKey);
-    this.tombstones = new PackedTombstones(codec, hashKey);
+    this.tombstones = new Tombstones(codec, hashKey);
     this.#hashKey = hashKey;
     this.#idHash = hashId(hashKey, this.#hashedId);
   }

@@ -1,7 +1,7 @@
 import type { DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import type { HashKey } from "../../session/fingerprint.ts";
 import { merge } from "../../session/merge.ts";
-import { hasLife, type SessionDelta, type Value } from "../../session/record.ts";
+import { hasLife, isMinorEnd, type SessionDelta, type Value } from "../../session/record.ts";
 import { type Correction, earliestTime, restamp } from "../../session/restamp.ts";
 import type { Counters } from "../counters.ts";
 import { type CapacityBounds, StoreCapacity, type StoreMemory } from "./capacity.ts";
@@ -12,6 +12,7 @@ import { currentSlot, isPast, slotOf } from "./expiry-wheel.ts";
 import { latestEndMs } from "./lifetime.ts";
 import { LiveSessions, ownerOf } from "./live-sessions.ts";
 import { Records } from "./records.ts";
+import { hasReturned } from "./returning.ts";
 import { measureBytes, StoredRecord } from "./stored-record.ts";
 import {
   compareHashes,
@@ -31,8 +32,8 @@ export interface StoreOptions extends CapacityBounds {
 }
 
 /**
- * All sessions that this node knows. Live ones are bounded by memory and by count, and the least
- * recently used is evicted first. Destroyed ones stay as tombstones with bounds of their own:
+ * All sessions that this node knows. Live ones are bounded by memory and by count; see
+ * `StoreCapacity`. Destroyed ones stay as tombstones with bounds of their own:
  * without its tombstone a session would come back by a late update. A record without room leaves a
  * stub. Every change updates the digest.
  */
@@ -60,7 +61,7 @@ export class Store {
     this.stubs = new Stubs(this.trie, options.stubsMax, counters.store);
     this.#capacity = new StoreCapacity(options, sessions, tombstones, {
       read: (row) => this.records.read(row),
-      evicted: (record) => this.#evicted(record),
+      evicted: (record, wasProtected) => this.#evicted(record, wasProtected),
       dropTombstone: () => this.#dropTombstone(),
     });
   }
@@ -102,6 +103,12 @@ export class Store {
     this.#capacity.used(row);
     const record = sessions.open(row);
     return { record, ownDeadlineMs: sessions.ownDeadlineMs(row, record.idleDeadlineMs) };
+  }
+
+  /** Somebody has come back for a session that is here; see returning.ts. */
+  protect(id: string): void {
+    const row = this.records.sessions.find(id, this.records.hashOf(id));
+    if (row > 0) this.#capacity.protect(row);
   }
 
   /** Whether there is a record, dead or alive. This does not count as a use. */
@@ -232,6 +239,7 @@ export class Store {
     this.trie.toggle(record.leaf, record.fingerprint);
     record.ownDeadlineMs = undefined;
     if (record.dirtySince !== undefined) record.dirtySince = earliestTime(record);
+    record.queuedTime = Math.min(record.queuedTime, latestOf(record));
     if (record.place === "tombstones") this.records.packTombstone(record);
     else {
       this.records.packSession(record);
@@ -240,8 +248,9 @@ export class Store {
     this.observer?.(record.id, "touched");
   }
 
-  /** Whether there is room for a whole record without evicting another. */
+  /** Whether there is room for a whole record without evicting one that matters as much. */
   hasRoomFor(whole: SessionDelta): boolean {
+    if (this.#capacity.hasSurplus && hasReturned(whole)) return true;
     return this.room.takes(whole.life?.alive === false ? 0 : measureBytes(whole));
   }
 
@@ -359,7 +368,8 @@ export class Store {
 
   #dropTombstone(): void {
     const record = this.records.oldestTombstone;
-    this.#counters.store.tombstonesDropped += 1;
+    const counter = isMinorEnd(record.life) ? "minorTombstonesDropped" : "tombstonesDropped";
+    this.#counters.store[counter] += 1;
     this.#leaveStub(record);
   }
 
@@ -371,7 +381,8 @@ export class Store {
     this.#unlink(record);
   }
 
-  #evicted(record: StoredRecord): void {
+  #evicted(record: StoredRecord, wasProtected: boolean): void {
+    if (!wasProtected) this.#counters.store.evictedOneVisit += 1;
     this.#counters.store.evicted += 1;
     this.observer?.(record.id, "evicted");
     this.onEvicted(record.id);

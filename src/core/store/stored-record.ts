@@ -44,6 +44,8 @@ export class StoredRecord implements SessionState {
   gaveUp = false;
   /** The stamp time of this node's first unsent change; undefined: all changes were sent. */
   dirtySince: number | undefined = undefined;
+  /** The stamp time at which it became dirty, which is later than that of a backdated change. */
+  queuedTime = 0;
   /** The next record in the same list of the table of unsent records. */
   nextInTable: StoredRecord | undefined = undefined;
 

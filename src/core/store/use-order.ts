@@ -1,19 +1,29 @@
 import { assert } from "../../base/assert.ts";
 import { Field, type RecordRows } from "./record-rows.ts";
 
+/** Marks the rows of the protected order, in the link to their predecessor. */
+const protectedMark = 1 << 31;
+
 /**
  * Sessions in the order of their last use, the oldest first: a linked list through their rows, with
  * the sum of what is charged for them.
  */
 export class UseOrder {
   readonly #rows: RecordRows;
+  readonly #mark: number;
   #oldest = 0;
   #latest = 0;
   #size = 0;
   #bytes = 0;
 
-  constructor(rows: RecordRows) {
+  constructor(rows: RecordRows, isProtected: boolean) {
     this.#rows = rows;
+    this.#mark = isProtected ? protectedMark : 0;
+  }
+
+  /** Whether a row that is in either order is in this one. */
+  has(row: number): boolean {
+    return (this.#rows.get(row, Field.usedBefore) & protectedMark) === this.#mark;
   }
 
   get size(): number {
@@ -53,7 +63,7 @@ export class UseOrder {
 
   #append(row: number): void {
     const before = this.#latest;
-    this.#rows.set(row, Field.usedBefore, before);
+    this.#rows.set(row, Field.usedBefore, before | this.#mark);
     this.#rows.set(row, Field.usedAfter, 0);
     if (before === 0) this.#oldest = row;
     else this.#rows.set(before, Field.usedAfter, row);
@@ -61,11 +71,11 @@ export class UseOrder {
   }
 
   #take(row: number): void {
-    const before = this.#rows.get(row, Field.usedBefore);
+    const before = this.#rows.get(row, Field.usedBefore) & ~protectedMark;
     const after = this.#rows.get(row, Field.usedAfter);
     if (before === 0) this.#oldest = after;
     else this.#rows.set(before, Field.usedAfter, after);
     if (after === 0) this.#latest = before;
-    else this.#rows.set(after, Field.usedBefore, before);
+    else this.#rows.set(after, Field.usedBefore, before | this.#mark);
   }
 }

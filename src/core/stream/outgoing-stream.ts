@@ -133,6 +133,12 @@ export class OutgoingStream {
     for (const record of group) this.#groups.set(record, group);
   }
 
+  /** The stamp time since which the oldest dirty record has waited. */
+  get queuedTime(): number | undefined {
+    const { first } = this.#dirty;
+    return first && Math.max(first.queuedTime, first.dirtySince ?? 0);
+  }
+
   get pending(): boolean {
     return this.#train !== undefined || this.#dirty.first !== undefined;
   }

@@ -14,8 +14,8 @@ export function fullnessWarnings(
   if (share < limits.nearlyFullShare || store.stubs.size > 0) return [];
   const which = size / countMax === share ? "countMax" : "bytesMax";
   const text =
-    `${size} sessions take ${Math.floor(share * 100)} % of their room, and beyond it those that ` +
-    `were used longest ago leave this node: raise sessions.${which}, and its memory with it`;
+    `${size} sessions take ${Math.floor(share * 100)} % of their room, and beyond it some ` +
+    `leave this node: raise sessions.${which}, and its memory with it`;
   return [{ code: "sessions_nearly_full", text }];
 }
 
@@ -25,9 +25,13 @@ export function storeWarnings({ store, counters }: Pick<Replica, "store" | "coun
   if (size === 0) return [];
   const warnings: Warning[] = [];
   if (counters.store.evicted > 0) {
+    const { evicted, evictedOneVisit } = counters.store;
+    const users = evicted - evictedOneVisit;
+    const remedy = `raise sessions.bytesMax by ${bytes}, or sessions.countMax`;
     const text =
-      `${size} sessions have no room here, and are asked of peers when they are read: raise ` +
-      `sessions.bytesMax by ${bytes}, or sessions.countMax`;
+      `${size} sessions have no room here, and are asked of peers when they are read; of those ` +
+      `evicted, ${users} were of returning users and ${evictedOneVisit} of a single visit: ` +
+      (users > 0 ? remedy : `if no crawler makes them, ${remedy}`);
     warnings.push({ code: "sessions_evicted", text });
   }
   if (counters.store.tombstonesDropped > 0) {

@@ -60,7 +60,7 @@ export function lock(
     session === undefined ? verb === Verb.lock : attributeOf(session, holderName) === holder;
   if (!isAllowed) return false;
   // Only the absolute end of a session is exact on all nodes, and only a new start moves it.
-  if (session !== undefined) service.destroy(id);
+  if (session !== undefined) service.destroy(id, { isMinor: true });
   if (ttlMs === 0) return true;
   const attributes = [{ name: holderName, value: holder }];
   const { refusal } = service.create(id, attributes, { idleMs: 0, absoluteMs: ttlMs });

@@ -341,7 +341,7 @@ function runWrite(service: SessionService, request: WriteRequest): WriteOutcome 
     case Verb.touch:
       return service.touch(id, request.idleMs);
     case Verb.destroy:
-      return service.destroy(id, request.ack?.peers === "all");
+      return service.destroy(id, { isConfirmed: request.ack?.peers === "all" });
     case Verb.rotate:
       return service.rotate(id, request.newId);
   }

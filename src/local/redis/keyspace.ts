@@ -101,7 +101,7 @@ export class Keyspace {
    */
   locateString(key: string, id: string, readSet: ReadSet): RecordReader | undefined {
     const flushTime = this.#parts.flushes.timeOf(this.database);
-    const record = this.#parts.service.read(id)?.record;
+    const record = this.#parts.service.read(id, true)?.record;
     if (record === undefined || record.lifeTime < flushTime) return undefined;
     for (let left = record.count; left > 0; left--) {
       record.next();
@@ -199,7 +199,7 @@ export class Keyspace {
     if (slot.kind === undefined || this.database === 0) return existed;
     const other = this.locate(key);
     if (other.kind !== undefined) this.#destroy(other);
-    else if (slot.id === key && other.id !== key && this.#parts.rules.ruleOf(key) !== "off") {
+    else if (slot.id === key && other.id !== key && this.#parts.rules.isSession(key)) {
       // The next write looks for the tombstone under the id of this database.
       const edit = { begins: true, keeps: "none", attributes: [], expiresAtMs: 0 } as const;
       this.keys.edit(other.id, other.held, edit);
@@ -273,12 +273,13 @@ export class Keyspace {
   #destroy(slot: Slot): void {
     const { service, isLocal, rules } = this.#parts;
     this.#destroyChain(slot);
-    service.destroy(slot.id, !isLocal || rules.ruleOf(slot.key) === "off");
+    const isMinor = !rules.isSession(slot.key);
+    service.destroy(slot.id, { isConfirmed: !isLocal || isMinor, isMinor });
   }
 
   #destroyChain({ held, kind }: Slot): void {
     if (held === undefined || kind === undefined) return;
-    for (const id of chainOf(this.keys, held)) this.#parts.service.destroy(id, true);
+    for (const id of chainOf(this.keys, held)) this.#parts.service.destroy(id, { isMinor: true });
   }
 }
 

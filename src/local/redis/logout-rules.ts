@@ -65,6 +65,11 @@ export class LogoutRules {
     return (this.#configured.length > 0 || reused.test(key)) && isReusing(this.ruleOf(key));
   }
 
+  /** Whether the deletion of the key is a logout. */
+  isSession(key: string): boolean {
+    return this.ruleOf(key) !== "off" || this.dropsPartialSave(key, true);
+  }
+
   /** Under a namespace that nobody has named, only a deleted key is surely a session of Spring. */
   dropsPartialSave(key: string, wasDeleted: boolean): boolean {
     if (this.ruleOf(key) === "spring") return true;

@@ -11,7 +11,7 @@ function versionOf(keyspace: Keyspace, key: string): string {
   if (slot.kind === undefined) {
     return held.record.place === "tombstones" ? `deleted ${held.record.life.stamp.time}` : "";
   }
-  let sum = BigInt(held.record.expiry.stamp.time) + BigInt(held.record.floor.time);
+  let sum = BigInt(held.expiresAtMs) + BigInt(held.record.floor.time);
   for (const page of walkPages(keyspace.keys, held)) {
     for (const { stamp } of page?.record.attributes ?? []) sum += BigInt(stamp.time);
   }

@@ -1,0 +1,22 @@
+/**
+ * Tells a session that somebody has come back for from one that a single request has made, as each
+ * request of a crawler does. That request may write several times, but on one node and within a
+ * moment. The stamps show this, so all nodes agree, also after a restart or a join.
+ */
+import { limits } from "../../protocol/limits.ts";
+import type { SessionDelta, SessionState } from "../../session/record.ts";
+import { type Stamp, stampsPerMs } from "../../session/stamp.ts";
+
+/** A write so much later than the create is of another visit. */
+export const visitTime: number = limits.oneVisitMs * stampsPerMs;
+
+export function hasReturned({ life, expiry, attributes }: SessionDelta | SessionState): boolean {
+  if (life?.alive !== true) return false;
+  const begun = life.stamp;
+  const isLater = ({ time, tag }: Stamp) =>
+    time >= begun.time + visitTime || (time > begun.time && tag !== begun.tag);
+  return (
+    (expiry !== undefined && isLater(expiry.stamp)) ||
+    attributes.some(({ stamp }) => isLater(stamp))
+  );
+}
