@@ -68,8 +68,10 @@ export const limits = {
   attributesPerSessionMax: 256,
   /** The owner of a session, as UTF-8. */
   ownerBytesMax: 255,
-  /** With more removal markers than this, the next write rewrites the session without them. */
+  /** With more removal markers than this, the next write sheds those that are old enough... */
   removalsPerSessionMax: 64,
+  /** ...and with more than this, all. */
+  recentRemovalsMax: 1_024,
   /** The encoded session, with all its attributes. */
   sessionBytesMax: 1_048_576,
   /** Writes on one node within this time of a create are of the same request. */

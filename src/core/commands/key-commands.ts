@@ -1,14 +1,8 @@
 import type { Now } from "../../base/now.ts";
 import { Feature } from "../../protocol/features.ts";
 import { limits } from "../../protocol/limits.ts";
-import {
-  type Attribute,
-  type Expiry,
-  hasLife,
-  type SessionState,
-  type Value,
-} from "../../session/record.ts";
-import { compareStamps, type Stamp, stampTimeOf, stampWallMs } from "../../session/stamp.ts";
+import { type Expiry, hasLife, type SessionState, type Value } from "../../session/record.ts";
+import { type Stamp, stampWallMs } from "../../session/stamp.ts";
 import type { Discovery } from "../membership/discovery.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import { deadlinesOf, expiresAtMs, isVisible, touchSlackMs } from "../store/lifetime.ts";
@@ -16,8 +10,8 @@ import { visitTime } from "../store/returning.ts";
 import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import type { ClusterTime } from "../time/cluster-time.ts";
-import { names } from "./session-size.ts";
 import { type Sessions, tombstone } from "./sessions.ts";
+import { settledTime, shedRemovals } from "./shed-removals.ts";
 
 /** A record with its stamps. It is valid until that record is written. */
 export interface Held {
@@ -163,11 +157,6 @@ export class KeyCommands {
   }
 }
 
-/** No write that is stamped before this time is still on its way among nodes in reach. */
-function settledTime(wallMs: number): number {
-  return Math.max(1, stampTimeOf(wallMs - limits.redisTogetherMs));
-}
-
 /** Whether the same time to live is renewed, long before the record would have ended anywhere. */
 function isTouch({ expiry }: SessionState, next: Expiry, wallMs: number): boolean {
   const [beforeMs, afterMs] = [ttlMsOf(expiry), ttlMsOf(next)];
@@ -177,30 +166,4 @@ function isTouch({ expiry }: SessionState, next: Expiry, wallMs: number): boolea
 
 function ttlMsOf({ stamp, idleDeadlineMs }: Expiry): number {
   return idleDeadlineMs - stampWallMs(stamp.time);
-}
-
-/**
- * Returns a floor that drops the oldest marks of removed attributes, if they have piled up, and adds
- * what has to stay to `changes`. That gets the stamp of the floor, which is so old that every
- * concurrent write beats it.
- */
-function shedRemovals(
-  record: SessionState,
-  changes: Attribute[],
-  tag: number,
-  wallMs: number,
-): Stamp | undefined {
-  if (record.attributes.length <= limits.removalsPerSessionMax) return undefined;
-  const removals = record.attributes.filter(({ value }) => value === undefined);
-  if (removals.length <= limits.removalsPerSessionMax) return undefined;
-  const times = removals.map(({ stamp }) => stamp.time).sort((a, b) => a - b);
-  const wanted = times[times.length - limits.removalsPerSessionMax / 2] as number;
-  const floor = { time: Math.min(wanted + 1, settledTime(wallMs)), tag };
-  // A floor that drops few marks is not worth sending the record again.
-  if (floor.time <= (times[limits.removalsPerSessionMax / 4] as number)) return undefined;
-  for (const { name, stamp, value } of record.attributes) {
-    const isDropped = compareStamps(stamp, floor) < 0 && !names(changes, name);
-    if (isDropped && value !== undefined) changes.push({ name, stamp: floor, value });
-  }
-  return floor;
 }

@@ -39,6 +39,7 @@ import type {
 } from "./commands.ts";
 import { type Arrived, PendingDestroys } from "./pending-destroys.ts";
 import { isKept, names, refusalOf, sizeAfter, sizeOf } from "./session-size.ts";
+import { shedRemovals } from "./shed-removals.ts";
 
 export interface SessionsOptions {
   /** The tag of this boot in stamps. */
@@ -204,19 +205,17 @@ export class Sessions {
     const after = sizeAfter(record.attributes, attributes);
     const refusal = refusalOf(id, after);
     if (refusal !== undefined) return refused(refusal);
-    if (after.removals > limits.removalsPerSessionMax) {
-      // Removal markers have piled up; a replace with the same content sheds them.
+    const floor =
+      attributes.length > 0 ? shedRemovals(record, attributes, stamp.tag, wallMs) : undefined;
+    if (floor === undefined && after.removals > limits.recentRemovalsMax) {
+      // The marks are too recent for that. A replace sheds them, and beats concurrent writes.
       const kept = overlay(record.attributes, attributes).filter(isKept);
       return this.#replace(record, kept.map(asNamedValue), unchangedLifetime, wallMs);
     }
     const expiry = this.#used(record, undefined, stamp, wallMs);
     if (attributes.length === 0 && expiry === undefined) return onlyUsed;
-    return this.write(
-      { id, life: undefined, floor: undefined, attributes, expiry },
-      wallMs,
-      stamp,
-      record,
-    );
+    const delta = { id, life: undefined, floor, attributes, expiry };
+    return { ...this.write(delta, wallMs, floor ?? stamp, record), stamp };
   }
 
   touch(id: string, idleMs: number | undefined, { wallMs }: Now): WriteOutcome {

@@ -265,15 +265,32 @@ test("an empty id is refused", () => {
   assert.equal(new Node().create("", {}).refusal, "bad_id");
 });
 
-test("removal markers that pile up are shed by rewriting the session without them", () => {
+test("old removal markers are shed without harm to a concurrent write", () => {
+  const [node, peer] = [new Node(), new Node(2)];
+  node.create("s", { kept: "k", changed: "1" });
+  for (let number = 0; number <= limits.removalsPerSessionMax; number++) {
+    node.patch("s", { [`a${number}`]: "v" });
+    node.patch("s", {}, [`a${number}`]);
+  }
+  node.sendTo(peer, "s");
+  peer.wallMs = node.wallMs + limits.redisTogetherMs + 1;
+  node.wallMs = peer.wallMs + 1;
+  peer.patch("s", { changed: "2" });
+  node.patch("s", { added: "3" });
+  node.sendTo(peer, "s");
+  assert.deepEqual(peer.values("s"), { kept: "k", changed: "2", added: "3" });
+  assert((peer.store.find("s")?.attributes.length ?? 0) < limits.removalsPerSessionMax);
+});
+
+test("removal markers that pile up within seconds are shed by rewriting the session", () => {
   const node = new Node();
   const peer = new Node(2);
   node.create("s", { kept: "k" });
-  for (let number = 0; number <= limits.removalsPerSessionMax; number++) {
+  for (let number = 0; number <= limits.recentRemovalsMax; number++) {
     node.wallMs += 1;
     node.patch("s", { [`a${number}`]: "v" });
     node.patch("s", {}, [`a${number}`]);
-    assert((node.store.find("s")?.attributes.length ?? 0) <= limits.removalsPerSessionMax + 2);
+    assert((node.store.find("s")?.attributes.length ?? 0) <= limits.recentRemovalsMax + 2);
   }
   assert.deepEqual(
     node.store.find("s")?.attributes.map(({ name }) => name),

@@ -86,8 +86,9 @@ test("telling peers of a return does not undo a TTL that is on its way", async (
   const { cluster, one, two } = smallCluster(t);
   await one("SET", "k", 1);
   cluster.advance(1_500);
+  cluster.faults.delayMs = 5;
   const expiring = one("EXPIRE", "k", 100);
-  cluster.advance(0.01);
+  cluster.advance(2);
   await Promise.all([expiring, two("GET", "k")]);
   cluster.advance(10);
   assert.deepEqual([await one("TTL", "k"), await two("TTL", "k")], [":100", ":100"]);

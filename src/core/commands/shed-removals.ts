@@ -1,0 +1,35 @@
+import { limits } from "../../protocol/limits.ts";
+import type { Attribute, SessionState } from "../../session/record.ts";
+import { compareStamps, type Stamp, stampTimeOf } from "../../session/stamp.ts";
+import { names } from "./session-size.ts";
+
+/** No write that is stamped before this time is still on its way among nodes in reach. */
+export function settledTime(wallMs: number): number {
+  return Math.max(1, stampTimeOf(wallMs - limits.redisTogetherMs));
+}
+
+/**
+ * Returns a floor that drops the oldest marks of removed attributes, if they have piled up, and adds
+ * what has to stay to `changes`. That gets the stamp of the floor, which is so old that every
+ * concurrent write beats it.
+ */
+export function shedRemovals(
+  record: SessionState,
+  changes: Attribute[],
+  tag: number,
+  wallMs: number,
+): Stamp | undefined {
+  if (record.attributes.length <= limits.removalsPerSessionMax) return undefined;
+  const removals = record.attributes.filter(({ value }) => value === undefined);
+  if (removals.length <= limits.removalsPerSessionMax) return undefined;
+  const times = removals.map(({ stamp }) => stamp.time).sort((a, b) => a - b);
+  const wanted = times[times.length - limits.removalsPerSessionMax / 2] as number;
+  const floor = { time: Math.min(wanted + 1, settledTime(wallMs)), tag };
+  // A floor that drops few marks is not worth sending the record again.
+  if (floor.time <= (times[limits.removalsPerSessionMax / 4] as number)) return undefined;
+  for (const { name, stamp, value } of record.attributes) {
+    const isDropped = compareStamps(stamp, floor) < 0 && !names(changes, name);
+    if (isDropped && value !== undefined) changes.push({ name, stamp: floor, value });
+  }
+  return floor;
+}
