@@ -622,7 +622,7 @@ export const limits = {
    * nothing else meanwhile, so these take about as long as its peers wait for it.
    */
   scriptStepsMax: 50_000_000,
-  /** A script may begin no command later than this, which is well within its lease. */
+  /** A script begins no command after this much processor time, which is half of a lease. */
   scriptMsMax: 1_000,
   /** All memory of Lua, in whole pages of 64 KiB; its module needs 16 MiB at least. */
   scriptMemoryBytesMax: 33_554_432,

@@ -34,7 +34,7 @@ const groups: Readonly<Record<string, string>> = {
     redis.call("mset", KEYS[1], 10 / 4, KEYS[3], -1 / 0) return redis.call("mget", unpack(KEYS))
     return { type(redis.call("time")[1]), redis.call("ping").ok, redis.sha1hex(ARGV[3]), redis.sha1hex(1) }
     redis.log(redis.LOG_WARNING, "x") redis.set_repl(redis.REPL_ALL) return redis.replicate_commands()`,
-  errors: String.raw`
+  errors: `
     return redis.call("get", KEYS[2])
     return redis.pcall("get", KEYS[2])
     return { pcall(redis.call, "get", KEYS[2]) }
@@ -80,7 +80,7 @@ const groups: Readonly<Record<string, string>> = {
     local t = {} for i = 1, 7000 do t[i] = i end return select("#", unpack(t))
     local next = coroutine.wrap(function() coroutine.yield(redis.call("ping")) return 2 end) return { next(), next() }`,
   cjson: String.raw`
-    return cjson.encode({ 1, 2.5, 1767225600123, 1e15, "a/\"\n\1\127\255", true, cjson.null, {}, { a = { [2] = 1 } }, { [1.5] = 1 } })
+    return cjson.encode({ 1, 2.5, 1767225600123, 1e15, "a/\n\"\1\127\255", true, cjson.null, {}, { a = { [2] = 1 } }, { [1.5] = 1 } })
     local v = cjson.decode(' {"a": [1, -2.5e1, null, false, {}], "b": "\\u00e9\\ud83d\\ude00\\n\\/"} ') return { v.a[1] .. "", v.a[2], v.a[3] == cjson.null, v.a[4], #v.a, v.b }
     return { cjson.decode("0x10"), cjson.decode("-inf") < 0, cjson.decode(5), cjson.decode("1767225600123000") .. "" }
     local t = {} for i, text in ipairs({ "", "{", "[1,]", "[1 2]", '{"a" 1}', "{1:2}", '"a', '"\\q"', '"\\ud800"', "nul", "1 1", "-", '{"a":1,}' }) do t[i] = select(2, pcall(cjson.decode, text)):match("Expected.*") end return t

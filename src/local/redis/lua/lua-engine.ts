@@ -28,6 +28,12 @@ export function shaOf(text: string): string {
   return createHash("sha1").update(text, "latin1").digest("hex");
 }
 
+/** Unlike the clock, this does not end a script halfway because the host has stalled. */
+function processorMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1_000;
+}
+
 /** Runs scripts, one at a time. It keeps nothing of them. */
 export class LuaEngine {
   readonly #vm: LuaVm;
@@ -70,7 +76,7 @@ export class LuaEngine {
     const vm = this.#vm;
     this.#runCommand = input?.runCommand;
     this.#isResp3 = false;
-    this.#endMs = performance.now() + limits.scriptMsMax;
+    this.#endMs = processorMs() + limits.scriptMsMax;
     const seed = BigInt(Math.floor(Math.random() * 2 ** 53));
     const values: Reply[] = [source, sha, seed, ...(input ? [input.keys, input.values] : [])];
     try {
@@ -117,7 +123,7 @@ export class LuaEngine {
   /** Runs the command whose words are on the stack. */
   #command(state: State): Reply {
     // Steps do not show what a command such as KEYS costs.
-    if (performance.now() > this.#endMs) throw new ScriptEnded("scriptTooSlow");
+    if (processorMs() > this.#endMs) throw new ScriptEnded("scriptTooSlow");
     const { api } = this.#vm;
     const count = api.lua_gettop(state);
     if (count === 0) {

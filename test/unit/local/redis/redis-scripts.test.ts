@@ -54,18 +54,13 @@ test("the writes of a script that was ended stay", async (t) => {
 
 test("a script begins no command after its time", async (t) => {
   const { client, run } = await open(t);
-  const now = performance.now.bind(performance);
-  let aheadMs = 0;
-  // TIME stands for a command that takes long.
-  t.mock.method(performance, "now", () => now() + aheadMs);
-  t.mock.method(Date, "now", () => {
-    aheadMs += limits.scriptMsMax;
-    return 0;
-  });
-  const reply = await run("redis.call('time') redis.call('set', KEYS[1], 'v')", "k");
+  // The time is read to compile the script, to start it, and before each command.
+  const readings = [0, 0, 0, limits.scriptMsMax + 1];
+  t.mock.method(process, "cpuUsage", () => ({ user: 1_000 * (readings.shift() ?? 0), system: 0 }));
+  const reply = await run("redis.call('set', KEYS[1], 'a') redis.call('set', KEYS[1], 'b')", "k");
   t.mock.restoreAll();
   assert.equal(reply, `-${refusals.scriptTooSlow}`);
-  assert.equal(await client.ask("GET", "k"), null);
+  assert.equal(await client.ask("GET", "k"), "a");
 });
 
 test("deep nesting is an error of the script", async (t) => {
