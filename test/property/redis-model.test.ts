@@ -9,6 +9,7 @@ import { serveRedis } from "../support/served-redis.ts";
 
 type Command = readonly string[];
 
+const offset = word("0", "1", "2", "99", "-1", "-2", "-98", "-99", "x");
 const key = fc.constantFrom("a", "b", "lock:c", "\xac\xed");
 const field = fc.constantFrom("f", "g", "\xc3\xa9", "\xff");
 const value = fc.constantFrom("", "0", "-7", "41", "9223372036854775807", "text", "\xff\x00\r\n");
@@ -36,6 +37,7 @@ const commands: readonly fc.Arbitrary<Command>[] = [
   command("MGET", key, key, key),
   command("MSET", key, value, key, value),
   command("STRLEN", key),
+  command("GETRANGE", key, offset, offset),
   command("APPEND", key, value),
   command(word("INCR", "DECR"), key),
   command(word("INCRBY", "DECRBY"), key, value),

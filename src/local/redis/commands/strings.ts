@@ -196,6 +196,18 @@ function length({ reply }: Call, found: Entry | undefined): void {
   reply.integer(rawOf((found && stringOf(found)) ?? "").length);
 }
 
+/** Both ends count, and a negative one counts from the end of the string. */
+const getRange: Run = (call) => {
+  const { args, reply } = call;
+  const [first, last] = [args.integer(2), args.integer(3)];
+  if (first === undefined || last === undefined) return reply.refuse("notInteger");
+  reading((_, found) => {
+    const raw = rawOf((found && stringOf(found)) ?? "");
+    const end = last < 0 ? Math.max(0, raw.length + last) : last;
+    reply.bulk(first < 0 && first > last ? "" : raw.slice(first, end + 1));
+  })(call);
+};
+
 function append(call: Call): void {
   const text = updateString(call, (old) => rawOf(old ?? "") + call.args.raw(2));
   if (text !== undefined) call.reply.integer(text.length);
@@ -214,5 +226,6 @@ export const stringCommands: readonly Command[] = [
   { name: "mset", arity: -3, keys: [1, -1, 2], run: setMany(false) },
   { name: "msetnx", arity: -3, keys: [1, -1, 2], run: setMany(true) },
   { name: "strlen", arity: 2, keys: oneKey, run: reading(length) },
+  { name: "getrange", arity: 4, keys: oneKey, run: getRange },
   { name: "append", arity: 3, keys: oneKey, run: append },
 ];

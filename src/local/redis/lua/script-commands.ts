@@ -18,7 +18,7 @@ const forbidden: ReadonlySet<string> = new Set([
 
 /** What a read-only script may run. */
 const reading: ReadonlySet<string> = new Set([
-  ...["ping", "echo", "select", "info", "command", "time", "wait"],
+  ...["ping", "echo", "select", "info", "command", "time", "wait", "touch"],
   ...["get", "mget", "strlen", "getrange", "exists", "type", "scan", "keys", "dbsize"],
   ...["ttl", "pttl", "expiretime", "pexpiretime"],
   ...["hget", "hmget", "hgetall", "hexists", "hlen", "hstrlen", "hkeys", "hvals", "hscan"],
