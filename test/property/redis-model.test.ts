@@ -9,13 +9,13 @@ import { serveRedis } from "../support/served-redis.ts";
 
 type Command = readonly string[];
 
-const offset = word("0", "1", "2", "99", "-1", "-2", "-98", "-99", "x");
 const key = fc.constantFrom("a", "b", "lock:c", "\xac\xed");
 const field = fc.constantFrom("f", "g", "\xc3\xa9", "\xff");
 const value = fc.constantFrom("", "0", "-7", "41", "9223372036854775807", "text", "\xff\x00\r\n");
 const seconds = fc.constantFrom("100", "5000", "0", "-1", "x");
 const score = fc.constantFrom("1", "2.5", "-3", "(2", "+inf", "x");
 const word = (...words: string[]) => fc.constantFrom(...words);
+const offset = word("0", "1", "2", "99", "-1", "-2", "-98", "-99", "x");
 
 function command(...parts: readonly (string | fc.Arbitrary<string>)[]): fc.Arbitrary<Command> {
   return fc.tuple(...parts.map((part) => (typeof part === "string" ? fc.constant(part) : part)));

@@ -62,6 +62,7 @@ export class CommandRunner {
       this.#reply.refuse("subscriberOnly");
       return;
     }
+    command.prepare?.(args);
     if (transaction !== undefined && command.isNotQueued !== true) {
       this.#queue(transaction, args);
       return;

@@ -53,6 +53,8 @@ export interface Command {
   readonly isForSubscribers?: true;
   /** It runs between MULTI and EXEC, too. */
   readonly isNotQueued?: true;
+  /** Does slow work beforehand, for which a lease might be too short. It writes no reply. */
+  readonly prepare?: (args: Arguments) => void;
   readonly run: (call: Call) => void;
 }
 

@@ -8,6 +8,7 @@ import { readModule, ScriptEnded } from "../lua/lua-vm.ts";
 import { errorReply, isError, type Reply, writeReply } from "../lua/replies.ts";
 import type { CachedScript } from "../lua/script-cache.ts";
 import { commandsFor } from "../lua/script-commands.ts";
+import type { Refusal } from "../refusals.ts";
 
 const flags: ReadonlySet<string> = new Set([
   ...["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"],
@@ -16,29 +17,35 @@ const flags: ReadonlySet<string> = new Set([
 /** Made for the first script that needs it. */
 let engine: LuaEngine | undefined;
 
-/** If it returns undefined, it has refused the command. */
-function startEngine({ reply }: Call): LuaEngine | undefined {
+/** Returns the engine, or why there is none. */
+function startEngine(): LuaEngine | [reason: Refusal, text?: string] {
+  if (engine !== undefined) return engine;
   try {
     const module = readModule();
-    if (module !== undefined) return new LuaEngine(module);
-    reply.refuse("scriptUnknown");
+    if (module !== undefined) engine = new LuaEngine(module);
+    return engine ?? ["scriptUnknown"];
   } catch (thrown) {
     // Node has no WebAssembly with --jitless, and needs much address space for it.
-    reply.refuse("scriptFailed", `ERR Lua could not be started: ${thrown}`);
+    return ["scriptFailed", `ERR Lua could not be started: ${thrown}`];
   }
-  return undefined;
+}
+
+/** On a node that is short of CPU, starting Lua can take longer than a lease lasts. */
+function prepareFor(args: Arguments): void {
+  if (engine === undefined && !knownScripts.has(shaOf(args.raw(1)))) startEngine();
 }
 
 /** Runs or only compiles a script. If it returns undefined, it has refused the command. */
 function runLua(call: Call, script: CachedScript, input?: ScriptInput): Reply | undefined {
-  engine ??= startEngine(call);
+  const started = startEngine();
   try {
-    return engine?.run(script, input);
+    if (started instanceof LuaEngine) return started.run(script, input);
+    call.reply.refuse(...started);
   } catch (thrown) {
     if (!(thrown instanceof ScriptEnded)) throw thrown;
     call.reply.refuse(thrown.refusal);
-    return undefined;
   }
+  return undefined;
 }
 
 /** What is wrong with a first line such as `#!lua flags=no-writes`. */
@@ -97,6 +104,7 @@ function evaluate(call: Call, isBySha: boolean, isReadOnly: boolean): void {
 }
 
 function evalCommand(name: string): Command {
+  const isBySha = name.startsWith("evalsha");
   const run: Command["run"] = (call) => {
     const { args, reply } = call;
     const count = args.integer(2);
@@ -104,9 +112,9 @@ function evalCommand(name: string): Command {
     else if (count < 0) reply.refuse("syntax", "ERR Number of keys can't be negative");
     else if (count > args.count - 3) {
       reply.refuse("syntax", "ERR Number of keys can't be greater than number of args");
-    } else evaluate(call, name.startsWith("evalsha"), name.endsWith("_ro"));
+    } else evaluate(call, isBySha, name.endsWith("_ro"));
   };
-  return { name, arity: -3, keyCountAt: 2, run };
+  return { name, arity: -3, keyCountAt: 2, run, ...(isBySha ? {} : { prepare: prepareFor }) };
 }
 
 function script(call: Call): void {

@@ -5,8 +5,11 @@ import { shaOf } from "../../../../src/local/redis/lua/lua-engine.ts";
 import { ScriptCache } from "../../../../src/local/redis/lua/script-cache.ts";
 import { type Refusal, refusals } from "../../../../src/local/redis/refusals.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
+import { LoneReplica } from "../../../support/lone-replica.ts";
 import { RedisClient } from "../../../support/redis-client.ts";
-import type { RedisReply } from "../../../support/redis-replies.ts";
+import { redisConnection } from "../../../support/redis-connection.ts";
+import { encodeCommand, type RedisReply } from "../../../support/redis-replies.ts";
+import { ReplicaService } from "../../../support/replica-service.ts";
 import { serveRedis } from "../../../support/served-redis.ts";
 
 const list = (...items: RedisReply[]): RedisReply => ({ type: "*", items });
@@ -19,6 +22,22 @@ async function open(t: TestContext) {
     client.ask("EVAL", script, String(keys.length), ...keys);
   return { client, run, counters: server.counters.refusals };
 }
+
+// This test comes first, since a process starts Lua once.
+test("Lua is started before the first script asks for its lease", (t) => {
+  const { WebAssembly } = globalThis as unknown as { WebAssembly: { Module: new () => object } };
+  const compilations = t.mock.method(WebAssembly, "Module").mock;
+  const lone = new LoneReplica();
+  lone.settle();
+  let compiledBefore = 0;
+  const lease = (): void => {
+    compiledBefore = compilations.callCount();
+  };
+  const { socket } = redisConnection({ ...new ReplicaService(lone).service, lease });
+  socket.emit("data", encodeCommand(["EVAL", "return 1", "1", "k"]));
+  socket.emit("close");
+  assert(compiledBefore > 0);
+});
 
 const endless: readonly (readonly [Refusal, string])[] = [
   ["scriptTooSlow", "while true do pcall(function() while true do end end) end"],
