@@ -64,7 +64,7 @@ export class Faults {
   heal(): void {
     this.#healed = true;
     this.changedMs = this.#shell.nowMs;
-    const { seed, network } = this.#shell.options;
+    const { seed, network, apps } = this.#shell.options;
     this.#shell.network.heal();
     if (network.deaf?.stays !== true) this.#shell.network.deaf.clear();
     if (network.narrow?.stays !== true) this.#shell.network.narrow.clear();
@@ -76,8 +76,8 @@ export class Faults {
       node.wake();
       // Somebody must be left, or the run would end with nothing to look at.
       if (node.serving && !node.ending) continue;
-      const isLast = !this.#shell.nodes.some((one) => one.serving);
-      if (prng.chance(0.7) || isLast) this.#start(node);
+      const isNeeded = (apps?.nodesMin ?? 1) > 1 || !this.#shell.nodes.some((one) => one.serving);
+      if (prng.chance(0.7) || isNeeded) this.#start(node);
     }
   }
 

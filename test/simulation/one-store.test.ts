@@ -1,4 +1,4 @@
-/** Cases in which a cluster once did not act as one store. They use the service of the sockets. */
+/** Rare cases in which a cluster has to act as one store, through the service of the sockets. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { limits } from "../../src/protocol/limits.ts";
@@ -62,6 +62,14 @@ test("a dead peer that may know more fails no new session", () => {
   first.inbox.pause(cluster.nowMs + limits.ownPauseMsMin);
   assert.equal(cluster.save(first, "login", "any").reply, "done");
   assert(cluster.save(first, "next login", "any").ms < 5);
+});
+
+test("a command that the majority has not confirmed is uncertain", () => {
+  const cluster = new CalmCluster(3, {}, 2);
+  const { network } = cluster;
+  assert.equal(cluster.increment(cluster.node(0), "count").reply, "done");
+  for (const other of [1, 2]) network.blocked.add(network.linkOf(0, other));
+  assert.equal(cluster.increment(cluster.node(0), "count").reply, "uncertain");
 });
 
 test("a minority overwrites no lock of the majority", () => {

@@ -998,7 +998,7 @@ const oneStore: readonly PlantedBug[] = [
     find: "peers + 1 >= this.#parts.nodesMin",
     replace: "true",
     why: "both sides of a partition give out the same lock",
-    test: "consistency",
+    test: "one-store",
   },
   {
     name: "one store: a command runs without a recent answer of the majority",
@@ -1015,6 +1015,22 @@ const oneStore: readonly PlantedBug[] = [
     replace: ";",
     why: "the writes of a node that has started meanwhile are missed",
     test: "one-store",
+  },
+  {
+    name: "one store: a new coordinator grants before the members have consented",
+    file: "core/consistency/coordinator.js",
+    find: "term.isEstablished ||= hasAll;",
+    replace: "hasAll = true;",
+    why: "the leases of two coordinators overlap in a rolling restart",
+    test: "consistency",
+  },
+  {
+    name: "one store: a dead coordinator is replaced late",
+    file: "core/consistency/election.js",
+    find: "nowMs >= heardMs + limits.failoverMs",
+    replace: "false",
+    why: "conditional commands wait for longer than 3 s",
+    test: "consistency",
   },
 ];
 
