@@ -19,22 +19,34 @@ test("a joining node answers no write before the members wait for it", () => {
   assert.equal(cluster.read(second, "cart").value, "new");
 });
 
-test("a joining node does not take over the state of a donor that stood still", () => {
+test("a joining node has the writes that are cut off from its donor", () => {
   const [cluster, writer, donor, joiner] = threeNodes();
-  for (let count = 0; count < 50; count++) cluster.save(writer, `cart-${count}`, "old");
-  joiner.crash();
-  donor.inbox.pause(cluster.nowMs + 900);
-  // The donor has lost these writes, and needs a moment to get them again.
-  cluster.network.blocked.add(cluster.network.linkOf(writer.index, donor.index));
-  for (let count = 0; count < 50; count++) cluster.save(writer, `cart-${count}`, "new");
-  cluster.until(() => !donor.paused);
-  joiner.start();
-  cluster.pass(100);
-  cluster.network.blocked.clear();
-  cluster.until(() => joiner.life?.replica.phase === "ready");
-  for (let count = 0; count < 50; count++) {
-    assert.equal(cluster.read(joiner, `cart-${count}`).value, "new");
+  // Each join picks its donor by chance.
+  for (let join = 0; join < 6; join++) {
+    cluster.save(writer, "cart", "old");
+    joiner.crash();
+    cluster.network.blocked.add(cluster.network.linkOf(writer.index, donor.index));
+    cluster.save(writer, "cart", "new");
+    joiner.start();
+    cluster.until(() => joiner.life?.replica.phase === "ready");
+    assert.equal(cluster.read(joiner, "cart").value, "new");
+    cluster.network.blocked.clear();
+    cluster.pass(limits.cautionMs);
   }
+});
+
+test("a node that is behind is no donor, for a while", () => {
+  const [cluster, writer, donor, joiner] = threeNodes();
+  const { network } = cluster;
+  joiner.crash();
+  network.slow.set(network.linkOf(writer.index, donor.index), limits.barrierMsMax + 20);
+  cluster.save(writer, "cart", "any");
+  cluster.pass(limits.heartbeatMs);
+  network.blocked.add(network.linkOf(writer.index, joiner.index));
+  joiner.start();
+  cluster.pass(limits.cautionMs - 2 * limits.heartbeatMs);
+  assert.equal(joiner.life?.replica.phase, "joining");
+  cluster.until(() => joiner.life?.replica.phase === "ready");
 });
 
 for (const fate of ["lives", "is dead", "is the only other node"]) {

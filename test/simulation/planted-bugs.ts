@@ -113,7 +113,7 @@ const dataModel: readonly PlantedBug[] = [
   {
     name: "a logout counts only where the session has arrived",
     file: "core/commands/sessions.js",
-    find: "this.#pendingDestroys.endSession(id, now);",
+    find: "this.#pendingDestroys.endSession(id, isConfirmed, now);",
     replace: "{}",
     why: "who logs out on another node than he logged in on, and soon, stays logged in",
     isRare: true,
@@ -1031,6 +1031,14 @@ const oneStore: readonly PlantedBug[] = [
     replace: "false",
     why: "conditional commands wait for longer than 3 s",
     test: "consistency",
+  },
+  {
+    name: "one store: a joining node trusts a donor that a writer has left out",
+    file: "core/consistency/write-barrier.js",
+    find: "settled = Math.min(settled, progress.confirmed);",
+    replace: ";",
+    why: "it misses answered writes of a node in its reach",
+    test: "one-store",
   },
 ];
 

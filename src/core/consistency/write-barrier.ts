@@ -211,9 +211,19 @@ export class WriteBarrier {
       nonce,
       isAwaited: peer.progress.state === "awaited",
       committed: this.#committed,
-      settled: this.#settled,
+      settled: peer.phase === "joining" ? this.#settledAtDonors() : this.#settled,
       sentMs: Math.ceil(nowMs),
     };
+  }
+
+  /** A joining node may take its state from a peer that is left out and has not heard of that. */
+  #settledAtDonors(): number {
+    let settled = this.#settled;
+    for (const { phase, progress } of this.#peers.up()) {
+      const isBehind = phase === "ready" && progress.confirmed < this.#committed;
+      if (isBehind) settled = Math.min(settled, progress.confirmed);
+    }
+    return settled;
   }
 
   #commit({ last, waiters }: Barrier): void {

@@ -176,7 +176,11 @@ export class Join {
     const parts = donors.length === 0 ? partsAmong(peers) : [];
     for (const donor of donors) this.#donors.add(donor);
     const introducedMs = this.#evidence.introducedMs();
-    this.#mayPull ||= donors.length + parts.length > 0 && nowMs >= introducedMs;
+    if (!this.#mayPull && donors.length + parts.length > 0 && nowMs >= introducedMs) {
+      this.#mayPull = true;
+      // The donors may lack writes that these peers have answered.
+      for (const peer of peers.up()) if (!peer.isEnrolled) peer.sync.lost();
+    }
     // What is read from the disk need not be pulled.
     const isReading = this.#restoration.isOpen;
     if (!isReading && !this.#compares(peers, nowMs)) this.#pullFrom(donors, parts, nowMs);
