@@ -1,5 +1,6 @@
 import { parseArgs } from "node:util";
 import { benchAppUpdates } from "./app-updates.ts";
+import { benchCollections } from "./collections.ts";
 import { benchConsistency } from "./consistency.ts";
 import { benchCrowd } from "./crowd.ts";
 import { benchDeploys } from "./deploys.ts";
@@ -65,6 +66,11 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
         sliceMs: quick ? 50 : 100,
         checkout: values.checkout,
       },
+      print,
+    ),
+  collections: () =>
+    benchCollections(
+      { sizes: [1_000, quick ? 5_000 : 100_000], rounds: quick ? 1 : 9, members: quick ? 20 : 200 },
       print,
     ),
   overload: () => benchOverload({ seconds: Number(values.seconds ?? (quick ? 3 : 30)) }, print),
