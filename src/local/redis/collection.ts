@@ -1,4 +1,3 @@
-import { randomBytes } from "node:crypto";
 import type { Held } from "../../core/commands/key-commands.ts";
 import { attributeBytes } from "../../core/store/stored-record.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -12,8 +11,10 @@ import {
   chainId,
   chainOf,
   childOf,
+  depthMax,
   linksOf,
   linkTo,
+  newTree,
   ownerIdName,
   ownerIdValue,
   PageMissing,
@@ -33,9 +34,6 @@ import {
 } from "./record-layout.ts";
 import type { Refusal } from "./refusals.ts";
 import { emptyText } from "./stored-value.ts";
-
-/** The levels of a tree below its top, one for each hex digit of the hash. */
-const depthMax = 8;
 
 /** One record of a collection, with what the command has changed in it so far. */
 class Page {
@@ -136,7 +134,7 @@ export class Collection {
     for (const page of held === undefined ? [] : walkPages(this.#keys, held)) {
       if (page === undefined) throw new PageMissing(this.#slot.id);
       for (const attribute of page.record.attributes) {
-        if (!isItem(attribute)) continue;
+        if (!isItem(this.#kind, attribute)) continue;
         const other = latest.get(attribute.name);
         const isLatest = other === undefined || compareStamps(attribute.stamp, other.stamp) > 0;
         if (isLatest) latest.set(attribute.name, attribute);
@@ -174,11 +172,12 @@ export class Collection {
     return holders.length > 0;
   }
 
-  /** Writes all changes, or none. */
-  commit(readSet: ReadSet): Refusal | undefined {
+  /** Writes all changes, or none. `isNew`: as for a string; see `StringWrite`. */
+  commit(readSet: ReadSet, isNew: boolean): Refusal | undefined {
     if (this.#refusal !== undefined || !(this.existed || this.#hasAdded)) return this.#refusal;
     const outcome = this.#keyspace.change(this.#slot, this.#kind, changesOf(this.#top), {
       begins: !this.existed,
+      isNew,
       readSet,
     });
     if (outcome !== undefined) return outcome === "late" ? undefined : outcome;
@@ -288,7 +287,7 @@ export class Collection {
   }
 
   #plant(): string {
-    const tree = randomBytes(12).toString("base64url");
+    const tree = newTree();
     this.#trees.push(tree);
     this.#top.set(linkTo(tree), emptyText);
     this.#add(treePrefix + tree).set(ownerIdName, ownerIdValue(this.#slot.id));

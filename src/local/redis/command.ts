@@ -111,8 +111,8 @@ function on(kind: CollectionKind, isRead: boolean, run: RunOn): Run {
 }
 
 /** Writes the changes of a collection. Returns false if that was refused, and the client told so. */
-export function commit({ client, reply }: Call, items: Collection): boolean {
-  const refusal = items.commit(client.readSet);
+export function commit({ client, reply }: Call, items: Collection, isNew = false): boolean {
+  const refusal = items.commit(client.readSet, isNew);
   if (refusal !== undefined) reply.refuse(refusal);
   return refusal === undefined;
 }

@@ -7,6 +7,8 @@ import { chainOf, hasItems, linksOf, ownerIdName, pagesPrefixOf } from "./pages.
 import { isMarked, kindOf, stringName, valueIn } from "./record-layout.ts";
 import { rawOf } from "./stored-value.ts";
 
+type Ending = "expiry" | "tombstone";
+
 const stepMax = limits.redisCollectedPerStepMax;
 
 /**
@@ -17,7 +19,7 @@ export class GarbageCollector {
   readonly #keys: KeyService;
   readonly #flushes: Flushes;
   /** Since when each of these ids looks like garbage, the oldest first. */
-  readonly #emptied = new Map<string, number>();
+  readonly #emptied = new Map<string, { sinceMs: number; by: Ending }>();
   readonly #orphans = new Map<string, number>();
   #treeCursor = "";
   /** Undefined: no flush is being collected. */
@@ -35,9 +37,11 @@ export class GarbageCollector {
     this.#timer = undefined;
   }
 
-  emptied(id: string): void {
+  emptied(id: string, by: Ending): void {
     this.#emptied.delete(id);
-    if (this.#emptied.size < limits.redisGarbageMax) this.#emptied.set(id, this.#keys.nowMs());
+    if (this.#emptied.size < limits.redisGarbageMax) {
+      this.#emptied.set(id, { sinceMs: this.#keys.nowMs(), by });
+    }
   }
 
   flushed(): void {
@@ -85,17 +89,18 @@ export class GarbageCollector {
 
   #collectEmptied(dueMs: number): boolean {
     let left: number = stepMax;
-    for (const [id, sinceMs] of this.#emptied) {
+    for (const [id, { sinceMs, by }] of this.#emptied) {
       if (sinceMs > dueMs || left-- === 0) break;
       this.#emptied.delete(id);
       const held = this.#keys.lookUp(id, false);
-      if (!held?.isVisible || kindOf(held.record) === "string") continue;
-      if (!hasItems(this.#keys, held)) this.#discard(held, "tombstone");
+      if (!held?.isVisible) continue;
+      const kind = kindOf(held.record);
+      if (kind !== "string" && !hasItems(this.#keys, held, kind)) this.#discard(held, by);
     }
     return left < 0;
   }
 
-  #discard(held: Held, by: "expiry" | "tombstone"): void {
+  #discard(held: Held, by: Ending): void {
     const pages = chainOf(this.#keys, held).map((id) => this.#keys.lookUp(id, false));
     for (const page of [held, ...pages]) if (page !== undefined) this.#keys.discard(page, by);
   }

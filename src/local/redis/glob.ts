@@ -70,5 +70,12 @@ function oneOf(inside: string): (character: string) => boolean {
     const [one, other] = [from.slice(-1), to.slice(-1)];
     ranges.push(one <= other ? [one, other] : [other, one]);
   }
-  return (character) => ranges.some(([from, to]) => character >= from && character <= to) !== isNot;
+  // Otherwise a long key would cost its length times that of the brackets.
+  const known = new Map<string, boolean>();
+  return (character) => {
+    const isIn =
+      known.get(character) ?? ranges.some(([from, to]) => character >= from && character <= to);
+    known.set(character, isIn);
+    return isIn !== isNot;
+  };
 }

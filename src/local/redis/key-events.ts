@@ -4,7 +4,7 @@ import type { Channels } from "./channels.ts";
 import type { Flushes } from "./flushes.ts";
 import { bytesOfKey, isPlain, parseId } from "./key-ids.ts";
 import { linksOf } from "./pages.ts";
-import { isItem, isMarked, keyName, kindOf, valueIn } from "./record-layout.ts";
+import { holdsItems, isMarked, keyName, kindOf, valueIn } from "./record-layout.ts";
 import { rawOf } from "./stored-value.ts";
 
 /** What `notify-keyspace-events` is always set to: all events, in both kinds of channels. */
@@ -58,8 +58,8 @@ export class KeyEvents {
 /** A collection without pages ends with its last item, and any other with its record. */
 function eventOf(change: Change, state: SessionState): "del" | "expired" | undefined {
   if (change !== "changed" && change !== "destroyed" && change !== "expired") return undefined;
-  const isEmptied =
-    !state.attributes.some(isItem) && kindOf(state) !== "string" && linksOf(state).length === 0;
+  const kind = kindOf(state);
+  const isEmptied = kind !== "string" && !holdsItems(kind, state) && linksOf(state).length === 0;
   if (change === "changed") return isEmptied ? "del" : undefined;
   if (isEmptied) return undefined;
   return change === "expired" ? "expired" : "del";

@@ -42,7 +42,7 @@ export interface StringWrite {
   readonly value: Value;
   /** In milliseconds since 1970; 0: never; undefined: as it is. */
   readonly expiresAtMs: number | undefined;
-  /** Whether the client has asked that there be no such key, so that no logout rule applies. */
+  /** Whether it surely saves no old session, as with NX, so that no logout rule applies. */
   readonly isNew?: boolean;
 }
 
@@ -87,7 +87,7 @@ export class Keyspace {
 
   exists(slot: Slot): slot is Entry {
     if (slot.kind === undefined || slot.held === undefined) return false;
-    return slot.kind === "string" || hasItems(this.keys, slot.held);
+    return slot.kind === "string" || hasItems(this.keys, slot.held, slot.kind);
   }
 
   find(key: string): Entry | undefined {
@@ -140,7 +140,7 @@ export class Keyspace {
     slot: Slot,
     kind: CollectionKind,
     changes: Change[],
-    { begins, readSet }: { begins: boolean; readSet: ReadSet },
+    { begins, isNew, readSet }: { begins: boolean; isNew: boolean; readSet: ReadSet },
   ): Refusal | "late" | undefined {
     const { key, id, held } = slot;
     if (!begins) {
@@ -157,9 +157,11 @@ export class Keyspace {
     }
     const refusal = refusalOf(key);
     if (refusal !== undefined) return refusal;
-    if (this.#isLate(slot, readSet, kind === "hash" ? changes : undefined)) return "late";
+    // A set is no session but an index of them, which often has their prefix.
+    const maybeSession = kind === "hash";
+    if (maybeSession && !isNew && this.#isLate(slot, readSet, changes)) return "late";
     // What slow requests have written on other nodes since a logout must not show again.
-    const isAfterLogout = isTombstone(held) && this.#parts.rules.isReused(key);
+    const isAfterLogout = maybeSession && isTombstone(held) && this.#parts.rules.isReused(key);
     const keeps: Edit["keeps"] = slot.kind === kind ? "all" : isAfterLogout ? "none" : "concurrent";
     const attributes = this.#withMark(slot, changes);
     this.keys.edit(id, held, { begins, keeps, attributes, expiresAtMs: 0 });
@@ -174,7 +176,11 @@ export class Keyspace {
     const slot = this.locate(key);
     if (slot.kind === undefined || this.exists(slot)) return;
     if (this.isReadByOldMembers(slot)) this.#destroy(slot);
-    else this.#parts.garbage.emptied(slot.id);
+    else {
+      // A logout rule would take a tombstone for a logout.
+      const isRuled = slot.kind === "hash" && this.#parts.rules.ruleOf(key) !== "off";
+      this.#parts.garbage.emptied(slot.id, isRuled ? "expiry" : "tombstone");
+    }
   }
 
   isReadByOldMembers({ key, id }: Slot): boolean {

@@ -8,13 +8,14 @@
  *
  * Sets of the first releases go on in a chain of pages instead, which has no links.
  */
+import { randomBytes } from "node:crypto";
 import type { Held } from "../../core/commands/key-commands.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { SessionState, Value } from "../../session/record.ts";
 import { fetchAll } from "../fetch-then-run.ts";
 import type { KeyService, SessionService } from "../service.ts";
 import { chainMark, pagePrefix, reservedPrefix, treePrefix } from "./key-ids.ts";
-import { isItem, isMarked, kindOf } from "./record-layout.ts";
+import { holdsItems, isMarked, type Kind, kindOf } from "./record-layout.ts";
 import { storedValue } from "./stored-value.ts";
 
 /** Holds the id of the key in the top page of a tree. */
@@ -24,7 +25,17 @@ export function ownerIdValue(id: string): Value {
   return storedValue(Buffer.from(id).toString("latin1"));
 }
 
+/** The levels of a tree below its top, one for each hex digit of the hash. */
+export const depthMax = 8;
+
 const linkPrefix = `${reservedPrefix}>`;
+const treeForm = /^[\w-]{16}$/;
+const digitForm = /^[\da-f]$/;
+const pageIdLengthMax = pagesPrefixOf(treePrefix + newTree()).length + depthMax;
+
+export function newTree(): string {
+  return randomBytes(12).toString("base64url");
+}
 
 /** A command needs a page that is not here. It has written nothing. */
 export class PageMissing extends Error {
@@ -42,11 +53,15 @@ export function linkTo(treeOrDigit: string): string {
   return linkPrefix + treeOrDigit;
 }
 
-export function linksOf(record: SessionState): string[] {
+/** The native socket can write any name. Links of other forms could make cycles, or ids too long. */
+export function linksOf({ id, attributes }: SessionState): string[] {
+  const isPage = id.startsWith(pagePrefix) || id.startsWith(treePrefix);
   const links: string[] = [];
-  for (const { name, value } of record.attributes) {
-    if (value !== undefined && name.startsWith(linkPrefix))
-      links.push(name.slice(linkPrefix.length));
+  if (isPage && id.length >= pageIdLengthMax) return links;
+  for (const { name, value } of attributes) {
+    if (value === undefined || !name.startsWith(linkPrefix)) continue;
+    const link = name.slice(linkPrefix.length);
+    if ((isPage ? digitForm : treeForm).test(link)) links.push(link);
   }
   return links;
 }
@@ -95,10 +110,10 @@ export function* walkPages(keys: KeyService, top: Held): Generator<Held | undefi
 }
 
 /** A collection with a missing page counts as one that has items. */
-export function hasItems(keys: KeyService, top: Held): boolean {
-  if (top.record.attributes.some(isItem)) return true;
+export function hasItems(keys: KeyService, top: Held, kind: Kind): boolean {
+  if (holdsItems(kind, top.record)) return true;
   for (const page of walkPages(keys, top)) {
-    if (page === undefined || page.record.attributes.some(isItem)) return true;
+    if (page === undefined || holdsItems(kind, page.record)) return true;
   }
   return false;
 }

@@ -50,17 +50,21 @@ const memberPrefix = "=";
 /** An item whose name is binary or long has its hash as the name, and itself before the value. */
 const hashedPrefix = `${reservedPrefix}#`;
 
-/** A record that never had attributes is an empty string. */
+/**
+ * A record that never had attributes is an empty string. Two nodes may begin a key as different kinds
+ * at once, and hold its attributes in different orders. So a string beats a set, that beats a sorted
+ * set, and that beats a hash.
+ */
 export function kindOf({ attributes }: Attributes): Kind {
   let kind: Kind = "string";
   for (const { name, value } of attributes) {
     if (name === databaseMark.name && value === undefined) continue;
     if (name === keyName) continue;
-    kind = "hash";
-    if (value === undefined || !name.startsWith(reservedPrefix)) continue;
+    if (kind === "string") kind = "hash";
+    if (value === undefined) continue;
     if (name === stringName) return "string";
-    if (name === kindNames.set) return "set";
-    if (name === kindNames.zset) return "zset";
+    if (name === kindNames.set) kind = "set";
+    else if (name === kindNames.zset && kind === "hash") kind = "zset";
   }
   return kind;
 }
@@ -87,9 +91,14 @@ export function nameOfItem(kind: CollectionKind, item: string): string {
     : name;
 }
 
-export function isItem({ name, value }: Change): boolean {
+export function isItem(kind: Kind, { name, value }: Change): boolean {
   if (value === undefined || name === ownerName) return false;
-  return !name.startsWith(reservedPrefix) || name.startsWith(hashedPrefix);
+  if (name.startsWith(reservedPrefix)) return name.startsWith(hashedPrefix);
+  return kind === "hash" || name.startsWith(memberPrefix);
+}
+
+export function holdsItems(kind: Kind, { attributes }: Attributes): boolean {
+  return attributes.some((attribute) => isItem(kind, attribute));
 }
 
 /** What the attribute of an item holds. */

@@ -1,14 +1,20 @@
 import type { SessionService } from "../service.ts";
+import type { Databases } from "./databases.ts";
 import { Glob } from "./glob.ts";
+import { databaseCount } from "./key-ids.ts";
+import { estimateKeys } from "./key-listing.ts";
 
 /** The version whose commands clients may expect; it is the least that all of them accept. */
 export const redisVersion = "7.2.0";
 
 /** What INFO says, as far as clients and monitors ask. */
-export function describeServer(service: SessionService, sections: readonly string[]): string {
+export function describeServer(
+  service: SessionService,
+  databases: Databases,
+  sections: readonly string[],
+): string {
   const { version, node, cluster, state } = service.hello();
   const memory = process.memoryUsage();
-  const keys = service.count();
   const all: Readonly<Record<string, Readonly<Record<string, string | number>>>> = {
     Server: {
       redis_version: redisVersion,
@@ -26,7 +32,7 @@ export function describeServer(service: SessionService, sections: readonly strin
     Memory: { used_memory: memory.heapUsed, used_memory_rss: memory.rss, maxmemory: 0 },
     Replication: { role: "master", connected_slaves: 0 },
     Cluster: { cluster_enabled: 0 },
-    Keyspace: keys === 0 ? {} : { db0: `keys=${keys},expires=${keys},avg_ttl=0` },
+    Keyspace: describeKeys(databases),
   };
   const isAll =
     sections.length === 0 || sections.some((name) => /^(ALL|DEFAULT|EVERY.*)$/.test(name));
@@ -37,6 +43,16 @@ export function describeServer(service: SessionService, sections: readonly strin
       return `# ${name}\r\n${lines.join("")}`;
     })
     .join("\r\n");
+}
+
+function describeKeys(databases: Databases): Record<string, string> {
+  const lines: Record<string, string> = {};
+  for (let number = 0; number < databaseCount; number++) {
+    const keyspace = databases.get(number);
+    const keys = estimateKeys(keyspace);
+    if (keys > 0) lines[`db${keyspace.database}`] = `keys=${keys},expires=${keys},avg_ttl=0`;
+  }
+  return lines;
 }
 
 /** What clients ask of Redis' configuration and cannot change here. */

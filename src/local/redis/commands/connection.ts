@@ -165,9 +165,9 @@ export const connectionCommands: readonly Command[] = [
   {
     name: "info",
     arity: -1,
-    run: ({ args, reply, service }) => {
+    run: ({ args, databases, reply, service }) => {
       const sections = Array.from({ length: args.count - 1 }, (_, at) => args.word(at + 1));
-      reply.verbatim(describeServer(service, sections));
+      reply.verbatim(describeServer(service, databases, sections));
     },
   },
   {

@@ -30,7 +30,7 @@ const setIfNew: RunOn = (call, fields) => {
   const { args, reply } = call;
   if (fields.get(args.raw(2)) !== undefined) return reply.integer(0);
   fields.put(args.raw(2), args.value(3));
-  if (commit(call, fields)) reply.integer(1);
+  if (commit(call, fields, true)) reply.integer(1);
 };
 
 const getAll: RunOn = ({ reply }, fields) => {

@@ -50,7 +50,7 @@ function write({ client, keyspace }: Call, slot: Slot, string: StringWrite): Ref
 
 /**
  * Stores what `update` makes of a string, which keeps its TTL, and returns that. Undefined: the
- * command was refused, by `update` or here.
+ * command was refused, by `update` or here. A counter is no session, so no logout rule applies.
  */
 export function updateString<T extends bigint | string>(
   call: Call,
@@ -62,7 +62,9 @@ export function updateString<T extends bigint | string>(
   if (found !== undefined && found.kind !== "string") return void reply.refuse("wrongType");
   const next = update(found && stringOf(found));
   if (next === undefined) return undefined;
-  const refusal = write(call, slot, { value: storedValue(String(next)), expiresAtMs: undefined });
+  const value = storedValue(String(next));
+  const isNew = call.command.name !== "append";
+  const refusal = write(call, slot, { value, expiresAtMs: undefined, isNew });
   return refusal === undefined ? next : void reply.refuse(refusal);
 }
 

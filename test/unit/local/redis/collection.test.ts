@@ -149,3 +149,53 @@ test("the work for one member grows little with the set", async (t) => {
   const [small, large] = [await attributesRead("small"), await attributesRead("large")];
   assert(large < 2 * small, `${large} attributes against ${small}`);
 });
+
+for (const [first, second, type, read, items] of [
+  ["SET k v", "SADD k m", "+string", "MGET", ["v"]],
+  ["ZADD k 1 z", "SADD k m", "+set", "SMEMBERS", ["m", "z"]],
+  ["HSET k field v", "SADD k m", "+set", "SMEMBERS", ["m"]],
+] as const) {
+  test(`${first} and ${second} at once make the same key on both nodes`, async (t) => {
+    const { one, two } = virtualRedis(t);
+    await Promise.all([one(...first.split(" ")), two(...second.split(" "))]);
+    for (const ask of [one, two]) {
+      assert.equal(await ask("TYPE", "k"), type);
+      assert.deepEqual(sortedItems(await ask(read, "k")), items);
+    }
+  });
+}
+
+test("what only looks like a link to a page is not followed", async (t) => {
+  const { sides, one } = virtualRedis(t);
+  const tree = "t".repeat(16);
+  const store = (id: string, ...links: string[]) => {
+    const attributes = links.map((link) => ({ name: `sessioncast.>${link}`, value: "\xa0" }));
+    sides[0].service.create(id, attributes, { idleMs: 0, absoluteMs: 0 });
+  };
+  store("k", tree, "x".repeat(240));
+  store(`sessioncast.tree:${tree}`, "", "0");
+  for (let depth = 1; depth <= 8; depth++) {
+    store(`sessioncast.page:${tree}/${"0".repeat(depth)}`, "", "0");
+  }
+  assert.equal(await one("HSET", "k", "f", 1), ":1");
+  assert.equal(await one("RENAME", "k", "other"), "+OK");
+  assert.deepEqual(sortedItems(await one("HKEYS", "other")), ["f"]);
+});
+
+for (const [key, write, end, read] of [
+  ["spring:session:sessions:expirations", "ZADD # 1 a", "ZREM # a", "ZCARD #"],
+  ["session:user:1", "SADD # a", "DEL #", "SCARD #"],
+  ["session:user:1", "HSET # a 1", "HDEL # a", "HLEN #"],
+  ["sess:claims", "HSETNX # a 1", "DEL #", "HLEN #"],
+  ["sess:tries", "INCR #", "DEL #", "EXISTS #"],
+] as const) {
+  test(`${write} after ${end} counts, though ${key} has the prefix of sessions`, async (t) => {
+    const { one, two, collect } = virtualRedis(t);
+    const words = (line: string) => line.replace("#", key).split(" ");
+    await one(...words(write));
+    await one(...words(end));
+    collect();
+    await two(...words(write));
+    assert.equal(await one(...words(read)), ":1");
+  });
+}

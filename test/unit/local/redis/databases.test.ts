@@ -169,3 +169,14 @@ test("DBSIZE of many keys counts by prefix", async (t) => {
   await one("SELECT", 0);
   assert.equal(await one("DBSIZE"), `:${limits.listScanMax}`);
 });
+
+test("INFO counts the keys of each database, and no pages", async (t) => {
+  const { one, two } = virtualRedis(t);
+  await one("FLUSHALL");
+  await one("SET", "a", 1);
+  await one("SELECT", 3);
+  await one("SET", "a", 1);
+  await one("SADD", "large", ...Array.from({ length: 1_000 }, (_, member) => member));
+  const info = String(await two("INFO", "keyspace"));
+  assert.deepEqual(info.match(/db\d+:keys=\d+/g), ["db0:keys=1", "db3:keys=2"]);
+});
