@@ -8,7 +8,7 @@ import type { Flushes } from "./flushes.ts";
 import type { GarbageCollector } from "./garbage-collector.ts";
 import { bytesOfKey, idOf, isPlain, parseId, treePrefix } from "./key-ids.ts";
 import { isPartialSpringSave, type LogoutRules } from "./logout-rules.ts";
-import { chainId, chainOf, hasItems, linksOf, ownerIdName, ownerIdValue } from "./pages.ts";
+import { chainOf, hasItems, linksOf, ownerIdName, ownerIdValue } from "./pages.ts";
 import type { ReadSet } from "./read-set.ts";
 import {
   type Change,
@@ -214,27 +214,18 @@ export class Keyspace {
     return existed;
   }
 
-  /** Moves a key over another one. Its trees stay where they are. */
+  /** Moves a key without a chain over another one. Its trees stay where they are. */
   rename(source: Entry, newKey: string, readSet: ReadSet): Refusal | undefined {
     const refusal = refusalOf(newKey);
     if (refusal !== undefined) return refusal;
     const target = this.locate(newKey);
-    const chain = chainOf(this.keys, source.held);
-    const fitsChain = target.id === newKey && isPlain(`${newKey}-page${chain.length}`);
-    if (chain.length > 0 && !fitsChain) return "membersTooMany";
-    const pages = chain.map((id) => this.keys.lookUp(id, true));
-    if (pages.includes(undefined)) return "pageMissing";
-    const { expiresAtMs } = source.held;
-    const copy = (id: string, attributes: Change[]) => {
-      const edit = { begins: true, keeps: "none", attributes, expiresAtMs } as const;
-      this.keys.edit(id, this.keys.lookUp(id, true), edit);
-    };
     this.#destroyChain(target);
-    const content = contentOf(source.held);
-    copy(target.id, chain.length > 0 ? content : this.#withMark(target, content));
-    for (const [index, page] of pages.entries()) {
-      copy(chainId(target.id, index + 1), contentOf(page as Held));
-    }
+    this.keys.edit(target.id, target.held, {
+      begins: true,
+      keeps: "none",
+      attributes: this.#withMark(target, contentOf(source.held)),
+      expiresAtMs: source.held.expiresAtMs,
+    });
     for (const tree of linksOf(source.held.record)) {
       const attributes = [{ name: ownerIdName, value: ownerIdValue(target.id) }];
       const edit = { begins: false, keeps: "all", attributes, expiresAtMs: undefined } as const;

@@ -34,7 +34,6 @@ export const refusals = {
   scriptFailed: "ERR the script has failed",
   keyUndeclared: "ERR the script uses a key that it has not declared; pass every key in KEYS",
   keyInvalid: `ERR a key has ${limits.redisKeyBytesMax} bytes at most`,
-  membersTooMany: "ERR a large set of release 0.1.0 cannot move to this key; copy its members",
   pageMissing: "ERR a part of this key was evicted; try again, or delete the key",
   flushWithOldMembers: "ERR nodes of release 0.1.0 have one database only; update them first",
   tooLarge: `ERR a value with its name and header has ${limits.sessionBytesMax} bytes at most`,
@@ -63,7 +62,7 @@ export const refusals = {
 } as const;
 
 /** Nothing is refused for these reasons, but programs may read their counters. */
-const retired = ["keyChanged", "fieldInvalid", "fieldsTooMany", "memberTooLong"];
+const retired = ["membersTooMany", "keyChanged", "fieldInvalid", "fieldsTooMany", "memberTooLong"];
 
 export type Refusal = keyof typeof refusals;
 export type RefusalCounters = Record<Refusal, number>;

@@ -36,7 +36,6 @@ const causes: Partial<Record<Refusal, Cause>> = {
   syntax: "options",
   wrongArguments: "options",
   keyInvalid: "limit",
-  membersTooMany: "limit",
   tooLarge: "limit",
   messageTooLarge: "limit",
   keysTooMany: "limit",

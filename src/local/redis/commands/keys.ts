@@ -1,4 +1,5 @@
 import { limits } from "../../../protocol/limits.ts";
+import { Collection } from "../collection.ts";
 import {
   allKeys,
   type Call,
@@ -11,6 +12,9 @@ import {
 } from "../command.ts";
 import { Glob } from "../glob.ts";
 import { allKeysLike, estimateKeys, type KeyQuery, listKeys } from "../key-listing.ts";
+import { chainOf } from "../pages.ts";
+import type { Entry } from "../record-layout.ts";
+import type { Refusal } from "../refusals.ts";
 
 function del({ client, keys, keyspace, reply }: Call): void {
   reply.integer(keys.filter((key) => keyspace.delete(key, client.readSet)).length);
@@ -24,15 +28,31 @@ function type(call: Call): void {
   call.reply.status(call.keyspace.find(keyOf(call))?.kind ?? "none");
 }
 
+/** The ids of a chain of pages hold its key, so its members are copied. */
+function move({ client, keyspace }: Call, source: Entry, newKey: string): Refusal | undefined {
+  const { key, kind, held } = source;
+  if (kind === "string" || chainOf(keyspace.keys, held).length === 0) {
+    return keyspace.rename(source, newKey, client.readSet);
+  }
+  const members = new Collection(keyspace, source, kind, true).all();
+  keyspace.delete(newKey, client.readSet);
+  const target = new Collection(keyspace, keyspace.locate(newKey), kind, false);
+  for (const [member, score] of members) target.put(member, score);
+  const refusal = target.commit(client.readSet, true);
+  if (refusal !== undefined) return refusal;
+  if (held.expiresAtMs > 0) keyspace.expire(keyspace.find(newKey) as Entry, held.expiresAtMs);
+  keyspace.delete(key, client.readSet);
+  return undefined;
+}
+
 function rename(isOnlyNew: boolean): Run {
   return (call) => {
-    const { client, keys, keyspace, reply } = call;
+    const { keys, keyspace, reply } = call;
     const [key, newKey] = keys as [string, string];
     const found = keyspace.find(key);
     if (found === undefined) return reply.refuse("noSuchKey");
     const isTaken = isOnlyNew && keyspace.find(newKey) !== undefined;
-    const refusal =
-      isTaken || key === newKey ? undefined : keyspace.rename(found, newKey, client.readSet);
+    const refusal = isTaken || key === newKey ? undefined : move(call, found, newKey);
     if (refusal !== undefined || !isOnlyNew) replyOk(call, refusal);
     else reply.integer(isTaken ? 0 : 1);
   };

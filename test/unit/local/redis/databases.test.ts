@@ -1,7 +1,7 @@
 /** The numbers of SELECT keep keys apart, but not from what a release with one database stored. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { stringName } from "../../../../src/local/redis/record-layout.ts";
+import { kindNames, stringName } from "../../../../src/local/redis/record-layout.ts";
 import { storedValue } from "../../../../src/local/redis/stored-value.ts";
 import type { SessionService } from "../../../../src/local/service.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
@@ -179,4 +179,25 @@ test("INFO counts the keys of each database, and no pages", async (t) => {
   await one("SADD", "large", ...Array.from({ length: 1_000 }, (_, member) => member));
   const info = String(await two("INFO", "keyspace"));
   assert.deepEqual(info.match(/db\d+:keys=\d+/g), ["db0:keys=1", "db3:keys=2"]);
+});
+
+test("a large sorted set of the last release is renamed in any database", async (t) => {
+  const { sides, one, two } = virtualRedis(t);
+  const marker = { name: kindNames.zset, value: storedValue("") };
+  for (const [page, id] of ["old", "old\0page1"].entries()) {
+    const members = Array.from({ length: 255 }, (_, at) => ({
+      name: `=${page}-${at}`,
+      value: storedValue(String(at)),
+    }));
+    sides[0].service.create(id, [marker, ...members], forever);
+  }
+  for (const ask of [one, two]) await ask("SELECT", 2);
+  await one("ZADD", "new", 1, "replaced");
+  await one("EXPIRE", "old", 100);
+  assert.equal(await one("RENAME", "old", "new"), "+OK");
+  assert.deepEqual(
+    [await two("ZCARD", "new"), await two("ZSCORE", "new", "1-7"), await two("TTL", "new")],
+    [":510", "7", ":100"],
+  );
+  assert.deepEqual(sortedItems(await two("KEYS", "*")), ["new"]);
 });
