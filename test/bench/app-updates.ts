@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { performance } from "node:perf_hooks";
 import { Redis } from "ioredis";
-import { freeTcpPort } from "../support/nginx-process.ts";
+import { freeTcpPort } from "../support/free-port.ts";
 import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
 import { eventually, ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
 import { median, pipelined, round, withSpread } from "./measure.ts";

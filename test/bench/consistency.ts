@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { Redis } from "ioredis";
-import { freeTcpPort } from "../support/nginx-process.ts";
+import { freeTcpPort } from "../support/free-port.ts";
 import { RedisClient } from "../support/redis-client.ts";
 import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
 import { encodeCommand } from "../support/redis-replies.ts";

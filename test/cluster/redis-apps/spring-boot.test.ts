@@ -69,7 +69,7 @@ for (const [client, more] of [
     const users = Array.from({ length: client === "Lettuce" ? 10_000 : 100 }, (_, at) => `u${at}`);
     const visitors: Visitor[] = [];
     await inParallel(users, async (user, at) => {
-      visitors[at] = await logIn(ports, user);
+      visitors[at] = await logIn(at % 2 === 0 ? ports : ports.toReversed(), user);
     });
     await useIndex(site, ports, "ada");
     await site.restart(() => areWell(ports));
