@@ -19,9 +19,12 @@ test("scripts on two nodes are atomic on all their keys", async (t) => {
   // Only the second key is common to the clients.
   const counts = [0, 1, 0, 1].map(async (node, index) => {
     const client = await site.connect(node);
+    const ended = client.ended().then(() => undefined);
     const seen: number[] = [];
     while (seen.length < 25) {
-      const reply = await client.ask("EVAL", count, "2", `last:${index}`, "count");
+      const asked = client.ask("EVAL", count, "2", `last:${index}`, "count");
+      const reply = await Promise.race([asked, ended]);
+      assert(reply !== undefined, "the sidecar keeps the connection");
       seen.push(Number(String(reply).slice(1)));
     }
     return seen;

@@ -69,7 +69,7 @@ const groups: Readonly<Record<string, string>> = {
     --[[ " ]] return { "\-\.\x41\z\u", "\65\0651\\1", 1 --[=[ ' ]=] + 1 }
     return loadstring("return 4 / 2 .. '', ...")(1)
     return { _VERSION, select("#", ...), _G.KEYS[1] }`,
-  "strings and tables": String.raw`
+  "strings and tables": `
     local t = {} for part in ("a,,b"):gmatch("[^,]*") do t[#t + 1] = part end return t
     local t = {} for k, v in string.gmatch("a=1 ^b=2", "^?(%w)=()") do t[#t + 1] = k .. v end return t
     return { { ("abc d"):gsub("%w*", "<%0%1%%>") }, { ("ab"):gsub("", "-", 2) }, { ("a b "):gsub("%s*$", "") }, { ("a.b"):gsub("%.", "%-") } }
