@@ -28,8 +28,11 @@ const answersPerStep = 25;
 async function disturb(site: RedisSite, load: Workload, stalls: StallWatch): Promise<void> {
   const served = async (nodes: readonly SidecarProcess[]) => {
     load.recount();
-    const haveAnswered = () => nodes.every(({ node }) => load.answersOf(node) >= answersPerStep);
-    await eventually(haveAnswered, `${nodes.map(({ node }) => node)} answer`);
+    // Each answer has a time limit of its own, so that a slow machine is not taken for a hang.
+    for (let count = 1; count <= answersPerStep; count++) {
+      const haveAnswered = () => nodes.every(({ node }) => load.answersOf(node) >= count);
+      await eventually(haveAnswered, `${nodes.map(({ node }) => node)} give answer ${count}`);
+    }
   };
   const interrupt = async (node: SidecarProcess, signal: NodeJS.Signals) => {
     const socket = site.socketOf(site.nodes.indexOf(node));
