@@ -121,8 +121,8 @@ const dataModel: readonly PlantedBug[] = [
   {
     name: "a patch writes life",
     file: "core/commands/sessions.js",
-    find: "{ id, life: undefined, floor: undefined, attributes, expiry }",
-    replace: "{ id, life: { ...record.life, stamp }, floor: undefined, attributes, expiry }",
+    find: "{ id, life: undefined, floor, attributes, expiry }",
+    replace: "{ id, life: { ...record.life, stamp }, floor, attributes, expiry }",
     why: "a save on one node undoes a logout on another that it has not heard of yet",
   },
   {
