@@ -6,7 +6,7 @@ import { translate } from "../lua/lua-5-1.ts";
 import { LuaEngine, type ScriptInput, shaOf } from "../lua/lua-engine.ts";
 import { readModule, ScriptEnded } from "../lua/lua-vm.ts";
 import { errorReply, isError, type Reply, writeReply } from "../lua/replies.ts";
-import type { CachedScript } from "../lua/script-cache.ts";
+import type { Script } from "../lua/script-cache.ts";
 import { commandsFor } from "../lua/script-commands.ts";
 import type { Refusal } from "../refusals.ts";
 
@@ -36,7 +36,7 @@ function prepareFor(args: Arguments): void {
 }
 
 /** Runs or only compiles a script. If it returns undefined, it has refused the command. */
-function runLua(call: Call, script: CachedScript, input?: ScriptInput): Reply | undefined {
+function runLua(call: Call, script: Script, input?: ScriptInput): Reply | undefined {
   const started = startEngine();
   try {
     if (started instanceof LuaEngine) return started.run(script, input);
@@ -62,7 +62,7 @@ function faultOfShebang(line: string): string | undefined {
 }
 
 /** Puts a script into the cache. If it returns undefined, it has refused the command. */
-function load(call: Call, text: string, sha: string): CachedScript | undefined {
+function load(call: Call, text: string, sha: string): Script | undefined {
   if (text.length > limits.scriptBytesMax) {
     call.reply.refuse("scriptTooLong");
     return undefined;

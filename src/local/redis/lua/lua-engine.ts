@@ -5,18 +5,13 @@ import { environment } from "./environment.ts";
 import { translate } from "./lua-5-1.ts";
 import { LuaVm, ScriptEnded, type State } from "./lua-vm.ts";
 import { errorReply, isError, type Reply } from "./replies.ts";
+import type { Script } from "./script-cache.ts";
 import type { RunCommand } from "./script-commands.ts";
 
 /** What a call of the host costs besides its strings, in steps. */
 const callSteps = 1_000;
 /** What a byte of `loadstring` costs the host, in steps. */
 const sourceByteSteps = 50;
-
-export interface Script {
-  readonly sha: string;
-  /** In Lua 5.4; see `translate`. */
-  readonly source: string;
-}
 
 export interface ScriptInput {
   readonly keys: string[];

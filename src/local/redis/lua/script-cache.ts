@@ -1,17 +1,19 @@
 import { limits } from "../../../protocol/limits.ts";
-import type { Script } from "./lua-engine.ts";
 
-export interface CachedScript extends Script {
+export interface Script {
+  readonly sha: string;
+  /** In Lua 5.4; see `translate`. */
+  readonly source: string;
   /** Its first line has the flag `no-writes`. */
   readonly isReadOnly: boolean;
 }
 
 /** The scripts that clients have sent to this node. At a limit the least recently used one goes. */
 export class ScriptCache {
-  readonly #scripts = new Map<string, CachedScript>();
+  readonly #scripts = new Map<string, Script>();
   #bytes = 0;
 
-  get(sha: string): CachedScript | undefined {
+  get(sha: string): Script | undefined {
     const script = this.#scripts.get(sha);
     if (script !== undefined) {
       this.#scripts.delete(sha);
@@ -21,7 +23,7 @@ export class ScriptCache {
   }
 
   /** `script` is not in the cache yet. */
-  add(script: CachedScript): void {
+  add(script: Script): void {
     this.#scripts.set(script.sha, script);
     this.#bytes += script.source.length;
     for (const { sha, source } of this.#scripts.values()) {
