@@ -662,6 +662,13 @@ export const limits = {
   redisReadSetMax: 64,
   /** The same for all clients together, of sessions that were missing. */
   redisMissesMax: 16_384,
+  /** An import from Redis moves so many keys at a time, and tries one that changes so often. */
+  migrationWorkers: 8,
+  migrationTriesMax: 5,
+  migrationItemsPerCommandMax: 1_000,
+  migrationReplyMsMax: 60_000,
+  /** How long the cluster remembers what a key was like at the last run: seven days. */
+  migrationNoteMs: 604_800_000,
   listPageMax: 1_000,
   listScanMax: 20_000,
 

@@ -6,28 +6,32 @@ import type { StateStream } from "../../client/state-stream.ts";
 import { syncDirectory } from "../../files/sync-directory.ts";
 import { socketOption } from "../client-session.ts";
 import type { Command } from "../command.ts";
+import { isRedisUrl, moveOptions, runMove } from "../move-keys.ts";
 import { count, formatSize } from "../output/format.ts";
 import { printError } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import { UsageError } from "../usage-error.ts";
 
-const options = { ...socketOption } as const satisfies Record<string, Options>;
+const options = { ...socketOption, ...moveOptions } as const satisfies Record<string, Options>;
 type Arguments = InferredOptionTypes<typeof options> & { readonly file?: string | undefined };
 
 export const exportCommand: Command<Arguments> = {
   command: "export [file]",
   options,
-  describe: "Write all sessions to a file, sealed with the cluster's key, or to standard output",
+  describe: "Write all sessions to a file, sealed with the cluster's key, or all keys to a Redis",
   builder: (yargs) =>
     yargs
       .positional("file", {
         type: "string",
-        describe: "The file, which is replaced once all is there; - is stdout",
+        describe:
+          "The file, which is replaced once all is there; - is stdout; or redis://host:port/0",
       })
       .options(options)
       .example("$0 export backup.sessions", "what sessioncast import takes back")
       .example("$0 export | ssh new-1 sessioncast import -", "moves sessions to another host"),
-  handler: async ({ file: named, socket }) => {
+  handler: async (given) => {
+    const { file: named, socket } = given;
+    if (isRedisUrl(named)) return await runMove("export", named, given);
     const file = named === "-" ? undefined : named;
     if (file === undefined && process.stdout.isTTY === true) {
       throw new UsageError("name a file, or send the output to one: it is not for a terminal");

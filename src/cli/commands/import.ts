@@ -4,12 +4,14 @@ import type { InferredOptionTypes, Options } from "yargs";
 import { OperatorError } from "../../base/operator-error.ts";
 import { socketOption } from "../client-session.ts";
 import type { Command } from "../command.ts";
+import { isRedisUrl, moveOptions, runMove } from "../move-keys.ts";
 import { count, formatSize } from "../output/format.ts";
 import { print, printError } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 
 const options = {
   ...socketOption,
+  ...moveOptions,
   "even-old": {
     type: "boolean",
     default: false,
@@ -21,17 +23,21 @@ type Arguments = InferredOptionTypes<typeof options> & { readonly file: string }
 export const importCommand: Command<Arguments> = {
   command: "import <file>",
   options,
-  describe: "Merge the sessions of a file into the running cluster (exit code 1 if some are lost)",
+  describe:
+    "Merge the sessions of a file or a Redis into the cluster (exit code 1 if some are lost)",
   builder: (yargs) =>
     yargs
       .positional("file", {
         type: "string",
         demandOption: true,
-        describe: "What sessioncast export has written; - is stdin",
+        describe: "What sessioncast export has written; - is stdin; or redis://host:port",
       })
       .options(options)
-      .example("$0 import backup.sessions", "sessions that have changed since stay as they are"),
-  handler: async ({ file, evenOld, socket }) => {
+      .example("$0 import backup.sessions", "sessions that have changed since stay as they are")
+      .example("$0 import redis://redis.internal", "again and again, until no app uses it"),
+  handler: async (given) => {
+    const { file, evenOld, socket } = given;
+    if (isRedisUrl(file)) return await runMove("import", file, given);
     const { StateStream } = await import("../../client/state-stream.ts");
     const size = file === "-" ? undefined : await sizeOf(file);
     const stream = new StateStream(socket);

@@ -20,6 +20,8 @@ export type LogoutRule = "never" | "spring" | "connection" | "pool" | "off";
 
 /** The first match counts. */
 const defaults: readonly (readonly [RegExp, LogoutRule])[] = [
+  // The notes of an import end with the keys that they are about.
+  [/^sessioncast:moved:/, "off"],
   // What Spring keeps beside a session, and phpredis while it works on one.
   [/:sessions:expires:|_LOCK$|:lock$/, "off"],
   [/^spring:session:sessions:/, "spring"],

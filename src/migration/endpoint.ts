@@ -1,0 +1,98 @@
+import type { Redis } from "ioredis";
+import { OperatorError } from "../base/operator-error.ts";
+import { limits } from "../protocol/limits.ts";
+
+export interface Address {
+  /** A URL such as `rediss://user@host:6379`, or the path of a Unix socket. */
+  readonly place: string;
+  readonly password: string | undefined;
+}
+
+/** A server that speaks Redis, or all nodes of a Redis Cluster. Its errors never show a password. */
+export class Endpoint {
+  /** Host and port, or the path. */
+  readonly name: string;
+  readonly #address: Address;
+  readonly #opened: Redis[] = [];
+
+  constructor(address: Address) {
+    this.#address = address;
+    this.name = URL.canParse(address.place) ? hostOf(new URL(address.place)) : address.place;
+  }
+
+  /** Opens a connection of its own. `node`: host and port of another node of the cluster. */
+  async connect(database: number, node?: string): Promise<Redis> {
+    const Client = await loadClient();
+    const { place, password } = this.#address;
+    const url = URL.canParse(place) ? new URL(place) : undefined;
+    if (url !== undefined) {
+      url.pathname = "";
+      if (node !== undefined) url.host = node.replace(/^(.*:.*):/, "[$1]:");
+      if (password !== undefined) url.password = "";
+    }
+    const connection = new Client(url?.href ?? place, {
+      ...(password === undefined ? {} : { password }),
+      protocol: 2,
+      lazyConnect: true,
+      // A new connection would have lost its WATCH.
+      retryStrategy: () => null,
+      commandTimeout: limits.migrationReplyMsMax,
+    });
+    let cause: unknown;
+    connection.on("error", (error) => {
+      cause ??= error;
+    });
+    this.#opened.push(connection);
+    try {
+      await connection.connect();
+      if (database > 0) await connection.select(database);
+      return connection;
+    } catch (error) {
+      throw this.failure(cause ?? error);
+    }
+  }
+
+  /** One connection to each node that holds keys. */
+  async primaries(database: number): Promise<Redis[]> {
+    const first = await this.connect(database);
+    if (!/^cluster_enabled:1/m.test(await first.info("cluster"))) return [first];
+    const slots = await first.cluster("SLOTS");
+    const nodes = new Set(slots.map(([, , primary]) => `${primary?.[0]}:${primary?.[1]}`));
+    return await Promise.all([...nodes].map((node) => this.connect(database, node)));
+  }
+
+  failure(error: unknown): OperatorError {
+    return new OperatorError(
+      "E_MIGRATION",
+      `${this.name} has failed (${reasonOf(error)})`,
+      "Check its address and password, and run the command again: it goes on with what is left",
+    );
+  }
+
+  close(): void {
+    for (const connection of this.#opened.splice(0)) connection.disconnect();
+  }
+}
+
+/** Redis repeats arguments in some errors, and those may be session ids. */
+export function reasonOf(error: unknown): string {
+  const text = error instanceof Error ? error.message : String(error);
+  return text.replace(/, with args .*/s, "");
+}
+
+function hostOf({ hostname, port }: URL): string {
+  return `${hostname}:${port || 6379}`;
+}
+
+async function loadClient(): Promise<typeof Redis> {
+  try {
+    return (await import("ioredis")).Redis;
+  } catch (cause) {
+    throw new OperatorError(
+      "E_MIGRATION",
+      "moving keys from or to Redis needs the package ioredis",
+      "Run npm install ioredis beside sessioncast (with --global, if sessioncast is global)",
+      { cause },
+    );
+  }
+}
