@@ -2,7 +2,7 @@ import type { Arguments } from "./arguments.ts";
 import type { Command } from "./command.ts";
 
 const always: ReadonlySet<string> = new Set([
-  ...["setnx", "hsetnx", "getdel", "getset", "append", "renamenx", "msetnx"],
+  ...["setnx", "hsetnx", "getdel", "getset", "append", "rename", "renamenx", "msetnx"],
   ...["incr", "decr", "incrby", "decrby", "incrbyfloat", "hincrby", "hincrbyfloat", "zincrby"],
   ...["delex", "delifeq", "eval", "evalsha", "eval_ro", "evalsha_ro", "exec"],
 ]);

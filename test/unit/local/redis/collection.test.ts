@@ -199,3 +199,10 @@ for (const [key, write, end, read] of [
     assert.equal(await one(...words(read)), ":1");
   });
 }
+
+test("of two nodes that rename one key at once, one finds it gone", async (t) => {
+  const { one, two } = virtualRedis(t);
+  await one("HSET", "old", "user", "ada");
+  const replies = await Promise.all([one("RENAME", "old", "a"), two("RENAME", "old", "b")]);
+  assert.deepEqual(replies.sort(), ["+OK", "-ERR no such key"]);
+});
