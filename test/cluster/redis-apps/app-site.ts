@@ -55,6 +55,13 @@ export function appTest(
   }
 }
 
+/** Each program has a process group for its workers, which Ctrl-C does not reach. */
+const running = new Set<ChildProcess>();
+process.once("exit", () => {
+  for (const { pid } of running) if (pid !== undefined) process.kill(-pid, "SIGKILL");
+});
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
+
 export class AppSite {
   readonly isControl: boolean;
   readonly servers: Server[] = [];
@@ -121,6 +128,8 @@ export class AppSite {
     const child = spawn(program, argv, { cwd: home, env, detached: true });
     const started = { child, log: "" };
     this.#programs.push(started);
+    running.add(child);
+    child.once("exit", () => running.delete(child));
     const note = (text: unknown) => {
       started.log = `${started.log}${text}`.slice(-100_000);
     };
