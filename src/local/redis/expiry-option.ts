@@ -9,6 +9,9 @@ const units = {
   PXAT: { unitMs: 1, isTime: true },
 } as const;
 
+/** Stands for any end that is not in the future. */
+export const pastMs = 1;
+
 export type ExpiryUnit = keyof typeof units;
 
 export function isExpiryUnit(word: string): word is ExpiryUnit {
@@ -17,7 +20,7 @@ export function isExpiryUnit(word: string): word is ExpiryUnit {
 
 /**
  * Returns the end that an argument names, in milliseconds since 1970, or refuses the command. The
- * end may be past, but is never 0. `mayBePast`: the number itself may be 0 or negative.
+ * end may be `pastMs`, but is never 0. `mayBePast`: the number itself may be 0 or negative.
  */
 export function readExpiry(
   { args, command, keyspace, reply }: Call,
@@ -26,14 +29,16 @@ export function readExpiry(
   mayBePast = false,
 ): number | undefined {
   const { unitMs, isTime } = units[unit];
-  const fromMs = isTime ? 0 : keyspace.keys.nowMs();
-  const small = args.integer(index);
-  if (small !== undefined && small > 0 && small < 2 ** 42) return fromMs + small * unitMs;
+  const nowMs = keyspace.keys.nowMs();
+  const fromMs = isTime ? 0 : nowMs;
+  const small = args.integer(index) ?? 0;
+  if (!isTime && small > 0 && small < 2 ** 42) return nowMs + small * unitMs;
   const given = integerOf(args.raw(index));
   if (given === undefined) return void reply.refuse("notInteger");
   const ms = given * BigInt(unitMs);
   if ((given <= 0n && !mayBePast) || !isInt64(ms) || !isInt64(ms + BigInt(fromMs))) {
     return void reply.refuse("notTimeout", `ERR invalid expire time in '${command.name}' command`);
   }
-  return Math.min(Math.max(1, Number(ms) + fromMs), Number.MAX_SAFE_INTEGER);
+  const endMs = Math.min(Number(ms) + fromMs, Number.MAX_SAFE_INTEGER);
+  return endMs > nowMs ? endMs : pastMs;
 }

@@ -1,5 +1,5 @@
 import { argumentsFrom, type Call, type Command, keyOf, oneKey, type Run } from "../command.ts";
-import { type ExpiryUnit, readExpiry } from "../expiry-option.ts";
+import { type ExpiryUnit, pastMs, readExpiry } from "../expiry-option.ts";
 import type { Entry } from "../record-layout.ts";
 
 type Condition = (newMs: number, oldMs: number) => boolean;
@@ -24,9 +24,9 @@ function faultOfOptions(given: readonly string[]): string | undefined {
   return isBoth ? "ERR GT and LT options at the same time are not compatible" : undefined;
 }
 
-/** Gives a key another end, which may be past; 0: none. */
+/** Gives a key another end, which may be `pastMs`; 0: none. */
 export function expireAt({ client, keyspace }: Call, found: Entry, endMs: number): void {
-  if (endMs > 0 && endMs <= keyspace.keys.nowMs()) keyspace.delete(found.key, client.readSet);
+  if (endMs === pastMs) keyspace.delete(found.key, client.readSet);
   else if (endMs > 0 || found.held.expiresAtMs > 0) keyspace.expire(found, endMs);
 }
 

@@ -10,7 +10,7 @@ import {
   refuseCount,
   replyOk,
 } from "../command.ts";
-import { type ExpiryUnit, isExpiryUnit, readExpiry } from "../expiry-option.ts";
+import { type ExpiryUnit, isExpiryUnit, pastMs, readExpiry } from "../expiry-option.ts";
 import { refusalOfString, type StringWrite } from "../keyspace.ts";
 import { type Entry, type Slot, stringOf } from "../record-layout.ts";
 import type { Refusal } from "../refusals.ts";
@@ -40,10 +40,7 @@ function reading(run: (call: Call, found: Entry | undefined) => void): Run {
 }
 
 function write({ client, keyspace }: Call, slot: Slot, string: StringWrite): Refusal | undefined {
-  const { expiresAtMs } = string;
-  if (!expiresAtMs || expiresAtMs > keyspace.keys.nowMs()) {
-    return keyspace.setString(slot, string, client.readSet);
-  }
+  if (string.expiresAtMs !== pastMs) return keyspace.setString(slot, string, client.readSet);
   keyspace.delete(slot.key, client.readSet);
   return undefined;
 }
