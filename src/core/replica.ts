@@ -121,6 +121,7 @@ export class Replica {
         changed: (record, stamp) => this.#outgoing.changed(record, stamp),
         movedTogether: (source, target) => this.#outgoing.changedTogether(source, target),
         toMachineTime: (wallMs) => this.time.onMachine(wallMs),
+        mayBeBehind: () => this.keyCommands.mayBeBehind,
       },
     );
     this.keyCommands = new KeyCommands(this, absoluteMsDefault);

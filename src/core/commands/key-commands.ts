@@ -124,8 +124,8 @@ export class KeyCommands {
     else if (edit.keeps === "concurrent") {
       const heldTime = record !== undefined && hasLife(record) ? latestOf(record) + 1 : 0;
       floor = { time: Math.max(heldTime, settledTime(wallMs)), tag: 0 };
-    } else if (record !== undefined && attributes.length > 0) {
-      floor = shedRemovals(record, attributes, stamp.tag, wallMs);
+    } else if (record !== undefined) {
+      floor = shedRemovals(record, attributes, stamp.tag, wallMs, () => this.mayBeBehind);
       since = floor ?? stamp;
     }
     this.#sessions.write({ id, life, floor, attributes, expiry }, wallMs, since, record);

@@ -66,6 +66,7 @@ export class Sessions {
   readonly #changed: (record: StoredRecord, stamp: Stamp) => void;
   readonly #movedTogether: (source: StoredRecord, target: StoredRecord) => void;
   readonly #toMachineTime: (wallMs: number) => number;
+  readonly #mayBeBehind: () => boolean;
   /** Destroys of sessions that have not arrived yet. */
   readonly #pendingDestroys: PendingDestroys;
 
@@ -83,6 +84,8 @@ export class Sessions {
        * Converts a time to the machine's clock, which may differ from the cluster's, for clients.
        */
       toMachineTime(wallMs: number): number;
+      /** Whether a member may have writes that this node lacks for more than a moment. */
+      mayBeBehind(): boolean;
     },
   ) {
     this.#options = options;
@@ -92,6 +95,7 @@ export class Sessions {
     this.#changed = hooks.changed;
     this.#movedTogether = hooks.movedTogether;
     this.#toMachineTime = hooks.toMachineTime;
+    this.#mayBeBehind = hooks.mayBeBehind;
     this.#pendingDestroys = new PendingDestroys(options.tag, counters);
   }
 
@@ -205,8 +209,7 @@ export class Sessions {
     const after = sizeAfter(record.attributes, attributes);
     const refusal = refusalOf(id, after);
     if (refusal !== undefined) return refused(refusal);
-    const floor =
-      attributes.length > 0 ? shedRemovals(record, attributes, stamp.tag, wallMs) : undefined;
+    const floor = shedRemovals(record, attributes, stamp.tag, wallMs, this.#mayBeBehind);
     if (floor === undefined && after.removals > limits.recentRemovalsMax) {
       // The marks are too recent for that. A replace sheds them, and beats concurrent writes.
       const kept = overlay(record.attributes, attributes).filter(isKept);

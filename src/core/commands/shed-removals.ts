@@ -11,17 +11,21 @@ export function settledTime(wallMs: number): number {
 /**
  * Returns a floor that drops the oldest marks of removed attributes, if they have piled up, and adds
  * what has to stay to `changes`. That gets the stamp of the floor, which is so old that every
- * concurrent write beats it.
+ * concurrent write beats it. Writes beyond a partition may be older, so it waits for the end of one
+ * as long as it can.
  */
 export function shedRemovals(
   record: SessionState,
   changes: Attribute[],
   tag: number,
   wallMs: number,
+  mayBeBehind: () => boolean,
 ): Stamp | undefined {
-  if (record.attributes.length <= limits.removalsPerSessionMax) return undefined;
+  if (changes.length === 0 || record.attributes.length <= limits.removalsPerSessionMax)
+    return undefined;
   const removals = record.attributes.filter(({ value }) => value === undefined);
   if (removals.length <= limits.removalsPerSessionMax) return undefined;
+  if (removals.length < limits.recentRemovalsMax && mayBeBehind()) return undefined;
   const times = removals.map(({ stamp }) => stamp.time).sort((a, b) => a - b);
   const wanted = times[times.length - limits.removalsPerSessionMax / 2] as number;
   const floor = { time: Math.min(wanted + 1, settledTime(wallMs)), tag };

@@ -36,6 +36,7 @@ class Node {
       {
         changed: ({ id }, stamp) => this.changes.push({ id, stamp }),
         movedTogether: (source, target) => this.moves.push([source.id, target.id]),
+        mayBeBehind: () => false,
         toMachineTime: (wallMs) => wallMs,
       },
     );

@@ -206,3 +206,18 @@ test("of two nodes that rename one key at once, one finds it gone", async (t) =>
   const replies = await Promise.all([one("RENAME", "old", "a"), two("RENAME", "old", "b")]);
   assert.deepEqual(replies.sort(), ["+OK", "-ERR no such key"]);
 });
+
+test("many removals on one side of a partition undo nothing on the other", async (t) => {
+  const { cluster, one, two } = virtualRedis(t);
+  await one("SADD", "s", "gone", ...many(100));
+  cluster.linked = () => false;
+  await two("SADD", "s", "added");
+  await two("SREM", "s", "gone");
+  cluster.advance(1_000);
+  await one("SREM", "s", ...many(100));
+  cluster.advance(2 * limits.redisTogetherMs);
+  await one("SADD", "s", "later");
+  cluster.linked = () => true;
+  cluster.advance(30_000);
+  assert.deepEqual(sortedItems(await one("SMEMBERS", "s")), ["added", "later"]);
+});
