@@ -10,6 +10,7 @@ import {
   noMachinePaths,
   packageIsComplete,
   parseManifest,
+  scriptsNeedNoShell,
   topLevelIsAgreed,
   warningsAreExplained,
 } from "./repository-rules.ts";
@@ -26,6 +27,21 @@ test("a dependency or an install script that was not agreed is noticed", () => {
   equal(judge({ optionalDependencies: { "unix-dgram": "1" } }), 1);
   equal(judge({ scripts: { postinstall: "node fetch.js" } }), 1);
   equal(judge({ devDependencies: { typescript: "1" } }), 0);
+});
+
+test("a script that needs a POSIX shell is noticed", () => {
+  const judge = (build: string) =>
+    scriptsNeedNoShell(JSON.stringify({ scripts: { build } })).length;
+  equal(judge(`tsc -p a.json && node -e "fs.rmSync('a')" || npm run b`), 0);
+  for (const script of [
+    "rm -rf dist",
+    "A=1 node a.js",
+    "node -e 'a'",
+    "tsc; tsc",
+    "tsc 2>/dev/null",
+  ]) {
+    equal(judge(script), 1, script);
+  }
 });
 
 test("a stranger at the top level is noticed", () => {

@@ -45,6 +45,15 @@ export function dependenciesAreThree(manifestText: string): Violation[] {
   return violations;
 }
 
+/** npm gives scripts to cmd.exe on Windows, which shares little more than `&&` and `||` with sh. */
+export function scriptsNeedNoShell(manifestText: string): Violation[] {
+  const isPlain = (command: string) =>
+    /^(?:node|npm|tsc|biome)(?: [\w.:=/-]+| "[^"$%`\\]*")*$/.test(command);
+  return Object.entries(parseManifest(manifestText).scripts)
+    .filter(([, script]) => !script.split(/ (?:&&|\|\|) /).every(isPlain))
+    .map(([name]) => ({ path: "package.json", line: 1, fact: `${name} needs a POSIX shell` }));
+}
+
 export function topLevelIsAgreed(paths: readonly string[]): Violation[] {
   const strangers = paths.filter((path) => {
     const [top = "", ...rest] = path.split("/");

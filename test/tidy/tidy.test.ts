@@ -13,6 +13,7 @@ import {
   noMachinePaths,
   packageIsComplete,
   parseManifest,
+  scriptsNeedNoShell,
   topLevelIsAgreed,
   warningsAreExplained,
 } from "./repository-rules.ts";
@@ -67,6 +68,10 @@ test("links between the pages lead somewhere", () => {
 
 test("the runtime dependencies are the agreed three", () => {
   none(dependenciesAreThree(readText("package.json")));
+});
+
+test("the package's scripts need no POSIX shell", () => {
+  none(scriptsNeedNoShell(readText("package.json")));
 });
 
 test("the top level holds only what was agreed", () => {
