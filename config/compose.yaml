@@ -8,9 +8,8 @@
 
 x-sidecar: &sidecar
   image: sessioncast
-  build:
-    context: ..
-    dockerfile: config/Dockerfile
+  # The image is in no registry: sidecar-1 builds it for both.
+  pull_policy: never
   environment:
     SESSIONCAST_GOSSIP_INTERFACE: auto
     SESSIONCAST_GOSSIP_KEY_FILE: /run/secrets/sessioncast-key
@@ -46,6 +45,9 @@ x-app: &app
 services:
   sidecar-1:
     <<: *sidecar
+    build:
+      context: ..
+      dockerfile: config/Dockerfile
     hostname: host-1
     volumes: [socket-1:/run/sessioncast]
   app-1:

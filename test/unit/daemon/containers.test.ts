@@ -10,6 +10,8 @@ import { memoryRoom } from "../../../src/daemon/memory-room.ts";
 
 interface Service {
   readonly image: string;
+  readonly build?: object;
+  readonly pull_policy?: string;
   readonly environment?: Readonly<Record<string, string>>;
   readonly hostname: string;
   readonly volumes: readonly string[];
@@ -62,6 +64,11 @@ test("each app in a container has the socket of one sidecar, and outlives none",
     mounted,
     Object.keys(volumes).map((name) => `${name}:/run/sessioncast`),
   );
+});
+
+test("the image is built once, and never pulled", () => {
+  equal(sidecars.filter(({ build }) => build !== undefined).length, 1);
+  ok(sidecars.every((sidecar) => sidecar.pull_policy === "never"));
 });
 
 test("what the image is made of is there", () => {
