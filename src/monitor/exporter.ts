@@ -128,10 +128,9 @@ function pagesOf(watch: Watch): Pages {
 
 /** The page may run its own script and use its own style, and nothing else from anywhere. */
 function statusPage(): Answer {
-  const body = readFileSync(
-    new URL("../../../src/monitor/status-page.html", import.meta.url),
-    "utf8",
-  );
+  const file = new URL("../../../src/monitor/status-page.html", import.meta.url);
+  // A browser turns CRLF into LF before it compares the hashes.
+  const body = readFileSync(file, "utf8").replaceAll("\r\n", "\n");
   const hashOf = (tag: string) => {
     const [, content = ""] = new RegExp(`<${tag}>(.*?)</${tag}>`, "s").exec(body) ?? [];
     return `'sha256-${createHash("sha256").update(content).digest("base64")}'`;

@@ -63,7 +63,15 @@ class Host {
 /** Test files run at the same time, each in a process of its own. */
 const portOf = (offset: number) => 10_000 + (process.pid % 1_000) * 10 + offset;
 
+async function canBind(address: string): Promise<boolean> {
+  const socket = createSocket("udp4").bind(0, address);
+  const isBound = await once(socket, "listening").then(Boolean, () => false);
+  socket.close();
+  return isBound;
+}
+
 test("the sockets follow the address, and stay where nothing changes", async (t) => {
+  if (!(await canBind("127.0.0.2"))) return t.skip("loopback has one address only, as on macOS");
   const host = new Host(portOf(0));
   const uplink = await host.open(t);
   await host.look(uplink);
