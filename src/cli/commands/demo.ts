@@ -1,4 +1,5 @@
 import type { Command } from "../command.ts";
+import { checkPlatform } from "../platform.ts";
 
 export const demoCommand: Command<object> = {
   command: "demo",
@@ -7,6 +8,7 @@ export const demoCommand: Command<object> = {
   builder: (yargs) =>
     yargs.example("$0 demo", "takes some seconds; touches nothing outside a temporary directory"),
   handler: async () => {
+    checkPlatform();
     const { runDemo } = await import("../demo/run-demo.ts");
     await runDemo();
   },

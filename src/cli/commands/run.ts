@@ -4,6 +4,7 @@ import {
   configurationOptions,
   loadFromArguments,
 } from "../configuration-options.ts";
+import { checkPlatform } from "../platform.ts";
 
 type Arguments = ConfigurationArguments & { readonly app: readonly string[] };
 
@@ -25,6 +26,7 @@ export const runCommand: Command<Arguments> = {
       .example("$0 run -- node app.js", "the app finds its sidecar by itself")
       .example("$0 run --node b --socket /tmp/b.sock -- npm test", "beside another sidecar"),
   handler: async (argv) => {
+    checkPlatform();
     const loaded = await loadFromArguments(argv);
     const { runApp } = await import("../run-app.ts");
     process.exitCode = await runApp(argv.app, loaded);

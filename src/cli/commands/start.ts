@@ -5,6 +5,7 @@ import {
   configurationOptions,
   loadFromArguments,
 } from "../configuration-options.ts";
+import { checkPlatform } from "../platform.ts";
 
 export const startCommand: Command<ConfigurationArguments> = {
   command: "start",
@@ -18,6 +19,7 @@ export const startCommand: Command<ConfigurationArguments> = {
       .example("$0 start --node b --socket /tmp/b.sock", "a second node beside it")
       .example("$0 start --config /etc/sessioncast.json", "as a service"),
   handler: async (argv) => {
+    checkPlatform();
     const loaded = await loadFromArguments(argv);
     const { runSidecar } = await import("../run-sidecar.ts");
     await runSidecar(loaded);

@@ -91,6 +91,26 @@ describe("where it cannot run, it says why and what to do", () => {
     }
   });
 
+  for (const [where, disguise, remedy] of [
+    ["Deno", 'process.versions.deno = "2.9.6"', "Node"],
+    ["Windows", 'Object.defineProperty(process, "platform", { value: "win32" })', "WSL"],
+  ]) {
+    test(`the commands that start a sidecar, on ${where}`, () => {
+      const before = ["--import", `data:text/javascript,${disguise}`, "bin/sessioncast.js"];
+      const sentence = new RegExp(
+        `^sessioncast: .* ${where}\\b.* ${remedy}\\b.*\\(E_PLATFORM\\)\\n$`,
+      );
+      // Without the check, the missing file would be the error.
+      const missing = ["--config", "missing.json"];
+      for (const words of [["start", ...missing], ["run", ...missing, "--", "app"], ["demo"]]) {
+        const { status, stderr } = runNode(...before, ...words);
+        match(stderr, sentence);
+        equal(status, 1);
+      }
+      equal(runNode(...before, "--version").status, 0);
+    });
+  }
+
   test("the command without its build, in a checkout and in an app", (context) => {
     const place = mkdtempSync(join(tmpdir(), "sessioncast-unbuilt-"));
     context.after(() => rmSync(place, { recursive: true }));
