@@ -11,6 +11,7 @@ import { benchLocal } from "./local.ts";
 import { describeMachine } from "./measure.ts";
 import { benchMemory } from "./memory.ts";
 import { benchOverload } from "./overload.ts";
+import { benchPages } from "./pages.ts";
 import { benchReconcile } from "./reconcile.ts";
 import { benchRedis } from "./redis.ts";
 import { benchRefusal } from "./refusal.ts";
@@ -25,7 +26,8 @@ import { benchSealing } from "./sealing.ts";
  * loses none; `memory` and `reconcile` take `--sessions 10000000`; `overload --seconds 30` offers
  * ten times what may be sent, for so long. `deploys` takes `--checkout DIRECTORY` to run the
  * sidecar of another built checkout, and `--deploys 4,5` to run only those. `consistency` compares
- * its reads with those of a `--checkout`.
+ * its reads with those of a `--checkout`, and `pages` all its pages. `pages` also takes
+ * `--libraries php,express`, `--sizes 300,8192`, `--saves 1,10` and `--pairs 5`.
  */
 const { values, positionals } = parseArgs({
   options: {
@@ -38,6 +40,10 @@ const { values, positionals } = parseArgs({
     sessions: { type: "string" },
     checkout: { type: "string" },
     deploys: { type: "string" },
+    libraries: { type: "string" },
+    sizes: { type: "string" },
+    saves: { type: "string" },
+    pairs: { type: "string" },
   },
   allowPositionals: true,
 });
@@ -53,6 +59,20 @@ const replication = {
 };
 
 const benches: Record<string, () => Promise<readonly unknown[]>> = {
+  pages: () =>
+    benchPages(
+      {
+        libraries: values.libraries?.split(","),
+        sizes:
+          values.sizes?.split(",").map(Number) ?? (quick ? [2_048] : [300, 2_048, 8_192, 65_536]),
+        savesEvery: values.saves?.split(",").map(Number) ?? (quick ? [1] : [1, 10]),
+        pairs: Number(values.pairs ?? (quick ? 1 : 5)),
+        sliceMs: quick ? 100 : 250,
+        sessionsMax: quick ? 200 : 5_000,
+        checkout: values.checkout,
+      },
+      print,
+    ),
   replication: () =>
     values.loss === undefined
       ? benchReplication(replication, print)

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { LabHost } from "./network-lab.ts";
 import { eventually } from "./sidecar-process.ts";
 
 const program = "redis-server";
@@ -19,6 +20,8 @@ interface RedisOptions {
   readonly port?: number;
   /** The port of the Redis whose replica it is. */
   readonly replicaOf?: number;
+  /** The host of a lab on which it runs, and that of its master, in place of loopback. */
+  readonly hosts?: { readonly own: LabHost; readonly master: LabHost };
 }
 
 /** A Redis of its own. Nothing is written to disk. */
@@ -27,13 +30,16 @@ export class RedisProcess {
   readonly #directory: string;
   readonly #child: ChildProcess;
 
-  private constructor({ port = 0, replicaOf }: RedisOptions) {
+  private constructor({ port = 0, replicaOf, hosts }: RedisOptions) {
     this.#directory = mkdtempSync(join(tmpdir(), "sessioncast-redis-"));
     this.socket = join(this.#directory, "redis.sock");
-    const argv = ["--port", String(port), "--bind", "127.0.0.1", "--unixsocket", this.socket];
-    if (replicaOf !== undefined) argv.push("--replicaof", `127.0.0.1 ${replicaOf}`);
+    const [command = program, ...argv] = [...(hosts?.own.prefix ?? []), program];
+    const [own = "127.0.0.1", master = own] = [hosts?.own.address, hosts?.master.address];
+    argv.push("--port", String(port), "--bind", own, "--unixsocket", this.socket);
+    if (hosts !== undefined) argv.push("--protected-mode", "no");
+    if (replicaOf !== undefined) argv.push("--replicaof", `${master} ${replicaOf}`);
     argv.push("--dir", this.#directory, "--save", "", "--appendonly", "no");
-    this.#child = spawn(program, argv, {
+    this.#child = spawn(command, argv, {
       stdio: ["ignore", "ignore", "inherit"],
     });
   }
