@@ -9,6 +9,10 @@ import { UsageError } from "./usage-error.ts";
 
 export const moveOptions = {
   match: { type: "string", requiresArg: true, describe: "With a URL: only keys like this pattern" },
+  fresh: {
+    type: "boolean",
+    describe: "With a URL: forget earlier runs, as the target was emptied",
+  },
   "password-file": { type: "string", requiresArg: true, describe: "With a URL: its password" },
   "redis-socket": {
     type: "string",
@@ -47,9 +51,16 @@ export async function runMove(
     sidecar: new Endpoint({ place, password: passwordIn(isRedisUrl(place) ? file : undefined) }),
     database: database === undefined ? undefined : Number(database),
     pattern: given.match ?? "*",
+    isFresh: given.fresh === true,
     onProgress: (sum) => progress.tell(describe(sum)),
   }).finally(() => progress.end());
   print(describe(summary));
+  if (summary.deleted > 0) {
+    printError(
+      `sessioncast: did not copy ${count(summary.deleted, "key")} that the target has deleted since ` +
+        "the last run. If it was emptied or has lost its data, run the command again with --fresh",
+    );
+  }
   for (const [reason, keys] of summary.leftOut) {
     printError(`sessioncast: left out ${count(keys, "key")} ${reason}`);
     process.exitCode = 1;

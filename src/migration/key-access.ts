@@ -11,7 +11,7 @@ const kinds = {
   zset: { read: ["ZRANGE", "0", "-1", "WITHSCORES"], add: "ZADD", remove: "ZREM" },
 } as const;
 
-type Command = [name: string, ...words: (string | Buffer)[]];
+export type Command = [name: string, ...words: (string | Buffer)[]];
 
 /** All texts have one character a byte. */
 export interface Content extends Version {
@@ -23,10 +23,17 @@ export interface Content extends Version {
 /** A key cannot be moved, but others can. The message is the reason. */
 export class LeftOut extends Error {}
 
-/** A key has changed while it was being moved. */
+/** A key has changed or moved while it was being copied, or these keys cannot go together. */
 export class Conflict extends Error {}
 
-/** Reads and writes whole keys of one database, one at a time. */
+export interface Change {
+  readonly key: Buffer;
+  /** What `read` has returned. */
+  readonly before: Content | undefined;
+  readonly after: Content | undefined;
+}
+
+/** Reads and writes whole keys of one database, in pipelines. */
 export class KeyAccess {
   readonly #endpoint: Endpoint;
   readonly #database: number;
@@ -38,72 +45,76 @@ export class KeyAccess {
     this.#database = database;
   }
 
-  /** Also watches the key, so that `write` fails if it changes. */
-  async read(key: Buffer): Promise<Content | undefined> {
-    await this.#call(["UNWATCH"]);
-    await this.#call(["WATCH", key]);
-    const type = String(await this.#call(["TYPE", key]));
-    if (type === "none") return undefined;
-    if (type !== "string" && !isKind(type)) throw new LeftOut(`of type ${type}`);
-    const [name, ...words] = type === "string" ? ["GET"] : kinds[type].read;
-    const value = await this.#call([name, key, ...words]);
-    const leftMs = Number(await this.#call(["PTTL", key]));
-    if (value === null || leftMs === -2) throw new Conflict();
-    const items = itemsOf(
-      type,
-      [value].flat().map((bytes) => (bytes as Buffer).toString("latin1")),
-    );
-    const endMs = leftMs < 0 ? Number.POSITIVE_INFINITY : Date.now() + leftMs;
-    return { type, items, endMs, digest: digestOf(type, items) };
+  /** Makes the next `write` fail if one of these keys changes from now on. */
+  async watch(keys: readonly Buffer[]): Promise<void> {
+    await this.ask([["UNWATCH"], ["WATCH", ...keys]]);
+  }
+
+  async read(keys: readonly Buffer[]): Promise<(Content | LeftOut | undefined)[]> {
+    const types = (await this.ask(keys.map((key) => ["TYPE", key]))).map(String);
+    const commands = keys.flatMap((key, at): Command[] => {
+      const type = types[at] as string;
+      if (!isMovable(type)) return [];
+      const [name, ...words] = type === "string" ? ["GET"] : kinds[type].read;
+      return [
+        [name, key, ...words],
+        ["PTTL", key],
+      ];
+    });
+    const replies = await this.ask(commands);
+    return types.map((type) => {
+      if (!isMovable(type)) return type === "none" ? undefined : new LeftOut(`of type ${type}`);
+      const [value, leftMs] = replies.splice(0, 2) as [Buffer | Buffer[] | null, number];
+      const texts = [value ?? []].flat().map((bytes) => bytes.toString("latin1"));
+      if (texts.length === 0 || leftMs === -2) throw new Conflict();
+      const items = itemsOf(type, texts);
+      const endMs = leftMs < 0 ? Number.POSITIVE_INFINITY : Date.now() + leftMs;
+      return { type, items, endMs, digest: digestOf(type, items) };
+    });
   }
 
   /**
-   * Makes the key that was read last as `before` into `after`. A collection is changed in place, since
-   * a sidecar takes the deletion of a session for a logout.
+   * Makes the changes in one transaction, and returns the keys that it has refused. A collection is
+   * changed in place, since a sidecar takes the deletion of a session for a logout.
    */
-  async write(key: Buffer, before: Content | undefined, after: Content | undefined): Promise<void> {
-    const isReplaced = before !== undefined && before.type !== after?.type;
-    const commands: Command[] = isReplaced ? [["DEL", key]] : [];
-    if (after !== undefined)
-      commands.push(...changesOf(key, isReplaced ? undefined : before, after));
-    await this.#call(["MULTI"]);
-    try {
-      for (const command of commands) await this.#call(command);
-    } catch (error) {
-      if (error instanceof LeftOut || error instanceof Conflict) await this.#call(["DISCARD"]);
-      throw error;
-    }
-    const replies = await this.#call(["EXEC"]);
+  async write(changes: readonly Change[]): Promise<Map<Buffer, LeftOut>> {
+    const refused = new Map<Buffer, LeftOut>();
+    if (changes.length === 0) return refused;
+    const commands = changes.flatMap(({ key, before, after }): Command[] => {
+      const isReplaced = before !== undefined && before.type !== after?.type;
+      const writes = after ? changesOf(key, isReplaced ? undefined : before, after) : [];
+      return isReplaced ? [["DEL", key], ...writes] : writes;
+    });
+    const replies = (await this.ask([["MULTI"], ...commands, ["EXEC"]])).at(-1);
     if (!Array.isArray(replies)) throw new Conflict();
-    const refusal = replies.find((reply) => reply instanceof Error);
-    if (refusal !== undefined) throw new LeftOut(`refused: ${reasonOf(refusal)}`);
+    for (const [at, reply] of replies.entries()) {
+      if (!(reply instanceof Error)) continue;
+      refused.set(commands[at]?.[1] as Buffer, new LeftOut(`refused: ${reasonOf(reply)}`));
+    }
+    return refused;
   }
 
-  async #call(command: Command): Promise<unknown> {
-    const [name, ...words] = command;
+  /** Sends all commands at once. After a redirection, the next ones go to the other node. */
+  async ask(commands: readonly Command[]): Promise<unknown[]> {
     const connection =
       this.#byNode.get(this.#node) ?? (await this.#endpoint.connect(this.#database, this.#node));
     this.#byNode.set(this.#node, connection);
-    try {
-      return await connection.callBuffer(name, words);
-    } catch (error) {
+    const pipeline = connection.pipeline();
+    for (const [name, ...words] of commands) pipeline.callBuffer(name, words);
+    return ((await pipeline.exec()) ?? []).map(([error, reply]) => {
+      if (error === null) return reply;
       const reason = reasonOf(error);
-      const [, node] = /^MOVED \d+ (\S+)/.exec(reason) ?? [];
-      if (node !== undefined && node !== this.#node && name === "WATCH") {
-        this.#node = node;
-        await this.#call(["UNWATCH"]);
-        return await this.#call(command);
-      }
-      if (/^(?:MOVED|ASK|TRYAGAIN|WRONGTYPE) /.test(reason)) throw new Conflict();
+      this.#node = /^MOVED \d+ (\S+)/.exec(reason)?.[1] ?? this.#node;
+      if (/^(?:MOVED|ASK|TRYAGAIN|CROSSSLOT|WRONGTYPE) /.test(reason)) throw new Conflict();
       throw reason.startsWith("ERR ")
         ? new LeftOut(`refused: ${reason}`)
         : this.#endpoint.failure(error);
-    }
+    });
   }
 }
 
-function isKind(type: string): type is keyof typeof kinds {
-  return Object.hasOwn(kinds, type);
+function isMovable(type: string): type is Content["type"] {
+  return type === "string" || Object.hasOwn(kinds, type);
 }
 
 function itemsOf(type: Content["type"], texts: string[]): Map<string, string> {

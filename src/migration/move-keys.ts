@@ -4,10 +4,9 @@
  */
 import { createHash } from "node:crypto";
 import type { Redis } from "ioredis";
-import { OperatorError } from "../base/operator-error.ts";
 import { limits } from "../protocol/limits.ts";
 import type { Endpoint } from "./endpoint.ts";
-import { Conflict, KeyAccess, LeftOut } from "./key-access.ts";
+import { type Change, type Command, Conflict, KeyAccess, LeftOut } from "./key-access.ts";
 import { merge, type Outcome, type Version } from "./three-way.ts";
 
 const notesDatabase = 15;
@@ -20,18 +19,22 @@ export interface Move {
   /** Undefined: all that have keys, or had some at the last run. */
   readonly database: number | undefined;
   readonly pattern: string;
+  /** Whether the notes of earlier runs do not count. */
+  readonly isFresh: boolean;
   readonly onProgress: (summary: Summary) => void;
 }
 
 export interface Summary {
   readonly counts: Record<Outcome, number>;
+  /** How many of the kept keys the target has deleted, or lost. */
+  deleted: number;
   /** The number of keys for each reason. */
   readonly leftOut: Map<string, number>;
 }
 
 export async function moveKeys(move: Move): Promise<Summary> {
   const counts = { copied: 0, removed: 0, prolonged: 0, unchanged: 0, kept: 0 };
-  const summary: Summary = { counts, leftOut: new Map() };
+  const summary: Summary = { counts, deleted: 0, leftOut: new Map() };
   try {
     const databases =
       move.database === undefined ? await databasesOf(move, summary) : [move.database];
@@ -99,24 +102,23 @@ async function* keysOf(move: Move, source: Endpoint, database: number): AsyncGen
   }
 }
 
+async function* inBatches(keys: AsyncIterable<Buffer>): AsyncGenerator<Buffer[]> {
+  const batch: Buffer[] = [];
+  for await (const key of keys) {
+    if (batch.push(key) === limits.migrationBatchKeys) yield batch.splice(0);
+  }
+  if (batch.length > 0) yield batch;
+}
+
 async function moveDatabase(move: Move, database: number, summary: Summary): Promise<void> {
   const [source, target] =
     move.direction === "import" ? [move.redis, move.sidecar] : [move.sidecar, move.redis];
-  const notes = new Notes(
-    move.sidecar,
-    await move.sidecar.connect(notesDatabase),
-    prefixOf(move, database),
-  );
-  const keys = keysOf(move, source, database);
+  const batches = inBatches(keysOf(move, source, database));
   const work = async () => {
     const [from, to] = [new KeyAccess(source, database), new KeyAccess(target, database)];
-    for await (const key of keys) {
-      try {
-        summary.counts[await moveKey(key, from, to, notes)] += 1;
-      } catch (error) {
-        if (!(error instanceof LeftOut)) throw error;
-        summary.leftOut.set(error.message, (summary.leftOut.get(error.message) ?? 0) + 1);
-      }
+    const mover = new Mover(from, to, new Notes(move, database), summary);
+    for await (const keys of batches) {
+      await mover.move(keys);
       move.onProgress(summary);
     }
   };
@@ -124,64 +126,97 @@ async function moveDatabase(move: Move, database: number, summary: Summary): Pro
   for (const result of results) if (result.status === "rejected") throw result.reason;
 }
 
-async function moveKey(
-  key: Buffer,
-  from: KeyAccess,
-  to: KeyAccess,
-  notes: Notes,
-): Promise<Outcome> {
-  for (let tries = 0; tries < limits.migrationTriesMax; tries++) {
+/** Moves one batch after the other, and counts what becomes of each key. */
+class Mover {
+  readonly #from: KeyAccess;
+  readonly #to: KeyAccess;
+  readonly #notes: Notes;
+  readonly #summary: Summary;
+
+  constructor(from: KeyAccess, to: KeyAccess, notes: Notes, summary: Summary) {
+    this.#from = from;
+    this.#to = to;
+    this.#notes = notes;
+    this.#summary = summary;
+  }
+
+  /** A batch that fails is moved key by key, so that one key holds up no other. */
+  async move(keys: readonly Buffer[], tries = 1): Promise<void> {
     try {
-      const [source, target, base] = [
-        await from.read(key),
-        await to.read(key),
-        await notes.get(key),
-      ];
-      const outcome = merge({ source, target, base }, Date.now());
-      if (outcome === "kept") return outcome;
-      if (outcome !== "unchanged") await to.write(key, target, source);
-      await notes.set(key, source);
-      return outcome;
+      await this.#moveTogether(keys);
     } catch (error) {
-      if (!(error instanceof Conflict)) throw error;
+      if (!(error instanceof Conflict || error instanceof LeftOut)) throw error;
+      if (keys.length > 1) for (const key of keys) await this.move([key]);
+      else if (error instanceof LeftOut) this.#leaveOut(error.message);
+      else if (tries < limits.migrationTriesMax) await this.move(keys, tries + 1);
+      else this.#leaveOut("changing all the time");
     }
   }
-  throw new LeftOut("changing all the time");
+
+  async #moveTogether(keys: readonly Buffer[]): Promise<void> {
+    const bases = await this.#notes.get(keys);
+    await this.#to.watch(keys);
+    const [sources, targets] = [await this.#from.read(keys), await this.#to.read(keys)];
+    const leftOut: LeftOut[] = [];
+    const steps = keys.flatMap((key, at): (Change & { outcome: Outcome })[] => {
+      const [source, target, base] = [sources[at], targets[at], bases[at]];
+      if (source instanceof LeftOut) leftOut.push(source);
+      else if (target instanceof LeftOut) leftOut.push(target);
+      else {
+        const outcome = merge({ source, target, base }, Date.now());
+        return [{ key, before: target, after: source, outcome }];
+      }
+      return [];
+    });
+    const taken = steps.filter(({ outcome }) => outcome !== "kept");
+    const refused = await this.#to.write(taken.filter(({ outcome }) => outcome !== "unchanged"));
+    await this.#notes.set(taken.filter(({ key }) => !refused.has(key)));
+    for (const { message } of [...leftOut, ...refused.values()]) this.#leaveOut(message);
+    for (const { key, before, outcome } of steps) {
+      if (!refused.has(key)) this.#summary.counts[outcome] += 1;
+      if (outcome === "kept" && before === undefined) this.#summary.deleted += 1;
+    }
+  }
+
+  #leaveOut(reason: string): void {
+    const { leftOut } = this.#summary;
+    leftOut.set(reason, (leftOut.get(reason) ?? 0) + 1);
+  }
 }
 
 /** The versions of the last run, as keys of the cluster. */
 class Notes {
-  readonly #sidecar: Endpoint;
-  readonly #connection: Redis;
+  readonly #access: KeyAccess;
   readonly #prefix: Buffer;
+  readonly #isFresh: boolean;
 
-  constructor(sidecar: Endpoint, connection: Redis, prefix: string) {
-    this.#sidecar = sidecar;
-    this.#connection = connection;
-    this.#prefix = Buffer.from(prefix);
+  constructor(move: Move, database: number) {
+    this.#access = new KeyAccess(move.sidecar, notesDatabase);
+    this.#prefix = Buffer.from(prefixOf(move, database));
+    this.#isFresh = move.isFresh;
   }
 
-  async get(key: Buffer): Promise<Version | undefined> {
-    const note = await this.#connection.get(this.#keyOf(key)).catch(this.#fail);
-    const [digest, endMs] = note?.split(" ") ?? [];
-    return digest === undefined ? undefined : { digest, endMs: Number(endMs) };
+  async get(keys: readonly Buffer[]): Promise<(Version | undefined)[]> {
+    const names = keys.map((key) => this.#nameOf(key));
+    if (this.#isFresh) return [];
+    const [notes] = await this.#access.ask([["MGET", ...names]]);
+    return (notes as (Buffer | null)[]).map((note) => {
+      const [digest, endMs] = note?.toString().split(" ") ?? [];
+      return digest === undefined ? undefined : { digest, endMs: Number(endMs) };
+    });
   }
 
-  async set(key: Buffer, version: Version | undefined): Promise<void> {
-    const [connection, name] = [this.#connection, this.#keyOf(key)];
-    const note = version && `${version.digest} ${version.endMs}`;
-    const reply = note
-      ? connection.set(name, note, "PX", limits.migrationNoteMs)
-      : connection.del(name);
-    await reply.catch(this.#fail);
+  async set(changes: readonly Change[]): Promise<void> {
+    const commands = changes.map(({ key, after }): Command => {
+      const name = this.#nameOf(key);
+      if (after === undefined) return ["DEL", name];
+      return ["SET", name, `${after.digest} ${after.endMs}`, "PX", `${limits.migrationNoteMs}`];
+    });
+    await this.#access.ask(commands);
   }
 
-  #keyOf(key: Buffer): Buffer {
+  #nameOf(key: Buffer): Buffer {
     if (this.#prefix.length + key.length > limits.redisKeyBytesMax) throw new LeftOut("too long");
     return Buffer.concat([this.#prefix, key]);
   }
-
-  readonly #fail = (error: unknown): never => {
-    throw error instanceof OperatorError ? error : this.#sidecar.failure(error);
-  };
 }

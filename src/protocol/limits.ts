@@ -662,8 +662,9 @@ export const limits = {
   redisReadSetMax: 64,
   /** The same for all clients together, of sessions that were missing. */
   redisMissesMax: 16_384,
-  /** An import from Redis moves so many keys at a time, and tries one that changes so often. */
-  migrationWorkers: 8,
+  /** An import from Redis moves so many batches at a time, and tries a key that changes so often. */
+  migrationWorkers: 4,
+  migrationBatchKeys: 64,
   migrationTriesMax: 5,
   migrationItemsPerCommandMax: 1_000,
   migrationReplyMsMax: 60_000,
