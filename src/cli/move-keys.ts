@@ -55,9 +55,9 @@ export async function runMove(
     onProgress: (sum) => progress.tell(describe(sum)),
   }).finally(() => progress.end());
   print(describe(summary));
-  if (summary.deleted > 0) {
+  if (direction === "export" && summary.deleted > 0) {
     printError(
-      `sessioncast: did not copy ${count(summary.deleted, "key")} that the target has deleted since ` +
+      `sessioncast: did not copy ${count(summary.deleted, "key")} that Redis has deleted since ` +
         "the last run. If it was emptied or has lost its data, run the command again with --fresh",
     );
   }

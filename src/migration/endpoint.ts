@@ -1,3 +1,4 @@
+import { isIP } from "node:net";
 import type { Redis } from "ioredis";
 import { OperatorError } from "../base/operator-error.ts";
 import { limits } from "../protocol/limits.ts";
@@ -32,6 +33,7 @@ export class Endpoint {
     }
     const connection = new Client(url?.href ?? place, {
       ...(password === undefined ? {} : { password }),
+      ...(url?.protocol === "rediss:" ? { tls: serverNameOf(url) } : {}),
       protocol: 2,
       lazyConnect: true,
       // A new connection would have lost its WATCH.
@@ -62,11 +64,11 @@ export class Endpoint {
   }
 
   failure(error: unknown): OperatorError {
-    return new OperatorError(
-      "E_MIGRATION",
-      `${this.name} has failed (${reasonOf(error)})`,
-      "Check its address and password, and run the command again: it goes on with what is left",
-    );
+    const reason = reasonOf(error);
+    const remedy = reason.includes("certificate")
+      ? "Use the name that the certificate has. Set NODE_EXTRA_CA_CERTS to the file of a private authority"
+      : "Check its address and password, and run the command again: it goes on with what is left";
+    return new OperatorError("E_MIGRATION", `${this.name} has failed (${reason})`, remedy);
   }
 
   close(): void {
@@ -78,6 +80,11 @@ export class Endpoint {
 export function reasonOf(error: unknown): string {
   const text = error instanceof Error ? error.message : String(error);
   return text.replace(/, with args .*/s, "");
+}
+
+/** Hosted services need the name in the handshake (SNI), which Node does not send by itself. */
+function serverNameOf({ hostname }: URL): { servername?: string } {
+  return hostname.startsWith("[") || isIP(hostname) !== 0 ? {} : { servername: hostname };
 }
 
 function hostOf({ hostname, port }: URL): string {

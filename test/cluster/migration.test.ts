@@ -1,28 +1,38 @@
 /** `import` and `export` with the URL of a real Redis. */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
+import { type AddressInfo, connect } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
+import { createSecureContext, createServer } from "node:tls";
 import { freeTcpPort } from "../support/free-port.ts";
 import { RedisClient } from "../support/redis-client.ts";
 import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
 import { RedisSite } from "../support/redis-site.ts";
-import { binPath } from "../support/sidecar-process.ts";
+import { binPath, eventually } from "../support/sidecar-process.ts";
 import { sortedItems } from "../support/virtual-redis.ts";
 
-async function open(t: test.TestContext) {
+const skip = withoutRedis();
+
+async function startRedis(t: test.TestContext, ...settings: string[]) {
   const port = await freeTcpPort();
-  const [server, site] = await Promise.all([RedisProcess.start({ port }), RedisSite.start(1)]);
-  const [redis, ours] = await Promise.all([RedisClient.connect(server.socket), site.connect(0)]);
-  t.after(() => Promise.all([redis.close(), server.close(), site.close()]));
-  const password = join(site.cluster.directory, "password");
-  writeFileSync(password, "p@ss word\r\n");
+  const server = await RedisProcess.start({ port, settings });
+  const redis = await RedisClient.connect(server.socket);
+  t.after(() => Promise.all([redis.close(), server.close()]));
+  return { port, redis, socket: server.socket, url: `redis://127.0.0.1:${port}` };
+}
+
+async function startSidecar(t: test.TestContext) {
+  const site = await RedisSite.start(1);
+  t.after(() => site.close());
+  const { directory } = site.cluster;
+  const env: NodeJS.ProcessEnv = {};
   const run = async (...words: string[]) => {
-    const options = ["--redis-socket", site.socketOf(0), "--password-file", password];
-    const child = spawn(process.execPath, [binPath, ...words, ...options]);
+    const argv = [binPath, ...words, "--redis-socket", site.socketOf(0)];
+    const child = spawn(process.execPath, argv, { env });
     const [out, errors, [code]] = await Promise.all([
       text(child.stdout),
       text(child.stderr),
@@ -30,18 +40,19 @@ async function open(t: test.TestContext) {
     ]);
     return `${code} ${out}${errors}`;
   };
-  return { port, redis, ours, run };
+  return { ours: await site.connect(0), directory, env, run };
 }
 
 async function each(client: RedisClient, ...lines: string[]): Promise<void> {
   for (const line of lines) await client.ask(...line.split(" "));
 }
 
-test("keys move in, follow changes and logouts, and move back", {
-  skip: withoutRedis(),
-}, async (t) => {
-  const { port, redis, ours, run } = await open(t);
-  const url = `redis://127.0.0.1:${port}`;
+test("keys move in, follow changes and logouts, and move back", { skip }, async (t) => {
+  const [{ redis, url }, sidecar] = await Promise.all([startRedis(t), startSidecar(t)]);
+  const { ours, directory } = sidecar;
+  const password = join(directory, "password");
+  writeFileSync(password, "p@ss word\r\n");
+  const run = (...words: string[]) => sidecar.run(...words, "--password-file", password);
   const spring = "spring:session:sessions:1";
   await redis.ask("CONFIG", "SET", "requirepass", "other");
   assert.match(await run("import", url), /^[12] .*127.0.0.1:\d+ has failed \(WRONGPASS/);
@@ -103,4 +114,83 @@ test("keys move in, follow changes and logouts, and move back", {
     "sess:new",
     "sess:out",
   ]);
+});
+
+const keysOf = (count: number) => Array.from({ length: count }, (_, at) => `sess:${at}`);
+
+test("a key that is refused holds up no other of its batch", { skip }, async (t) => {
+  const [{ redis, url }, { ours, run }] = await Promise.all([startRedis(t), startSidecar(t)]);
+  await each(redis, ...keysOf(300).map((key) => `SET ${key} ${key} EX 600`));
+  await each(redis, `SET large ${"x".repeat(1_100_000)}`, `SET ${"k".repeat(17_000)} 1`);
+  const [summary, ...reasons] = (await run("import", url)).trim().split("\n");
+  assert.match(summary ?? "", /^1 copied 300 keys, removed 0, prolonged 0; 0 unchanged/);
+  assert.match(reasons.sort().join(), /^.* 1 key refused: ERR .*,.* 1 key too long$/);
+  assert.deepEqual(await ours.ask("MGET", ...keysOf(300)), { type: "*", items: keysOf(300) });
+});
+
+test("the way back into a Redis that was emptied is no logout of all", { skip }, async (t) => {
+  const [{ redis, url }, { run }] = await Promise.all([startRedis(t), startSidecar(t)]);
+  await each(redis, "SET sess:a 1 EX 600", "SADD index a");
+  await run("import", url);
+  await redis.ask("FLUSHALL");
+  assert.match(await run("export", `${url}/0`), /did not copy 2 keys .* again with --fresh\n$/);
+  assert.match(await run("export", `${url}/0`, "--fresh"), /^0 copied 2 keys, [^\n]*\n$/);
+  assert.equal(await redis.ask("GET", "sess:a"), "1");
+});
+
+test("keys move from and to all nodes of a Redis Cluster", { skip }, async (t) => {
+  const start = async (...slots: string[]) => {
+    const bus = String(await freeTcpPort());
+    const node = await startRedis(t, "--cluster-enabled", "yes", "--cluster-port", bus);
+    await node.redis.ask("CLUSTER", "ADDSLOTSRANGE", ...slots);
+    return { ...node, bus };
+  };
+  const [a, b] = [await start("0", "8191"), await start("8192", "16383")];
+  await a.redis.ask("CLUSTER", "MEET", "127.0.0.1", String(b.port), b.bus);
+  const { ours, run } = await startSidecar(t);
+  for (const { redis } of [a, b]) {
+    const isUp = async () => /cluster_state:ok/.test(String(await redis.ask("CLUSTER", "INFO")));
+    await eventually(isUp, "Redis Cluster is up");
+  }
+  await each(ours, ...keysOf(300).map((key) => `SET ${key} old`));
+  assert.match(await run("export", `${a.url}/0`), /^0 copied 300 keys/);
+  // Each node refuses the keys of the other.
+  for (const { redis } of [a, b]) {
+    await each(redis, ...keysOf(300).map((key) => `SET ${key} ${key} XX`), "DEL sess:299");
+  }
+  assert.match(await run("import", a.url), /^0 copied 299 keys, removed 1,/);
+  assert.deepEqual(await ours.ask("MGET", ...keysOf(299)), { type: "*", items: keysOf(299) });
+});
+
+test("rediss:// checks the certificate, and names the host that it wants", {
+  skip: skip || (spawnSync("openssl", ["version"]).status !== 0 && "openssl is not installed"),
+}, async (t) => {
+  const { ours, directory, env, run } = await startSidecar(t);
+  const [key, cert] = [join(directory, "tls.key"), join(directory, "tls.crt")];
+  const request = "req -x509 -nodes -newkey rsa:2048 -subj /CN=localhost".split(" ");
+  spawnSync("openssl", [...request, "-keyout", key, "-out", cert]);
+  const port = await freeTcpPort();
+  const files = ["--tls-key-file", key, "--tls-cert-file", cert, "--tls-auth-clients", "no"];
+  const { redis, socket } = await startRedis(t, "--tls-port", String(port), ...files);
+  await redis.ask("SET", "sess:a", "1");
+  assert.match(await run("import", `rediss://localhost:${port}`), /^1 .*NODE_EXTRA_CA_CERTS/);
+  env.NODE_EXTRA_CA_CERTS = cert;
+  assert.match(await run("import", `rediss://127.0.0.1:${port}`), /^1 .*does not match/);
+  assert.match(await run("import", `rediss://localhost:${port}`), /^0 copied 1 key/);
+  assert.equal(await ours.ask("GET", "sess:a"), "1");
+
+  // Hosted services pick the certificate, and the customer, by the name that the client sends.
+  const context = createSecureContext({ key: readFileSync(key), cert: readFileSync(cert) });
+  const proxy = createServer({ SNICallback: (_, use) => use(null, context) }, (client) => {
+    client
+      .on("error", () => {})
+      .pipe(connect(socket).on("error", () => {}))
+      .pipe(client);
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  t.after(() => proxy.close());
+  await ours.ask("SET", "sess:b", "2");
+  const url = `rediss://localhost:${(proxy.address() as AddressInfo).port}/0`;
+  assert.match(await run("export", url), /^0 copied 1 key/);
+  assert.equal(await redis.ask("GET", "sess:b"), "2");
 });

@@ -20,6 +20,8 @@ interface RedisOptions {
   readonly port?: number;
   /** The port of the Redis whose replica it is. */
   readonly replicaOf?: number;
+  /** Further arguments, such as `--cluster-enabled yes`. */
+  readonly settings?: readonly string[];
   /** The host of a lab on which it runs, and that of its master, in place of loopback. */
   readonly hosts?: { readonly own: LabHost; readonly master: LabHost };
 }
@@ -30,7 +32,7 @@ export class RedisProcess {
   readonly #directory: string;
   readonly #child: ChildProcess;
 
-  private constructor({ port = 0, replicaOf, hosts }: RedisOptions) {
+  private constructor({ port = 0, replicaOf, hosts, settings = [] }: RedisOptions) {
     this.#directory = mkdtempSync(join(tmpdir(), "sessioncast-redis-"));
     this.socket = join(this.#directory, "redis.sock");
     const [command = program, ...argv] = [...(hosts?.own.prefix ?? []), program];
@@ -38,7 +40,7 @@ export class RedisProcess {
     argv.push("--port", String(port), "--bind", own, "--unixsocket", this.socket);
     if (hosts !== undefined) argv.push("--protected-mode", "no");
     if (replicaOf !== undefined) argv.push("--replicaof", `${master} ${replicaOf}`);
-    argv.push("--dir", this.#directory, "--save", "", "--appendonly", "no");
+    argv.push("--dir", this.#directory, "--save", "", "--appendonly", "no", ...settings);
     this.#child = spawn(command, argv, {
       stdio: ["ignore", "ignore", "inherit"],
     });
