@@ -58,6 +58,12 @@ export class Baseline {
     return new Map(this.#parts);
   }
 
+  /** The same knowledge, after the session was moved to another id. */
+  under(id: string): Baseline {
+    const known = { parts: this.parts, idleMs: this.idleMs, owner: this.#owner ?? undefined };
+    return new Baseline(id, this.standing, known);
+  }
+
   /** Whether the attribute is stored as it is now, or says the same. */
   holds(name: string, part: Part): boolean {
     const before = this.#parts.get(name);

@@ -127,7 +127,7 @@ function sign(key: Buffer, id: string, issued: string, stamps: readonly string[]
     .digest();
 }
 
-function cookieIn(header: string, name: string): string | undefined {
+export function cookieIn(header: string, name: string): string | undefined {
   for (const pair of header.split(";")) {
     const separator = pair.indexOf("=");
     if (separator > 0 && pair.slice(0, separator).trim() === name) {

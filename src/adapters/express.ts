@@ -307,8 +307,11 @@ export class SessioncastStore extends ExpressStore {
   }
 
   async #all(): Promise<(StoredSession & { id: string })[]> {
-    const sessions = await this.#engine.sessions.all();
-    return sessions.map((each) => ({ ...this.#sessions.take(each.id, each).session, id: each.id }));
+    const all: (StoredSession & { id: string })[] = [];
+    for await (const each of this.#engine.sessions.each()) {
+      all.push({ ...this.#sessions.take(each.id, each).session, id: each.id });
+    }
+    return all;
   }
 }
 

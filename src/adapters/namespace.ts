@@ -42,15 +42,13 @@ export class Namespace {
     return count;
   }
 
-  /** Their ids are without the prefix. */
-  async all(): Promise<Session[]> {
-    const found: Session[] = [];
-    for await (const ids of this.#pages()) {
+  /** All sessions, or those of one user. Their ids are without the prefix. */
+  async *each(owner?: string): AsyncGenerator<Session> {
+    for await (const ids of this.#pages(owner && this.ownerOf(owner))) {
       for (const session of await this.#own(ids)) {
-        found.push({ ...session, id: session.id.slice(this.#prefix.length) });
+        yield { ...session, id: session.id.slice(this.#prefix.length) };
       }
     }
-    return found;
   }
 
   async clear(options: AckOptions): Promise<void> {
@@ -61,10 +59,10 @@ export class Namespace {
   }
 
   /** A page at a time: a node may hold a million. */
-  async *#pages(): AsyncGenerator<string[]> {
+  async *#pages(owner?: string): AsyncGenerator<string[]> {
     let cursor: string | undefined;
     do {
-      const page = await this.#client.list({ prefix: this.#prefix, cursor, limit: pageMax });
+      const page = await this.#client.list({ prefix: this.#prefix, owner, cursor, limit: pageMax });
       yield page.sessions.map(({ id }) => id);
       cursor = page.cursor;
     } while (cursor !== undefined);

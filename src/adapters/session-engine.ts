@@ -13,6 +13,7 @@ import { markName, Namespace, ownCopy } from "./namespace.ts";
 import { type Part, valuesOf } from "./parts.ts";
 import { RecentMap } from "./recent-map.ts";
 import { RecentOutages } from "./recent-outages.ts";
+import { sharedClient } from "./shared-client.ts";
 import { readStoreOptions, type StoreOptions, type StoreSettings } from "./store-options.ts";
 import { Turns } from "./turns.ts";
 
@@ -60,10 +61,16 @@ export class SessionEngine {
   readonly #onConnect: () => void;
   readonly #onDisconnect: () => void;
 
-  constructor(options: StoreOptions, events: EventEmitter) {
+  /**
+   * An engine with a "shared" connection needs no `close`, so hot reloading may just drop it. For
+   * that it leaves no listeners on its client, and does not emit `connect` and `disconnect`.
+   */
+  constructor(options: StoreOptions, events: EventEmitter, connection: "own" | "shared" = "own") {
     const settings = readStoreOptions(options);
     this.consistency = settings.consistency === "session" ? new Consistency(options) : undefined;
-    this.client = settings.client ?? new Client(settings.clientOptions);
+    const { client, clientOptions } = settings;
+    this.client =
+      client ?? (connection === "own" ? new Client(clientOptions) : sharedClient(clientOptions));
     // A client of 0.1.0, from another copy of this package, would refuse the option.
     const canWait = "increment" in this.client;
     this.ack = settings.consistency === "all" && canWait ? { ack: "all" } : {};
@@ -76,6 +83,7 @@ export class SessionEngine {
       events.emit("connect");
     };
     this.#onDisconnect = () => events.emit("disconnect");
+    if (connection === "shared") return;
     this.client.on("connect", this.#onConnect);
     this.client.on("disconnect", this.#onDisconnect);
   }
@@ -156,6 +164,27 @@ export class SessionEngine {
     baseline.saving = this.#track(id, saved);
     await saved;
     await saving;
+  }
+
+  /** Stores a whole session without having loaded it. False: it was destroyed, and stays so. */
+  async replace(id: string, { parts, idleMs, owner }: Wanted): Promise<boolean> {
+    if (this.sessions.mark !== undefined) parts.set(markName, this.sessions.mark);
+    const options = { idleMs, owner: owner ?? undefined, ...this.ack };
+    const write = () => this.client.set(this.sessions.idOf(id), valuesOf(parts), options);
+    const { applied } = await this.#turns.take(id, false, write);
+    if (applied) this.#used(id, idleMs);
+    return applied;
+  }
+
+  /** Moves a session to a new id, with what parallel requests have saved. False: it has ended. */
+  async rotate(id: string, newId: string): Promise<boolean> {
+    const { client, sessions } = this;
+    const write = () => client.rotate(sessions.idOf(id), sessions.idOf(newId), this.ack);
+    let isMoved = false;
+    await this.#write(id, async () => {
+      isMoved = (await this.#turns.take(id, false, write)).applied;
+    });
+    return isMoved;
   }
 
   /** Resolves when the saves and logouts of these sessions that are under way have ended. */
@@ -331,8 +360,7 @@ export class SessionEngine {
   /** Whether the sidecar was told of about the same end a moment ago. */
   #isFresh(id: string, idleMs: number): boolean {
     const known = this.#ends.get(id);
-    const windowMs = Math.min(idleMs / touchWindowShare, touchWindowMsMax);
-    return known !== undefined && Math.abs(Date.now() + idleMs - known) <= windowMs;
+    return known !== undefined && Math.abs(Date.now() + idleMs - known) <= touchWindowMs(idleMs);
   }
 
   #used(id: string, idleMs: number): void {
@@ -366,6 +394,11 @@ export class SessionEngine {
       this.#events.emit(dropped, error);
     }
   }
+}
+
+/** By how much the end of a session has to move before the sidecar is told. */
+export function touchWindowMs(idleMs: number): number {
+  return Math.min(idleMs / touchWindowShare, touchWindowMsMax);
 }
 
 function codeOf(error: unknown): string | undefined {

@@ -29,6 +29,11 @@ export class SessioncastError extends Error {
     super(message, options);
     this.code = code;
   }
+
+  /** Bundlers make several copies of this class, and the copies may share one client. */
+  static override [Symbol.hasInstance](value: unknown): value is SessioncastError {
+    return value instanceof Error && value.name === "SessioncastError";
+  }
 }
 
 /** From a reply. A later sidecar may know codes that this client does not. */

@@ -40,6 +40,7 @@ const namesElsewhere: Readonly<Record<string, string>> = {
   socketPath: "socket",
   path: "socket",
   keyPrefix: "prefix",
+  base: "prefix",
 };
 
 /** Returns whole milliseconds. `bounds`: from 0 to ten years unless given. */

@@ -6,6 +6,7 @@ import { SessioncastError } from "../../src/client/connect.ts";
 import { CookieJar } from "../support/cookie-jar.ts";
 import { clockOf, maxAge, openShop, type Shop } from "../support/framework-shop.ts";
 import { frameworks, serveExpress } from "../support/framework-sites.ts";
+import { webFrameworks } from "../support/web-sites.ts";
 
 /** One request has loaded the session and is held while others change it and look at it. */
 async function changeTwice({ site, jar, visit }: Pick<Shop, "site" | "jar" | "visit">) {
@@ -28,7 +29,7 @@ test("express-session with its own store loses one of two parallel changes", asy
   assert.deepEqual(await visit("/show"), { user: "ada", slow: "1" });
 });
 
-for (const framework of frameworks) {
+for (const framework of [...frameworks, ...webFrameworks]) {
   const { name } = framework;
 
   test(`${name}: a login is remembered, changed, read back and over after logout`, async (t) => {
@@ -101,27 +102,6 @@ for (const framework of frameworks) {
     assert.equal(service.count(), 1);
   });
 
-  test(`${name}: an id that the app uses again begins a new session after a logout`, async (t) => {
-    const drawId = () => "of-the-device";
-    const shop = await openShop(t, framework, { site: { drawId } });
-    const { site, jar, show, visit, service } = shop;
-    await visit("/login/ada");
-    await visit("/put/cart/book");
-    const arrived = site.gate.arrival();
-    const slow = visit("/hold/slow/1", jar.copy());
-    await arrived;
-    await visit("/logout");
-    site.gate.release();
-    await slow;
-    assert.equal(service.count(), 0);
-    // In one request: the session is destroyed and begun again under its id.
-    for (const user of ["bob", "eve"]) {
-      await visit(`/login/${user}`);
-      assert.deepEqual(await show(), { user });
-      assert.equal(service.count(), 1);
-    }
-  });
-
   test(`${name}: a user is logged out everywhere, by the name that the app gives`, async (t) => {
     const owner = ({ user }: { user?: string }) => user;
     const shop = await openShop(t, framework, { owner, prefix: "shop" });
@@ -166,7 +146,7 @@ for (const framework of frameworks) {
     let nowMs = performance.now();
     t.mock.method(performance, "now", () => nowMs);
     const waits: string[] = [];
-    const undo = (["create", "set", "patch", "touch", "destroy"] as const).map((verb) => {
+    const undo = (["create", "set", "patch", "touch", "destroy", "rotate"] as const).map((verb) => {
       const mocked = t.mock.method(store.client, verb, async () => {
         nowMs += 1_000;
         waits.push(verb);
@@ -219,37 +199,14 @@ for (const framework of frameworks) {
     assert.equal(Reflect.get({}, "admin"), undefined);
   });
 
-  test(`${name}: saving without a change costs a touch now and then`, async (t) => {
-    const site = { rolling: true, resave: true };
-    const shop = await openShop(t, framework, { site });
-    const pass = clockOf(t, shop);
-    await shop.visit("/login/ada");
-    const cost = async () => {
-      shop.service.calls.length = 0;
-      await shop.show();
-      return shop.service.calls.join();
-    };
-    assert.equal(await cost(), "get");
-    // The window is a twentieth of the idle time, and ten seconds at most.
-    pass(9_000);
-    assert.equal(await cost(), "get");
-    pass(2_000);
-    assert.equal(await cost(), "get,touch");
-    assert.equal(await cost(), "get");
-    pass(maxAge - 11_000);
-    assert.deepEqual(await shop.show(), { user: "ada" });
-    pass(maxAge - 11_000);
-    assert.deepEqual(await shop.show(), { user: "ada" });
-    pass(maxAge + 11_000);
-    assert.deepEqual(await shop.show(), {});
-  });
-
   test(`${name}: without a sidecar a request fails with its code, and recovers`, async (t) => {
     const { site, store, jar, show, visit, ...shop } = await openShop(t, framework);
     const events: string[] = [];
-    for (const event of ["connect", "disconnect"]) store.on(event, () => events.push(event));
+    // Stores that share their connection leave these events to the client.
+    const source: Pick<typeof store, "on"> = frameworks.includes(framework) ? store : store.client;
+    for (const event of ["connect", "disconnect"]) source.on(event, () => events.push(event));
     await visit("/login/ada");
-    const gone = new Promise<void>((resolve) => store.on("disconnect", () => resolve()));
+    const gone = new Promise<void>((resolve) => source.on("disconnect", () => resolve()));
     await shop.sidecarLeaves();
     await gone;
     const { status, body, cookies } = await jar.visit(`${site.origin}/show`);
@@ -300,5 +257,55 @@ for (const framework of frameworks) {
     site.gate.release();
     await slow;
     assert.deepEqual(await show(), { user: "ada" });
+  });
+}
+
+for (const framework of frameworks) {
+  const { name } = framework;
+
+  test(`${name}: an id that the app uses again begins a new session after a logout`, async (t) => {
+    const drawId = () => "of-the-device";
+    const shop = await openShop(t, framework, { site: { drawId } });
+    const { site, jar, show, visit, service } = shop;
+    await visit("/login/ada");
+    await visit("/put/cart/book");
+    const arrived = site.gate.arrival();
+    const slow = visit("/hold/slow/1", jar.copy());
+    await arrived;
+    await visit("/logout");
+    site.gate.release();
+    await slow;
+    assert.equal(service.count(), 0);
+    // In one request: the session is destroyed and begun again under its id.
+    for (const user of ["bob", "eve"]) {
+      await visit(`/login/${user}`);
+      assert.deepEqual(await show(), { user });
+      assert.equal(service.count(), 1);
+    }
+  });
+
+  test(`${name}: saving without a change costs a touch now and then`, async (t) => {
+    const site = { rolling: true, resave: true };
+    const shop = await openShop(t, framework, { site });
+    const pass = clockOf(t, shop);
+    await shop.visit("/login/ada");
+    const cost = async () => {
+      shop.service.calls.length = 0;
+      await shop.show();
+      return shop.service.calls.join();
+    };
+    assert.equal(await cost(), "get");
+    // The window is a twentieth of the idle time, and ten seconds at most.
+    pass(9_000);
+    assert.equal(await cost(), "get");
+    pass(2_000);
+    assert.equal(await cost(), "get,touch");
+    assert.equal(await cost(), "get");
+    pass(maxAge - 11_000);
+    assert.deepEqual(await shop.show(), { user: "ada" });
+    pass(maxAge - 11_000);
+    assert.deepEqual(await shop.show(), { user: "ada" });
+    pass(maxAge + 11_000);
+    assert.deepEqual(await shop.show(), {});
   });
 }

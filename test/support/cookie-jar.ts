@@ -44,7 +44,10 @@ export class CookieJar {
     const [pair = "", ...attributes] = text.split(";").map((part) => part.trim());
     const separator = pair.indexOf("=");
     const name = pair.slice(0, separator);
-    const isOver = attributes.some((attribute) => /^expires=thu, 01 jan 1970/i.test(attribute));
+    if (separator < 0) return;
+    const isOver = attributes.some((each) =>
+      /^(?:expires=thu, 01 jan 1970|max-age=0$)/i.test(each),
+    );
     if (isOver) this.#cookies.delete(name);
     else this.#cookies.set(name, pair.slice(separator + 1));
   }

@@ -15,7 +15,7 @@ import { SessioncastStore as KoaStore } from "../../src/adapters/koa.ts";
 import type { StoreOptions } from "../../src/adapters/store-options.ts";
 
 /** What the site may do with the session of a request, whichever framework it is of. */
-interface SessionAccess {
+export interface SessionAccess {
   data(): Record<string, unknown>;
   save(): Promise<unknown>;
   regenerate(): Promise<unknown>;
@@ -82,7 +82,7 @@ export interface Framework {
 const maxAgeDefault = 600_000;
 
 /** `/put/name/value`, `/hold/name/value`, `/remove/name`, `/login/name`, `/logout`, `/show`. */
-async function act(path: string, session: SessionAccess, gate: Gate): Promise<object> {
+export async function act(path: string, session: SessionAccess, gate: Gate): Promise<object> {
   const [, action, name = "", value] = path.split("/");
   if (action === "hold") await gate.pass();
   if (action === "login") {

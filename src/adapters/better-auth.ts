@@ -1,0 +1,90 @@
+import { type Client, SessioncastError } from "../client/connect.ts";
+import { durationMsMax } from "./cookie-session.ts";
+import { KeyValues } from "./key-values.ts";
+import { type SharedOptions, sharedEngine } from "./shared-engine.ts";
+
+export type SessioncastStorageOptions = SharedOptions;
+
+/** Better Auth's `SecondaryStorage`. Times are in seconds. */
+export interface SessioncastStorage {
+  readonly client: Client;
+  get(key: string): Promise<string | null>;
+  set(key: string, value: string, ttl?: number): Promise<void>;
+  delete(key: string): Promise<void>;
+  getAndDelete(key: string): Promise<string | null>;
+  increment(key: string, ttl: number): Promise<number>;
+}
+
+/** An item of the list that Better Auth keeps of each user's sessions. */
+interface Listed {
+  readonly token: string;
+  readonly expiresAt: number | undefined;
+}
+
+const listPrefix = "active-sessions-";
+
+/**
+ * Secondary storage for Better Auth. A session that was deleted stays deleted, whereas all other keys
+ * can be written again, as the list of a user's sessions is after each logout.
+ */
+export function sessioncastStorage(options: SessioncastStorageOptions = {}): SessioncastStorage {
+  const settings = { ...options, prefix: options?.prefix ?? "better-auth:" };
+  const engine = sharedEngine("sessioncastStorage()", settings, []);
+  const entries = new KeyValues(engine, durationMsMax);
+  // Better Auth calls some of these without their object.
+  return {
+    client: engine.client,
+    async get(key) {
+      const value = await entries.get(key);
+      const user = key.startsWith(listPrefix) ? key.slice(listPrefix.length) : "";
+      return user === "" ? value : completedList(entries, user, value);
+    },
+    async set(key, value, ttl) {
+      const owner = userOfSession(key, value);
+      await entries.set(key, value, { ttl, owner, isRemovalFinal: owner !== undefined });
+    },
+    delete: (key) => entries.remove(key),
+    getAndDelete: (key) => entries.take(key),
+    increment: (key, ttl) => entries.increment(key, ttl),
+  };
+}
+
+/** Returns the id of the user if the entry is a session, which is stored under its own token. */
+function userOfSession(key: string, value: string): string | undefined {
+  const { session } = Object(parsed(value)) as { session?: { token?: unknown; userId?: unknown } };
+  return session?.token === key ? String(session.userId) : undefined;
+}
+
+/**
+ * Better Auth reads the list, changes it and writes it back, so one of two parallel logins drops out
+ * of it, and could then not be revoked. The sidecar knows each session's user, and fills the gaps.
+ */
+async function completedList(
+  entries: KeyValues,
+  user: string,
+  stored: string | null,
+): Promise<string | null> {
+  const list = stored === null ? [] : parsed(stored);
+  if (!Array.isArray(list)) return stored;
+  const tokens = new Set(list.map((item: Listed | null) => item?.token));
+  const missing: Listed[] = [];
+  try {
+    for await (const { key, endMs } of entries.entries(user)) {
+      if (!tokens.has(key)) missing.push({ token: key, expiresAt: endMs });
+    }
+  } catch (error) {
+    // A sidecar that has just started cannot list yet, which is no reason to refuse a login.
+    const cannotList =
+      error instanceof SessioncastError && error.code === "SESSIONCAST_UNAVAILABLE";
+    if (!cannotList) throw error;
+  }
+  return missing.length === 0 ? stored : JSON.stringify([...list, ...missing]);
+}
+
+function parsed(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}

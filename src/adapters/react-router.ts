@@ -1,0 +1,163 @@
+import { EventEmitter } from "node:events";
+import type { Client, DestroyAllResult } from "../client/connect.ts";
+import { wrongOption } from "../client/option-values.ts";
+import {
+  type RequestSession,
+  type RequestSessionOptions,
+  RequestSessions,
+} from "./request-session.ts";
+
+/** The parts of a cookie from React Router's `createCookie` that are used. */
+interface Cookie {
+  readonly expires?: Date | undefined;
+  parse(header: string | null, options?: object): Promise<unknown>;
+  serialize(value: string, options?: object): Promise<string>;
+}
+
+/** React Router's options for a cookie. The others are passed on. */
+interface CommitOptions {
+  readonly maxAge?: number | undefined;
+  readonly expires?: Date | undefined;
+  // biome-ignore lint/suspicious/noExplicitAny: only this index signature admits interfaces
+  readonly [option: string]: any;
+}
+
+export interface SessioncastStorageOptions extends RequestSessionOptions {
+  readonly cookie: Cookie;
+}
+
+// biome-ignore lint/suspicious/noExplicitAny: React Router has this default
+type AnyData = Record<string, any>;
+
+/** React Router's `Session`. It is declared here because Remix has the same, in another package. */
+export interface Session<Data = AnyData, Flash = Data> {
+  readonly id: string;
+  readonly data: Partial<Data & { [K in keyof Flash as `__flash_${K & string}__`]: Flash[K] }>;
+  has(name: (keyof Data | keyof Flash) & string): boolean;
+  get<K extends (keyof Data | keyof Flash) & string>(
+    name: K,
+  ):
+    | (K extends keyof Data ? Data[K] : undefined)
+    | (K extends keyof Flash ? Flash[K] : undefined)
+    | undefined;
+  set<K extends keyof Data & string>(name: K, value: Data[K]): void;
+  flash<K extends keyof Flash & string>(name: K, value: Flash[K]): void;
+  unset(name: (keyof Data | keyof Flash) & string): void;
+}
+
+/**
+ * React Router's `SessionStorage`. `createSessionStorage` would not do as its base: that keeps the id
+ * of a session that has ended, and does not tell which request a save belongs to.
+ *
+ * The functions may be taken out of the object. Emits `unavailable` and `dropped` (see `SessionEngine`).
+ */
+export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitter {
+  readonly #sessions: RequestSessions;
+  readonly #cookie: Cookie;
+  readonly #opened = new WeakMap<object, RequestSession>();
+
+  constructor(options: SessioncastStorageOptions) {
+    super();
+    this.#sessions = new RequestSessions("new SessioncastStorage()", options, this);
+    this.#cookie = options.cookie;
+    if (typeof options.cookie?.serialize !== "function") {
+      throw wrongOption("cookie", options.cookie, "what createCookie() of React Router returns");
+    }
+  }
+
+  get client(): Client {
+    return this.#sessions.engine.client;
+  }
+
+  readonly getSession = async (
+    cookieHeader?: string | null,
+    options?: object,
+  ): Promise<Session<Data, Flash>> => {
+    const id = cookieHeader && (await this.#cookie.parse(cookieHeader, options));
+    const opened = await this.#sessions.open(id);
+    const session = sessionOf(opened);
+    this.#opened.set(session, opened);
+    return session as Session<Data, Flash>;
+  };
+
+  /**
+   * Saves what this request has changed, and returns the value for `Set-Cookie`. That is empty, and
+   * so ignored by browsers, if the session has ended: its id must not replace that of a later login.
+   */
+  readonly commitSession = async (
+    session: Session<Data, Flash>,
+    options?: CommitOptions,
+  ): Promise<string> => {
+    const opened = await this.#openedOf(session);
+    const { maxAge, expires = this.#cookie.expires } = options ?? {};
+    const endMs = typeof maxAge === "number" ? Date.now() + maxAge * 1000 : expires?.getTime();
+    if (Number.isNaN(endMs)) throw wrongOption("the end of the cookie", endMs, "a valid time");
+    opened.endAt(endMs);
+    await opened.save();
+    const { id } = opened;
+    if (id === undefined) return "";
+    const hasEnded = (await this.#sessions.engine.load(id, undefined)) === "none";
+    return hasEnded ? "" : this.#cookie.serialize(id, options);
+  };
+
+  readonly destroySession = async (
+    session: Session<Data, Flash>,
+    options?: CommitOptions,
+  ): Promise<string> => {
+    await (await this.#openedOf(session)).destroy();
+    return this.#cookie.serialize("", { ...options, maxAge: undefined, expires: new Date(0) });
+  };
+
+  /** Gives the session a new id, against session fixation. Call it at a login, and commit then. */
+  readonly regenerateSession = async (session: Session<Data, Flash>): Promise<void> => {
+    const opened = await this.#openedOf(session);
+    await opened.regenerate();
+    for (const name of Object.keys(session.data)) {
+      if (!Object.hasOwn(opened.data, name)) (session as Session).unset(name);
+    }
+  };
+
+  /**
+   * "Log out everywhere": ends all sessions that the option `owner` says are this user's, on all
+   * nodes, but for the one whose id is `except`.
+   */
+  readonly destroyAll = (
+    owner: string | number,
+    { except }: { readonly except?: string | undefined } = {},
+  ): Promise<DestroyAllResult> => this.#sessions.engine.destroyAll(owner, except);
+
+  /** A session from `createSession`, or from before a hot reload, has not been opened by this storage. */
+  async #openedOf(session: Session<Data, Flash>): Promise<RequestSession> {
+    const opened = this.#opened.get(session) ?? (await this.#sessions.open(session.id));
+    this.#opened.set(session, opened);
+    opened.data = session.data;
+    return opened;
+  }
+}
+
+/** Unlike in a session from React Router's `createSession`, the id follows commits and logins. */
+function sessionOf(opened: RequestSession): Session {
+  const values = new Map(Object.entries(opened.data));
+  const flashName = (name: string): string => `__flash_${name}__`;
+  return {
+    get id() {
+      return opened.id ?? "";
+    },
+    get data() {
+      return Object.fromEntries(values);
+    },
+    has: (name) => values.has(name) || values.has(flashName(name)),
+    get(name): AnyData[string] {
+      if (values.has(name)) return values.get(name);
+      const flashed = values.get(flashName(name));
+      values.delete(flashName(name));
+      return flashed;
+    },
+    set: (name, value) => void values.set(name, value),
+    flash: (name, value) => void values.set(flashName(name), value),
+    unset(name) {
+      values.delete(name);
+      values.delete(flashName(name));
+    },
+  };
+}

@@ -1,0 +1,67 @@
+import type { Client } from "../client/connect.ts";
+import { warnOnce, wrongOption } from "../client/option-values.ts";
+import { KeyValues, ttlMsOf } from "./key-values.ts";
+import { type SharedOptions, sharedEngine } from "./shared-engine.ts";
+import type { StoreOptions } from "./store-options.ts";
+
+export interface SessioncastDriverOptions extends SharedOptions, Pick<StoreOptions, "idleMs"> {
+  /** Seconds that an item lives after a write. By default it lives until it is unused for `idleMs`. */
+  readonly ttl?: number | undefined;
+  /** Lets a removed key be written again, as caches need. A slow request can then undo a logout. */
+  readonly reuseKeys?: boolean | undefined;
+}
+
+/** The parts of unstorage's `Driver` that this one has. */
+export interface SessioncastDriver {
+  readonly name: string;
+  readonly options: SessioncastDriverOptions;
+  getInstance(): Client;
+  hasItem(key: string): Promise<boolean>;
+  getItem(key: string): Promise<string | null>;
+  setItem(key: string, value: string, options?: { readonly ttl?: number }): Promise<void>;
+  removeItem(key: string): Promise<void>;
+  getKeys(base?: string): Promise<string[]>;
+  clear(base?: string): Promise<void>;
+}
+
+const place = "the driver for unstorage";
+const droppedWarning =
+  `${place} has dropped a write to a removed key, so that a slow request cannot undo a logout: ` +
+  "if these keys are not ids of sessions, set reuseKeys to true";
+
+/** A driver for unstorage, in which Astro and Nuxt keep their sessions. */
+// biome-ignore lint/style/noDefaultExport: Astro and Nitro load a driver as the default export
+export default function sessioncastDriver(
+  options: SessioncastDriverOptions = {},
+): SessioncastDriver {
+  const withPrefix = { ...options, prefix: options?.prefix ?? "unstorage:" };
+  const engine = sharedEngine(place, withPrefix, ["idleMs", "ttl", "reuseKeys"]);
+  const { ttl, reuseKeys = false } = options ?? {};
+  ttlMsOf(ttl);
+  if (typeof reuseKeys !== "boolean") throw wrongOption("reuseKeys", reuseKeys, "true or false");
+  const items = new KeyValues(engine, engine.idleMs);
+  async function* keysUnder(base = ""): AsyncGenerator<string> {
+    for await (const { key } of items.entries()) if (key.startsWith(base)) yield key;
+  }
+  // Astro copies the driver's properties, so it cannot be an instance of a class.
+  return {
+    name: "sessioncast",
+    options,
+    getInstance: () => engine.client,
+    hasItem: async (key) => (await items.get(key)) !== null,
+    getItem: (key) => items.get(key),
+    async setItem(key, value, given) {
+      const how = { ttl: given?.ttl ?? ttl, isRemovalFinal: !reuseKeys };
+      if (!(await items.set(key, value, how))) warnOnce(droppedWarning);
+    },
+    removeItem: (key) => items.remove(key),
+    async getKeys(base) {
+      const keys: string[] = [];
+      for await (const key of keysUnder(base)) keys.push(key);
+      return keys;
+    },
+    async clear(base) {
+      for await (const key of keysUnder(base)) await items.remove(key);
+    },
+  };
+}
