@@ -14,7 +14,7 @@ import { withoutRedis } from "../../support/redis-process.ts";
 import { eventually, ProcessCluster } from "../../support/sidecar-process.ts";
 
 /** What an app connects to. Redis has a password on both or on neither, so it has to know. */
-type Way = "socket" | "port";
+export type Way = "socket" | "port";
 
 /** How the app on one server reaches its store. */
 export interface Server {
@@ -24,6 +24,10 @@ export interface Server {
   /** A directory of its own. */
   readonly home: string;
 }
+
+/** What to say of a test that nobody has asked for; false: it runs. */
+export const unlessWanted =
+  process.env.SESSIONCAST_TEST_APPS !== "1" && "SESSIONCAST_TEST_APPS=1 runs whole apps";
 
 /**
  * Runs a test twice: with Redis, which shows that its expectations are right, and with sidecars.
@@ -35,9 +39,8 @@ export function appTest(
   prepare: () => string | undefined,
   run: (site: AppSite) => Promise<void>,
 ): void {
-  const isWanted = process.env.SESSIONCAST_TEST_APPS === "1";
   for (const isControl of [true, false]) {
-    const skip = isWanted ? isControl && withoutRedis() : "SESSIONCAST_TEST_APPS=1 runs whole apps";
+    const skip = unlessWanted || (isControl && withoutRedis());
     test(`${name}: ${isControl ? "Redis" : "sidecars"}`, { skip }, async (t) => {
       const missing = prepare();
       if (missing !== undefined) return t.skip(missing);
@@ -69,7 +72,7 @@ export class AppSite {
   readonly password = randomBytes(16).toString("hex");
   readonly cluster: ProcessCluster;
   readonly #way: Way;
-  readonly #programs: { child: ChildProcess; log: string }[] = [];
+  readonly #programs: { child: ChildProcess; home: string; log: string }[] = [];
 
   constructor(cluster: ProcessCluster, isControl: boolean, way: Way) {
     this.#way = way;
@@ -126,7 +129,7 @@ export class AppSite {
     const PATH = `${process.env.PATH}:/usr/sbin`;
     const env = { PATH, REDIS_PASSWORD: this.password, ...environment };
     const child = spawn(program, argv, { cwd: home, env, detached: true });
-    const started = { child, log: "" };
+    const started = { child, home, log: "" };
     this.#programs.push(started);
     running.add(child);
     child.once("exit", () => running.delete(child));
@@ -181,13 +184,15 @@ export class AppSite {
     return all.map(({ log }) => log.replace(/^\s+at .*\n/gm, "").slice(-3_000)).join("\n----\n");
   }
 
-  async close(): Promise<void> {
-    for (const { child } of this.#programs) {
-      if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) continue;
-      // Workers are in the group of their program.
-      process.kill(-child.pid, "SIGKILL");
-      await once(child, "exit");
+  /** Ends the app of one server, and leaves its store. */
+  async stopApp(server: Server): Promise<void> {
+    for (const { child, home } of this.#programs) {
+      if (home === server.home && child.spawnfile !== "redis-server") await kill(child);
     }
+  }
+
+  async close(): Promise<void> {
+    for (const { child } of this.#programs) await kill(child);
     await this.cluster.close();
   }
 
@@ -198,6 +203,13 @@ export class AppSite {
     const file = this.write(server, "redis.conf", lines.join("\n"));
     await this.start(server, port, ["redis-server", file]);
   }
+}
+
+async function kill(child: ChildProcess): Promise<void> {
+  if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
+  // Workers are in the group of their program.
+  process.kill(-child.pid, "SIGKILL");
+  await once(child, "exit");
 }
 
 async function isListening(port: number): Promise<boolean> {

@@ -1,40 +1,12 @@
 /** Spring Boot with Spring Security and Spring Session, set up by properties alone. */
 import { strict as assert } from "node:assert";
 import { eventually } from "../../support/sidecar-process.ts";
-import { buildJava, startJava } from "./app-builds.ts";
 import { type AppSite, appTest } from "./app-site.ts";
+import { logIn, logOut, prepareSpring, startSpring, toLogin } from "./spring-app.ts";
 import { inParallel, Visitor } from "./visitor.ts";
 
-const prepare = () => buildJava("spring-boot");
-const toLogin = [302, 302];
-
-/** `more`: which of the further snippets follow the first. */
 function startApps(site: AppSite, ...more: readonly number[]): Promise<number[]> {
-  const starts = site.servers.map((server) => {
-    const snippets = site.snippets(server, "Spring Boot");
-    site.write(server, "application.properties", [0, ...more].map((at) => snippets[at]).join(""));
-    return startJava(site, server, "spring-boot");
-  });
-  return Promise.all(starts);
-}
-
-/** Gets a form from one server, and sends it to the other. */
-async function submit(visitor: Visitor, path: string, fields = {}): Promise<void> {
-  const form = String(await visitor.read(path));
-  const [, _csrf = ""] = /name="_csrf"[^>]*value="([^"]+)"/.exec(form) ?? [];
-  assert.equal(await visitor.read(path, { ...fields, _csrf }), 302, `${path} after ${form}`);
-}
-
-async function logIn(ports: readonly number[], username: string): Promise<Visitor> {
-  const visitor = new Visitor(ports);
-  await submit(visitor, "/login", { username, password: "secret" });
-  return visitor;
-}
-
-async function logOut(visitor: Visitor): Promise<void> {
-  const readStolen = visitor.steal();
-  await submit(visitor, "/logout");
-  assert.deepEqual(await readStolen("/me"), toLogin);
+  return Promise.all(site.servers.map((server) => startSpring(site, server, ...more)));
 }
 
 /** Jedis finds a dead connection of its pool only by using it, so the check uses several. */
@@ -47,7 +19,7 @@ for (const [client, more] of [
   ["Lettuce", []],
   ["Jedis", [1]],
 ] as const) {
-  appTest(`Spring Boot with ${client}`, "port", prepare, async (site) => {
+  appTest(`Spring Boot with ${client}`, "port", prepareSpring, async (site) => {
     const ports = await startApps(site, ...more);
     assert.equal(await new Visitor(ports).read("/open/client"), `${client}ConnectionFactory`);
     const visitors: Visitor[] = [];
@@ -64,7 +36,7 @@ for (const [client, more] of [
     for (const visitor of visitors) await logOut(visitor);
   });
 
-  appTest(`Spring Boot with ${client}, indexed`, "port", prepare, async (site) => {
+  appTest(`Spring Boot with ${client}, indexed`, "port", prepareSpring, async (site) => {
     const ports = await startApps(site, ...more, 2);
     const users = Array.from({ length: client === "Lettuce" ? 10_000 : 100 }, (_, at) => `u${at}`);
     const visitors: Visitor[] = [];

@@ -1,0 +1,33 @@
+/** The shop in `php/`, in php-fpm behind nginx. */
+import { spawnSync } from "node:child_process";
+import { userInfo } from "node:os";
+import { freeTcpPort } from "../../support/free-port.ts";
+import { build, sources } from "./app-builds.ts";
+import type { AppSite, Server } from "./app-site.ts";
+
+/** Debian has the version in the program's name. */
+function fpm(): string {
+  const { stdout } = spawnSync("php", ["-r", 'echo PHP_MAJOR_VERSION, ".", PHP_MINOR_VERSION;']);
+  return build(["php-fpm", "-v"]) === undefined ? "php-fpm" : `php-fpm${stdout ?? ""}`;
+}
+
+export const preparePhp = () => build([fpm(), "-v"], ["nginx", "-v"]);
+
+/** `snippet`: which of the settings in the manual it has. Returns the port of its nginx. */
+export async function startPhp(site: AppSite, server: Server, snippet: number): Promise<number> {
+  const fpmPort = await freeTcpPort();
+  const ini = site.write(server, "php.ini", site.snippets(server, "PHP")[snippet] ?? "");
+  const pool = `[global]\nerror_log = ${server.home}/fpm.log\n[shop]\nlisten = 127.0.0.1:${fpmPort}
+    pm = static\npm.max_children = 6\nclear_env = no\n`;
+  const pools = site.write(server, "fpm.conf", pool);
+  await site.start(server, fpmPort, [fpm(), "-F", "-O", "-R", "-c", ini, "-y", pools]);
+  const port = await freeTcpPort();
+  const temporary = ["client_body", "fastcgi", "proxy", "scgi", "uwsgi"];
+  const nginx = `daemon off; user ${userInfo().username}; pid nginx.pid; error_log stderr; events {}
+    http { access_log off; ${temporary.map((kind) => `${kind}_temp_path ${kind};`).join(" ")}
+      server { listen 127.0.0.1:${port}; location / { fastcgi_pass 127.0.0.1:${fpmPort};
+        fastcgi_param SCRIPT_FILENAME ${sources}/php/index.php;
+        fastcgi_param REQUEST_METHOD $request_method; fastcgi_param QUERY_STRING $args; } } }`;
+  const file = site.write(server, "nginx.conf", nginx);
+  return await site.start(server, port, ["nginx", "-p", server.home, "-c", file]);
+}

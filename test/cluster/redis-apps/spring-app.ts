@@ -1,0 +1,38 @@
+/** The shop in `spring-boot/`, and its login form. */
+import { strict as assert } from "node:assert";
+import { buildJava, startJava } from "./app-builds.ts";
+import type { AppSite, Server } from "./app-site.ts";
+import { Visitor } from "./visitor.ts";
+
+export const prepareSpring = () => buildJava("spring-boot");
+export const toLogin = [302, 302];
+
+/** `more`: which of the further snippets follow the first. Returns the port. */
+export function startSpring(
+  site: AppSite,
+  server: Server,
+  ...more: readonly number[]
+): Promise<number> {
+  const snippets = site.snippets(server, "Spring Boot");
+  site.write(server, "application.properties", [0, ...more].map((at) => snippets[at]).join(""));
+  return startJava(site, server, "spring-boot");
+}
+
+/** Gets a form from one server, and sends it to the other. */
+export async function submit(visitor: Visitor, path: string, fields = {}): Promise<void> {
+  const form = String(await visitor.read(path));
+  const [, _csrf = ""] = /name="_csrf"[^>]*value="([^"]+)"/.exec(form) ?? [];
+  assert.equal(await visitor.read(path, { ...fields, _csrf }), 302, `${path} after ${form}`);
+}
+
+export async function logIn(ports: readonly number[], username: string): Promise<Visitor> {
+  const visitor = new Visitor(ports);
+  await submit(visitor, "/login", { username, password: "secret" });
+  return visitor;
+}
+
+export async function logOut(visitor: Visitor): Promise<void> {
+  const readStolen = visitor.steal();
+  await submit(visitor, "/logout");
+  assert.deepEqual(await readStolen("/me"), toLogin);
+}
