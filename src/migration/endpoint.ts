@@ -1,4 +1,3 @@
-import { isIP } from "node:net";
 import type { Redis } from "ioredis";
 import { OperatorError } from "../base/operator-error.ts";
 import { limits } from "../protocol/limits.ts";
@@ -84,7 +83,8 @@ export function reasonOf(error: unknown): string {
 
 /** Hosted services need the name in the handshake (SNI), which Node does not send by itself. */
 function serverNameOf({ hostname }: URL): { servername?: string } {
-  return hostname.startsWith("[") || isIP(hostname) !== 0 ? {} : { servername: hostname };
+  const isAddress = /^(?:\[.*\]|[\d.]+)$/.test(hostname);
+  return isAddress ? {} : { servername: hostname };
 }
 
 function hostOf({ hostname, port }: URL): string {
