@@ -9,6 +9,7 @@ const topLevelFiles = [
   "package-lock.json",
   "tsconfig.json",
   "README.md",
+  "README.zh-CN.md",
   "CHANGELOG.md",
   "LICENSE",
   "SECURITY.md",
@@ -136,7 +137,7 @@ export function packageIsComplete(packed: readonly string[], manifest: Manifest)
     .filter((path) => !packed.includes(path))
     .map((path) => ({ path, line: 1, fact: "is missing from the package" }));
   const unwanted = packed
-    .filter((path) => /(?:^|\/)test\/|\.test\./.test(path))
+    .filter((path) => /(?:^|\/)test\/|\.test\./.test(path) && !path.endsWith(".md"))
     .map((path) => ({ path, line: 1, fact: "does not belong into the package" }));
   return [...missing, ...unwanted];
 }

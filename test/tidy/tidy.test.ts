@@ -36,6 +36,12 @@ function none(violations: readonly Violation[]): void {
   if (violations.length > 0) fail(`violations:\n${report(violations)}`);
 }
 
+function pagesOf(files: readonly string[]) {
+  return files
+    .filter((path) => path.endsWith(".md"))
+    .map((path) => ({ path, text: readText(path) }));
+}
+
 const sources = sourceFiles();
 
 for (const [name, rule] of sourceRules) {
@@ -57,13 +63,7 @@ test("every warning has a line in the manual", () => {
 
 test("links between the pages lead somewhere", () => {
   const files = repositoryFiles();
-  const pages = files.filter((path) => path.endsWith(".md"));
-  none(
-    linksLead(
-      pages.map((path) => ({ path, text: readText(path) })),
-      files,
-    ),
-  );
+  none(linksLead(pagesOf(files), files));
 });
 
 test("the runtime dependencies are the agreed three", () => {
@@ -92,11 +92,12 @@ test("the changelog has a heading for this version", () => {
   none(changelogNamesVersion(readText("CHANGELOG.md"), version));
 });
 
-test("the published package has what it needs and no tests", (context) => {
+test("the published package has what it needs, the whole manual, and no tests", (context) => {
   if (!exists("dist/src/client/connect.js")) return context.skip("the client is not built");
   const packed = packedFiles();
   if ("reason" in packed) return context.skip(packed.reason);
   none(packageIsComplete(packed, parseManifest(readText("package.json"))));
+  none(linksLead(pagesOf(packed), packed));
 });
 
 test("the tree that was looked at is the one of this product", () => {

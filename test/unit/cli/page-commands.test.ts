@@ -8,7 +8,12 @@ import { runCommand } from "../../support/command-line.ts";
 
 const root = fileURLToPath(new URL("../../../../", import.meta.url));
 const manual = readdirSync(join(root, "config")).filter((name) => name.endsWith(".md"));
-const pages = ["README.md", "SECURITY.md", ...manual.map((name) => `config/${name}`)];
+const pages = [
+  "README.md",
+  "README.zh-CN.md",
+  "SECURITY.md",
+  ...manual.map((name) => `config/${name}`),
+];
 
 /** `sessioncast` and its words, from blocks for a shell and from code within sentences. */
 function commandsOf(page: string): string[][] {
