@@ -65,6 +65,8 @@ export interface Configuration {
     readonly ttl: number;
     readonly receiveBufferBytes: number;
     readonly rateBytesPerSecondMax: number;
+    /** Whether a changed value may be sent as a difference from its last version. */
+    readonly differences: boolean;
     /** How long a stopping node waits at most until a peer has all its sessions. */
     readonly handoverMs: number;
     /** The path of the key file, or empty for none. */
@@ -179,6 +181,7 @@ export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationVa
     min: limits.rateBytesPerSecondMin,
     max: 1_099_511_627_776,
   }),
+  "gossip.differences": flag({ default: true }),
   "gossip.handoverMs": duration({
     default: limits.handoverMsDefault,
     min: 0,

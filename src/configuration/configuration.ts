@@ -85,6 +85,7 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
       ttl: value("gossip.ttl"),
       receiveBufferBytes: value("gossip.receiveBufferBytes"),
       rateBytesPerSecondMax: value("gossip.rateBytesPerSecondMax"),
+      differences: value("gossip.differences"),
       handoverMs: value("gossip.handoverMs"),
       keyFile: value("gossip.keyFile"),
       insecurePlaintext: value("gossip.insecurePlaintext"),

@@ -16,6 +16,13 @@ export class Counters {
     reassembliesDropped: 0,
     /** Records that were evicted before their last changes were sent. */
     evictedUnsent: 0,
+    /** Deltas that went as differences from an earlier version, and the bytes that this saved. */
+    differencesSent: 0,
+    differenceBytesSaved: 0,
+    differencesReceived: 0,
+    /** Differences from a version that was not here, and those whose record did not come either. */
+    baseMisses: 0,
+    baseMissesLost: 0,
   };
   readonly naks = {
     sent: 0,

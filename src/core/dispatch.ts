@@ -35,6 +35,7 @@ import type { AntiEntropy } from "./reconcile/anti-entropy.ts";
 import type { Donor } from "./reconcile/donor.ts";
 import type { Puller } from "./reconcile/puller.ts";
 import type { Refill } from "./reconcile/refill.ts";
+import type { BaseMiss, BaseMisses } from "./stream/base-misses.ts";
 import type { Confirmations } from "./stream/confirmations.ts";
 import type { OutgoingStream } from "./stream/outgoing-stream.ts";
 
@@ -48,6 +49,7 @@ export interface FrameTakers {
   readonly group: Group;
   readonly outgoing: OutgoingStream;
   readonly intake: Intake;
+  readonly baseMisses: BaseMisses;
   readonly donor: Donor;
   readonly puller: Puller;
   readonly antiEntropy: AntiEntropy;
@@ -274,7 +276,9 @@ export class Dispatch {
     }
     const block = frame.tag === Tag.delta ? frame.block : peer.reassembly.add(frame, monotonicMs);
     if (block === undefined) return;
-    if (!this.#to.intake.takeBlock(peer, block, this.#now)) peer.incoming.spoil(frame.sequence);
+    const { intake, baseMisses } = this.#to;
+    const onMiss = (miss: BaseMiss) => baseMisses.add(peer, frame.sequence, miss, monotonicMs);
+    if (!intake.takeBlock(peer, block, this.#now, onMiss)) peer.incoming.spoil(frame.sequence);
   }
 
   #onConsistency(peer: Peer, frame: ConsistencyFrame | Confirmed): void {

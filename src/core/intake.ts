@@ -1,15 +1,19 @@
 import type { Now } from "../base/now.ts";
 import type { DeltaCodec } from "../protocol/delta-codec.ts";
+import type { Difference } from "../protocol/difference-codec.ts";
 import { limits } from "../protocol/limits.ts";
 import type { HybridClock } from "../session/hybrid-clock.ts";
 import type { SessionDelta } from "../session/record.ts";
-import { stampTimeOf, stampWallMs } from "../session/stamp.ts";
+import { compareStamps, stampTimeOf, stampWallMs } from "../session/stamp.ts";
 import type { Arrived } from "./commands/pending-destroys.ts";
 import type { Counters } from "./counters.ts";
 import type { Peer } from "./membership/peer.ts";
 import type { TransferBlock } from "./reconcile/block-assembler.ts";
 import { readStubs } from "./reconcile/stub-block.ts";
 import type { Store } from "./store/store.ts";
+import { compareHashes } from "./store/stubs.ts";
+import type { BaseMiss } from "./stream/base-misses.ts";
+import { baseIn, versionOf } from "./stream/difference-base.ts";
 
 /** Counts what happened to the records of a transfer; see `Intake.takeTransfer`. */
 export interface Taken {
@@ -61,9 +65,10 @@ export class Intake {
 
   /**
    * Merges a block of the peer's delta stream. Returns whether all of it is now part of the state
-   * here.
+   * here, but for the differences of which `onMiss` was told.
    */
-  takeBlock(peer: Peer, block: Uint8Array, now: Now): boolean {
+  takeBlock(peer: Peer, bytes: Uint8Array, now: Now, onMiss: (miss: BaseMiss) => void): boolean {
+    const { block, differences } = this.#codec.differences.split(bytes) ?? { block: bytes };
     const deltas = this.#decode(block);
     if (deltas === undefined) return false;
     this.#counters.stream.deltasReceived += deltas.length;
@@ -74,11 +79,40 @@ export class Intake {
     }
     this.#store.prefetch(deltas);
     let whole = true;
-    for (const delta of deltas) {
-      const outcome = this.#applyPart(peer, delta, now);
-      if (outcome !== "changed" && outcome !== "known") whole = false;
+    let index = 0;
+    for (const sent of deltas) {
+      const difference = differences?.get(index++);
+      const delta = difference === undefined ? sent : this.#rebuild(sent, difference);
+      if (delta !== undefined) {
+        const outcome = this.#applyPart(peer, delta, now);
+        if (outcome !== "changed" && outcome !== "known") whole = false;
+      } else if (difference !== undefined) onMiss({ id: sent.id, stamp: difference.stamp });
     }
     return whole;
+  }
+
+  /**
+   * Returns a delta with the same effect here as the one that the peer has made the difference of.
+   * Undefined: its base is not here. No part of it is merged then, since its floor alone would
+   * leave an empty session.
+   */
+  #rebuild(sent: SessionDelta, difference: Difference): SessionDelta | undefined {
+    this.#counters.stream.differencesReceived += 1;
+    const { id, life, floor, expiry } = sent;
+    const { stamp, names, version } = difference;
+    const record = this.#store.peek(id);
+    if (record === undefined) {
+      // A stub only notes that an attribute was written.
+      const attributes = [{ name: "", stamp, value: undefined }];
+      const isForStub = life?.alive !== false && this.#store.hasStub(id);
+      return isForStub ? { id, life, floor, attributes, expiry } : undefined;
+    }
+    // A later replace drops the attributes, and with the floor of this write they are here already.
+    if (compareStamps(record.floor, stamp) >= 0) return sent;
+    const base = baseIn(record, names);
+    if (compareHashes(versionOf(base, record.idHash), version) !== 0) return undefined;
+    const attributes = this.#codec.differences.rebuild(base, difference);
+    return attributes && { id, life, floor, attributes, expiry };
   }
 
   /**

@@ -4,6 +4,7 @@ import type { PeerTable } from "./membership/peer-table.ts";
 import type { Messages } from "./messages/messages.ts";
 import type { Donor } from "./reconcile/donor.ts";
 import type { Puller } from "./reconcile/puller.ts";
+import type { BaseMisses } from "./stream/base-misses.ts";
 import type { Confirmations } from "./stream/confirmations.ts";
 import type { OutgoingStream } from "./stream/outgoing-stream.ts";
 import type { Pacer } from "./stream/pacer.ts";
@@ -30,6 +31,7 @@ interface Buffering {
   readonly outgoing: OutgoingStream;
   readonly donor: Donor;
   readonly puller: Puller;
+  readonly baseMisses: BaseMisses;
   readonly confirmations: Confirmations;
   readonly fetcher: Fetcher;
   readonly messages: Messages;
@@ -38,7 +40,7 @@ interface Buffering {
 /** The sizes of buffers, for `stats`: incomplete data of peers, and data of this node for peers. */
 export function bufferReport(
   peers: PeerTable,
-  { outgoing, donor, puller, confirmations, fetcher, messages }: Buffering,
+  { outgoing, donor, puller, baseMisses, confirmations, fetcher, messages }: Buffering,
 ): Record<string, number> {
   let missingSequences = 0;
   let reassemblyBytes = 0;
@@ -54,6 +56,8 @@ export function bufferReport(
     reassemblyMessages,
     repairRingBytes: outgoing.ringBytes,
     repairRingDatagrams: outgoing.ringDatagrams,
+    differenceBaseBytes: outgoing.packer.baseBytes,
+    baseMisses: baseMisses.size,
     outgoingTransfers: donor.transferCount,
     incomingTransfers: puller.transferCount,
     chunksAhead: puller.chunksAhead,

@@ -1,6 +1,7 @@
 import { type Now, wholeMs } from "../base/now.ts";
 import type { Prng } from "../base/prng.ts";
 import type { DeltaCodec } from "../protocol/delta-codec.ts";
+import { Feature } from "../protocol/features.ts";
 import { type BootId, type Datagram, type Heartbeat, type Phase, Tag } from "../protocol/frames.ts";
 import { limits } from "../protocol/limits.ts";
 import { HybridClock } from "../session/hybrid-clock.ts";
@@ -21,6 +22,7 @@ import { Restoration } from "./lifecycle/restoration.ts";
 import { type GossipMode, Group } from "./membership/group.ts";
 import { HeartbeatSchedule } from "./membership/heartbeat-schedule.ts";
 import { Membership, type MembershipOptions } from "./membership/membership.ts";
+import type { Peer } from "./membership/peer.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
 import type { Via } from "./membership/reachability.ts";
 import { Messages } from "./messages/messages.ts";
@@ -31,6 +33,7 @@ import { Puller } from "./reconcile/puller.ts";
 import { Refill } from "./reconcile/refill.ts";
 import { bufferReport, pacingReport } from "./replica-report.ts";
 import { Store, type StoreOptions } from "./store/store.ts";
+import { BaseMisses } from "./stream/base-misses.ts";
 import { Confirmations } from "./stream/confirmations.ts";
 import { Gaps } from "./stream/gaps.ts";
 import { OutgoingStream } from "./stream/outgoing-stream.ts";
@@ -49,6 +52,8 @@ export interface ReplicaOptions extends StoreOptions, MembershipOptions {
   readonly handoverMs?: number;
   /** The highest rate of deltas and repairs, with each copy counted. */
   readonly rateBytesPerSecondMax?: number;
+  /** False: this node sends whole values only. */
+  readonly differences?: boolean;
 }
 
 /**
@@ -69,6 +74,7 @@ export class Replica {
   readonly #clock = new HybridClock(limits.clockDriftMsMax);
   readonly #membership: Membership;
   readonly #gaps: Gaps;
+  readonly #baseMisses: BaseMisses;
   /** The commands of clients. Ask `knows` first. */
   readonly sessions: Sessions;
   readonly keyCommands: KeyCommands;
@@ -118,6 +124,7 @@ export class Replica {
       this.#clock,
       counters,
       {
+        willChange: (record, delta) => this.#outgoing.packer.willChange(record, delta),
         changed: (record, stamp) => this.#outgoing.changed(record, stamp),
         movedTogether: (source, target) => this.#outgoing.changedTogether(source, target),
         toMachineTime: (wallMs) => this.time.onMachine(wallMs),
@@ -144,9 +151,9 @@ export class Replica {
     });
     // Anti-entropy finds what repair misses. Refill, join and fetches also use transfers.
     this.#antiEntropy = new AntiEntropy(this.store, this.#puller, this.#outgoing, outbox, counters);
-    this.#gaps = new Gaps(this.peers, outbox, counters, (peer) =>
-      this.#antiEntropy.suspect(peer, this.#now.monotonicMs),
-    );
+    const onLost = (peer: Peer) => this.#antiEntropy.suspect(peer, this.#now.monotonicMs);
+    this.#gaps = new Gaps(this.peers, outbox, counters, onLost);
+    this.#baseMisses = new BaseMisses(this.store, this.#puller, counters, onLost);
     this.#refill = new Refill(this.store, this.#puller, counters);
     this.join = new Join(this, this.#puller, outbox, prng);
     this.fetcher = new Fetcher(this.store, prng, outbox, counters);
@@ -188,6 +195,7 @@ export class Replica {
         group: this.#group,
         outgoing: this.#outgoing,
         intake: this.#intake,
+        baseMisses: this.#baseMisses,
         donor: this.#donor,
         puller: this.#puller,
         antiEntropy: this.#antiEntropy,
@@ -311,6 +319,7 @@ export class Replica {
     this.#sweep.tick(now);
     this.#group.tick(this.peers, monotonicMs);
     this.#rateControl.tick(this.peers.up(), monotonicMs);
+    this.#outgoing.packer.makesDifferences = this.#areDifferencesOfUse();
     const { confirmFrom } = this.consistency.barrier;
     if (this.#outgoing.flush(monotonicMs, confirmFrom)) this.#heartbeats.dataSent(monotonicMs);
     this.#confirmations.sent(this.#outgoing.sequenceTaken, monotonicMs);
@@ -318,6 +327,7 @@ export class Replica {
     this.#membership.tick(monotonicMs);
     this.#gaps.tick(monotonicMs);
     this.#puller.tick(monotonicMs);
+    this.#baseMisses.tick(monotonicMs);
     this.join.tick(this.peers, monotonicMs);
     this.messages.setTime(monotonicMs);
     this.consistency.tick(monotonicMs);
@@ -345,6 +355,7 @@ export class Replica {
       this.#heartbeats.dueMs,
       this.#membership.dueMs,
       this.#gaps.dueMs,
+      this.#baseMisses.dueMs,
       this.#puller.dueMs,
       this.join.dueMs,
       this.#departure.dueMs,
@@ -382,6 +393,21 @@ export class Replica {
     return phase === "ready" && !this.evidence.hasMinimum ? "joining" : phase;
   }
 
+  /**
+   * Whoever may hear the stream has to understand differences. A joining peer lacks most bases, and
+   * a node that joins or leaves may not be able to give whole records in their place.
+   */
+  #areDifferencesOfUse(): boolean {
+    if (this.#options.differences === false || this.phase !== "ready") return false;
+    for (const peer of this.peers.all()) {
+      const isThere = peer.trusted || (peer.state === "unproven" && !peer.replaced);
+      if (isThere && peer.phase === "joining") return false;
+      if (peer.supports(Feature.differences)) continue;
+      if (isThere || this.discovery.isMember(peer)) return false;
+    }
+    return true;
+  }
+
   /** A node that joins without a state of its own pulls everything, and compares nothing. */
   get #compares(): boolean {
     return this.phase !== "joining" || this.join.isComparing;
@@ -405,6 +431,7 @@ export class Replica {
       outgoing: this.#outgoing,
       donor: this.#donor,
       puller: this.#puller,
+      baseMisses: this.#baseMisses,
       confirmations: this.#confirmations,
       fetcher: this.fetcher,
       messages: this.messages,

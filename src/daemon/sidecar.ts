@@ -188,6 +188,7 @@ function driverOptions(
       nodesMin: gossip.nodesMin,
       handoverMs: gossip.handoverMs,
       rateBytesPerSecondMax: gossip.rateBytesPerSecondMax,
+      differences: gossip.differences,
       idleMsDefault: sessions.idleMs,
       absoluteMsDefault: sessions.absoluteMs,
     },

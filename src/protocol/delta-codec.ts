@@ -1,4 +1,5 @@
 import type { Attribute, SessionDelta } from "../session/record.ts";
+import type { DifferenceCodec } from "./difference-codec.ts";
 
 /** A delta that belongs to its reader alone, who may change it. */
 export interface OwnDelta extends SessionDelta {
@@ -10,6 +11,7 @@ export interface OwnDelta extends SessionDelta {
  * this interface, and the `daemon` room passes the implementation in.
  */
 export interface DeltaCodec {
+  readonly differences: DifferenceCodec;
   /** Starts a block; stamps in it are cheap when they are `base` or shortly after, by `tag`. */
   packer(): DeltaPacker;
   reader(): RecordReader;

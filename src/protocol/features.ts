@@ -12,9 +12,12 @@ export const Feature = {
   consistency: 2,
   /** The frames `publish` and `published`. */
   messages: 4,
+  /** Blocks of the stream with differences in place of attributes. */
+  differences: 8,
 } as const;
 
-const ownFeatures: number = Feature.members | Feature.consistency | Feature.messages;
+const ownFeatures: number =
+  Feature.members | Feature.consistency | Feature.messages | Feature.differences;
 
 /**
  * A padding chunk, whose index announces the features of this node. Nodes without features ignore

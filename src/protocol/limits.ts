@@ -135,6 +135,15 @@ export const limits = {
   reassemblyBytesMax: 16_777_216,
   reassemblyMessagesMax: 64,
   reassemblyMs: 3_000,
+  /** A write of fewer bytes goes whole, and so does one whose script would exceed this share. */
+  differenceBytesMin: 128,
+  differenceShareMax: 0.5,
+  /** The memory for replaced values whose writes are unsent, and what each takes beside its bytes. */
+  differenceBasesBytesMax: 8_388_608,
+  differenceAttributeBytes: 200,
+  /** How many differences of one peer may wait for their whole records, and for how long. */
+  baseMissesMax: 4_096,
+  baseMissMsMax: 1_300,
 
   // Pace: how fast numbered frames leave, and how their loss changes that.
   /** The initial and highest rate, unless the configuration says otherwise. */

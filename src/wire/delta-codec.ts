@@ -3,6 +3,7 @@ import type { Attribute, Expiry, Life, SessionDelta } from "../session/record.ts
 import { compareStamps, type Stamp, zeroStamp } from "../session/stamp.ts";
 import { ByteReader } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
+import { differenceCodec } from "./difference-codec.ts";
 import { PackedRecordReader } from "./record-reader.ts";
 
 /**
@@ -13,6 +14,7 @@ import { PackedRecordReader } from "./record-reader.ts";
  * and those of one sender follow closely, so most stamps take one byte.
  */
 export const deltaCodec: DeltaCodec = {
+  differences: differenceCodec,
   packer: () => new Packer(),
   reader: () => new PackedRecordReader(),
   decode: (block) => new BlockReader(block).all(),

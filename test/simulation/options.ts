@@ -140,6 +140,9 @@ export interface WorkloadOptions {
   readonly slowRequest: number;
   readonly large: number;
   readonly largeBytes: number;
+  /** Share of values that differ little from others of their attribute, and the size of those. */
+  readonly edits: number;
+  readonly editedBytes: number;
   readonly burst: number;
   readonly shortLives: number;
   /** Share of requests that move the session to another id. */
@@ -519,6 +522,8 @@ function drawWorkload(seed: number, many: boolean, calm: boolean): WorkloadOptio
     slowRequest: prng.chance(0.5) ? prng.fraction() * 0.6 : 0,
     large: prng.chance(0.4) ? prng.fraction() * 0.1 : 0,
     largeBytes: many ? 4_000 : Math.round(scaled(prng, 2_000, 60_000)),
+    edits: maybe(seed, "edits", 0.6, (each) => 0.6 + 0.4 * each.fraction()) ?? 0,
+    editedBytes: Math.round(scaled(prngFor(seed, "edited bytes"), 150, 3_000)),
     burst: prng.chance(0.4) ? Math.round(scaled(prng, 2, 60)) : 1,
     // Lives of seconds end while the run lasts; a gentle run wants to find all that was written.
     shortLives: !calm && prng.chance(0.4) ? prng.fraction() * 0.6 : 0,
@@ -573,6 +578,8 @@ function drawLimits(seed: number, wide: boolean): Record<string, number> {
   small("dirtyRecordsMin", 0.2, 4, 100);
   small("rangesWaitingMax", 0.3, 1, 16);
   if (drawn.rangesWaitingMax !== undefined) drawn.refillRangesMax = drawn.rangesWaitingMax;
+  small("differenceBasesBytesMax", 0.2, 500, 20_000);
+  small("baseMissesMax", 0.2, 1, 8);
   small("fetchWaitersMax", 0.3, 1, 8);
   return drawn;
 }

@@ -1042,12 +1042,37 @@ const oneStore: readonly PlantedBug[] = [
   },
 ];
 
+const differences: readonly PlantedBug[] = [
+  {
+    name: "a difference without its base is confirmed at once",
+    file: "core/stream/base-misses.js",
+    find: "peer.incoming.withheldFrom = Math.min(peer.incoming.withheldFrom, sequence);",
+    replace: "",
+    why: "a read on that peer misses an answered write",
+  },
+  {
+    name: "a difference without its base is merged without attributes",
+    file: "core/intake.js",
+    find: "if (compareStamps(record.floor, stamp) >= 0)",
+    replace: "if (compareStamps(record.floor, stamp) >= 0 || floor !== undefined)",
+    why: "the session is empty on the peer, which confirms the write",
+  },
+  {
+    name: "attributes of a difference all get its latest stamp",
+    file: "wire/difference-codec.js",
+    find: "age === 0 ? latest :",
+    replace: "true ? latest :",
+    why: "an older write beats a later one of another node",
+  },
+];
+
 export const plantedBugs: readonly PlantedBug[] = [
   ...disks,
   ...dataModel,
   ...clocks,
   ...lifetimes,
   ...stream,
+  ...differences,
   ...clusterState,
   ...joining,
   ...discovery,

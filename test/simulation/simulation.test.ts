@@ -16,6 +16,11 @@ test("a seed replays to the last datagram", () => {
   }
 });
 
+test("the seeds send differences, some of them to nodes without their base", () => {
+  const all = replayedTwice.map((seed) => runSeed(seed).statistics);
+  assert(all.some(({ differences, baseMisses }) => differences > baseMisses && baseMisses > 0));
+});
+
 test("different seeds leave different traces", () => {
   const hashes = new Set(replayedTwice.map((seed) => runSeed(seed).hash));
   assert.equal(hashes.size, replayedTwice.length);

@@ -57,6 +57,9 @@ export interface Statistics {
   convergedMs: number;
   operations: number;
   writes: number;
+  /** How many the nodes that run at the end have received, and how many of those without a base. */
+  differences: number;
+  baseMisses: number;
   judged?: Apps["tally"];
 }
 
@@ -72,7 +75,14 @@ export class Simulation implements World {
   readonly logouts: LogoutWatch;
   readonly waits: PeerWaits;
   readonly boots: Prng;
-  readonly statistics: Statistics = { events: 0, convergedMs: 0, operations: 0, writes: 0 };
+  readonly statistics: Statistics = {
+    events: 0,
+    convergedMs: 0,
+    operations: 0,
+    writes: 0,
+    differences: 0,
+    baseMisses: 0,
+  };
   readonly #queue = new EventQueue();
   readonly faults: Faults;
   readonly #joins: JoinWatch;
@@ -133,6 +143,10 @@ export class Simulation implements World {
     this.advance(endMs);
     this.statistics.operations = clients.operations;
     this.statistics.writes = this.ledger.writes;
+    for (const { life } of this.nodes) {
+      this.statistics.differences += life?.replica.counters.stream.differencesReceived ?? 0;
+      this.statistics.baseMisses += life?.replica.counters.stream.baseMisses ?? 0;
+    }
     this.faults.heal();
     this.trace.note(this.nowMs, "healed", -1, 0);
     if (options.profile === "unsealed") this.advance(this.nowMs + settleMs);

@@ -25,6 +25,7 @@ export class Workload {
   readonly #prng: Prng;
   /** Its own generator, so that moves leave the other requests of a seed as they are. */
   readonly #moves: Prng;
+  readonly #edits: Prng;
   readonly #client: CheckedClient;
   /** Where a session's requests go while its user sticks to a node. */
   readonly #homes = new Map<string, number>();
@@ -38,6 +39,7 @@ export class Workload {
     const { seed, workload } = shell.options;
     this.#prng = prngFor(seed, "requests");
     this.#moves = prngFor(seed, "moves");
+    this.#edits = prngFor(seed, "edited values");
     this.#client = new CheckedClient(shell);
     this.#endMs = endMs;
     this.#gapMs = ((endMs - startMs) / workload.operations) * workload.burst;
@@ -84,8 +86,8 @@ export class Workload {
     const { workload } = this.#shell.options;
     const prng = this.#prng;
     const name = `attribute-${prng.below(4)}`;
-    const written = [{ name, value: this.#value() }];
-    if (prng.chance(0.2)) written.push({ name: `${name}-too`, value: this.#value() });
+    const written = [{ name, value: this.#value(name) }];
+    if (prng.chance(0.2)) written.push({ name: `${name}-too`, value: this.#value(`${name}-too`) });
     if (action === "create") this.#client.create(node, id, written, this.#lifetime());
     else if (action === "set") this.#client.set(node, id, written, this.#lifetime());
     else if (action === "patch") this.#client.patch(node, id, written, []);
@@ -122,11 +124,19 @@ export class Workload {
     return this.#prng.pick(usable);
   }
 
-  #value(): string {
-    const { large, largeBytes } = this.#shell.options.workload;
+  #value(name: string): string {
+    const { large, largeBytes, edits, editedBytes } = this.#shell.options.workload;
     const octet = String.fromCharCode(this.#prng.below(256));
     const size = this.#prng.chance(large) ? this.#prng.below(largeBytes) : this.#prng.below(150);
-    return octet.repeat(size) + this.#prng.uint32().toString(36);
+    const mark = this.#prng.uint32().toString(36);
+    if (!this.#edits.chance(edits)) return octet.repeat(size) + mark;
+    // Any two such values of an attribute differ in two places, so they are sent as differences.
+    const words = prngFor(editedBytes, name);
+    const text = Array.from({ length: editedBytes / 8 }, () => words.uint32().toString(16)).join(
+      "",
+    );
+    const at = this.#edits.below(text.length);
+    return text.slice(0, at) + mark + text.slice(at + this.#edits.below(20));
   }
 
   #lifetime(): { idleMs: number | undefined; absoluteMs: number | undefined } {

@@ -32,6 +32,8 @@ export function checkReplica(replica: Replica, capacity: Capacity, check: HeldCh
     incomingTransfers = 0,
     chunksAhead = 0,
     rangesWaiting = 0,
+    differenceBaseBytes = 0,
+    baseMisses = 0,
     confirmations = 0,
     fetches = 0,
     fetchWaiters = 0,
@@ -42,9 +44,11 @@ export function checkReplica(replica: Replica, capacity: Capacity, check: HeldCh
   check("transfers out", outgoingTransfers, limits.transferOutgoingMax);
   // As many for a join as for all else.
   check("transfers in", incomingTransfers, 2 * limits.transferIncomingMax);
-  // Plain and conditional commands may each read from every peer.
-  check("chunks ahead", chunksAhead, (incomingTransfers + 2 * peers) * limits.transferWindowChunks);
+  // Plain and conditional commands may each read from every peer, and so may differences.
+  check("chunks ahead", chunksAhead, (incomingTransfers + 3 * peers) * limits.transferWindowChunks);
   check("ranges to be pulled", rangesWaiting, limits.rangesWaitingMax);
+  check("octets of replaced values", differenceBaseBytes, limits.differenceBasesBytesMax);
+  check("differences without their base", baseMisses, limits.baseMissesMax);
   check("writes that wait for peers", confirmations, limits.confirmationsMax);
   check("sessions asked for", fetches, limits.fetchesMax);
   check("requests that wait for them", fetchWaiters, fetches * limits.fetchWaitersMax);

@@ -63,6 +63,7 @@ export class Sessions {
   readonly #store: Store;
   readonly #clock: HybridClock;
   readonly #counters: Counters;
+  readonly #willChange: (record: StoredRecord, delta: SessionDelta) => void;
   readonly #changed: (record: StoredRecord, stamp: Stamp) => void;
   readonly #movedTogether: (source: StoredRecord, target: StoredRecord) => void;
   readonly #toMachineTime: (wallMs: number) => number;
@@ -76,6 +77,8 @@ export class Sessions {
     clock: HybridClock,
     counters: Counters,
     hooks: {
+      /** A write is about to be merged into this record. */
+      willChange(record: StoredRecord, delta: SessionDelta): void;
       /** A write is to be sent to the peers. */
       changed(record: StoredRecord, stamp: Stamp): void;
       /** One write has changed both records, and no peer must learn of one without the other. */
@@ -92,6 +95,7 @@ export class Sessions {
     this.#store = store;
     this.#clock = clock;
     this.#counters = counters;
+    this.#willChange = hooks.willChange;
     this.#changed = hooks.changed;
     this.#movedTogether = hooks.movedTogether;
     this.#toMachineTime = hooks.toMachineTime;
@@ -420,6 +424,7 @@ export class Sessions {
   write(delta: SessionDelta, wallMs: number, stamp: Stamp, held?: StoredRecord): WriteOutcome {
     if (delta.life?.alive === true) this.#pendingDestroys.forget(delta.id);
     if (!isUse(delta)) this.saves += 1;
+    if (held !== undefined) this.#willChange(held, delta);
     const applied = this.#store.apply(delta, wallMs, held);
     // A session that ends the moment it starts is not worth keeping.
     if (applied === undefined) return { applied: true, stamp, refusal: undefined };

@@ -16,6 +16,8 @@ import { AskQueue } from "./ask-queue.ts";
  * keep than one.
  */
 export class IncomingStream {
+  /** The lowest number that has arrived while its content has not; see `BaseMisses`. */
+  withheldFrom = Number.POSITIVE_INFINITY;
   readonly #prng: Prng;
   readonly #missing = new Set<number>();
   readonly #asks = Array.from({ length: limits.nakTriesMax + 1 }, () => new AskQueue());
@@ -149,6 +151,7 @@ export class IncomingStream {
   covers(first: number, last: number): boolean {
     if (first < this.#baseline || this.#baseline < 0) return false;
     if (first <= this.#spoiledUpTo || last > this.#highest) return false;
+    if (last >= this.withheldFrom) return false;
     if (last - first < this.#missing.size) {
       for (let sequence = first; sequence <= last; sequence++) {
         if (this.#missing.has(sequence)) return false;
@@ -227,9 +230,10 @@ export class IncomingStream {
 
   /** The highest number up to which none is still asked for. */
   get contiguous(): number {
-    if (this.#missing.size === 0) return Math.max(0, this.#highest);
+    const last = Math.min(this.#highest, this.withheldFrom - 1);
+    if (this.#missing.size === 0) return Math.max(0, last);
     const [lowest = 1] = this.#missing;
-    return Math.max(0, lowest - 1);
+    return Math.max(0, Math.min(last, lowest - 1));
   }
 
   #giveUp(sequence: number): void {

@@ -1,5 +1,6 @@
 import { blockBytesOf, fragmentBytesOf } from "../../protocol/datagram-room.ts";
-import type { DeltaCodec, DeltaPacker } from "../../protocol/delta-codec.ts";
+import type { DeltaCodec } from "../../protocol/delta-codec.ts";
+import { Feature } from "../../protocol/features.ts";
 import {
   type BootId,
   type Confirm,
@@ -19,6 +20,7 @@ import { DirtyQueue } from "./dirty-queue.ts";
 import type { Feedback } from "./feedback.ts";
 import type { Pacer } from "./pacer.ts";
 import { RepairRing } from "./repair-ring.ts";
+import { StreamPacker } from "./stream-packer.ts";
 
 /** The largest block that its fragments can hold. */
 const trainBytesMax = limits.fragmentsPerMessageMax * fragmentBytesMax;
@@ -54,6 +56,8 @@ export interface Requester {
   readonly address: Address;
   readonly feedback: Feedback;
   readonly path: Path;
+  /** Undefined: it has not announced them yet. */
+  readonly features?: number | undefined;
 }
 
 /**
@@ -74,7 +78,7 @@ export class OutgoingStream {
   readonly #boot: BootId;
   readonly #tag: number;
   readonly #keeper: RecordKeeper;
-  readonly #packer: DeltaPacker;
+  readonly packer: StreamPacker;
   /** The unicast repairs that still linger, by number and address, the oldest first. */
   readonly #repairedMs = new Map<string, number>();
   readonly #pacer: Pacer;
@@ -86,6 +90,8 @@ export class OutgoingStream {
   #lastChanged: StoredRecord | undefined;
   #train: Train | undefined;
   #sequence = 0;
+  /** No later number has differences. */
+  #differencesUpTo = 0;
   #confirmFrom: number | undefined;
   /** The group was asked to confirm the numbers up to this one. */
   #askedUpTo = 0;
@@ -105,7 +111,7 @@ export class OutgoingStream {
     this.#boot = self.boot;
     this.#tag = self.tag;
     this.#keeper = self.keeper;
-    this.#packer = codec.packer();
+    this.packer = new StreamPacker(self.tag, codec, counters);
     this.#pacer = pacer;
     this.#outbox = outbox;
     this.#counters = counters;
@@ -216,8 +222,9 @@ export class OutgoingStream {
   }
 
   /** Asks one peer again, and repeats the last of the numbers for it. */
-  probe({ address, path, feedback }: Requester, first: number, last: number, nowMs: number): void {
-    const frame = this.#ring.get(last)?.frame;
+  probe(requester: Requester, first: number, last: number, nowMs: number): void {
+    const { address, path, feedback } = requester;
+    const frame = this.#canRead(requester, last) ? this.#ring.get(last)?.frame : undefined;
     const bytes = frame === undefined ? 0 : datagramBytesOf(frame);
     const isAllowed =
       bytes <= path.datagramBytes && this.#pacer.mayRepair(feedback.isOutlier, nowMs);
@@ -262,20 +269,15 @@ export class OutgoingStream {
       }
       // They get a block of their own, in fragments if need be: a receiver takes it whole or not at
       // all.
-      if (this.#packer.count > 0) break;
+      if (this.packer.count > 0) break;
       this.#packTogether(group);
-      if (this.#packer.count > 0) break;
+      if (this.packer.count > 0) break;
     }
-    if (this.#packer.count === 0) return undefined;
-    const block = this.#packer.show();
-    if (block.length <= blockBytesMax) return { block, count: 1, pieceBytes: 0, index: 0 };
-    // The number of fragments is limited. Those of a large block may be too large for a narrow
-    // path; anti-entropy then brings the block to the peers behind it.
-    const leastBytes = Math.ceil(block.length / limits.fragmentsPerMessageMax);
-    const pieceBytes = Math.max(fragmentBytesOf(datagramBytes), leastBytes);
-    const count = Math.ceil(block.length / pieceBytes);
-    // The block is copied, since its fragments leave one by one.
-    return { block: new Uint8Array(block), count, pieceBytes, index: 0 };
+    if (this.packer.count === 0) return undefined;
+    const { hasDifferences } = this.packer;
+    const train = trainOf(this.packer.show(), datagramBytes);
+    if (hasDifferences) this.#differencesUpTo = this.#sequence + train.count;
+    return train;
   }
 
   /**
@@ -283,6 +285,8 @@ export class OutgoingStream {
    */
   #packTogether(group: Set<StoredRecord>): void {
     for (const record of group) {
+      // A receiver that lacked a base would take one record without the other.
+      this.packer.forget(record);
       if (record.dirtySince !== undefined && !this.#pack(record, trainBytesMax)) return;
       group.delete(record);
       this.#groups.delete(record);
@@ -297,7 +301,7 @@ export class OutgoingStream {
     const delta = deltaSince(record, { time: record.dirtySince ?? 0, tag: this.#tag }, isAwaited);
     // If it is empty, a peer's later write has replaced the change.
     if (!isEmpty(delta)) {
-      if (!this.#packer.add(delta, bytesMax)) return false;
+      if (!this.packer.add(record, delta, bytesMax)) return false;
       this.#counters.stream.deltasSent += 1;
     }
     this.#clean(record);
@@ -306,6 +310,7 @@ export class OutgoingStream {
 
   #clean(record: StoredRecord): void {
     record.dirtySince = undefined;
+    this.packer.forget(record);
     this.#keeper.release(record);
   }
 
@@ -359,10 +364,17 @@ export class OutgoingStream {
     this.#outbox.unicast(address, [{ tag: Tag.nakMiss, oldest }]);
   }
 
-  /** False: the ring no longer holds the number, or it is too large for the path to the peer. */
-  #repairOne(sequence: number, { address, feedback, path }: Requester, nowMs: number): boolean {
+  #canRead({ features = 0 }: Requester, sequence: number): boolean {
+    return sequence > this.#differencesUpTo || (features & Feature.differences) !== 0;
+  }
+
+  /** False: the ring no longer holds the number, or the peer or the path to it cannot take it. */
+  #repairOne(sequence: number, requester: Requester, nowMs: number): boolean {
+    const { address, feedback, path } = requester;
     const sent = this.#ring.get(sequence);
     if (sent === undefined) return false;
+    // A peer that has yet to announce its features asks again.
+    if (!this.#canRead(requester, sequence)) return requester.features === undefined;
     const sinceMs = nowMs - sent.repairedAtMs;
     const isShared = sent.requester !== address && sinceMs < limits.repairSharedMs;
     const key = `${sequence} ${address}`;
@@ -412,6 +424,18 @@ export class OutgoingStream {
       this.#outbox.multicast([frame, confirmOf(this.#confirmFrom, frame.sequence)]);
     } else this.#outbox.multicast([frame]);
   }
+}
+
+function trainOf(block: Uint8Array, datagramBytes: number): Train {
+  if (block.length <= blockBytesOf(datagramBytes))
+    return { block, count: 1, pieceBytes: 0, index: 0 };
+  // The number of fragments is limited. Those of a large block may be too large for a narrow
+  // path; anti-entropy then brings the block to the peers behind it.
+  const leastBytes = Math.ceil(block.length / limits.fragmentsPerMessageMax);
+  const pieceBytes = Math.max(fragmentBytesOf(datagramBytes), leastBytes);
+  const count = Math.ceil(block.length / pieceBytes);
+  // The block is copied, since its fragments leave one by one.
+  return { block: new Uint8Array(block), count, pieceBytes, index: 0 };
 }
 
 function confirmOf(first: number, last: number): Confirm {

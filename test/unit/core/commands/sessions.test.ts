@@ -34,6 +34,7 @@ class Node {
       new HybridClock(limits.clockDriftMsMax),
       new Counters(),
       {
+        willChange: () => {},
         changed: ({ id }, stamp) => this.changes.push({ id, stamp }),
         movedTogether: (source, target) => this.moves.push([source.id, target.id]),
         mayBeBehind: () => false,

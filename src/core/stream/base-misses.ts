@@ -1,0 +1,124 @@
+import { limits } from "../../protocol/limits.ts";
+import { compareStamps, type Stamp } from "../../session/stamp.ts";
+import type { Counters } from "../counters.ts";
+import type { Peer } from "../membership/peer.ts";
+import type { Puller } from "../reconcile/puller.ts";
+import type { Store } from "../store/store.ts";
+
+/** A write of a peer that came as a difference from a version that is not here. */
+export interface BaseMiss {
+  readonly id: string;
+  readonly stamp: Stamp;
+}
+
+interface Miss extends BaseMiss {
+  readonly sequence: number;
+  readonly giveUpMs: number;
+}
+
+/** The misses in one peer's stream, the oldest first. */
+interface Queue {
+  misses: Miss[];
+  /** When to ask next; Infinity: a transfer is under way. */
+  askMs: number;
+}
+
+/**
+ * Pulls the whole records of differences that could not be used: after a lost datagram, or after
+ * two nodes have changed one value at once. The sender's record includes the write, or has replaced
+ * it. Until it is here, the number of the difference counts as not arrived, so this node does not
+ * confirm it. A record that does not come in time is left to anti-entropy, like a lost datagram.
+ */
+export class BaseMisses {
+  readonly #store: Store;
+  readonly #puller: Puller;
+  readonly #counters: Counters["stream"];
+  readonly #onLost: (peer: Peer) => void;
+  readonly #queues = new Map<Peer, Queue>();
+
+  /** `onLost`: the peer's stream has given up a number. */
+  constructor(store: Store, puller: Puller, counters: Counters, onLost: (peer: Peer) => void) {
+    this.#store = store;
+    this.#puller = puller;
+    this.#counters = counters.stream;
+    this.#onLost = onLost;
+  }
+
+  add(peer: Peer, sequence: number, { id, stamp }: BaseMiss, nowMs: number): void {
+    this.#counters.baseMisses += 1;
+    const queue = this.#queues.get(peer) ?? { misses: [], askMs: nowMs };
+    this.#queues.set(peer, queue);
+    if (queue.misses.length >= limits.baseMissesMax) {
+      this.#giveUp(peer, sequence);
+      return;
+    }
+    queue.misses.push({ id, stamp, sequence, giveUpMs: nowMs + limits.baseMissMsMax });
+    peer.incoming.withheldFrom = Math.min(peer.incoming.withheldFrom, sequence);
+  }
+
+  tick(nowMs: number): void {
+    if (this.#queues.size === 0) return;
+    for (const [peer, queue] of this.#queues) {
+      if (nowMs < queue.askMs) continue;
+      const isLate = ({ giveUpMs }: Miss) => peer.state !== "up" || nowMs >= giveUpMs;
+      for (const miss of queue.misses) if (isLate(miss)) this.#giveUp(peer, miss.sequence);
+      this.#keep(
+        peer,
+        queue,
+        queue.misses.filter((miss) => !isLate(miss)),
+      );
+      if (queue.misses.length === 0) this.#queues.delete(peer);
+      else this.#ask(peer, queue, nowMs);
+    }
+  }
+
+  get dueMs(): number {
+    let dueMs = Number.POSITIVE_INFINITY;
+    if (this.#queues.size === 0) return dueMs;
+    for (const { askMs } of this.#queues.values()) dueMs = Math.min(dueMs, askMs);
+    return dueMs;
+  }
+
+  /** The most misses that wait for one peer. */
+  get size(): number {
+    return Math.max(0, ...[...this.#queues.values()].map(({ misses }) => misses.length));
+  }
+
+  #ask(peer: Peer, queue: Queue, nowMs: number): void {
+    const prefixes = new Set<number>();
+    let count = 0;
+    for (const { id } of queue.misses) {
+      if (prefixes.size === limits.readRepairBatchMax) break;
+      prefixes.add(this.#store.records.hashOf(id).high >>> 0);
+      count += 1;
+    }
+    const ranges = [...prefixes].map((prefix) => ({ level: 8, prefix }));
+    queue.askMs = Number.POSITIVE_INFINITY;
+    this.#puller.read(peer, ranges, nowMs, (isComplete) => {
+      queue.askMs = isComplete ? nowMs : nowMs + limits.questionRetryMs;
+      if (!isComplete) return;
+      for (const miss of queue.misses.slice(0, count)) this.#check(peer, miss);
+      this.#keep(peer, queue, queue.misses.slice(count));
+    });
+  }
+
+  /** The sender may have evicted the record since, or this node may have no room for it. */
+  #check(peer: Peer, { id, stamp, sequence }: Miss): void {
+    const record = this.#store.peek(id);
+    if (record !== undefined && compareStamps(record.newest, stamp) >= 0) return;
+    if (this.#store.hasStub(id)) peer.incoming.spoil(sequence);
+    else this.#giveUp(peer, sequence);
+  }
+
+  #keep({ incoming }: Peer, queue: Queue, misses: Miss[]): void {
+    queue.misses = misses;
+    incoming.withheldFrom = Math.min(...misses.map(({ sequence }) => sequence));
+  }
+
+  #giveUp(peer: Peer, sequence: number): void {
+    this.#counters.baseMissesLost += 1;
+    peer.incoming.spoil(sequence);
+    peer.sync.lost();
+    this.#onLost(peer);
+  }
+}

@@ -1,0 +1,130 @@
+import type { DeltaCodec, DeltaPacker } from "../../protocol/delta-codec.ts";
+import type { DifferenceTable } from "../../protocol/difference-codec.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Attribute, SessionDelta } from "../../session/record.ts";
+import type { Counters } from "../counters.ts";
+import type { StoredRecord } from "../store/stored-record.ts";
+import { baseIn, versionOf } from "./difference-base.ts";
+
+/** What the peers are taken to have of the attributes that unsent writes have replaced. */
+interface Base {
+  readonly attributes: Attribute[];
+  /** Whether these were all of the record, so that no names have to be sent. */
+  readonly isAll: boolean;
+  bytes: number;
+}
+
+/**
+ * Packs the blocks of the stream, with differences in place of attributes where that saves much.
+ * Session libraries save all of a session when little or nothing has changed.
+ *
+ * What a write replaces is kept until the write is sent, and serves as the base. The sender does
+ * not know who has it: a peer that does not pulls the record; see `BaseMisses`. So any choice of a
+ * base is correct, and a delta without one goes whole.
+ */
+export class StreamPacker {
+  /** Whether all peers can use differences at present. */
+  makesDifferences = false;
+  readonly #tag: number;
+  readonly #packer: DeltaPacker;
+  readonly #table: DifferenceTable;
+  readonly #counters: Counters["stream"];
+  readonly #bases = new Map<string, Base>();
+  #baseBytes = 0;
+
+  constructor(tag: number, codec: DeltaCodec, counters: Counters) {
+    this.#tag = tag;
+    this.#packer = codec.packer();
+    this.#table = codec.differences.table();
+    this.#counters = counters.stream;
+  }
+
+  /** The number of deltas in the block under construction. */
+  get count(): number {
+    return this.#packer.count;
+  }
+
+  get hasDifferences(): boolean {
+    return this.#table.bytes > 0;
+  }
+
+  get baseBytes(): number {
+    return this.#baseBytes;
+  }
+
+  /** Call it before a write of this node is merged into the record. It keeps the old values. */
+  willChange(record: StoredRecord, delta: SessionDelta): void {
+    if (!this.makesDifferences || bytesOf(delta.attributes) < limits.differenceBytesMin) return;
+    const earlier = this.#bases.get(record.id);
+    if (earlier?.isAll === true) return;
+    const isUnsent = ({ stamp }: Attribute) =>
+      stamp.tag === this.#tag && stamp.time >= (record.dirtySince ?? Number.POSITIVE_INFINITY);
+    const isAll =
+      earlier === undefined && delta.floor !== undefined && !record.attributes.some(isUnsent);
+    const base = earlier ?? { attributes: [], isAll, bytes: 0 };
+    const names = isAll ? [] : delta.attributes.map(({ name }) => name);
+    const isNew = (old: Attribute) =>
+      !isUnsent(old) && !base.attributes.some(({ name }) => name === old.name);
+    const replaced = isAll ? baseIn(record, names) : baseIn(record, names).filter(isNew);
+    const bytes = bytesOf(replaced) + replaced.length * limits.differenceAttributeBytes;
+    const isFull =
+      this.#baseBytes + bytes > limits.differenceBasesBytesMax ||
+      base.attributes.length + replaced.length > limits.attributesPerSessionMax;
+    if (replaced.length === 0 || isFull) return;
+    base.attributes.push(...replaced);
+    base.bytes += bytes;
+    this.#baseBytes += bytes;
+    this.#bases.set(record.id, base);
+  }
+
+  /** The record has no unsent changes any more, or they are to go whole. */
+  forget(record: StoredRecord): void {
+    const base = this.#baseBytes === 0 ? undefined : this.#bases.get(record.id);
+    if (base === undefined) return;
+    this.#baseBytes -= base.bytes;
+    this.#bases.delete(record.id);
+  }
+
+  /** Adds the unsent changes of the record; see `DeltaPacker.add`. */
+  add(record: StoredRecord, delta: SessionDelta, bytesMax: number): boolean {
+    const savedBytes = this.#addDifference(record, delta);
+    const { id, life, floor, expiry } = delta;
+    const rest = savedBytes === 0 ? delta : { id, life, floor, attributes: [], expiry };
+    const fits = this.#packer.add(rest, bytesMax - this.#table.bytes);
+    if (savedBytes === 0) this.forget(record);
+    else if (!fits) this.#table.undo();
+    else {
+      this.#counters.differencesSent += 1;
+      this.#counters.differenceBytesSaved += savedBytes;
+    }
+    return fits;
+  }
+
+  /** The finished block, which the next `add` may overwrite. */
+  show(): Uint8Array {
+    return this.#table.join(this.#packer.show());
+  }
+
+  /** Returns the bytes that it saves; 0: the attributes have to go whole. */
+  #addDifference(record: StoredRecord, { attributes }: SessionDelta): number {
+    const base = this.#baseBytes === 0 ? undefined : this.#bases.get(record.id);
+    if (base === undefined || !this.makesDifferences) return 0;
+    if (attributes.some(({ stamp }) => stamp.tag !== this.#tag)) return 0;
+    // A script goes through its base in one direction, so both lists need the same order.
+    const old = base.isAll ? base.attributes : inOrderOf(attributes, base.attributes);
+    if (old.length === 0) return 0;
+    const names = base.isAll ? [] : old.map(({ name }) => name);
+    const version = versionOf(old, record.idHash);
+    return this.#table.add(this.count, { names, version }, old, attributes);
+  }
+}
+
+function inOrderOf(attributes: readonly Attribute[], old: readonly Attribute[]): Attribute[] {
+  return attributes.flatMap(({ name }) => old.find((each) => each.name === name) ?? []);
+}
+
+function bytesOf(attributes: readonly Attribute[]): number {
+  let bytes = 0;
+  for (const { name, value } of attributes) bytes += name.length + (value?.length ?? 0);
+  return bytes;
+}
