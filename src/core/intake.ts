@@ -192,7 +192,7 @@ export class Intake {
   }
 
   #decode(block: Uint8Array): SessionDelta[] | undefined {
-    const deltas = this.#codec.decode(block);
+    const deltas = this.#codec.open(block);
     if (deltas === undefined) this.#counters.stream.badBlocks += 1;
     return deltas;
   }

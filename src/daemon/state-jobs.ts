@@ -60,7 +60,7 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
     const { done, value } = under.blocks.next();
     under.isOver = done === true;
     const content = under.isOver ? nothing : (value as Uint8Array);
-    const records = deltaCodec.decode(content)?.length ?? 0;
+    const records = deltaCodec.open(content)?.length ?? 0;
     const bytes = under.sealer.seal(content, this.#driver.now().wallMs, under.isOver);
     return { ...about, records, bytes };
   };

@@ -1,39 +1,35 @@
-import type { Attribute, SessionDelta } from "../session/record.ts";
+import type { Hash64 } from "../session/fingerprint.ts";
+import type { Attribute, SessionDelta, SessionHead } from "../session/record.ts";
+import type { Stamp } from "../session/stamp.ts";
 import type { DifferenceCodec } from "./difference-codec.ts";
 
-/** A delta that belongs to its reader alone, who may change it. */
-export interface OwnDelta extends SessionDelta {
-  readonly attributes: Attribute[];
-}
-
 /**
- * How the core encodes and decodes deltas without knowing their layout: the `wire` room implements
- * this interface, and the `daemon` room passes the implementation in.
+ * How the core reads, merges and packs deltas without knowing their layout: the `wire` room
+ * implements this interface, and the `daemon` room passes the implementation in.
  */
 export interface DeltaCodec {
   readonly differences: DifferenceCodec;
-  /** Starts a block; stamps in it are cheap when they are `base` or shortly after, by `tag`. */
   packer(): DeltaPacker;
   reader(): RecordReader;
-  /** Decodes a peer's bytes; undefined: they are no valid block. This never throws. */
-  decode(block: Uint8Array): SessionDelta[] | undefined;
+  merger(): RecordMerger;
   /**
-   * Decodes the first delta of a block that this node has made itself, and that begins at `start`.
-   * `id`: the id, if it is known.
+   * Reads a peer's bytes; undefined: they are no valid block. This never throws. The values stay
+   * where they are, so the deltas are valid as long as the block is; see `Attribute.bytes`.
    */
-  read(bytes: Uint8Array, start: number, id?: string): OwnDelta;
-  /** Memory of which it reads fastest. */
+  open(block: Uint8Array): SessionDelta[] | undefined;
+  /** The same with copies of the values. */
+  decode(block: Uint8Array): SessionDelta[] | undefined;
+  /** Memory for records. Readers and mergers take no other. */
   memory(bytes: number): Uint8Array;
   utf8(text: string): Uint8Array;
-  /** The id of that delta. */
-  idOf(bytes: Uint8Array, start: number): string;
-  /** Where the id of that delta stands: a byte with its length, and then its UTF-8. */
+  /** Where the id of a packed record stands: a byte with its length, and then its UTF-8. */
   idAt(bytes: Uint8Array, start: number): number;
-  /** The time of the first stamp in the delta, which is the one of its life if it has any. */
-  timeAt(bytes: Uint8Array, start: number): number;
 }
 
-/** Reads a packed record without making objects; see `DeltaCodec.reader`. */
+/**
+ * Reads a packed record in place, without making objects. A packed record is a block with one delta
+ * of the whole state.
+ */
 export interface RecordReader {
   /** The memory in which the record lies, and all that the places below refer to. */
   readonly bytes: Uint8Array;
@@ -54,6 +50,8 @@ export interface RecordReader {
   readonly latestTime: number;
   /** Of the attribute read last: a byte with the length of its name, and then its UTF-8. */
   readonly nameAt: number;
+  /** Its stamp, in an object that the next attribute overwrites. */
+  readonly stamp: Stamp;
   readonly valueAt: number;
   /** Negative: the attribute was removed. */
   readonly valueBytes: number;
@@ -63,6 +61,39 @@ export interface RecordReader {
   next(): void;
   /** Goes back to the first attribute. */
   rewind(): void;
+  id(): string;
+  /** Gives a state the life, floor and expiry of the record. */
+  readHead(into: SessionHead): void;
+  /** Whether the attribute read last has this name. */
+  isNamed(name: string): boolean;
+  /** Whether its name begins with this ASCII text. */
+  hasPrefix(prefix: string): boolean;
+  /** The attribute read last, with its value in place. */
+  attribute(): Attribute;
+}
+
+/** Bytes that are not in one piece yet. */
+export interface Content {
+  readonly length: number;
+  /** The target may overlap the record that this was made of. */
+  writeTo(target: Uint8Array, at: number): void;
+}
+
+/** Merges deltas into packed records. Its content is the record that was merged last. */
+export interface RecordMerger extends Content {
+  /**
+   * Does what `merge` does to the attributes. `head`: the record's id, and the result of
+   * `mergeHead`. `held`: a reader at the first attribute of the record, which must stay where it is
+   * until `writeTo`. Returns whether an attribute has won.
+   */
+  merge(
+    head: SessionHead & { readonly id: string; readonly idHash: Hash64 },
+    held: RecordReader | undefined,
+    attributes: readonly Attribute[],
+    fingerprint: Hash64,
+  ): boolean;
+  /** The attribute with this name among those that have won. */
+  winner(name: string): Attribute | undefined;
 }
 
 export interface DeltaPacker {

@@ -1,4 +1,4 @@
-import type { SessionState } from "./record.ts";
+import type { SessionDelta, SessionHead } from "./record.ts";
 import type { Stamp } from "./stamp.ts";
 
 /**
@@ -97,7 +97,10 @@ export function xorInto(target: Hash64, other: Hash64): void {
 }
 
 /** Computes from scratch what `merge` keeps up to date step by step. Tests compare the two. */
-export function fingerprintOf(state: SessionState, idHash: Hash64): Hash64 {
+export function fingerprintOf(
+  state: SessionHead & Pick<SessionDelta, "attributes">,
+  idHash: Hash64,
+): Hash64 {
   const sum: Hash64 = { high: 0, low: 0 };
   const add = (component: Component, name: string, stamp: Stamp) => {
     if (stamp.time > 0) xorInto(sum, hashComponent(idHash, component, name, stamp));

@@ -1,5 +1,5 @@
 import { type Hash64, hashComponent, xorInto } from "./fingerprint.ts";
-import type { Attribute, Expiry, Life, SessionDelta, SessionState } from "./record.ts";
+import type { Attribute, Expiry, Life, SessionDelta, SessionHead, SessionState } from "./record.ts";
 import { compareStamps, type Stamp } from "./stamp.ts";
 
 /** The effect of a merge; `use`: only the time of the last use changed, and with it the end. */
@@ -24,10 +24,28 @@ export type Merged = "nothing" | "use" | "content";
  * well. Clients do not see them, but if they were dropped, a create that arrives between the two
  * would leave two replicas with different attributes.
  *
- * Returns what changed. `fingerprint` is updated in place.
+ * Returns what changed. `fingerprint` is updated in place. This is the definition; the store gets the
+ * same result on packed records, with wire/record-merger.ts.
  */
 export function merge(
   state: SessionState,
+  delta: SessionDelta,
+  idHash: Hash64,
+  fingerprint: Hash64,
+): Merged {
+  const { floor } = state;
+  let merged = mergeHead(state, delta, idHash, fingerprint);
+  if (state.floor !== floor) dropBelowFloor(state, idHash, fingerprint);
+  const indexes = delta.attributes.length > scannedMax ? indexesOf(state.attributes) : undefined;
+  for (const attribute of delta.attributes) {
+    if (mergeAttribute(state, attribute, idHash, fingerprint, indexes)) merged = "content";
+  }
+  return merged;
+}
+
+/** The same for all but the attributes. Components that do not change stay the same objects. */
+export function mergeHead(
+  state: SessionHead,
   delta: SessionDelta,
   idHash: Hash64,
   fingerprint: Hash64,
@@ -39,7 +57,8 @@ export function merge(
     merged = "use";
   }
   if (delta.floor !== undefined && compareStamps(delta.floor, state.floor) > 0) {
-    raiseFloor(state, delta.floor, idHash, fingerprint);
+    swap(fingerprint, idHash, "floor", "", state.floor, delta.floor);
+    state.floor = delta.floor;
     merged = "content";
   }
   if (delta.life !== undefined && lifeWins(delta.life, state.life)) {
@@ -47,19 +66,13 @@ export function merge(
     state.life = delta.life;
     merged = "content";
   }
-  const indexes = delta.attributes.length > scannedMax ? indexesOf(state.attributes) : undefined;
-  for (const attribute of delta.attributes) {
-    if (mergeAttribute(state, attribute, idHash, fingerprint, indexes)) merged = "content";
-  }
   return merged;
 }
 
-function raiseFloor(state: SessionState, floor: Stamp, idHash: Hash64, fingerprint: Hash64): void {
-  swap(fingerprint, idHash, "floor", "", state.floor, floor);
-  state.floor = floor;
+function dropBelowFloor(state: SessionState, idHash: Hash64, fingerprint: Hash64): void {
   const kept: Attribute[] = [];
   for (const attribute of state.attributes) {
-    if (compareStamps(attribute.stamp, floor) >= 0) kept.push(attribute);
+    if (compareStamps(attribute.stamp, state.floor) >= 0) kept.push(attribute);
     else xorInto(fingerprint, hashComponent(idHash, "attribute", attribute.name, attribute.stamp));
   }
   state.attributes = kept;
@@ -135,10 +148,9 @@ function expiryWins(incoming: Expiry, held: Expiry): boolean {
   return incoming.idleMs > held.idleMs;
 }
 
-function attributeWins(incoming: Attribute, held: Attribute): boolean {
+export function attributeWins(incoming: Attribute, held: Attribute): boolean {
   const order = compareStamps(incoming.stamp, held.stamp);
   if (order !== 0) return order > 0;
-  if (incoming.value === held.value) return false;
-  if (held.value === undefined) return true;
-  return incoming.value !== undefined && incoming.value > held.value;
+  const [value, heldValue] = [incoming.value, held.value];
+  return value !== undefined && (heldValue === undefined || value > heldValue);
 }

@@ -19,6 +19,25 @@ export interface Attribute {
   readonly stamp: Stamp;
   /** `undefined`: removed. The removal is kept, so that an older write cannot undo it. */
   readonly value: Value | undefined;
+  /**
+   * Where the value lies if it is in place, in a block or a record. Then each use of `value` makes a
+   * string, and the attribute is valid only as long as those bytes stay; see `copyOf`.
+   */
+  readonly bytes?: Uint8Array;
+  readonly valueAt?: number;
+  /** Known without making strings. A negative size says that the value was removed. */
+  readonly nameBytes?: number;
+  readonly valueBytes?: number;
+}
+
+/** An attribute that stays valid, and that may be spread. */
+export function copyOf({ name, stamp, value }: Attribute): Attribute {
+  return { name, stamp, value };
+}
+
+/** The size of a value, without making a string of it; negative: it was removed. */
+export function valueBytesOf(attribute: Pick<Attribute, "value" | "valueBytes">): number {
+  return attribute.valueBytes ?? attribute.value?.length ?? -1;
 }
 
 /** Only *create* and *destroy* write it, so an update that arrives late never revives a session. */
@@ -64,12 +83,16 @@ export const neverUsed: Expiry = Object.freeze({ stamp: zeroStamp, idleMs: 0, id
  *
  * A record may be without life (`unborn`): then an update has overtaken its create.
  */
-export interface SessionState {
+export interface SessionState extends SessionHead {
   readonly id: string;
+  attributes: Attribute[];
+}
+
+/** All components of a session but its attributes. */
+export interface SessionHead {
   life: Life;
   /** Attributes stamped before the floor are gone. Destroy, replace and create raise it. */
   floor: Stamp;
-  attributes: Attribute[];
   expiry: Expiry;
 }
 
@@ -105,7 +128,11 @@ export function wholeDelta(state: SessionState): SessionDelta {
  * those from that time on are exactly what it has not sent. A change that a peer has overwritten
  * meanwhile is that peer's to send, unless `ofAll` asks for the changes of all writers.
  */
-export function deltaSince(state: SessionState, since: Stamp, ofAll = false): SessionDelta {
+export function deltaSince(
+  state: SessionHead & Pick<SessionDelta, "id" | "attributes">,
+  since: Stamp,
+  ofAll = false,
+): SessionDelta {
   const isFresh = ofAll ? isSince : isOwnSince;
   const { life, floor, expiry } = state;
   const attributes: Attribute[] = [];
@@ -135,7 +162,7 @@ function isOwnSince(stamp: Stamp, since: Stamp): boolean {
  * Whether the state includes the create or a destroy. Without either it is no session to any client
  * yet.
  */
-export function hasLife({ life }: SessionState): boolean {
+export function hasLife({ life }: SessionHead): boolean {
   return life.stamp.time > 0;
 }
 

@@ -1,12 +1,9 @@
 import { Buffer, isUtf8 } from "node:buffer";
-import { TextCache } from "../base/text-cache.ts";
 
 /** A native method of Buffer that its type declarations leave out; half the cost of `toString`. */
 interface NativeBuffer extends Buffer {
   latin1Slice(start: number, end: number): string;
 }
-
-const names = new TextCache();
 
 /** The number of values that four bytes of a varint can have. */
 const sevensMax = 2 ** 28;
@@ -104,16 +101,6 @@ export class ByteReader {
   text(): string {
     const bytes = this.u8();
     return this.#take(bytes) ? this.#decode(this.#position - bytes) : "";
-  }
-
-  /** Like `text`, for names that many sessions share: equal ones become one string. */
-  name(): string {
-    const bytes = this.u8();
-    if (!this.#take(bytes)) return "";
-    const buffer = this.#buffer;
-    const end = this.#position;
-    const start = end - bytes;
-    return names.find(buffer, start, end) ?? names.keep(this.#decode(start), buffer, start, end);
   }
 
   #decode(start: number): string {

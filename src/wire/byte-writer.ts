@@ -10,6 +10,29 @@ const loopedMax = 64;
 /** The number of values that four bytes of a varint can have. */
 const sevensMax = 2 ** 28;
 
+/** Copies between two memories, without making a view if the bytes are few. */
+export function copyBytes(
+  source: Uint8Array,
+  start: number,
+  end: number,
+  target: Uint8Array,
+  at: number,
+): void {
+  const length = end - start;
+  if (length > loopedMax) {
+    target.set(new Uint8Array(source.buffer, source.byteOffset + start, length), at);
+  } else
+    for (let index = 0; index < length; index++)
+      target[at + index] = source[start + index] as number;
+}
+
+/** Copies a binary string into a Buffer, one byte per character. */
+export function copyText(text: string, target: Uint8Array, at: number): void {
+  const { length } = text;
+  if (length > loopedMax / 2) (target as NativeBuffer).latin1Write(text, at, length);
+  else for (let index = 0; index < length; index++) target[at + index] = text.charCodeAt(index);
+}
+
 /**
  * Appends big-endian numbers, text and bytes to memory that grows on demand. The packer checks
  * sizes, so a number out of range is a bug here and fails an assertion.
@@ -20,6 +43,11 @@ export class ByteWriter {
 
   constructor(bytesInitial = 2048) {
     this.#buffer = Buffer.allocUnsafe(bytesInitial) as NativeBuffer;
+  }
+
+  /** The memory that holds what was written, until the next write. */
+  get memory(): Uint8Array {
+    return this.#buffer;
   }
 
   u8(value: number): void {
@@ -87,7 +115,7 @@ export class ByteWriter {
   /** A binary string, one byte per character. */
   binary(value: string): void {
     this.#reserve(value.length);
-    this.#buffer.latin1Write(value, this.position, value.length);
+    copyText(value, this.#buffer, this.position);
     this.position += value.length;
   }
 
@@ -97,15 +125,10 @@ export class ByteWriter {
     this.position += value.length;
   }
 
-  /** A part of other bytes, without making a view of it if it is short. */
   part(source: Uint8Array, start: number, end: number): void {
-    const length = end - start;
-    if (length > loopedMax) {
-      this.bytes(new Uint8Array(source.buffer, source.byteOffset + start, length));
-      return;
-    }
-    this.#reserve(length);
-    for (let at = start; at < end; at++) this.#buffer[this.position++] = source[at] as number;
+    this.#reserve(end - start);
+    copyBytes(source, start, end, this.#buffer, this.position);
+    this.position += end - start;
   }
 
   hex(value: string): void {

@@ -112,7 +112,7 @@ function readNames(reader: ByteReader): string[] {
   if (count > limits.attributesPerSessionMax) reader.fail();
   const names: string[] = [];
   while (names.length < count && !reader.failed) {
-    const name = reader.name();
+    const name = reader.text();
     if (names.includes(name)) reader.fail();
     names.push(name);
   }
@@ -142,7 +142,7 @@ function readList(list: Uint8Array, latest: Stamp): Attribute[] | undefined {
   const reader = new ByteReader(list);
   const attributes: Attribute[] = [];
   while (reader.remaining > 0) {
-    const name = reader.name();
+    const name = reader.text();
     const age = reader.varint();
     if (age >= latest.time) return undefined;
     const stamp = age === 0 ? latest : { time: latest.time - age, tag: latest.tag };

@@ -9,6 +9,7 @@ import { merge } from "../../src/session/merge.ts";
 import { ownerName, type SessionDelta, wholeDelta } from "../../src/session/record.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { hashKey } from "../support/hash-key.ts";
+import { asContent, packedBytes } from "../support/packed-view.ts";
 import { canonical, deltas, everything } from "../support/session-arbitraries.ts";
 
 function recordOf(id: string, sequence: readonly SessionDelta[]): StoredRecord {
@@ -17,10 +18,19 @@ function recordOf(id: string, sequence: readonly SessionDelta[]): StoredRecord {
   return record;
 }
 
+/** The record keeps attributes of its own, to be compared with those in the table. */
+function write(packed: PackedSessions, record: StoredRecord): void {
+  const { attributes } = record;
+  packed.write(record, asContent(packedBytes(record)));
+  record.attributes = attributes;
+}
+
 /** All that is to come back of a record. */
-function contentOf({ id, idHash, fingerprint, gaveUp, ownDeadlineMs, ...record }: StoredRecord) {
-  const state = canonical({ id, ...record });
-  return { id, idHash, fingerprint, gaveUp, ownDeadlineMs, state };
+function contentOf(record: StoredRecord) {
+  const { id, idHash, fingerprint, gaveUp, ownDeadlineMs, count, charge, hasReturned } = record;
+  const sums = { count, charge, hasReturned, newest: { ...record.newest } };
+  const sought = record.attributes.map(({ name }) => ({ ...record.attribute(name) }));
+  return { id, idHash, fingerprint, gaveUp, ownDeadlineMs, sums, sought, state: canonical(record) };
 }
 
 test("what is packed comes back as it was, whatever a peer has sent", () => {
@@ -39,13 +49,13 @@ test("what is packed comes back as it was, whatever a peer has sent", () => {
       if (distanceMs !== undefined && idleDeadlineMs < 2 ** 52) {
         record.ownDeadlineMs = idleDeadlineMs + distanceMs;
       }
-      packed.write(record);
+      write(packed, record);
       const row = packed.find(id, record.idHash);
       assert(row > 0 && row === record.row);
       assert.deepEqual(contentOf(packed.read(row)), contentOf(record));
       assert.equal(packed.idOf(row), id);
       packed.setPart(row, gaveUp);
-      packed.write(record);
+      write(packed, record);
       assert.equal(packed.isPart(row), gaveUp);
       assert.equal(packed.find(`${id}-`, hashId(hashKey, `${id}-`)), 0);
       packed.remove(record);
@@ -60,7 +70,7 @@ test("the reader in place finds what a copy has", () => {
   const law = fc.property(everything.id, sequences, (id, sequence) => {
     const packed = new PackedSessions(deltaCodec, hashKey);
     const record = recordOf(id, sequence);
-    packed.write(record);
+    write(packed, record);
     const reader = packed.open(record.row);
     const { life, expiry, attributes, newest } = record;
     assert.equal(reader.isAlive, life.alive);
@@ -106,7 +116,7 @@ test("whatever comes, changes and goes, sessions are found by id, hash and leaf"
         const stamp = { time: index + 1, tag: 1 };
         record.life = { stamp, alive: true, absoluteDeadlineMs: 0 };
         record.attributes = [{ name: "a", stamp, value: "v".repeat(size) }];
-        packed.write(record);
+        write(packed, record);
         held.set(id, record);
       } else if (held.delete(id)) packed.remove(record);
       packed.tidy();
@@ -139,7 +149,7 @@ test("what is copied from the store into a block is what its deltas would be", (
       // The store keeps no record of which nothing is known.
       if (record.newest.time === 0 && record.expiry.stamp.time === 0) continue;
       count += 1;
-      packed.write(record);
+      write(packed, record);
       copied.copy(packed.open(record.row));
       added.add(wholeDelta(record), Number.POSITIVE_INFINITY);
     }

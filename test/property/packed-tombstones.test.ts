@@ -10,6 +10,7 @@ import type { SessionDelta } from "../../src/session/record.ts";
 import { stampsPerMs, stampTimeOf } from "../../src/session/stamp.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { hashKey } from "../support/hash-key.ts";
+import { asContent, packedBytes } from "../support/packed-view.ts";
 import { canonical, deltas, everything } from "../support/session-arbitraries.ts";
 
 function recordOf(id: string, sequence: readonly SessionDelta[]): StoredRecord {
@@ -26,11 +27,18 @@ function noTombstones(): PackedTombstones {
   return new PackedTombstones(deltaCodec, hashKey);
 }
 
+/** The record keeps attributes of its own, to be compared with those in the table. */
+function add(packed: PackedTombstones, record: StoredRecord): void {
+  const { attributes } = record;
+  packed.add(record, asContent(packedBytes(record)));
+  record.attributes = attributes;
+}
+
 /** All that is to come back of a record. */
 function contentOf(record: StoredRecord | undefined) {
   if (record === undefined) return undefined;
   const { id, idHash, fingerprint, gaveUp, newest } = record;
-  return { id, idHash, fingerprint, gaveUp, newest, state: canonical(record) };
+  return { id, idHash, fingerprint, gaveUp, newest: { ...newest }, state: canonical(record) };
 }
 
 test("what is packed comes back as it was, whatever a peer has sent", () => {
@@ -39,7 +47,7 @@ test("what is packed comes back as it was, whatever a peer has sent", () => {
     const packed = noTombstones();
     const record = recordOf(id, sequence);
     record.gaveUp = gaveUp;
-    packed.add(record);
+    add(packed, record);
     assert.deepEqual(contentOf(packed.find(id, record.idHash)), contentOf(record));
     assert.equal(packed.find(id, record.idHash)?.place, "tombstones");
     assert.equal(packed.find(`${id}-`, record.idHash), undefined);
@@ -94,7 +102,7 @@ test("whatever comes and goes, tombstones are found by id, hash, leaf and end", 
       if (isHeld) packed.remove(record);
       else {
         held.set(record.id, record);
-        packed.add(record);
+        add(packed, record);
       }
       packed.tidy();
     }
@@ -130,12 +138,12 @@ test("a tombstone takes at most a hundred bytes, also where ids are used again",
     const delta = { id, life, floor: stamp, attributes: [], expiry };
     return recordOf(id, [delta]);
   };
-  for (let number = 0; number < count; number++) packed.add(tombstone(number, 1_000));
+  for (let number = 0; number < count; number++) add(packed, tombstone(number, 1_000));
   assert(packed.bytes <= count * 100, `${packed.bytes / count}`);
   for (let time = 1_001; time < count * 4; time++) {
     const record = tombstone((time * 7_919) % count, time);
     packed.remove(record);
-    packed.add(record);
+    add(packed, record);
     packed.tidy();
     assert(packed.pageBytes <= packed.bytes * 1.25 + 2 * 1_048_576);
   }
@@ -144,7 +152,7 @@ test("a tombstone takes at most a hundred bytes, also where ids are used again",
 
 test("the oldest is the one that came first", () => {
   const packed = noTombstones();
-  for (let number = 0; number < 2_000; number++) packed.add(tombstoneOf(number, 1));
+  for (let number = 0; number < 2_000; number++) add(packed, tombstoneOf(number, 1));
   for (let number = 0; number < 2_000; number++) {
     const { oldest } = packed;
     assert.equal(oldest?.id, `s${number}`);

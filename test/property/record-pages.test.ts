@@ -4,6 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { contentAt, entriesOf, RecordPages } from "../../src/core/store/record-pages.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
+import { asContent } from "../support/packed-view.ts";
 
 /** Entries by the number of their owner, as whoever uses the pages keeps them. */
 class Owners {
@@ -13,9 +14,9 @@ class Owners {
   put(owner: number, content: Uint8Array, flag: boolean): void {
     const before = this.held.get(owner);
     let reference = before?.reference ?? 0;
-    if (before === undefined || !this.pages.rewrite(reference, flag, content)) {
+    if (before === undefined || !this.pages.rewrite(reference, flag, asContent(content))) {
       if (before !== undefined) this.pages.remove(reference);
-      reference = this.pages.add(owner, flag, content);
+      reference = this.pages.add(owner, flag, asContent(content));
     }
     this.held.set(owner, { reference, content, flag });
   }
@@ -44,7 +45,7 @@ class Owners {
       assert.equal(this.pages.hasFlag(reference), flag);
       bytes += Math.ceil((content.length + 6) / 8) * 8;
     }
-    assert.equal(this.pages.held, bytes);
+    assert(this.pages.held >= bytes && this.pages.held <= (bytes * 64) / 63, "little is unused");
     const listed = [...this.pages.byAge()].flatMap((page) => [...entriesOf(page)]);
     const references = [...this.held.values()].map(({ reference }) => reference);
     assert.deepEqual(listed.sort(), references.sort());

@@ -84,23 +84,23 @@ const dataModel: readonly PlantedBug[] = [
   {
     name: "what fits the place of the last state is not packed",
     file: "core/store/record-pages.js",
-    find: `page.bytes.set(content, start + headerBytes);
+    find: `content.writeTo(page.bytes, start + headerBytes);
         return true;`,
     replace: "return true;",
     why: "a change of the same size is lost on this node, which answers with the old one",
   },
   {
     name: "the floor lets earlier attributes in",
-    file: "session/merge.js",
-    find: "if (compareStamps(incoming.stamp, state.floor) < 0)",
+    file: "wire/record-merger.js",
+    find: "if (compareStamps(attribute.stamp, floor) < 0)",
     replace: "if (false)",
     why: "an attribute that a replace or a destroy removed comes back",
   },
   {
     name: "the last to arrive wins",
-    file: "session/merge.js",
-    find: "if (!attributeWins(incoming, held))",
-    replace: "if (false)",
+    file: "wire/record-merger.js",
+    find: "return wins ? attribute : undefined;",
+    replace: "return attribute;",
     why: "replicas that hear two writes in different order end different",
   },
   {
@@ -183,9 +183,10 @@ const clocks: readonly PlantedBug[] = [
     name: "restamped records keep their fingerprint",
     file: "core/store/store.js",
     find: `this.trie.toggle(record.leaf, record.fingerprint);
+        record.detach();
         restamp(record, correction);
         this.trie.toggle(record.leaf, record.fingerprint);`,
-    replace: "restamp(record, correction);",
+    replace: "record.detach(); restamp(record, correction);",
     why: "the digest says that nothing has changed, or something that nobody can repair",
     isRare: true,
   },

@@ -68,13 +68,14 @@ export class PendingDestroys {
   /**
    * Whether a client here has destroyed this session, which came with `delta`, before it arrived.
    */
-  include({ id, life, attributes }: Arrived, delta: SessionDelta, now: Now): boolean {
+  include(session: Arrived, delta: SessionDelta, now: Now): boolean {
+    const { id, life } = session;
     if (life?.alive !== true) return false;
     const endedMs = delta.life === undefined ? undefined : this.#ofSessions.get(id);
     if (endedMs !== undefined && stampWallMs(life.stamp.time) <= wallThen(endedMs, now))
       return true;
     if (this.#ofOwners.size === 0 || !mayChangeOwner(delta)) return false;
-    const owner = attributes.find(({ name }) => name === ownerName);
+    const owner = session.attributes.find(({ name }) => name === ownerName);
     const end = this.#ofOwners.get(owner?.value ?? "");
     if (owner === undefined || end === undefined || end.except === id) return false;
     // This node has ended its own sessions already, and knows which ones were started since.

@@ -1,9 +1,9 @@
 import { limits } from "../../protocol/limits.ts";
-import { type Attribute, ownerName } from "../../session/record.ts";
-import { attributeBytes } from "../store/stored-record.ts";
+import { type Attribute, ownerName, valueBytesOf } from "../../session/record.ts";
+import { attributeBytes, type StoredRecord } from "../store/stored-record.ts";
 import type { Refusal } from "./commands.ts";
 
-const noAttributes: readonly Attribute[] = [];
+const blank = { name: "", value: "" };
 
 /**
  * The limited quantities of a session: its attributes, their bytes, and the marks of removed ones.
@@ -15,14 +15,25 @@ interface Size {
 }
 
 export function sizeOf(attributes: readonly Attribute[]): Size {
-  return sizeAfter(noAttributes, attributes);
+  const size = { attributes: 0, bytes: 0, removals: 0 };
+  for (const attribute of attributes) addSize(size, attribute);
+  return size;
 }
 
-/** The size that a session has once `changes` are merged over `held`. */
-export function sizeAfter(held: readonly Attribute[], changes: readonly Attribute[]): Size {
-  const size = { attributes: 0, bytes: 0, removals: 0 };
-  for (const attribute of held) if (!names(changes, attribute.name)) addSize(size, attribute);
-  for (const change of changes) addSize(size, change);
+/**
+ * The size that a session has once `changes` are merged into it, or an upper bound that is within all
+ * limits: most sessions are far from them, and their attributes need not be looked at.
+ */
+export function sizeAfter(held: StoredRecord, changes: readonly Attribute[]): Size {
+  const size = sizeOf(changes);
+  const count = held.count + changes.length;
+  const bytes = size.bytes + held.charge + held.count * attributeBytes(blank);
+  if (count <= limits.attributesPerSessionMax && bytes <= limits.sessionBytesMax) {
+    return { attributes: count, bytes, removals: count };
+  }
+  for (const attribute of held.inPlace()) {
+    if (!names(changes, attribute.name)) addSize(size, attribute);
+  }
   return size;
 }
 
@@ -42,7 +53,7 @@ function addSize(size: Size, attribute: Attribute): void {
 }
 
 export function isKept(attribute: Attribute): boolean {
-  return attribute.value !== undefined;
+  return valueBytesOf(attribute) >= 0;
 }
 
 export function refusalOf(id: string, size: Size): Refusal | undefined {

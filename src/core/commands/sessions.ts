@@ -4,7 +4,6 @@ import type { HybridClock } from "../../session/hybrid-clock.ts";
 import {
   type Attribute,
   type Expiry,
-  findAttribute,
   isFixed,
   type Life,
   ownerName,
@@ -206,11 +205,9 @@ export class Sessions {
     const stamp = this.stamp(wallMs);
     const attributes: Attribute[] = stamped(set, stamp);
     for (const name of unset) {
-      if (findAttribute(record, name) !== undefined) {
-        attributes.push({ name, stamp, value: undefined });
-      }
+      if (record.attribute(name) !== undefined) attributes.push({ name, stamp, value: undefined });
     }
-    const after = sizeAfter(record.attributes, attributes);
+    const after = sizeAfter(record, attributes);
     const refusal = refusalOf(id, after);
     if (refusal !== undefined) return refused(refusal);
     const floor = shedRemovals(record, attributes, stamp.tag, wallMs, this.#mayBeBehind);
@@ -386,7 +383,7 @@ export class Sessions {
   ): WriteOutcome {
     const stamp = this.stamp(wallMs);
     const attributes = stamped(values, stamp);
-    const owner = findAttribute(record, ownerName)?.value;
+    const owner = record.attribute(ownerName)?.value;
     // The owner changes only if a request names one.
     if (owner !== undefined && !names(attributes, ownerName)) {
       attributes.push({ name: ownerName, stamp, value: owner });

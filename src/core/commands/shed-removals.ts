@@ -1,7 +1,8 @@
 import { limits } from "../../protocol/limits.ts";
-import type { Attribute, SessionState } from "../../session/record.ts";
+import type { Attribute } from "../../session/record.ts";
 import { compareStamps, type Stamp, stampTimeOf } from "../../session/stamp.ts";
-import { names } from "./session-size.ts";
+import type { StoredRecord } from "../store/stored-record.ts";
+import { isKept, names } from "./session-size.ts";
 
 /** No write that is stamped before this time is still on its way among nodes in reach. */
 export function settledTime(wallMs: number): number {
@@ -15,15 +16,14 @@ export function settledTime(wallMs: number): number {
  * as long as it can.
  */
 export function shedRemovals(
-  record: SessionState,
+  record: StoredRecord,
   changes: Attribute[],
   tag: number,
   wallMs: number,
   mayBeBehind: () => boolean,
 ): Stamp | undefined {
-  if (changes.length === 0 || record.attributes.length <= limits.removalsPerSessionMax)
-    return undefined;
-  const removals = record.attributes.filter(({ value }) => value === undefined);
+  if (changes.length === 0 || record.count <= limits.removalsPerSessionMax) return undefined;
+  const removals = record.inPlace().filter((attribute) => !isKept(attribute));
   if (removals.length <= limits.removalsPerSessionMax) return undefined;
   if (removals.length < limits.recentRemovalsMax && mayBeBehind()) return undefined;
   const times = removals.map(({ stamp }) => stamp.time).sort((a, b) => a - b);

@@ -77,7 +77,7 @@ export class Restoration {
 
   /** Merges a block that was written at this time. False: it is no valid block. */
   take(block: Uint8Array, writtenMs: number, now: Now): boolean {
-    const deltas = this.#codec.decode(block);
+    const deltas = this.#codec.open(block);
     if (deltas === undefined) return false;
     // The end of a file may have been damaged, so that `goOn` was told of an earlier time.
     if (now.wallMs < writtenMs) this.#time.move(writtenMs - now.wallMs);
@@ -101,7 +101,7 @@ export class Restoration {
    * one.
    */
   bring(block: Uint8Array, writtenMs: number, now: Now): number | undefined {
-    const deltas = this.#codec.decode(block);
+    const deltas = this.#codec.open(block);
     const aheadMs = writtenMs - now.wallMs;
     for (const written of deltas ?? []) {
       const delta = aheadMs > limits.timeApartMs ? restampDelta(written, -aheadMs) : written;

@@ -2,8 +2,7 @@ import { assert } from "../../base/assert.ts";
 import { limits } from "../../protocol/limits.ts";
 import { hasLife } from "../../session/record.ts";
 import type { PackedSessions } from "./packed-sessions.ts";
-import { hasReturned } from "./returning.ts";
-import { measureBytes, type StoredRecord, tombstoneBytesMax } from "./stored-record.ts";
+import { type StoredRecord, tombstoneBytesMax } from "./stored-record.ts";
 import type { Tombstones } from "./tombstones.ts";
 import { UseOrder } from "./use-order.ts";
 
@@ -134,10 +133,10 @@ export class StoreCapacity implements StoreMemory {
       this.#makeRoom();
       return;
     }
-    const bytes = measureBytes(record);
+    const bytes = record.charge;
     const before = record.place === "sessions" ? this.#orderOf(record.row) : undefined;
     const order =
-      before === this.#protected || hasReturned(record) ? this.#protected : this.#probation;
+      before === this.#protected || record.hasReturned ? this.#protected : this.#probation;
     // A record whose charge is the same keeps its turn.
     if (order === before && bytes === record.bytes) return;
     this.take(record);

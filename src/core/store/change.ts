@@ -1,10 +1,5 @@
 import type { Merged } from "../../session/merge.ts";
-import {
-  type Life,
-  ownerName,
-  type SessionDelta,
-  type SessionState,
-} from "../../session/record.ts";
+import { type Life, ownerName, type SessionDelta } from "../../session/record.ts";
 import { compareStamps } from "../../session/stamp.ts";
 import type { StoredRecord } from "./stored-record.ts";
 
@@ -18,7 +13,7 @@ export type Change = "created" | "changed" | "touched" | "destroyed" | "expired"
  * Called at each change, in the same turn. It must not change the store. `state`: the session as
  * it is, or as it was before its end; undefined: its content is not here, or has not changed.
  */
-export type Observer = (id: string, change: Change, state?: SessionState) => void;
+export type Observer = (id: string, change: Change, state?: StoredRecord) => void;
 
 /** How clients see the result of a merge; undefined: they cannot see it. */
 export function changeOf({ life }: StoredRecord, merged: Merged, before: Life): Change | undefined {

@@ -1,5 +1,5 @@
 import { limits } from "../../protocol/limits.ts";
-import type { Expiry, SessionDelta, SessionState } from "../../session/record.ts";
+import type { Expiry, SessionDelta, SessionHead, SessionState } from "../../session/record.ts";
 import { stampWallMs } from "../../session/stamp.ts";
 
 /**
@@ -49,7 +49,7 @@ export function isBefore(wallMs: number, deadlines: Deadlines): boolean {
   return end === 0 || wallMs < end;
 }
 
-export function deadlinesOf({ life, expiry }: SessionState): Deadlines {
+export function deadlinesOf({ life, expiry }: SessionHead): Deadlines {
   const { idleMs, idleDeadlineMs } = expiry;
   return { idleMs, idleDeadlineMs, absoluteDeadlineMs: life.absoluteDeadlineMs };
 }

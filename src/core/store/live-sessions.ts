@@ -1,5 +1,5 @@
 import { assert } from "../../base/assert.ts";
-import { findAttribute, ownerName, type Value } from "../../session/record.ts";
+import { ownerName, type Value } from "../../session/record.ts";
 import { OrderedRows } from "./ordered-rows.ts";
 import { compareBytes } from "./packed-id.ts";
 import type { PackedSessions } from "./packed-sessions.ts";
@@ -89,5 +89,5 @@ function ownedText(owner: Value | undefined, id: Uint8Array): Uint8Array {
 }
 
 export function ownerOf(record: StoredRecord): Value | undefined {
-  return record.life.alive ? findAttribute(record, ownerName)?.value : undefined;
+  return record.life.alive ? record.attribute(ownerName)?.value : undefined;
 }

@@ -1,14 +1,14 @@
 import { assert } from "../../base/assert.ts";
-import type { DeltaCodec, DeltaPacker, RecordReader } from "../../protocol/delta-codec.ts";
+import type { Content, DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import type { TrieRange } from "../../protocol/frames.ts";
 import { type Hash64, type HashKey, hashId } from "../../session/fingerprint.ts";
-import { findAttribute, ownerName, type Value, wholeDelta } from "../../session/record.ts";
+import { ownerName, type Value } from "../../session/record.ts";
 import { isWithin, leafCount } from "./digest-trie.ts";
 import { LeafTable } from "./leaf-table.ts";
 import { isPackedId } from "./packed-id.ts";
 import { contentAt, RecordPages } from "./record-pages.ts";
 import { Field, RecordRows } from "./record-rows.ts";
-import { measureBytes, StoredRecord } from "./stored-record.ts";
+import { type RecordSource, StoredRecord } from "./stored-record.ts";
 
 /** Marks a record of which peers may have more: its create is missing, or a later state. */
 const partMark = 1 << 31;
@@ -23,13 +23,14 @@ const prefetchedBytes = 128;
  * its whole state on the wire, so the one codec serves both, and what is sent may be copied. Beside
  * it a row has what only this node knows.
  */
-export class PackedSessions {
+export class PackedSessions implements RecordSource {
   readonly rows = new RecordRows();
   readonly #pages: RecordPages;
   readonly #table: LeafTable;
   readonly #codec: DeltaCodec;
-  readonly #packer: DeltaPacker;
   readonly #reader: RecordReader;
+  /** For `StoredRecord`, which may be used while somebody reads in place. */
+  readonly #ownReader: RecordReader;
   readonly #hashKey: HashKey;
   #parts = 0;
   /** Used again and again. */
@@ -39,7 +40,7 @@ export class PackedSessions {
     const { rows } = this;
     this.#pages = new RecordPages(codec);
     this.#codec = codec;
-    this.#packer = codec.packer();
+    this.#ownReader = codec.reader();
     this.#reader = codec.reader();
     this.#hashKey = hashKey;
     this.#table = new LeafTable({
@@ -110,19 +111,26 @@ export class PackedSessions {
     return 0;
   }
 
-  /** Makes a copy of a record. `id` and `hash`: if they are known. */
+  /** Reads a record without unpacking its attributes. `id` and `hash`: if they are known. */
   read(row: number, id?: string, hash?: Readonly<Hash64>): StoredRecord {
     const entry = this.#entryOf(row);
-    const { bytes } = this.#pages.pageOf(entry);
-    const delta = this.#codec.read(bytes, contentAt(entry), id);
-    const record = new StoredRecord(delta.id, hash ?? hashId(this.#hashKey, delta.id));
-    record.load(delta);
+    const reader = this.#openWith(this.#ownReader, row);
+    const ownId = id ?? reader.id();
+    const record = new StoredRecord(ownId, hash ?? hashId(this.#hashKey, ownId));
+    reader.readHead(record);
+    record.attach(this, reader);
     record.row = row;
     record.place = "sessions";
     record.gaveUp = this.#pages.hasFlag(entry);
-    record.bytes = measureBytes(record);
+    record.bytes = record.charge;
     record.ownDeadlineMs = this.ownDeadlineMs(row, record.expiry.idleDeadlineMs);
     return record;
+  }
+
+  openRecord(record: StoredRecord): RecordReader | undefined {
+    // Only the object that is held is sure to know its row.
+    const row = record.heldAs > 0 ? record.row : this.find(record.id, record.idHash);
+    return row === 0 ? undefined : this.#openWith(this.#ownReader, row);
   }
 
   /** See `StoredRecord.ownDeadlineMs`. */
@@ -131,11 +139,9 @@ export class PackedSessions {
     return own === 0 ? undefined : idleDeadlineMs + distanceOf(own);
   }
 
-  /** Packs a record, which gets a row if it has none. */
-  write(record: StoredRecord): void {
+  /** Writes the packed form of a record, which gets a row if it has none. */
+  write(record: StoredRecord, content: Content): void {
     const { rows } = this;
-    this.#packer.add(wholeDelta(record), Number.POSITIVE_INFINITY);
-    const content = this.#packer.show();
     if (record.row === 0) {
       record.row = rows.take();
       rows.set(record.row, Field.high, record.idHash.high);
@@ -145,6 +151,7 @@ export class PackedSessions {
       this.#pages.remove(this.#entryOf(record.row));
       rows.set(record.row, Field.entry, this.#pages.add(record.row, record.gaveUp, content));
     }
+    record.attach(this, this.#openWith(this.#ownReader, record.row));
     this.noteUse(record);
   }
 
@@ -201,20 +208,21 @@ export class PackedSessions {
   }
 
   idOf(row: number): string {
-    const entry = this.#entryOf(row);
-    const { bytes } = this.#pages.pageOf(entry);
-    return this.#codec.idOf(bytes, contentAt(entry));
+    return this.#openWith(this.#ownReader, row).id();
   }
 
   ownerOf(row: number): Value | undefined {
-    return findAttribute(this.read(row), ownerName)?.value;
+    const reader = this.#openWith(this.#ownReader, row);
+    for (let left = reader.count; left > 0; left--) {
+      reader.next();
+      if (reader.isNamed(ownerName)) return reader.attribute().value;
+    }
+    return undefined;
   }
 
   /** Reads a record in place. The next call uses the same reader. */
   open(row: number): RecordReader {
-    const entry = this.#entryOf(row);
-    this.#reader.open(this.#pages.pageOf(entry).bytes, contentAt(entry));
-    return this.#reader;
+    return this.#openWith(this.#reader, row);
   }
 
   utf8Of(id: string): Uint8Array {
@@ -233,6 +241,12 @@ export class PackedSessions {
   tidy(): void {
     if (!this.#pages.hasManyHoles) return;
     this.#pages.tidy((row, _, to) => this.rows.set(row, Field.entry, to));
+  }
+
+  #openWith(reader: RecordReader, row: number): RecordReader {
+    const entry = this.#entryOf(row);
+    reader.open(this.#pages.pageOf(entry).bytes, contentAt(entry));
+    return reader;
   }
 
   #isOf(row: number, id: string): boolean {

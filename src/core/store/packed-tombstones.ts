@@ -1,12 +1,11 @@
-import type { DeltaCodec, DeltaPacker, RecordReader } from "../../protocol/delta-codec.ts";
+import type { Content, DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import type { TrieRange } from "../../protocol/frames.ts";
 import { type Hash64, type HashKey, hashId } from "../../session/fingerprint.ts";
-import { wholeDelta } from "../../session/record.ts";
 import { isWithin } from "./digest-trie.ts";
 import { LeafTable } from "./leaf-table.ts";
 import { isPackedId } from "./packed-id.ts";
 import { contentAt, entriesOf, RecordPages } from "./record-pages.ts";
-import { StoredRecord } from "./stored-record.ts";
+import { type RecordSource, StoredRecord } from "./stored-record.ts";
 
 /** What a tombstone takes in the table, on average. */
 const tableBytes = 6;
@@ -16,12 +15,13 @@ const tableBytes = 6;
  * busy site, so they have no rows: they are only found by their ids, and forgotten in about the
  * order in which they came. For that each page knows when the first of its sessions was destroyed.
  */
-export class PackedTombstones {
+export class PackedTombstones implements RecordSource {
   readonly #pages: RecordPages;
   readonly #table: LeafTable;
   readonly #codec: DeltaCodec;
-  readonly #packer: DeltaPacker;
   readonly #reader: RecordReader;
+  /** For all but `inPlace`. */
+  readonly #ownReader: RecordReader;
   readonly #hashKey: HashKey;
   #size = 0;
   #behind = false;
@@ -30,7 +30,7 @@ export class PackedTombstones {
     const pages = new RecordPages(codec);
     this.#pages = pages;
     this.#codec = codec;
-    this.#packer = codec.packer();
+    this.#ownReader = codec.reader();
     this.#reader = codec.reader();
     this.#hashKey = hashKey;
     this.#table = new LeafTable({
@@ -58,9 +58,9 @@ export class PackedTombstones {
   }
 
   /** The session must have been destroyed, and have no tombstone yet. */
-  add(record: StoredRecord): void {
-    this.#packer.add(wholeDelta(record), Number.POSITIVE_INFINITY);
-    const entry = this.#pages.add(0, record.gaveUp, this.#packer.show());
+  add(record: StoredRecord, content: Content): void {
+    const entry = this.#pages.add(0, record.gaveUp, content);
+    record.attach(this, this.#open(entry));
     this.#pages.note(entry, record.life.stamp.time);
     this.#table.link(entry, record.idHash.high);
     this.#size += 1;
@@ -83,6 +83,11 @@ export class PackedTombstones {
     if (this.#size === 0) return undefined;
     const entry = this.#find(id, hash);
     return entry === 0 ? undefined : this.#read(entry);
+  }
+
+  openRecord({ id, idHash }: StoredRecord): RecordReader | undefined {
+    const entry = this.#find(id, idHash);
+    return entry === 0 ? undefined : this.#open(entry);
   }
 
   /** Whether there is a tombstone with this hash. */
@@ -143,7 +148,7 @@ export class PackedTombstones {
       if (!isPast(page.earliest)) continue;
       let earliest = Number.POSITIVE_INFINITY;
       for (const entry of entriesOf(page)) {
-        const time = this.#codec.timeAt(page.bytes, contentAt(entry));
+        const time = this.#open(entry).lifeTime;
         if (!isPast(time)) {
           earliest = Math.min(earliest, time);
           continue;
@@ -180,17 +185,22 @@ export class PackedTombstones {
   }
 
   #read(entry: number): StoredRecord {
-    const { bytes } = this.#pages.pageOf(entry);
-    const delta = this.#codec.read(bytes, contentAt(entry));
-    const record = new StoredRecord(delta.id, hashId(this.#hashKey, delta.id));
-    record.load(delta);
+    const reader = this.#open(entry);
+    const id = reader.id();
+    const record = new StoredRecord(id, hashId(this.#hashKey, id));
+    reader.readHead(record);
+    record.attach(this, reader);
     record.place = "tombstones";
     record.gaveUp = this.#pages.hasFlag(entry);
     return record;
   }
 
   #hashOf(entry: number): Hash64 {
-    const { bytes } = this.#pages.pageOf(entry);
-    return hashId(this.#hashKey, this.#codec.idOf(bytes, contentAt(entry)));
+    return hashId(this.#hashKey, this.#open(entry).id());
+  }
+
+  #open(entry: number): RecordReader {
+    this.#ownReader.open(this.#pages.pageOf(entry).bytes, contentAt(entry));
+    return this.#ownReader;
   }
 }

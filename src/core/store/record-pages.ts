@@ -1,5 +1,5 @@
 import { assert } from "../../base/assert.ts";
-import type { DeltaCodec } from "../../protocol/delta-codec.ts";
+import type { Content, DeltaCodec } from "../../protocol/delta-codec.ts";
 
 /** Entries begin at multiples of this, so that 32 bits refer to 32 GiB. */
 const unitBytes = 8;
@@ -15,6 +15,12 @@ const headerBytes = 6;
 const removedMark = 0x8000;
 const flagMark = 0x4000;
 const unitsMax = 0x3fff;
+
+/**
+ * An entry gets a 128th more room than it needs, and stays while a 64th at most is unused. So a large
+ * record does not move when a small value in it changes its size.
+ */
+const slackShift = 7;
 
 /** There may be so many bytes of holes for each byte that is held. */
 const holesShareMax = 0.2;
@@ -120,27 +126,34 @@ export class RecordPages {
     page.earliest = Math.min(page.earliest, number);
   }
 
-  add(link: number, hasFlag: boolean, content: Uint8Array): number {
-    const units = unitsOf(content);
-    const isShared = units <= unitsMax;
+  /** The content may be made of an entry that was just removed. */
+  add(link: number, hasFlag: boolean, content: Content): number {
+    const needed = unitsOf(content);
+    const isShared = needed <= unitsMax;
+    const units = Math.min(
+      needed + (needed >>> slackShift),
+      isShared ? unitsMax : Number.POSITIVE_INFINITY,
+    );
     const bytes = units * unitBytes;
     const page = isShared ? this.#roomFor(bytes) : this.#open(bytes);
     const start = page.end;
+    content.writeTo(page.bytes, start + headerBytes);
     page.words[start >>> 2] = link;
     mark(page, start, (isShared ? units : 0) | (hasFlag ? flagMark : 0));
-    page.bytes.set(content, start + headerBytes);
     this.#count(page, bytes);
     return referenceTo(page, start);
   }
 
-  /** Writes another content in the same place; false: it has another size. */
-  rewrite(reference: number, hasFlag: boolean, content: Uint8Array): boolean {
+  /** Writes another content in the same place; false: it needs an entry of another size. */
+  rewrite(reference: number, hasFlag: boolean, content: Content): boolean {
     const page = this.pageOf(reference);
     const start = startOf(reference);
-    const units = unitsOf(content);
-    if (units > unitsMax || (sizeAndMarks(page, start) & unitsMax) !== units) return false;
-    mark(page, start, units | (hasFlag ? flagMark : 0));
-    page.bytes.set(content, start + headerBytes);
+    const marks = sizeAndMarks(page, start);
+    const units = sizeOf(page, marks) / unitBytes;
+    const spare = units - unitsOf(content);
+    if (spare < 0 || spare > units >>> (slackShift - 1)) return false;
+    mark(page, start, (marks & unitsMax) | (hasFlag ? flagMark : 0));
+    content.writeTo(page.bytes, start + headerBytes);
     return true;
   }
 
@@ -264,7 +277,7 @@ export function* entriesOf(page: Page): Generator<number> {
   }
 }
 
-function unitsOf(content: Uint8Array): number {
+function unitsOf(content: Content): number {
   return Math.ceil((headerBytes + content.length) / unitBytes);
 }
 

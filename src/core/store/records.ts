@@ -1,26 +1,26 @@
 import { assert } from "../../base/assert.ts";
-import type { DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
+import type { DeltaCodec, RecordMerger, RecordReader } from "../../protocol/delta-codec.ts";
 import type { TrieRange } from "../../protocol/frames.ts";
 import { type Hash64, type HashKey, hashId } from "../../session/fingerprint.ts";
+import type { Attribute } from "../../session/record.ts";
+import { HeldRecords } from "./held-records.ts";
 import { PackedSessions } from "./packed-sessions.ts";
-import { RecordTable } from "./record-table.ts";
 import type { StoredRecord } from "./stored-record.ts";
 import { compareHashes } from "./stubs.ts";
 import { Tombstones } from "./tombstones.ts";
 
 /**
- * All records of a store, dead or alive, packed outside the heap. Whoever looks for one gets a copy
- * to work on. A record with changes that were not sent yet is held as an object besides, and
- * everybody gets this one: so all changes until then are sent together. If it has to wait for more
- * than this turn, it waits without its content.
+ * All records of a store, dead or alive, packed outside the heap. Whoever looks for one gets a
+ * `StoredRecord` of their own. That of a record with changes that were not sent yet is held, and
+ * everybody gets this one: so all changes until then are sent together.
  */
 export class Records {
   readonly sessions: PackedSessions;
   readonly tombstones: Tombstones;
-  readonly #held = new RecordTable();
-  #heldCount = 0;
-  /** Held records that got their content in this turn. */
-  #loaded: StoredRecord[] = [];
+  readonly merger: RecordMerger;
+  readonly #held = new HeldRecords();
+  /** Records with unsent changes that have left the store in this turn. */
+  readonly #justGone: StoredRecord[] = [];
   readonly #hashKey: HashKey;
   /** The id hashed last, since one command needs the same hash several times. */
   #hashedId = "";
@@ -37,6 +37,7 @@ export class Records {
   constructor(codec: DeltaCodec, hashKey: HashKey) {
     this.sessions = new PackedSessions(codec, hashKey);
     this.tombstones = new Tombstones(codec, hashKey);
+    this.merger = codec.merger();
     this.#hashKey = hashKey;
     this.#idHash = hashId(hashKey, this.#hashedId);
   }
@@ -57,11 +58,8 @@ export class Records {
   find(id: string): StoredRecord | undefined {
     const hash = this.hashOf(id);
     if (this.#absentAt === this.#changes) return undefined;
-    const held = this.#heldOf(id, hash);
-    if (held !== undefined) {
-      this.load(held);
-      return held;
-    }
+    const held = this.#held.find(id, hash);
+    if (held !== undefined) return held;
     const row = this.sessions.find(id, hash);
     const record = row > 0 ? this.sessions.read(row, id, hash) : this.tombstones.find(id, hash);
     if (record === undefined) this.#absentAt = this.#changes;
@@ -76,35 +74,44 @@ export class Records {
 
   /** The object that is held of the record, or else this copy. */
   current(copy: StoredRecord): StoredRecord {
-    const held = this.#heldOf(copy.id, copy.idHash);
-    if (held === undefined) return copy;
-    if (!held.isLoaded) this.#load(held, copy);
-    return held;
+    return this.#held.find(copy.id, copy.idHash) ?? copy;
   }
 
   /** Whether nothing has changed since somebody found this record. */
   isCurrent(record: StoredRecord): boolean {
     if (record.place === "none") return false;
-    return record.readAt === this.#changes || record.dirtySince !== undefined;
+    return record.readAt === this.#changes || record.heldAs > 0;
   }
 
-  /** Packs the record of a session that was not destroyed, and that may have had a tombstone. */
+  /**
+   * Merges attributes into those of a current record, whose head was merged already. Returns whether
+   * one has won. The store is as it was until the record is packed.
+   */
+  merge(record: StoredRecord, attributes: readonly Attribute[], fingerprint: Hash64): boolean {
+    const { row, place } = record;
+    const dead = place === "tombstones" ? this.tombstones.openRecord(record) : undefined;
+    const held = row > 0 ? this.sessions.open(row) : dead;
+    return this.merger.merge(record, held, attributes, fingerprint);
+  }
+
+  /** Packs the record that was merged last: a session that may have had a tombstone. */
   packSession(record: StoredRecord): void {
     this.#changes += 1;
     if (record.place === "tombstones") this.tombstones.remove(record);
-    this.sessions.write(record);
+    this.sessions.write(record, this.merger);
   }
 
-  /** Packs the record of a destroyed session, which has left the others. */
+  /** The same for a destroyed session, which has left the others. */
   packTombstone(record: StoredRecord): void {
     this.#changes += 1;
     if (record.place === "tombstones") this.tombstones.remove(record);
-    this.tombstones.add(record);
+    this.tombstones.add(record, this.merger);
   }
 
   /** The record was removed. */
   gone(record: StoredRecord): void {
     this.#changes += 1;
+    if (record.heldAs > 0) this.#justGone.push(record);
     this.release(record);
     record.place = "none";
   }
@@ -149,44 +156,17 @@ export class Records {
 
   /** From now on everybody gets this object. If the store has no room for it, it is kept whole. */
   hold(record: StoredRecord): void {
-    if (record.place === "none") return;
-    this.#held.link(record);
-    this.#heldCount += 1;
-    this.#loaded.push(record);
+    if (record.place !== "none") this.#held.add(record);
   }
 
-  /** Gives a held record its content. False: it has left the store meanwhile. */
-  load(record: StoredRecord): boolean {
-    if (record.isLoaded) return true;
-    const { id, idHash, row } = record;
-    const copy = row > 0 ? this.sessions.read(row, id, idHash) : this.tombstones.find(id, idHash);
-    if (copy === undefined || record.place === "none") return false;
-    this.#load(record, copy);
-    return true;
-  }
-
-  #load(record: StoredRecord, copy: StoredRecord): void {
-    record.load(copy);
-    this.#loaded.push(record);
-  }
-
-  /** What was not sent in this turn has to wait. */
-  unload(): void {
-    if (this.#loaded.length === 0) return;
-    for (const record of this.#loaded) if (record.dirtySince !== undefined) record.unload();
-    this.#loaded = [];
+  /** What has left the store and was not sent in this turn never will be. */
+  endTurn(): void {
+    while (this.#justGone.length > 0) this.#justGone.pop()?.dropContent();
   }
 
   /** From now on everybody gets copies again. */
   release(record: StoredRecord): void {
-    if (this.#heldOf(record.id, record.idHash) !== record) return;
-    this.#held.unlink(record);
-    this.#heldCount -= 1;
-  }
-
-  /** Mostly there is none at all, and the table would only cost time. */
-  #heldOf(id: string, hash: Readonly<Hash64>): StoredRecord | undefined {
-    return this.#heldCount === 0 ? undefined : this.#held.find(id, hash);
+    if (record.heldAs > 0) this.#held.remove(record);
   }
 
   has(id: string): boolean {

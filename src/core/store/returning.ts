@@ -13,10 +13,12 @@ export const visitTime: number = limits.oneVisitMs * stampsPerMs;
 export function hasReturned({ life, expiry, attributes }: SessionDelta | SessionState): boolean {
   if (life?.alive !== true) return false;
   const begun = life.stamp;
-  const isLater = ({ time, tag }: Stamp) =>
-    time >= begun.time + visitTime || (time > begun.time && tag !== begun.tag);
   return (
-    (expiry !== undefined && isLater(expiry.stamp)) ||
-    attributes.some(({ stamp }) => isLater(stamp))
+    (expiry !== undefined && isOfLaterVisit(expiry.stamp, begun)) ||
+    attributes.some(({ stamp }) => isOfLaterVisit(stamp, begun))
   );
+}
+
+export function isOfLaterVisit({ time, tag }: Stamp, begun: Stamp): boolean {
+  return time >= begun.time + visitTime || (time > begun.time && tag !== begun.tag);
 }

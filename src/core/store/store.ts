@@ -1,11 +1,12 @@
 import type { DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import type { HashKey } from "../../session/fingerprint.ts";
-import { merge } from "../../session/merge.ts";
-import { hasLife, isMinorEnd, type SessionDelta, type Value } from "../../session/record.ts";
+import { merge, mergeHead } from "../../session/merge.ts";
+import { hasLife, isMinorEnd, ownerName, type SessionDelta } from "../../session/record.ts";
 import { type Correction, earliestTime, restamp } from "../../session/restamp.ts";
+import { compareStamps } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import { type CapacityBounds, StoreCapacity, type StoreMemory } from "./capacity.ts";
-import { changeOf, isUse, type Observer } from "./change.ts";
+import { changeOf, isUse, mayChangeOwner, type Observer } from "./change.ts";
 import { DigestTrie } from "./digest-trie.ts";
 import { ExpiryQueue } from "./expiry-queue.ts";
 import { currentSlot, isPast, slotOf } from "./expiry-wheel.ts";
@@ -163,12 +164,14 @@ export class Store {
     const isCurrent = found !== undefined && this.records.isCurrent(found);
     const held = isCurrent ? found : this.find(delta.id);
     const record = held ?? new StoredRecord(delta.id, this.records.hashOf(delta.id));
-    const { expiry, life, floor, attributes } = record;
-    const owner = ownerOf(record);
+    const { expiry, life, floor } = record;
     const difference = { high: 0, low: 0 };
-    const merged = merge(record, delta, record.idHash, difference);
+    let merged = mergeHead(record, delta, record.idHash, difference);
+    // Observers are shown what a session held before its end.
+    const before = life.alive && !record.life.alive ? record.attributes : undefined;
+    if (this.records.merge(record, delta.attributes, difference)) merged = "content";
     const changed = merged !== "nothing";
-    const forgetAt = this.#expiryQueue.forgetAtMs(record);
+    const forgetAt = this.#forgetAtMs(record, delta);
     let wasStub = false;
     if (held === undefined) {
       if (!changed || isPast(forgetAt, wallMs)) return undefined;
@@ -179,7 +182,7 @@ export class Store {
     this.journal?.(delta);
     this.trie.toggle(record.leaf, difference);
     if (record.expiry !== expiry) record.ownDeadlineMs = undefined;
-    this.#pack(record, life.alive, owner);
+    this.#pack(record, life.alive, mayChangeOwner(delta));
     if (record.row > 0) {
       if (life.stamp.time === 0) this.records.sessions.setPart(record.row, !hasLife(record));
       this.#expiryQueue.schedule(record.row, forgetAt, wallMs);
@@ -188,17 +191,34 @@ export class Store {
     const isDestroyed = hasLife(record) && !record.life.alive;
     const change = wasStub ? isDestroyed && "destroyed" : changeOf(record, merged, life);
     if (change === "destroyed") {
-      this.observer?.(record.id, change, { id: record.id, life, floor, attributes, expiry });
+      const ended = new StoredRecord(record.id, record.idHash);
+      Object.assign(ended, { life, floor, expiry, attributes: before ?? [] });
+      this.observer?.(record.id, change, ended);
     } else if (change) this.observer?.(record.id, change, record);
     this.#capacity.put(record);
     this.records.tidy();
     return { record, changed };
   }
 
-  /** Packs a changed record where it belongs now, and keeps the index of live sessions. */
-  #pack(record: StoredRecord, wasAlive: boolean, lastOwner: Value | undefined): void {
+  /** The end of a record that was merged with this delta, and is not packed yet. */
+  #forgetAtMs(record: StoredRecord, delta: SessionDelta): number {
+    if (hasLife(record)) return this.#expiryQueue.forgetAtMs(record);
+    const { id, life, floor, expiry } = record;
+    const attributes = [...record.attributes, ...delta.attributes];
+    return this.#expiryQueue.forgetAtMs({ id, life, floor, expiry, attributes });
+  }
+
+  /** Packs a merged record where it belongs now, and keeps the index of live sessions. */
+  #pack(record: StoredRecord, wasAlive: boolean, mayHaveNewOwner: boolean): void {
     const { alive } = record.life;
-    const hasNewOwner = alive && wasAlive && ownerOf(record) !== lastOwner;
+    const last = wasAlive && (mayHaveNewOwner || !alive) ? record.attribute(ownerName) : undefined;
+    const lastOwner = last?.value;
+    const stays = last !== undefined && compareStamps(last.stamp, record.floor) >= 0;
+    const hasNewOwner =
+      alive &&
+      wasAlive &&
+      mayHaveNewOwner &&
+      (this.records.merger.winner(ownerName) ?? (stays ? last : undefined))?.value !== lastOwner;
     if (wasAlive && !alive) this.live.remove(record, lastOwner);
     else if (hasNewOwner) this.live.disown(record, lastOwner);
     if (alive || !hasLife(record)) this.records.packSession(record);
@@ -235,11 +255,13 @@ export class Store {
 
   #restamp(record: StoredRecord, correction: Correction, wallMs: number): void {
     this.trie.toggle(record.leaf, record.fingerprint);
+    record.detach();
     restamp(record, correction);
     this.trie.toggle(record.leaf, record.fingerprint);
     record.ownDeadlineMs = undefined;
     if (record.dirtySince !== undefined) record.dirtySince = earliestTime(record);
     record.queuedTime = Math.min(record.queuedTime, latestOf(record));
+    this.records.merger.merge(record, undefined, record.attributes, { high: 0, low: 0 });
     if (record.place === "tombstones") this.records.packTombstone(record);
     else {
       this.records.packSession(record);
@@ -395,6 +417,7 @@ export class Store {
   }
 
   #unlink(record: StoredRecord): void {
+    record.detach();
     this.trie.toggle(record.leaf, record.fingerprint);
     if (record.life.alive) this.live.remove(record, ownerOf(record));
     if (record.row > 0) this.#leaveSessions(record);

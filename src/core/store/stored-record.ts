@@ -1,23 +1,34 @@
-import type { OwnDelta } from "../../protocol/delta-codec.ts";
+import type { RecordReader } from "../../protocol/delta-codec.ts";
 import { limits } from "../../protocol/limits.ts";
 import { fingerprintOf, type Hash64 } from "../../session/fingerprint.ts";
 import {
   type Attribute,
+  copyOf,
+  deltaSince,
   type Expiry,
+  findAttribute,
   type Life,
   neverUsed,
+  ownerName,
+  type SessionDelta,
   type SessionState,
   unborn,
+  valueBytesOf,
 } from "../../session/record.ts";
 import { laterStamp, type Stamp, zeroStamp } from "../../session/stamp.ts";
+import { hasReturned, isOfLaterVisit } from "./returning.ts";
 
-/** Stands for the attributes of a record without its content. */
-const noAttributes: Attribute[] = [];
+/** A table of packed records. */
+export interface RecordSource {
+  /** Opens the record as it is now, until the next call; undefined: it has left. */
+  openRecord(record: StoredRecord): RecordReader | undefined;
+}
 
 /**
- * One session as it is worked on. The store keeps sessions packed, so this is a copy, which is
- * valid until the store changes. Only if the session has changes that were not sent yet, everybody
- * gets the same object; see records.ts.
+ * One session as it is worked on. Life, floor, expiry and some sums are copies, which are valid until
+ * the record changes. The attributes stay packed, and are read from the store whenever somebody asks.
+ * Only if the session has changes that were not sent yet, everybody gets the same object; see
+ * records.ts.
  */
 export class StoredRecord implements SessionState {
   readonly id: string;
@@ -25,9 +36,6 @@ export class StoredRecord implements SessionState {
   life: Life = unborn;
   floor: Stamp = zeroStamp;
   expiry: Expiry = neverUsed;
-  attributes: Attribute[] = [];
-  /** Whether the content is here: life, floor, expiry and attributes. */
-  isLoaded = true;
   /** Where the record is kept; `none`: it is not in the store yet, or no longer. */
   place: "none" | "sessions" | "tombstones" = "none";
   /** The row of the record while it is in `sessions`. */
@@ -46,37 +54,146 @@ export class StoredRecord implements SessionState {
   dirtySince: number | undefined = undefined;
   /** The stamp time at which it became dirty, which is later than that of a backdated change. */
   queuedTime = 0;
-  /** The next record in the same list of the table of unsent records. */
-  nextInTable: StoredRecord | undefined = undefined;
+  /** False: it has left the store, and its attributes were not kept. */
+  hasContent = true;
+  /** Its number in the table of unsent records; 0: it is not there. */
+  heldAs = 0;
+  /** Where the attributes are packed; undefined: it is not in the store, and has its own. */
+  #source: RecordSource | undefined = undefined;
+  #own: Attribute[] | undefined = undefined;
+  /** The sums over packed attributes. */
+  #count = 0;
+  #textBytes = 0;
+  #newest: Stamp = zeroStamp;
+  #hasReturned = false;
+  #hasOwner = false;
 
   constructor(id: string, idHash: Readonly<Hash64>) {
     this.id = id;
     this.idHash = idHash;
   }
 
-  /** Takes over the content, as a delta of the whole state. */
-  load({ life, floor, expiry, attributes }: OwnDelta): void {
-    this.life = life ?? unborn;
-    this.floor = floor ?? zeroStamp;
-    this.expiry = expiry ?? neverUsed;
-    this.attributes = attributes;
-    this.isLoaded = true;
+  /** The record lies packed in this table. The reader has just opened it, and the head is here. */
+  attach(source: RecordSource, reader: RecordReader): void {
+    const { bytes, count } = reader;
+    const begun = this.life.stamp;
+    let textBytes = 0;
+    let hasOwner = false;
+    let isLater = isOfLaterVisit(this.expiry.stamp, begun);
+    for (let left = count; left > 0; left--) {
+      reader.next();
+      const nameBytes = bytes[reader.nameAt] as number;
+      textBytes += nameBytes + Math.max(0, reader.valueBytes);
+      hasOwner ||= nameBytes === 0;
+      isLater ||= isOfLaterVisit(reader.stamp, begun);
+    }
+    this.#source = source;
+    this.#own = undefined;
+    this.#count = count;
+    this.#textBytes = textBytes;
+    this.#newest = { time: reader.newestTime, tag: reader.newestTag };
+    this.#hasReturned = isLater && this.life.alive;
+    this.#hasOwner = hasOwner;
   }
 
-  unload(): void {
-    this.life = unborn;
-    this.floor = zeroStamp;
-    this.expiry = neverUsed;
-    this.attributes = noAttributes;
-    this.isLoaded = false;
+  /** Gives the record attributes of its own, which outlast its place in the store. */
+  detach(): void {
+    this.attributes = [...this.attributes];
+  }
+
+  dropContent(): void {
+    this.attributes = [];
+    this.hasContent = false;
+  }
+
+  /** Copies of all attributes. Where time matters, ask for those that are needed. */
+  get attributes(): Attribute[] {
+    if (this.#source !== undefined) return this.inPlace().map(copyOf);
+    this.#own ??= [];
+    return this.#own;
+  }
+
+  set attributes(attributes: Attribute[]) {
+    this.#source = undefined;
+    this.#own = attributes;
+  }
+
+  /** The attributes whose names begin with this ASCII text, valid until the store changes. */
+  inPlace(prefix = ""): Attribute[] {
+    if (this.#source === undefined) {
+      return this.attributes.filter(({ name }) => name.startsWith(prefix));
+    }
+    const found: Attribute[] = [];
+    const reader = this.#source.openRecord(this);
+    for (let left = reader?.count ?? 0; reader !== undefined && left > 0; left--) {
+      reader.next();
+      if (reader.hasPrefix(prefix)) found.push(reader.attribute());
+    }
+    return found;
+  }
+
+  /** `test` gets attributes in place, and must not use the store. */
+  some(test: (attribute: Attribute) => boolean): boolean {
+    if (this.#source === undefined) return this.attributes.some(test);
+    const reader = this.#source.openRecord(this);
+    for (let left = reader?.count ?? 0; reader !== undefined && left > 0; left--) {
+      reader.next();
+      if (test(reader.attribute())) return true;
+    }
+    return false;
+  }
+
+  /** A copy of one attribute. */
+  attribute(name: string): Attribute | undefined {
+    if (this.#source === undefined) return findAttribute(this, name);
+    if (name === ownerName && !this.#hasOwner) return undefined;
+    const reader = this.#source.openRecord(this);
+    for (let left = reader?.count ?? 0; reader !== undefined && left > 0; left--) {
+      reader.next();
+      if (!reader.isNamed(name)) continue;
+      const { stamp, value } = reader.attribute();
+      return { name, stamp, value };
+    }
+    return undefined;
+  }
+
+  /** See `deltaSince`. The values are in place, and valid until the store changes. */
+  since(since: Stamp, ofAll: boolean): SessionDelta {
+    if (this.#source === undefined) return deltaSince(this, since, ofAll);
+    const attributes: Attribute[] = [];
+    const reader = this.#source.openRecord(this);
+    for (let left = reader?.count ?? 0; reader !== undefined && left > 0; left--) {
+      reader.next();
+      if (reader.stamp.time >= since.time) attributes.push(reader.attribute());
+    }
+    const { id, life, floor, expiry } = this;
+    return deltaSince({ id, life, floor, expiry, attributes }, since, ofAll);
+  }
+
+  /** The number of attributes, removed ones included. */
+  get count(): number {
+    return this.#source === undefined ? this.attributes.length : this.#count;
+  }
+
+  /** The memory to charge for the record as it is; see `measureBytes`. */
+  get charge(): number {
+    if (this.#source === undefined) return measureBytes(this);
+    return chargeOf(this.id, this.#count, this.#textBytes);
+  }
+
+  /** See returning.ts. */
+  get hasReturned(): boolean {
+    return this.#source === undefined ? hasReturned(this) : this.#hasReturned;
   }
 
   get fingerprint(): Hash64 {
-    return fingerprintOf(this, this.idHash);
+    const { life, floor, expiry } = this;
+    return fingerprintOf({ life, floor, expiry, attributes: this.inPlace() }, this.idHash);
   }
 
   /** The latest write, to life, floor or attributes; a mere use does not count. */
   get newest(): Stamp {
+    if (this.#source !== undefined) return this.#newest;
     let newest = laterStamp(this.life.stamp, this.floor);
     for (const { stamp } of this.attributes) newest = laterStamp(newest, stamp);
     return newest;
@@ -104,12 +221,28 @@ const holesShare = 0.1;
 export const tombstoneBytesMax = withHoles(recordBytes + limits.sessionIdBytesMax);
 
 /** The memory that is charged for a record, which is what it takes on average. */
-export function measureBytes(record: Sized): number {
-  let bytes = recordBytes + record.id.length;
-  for (const attribute of record.attributes) {
-    bytes += attributeOverheadBytes + attribute.name.length + (attribute.value?.length ?? 0);
+export function measureBytes({ id, attributes }: Sized): number {
+  let textBytes = 0;
+  for (const attribute of attributes) {
+    textBytes += nameBytesOf(attribute) + Math.max(0, valueBytesOf(attribute));
   }
-  return withHoles(bytes);
+  return chargeOf(id, attributes.length, textBytes);
+}
+
+function chargeOf(id: string, attributes: number, textBytes: number): number {
+  return withHoles(recordBytes + id.length + attributes * attributeOverheadBytes + textBytes);
+}
+
+function nameBytesOf(attribute: Omit<Attribute, "stamp">): number {
+  if (attribute.nameBytes !== undefined) return attribute.nameBytes;
+  const text = attribute.name;
+  let bytes = text.length;
+  for (let index = 0; index < text.length; index++) {
+    const unit = text.charCodeAt(index);
+    // Each half of a surrogate pair stands for two bytes.
+    if (unit >= 0x80) bytes += unit < 0x800 || (unit >= 0xd800 && unit < 0xe000) ? 1 : 2;
+  }
+  return bytes;
 }
 
 function withHoles(bytes: number): number {
@@ -118,5 +251,5 @@ function withHoles(bytes: number): number {
 
 /** The bytes of an attribute, as limited per session. */
 export function attributeBytes(attribute: Omit<Attribute, "stamp">): number {
-  return attribute.name.length + (attribute.value?.length ?? 0) + 16;
+  return nameBytesOf(attribute) + Math.max(0, valueBytesOf(attribute)) + 16;
 }

@@ -3,7 +3,7 @@ import { hasLife } from "../../session/record.ts";
 import type { Counters } from "../counters.ts";
 import type { DigestTrie } from "./digest-trie.ts";
 import { slotOf } from "./expiry-wheel.ts";
-import { measureBytes, type StoredRecord } from "./stored-record.ts";
+import type { StoredRecord } from "./stored-record.ts";
 
 /** The remains of a record that a node knows of but does not hold. */
 export interface Stub {
@@ -351,6 +351,6 @@ function leafOf(idHash: Readonly<Hash64>): number {
 export function stubOf(record: StoredRecord, forgetAtMs: number): Stub {
   const { idHash, fingerprint, life } = record;
   const dead = !life.alive && hasLife(record);
-  const bytes = dead ? 0 : measureBytes(record);
+  const bytes = dead ? 0 : record.charge;
   return { idHash, fingerprint, endSlot: slotOf(forgetAtMs), bytes, version: 0 };
 }

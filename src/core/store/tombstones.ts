@@ -1,4 +1,4 @@
-import type { DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
+import type { Content, DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import type { TrieRange } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Hash64, HashKey } from "../../session/fingerprint.ts";
@@ -41,8 +41,8 @@ export class Tombstones {
     return (isMinor && !this.#logouts.isFull ? this.#minor : this.#logouts).oldest;
   }
 
-  add(record: StoredRecord): void {
-    (isMinorEnd(record.life) ? this.#minor : this.#logouts).add(record);
+  add(record: StoredRecord, content: Content): void {
+    (isMinorEnd(record.life) ? this.#minor : this.#logouts).add(record, content);
   }
 
   remove(record: StoredRecord): void {
@@ -55,6 +55,10 @@ export class Tombstones {
 
   find(id: string, hash: Readonly<Hash64>): StoredRecord | undefined {
     return this.#logouts.find(id, hash) ?? this.#minor.find(id, hash);
+  }
+
+  openRecord(record: StoredRecord): RecordReader | undefined {
+    return this.#logouts.openRecord(record) ?? this.#minor.openRecord(record);
   }
 
   holds(hash: Readonly<Hash64>): boolean {

@@ -1,12 +1,13 @@
 import { type Hash64, hashComponent, xorInto } from "../../session/fingerprint.ts";
-import { type Attribute, findAttribute, type SessionState } from "../../session/record.ts";
+import type { Attribute } from "../../session/record.ts";
+import type { StoredRecord } from "../store/stored-record.ts";
 
-/** The attributes with a value that these names stand for; see `BaseName`. */
-export function baseIn(state: SessionState, names: readonly string[]): Attribute[] {
-  if (names.length === 0) return state.attributes.filter(({ value }) => value !== undefined);
+/** Copies of the attributes with a value that these names stand for; see `BaseName`. */
+export function baseIn(record: StoredRecord, names: readonly string[]): Attribute[] {
+  if (names.length === 0) return record.attributes.filter(({ value }) => value !== undefined);
   const base: Attribute[] = [];
   for (const name of names) {
-    const attribute = findAttribute(state, name);
+    const attribute = record.attribute(name);
     if (attribute?.value !== undefined) base.push(attribute);
   }
   return base;

@@ -10,7 +10,7 @@ import {
   Tag,
 } from "../../protocol/frames.ts";
 import { fragmentBytesMax, limits } from "../../protocol/limits.ts";
-import { deltaSince, type SessionDelta } from "../../session/record.ts";
+import type { SessionDelta } from "../../session/record.ts";
 import type { Stamp } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import type { Path } from "../membership/path.ts";
@@ -45,10 +45,8 @@ interface Train {
 export interface RecordKeeper {
   hold(record: StoredRecord): void;
   release(record: StoredRecord): void;
-  /** Gives the record its content. False: it has left the store. */
-  load(record: StoredRecord): boolean;
-  /** Those that are left wait without their content. */
-  unload(): void;
+  /** Records that have left the store lose their content. */
+  endTurn(): void;
 }
 
 /** A peer that asks for repairs. */
@@ -209,7 +207,7 @@ export class OutgoingStream {
       }
       this.#sendNext(nowMs);
     }
-    this.#keeper.unload();
+    this.#keeper.endTurn();
     if (!this.pending) this.#behindSinceMs = Number.POSITIVE_INFINITY;
     else if (nowMs < this.#behindSinceMs) this.#behindSinceMs = nowMs;
     return this.#sequence > before;
@@ -295,10 +293,10 @@ export class OutgoingStream {
 
   /** Adds the unsent changes of a record to the block. False: there is no room. */
   #pack(record: StoredRecord, bytesMax: number): boolean {
-    if (!this.#keeper.load(record)) return !this.#isWanted(record);
+    if (!record.hasContent) return !this.#isWanted(record);
     // A peer that confirms a replaced change must have what has replaced it.
     const isAwaited = this.#confirmFrom !== undefined;
-    const delta = deltaSince(record, { time: record.dirtySince ?? 0, tag: this.#tag }, isAwaited);
+    const delta = record.since({ time: record.dirtySince ?? 0, tag: this.#tag }, isAwaited);
     // If it is empty, a peer's later write has replaced the change.
     if (!isEmpty(delta)) {
       if (!this.packer.add(record, delta, bytesMax)) return false;

@@ -59,8 +59,7 @@ export class StreamPacker {
     if (earlier?.isAll === true) return;
     const isUnsent = ({ stamp }: Attribute) =>
       stamp.tag === this.#tag && stamp.time >= (record.dirtySince ?? Number.POSITIVE_INFINITY);
-    const isAll =
-      earlier === undefined && delta.floor !== undefined && !record.attributes.some(isUnsent);
+    const isAll = earlier === undefined && delta.floor !== undefined && !record.some(isUnsent);
     const base = earlier ?? { attributes: [], isAll, bytes: 0 };
     const names = isAll ? [] : delta.attributes.map(({ name }) => name);
     const isNew = (old: Attribute) =>

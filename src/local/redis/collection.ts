@@ -2,7 +2,7 @@ import type { Held } from "../../core/commands/key-commands.ts";
 import { attributeBytes } from "../../core/store/stored-record.ts";
 import { limits } from "../../protocol/limits.ts";
 import { hashId } from "../../session/fingerprint.ts";
-import type { Attribute, Value } from "../../session/record.ts";
+import { type Attribute, type Value, valueBytesOf } from "../../session/record.ts";
 import { compareStamps, stampTimeOf } from "../../session/stamp.ts";
 import type { KeyService } from "../service.ts";
 import { isShortText, reservedPrefix, treePrefix } from "./key-ids.ts";
@@ -40,6 +40,8 @@ class Page {
   readonly id: string;
   readonly held: Held | undefined;
   readonly changes = new Map<string, Value | undefined>();
+  /** The attributes that were sought in the record. */
+  readonly #stored = new Map<string, Attribute | undefined>();
   #load: { count: number; bytes: number } | undefined;
 
   constructor(id: string, held: Held | undefined) {
@@ -48,10 +50,8 @@ class Page {
   }
 
   stored(name: string): Attribute | undefined {
-    for (const attribute of this.held?.record.attributes ?? []) {
-      if (attribute.name === name) return attribute;
-    }
-    return undefined;
+    if (!this.#stored.has(name)) this.#stored.set(name, this.held?.record.attribute(name));
+    return this.#stored.get(name);
   }
 
   get(name: string): Value | undefined {
@@ -73,10 +73,15 @@ class Page {
     const settledTime = stampTimeOf(nowMs - limits.redisTogetherMs);
     const load = { count: this.changes.size, bytes: 0 };
     for (const [name, value] of this.changes) load.bytes += bytesOf(name, value);
-    for (const { name, stamp, value } of this.held?.record.attributes ?? []) {
-      if (this.changes.has(name) || name === databaseMark.name) continue;
-      if (value !== undefined || stamp.time > settledTime) load.count += 1;
-      load.bytes += bytesOf(name, value);
+    const count = (attribute: Attribute | undefined, sign: 1 | -1) => {
+      if (attribute === undefined) return;
+      const isKept = valueBytesOf(attribute) >= 0;
+      if (isKept || attribute.stamp.time > settledTime) load.count += sign;
+      if (isKept) load.bytes += sign * attributeBytes(attribute);
+    };
+    for (const attribute of this.held?.record.inPlace() ?? []) count(attribute, 1);
+    for (const name of new Set([...this.changes.keys(), databaseMark.name])) {
+      count(this.stored(name), -1);
     }
     this.#load = load;
     return load;

@@ -1,5 +1,5 @@
 import type { Change } from "../../core/store/change.ts";
-import type { SessionState } from "../../session/record.ts";
+import type { StoredRecord } from "../../core/store/stored-record.ts";
 import { stampTimeOf } from "../../session/stamp.ts";
 import type { SessionService } from "../service.ts";
 import type { Channels } from "./channels.ts";
@@ -63,7 +63,7 @@ export class Databases {
     return undefined;
   }
 
-  readonly #onChange = (id: string, change: Change, state?: SessionState): void => {
+  readonly #onChange = (id: string, change: Change, state?: StoredRecord): void => {
     if (id === flushesId) this.#flushes.changed(state);
     else this.events.changed(id, change, state);
   };

@@ -1,5 +1,5 @@
 import type { Change } from "../../core/store/change.ts";
-import type { SessionState } from "../../session/record.ts";
+import type { StoredRecord } from "../../core/store/stored-record.ts";
 import type { Channels } from "./channels.ts";
 import type { Flushes } from "./flushes.ts";
 import { bytesOfKey, isPlain, parseId } from "./key-ids.ts";
@@ -35,7 +35,7 @@ export class KeyEvents {
     this.#selected.add(database);
   }
 
-  changed(id: string, change: Change, state: SessionState | undefined): void {
+  changed(id: string, change: Change, state: StoredRecord | undefined): void {
     if (!this.#isWanted || state === undefined) return;
     const name = eventOf(change, state);
     if (name === undefined) return;
@@ -56,7 +56,7 @@ export class KeyEvents {
 }
 
 /** A collection without pages ends with its last item, and any other with its record. */
-function eventOf(change: Change, state: SessionState): "del" | "expired" | undefined {
+function eventOf(change: Change, state: StoredRecord): "del" | "expired" | undefined {
   if (change !== "changed" && change !== "destroyed" && change !== "expired") return undefined;
   const kind = kindOf(state);
   const isEmptied = kind !== "string" && !holdsItems(kind, state) && linksOf(state).length === 0;

@@ -46,8 +46,6 @@ export interface StringWrite {
   readonly isNew?: boolean;
 }
 
-const stringNameBytes = Buffer.from(stringName);
-
 /**
  * The keys of one database, as records. A key has an id of its own in each database; see
  * key-ids.ts. Releases with one database stored every key under its plain id, and nobody knows
@@ -105,7 +103,7 @@ export class Keyspace {
     if (record === undefined || record.lifeTime < flushTime) return undefined;
     for (let left = record.count; left > 0; left--) {
       record.next();
-      if (record.valueBytes < 0 || !isStringName(record)) continue;
+      if (record.valueBytes < 0 || !record.isNamed(stringName)) continue;
       readSet.read(key, record.lifeTime, record.floorTime);
       return record;
     }
@@ -218,15 +216,17 @@ export class Keyspace {
   rename(source: Entry, newKey: string, readSet: ReadSet): Refusal | undefined {
     const refusal = refusalOf(newKey);
     if (refusal !== undefined) return refusal;
+    const trees = linksOf(source.held.record);
+    const content = contentOf(source.held);
     const target = this.locate(newKey);
     this.#destroyChain(target);
     this.keys.edit(target.id, target.held, {
       begins: true,
       keeps: "none",
-      attributes: this.#withMark(target, contentOf(source.held)),
+      attributes: this.#withMark(target, content),
       expiresAtMs: source.held.expiresAtMs,
     });
-    for (const tree of linksOf(source.held.record)) {
+    for (const tree of trees) {
       const attributes = [{ name: ownerIdName, value: ownerIdValue(target.id) }];
       const edit = { begins: false, keeps: "all", attributes, expiresAtMs: undefined } as const;
       this.keys.edit(treePrefix + tree, undefined, edit);
@@ -296,11 +296,4 @@ function refusalOf(key: string): Refusal | undefined {
 export function refusalOfString(key: string, value: Value): Refusal | undefined {
   const isLarge = attributeBytes({ name: stringName, value }) > limits.sessionBytesMax;
   return isLarge ? "tooLarge" : refusalOf(key);
-}
-
-function isStringName({ bytes, nameAt }: RecordReader): boolean {
-  if (bytes[nameAt] !== stringNameBytes.length) return false;
-  let at = 0;
-  while (at < stringNameBytes.length && bytes[nameAt + 1 + at] === stringNameBytes[at]) at += 1;
-  return at === stringNameBytes.length;
 }

@@ -10,8 +10,9 @@
  */
 import { randomBytes } from "node:crypto";
 import type { Held } from "../../core/commands/key-commands.ts";
+import type { StoredRecord } from "../../core/store/stored-record.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { SessionState, Value } from "../../session/record.ts";
+import type { Value } from "../../session/record.ts";
 import { fetchAll } from "../fetch-then-run.ts";
 import type { KeyService, SessionService } from "../service.ts";
 import { chainMark, pagePrefix, reservedPrefix, treePrefix } from "./key-ids.ts";
@@ -54,12 +55,13 @@ export function linkTo(treeOrDigit: string): string {
 }
 
 /** The native socket can write any name. Links of other forms could make cycles, or ids too long. */
-export function linksOf({ id, attributes }: SessionState): string[] {
+export function linksOf(record: StoredRecord): string[] {
+  const { id } = record;
   const isPage = id.startsWith(pagePrefix) || id.startsWith(treePrefix);
   const links: string[] = [];
   if (isPage && id.length >= pageIdLengthMax) return links;
-  for (const { name, value } of attributes) {
-    if (value === undefined || !name.startsWith(linkPrefix)) continue;
+  for (const { name, value } of record.inPlace(linkPrefix)) {
+    if (value === undefined) continue;
     const link = name.slice(linkPrefix.length);
     if ((isPage ? digitForm : treeForm).test(link)) links.push(link);
   }

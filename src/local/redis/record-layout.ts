@@ -1,7 +1,8 @@
 /** Which attributes the record of a key has. LAYOUT.md describes that for readers of the files. */
 import type { Held } from "../../core/commands/key-commands.ts";
+import type { StoredRecord } from "../../core/store/stored-record.ts";
 import { limits } from "../../protocol/limits.ts";
-import { ownerName, type SessionState, type Value } from "../../session/record.ts";
+import { ownerName, type Value, valueBytesOf } from "../../session/record.ts";
 import { bytesOfKey, hashOf, isShortText, keyOfBytes, reservedPrefix } from "./key-ids.ts";
 import { emptyText, rawOf, storedValue } from "./stored-value.ts";
 
@@ -28,8 +29,6 @@ export interface Entry extends Slot {
   readonly kind: Kind;
 }
 
-type Attributes = Pick<SessionState, "attributes">;
-
 export const stringName = `${reservedPrefix}string`;
 /** Holds the key if the id has only its hash. */
 export const keyName = `${reservedPrefix}key`;
@@ -55,27 +54,27 @@ const hashedPrefix = `${reservedPrefix}#`;
  * at once, and hold its attributes in different orders. So a string beats a set, that beats a sorted
  * set, and that beats a hash.
  */
-export function kindOf({ attributes }: Attributes): Kind {
-  let kind: Kind = "string";
-  for (const { name, value } of attributes) {
-    if (name === databaseMark.name && value === undefined) continue;
-    if (name === keyName) continue;
-    if (kind === "string") kind = "hash";
-    if (value === undefined) continue;
+export function kindOf(record: StoredRecord): Kind {
+  let kind: Kind | undefined;
+  let others = record.count;
+  for (const attribute of record.inPlace(reservedPrefix)) {
+    const { name } = attribute;
+    if (name === keyName) others -= 1;
+    if (valueBytesOf(attribute) < 0) continue;
     if (name === stringName) return "string";
     if (name === kindNames.set) kind = "set";
-    else if (name === kindNames.zset && kind === "hash") kind = "zset";
+    else if (name === kindNames.zset) kind ??= "zset";
   }
-  return kind;
+  return kind ?? (others > 1 || (others === 1 && !isMarked(record)) ? "hash" : "string");
 }
 
-export function isMarked({ attributes }: Attributes): boolean {
-  return attributes.some(({ name, value }) => name === databaseMark.name && value === undefined);
+export function isMarked(record: StoredRecord): boolean {
+  const mark = record.attribute(databaseMark.name);
+  return mark !== undefined && mark.value === undefined;
 }
 
-export function valueIn({ attributes }: Attributes, wanted: string): Value | undefined {
-  for (const { name, value } of attributes) if (name === wanted) return value;
-  return undefined;
+export function valueIn(record: StoredRecord, name: string): Value | undefined {
+  return record.attribute(name)?.value;
 }
 
 export function stringOf({ held, kind }: Entry): Value | undefined {
@@ -91,14 +90,16 @@ export function nameOfItem(kind: CollectionKind, item: string): string {
     : name;
 }
 
-export function isItem(kind: Kind, { name, value }: Change): boolean {
-  if (value === undefined || name === ownerName) return false;
+export function isItem(kind: Kind, attribute: Change): boolean {
+  if (valueBytesOf(attribute) < 0) return false;
+  const { name } = attribute;
+  if (name === ownerName) return false;
   if (name.startsWith(reservedPrefix)) return name.startsWith(hashedPrefix);
   return kind === "hash" || name.startsWith(memberPrefix);
 }
 
-export function holdsItems(kind: Kind, { attributes }: Attributes): boolean {
-  return attributes.some((attribute) => isItem(kind, attribute));
+export function holdsItems(kind: Kind, record: StoredRecord): boolean {
+  return record.some((attribute) => isItem(kind, attribute));
 }
 
 /** What the attribute of an item holds. */

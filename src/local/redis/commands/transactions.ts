@@ -13,7 +13,7 @@ function versionOf(keyspace: Keyspace, key: string): string {
   }
   let sum = BigInt(held.expiresAtMs) + BigInt(held.record.floor.time);
   for (const page of walkPages(keyspace.keys, held)) {
-    for (const { stamp } of page?.record.attributes ?? []) sum += BigInt(stamp.time);
+    for (const { stamp } of page?.record.inPlace() ?? []) sum += BigInt(stamp.time);
   }
   return String(sum);
 }

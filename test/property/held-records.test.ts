@@ -1,13 +1,13 @@
-/** The table of records against a Set, with hashes that collide more than any real ones do. */
+/** The table of unsent records against a Set, with hashes that collide more than any real ones do. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { RecordTable } from "../../src/core/store/record-table.ts";
+import { HeldRecords } from "../../src/core/store/held-records.ts";
 import { StoredRecord } from "../../src/core/store/stored-record.ts";
 import { type Hash64, hashId } from "../../src/session/fingerprint.ts";
 import { hashKey } from "../support/hash-key.ts";
 
-/** Of one part of the table: of few leaves, and of each few and many hashes. */
+/** Of few leaves, and of each few and many hashes. */
 const hashes: fc.Arbitrary<Hash64> = fc.record({
   high: fc
     .tuple(fc.constantFrom(0, 1, 0x7fff, 0x8000, 0xfffe), fc.oneof(fc.nat(3), fc.nat(0xffff)))
@@ -19,7 +19,7 @@ const toggles = fc.array(fc.tuple(hashes, fc.constantFrom("a", "b")), {
   size: "max",
 });
 
-function assertSame(table: RecordTable, held: ReadonlySet<StoredRecord>): void {
+function assertSame(table: HeldRecords, held: ReadonlySet<StoredRecord>): void {
   const leaves = new Set<number>();
   for (const record of held) {
     leaves.add(record.leaf);
@@ -31,33 +31,33 @@ function assertSame(table: RecordTable, held: ReadonlySet<StoredRecord>): void {
 
 test("whatever comes and goes, records are found by their hash and id, and by their leaf", () => {
   const law = fc.property(toggles, (sequence) => {
-    const table = new RecordTable();
+    const table = new HeldRecords();
     const held = new Map<string, StoredRecord>();
     for (const [hash, name] of sequence) {
       const id = `${hash.high} ${hash.low} ${name}`;
       const record = held.get(id) ?? new StoredRecord(id, hash);
       assert.equal(table.find(id, hash), held.get(id));
-      if (held.delete(id)) table.unlink(record);
+      if (held.delete(id)) table.remove(record);
       else {
         held.set(id, record);
-        table.link(record);
+        table.add(record);
       }
     }
     assertSame(table, new Set(held.values()));
-    for (const record of held.values()) table.unlink(record);
+    for (const record of held.values()) table.remove(record);
     assertSame(table, new Set());
   });
   fc.assert(law, { numRuns: 50 });
 });
 
 test("a hundred thousand records of real hashes are found, and only they", () => {
-  const table = new RecordTable();
+  const table = new HeldRecords();
   const held = new Set<StoredRecord>();
   for (let number = 0; number < 100_000; number++) {
     const id = `session-${number}`;
     const record = new StoredRecord(id, hashId(hashKey, id));
     held.add(record);
-    table.link(record);
+    table.add(record);
   }
   assertSame(table, held);
   assert.equal(table.find("session-x", hashId(hashKey, "session-x")), undefined);

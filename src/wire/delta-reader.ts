@@ -1,0 +1,342 @@
+import { Buffer, isUtf8 } from "node:buffer";
+import { TextCache } from "../base/text-cache.ts";
+import type { RecordReader } from "../protocol/delta-codec.ts";
+import {
+  type Attribute,
+  type Expiry,
+  type Life,
+  neverUsed,
+  type SessionDelta,
+  type SessionHead,
+  unborn,
+  type Value,
+} from "../session/record.ts";
+import { type Stamp, zeroStamp } from "../session/stamp.ts";
+import { Flag, StampBit } from "./delta-layout.ts";
+
+/** Native methods of Buffer that its type declarations leave out; half the cost of `toString`. */
+interface NativeBuffer extends Buffer {
+  latin1Slice(start: number, end: number): string;
+  utf8Slice(start: number, end: number): string;
+}
+
+const names = new TextCache();
+const noBytes = Buffer.alloc(0) as NativeBuffer;
+
+/** An attribute whose name and value become strings only if somebody asks for them. */
+export class PackedAttribute implements Attribute {
+  readonly stamp: Stamp;
+  readonly bytes: NativeBuffer;
+  readonly valueAt: number;
+  readonly valueBytes: number;
+  readonly #nameAt: number;
+  #name: string | undefined;
+
+  constructor({ bytes, nameAt, valueAt, valueBytes }: DeltaReader, stamp: Stamp) {
+    this.stamp = stamp;
+    this.bytes = bytes;
+    this.valueAt = valueAt;
+    this.valueBytes = valueBytes;
+    this.#nameAt = nameAt;
+  }
+
+  get name(): string {
+    this.#name ??= nameAt(this.bytes, this.#nameAt);
+    return this.#name;
+  }
+
+  get nameBytes(): number {
+    return this.bytes[this.#nameAt] as number;
+  }
+
+  get value(): Value | undefined {
+    const { bytes, valueAt, valueBytes } = this;
+    return valueBytes < 0 ? undefined : bytes.latin1Slice(valueAt, valueAt + valueBytes);
+  }
+}
+
+/**
+ * The one parser of deltas, for the blocks of peers and files and for the records in the store. It
+ * makes objects and strings only on request, and is used again and again. It never throws: bytes
+ * past the end read as zeros, and `all` checks the position after each attribute.
+ */
+export class DeltaReader implements RecordReader {
+  bytes: NativeBuffer = noBytes;
+  isAlive = false;
+  lifeTime = 0;
+  floorTime = 0;
+  absoluteDeadlineMs = 0;
+  idleMs = 0;
+  idleDeadlineMs = 0;
+  count = 0;
+  newestTime = 0;
+  newestTag = 0;
+  latestTime = 0;
+  nameAt = 0;
+  readonly stamp = { time: 0, tag: 0 };
+  valueAt = 0;
+  valueBytes = -1;
+  /** The position behind what was read. */
+  at = 0;
+  /** The stamp to which the first one of the block refers. */
+  readonly base = { time: 0, tag: 0 };
+  /** Where the delta begins, and where the size of the last attribute stands. */
+  headAt = 0;
+  sizeAt = 0;
+  #lifeTag = 0;
+  #floorTag = 0;
+  #expiryTime = 0;
+  #expiryTag = 0;
+  /** Where the attributes begin, and the stamp before them. */
+  #firstAt = 0;
+  readonly #first = { time: 0, tag: 0 };
+  /** The stamp that was last made an object. The changes of one request share it. */
+  #made: Stamp = { time: 0, tag: 0 };
+  #isInvalid = false;
+
+  open(bytes: Uint8Array, start: number): void {
+    this.#begin(bytes, start);
+    this.#head();
+  }
+
+  /** Reads a foreign block. Undefined: it breaks a rule. */
+  all(block: Uint8Array): SessionDelta[] | undefined {
+    const { length } = block;
+    const bytes = Buffer.isBuffer(block)
+      ? block
+      : Buffer.from(block.buffer, block.byteOffset, length);
+    this.#isInvalid = false;
+    this.#begin(bytes, 0);
+    const deltas: SessionDelta[] = [];
+    while (this.at < length) {
+      this.#head();
+      if (!this.#isSound(this.headAt + 1)) return undefined;
+      const id = this.id();
+      const [life, floor, expiry] = [this.#life(), this.#floor(), this.#expiry()];
+      // The number and size of attributes have no limit here: writes are limited, but merging the
+      // writes of two partitions may give more. A false count runs out of bytes.
+      const attributes: Attribute[] = [];
+      for (let left = this.count; left > 0; left--) {
+        this.next();
+        if (!this.#isSound(this.nameAt)) return undefined;
+        attributes.push(this.attribute());
+      }
+      deltas.push({ id, life, floor, attributes, expiry });
+    }
+    return deltas.length === 0 || this.#isInvalid ? undefined : deltas;
+  }
+
+  rewind(): void {
+    this.at = this.#firstAt;
+    this.stamp.time = this.#first.time;
+    this.stamp.tag = this.#first.tag;
+  }
+
+  next(): void {
+    const { bytes, at } = this;
+    this.nameAt = at;
+    this.at = at + 1 + ((bytes[at] as number) | 0);
+    this.#write();
+    this.sizeAt = this.at;
+    const size = this.#size();
+    this.valueBytes = size - 1;
+    this.valueAt = this.at;
+    if (size > 0) this.at += size - 1;
+  }
+
+  id(): string {
+    return textAt(this.bytes, this.headAt + 1);
+  }
+
+  readHead(into: SessionHead): void {
+    into.life = this.#life() ?? unborn;
+    into.floor = this.#floor() ?? zeroStamp;
+    into.expiry = this.#expiry() ?? neverUsed;
+  }
+
+  name(): string {
+    return nameAt(this.bytes, this.nameAt);
+  }
+
+  isNamed(name: string): boolean {
+    const { bytes, nameAt } = this;
+    const length = bytes[nameAt] as number;
+    // UTF-8 is never shorter than the text.
+    if (length < name.length) return false;
+    for (let index = 0; index < name.length; index++) {
+      const unit = name.charCodeAt(index);
+      if (unit >= 128) return this.name() === name;
+      if (unit !== bytes[nameAt + 1 + index]) return false;
+    }
+    return length === name.length;
+  }
+
+  hasPrefix(prefix: string): boolean {
+    const { bytes, nameAt } = this;
+    if ((bytes[nameAt] as number) < prefix.length) return false;
+    for (let index = 0; index < prefix.length; index++) {
+      if (prefix.charCodeAt(index) !== bytes[nameAt + 1 + index]) return false;
+    }
+    return true;
+  }
+
+  attribute(): PackedAttribute {
+    return new PackedAttribute(this, this.#stampOf(this.stamp.time, this.stamp.tag));
+  }
+
+  #begin(bytes: Uint8Array, start: number): void {
+    const { stamp, base } = this;
+    this.bytes = bytes as NativeBuffer;
+    this.at = start;
+    stamp.time = this.#varint();
+    stamp.tag = this.#u32();
+    base.time = stamp.time;
+    base.tag = stamp.tag;
+  }
+
+  #head(): void {
+    const { bytes, at, stamp } = this;
+    const flags = (bytes[at] as number) | 0;
+    const idBytes = (bytes[at + 1] as number) | 0;
+    this.headAt = at;
+    this.at = at + 2 + idBytes;
+    this.newestTime = 0;
+    this.newestTag = 0;
+    this.latestTime = 0;
+    this.isAlive = false;
+    this.lifeTime = 0;
+    this.absoluteDeadlineMs = 0;
+    if (flags & Flag.life) {
+      this.#write();
+      this.isAlive = (flags & Flag.alive) > 0;
+      this.lifeTime = stamp.time;
+      this.#lifeTag = stamp.tag;
+      if (flags & Flag.absoluteDeadline) this.absoluteDeadlineMs = this.#varint();
+    }
+    if (flags & Flag.floor) this.#write();
+    this.floorTime = flags & (Flag.floor | Flag.floorIsLife) ? stamp.time : 0;
+    this.#floorTag = stamp.tag;
+    this.#expiryTime = 0;
+    this.idleMs = 0;
+    this.idleDeadlineMs = 0;
+    if (flags & Flag.expiry) {
+      this.#stamp();
+      this.#expiryTime = stamp.time;
+      this.#expiryTag = stamp.tag;
+      this.idleMs = this.#varint();
+      this.idleDeadlineMs = this.#varint();
+    }
+    this.count = this.#size();
+    this.#firstAt = this.at;
+    this.#first.time = stamp.time;
+    this.#first.tag = stamp.tag;
+    const isFloorOdd = flags & Flag.floorIsLife && (flags & (Flag.life | Flag.floor)) !== Flag.life;
+    if (flags > 63 || idBytes === 0 || isFloorOdd) this.#isInvalid = true;
+  }
+
+  /**
+   * Whether all so far is valid, the text at this place included. Only UTF-8 is accepted: a
+   * replacement character is longer than the byte it replaces, so the text could not be sent on.
+   */
+  #isSound(textAt: number): boolean {
+    const { bytes } = this;
+    if (this.#isInvalid || this.at > bytes.length) return false;
+    const end = textAt + 1 + (bytes[textAt] as number);
+    return isAscii(bytes, textAt + 1, end) || isUtf8(bytes.subarray(textAt + 1, end));
+  }
+
+  #life(): Life | undefined {
+    if (this.lifeTime === 0) return undefined;
+    const stamp = this.#stampOf(this.lifeTime, this.#lifeTag);
+    return { stamp, alive: this.isAlive, absoluteDeadlineMs: this.absoluteDeadlineMs };
+  }
+
+  #floor(): Stamp | undefined {
+    return this.floorTime === 0 ? undefined : this.#stampOf(this.floorTime, this.#floorTag);
+  }
+
+  #expiry(): Expiry | undefined {
+    if (this.#expiryTime === 0) return undefined;
+    const stamp = this.#stampOf(this.#expiryTime, this.#expiryTag);
+    return { stamp, idleMs: this.idleMs, idleDeadlineMs: this.idleDeadlineMs };
+  }
+
+  #stampOf(time: number, tag: number): Stamp {
+    if (time !== this.#made.time || tag !== this.#made.tag) this.#made = { time, tag };
+    return this.#made;
+  }
+
+  /** Reads the stamp of a write, which may be the newest. */
+  #write(): void {
+    this.#stamp();
+    const { time, tag } = this.stamp;
+    if (time < this.newestTime || (time === this.newestTime && tag <= this.newestTag)) return;
+    this.newestTime = time;
+    this.newestTag = tag;
+  }
+
+  #stamp(): void {
+    const { stamp } = this;
+    const head = (this.bytes[this.at++] as number) | 0;
+    const distance = (head & StampBit.more ? this.#varint() * 32 : 0) + (head & StampBit.distance);
+    const time = head & StampBit.backwards ? stamp.time - distance : stamp.time + distance;
+    stamp.time = time;
+    if (head & StampBit.tagChanged) stamp.tag = this.#u32();
+    if (time > this.latestTime) this.latestTime = time;
+    if (time <= 0 || time > Number.MAX_SAFE_INTEGER) this.#isInvalid = true;
+  }
+
+  /** Reads a number that cannot be larger than the memory, and so stays a small integer. */
+  #size(): number {
+    const first = (this.bytes[this.at] as number) | 0;
+    if (first < 128) {
+      this.at += 1;
+      return first;
+    }
+    const size = this.#varint();
+    if (size <= this.bytes.length) return size | 0;
+    this.#isInvalid = true;
+    return 0;
+  }
+
+  /** Reads up to eight bytes, in two halves: integers of 32 bits are faster than larger numbers. */
+  #varint(): number {
+    const { bytes } = this;
+    let { at } = this;
+    let low = 0;
+    let high = 0;
+    let octet = 128;
+    for (let shift = 0; shift < 56 && octet >= 128; shift += 7) {
+      octet = (bytes[at++] as number) | 0;
+      if (shift < 28) low |= (octet & 127) << shift;
+      else high |= (octet & 127) << (shift - 28);
+    }
+    this.at = at;
+    if (octet >= 128 || high >= 2 ** 25) this.#isInvalid = true;
+    return high === 0 ? low : high * 2 ** 28 + low;
+  }
+
+  #u32(): number {
+    const { bytes, at } = this;
+    this.at = at + 4;
+    const high = ((bytes[at] as number) << 24) | ((bytes[at + 1] as number) << 16);
+    return (high | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number)) >>> 0;
+  }
+}
+
+function isAscii(bytes: Uint8Array, start: number, end: number): boolean {
+  let bits = 0;
+  for (let at = start; at < end; at++) bits |= bytes[at] as number;
+  return bits < 128;
+}
+
+/** `at`: the place of the byte with the text's length. */
+function textAt(bytes: NativeBuffer, at: number): string {
+  return bytes.utf8Slice(at + 1, at + 1 + (bytes[at] as number));
+}
+
+/** The same for names, which many sessions share: equal ones become one string. */
+function nameAt(bytes: NativeBuffer, at: number): string {
+  const end = at + 1 + (bytes[at] as number);
+  return names.find(bytes, at + 1, end) ?? names.keep(textAt(bytes, at), bytes, at + 1, end);
+}

@@ -1,0 +1,126 @@
+/** The merge of packed records against its definition, session/merge.ts. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { hashId } from "../../src/session/fingerprint.ts";
+import { merge, mergeHead } from "../../src/session/merge.ts";
+import { emptyState, type SessionDelta } from "../../src/session/record.ts";
+import { deltaCodec } from "../../src/wire/delta-codec.ts";
+import { hashKey } from "../support/hash-key.ts";
+import { packedBytes } from "../support/packed-view.ts";
+import { crowded, type DeltaRanges, deltas, everything } from "../support/session-arbitraries.ts";
+
+const id = "séssion";
+const idHash = hashId(hashKey, id);
+const guard = 0xee;
+
+/** A delta, whether it comes in a block, and how far the record moves when it is written. */
+function steps(delta: fc.Arbitrary<SessionDelta>) {
+  const shift = fc.oneof(fc.constant(0), fc.integer({ min: -200, max: 200 }));
+  return fc.array(fc.record({ delta, isPacked: fc.boolean(), shift }), { maxLength: 10 });
+}
+
+function inBlock(delta: SessionDelta): SessionDelta {
+  const packer = deltaCodec.packer();
+  packer.add(delta, Infinity);
+  return deltaCodec.open(packer.take())?.[0] ?? assert.fail("a packed delta can be read");
+}
+
+function assertSameAsMerge(delta: fc.Arbitrary<SessionDelta>, numRuns: number): void {
+  const merger = deltaCodec.merger();
+  const reader = deltaCodec.reader();
+  const memory = deltaCodec.memory(1 << 18);
+  const law = fc.property(steps(delta), (sequence) => {
+    const [state, expected] = [emptyState(id), { high: 0, low: 0 }];
+    const [head, fingerprint] = [
+      { ...emptyState(id), idHash },
+      { high: 0, low: 0 },
+    ];
+    let at = 4_096;
+    for (const [index, { delta, isPacked, shift }] of sequence.entries()) {
+      const merged = merge(state, delta, idHash, expected);
+      const given = isPacked ? inBlock(delta) : delta;
+      if (index > 0) {
+        reader.open(memory, at);
+        reader.readHead(head);
+      }
+      const ofHead = mergeHead(head, given, idHash, fingerprint);
+      const hasWon = merger.merge(
+        head,
+        index > 0 ? reader : undefined,
+        given.attributes,
+        fingerprint,
+      );
+      assert.equal(hasWon ? "content" : ofHead, merged);
+      assert.deepEqual(fingerprint, expected);
+      at += shift;
+      const end = at + merger.length;
+      const around = [memory[at - 1], memory[end]];
+      merger.writeTo(memory, at);
+      assert.deepEqual(memory.subarray(at, end), packedBytes(state));
+      assert.deepEqual([memory[at - 1], memory[end]], around, "nothing is written beside it");
+      memory.fill(guard, at - 400, at).fill(guard, end, end + 400);
+    }
+  });
+  fc.assert(law, { numRuns });
+}
+
+test("with ties of stamps and names, the bytes are those of the merged state", () => {
+  assertSameAsMerge(deltas(crowded), 1_500);
+});
+
+test("the same with any stamps, names and values that a peer may send", () => {
+  assertSameAsMerge(deltas(everything), 300);
+});
+
+test("the same with many attributes, of which some grow and some shrink", () => {
+  const stamp: DeltaRanges["stamp"] = fc.record({
+    time: fc.oneof(fc.integer({ min: 1, max: 40 }), fc.integer({ min: 1, max: 2 ** 40 })),
+    tag: fc.constantFrom(1, 2, 0xffff_ffff),
+  });
+  const attribute = fc.record({
+    name: fc.nat(30).map((number) => `${["", "ä", "n".repeat(40)][number % 3]}${number}`),
+    stamp,
+    value: fc.option(
+      fc.tuple(fc.string({ maxLength: 3 }), fc.nat(100)).map(([text, times]) => text.repeat(times)),
+      { nil: undefined },
+    ),
+  });
+  const attributes = fc.oneof(
+    fc.array(attribute, { maxLength: 3 }),
+    fc.array(attribute, { maxLength: 40, size: "max" }),
+  );
+  const delta = fc
+    .tuple(deltas(crowded), attributes)
+    .map(([head, attributes]) => ({ ...head, attributes }));
+  assertSameAsMerge(delta, 500);
+});
+
+test("a value that stays is not touched when another one changes, unless it has to move", () => {
+  const [early, late] = [
+    { time: 1, tag: 1 },
+    { time: 2, tag: 1 },
+  ];
+  const large = { name: "large", stamp: early, value: "l".repeat(65_536) };
+  const state = { ...emptyState(id), idHash, floor: early };
+  state.attributes = [{ name: "small", stamp: early, value: "1" }, large];
+  const memory = deltaCodec.memory(70_000);
+  memory.set(packedBytes(state));
+  const moved: number[] = [];
+  memory.copyWithin = (target, start, end = 0) => {
+    moved.push(end - start);
+    return Uint8Array.prototype.copyWithin.call(memory, target, start, end);
+  };
+  memory.set = () => assert.fail("nothing large is copied");
+  const [merger, reader] = [deltaCodec.merger(), deltaCodec.reader()];
+  const change = (name: string, value: string) => {
+    reader.open(memory, 0);
+    merger.merge(state, reader, [{ name, stamp: late, value }], { high: 0, low: 0 });
+    merger.writeTo(memory, 0);
+  };
+  change("small", "2");
+  change("added", "anything");
+  assert.deepEqual(moved, []);
+  change("small", "22");
+  assert.equal(moved.length, 1);
+});
