@@ -64,9 +64,15 @@ export function idleMsOf(
 /**
  * The cookie of a stored session, on which frameworks rely: one that something else has stored may
  * lack it, or have fields that no framework can use. Its end is the one stored last, but a touch
- * only moves the end of the session in the sidecar, so that is taken when it is later.
+ * only moves the end of the session in the sidecar, so that is taken when it is later. So is
+ * `untoldMs`, the end by a touch that this process has left out.
  */
-export function cookieFrom(stored: unknown, expiresAt: number | undefined, nowMs: number): object {
+export function cookieFrom(
+  stored: unknown,
+  expiresAt: number | undefined,
+  nowMs: number,
+  untoldMs = 0,
+): object {
   if (!isObject(stored)) {
     return { originalMaxAge: null, expires: null, httpOnly: true, path: "/" };
   }
@@ -76,7 +82,7 @@ export function cookieFrom(stored: unknown, expiresAt: number | undefined, nowMs
   if (storedMs === undefined && cookie.expires) delete cookie.expires;
   if (storedMs !== undefined && typeof cookie.originalMaxAge === "number") {
     const isTouched = expiresAt !== undefined && expiresAt > storedMs + touchedMs;
-    const endMs = Math.max(isTouched ? expiresAt : storedMs, nowMs + graceMs);
+    const endMs = Math.max(isTouched ? expiresAt : storedMs, untoldMs, nowMs + graceMs);
     if (endMs > storedMs) cookie.expires = new Date(endMs).toISOString();
   }
   return cookie;

@@ -39,7 +39,8 @@ export class CookieSessions {
 
   take(id: string, stored: Session): LoadedSession & { readonly session: StoredSession } {
     const { attributes, expiresAt } = stored;
-    const cookie = cookieFrom(attributes.cookie, expiresAt, Date.now());
+    const untoldMs = this.#engine.untoldEndOf(id, stored);
+    const cookie = cookieFrom(attributes.cookie, expiresAt, Date.now(), untoldMs);
     const { session, parts } = withParts({ ...attributes, cookie }, this.#own, partWithCookie);
     const idleMs = storedLengthOf(session) ?? this.#engine.idleMs;
     return { session, baseline: this.#engine.baselineOf(id, stored, parts, idleMs) };

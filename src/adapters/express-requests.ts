@@ -129,7 +129,8 @@ export function saveBeforeEnd(
       stage = "held";
       return at.hold(() => end.apply(response, given));
     }
-    if (isLate || !session?.save || !at.isWorthSaving(session)) return end.apply(response, given);
+    const canSave = !isLate && typeof request.sessionID === "string";
+    if (!canSave || !session?.save || !at.isWorthSaving(session)) return end.apply(response, given);
     stage = "saving";
     session.touch?.();
     session.save((error) => {

@@ -245,7 +245,7 @@ export class SessioncastStore extends ExpressStore {
       begin: (isEnd) => {
         const { session, sessionID: id } = request;
         if (isEnd && !savesAtEnd) return undefined;
-        if (!session || id === undefined || !this.#isChanged(session)) return undefined;
+        if (!session || typeof id !== "string" || !this.#isChanged(session)) return undefined;
         // express-session does not know of this save, and would miss a change that undoes it.
         savesAtEnd = true;
         return this.#set(id, session);

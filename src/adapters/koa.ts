@@ -27,7 +27,7 @@ interface KoaSession {
   [attribute: string]: unknown;
 }
 
-const graceMs = 1_000;
+const graceMsMax = 1_000;
 /** The end is the sidecar's to know: it moves with every use. */
 const endName = "_expire";
 /** What koa-session stores for itself; it does not take over other names like these. */
@@ -195,6 +195,8 @@ function isTakenOver(name: string): boolean {
 function withEnd(stored: KoaSession, expiresAt: number | undefined): KoaSession {
   const { [endName]: _stored, _maxAge: lengthMs, ...session } = stored;
   if (typeof lengthMs !== "number") return session;
+  // With `renew`, koa-session has to see when less than half of the time is left.
+  const graceMs = Math.min(graceMsMax, Math.ceil(lengthMs / 4));
   const end =
     expiresAt === undefined ? {} : { [endName]: Math.max(expiresAt, Date.now() + graceMs) };
   return { ...session, _maxAge: lengthMs, ...end };

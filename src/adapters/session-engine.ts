@@ -29,6 +29,13 @@ export interface Wanted {
   readonly owner: Owner | undefined;
 }
 
+interface KnownEnd {
+  /** The end that the sidecar was told. */
+  readonly toldMs: number;
+  /** The end that a later touch would have set, if one was left out. */
+  untoldMs: number | undefined;
+}
+
 const touchWindowMsMax = 10_000;
 const touchWindowShare = 20;
 const touchesRemembered = 10_000;
@@ -50,8 +57,8 @@ export class SessionEngine {
   readonly sessions: Namespace;
   readonly #settings: StoreSettings;
   readonly #events: EventEmitter;
-  /** When sessions that were used a moment ago will end, by what the sidecar was told. */
-  readonly #ends = new RecentMap<number>(touchesRemembered);
+  /** When sessions that were used a moment ago will end. */
+  readonly #ends = new RecentMap<KnownEnd>(touchesRemembered);
   readonly #turns = new Turns();
   /** The saves and logouts that wait for other nodes, by session. */
   readonly #unconfirmed = new Map<string, Promise<unknown>>();
@@ -200,9 +207,16 @@ export class SessionEngine {
    */
   touch(baseline: Baseline, idleMs: number): Promise<void> | undefined {
     const { id, standing } = baseline;
-    if (standing === "lost" || (idleMs > 0 && this.#isFresh(id, idleMs))) return undefined;
+    if (standing === "lost" || (idleMs > 0 && this.#skipsTouch(id, idleMs))) return undefined;
     const write = () => (idleMs <= 0 ? this.#destroy(id) : this.#touch(id, idleMs));
     return this.#write(id, () => this.#turns.take(id, false, write), "dropped");
+  }
+
+  /** The end that the last touch would have set if it was left out, unless a write has shortened the session. */
+  untoldEndOf(id: string, { expiresAt = 0 }: Session): number | undefined {
+    const endMs = this.#ends.get(id)?.untoldMs;
+    if (endMs === undefined) return undefined;
+    return endMs - expiresAt <= touchWindowMs(endMs - Date.now()) ? endMs : undefined;
   }
 
   /**
@@ -347,7 +361,7 @@ export class SessionEngine {
   }
 
   async #touch(id: string, idleMs: number): Promise<void> {
-    if (this.#isFresh(id, idleMs)) return;
+    if (this.#skipsTouch(id, idleMs)) return;
     this.#used(id, idleMs);
     try {
       await this.client.touch(this.sessions.idOf(id), { idleMs });
@@ -357,14 +371,17 @@ export class SessionEngine {
     }
   }
 
-  /** Whether the sidecar was told of about the same end a moment ago. */
-  #isFresh(id: string, idleMs: number): boolean {
+  /** Leaves a touch out, and returns true, if the sidecar was told of about the same end. */
+  #skipsTouch(id: string, idleMs: number): boolean {
     const known = this.#ends.get(id);
-    return known !== undefined && Math.abs(Date.now() + idleMs - known) <= touchWindowMs(idleMs);
+    const endMs = Date.now() + idleMs;
+    if (known === undefined || Math.abs(endMs - known.toldMs) > touchWindowMs(idleMs)) return false;
+    known.untoldMs = endMs;
+    return true;
   }
 
   #used(id: string, idleMs: number): void {
-    this.#ends.set(id, Date.now() + idleMs);
+    this.#ends.set(id, { toldMs: Date.now() + idleMs, untoldMs: undefined });
   }
 
   #note(id: string, { stamp }: WriteResult): void {

@@ -13,6 +13,7 @@ import { createClient } from "../../src/client/connect.ts";
 import { startServer } from "../../src/local/native/server.ts";
 import { CookieJar } from "../support/cookie-jar.ts";
 import { FakeService } from "../support/fake-service.ts";
+import { listen } from "../support/framework-sites.ts";
 import { serveFake, socketPathFor } from "../support/local-server.ts";
 
 /** What the app keeps in its sessions. */
@@ -631,5 +632,39 @@ test("with a near cache a session may be changed like any other, and is read onc
   assert.equal(gets(), before);
   for (const seen of [1, 2, 3]) {
     assert.equal(JSON.parse((await site.visit("/see")).body).length, seen);
+  }
+});
+
+test("get shows the end of the last use, although its touch was left out", async (t) => {
+  const { path, service } = await serveFake(t);
+  const { store, get, set } = storeOf(t, { socket: path });
+  t.mock.timers.enable({ apis: ["Date"], now: service.nowMs });
+  const cookieOfNow = () => ({
+    originalMaxAge: maxAge,
+    expires: new Date(Date.now() + maxAge).toISOString(),
+  });
+  await set("s-1", { cookie: cookieOfNow() });
+  service.nowMs += 100;
+  t.mock.timers.tick(100);
+  await new Promise((resolve) => store.touch("s-1", { cookie: cookieOfNow() }, resolve));
+  assert(!service.calls.includes("touch"));
+  assert.deepEqual(await get("s-1"), { cookie: cookieOfNow() });
+});
+
+test("a request whose sessionID is no text saves nothing, as express-session has it", async (t) => {
+  const { path, service } = await serveFake(t);
+  for (const isWrapped of [true, false]) {
+    const { store } = storeOf(t, { socket: path });
+    const sessions = session({ store, secret: "s", resave: false, saveUninitialized: false });
+    const app = express().use(isWrapped ? store.consistent(sessions) : sessions);
+    app.use((request, response) => {
+      Object.assign(request, { sessionID: 7 });
+      visitor(request).user = "ada";
+      if (request.path === "/stream") response.write(" ");
+      response.end("{}");
+    });
+    const origin = await listen(t, app);
+    for (const page of ["/", "/stream"]) await new CookieJar().visit(origin + page);
+    assert.equal(service.count(), 0);
   }
 });

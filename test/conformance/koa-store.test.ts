@@ -1,7 +1,11 @@
 /** What only koa-session asks of its store. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import Koa from "koa";
+import koaSession from "koa-session";
 import { SessioncastStore } from "../../src/adapters/koa.ts";
+import { CookieJar } from "../support/cookie-jar.ts";
+import { listen } from "../support/framework-sites.ts";
 import { serveFake } from "../support/local-server.ts";
 
 test("the end that koa-session judges by is the sidecar's, and a touch moves it", async (t) => {
@@ -66,4 +70,26 @@ test("a key that was destroyed can be begun anew, but not by who had loaded it",
   assert.equal(await store.get("k"), undefined);
   await store.set("k", { user: "grace" }, 70_000, { ctx: {} });
   assert.deepEqual(await store.get("k"), { user: "grace" });
+});
+
+test("with renew, a short session gets a new cookie once half of its time is over", async (t) => {
+  const { path, service } = await serveFake(t);
+  const store = new SessioncastStore({ socket: path, timeoutMs: 60_000 });
+  t.after(() => store.close());
+  const app = new Koa({ keys: ["of the test"] });
+  app.use(koaSession({ store, renew: true, maxAge: 2_000 }, app));
+  app.use((ctx) => {
+    ctx.session.user = "ada";
+    ctx.body = {};
+  });
+  const origin = await listen(t, app.callback());
+  t.mock.timers.enable({ apis: ["Date"], now: service.nowMs });
+  const jar = new CookieJar();
+  const cookiesAfter = async (ms: number) => {
+    service.nowMs += ms;
+    t.mock.timers.tick(ms);
+    return (await jar.visit(origin)).cookies.length;
+  };
+  assert.deepEqual([await cookiesAfter(0), await cookiesAfter(900)], [2, 0]);
+  assert.deepEqual([await cookiesAfter(300), await cookiesAfter(900)], [2, 0]);
 });
