@@ -1,7 +1,9 @@
 import { EventEmitter } from "node:events";
 import type { Client, DestroyAllResult } from "../client/connect.ts";
+import { invalid } from "../client/errors.ts";
 import { wrongOption } from "../client/option-values.ts";
 import {
+  isSessionId,
   type RequestSession,
   type RequestSessionOptions,
   RequestSessions,
@@ -89,6 +91,8 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
     options?: CommitOptions,
   ): Promise<string> => {
     const opened = await this.#openedOf(session);
+    // Only a copy keeps the id of a session that has ended.
+    if (session.id !== "" && opened.id === undefined) return "";
     const { maxAge, expires = this.#cookie.expires } = options ?? {};
     const endMs = typeof maxAge === "number" ? Date.now() + maxAge * 1000 : expires?.getTime();
     if (Number.isNaN(endMs)) throw wrongOption("the end of the cookie", endMs, "a valid time");
@@ -128,6 +132,9 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
 
   /** A session from `createSession`, or from before a hot reload, has not been opened by this storage. */
   async #openedOf(session: Session<Data, Flash>): Promise<RequestSession> {
+    if (session.id !== "" && !isSessionId(session.id)) {
+      throw invalid("this storage draws the ids itself: take sessions from its getSession()");
+    }
     const opened = this.#opened.get(session) ?? (await this.#sessions.open(session.id));
     this.#opened.set(session, opened);
     opened.data = session.data;

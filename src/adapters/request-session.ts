@@ -16,8 +16,6 @@ export interface RequestSessionOptions
 type Data = Record<string, unknown>;
 
 const idBytes = 24;
-/** A cookie that names anything else, such as a lock or a session of another app, is ignored. */
-const idPattern = /^[0-9a-f]{48}$/;
 /** The names that the data of a session cannot have. */
 const reserved: object = Object.assign(Object.create(null), {
   ["__proto__"]: null,
@@ -42,7 +40,7 @@ export class RequestSessions {
   /** Loads the session that a cookie names, which counts as a use, or prepares a new one. */
   async open(cookieValue: unknown): Promise<RequestSession> {
     const { engine } = this;
-    const id = typeof cookieValue === "string" && idPattern.test(cookieValue) ? cookieValue : "";
+    const id = isSessionId(cookieValue) ? cookieValue : "";
     const loaded = id === "" ? "none" : await engine.load(id, undefined);
     if (loaded === "lost") return new RequestSession(this, id, new Baseline(id, "lost"));
     if (loaded === "none" || isOver(loaded)) return new RequestSession(this, id, absent());
@@ -140,6 +138,11 @@ export class RequestSession {
     this.#baseline = absent();
     this.endAt(undefined);
   }
+}
+
+/** A cookie that names anything else, such as a lock or a session of another app, is ignored. */
+export function isSessionId(value: unknown): value is string {
+  return typeof value === "string" && /^[0-9a-f]{48}$/.test(value);
 }
 
 function absent(): Baseline {

@@ -1,8 +1,11 @@
 /** What every store has to do, with its real framework, on two real nodes that have a key. */
 import assert from "node:assert/strict";
+import { createRequire } from "node:module";
 import { after, before, type TestContext, test } from "node:test";
+import { createCookie } from "react-router";
 import { type SessioncastStorage, sessioncastStorage } from "../../src/adapters/better-auth.ts";
 import type { SharedOptions } from "../../src/adapters/shared-engine.ts";
+import type { Client } from "../../src/client/connect.ts";
 import { CookieJar } from "../support/cookie-jar.ts";
 import { frameworks, type Site } from "../support/framework-sites.ts";
 import { ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
@@ -188,4 +191,47 @@ test("Better Auth: only one of two nodes gets a one-time code, whose key can be 
     assert.deepEqual((await Promise.all(taken)).filter(Boolean), [`code ${round}`]);
     await two.delete("verification:ada");
   }
+});
+
+test("Better Auth: a counter ends a fixed time after its first call", async (t) => {
+  const [{ increment, client }, other] = openStorages(t);
+  assert.equal(await increment("tries", 3600), 1);
+  const { expiresAt } = (await client.get("better-auth:tries")) ?? {};
+  assert.equal(await other.increment("tries", 7200), 2);
+  assert.equal(await other.get("tries"), "2");
+  assert.equal(Math.round(((expiresAt ?? 0) - Date.now()) / 3_600_000), 1);
+  assert.equal((await client.get("better-auth:tries"))?.expiresAt, expiresAt);
+});
+
+test("hot reloading of all modules keeps one connection, and adds no listeners", async (t) => {
+  const require = createRequire(import.meta.url);
+  const options = { socket: nodes[0].socket, timeoutMs };
+  const reload = () => {
+    for (const path of Object.keys(require.cache)) {
+      if (/[\\/]dist[\\/]cjs[\\/]/.test(path)) delete require.cache[path];
+    }
+    const { SessioncastStorage: RouterStorage } = require("sessioncast/react-router");
+    const clients: Client[] = [
+      new (require("sessioncast/web").SessioncastStore)({ ...options, owner: () => "ada" }).client,
+      new (require("sessioncast/hono").SessioncastStore)(options).client,
+      new RouterStorage({ ...options, cookie: createCookie("s") }).client,
+      require("sessioncast/unstorage").default(options).getInstance(),
+      require("sessioncast/better-auth").sessioncastStorage(options).client,
+    ];
+    return clients;
+  };
+  const opened = async () => Number((await nodes[0].stats()).local.connections);
+  const openedBefore = await opened();
+  const clients = [reload(), reload(), reload()].flat();
+  await Promise.all(clients.map((client) => client.ping()));
+  assert.equal(await opened(), openedBefore + 1);
+  const [first] = clients;
+  assert(first);
+  assert.deepEqual(first.eventNames(), []);
+  // The client is of the first copy of the modules, and the class of the last.
+  await assert.rejects(first.get(""), require("sessioncast").SessioncastError);
+  await first.close();
+  const [next] = reload();
+  t.after(() => next?.close());
+  await next?.ping();
 });

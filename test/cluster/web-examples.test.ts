@@ -1,0 +1,185 @@
+/**
+ * The examples of WEB.md, saved under the names in their first lines. Hono, React Router, unstorage and
+ * Better Auth are the real ones. The others need a bundler, so the tests call the examples as they do.
+ */
+import assert from "node:assert/strict";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { after, before, test } from "node:test";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { createStaticHandler } from "react-router";
+import { createStorage, type Driver } from "unstorage";
+import { sharedClient } from "../../src/adapters/shared-client.ts";
+import { ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
+
+const root = fileURLToPath(new URL("../../../", import.meta.url));
+const page = readFileSync(join(root, "src/adapters/WEB.md"), "utf8");
+const examples = [...page.matchAll(/```js\r?\n(?:\/\/ (\S+))?(.*?)```/gs)];
+const standIns = {
+  "node_modules/next/headers.js": "exports.cookies = async () => globalThis.nextCookies;",
+  "node_modules/next/package.json": '{ "exports": { "./headers": "./headers.js" } }',
+  "node_modules/astro/config.js": "exports.defineConfig = (config) => config;",
+  "node_modules/astro/package.json": '{ "exports": { "./config": "./config.js" } }',
+  "node_modules/@astrojs/node/index.js": "module.exports = () => ({});",
+  "database.js": `import { memoryAdapter } from "better-auth/adapters/memory";
+    export const database = memoryAdapter({ user: [], account: [], verification: [] });`,
+};
+
+let directory: string;
+let cluster: ProcessCluster;
+let sidecar: SidecarProcess;
+
+before(async () => {
+  // Beside the compiled package, where its own name leads to it.
+  directory = mkdtempSync(join(root, "dist/example-"));
+  const files = examples.map(([, path = "", code = ""]) => [path, code] as const);
+  for (const [path, code] of [...files, ...Object.entries(standIns)]) {
+    mkdirSync(dirname(join(directory, path)), { recursive: true });
+    writeFileSync(join(directory, path), code);
+  }
+  cluster = await ProcessCluster.open();
+  sidecar = await cluster.add("one").start();
+  process.env.SESSIONCAST_SOCKET = sidecar.socket;
+  process.env.BETTER_AUTH_URL = "http://localhost";
+});
+
+after(async () => {
+  await sharedClient({}).close();
+  await cluster.close();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+const loaded = new Set<string>();
+
+function load(path: string) {
+  loaded.add(path);
+  return import(pathToFileURL(join(directory, path)).href);
+}
+
+/** One browser, as each framework sees it. */
+interface Pages {
+  user(): Promise<unknown>;
+  login(user: string): Promise<unknown>;
+  logout(): Promise<unknown>;
+}
+
+async function logInAndOut(pages: Pages): Promise<void> {
+  assert.equal(await pages.user(), undefined);
+  for (const user of ["ada", "bob"]) {
+    await pages.login(user);
+    assert.equal(await pages.user(), user);
+    await pages.logout();
+    assert.equal(await pages.user(), undefined);
+  }
+}
+
+function post(path: string, cookie: string, user = ""): Request {
+  const init = { method: "POST", headers: { cookie }, body: new URLSearchParams({ user }) };
+  return new Request(`http://localhost${path}`, init);
+}
+
+function cookieOf({ headers }: Response): string {
+  return headers.getSetCookie()[0]?.split(";")[0] ?? "";
+}
+
+test("Next.js logs in and out by Server Actions", async () => {
+  const jar = new Map<string, { value: string }>();
+  const set = (name: string, value: string) => jar.set(name, { value });
+  Object.assign(globalThis, { nextCookies: { get: (name: string) => jar.get(name), set } });
+  const { getSession } = await load("app/sessions.js");
+  const { login, logout } = await load("app/actions.js");
+  await logInAndOut({
+    user: async () => (await getSession()).data.user,
+    login: async (user) => login(await post("/", "", user).formData()),
+    logout,
+  });
+});
+
+test("SvelteKit logs in and out by form actions", async () => {
+  const { handle } = await load("src/hooks.server.js");
+  const { load: loadPage, actions } = await load("src/routes/+page.server.js");
+  const cookies = new Map<string, string>();
+  const run = (resolve: unknown, request?: Request) =>
+    handle({ event: { cookies, locals: {}, request }, resolve });
+  await logInAndOut({
+    user: async () => (await run(loadPage)).user,
+    login: (user) => run(actions.login, post("/", "", user)),
+    logout: () => run(actions.logout),
+  });
+});
+
+test("Hono logs in and out", async () => {
+  const { default: app } = await load("hono-app.js");
+  let cookie = "";
+  const send = async (path: string, user?: string) => {
+    cookie = cookieOf(await app.fetch(post(path, cookie, user)));
+  };
+  await logInAndOut({
+    async user() {
+      const text = await (await app.request("/", { headers: { cookie } })).text();
+      return text === "nobody" ? undefined : text;
+    },
+    login: (user) => send("/login", user),
+    logout: () => send("/logout"),
+  });
+});
+
+test("React Router logs in and out", async () => {
+  await load("app/sessions.server.js");
+  const { queryRoute } = createStaticHandler([
+    { path: "/", ...(await load("app/routes/account.js")) },
+  ]);
+  let cookie = "";
+  const send = async (user?: string) => {
+    cookie = cookieOf(await queryRoute(post("/", cookie, user)));
+  };
+  await logInAndOut({
+    user: async () =>
+      (await queryRoute(new Request("http://localhost/", { headers: { cookie } }))).user,
+    login: send,
+    logout: () => send(),
+  });
+});
+
+test("the configurations of Astro and Nuxt name a driver that keeps items for a week", async () => {
+  Object.assign(globalThis, { defineNuxtConfig: (config: unknown) => config });
+  const astro = (await load("astro.config.js")).default.session.driver;
+  const { driver, ...options } = (await load("nuxt.config.js")).default.nitro.storage.sessions;
+  for (const [key, name, config] of [
+    ["astro", astro.entrypoint, astro.config],
+    ["nuxt", driver, options],
+  ]) {
+    const open: (config: object) => Driver = (await import(name)).default;
+    await createStorage({ driver: { ...open(config) } }).setItem(key, { user: "ada" });
+    const stored = await (await sidecar.client()).get(`unstorage:${key}`);
+    assert.equal(stored?.attributes.value, '{"user":"ada"}');
+    assert.equal(Math.round(((stored?.expiresAt ?? 0) - Date.now()) / 86_400_000), 7);
+  }
+});
+
+test("unstorage writes a removed key again only in the cache", async () => {
+  const { sessions, cache } = await load("storage.js");
+  for (const storage of [sessions, cache]) {
+    await storage.setItem("key", "first");
+    await storage.removeItem("key");
+    await storage.setItem("key", "second");
+  }
+  assert.deepEqual([await sessions.getItem("key"), await cache.getItem("key")], [null, "second"]);
+});
+
+test("Better Auth logs in and out", async () => {
+  const { api } = (await load("auth.js")).auth;
+  const headers = { cookie: "" };
+  await logInAndOut({
+    user: async () => (await api.getSession({ headers }))?.user.name,
+    async login(name) {
+      const body = { name, email: `${name}@example.test`, password: "long enough" };
+      headers.cookie = cookieOf(await api.signUpEmail({ body, asResponse: true }));
+    },
+    logout: () => api.signOut({ headers }),
+  });
+});
+
+test("the tests above have run every example", () => {
+  assert.deepEqual([...loaded].sort(), examples.map(([, path]) => path).sort());
+});

@@ -1,0 +1,87 @@
+/** What only the driver for unstorage and the storage for Better Auth do. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { createStorage } from "unstorage";
+import { sessioncastStorage } from "../../src/adapters/better-auth.ts";
+import sessioncastDriver, { type SessioncastDriverOptions } from "../../src/adapters/unstorage.ts";
+import { unavailable } from "../../src/client/errors.ts";
+import { openFakeClient } from "../support/fake-client.ts";
+
+async function openStorage(t: TestContext, options: SessioncastDriverOptions = {}) {
+  const sidecar = await openFakeClient(t);
+  const driver = sessioncastDriver({ client: sidecar.client, ...options });
+  return { ...sidecar, storage: createStorage({ driver }) };
+}
+
+test("unstorage: keys of any length are listed and cleared by their base, and no others", async (t) => {
+  const { storage, client } = await openStorage(t);
+  await client.create("a:of-another-app", { value: "stays" });
+  const other = createStorage({ driver: sessioncastDriver({ client, prefix: "unstorage:a:" }) });
+  await other.setItem("of-another-driver", 1);
+  const underA = ["a:1", `a:${"ä".repeat(200)}1`, `a:${"ä".repeat(200)}2`];
+  const keys = ["#digest", ...underA, "ab"];
+  for (const key of keys) await storage.setItem(key, { key });
+  for (const key of keys) assert.deepEqual(await storage.getItem(key), { key });
+  assert.deepEqual((await storage.getKeys()).sort(), keys);
+  assert.deepEqual((await storage.getKeys("a")).sort(), underA);
+  await storage.getMount().driver.clear?.("a:", {});
+  assert.deepEqual((await storage.getKeys()).sort(), ["#digest", "ab"]);
+  await storage.clear();
+  assert.deepEqual([await storage.getKeys(), await storage.hasItem("ab")], [[], false]);
+  assert.deepEqual(await other.getKeys(), ["of-another-driver"]);
+  assert.notEqual(await client.get("a:of-another-app"), undefined);
+});
+
+test("unstorage: reading prolongs an item, unless it has a ttl", async (t) => {
+  const { storage, pass } = await openStorage(t, { idleMs: "100s" });
+  await storage.setItem("session", "a");
+  await storage.setItem("code", "b", { ttl: 150 });
+  const after = async (seconds: number) => {
+    pass(seconds * 1000);
+    return [await storage.getItem("session"), await storage.getItem("code")];
+  };
+  assert.deepEqual(await after(90), ["a", "b"]);
+  assert.deepEqual(await after(59), ["a", "b"]);
+  assert.deepEqual(await after(1), ["a", null]);
+  assert.deepEqual(await after(101), [null, null]);
+  await storage.setItem("code", "again");
+  assert.deepEqual(await after(0), [null, "again"]);
+});
+
+test("unstorage: a dropped write and wrong options are reported", async (t) => {
+  const { storage, client } = await openStorage(t);
+  const warn = t.mock.method(process, "emitWarning", () => {});
+  await storage.setItem("key", 1);
+  await storage.removeItem("key");
+  await storage.setItem("key", 2);
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /set reuseKeys to true/);
+  sessioncastDriver({ client, base: "shop" } as object);
+  assert.match(String(warn.mock.calls[1]?.arguments[0]), /no option "base": write prefix/);
+  assert.throws(() => sessioncastDriver({ client, ttl: -1 }), /ttl is -1/);
+  assert.throws(() => sessioncastDriver({ client, reuseKeys: "no" as never }), /true or false/);
+});
+
+test("Better Auth: a value without a ttl stays, and one with a ttl ends on time", async (t) => {
+  const { client, pass } = await openFakeClient(t);
+  const { get, set } = sessioncastStorage({ client });
+  await set("key", "stays");
+  await set("code", "ends", 60);
+  pass(60_000);
+  assert.equal(await get("code"), null);
+  pass(400 * 86_400_000);
+  assert.equal(await get("key"), "stays");
+});
+
+test("Better Auth: a list of sessions is completed, and is as stored while the sidecar cannot list", async (t) => {
+  const { client } = await openFakeClient(t);
+  const { get, set } = sessioncastStorage({ client });
+  const logIn = (token: string, userId: string) =>
+    set(token, JSON.stringify({ session: { token, userId } }), 60);
+  await Promise.all([logIn("listed", "ada"), logIn("lost", "ada"), logIn("other", "bob")]);
+  const stored = [{ token: "listed", expiresAt: 1 }];
+  await set("active-sessions-ada", JSON.stringify(stored), 60);
+  const list = async () => JSON.parse((await get("active-sessions-ada")) ?? "");
+  assert.deepEqual(await list(), [...stored, { token: "lost", expiresAt: Date.now() + 60_000 }]);
+  t.mock.method(client, "list", () => Promise.reject(unavailable("it is joining")));
+  assert.deepEqual(await list(), stored);
+});

@@ -1,0 +1,219 @@
+/** What only the stores for standard requests, Hono and React Router do. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { Hono } from "hono";
+import { createCookie, createSession, isSession, type SessionStorage } from "react-router";
+import { SessioncastStore as HonoStore, type SessionEnv } from "../../src/adapters/hono.ts";
+import { SessioncastStorage } from "../../src/adapters/react-router.ts";
+import { SessioncastStore, type SessioncastStoreOptions } from "../../src/adapters/web.ts";
+import { openFakeClient } from "../support/fake-client.ts";
+
+const dayMs = 86_400_000;
+
+function requestWith(cookie: string): Request {
+  return new Request("https://shop.test/", { headers: { cookie } });
+}
+
+async function loginLine(options: SessioncastStoreOptions): Promise<string> {
+  const headers = new Headers();
+  await (await new SessioncastStore(options).open(requestWith(""), headers)).login({ user: "ada" });
+  return headers
+    .getSetCookie()
+    .join("\n")
+    .replace(/[0-9a-f]{48}/, "ID");
+}
+
+test("the cookie is secure unless the app is in development, and takes its options", async (t) => {
+  const { client } = await openFakeClient(t);
+  const plain = "sessioncast.id=ID; Path=/; HttpOnly; SameSite=lax";
+  assert.equal(await loginLine({ client }), `${plain}; Secure`);
+  const cookie = {
+    name: "s",
+    path: "/a",
+    sameSite: "none",
+    maxAge: 60,
+    domain: "shop.test",
+  } as const;
+  assert.equal(
+    await loginLine({ client, cookie: { ...cookie, partitioned: true } }),
+    "s=ID; Path=/a; HttpOnly; SameSite=none; Max-Age=60; Domain=shop.test; Secure; Partitioned",
+  );
+  const { env } = process;
+  t.after(() => Object.assign(process, { env }));
+  process.env = { ...env, NODE_ENV: "development" };
+  assert.equal(await loginLine({ client }), plain);
+});
+
+test("options and arguments that cannot work are named, with a remedy", async (t) => {
+  const { client, service } = await openFakeClient(t);
+  const wrong: readonly [object, RegExp][] = [
+    [{ cookie: { name: "a b" } }, /cookie.name is "a b"/],
+    [{ cookie: { path: "/; Domain=x" } }, /cookie.path is/],
+    [{ cookie: { domain: "a;b" } }, /cookie.domain is/],
+    [{ cookie: { sameSite: true } }, /"lax", "strict" or "none"/],
+    [{ cookie: { secure: "auto" } }, /cookie.secure is "auto", but has to be true or false/],
+    [{ cookie: { maxAge: 0 } }, /cookie.maxAge is 0/],
+    [{ cookie: { sameSite: "none", secure: false } }, /set cookie.secure to true/],
+    [{ cookie: { name: "__Host-s", path: "/a" } }, /leave both out/],
+    [{ consistency: "session" }, /"all" or "local"/],
+  ];
+  for (const [options, message] of wrong) {
+    assert.throws(() => new SessioncastStore({ client, ...options }), message);
+  }
+  assert.throws(() => new SessioncastStorage({ client, cookie: {} as never }), /createCookie/);
+  const store = new SessioncastStore({ client });
+  await assert.rejects(store.open(Promise.resolve(new Map()) as never), /await cookies\(\)/);
+  await assert.rejects(store.open(requestWith(""), new Response() as never), /Headers/);
+  const session = await store.open(requestWith(""));
+  await assert.rejects(session.login("ada" as never), /takes an object/);
+  await assert.rejects(session.login({ user: "ada" }), /give open\(\) the Headers/);
+  assert.equal(service.count(), 0);
+});
+
+test("an id that a browser makes up is not taken, and opens nothing else in the cluster", async (t) => {
+  const { client } = await openFakeClient(t);
+  const store = new SessioncastStore({ client });
+  await client.create("of-another-app", { user: "root" });
+  for (const planted of ["of-another-app", "a".repeat(48), "x".repeat(300)]) {
+    const cookies = new Map([["sessioncast.id", planted]]) as never;
+    const session = await store.open(cookies);
+    assert.deepEqual(session.data, {});
+    session.data.cart = "book";
+    await session.save();
+    assert.match(session.id ?? "", /^[0-9a-f]{48}$/);
+    assert.notEqual(session.id, planted);
+  }
+});
+
+async function openBrowser(t: TestContext, options: SessioncastStoreOptions = {}) {
+  const sidecar = await openFakeClient(t);
+  const store = new SessioncastStore({ client: sidecar.client, ...options });
+  const jar = new Map<string, string>();
+  const open = () =>
+    store.open({ get: (name) => jar.get(name), set: (name, id) => jar.set(name, id) });
+  await (await open()).login({ user: "ada" });
+  return { ...sidecar, open };
+}
+
+test("a login keeps what a parallel request has saved, and nothing of a session that has ended", async (t) => {
+  const { open } = await openBrowser(t);
+  const [slow, fast] = [await open(), await open()];
+  fast.data.cart = "book";
+  await fast.save();
+  await slow.login({ level: 2 });
+  const late = await open();
+  assert.deepEqual({ ...late.data }, { user: "ada", cart: "book", level: 2 });
+  await (await open()).logout();
+  late.data.own = true;
+  await late.login({ level: 2 });
+  assert.deepEqual((await open()).data, { own: true, level: 2 });
+});
+
+test("a login that cannot be stored leaves the visitor the session", async (t) => {
+  const { open } = await openBrowser(t);
+  await assert.rejects((await open()).login({ count: 1n }), { code: "SESSIONCAST_INVALID" });
+  assert.deepEqual((await open()).data, { user: "ada" });
+});
+
+test("reading prolongs a session, but not beyond maxAge after its last login", async (t) => {
+  const { open, pass } = await openBrowser(t, { idleMs: "1d", cookie: { maxAge: 2 * 86_400 } });
+  const userAfter = async (days: number) => {
+    pass(days * dayMs);
+    return (await open()).data.user;
+  };
+  assert.deepEqual([await userAfter(0.9), await userAfter(0.9)], ["ada", "ada"]);
+  await (await open()).login({ user: "bob" });
+  assert.deepEqual([await userAfter(0.9), await userAfter(0.9)], ["bob", "bob"]);
+  pass(0.19 * dayMs);
+  const session = await open();
+  session.data.cart = "book";
+  pass(0.009 * dayMs);
+  await session.save();
+  assert.equal(await userAfter(0.002), undefined);
+  await (await open()).login({ user: "eve" });
+  assert.equal(await userAfter(1.1), undefined);
+});
+
+test("without idleMs, a session may be unused for as long as its cookie lives", async (t) => {
+  const { open, pass } = await openBrowser(t, { cookie: { maxAge: 30 * 86_400 } });
+  pass(29 * dayMs);
+  assert.equal((await open()).data.user, "ada");
+});
+
+test("Hono: the cookie joins those of any response, and a failed save is an error", async (t) => {
+  const { client } = await openFakeClient(t);
+  const app = new Hono<SessionEnv<{ user: string; count: bigint }>>();
+  app.use(new HonoStore({ client }).middleware);
+  app.onError((error, c) => c.text(error.name, 500));
+  app.get("/:page", async (c) => {
+    await c.var.session.login({ user: "ada" });
+    if (c.req.path === "/redirect") return Response.redirect("https://shop.test/", 302);
+    if (c.req.path === "/large") c.var.session.data.count = 1n;
+    return new Response("page", { headers: { "Set-Cookie": "theme=dark" } });
+  });
+  const answerOf = async (path: string) => {
+    const response = await app.request(path);
+    const names = response.headers.getSetCookie().map((line) => line.split("=")[0]);
+    return [response.status, await response.text(), ...names];
+  };
+  assert.deepEqual(await answerOf("/redirect"), [302, "", "sessioncast.id"]);
+  assert.deepEqual(await answerOf("/own"), [200, "page", "theme", "sessioncast.id"]);
+  assert.deepEqual(await answerOf("/large"), [500, "SessioncastError", "theme", "sessioncast.id"]);
+});
+
+async function openRouter(t: TestContext) {
+  const sidecar = await openFakeClient(t);
+  const options = { client: sidecar.client, cookie: createCookie("s") };
+  const storage = new SessioncastStorage<{ user: string }, { note: string }>(options);
+  const typed: SessionStorage<{ user: string }, { note: string }> = storage;
+  return { ...sidecar, ...typed, regenerateSession: storage.regenerateSession };
+}
+
+test("React Router: a flash message is read once, and a session has its id after a commit", async (t) => {
+  const { getSession, commitSession, service } = await openRouter(t);
+  const first = await getSession();
+  assert(isSession(first));
+  assert.equal(first.id, "");
+  first.flash("note", "saved");
+  const cookie = await commitSession(first);
+  assert.equal(await commitSession(first), cookie);
+  assert.equal(service.count(), 1);
+  const second = await getSession(cookie);
+  assert.deepEqual([second.id, second.has("note"), second.get("note")], [first.id, true, "saved"]);
+  await commitSession(second);
+  assert.equal((await getSession(cookie)).has("note"), false);
+});
+
+test("React Router: a session ends with the cookie of its last commit, however it is read", async (t) => {
+  const { getSession, commitSession, pass } = await openRouter(t);
+  for (const optionsOf of [
+    () => ({ maxAge: 3 * 86_400 }),
+    () => ({ expires: new Date(Date.now() + 3 * dayMs) }),
+  ]) {
+    const session = await getSession();
+    session.set("user", "ada");
+    const cookie = await commitSession(session, optionsOf());
+    pass(2 * dayMs);
+    await commitSession(await getSession(cookie), optionsOf());
+    pass(2.9 * dayMs);
+    assert.equal((await getSession(cookie)).get("user"), "ada");
+    pass(0.2 * dayMs);
+    assert.equal((await getSession(cookie)).get("user"), undefined);
+  }
+});
+
+test("React Router: neither a copy nor a new id brings back a session that has ended", async (t) => {
+  const { getSession, commitSession, destroySession, regenerateSession } = await openRouter(t);
+  const first = await getSession();
+  const cookie = await commitSession(first);
+  await commitSession(createSession({ user: "ada" }, first.id));
+  const [reader, renewer] = [await getSession(cookie), await getSession(cookie)];
+  assert.equal(reader.get("user"), "ada");
+  await destroySession(await getSession(cookie));
+  assert.equal(await commitSession(reader), "");
+  await regenerateSession(renewer);
+  assert.deepEqual((await getSession(await commitSession(renewer))).data, {});
+  assert.equal(await commitSession(createSession({ user: "ada" }, first.id)), "");
+  assert.deepEqual((await getSession(cookie)).data, {});
+  await assert.rejects(commitSession(createSession({}, "of-the-app")), /draws the ids itself/);
+});
