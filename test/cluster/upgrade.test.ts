@@ -284,3 +284,47 @@ test("keys of Redis are found through their database during and after an upgrade
   await assertStored(b, "old", "mixed", "new");
   assert.equal(await ask(b, 1, "DBSIZE"), ":0");
 });
+
+for (const mode of ["multicast", "unicast"] as const) {
+  test(`values go whole while a node of the previous release is there, in ${mode} mode`, {
+    skip,
+  }, async (context) => {
+    const site = await RedisSite.sealed(3, { mode });
+    context.after(() => site.close());
+    const [writer, other, third] = site.nodes as [SidecarProcess, SidecarProcess, SidecarProcess];
+    const client = await site.connect(0);
+    let value = "";
+    let page = 0;
+    const save = async () => {
+      value = `page=${page++};`.padEnd(8_192, "abcdefghijklmnopqrstuvwxyz");
+      await client.ask("SET", "sess:ada", value);
+      return (await writer.stats()).stream.differencesSent ?? 0;
+    };
+    const savesDifferences = async () => {
+      const before = await save();
+      return (await save()) > before;
+    };
+    // Saves go on while the third node changes its release.
+    const restart = async (bin: string) => {
+      await third.kill();
+      third.bin = bin;
+      let isReady = false;
+      const started = third.start().finally(() => {
+        isReady = true;
+      });
+      await eventually(async () => (await save()) >= 0 && isReady, "the node starts");
+      await started;
+      await allHaveMet(site.nodes);
+    };
+    await eventually(savesDifferences, "differences are sent");
+    await restart(previousBin);
+    const { badBlocks } = (await third.stats()).stream;
+    assert(!(await savesDifferences()));
+    assert.deepEqual(await site.settled("GET", "sess:ada"), [value, value, value]);
+    assert.equal((await third.stats()).stream.badBlocks, badBlocks);
+    await restart(binPath);
+    await eventually(savesDifferences, "differences are sent again");
+    assert.deepEqual(await site.settled("GET", "sess:ada"), [value, value, value]);
+    assert.equal((await other.stats()).stream.badBlocks, 0);
+  });
+}

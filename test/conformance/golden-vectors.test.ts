@@ -52,6 +52,23 @@ for (const { name, deltas, hex } of vectors.blocks) {
   });
 }
 
+test("a difference is written as its octets, and read from them", () => {
+  const stamp = { time: 1_000, tag: 7 };
+  const valued = (middle: string) => [
+    { name: "v", stamp, value: "a".repeat(40) + middle + "b".repeat(58) },
+  ];
+  const hex =
+    "000000000040 01 e807 00000007 0000000100000002 be998120 010176 08 00002c 025859023a 00 ff".replaceAll(
+      " ",
+      "",
+    );
+  const table = deltaCodec.differences.table();
+  table.add(0, { names: ["v"], version: { high: 1, low: 2 } }, valued("--"), valued("XY"));
+  assert.equal(Buffer.from(table.join(Buffer.of(255))).toString("hex"), hex);
+  const read = deltaCodec.differences.split(Buffer.from(hex, "hex"))?.differences.get(0);
+  assert.deepEqual(read && deltaCodec.differences.rebuild(valued("--"), read), valued("XY"));
+});
+
 for (const { name, cluster, boot, counter, clock, frames, hex } of vectors.datagrams) {
   test(`datagram "${name}" is written as its octets`, () => {
     const codec = new DatagramCodec(boot, clusterIdentity(cluster));

@@ -1,6 +1,7 @@
 import { clientTargets } from "./client-targets.ts";
 import { connectionTargets } from "./connection-target.ts";
 import { coreTargets } from "./core-targets.ts";
+import { differenceTargets } from "./difference-target.ts";
 import { diskTargets } from "./disk-targets.ts";
 import { gateTargets } from "./gate-target.ts";
 import { redisTargets } from "./redis-targets.ts";
@@ -14,6 +15,7 @@ import { wireTargets } from "./wire-targets.ts";
 /** All that parses what somebody else may have written: a parser that is new gets one here. */
 export const targets: readonly FuzzTarget[] = [
   ...wireTargets,
+  ...differenceTargets,
   ...gateTargets,
   ...coreTargets,
   ...replicaTargets,

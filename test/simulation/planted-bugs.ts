@@ -1046,9 +1046,9 @@ const oneStore: readonly PlantedBug[] = [
 const differences: readonly PlantedBug[] = [
   {
     name: "a difference without its base is confirmed at once",
-    file: "core/stream/base-misses.js",
-    find: "peer.incoming.withheldFrom = Math.min(peer.incoming.withheldFrom, sequence);",
-    replace: "",
+    file: "core/stream/incoming-stream.js",
+    find: "Math.min(this.#highest, this.withheldFrom - 1)",
+    replace: "this.#highest",
     why: "a read on that peer misses an answered write",
   },
   {

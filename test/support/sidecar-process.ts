@@ -40,6 +40,7 @@ export interface Stats {
   readonly warningCodes: readonly string[];
   readonly keys?: { readonly uses: string; readonly opens: readonly string[] };
   readonly naks: Record<string, number>;
+  readonly buffers: Record<string, number>;
   readonly pacing: Record<string, number>;
   readonly memory: Readonly<Record<`${"resident" | "heapUsed" | "external"}Bytes`, number>>;
   readonly eventLoopDelayMs: Readonly<Record<"p50" | "p99" | "p999" | "max", number>>;

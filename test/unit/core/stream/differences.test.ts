@@ -1,0 +1,166 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Feature } from "../../../../src/protocol/features.ts";
+import { Tag } from "../../../../src/protocol/frames.ts";
+import { limits } from "../../../../src/protocol/limits.ts";
+import { deltaCodec } from "../../../../src/wire/delta-codec.ts";
+import { noise } from "../../../support/edited-values.ts";
+import { peerBoot, peerHeartbeat, withReadyPeer } from "../../../support/lone-replica.ts";
+import type { ClusterOptions, VirtualNode } from "../../../support/virtual-cluster.ts";
+import { commandCluster } from "../../../support/virtual-commands.ts";
+
+const body = noise(1, 8_192);
+const page = (number: number) => `${body.slice(0, 300)}page=${number};${body.slice(300)}`;
+const lifetime = { idleMs: 0, absoluteMs: 0 };
+const countersOf = (node: VirtualNode) => node.replica.counters.stream;
+
+function withSession(options: Partial<ClusterOptions> = {}) {
+  const commands = commandCluster(options);
+  commands.save(commands.nodes[0], "cart", page(0));
+  return commands;
+}
+
+test("a save that changes little takes one datagram, whichever node has made the last one", () => {
+  const { nodes, save, held } = withSession();
+  for (const [number, node] of [...nodes, ...nodes].entries()) {
+    const { datagramsSent } = countersOf(node);
+    assert.equal(save(node, "cart", page(number)).result, 2);
+    assert.equal(countersOf(node).datagramsSent, datagramsSent + 1);
+    for (const each of nodes) assert.equal(held(each, "cart"), page(number));
+  }
+  for (const node of nodes) assert.equal(countersOf(node).baseMisses, 0);
+});
+
+test("saves of one turn go as one difference from what the peers have", () => {
+  const { nodes, write, save, held } = withSession();
+  write(nodes[0], "cart", noise(2, 8_192));
+  save(nodes[0], "cart", page(2));
+  assert.deepEqual(
+    [countersOf(nodes[1]).differencesReceived, countersOf(nodes[1]).baseMisses],
+    [1, 0],
+  );
+  assert.equal(held(nodes[1], "cart"), page(2));
+});
+
+test("nodes that patch different attributes at once miss no base", () => {
+  const { cluster, nodes } = commandCluster();
+  const values = nodes.map(({ index }) => ({ name: `of ${index}`, value: page(0) }));
+  nodes[0].replica.sessions.set("cart", values, lifetime, nodes[0].now);
+  nodes[0].wake();
+  cluster.advance(5);
+  for (const { replica, now, index } of nodes) {
+    replica.sessions.patch("cart", [{ name: `of ${index}`, value: page(1) }], [], now);
+  }
+  for (const node of nodes) node.wake();
+  cluster.advance(5);
+  assert(cluster.converged);
+  for (const node of nodes) {
+    assert.deepEqual([countersOf(node).differencesReceived, countersOf(node).baseMisses], [2, 0]);
+  }
+});
+
+test("a peer without the base keeps its value, and confirms when it has the whole new one", () => {
+  const { cluster, nodes, write, save, held } = withSession();
+  const [first, second, third] = nodes;
+  write(second, "cart", page(1));
+  cluster.nowMs += 1;
+  // The second node's save is still unsent, so its copy differs from the base of the next.
+  const seen = new Set<string | undefined>();
+  second.replica.store.observer = () => void seen.add(held(second, "cart"));
+  const { result, ms } = save(first, "cart", page(2));
+  assert.deepEqual([result, countersOf(second).baseMisses], [2, 1]);
+  assert(ms < limits.barrierRetryMsMin);
+  for (const node of [second, third]) assert.equal(held(node, "cart"), page(2));
+  assert(!seen.has(undefined));
+});
+
+test("a peer that cannot get the whole value is left out, and gets it by anti-entropy", () => {
+  const { cluster, nodes, write, save, held } = withSession();
+  const [first, second] = nodes;
+  cluster.linked = (from) => from !== second.index;
+  write(second, "cart", page(1));
+  second.wake();
+  cluster.advance(1);
+  cluster.linked = () => true;
+  // Heartbeats and differences pass, the chunks of a transfer do not.
+  const { unicast } = first;
+  first.unicast = (address, frames) => {
+    const isTransfer = frames.some((frame) => frame.tag === Tag.chunk && frame.transfer !== 0);
+    if (!isTransfer) unicast.call(first, address, frames);
+  };
+  cluster.multicasts = (from) => from !== second.index;
+  const { result } = save(first, "cart", page(2));
+  assert(result < 2 && held(second, "cart") === page(1));
+  cluster.advance(10);
+  assert(!second.replica.consistency.isFresh);
+  cluster.advance(limits.transferSilenceMs + limits.baseMissMsMax);
+  assert.equal(countersOf(second).baseMissesLost, 1);
+  first.unicast = unicast;
+  assert(cluster.advanceUntil(() => cluster.converged, 20_000));
+  assert.equal(held(second, "cart"), page(2));
+});
+
+test("a node with only a stub pulls nothing", () => {
+  const { nodes, save } = withSession({ each: [{}, { countMax: 1 }] });
+  const [first, small] = nodes;
+  save(first, "other", "value");
+  assert(small.replica.store.hasStub("cart"));
+  save(first, "cart", page(1));
+  const { differencesReceived, stubDeltas, baseMisses } = countersOf(small);
+  assert.deepEqual([differencesReceived, stubDeltas, baseMisses], [1, 1, 0]);
+  assert(small.replica.store.hasStub("cart"));
+});
+
+test("a move after a save goes whole, with the end of the old id", () => {
+  const { nodes, write, save, replicate, held } = withSession();
+  const [first, second] = nodes;
+  save(first, "new", page(0));
+  write(first, "new", page(1));
+  first.replica.sessions.destroy("new", first.now);
+  first.replica.sessions.rotate("cart", "new", first.now);
+  replicate(first);
+  assert.deepEqual([held(second, "new"), countersOf(first).differencesSent], [page(0), 0]);
+});
+
+test("values go whole if they have nothing in common, or if the operator says so", () => {
+  const { nodes, save, held } = withSession({ each: [{}, { differences: false }] });
+  save(nodes[1], "cart", page(1));
+  save(nodes[0], "cart", noise(2, 8_192));
+  for (const node of nodes) assert.equal(countersOf(node).differencesSent, 0);
+  assert.equal(held(nodes[2], "cart"), noise(2, 8_192));
+});
+
+function withPeer(features: number) {
+  const lone = withReadyPeer();
+  const peer = lone.replica.peers.get(peerBoot) ?? assert.fail();
+  peer.features = features;
+  const save = (number: number) => {
+    lone.tick();
+    lone.replica.sessions.set("cart", [{ name: "v", value: page(number) }], lifetime, lone.now);
+    lone.tick();
+    return lone.replica.counters.stream.differencesSent;
+  };
+  save(0);
+  return { lone, peer, save };
+}
+
+test("values go whole while a peer lacks the feature, or joins", () => {
+  assert.equal(withPeer(0).save(1), 0);
+  const { lone, save } = withPeer(Feature.differences);
+  assert.equal(save(1), 1);
+  lone.receive(peerHeartbeat({ phase: "joining" }));
+  assert.equal(save(2), 1);
+});
+
+test("a difference is not repeated for a peer without the feature, which could not read it", () => {
+  const { lone, peer, save } = withPeer(Feature.differences);
+  lone.outbox.takeSent();
+  save(1);
+  const frames = () => lone.outbox.takeSent().flatMap((sent) => sent.frames);
+  const sent = frames().find((frame) => frame.tag === Tag.delta) ?? assert.fail();
+  assert.equal(deltaCodec.decode(sent.block), undefined);
+  peer.features = 0;
+  const ranges = [{ first: sent.sequence, count: 1 }];
+  lone.receive({ tag: Tag.nak, boot: "00000000aaaa000000000001", ranges });
+  assert.deepEqual(frames(), [{ tag: Tag.nakMiss, oldest: sent.sequence + 1 }]);
+});
