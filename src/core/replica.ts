@@ -321,7 +321,9 @@ export class Replica {
     this.#rateControl.tick(this.peers.up(), monotonicMs);
     this.#outgoing.packer.makesDifferences = this.#areDifferencesOfUse();
     const { confirmFrom } = this.consistency.barrier;
-    if (this.#outgoing.flush(monotonicMs, confirmFrom)) this.#heartbeats.dataSent(monotonicMs);
+    const hasSent = this.#outgoing.flush(monotonicMs, confirmFrom);
+    // The barrier finds the loss of what it waits for by itself.
+    if (hasSent && confirmFrom === undefined) this.#heartbeats.dataSent(monotonicMs);
     this.#confirmations.sent(this.#outgoing.sequenceTaken, monotonicMs);
     this.#confirmations.tick(monotonicMs);
     this.#membership.tick(monotonicMs);

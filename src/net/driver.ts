@@ -68,6 +68,8 @@ export class Driver implements Outbox {
   /** The number of inputs since the last tick. */
   #inputs = 0;
   #timer: NodeJS.Timeout | undefined;
+  /** Reads the clock while nothing else does, so that only a pause looks like one. */
+  #lookout: NodeJS.Timeout | undefined;
   #timerAtMs = Number.POSITIVE_INFINITY;
   #lookupsDueMs = Number.NEGATIVE_INFINITY;
   #closed = false;
@@ -115,6 +117,7 @@ export class Driver implements Outbox {
       this.#receive(bytes, source, via),
     );
     this.replica.start(this.now());
+    this.#lookout = setInterval(() => this.now(), limits.pauseLookMs).unref();
     this.wake();
   }
 
@@ -248,7 +251,10 @@ export class Driver implements Outbox {
       if (this.#closed) resolve();
       this.replica.leave(this.now());
       this.wake();
-    }).then(() => this.#uplink?.close());
+    }).then(() => {
+      clearInterval(this.#lookout);
+      return this.#uplink?.close();
+    });
     return this.#closing;
   }
 
@@ -353,7 +359,7 @@ export class Driver implements Outbox {
       this.#onLeft();
       return;
     }
-    const deadline = Math.min(this.replica.deadline(), now.monotonicMs + limits.pauseLookMs);
+    const deadline = Math.min(this.replica.deadline(), now.monotonicMs + limits.seedLookMs);
     if (deadline <= now.monotonicMs) this.wake();
     else this.#arm(deadline, now.monotonicMs);
   };

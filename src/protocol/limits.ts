@@ -415,6 +415,8 @@ export const limits = {
   /** The bounds of the time after which it is asked again. */
   barrierRetryMsMin: 2,
   barrierRetryMsMax: 16,
+  /** The upper bound for a peer whose confirmations take longer than that. */
+  barrierRetrySlowMs: 75,
   /** How often a peer is told that it is left out. */
   leftOutRemindMs: 100,
   /** How long a peer without the feature `consistency` stays left out. */
@@ -425,6 +427,10 @@ export const limits = {
   /** How often a node asks a peer whether it is awaited, and how soon one in reach answers. */
   questionRetryMs: 20,
   reachMs: 250,
+  /** A peer whose answer took the first time counts as slow for the second; see `OwnProgress`. */
+  slowAnswerMs: 60,
+  slowForMs: 2_000,
+  patienceMsMax: 500,
   /** How long the answer may take while other datagrams of the peer arrive. */
   reachHeardMs: 2_000,
   /** How long the clients of a joining node wait for a member that it has just heard of. */

@@ -119,6 +119,8 @@ export class Freshness {
     incoming.announce(own.required, nowMs);
     if (commit.nonce !== own.nonce || commit.nonce === 0) return;
     this.#answeredMs = nowMs;
+    own.answeredMs = nowMs;
+    own.answerMs = own.unreachedMs <= nowMs ? 0 : nowMs - own.openedMs;
     own.nonce = 0;
     own.pausedMs = 0;
     own.unreachedMs = Number.POSITIVE_INFINITY;
@@ -166,6 +168,13 @@ export class Freshness {
     return Math.min(heardMs + limits.reachMs, openedMs + limits.reachHeardMs);
   }
 
+  #askDueMs(peer: Peer): number {
+    const { own } = peer;
+    if (own.unreachedMs < Number.POSITIVE_INFINITY) return own.askedMs + own.retryMs;
+    if (own.nonce !== 0) return Math.min(own.askedMs + own.retryMs, this.#outOfReachMs(peer));
+    return peer.isEnrolled ? Number.POSITIVE_INFINITY : own.askedMs + own.retryMs;
+  }
+
   /** The peers that this node has heard since a long pause, and had not verified before. */
   #newcomers(nowMs: number): readonly Peer[] {
     const sinceMs = this.#absentMs;
@@ -188,7 +197,7 @@ export class Freshness {
   #talk(peer: Peer, nowMs: number): void {
     const { own, incoming } = peer;
     const { dueMs } = this;
-    const isAsking = nowMs >= askDueMs(peer);
+    const isAsking = nowMs >= this.#askDueMs(peer);
     if (isAsking) {
       if (own.nonce === 0) this.question(peer, nowMs);
       else if (nowMs >= this.#outOfReachMs(peer)) {
@@ -196,7 +205,7 @@ export class Freshness {
       }
       own.askedMs = nowMs;
     }
-    this.dueMs = Math.min(dueMs, askDueMs(peer));
+    this.dueMs = Math.min(dueMs, this.#askDueMs(peer));
     if (!isAsking && own.receipted >= own.wanted) return;
     const last = incoming.contiguous;
     if (!isAsking && last <= own.receipted) return;
@@ -232,10 +241,4 @@ function isUnmet({ state, replaced, own }: Peer): boolean {
 
 function isAhead({ own, incoming, sync }: Peer): boolean {
   return !own.isAwaited || incoming.contiguous < own.required || (own.isSynchronous && sync.hasGap);
-}
-
-function askDueMs({ own, isEnrolled }: Peer): number {
-  const isReached = own.unreachedMs === Number.POSITIVE_INFINITY;
-  if (own.nonce === 0 && isReached && isEnrolled) return Number.POSITIVE_INFINITY;
-  return own.askedMs + (own.isSilent && !isReached ? limits.reachMs : limits.questionRetryMs);
 }

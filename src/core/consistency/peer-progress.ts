@@ -10,6 +10,8 @@ export class PeerProgress {
   askedMs = Number.NEGATIVE_INFINITY;
   tries = 0;
   timedOutMs = Number.NEGATIVE_INFINITY;
+  /** When it has last asked while it was left out, and so will learn of that without reminders. */
+  inquiredMs = Number.NEGATIVE_INFINITY;
   /** The smoothed time that its confirmations take. */
   #roundTripMs = 0;
 
@@ -18,10 +20,21 @@ export class PeerProgress {
     this.#roundTripMs += (Math.min(sampleMs, this.#timeoutMs) - this.#roundTripMs) / 8;
   }
 
+  /** No sample comes from a peer that is too slow, so it counts as slow until samples say otherwise. */
+  timedOut(nowMs: number): void {
+    this.state = "left_out";
+    this.timedOutMs = nowMs;
+    this.tries = 0;
+    this.#roundTripMs = limits.barrierRetrySlowMs;
+  }
+
   /** How long to wait for an answer before it is asked again. */
   get retryMs(): number {
-    const mostMs = this.state === "left_out" ? limits.leftOutRemindMs : limits.barrierRetryMsMax;
-    return Math.min(this.#timeoutMs * 2 ** this.tries, mostMs);
+    const backOffMs = this.#timeoutMs * 2 ** this.tries;
+    if (this.state === "left_out") return Math.min(backOffMs, limits.leftOutRemindMs);
+    const slowMs =
+      this.state === "warned" ? 0 : Math.min(this.#timeoutMs, limits.barrierRetrySlowMs);
+    return Math.min(backOffMs, Math.max(limits.barrierRetryMsMax, slowMs));
   }
 
   get #timeoutMs(): number {
@@ -48,13 +61,39 @@ export class OwnProgress {
   nonce = 0;
   openedMs = 0;
   askedMs = Number.NEGATIVE_INFINITY;
+  /** When the peer has last answered, and how long that took. */
+  answeredMs = Number.NEGATIVE_INFINITY;
+  answerMs = 0;
   /** The length of a pause of this node after which the peer has not answered yet, or 0. */
   pausedMs = 0;
   /** Since when the peer is out of reach, or Infinity. */
   unreachedMs = Number.POSITIVE_INFINITY;
 
+  /**
+   * The least time after which anything is worth repeating to the peer; 0 unless it has just been
+   * slow. Otherwise the slowest node would get the most datagrams, and never catch up.
+   */
+  patienceMs(nowMs: number): number {
+    const isSlow =
+      this.answerMs >= limits.slowAnswerMs && nowMs < this.answeredMs + limits.slowForMs;
+    return isSlow ? Math.min(2 * this.answerMs, limits.patienceMsMax) : 0;
+  }
+
+  /** How long after the last question the next one is due. */
+  get retryMs(): number {
+    const { askedMs } = this;
+    const patienceMs = this.patienceMs(askedMs);
+    if (this.nonce !== 0) return backOffMs(Math.max(askedMs - this.openedMs, 2 * patienceMs));
+    return Math.max(limits.questionRetryMs, 2 * patienceMs);
+  }
+
   /** Whether the peer has been asked for too long in vain. */
   get isSilent(): boolean {
     return this.nonce !== 0 && this.askedMs >= this.openedMs + limits.reachMs;
   }
+}
+
+/** The pause before a question is repeated that has been in vain for this long. */
+export function backOffMs(vainMs: number): number {
+  return Math.min(Math.max(vainMs / 2, limits.questionRetryMs), limits.reachMs);
 }

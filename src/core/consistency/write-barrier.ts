@@ -94,6 +94,7 @@ export class WriteBarrier {
     if (nonce === 0) return;
     const isPrompt = echoMs > 0 && nowMs < echoMs + limits.barrierWarnMs;
     if (progress.state === "left_out" && isPrompt) progress.state = "awaited";
+    progress.inquiredMs = progress.state === "left_out" ? nowMs : Number.NEGATIVE_INFINITY;
     this.#outbox.unicast(peer.address, [this.#commitFor(peer, nonce, nowMs)]);
   }
 
@@ -175,26 +176,30 @@ export class WriteBarrier {
     if (owed === undefined) return;
     const timeoutMs = owed.sentMs + limits.barrierMsMax;
     if (nowMs >= timeoutMs && progress.state === "warned") {
-      progress.state = "left_out";
-      progress.timedOutMs = nowMs;
-      progress.tries = 0;
+      progress.timedOut(nowMs);
       this.#counters.peersLeftOut += 1;
       return;
     }
-    if (nowMs >= Math.max(owed.sentMs, progress.askedMs) + progress.retryMs) {
-      if (nowMs >= owed.sentMs + limits.barrierWarnMs) progress.state = "warned";
+    const warnMs = owed.sentMs + limits.barrierWarnMs;
+    const askDueMs = () => {
+      const retryMs = Math.max(owed.sentMs, progress.askedMs) + progress.retryMs;
+      return progress.state === "warned" ? retryMs : Math.min(retryMs, warnMs);
+    };
+    if (nowMs >= askDueMs()) {
+      if (nowMs >= warnMs) progress.state = "warned";
       this.#ask(peer, nowMs);
       this.#counters.probes += 1;
       this.#stream.probe(peer, owed.first, owed.last, nowMs);
     }
-    const retryMs = Math.max(owed.sentMs, progress.askedMs) + progress.retryMs;
-    this.#dueMs = Math.min(this.#dueMs, retryMs, timeoutMs > nowMs ? timeoutMs : retryMs);
+    this.#dueMs = Math.min(this.#dueMs, askDueMs(), timeoutMs > nowMs ? timeoutMs : askDueMs());
   }
 
   #remind(peer: Peer, nowMs: number): void {
     const { progress } = peer;
-    if (nowMs >= progress.askedMs + progress.retryMs) this.#ask(peer, nowMs);
-    this.#dueMs = Math.min(this.#dueMs, progress.askedMs + progress.retryMs);
+    const dueMs = () =>
+      Math.max(progress.askedMs + progress.retryMs, progress.inquiredMs + limits.slowForMs);
+    if (nowMs >= dueMs()) this.#ask(peer, nowMs);
+    this.#dueMs = Math.min(this.#dueMs, dueMs());
   }
 
   #ask(peer: Peer, nowMs: number): void {

@@ -44,7 +44,7 @@ export class IncomingTransfer {
     this.peer = peer;
     this.ranges = ranges;
     this.beganMs = nowMs;
-    this.#creditDueMs = nowMs + limits.transferCreditMs;
+    this.#creditDueMs = nowMs + this.#retryMs(nowMs);
     this.#progressMs = nowMs;
   }
 
@@ -57,12 +57,16 @@ export class IncomingTransfer {
     this.#highest = Math.max(this.#highest, chunk.index);
     this.#progressMs = nowMs;
     this.#sinceCredit += 1;
-    this.#creditDueMs = nowMs + limits.transferCreditMs;
+    this.#creditDueMs = nowMs + this.#retryMs(nowMs);
     if (chunk.index === this.#next) return this.#advance(chunk.bytes);
     // The chunk is a view into its datagram, so it is copied. `slice()` would make another view of
     // it, if it is a Buffer.
     this.#waiting.set(chunk.index, new Uint8Array(chunk.bytes));
     return { state: "running", blocks: [] };
+  }
+
+  #retryMs(nowMs: number): number {
+    return Math.max(limits.transferCreditMs, this.peer.own.patienceMs(nowMs));
   }
 
   /** Whether enough chunks have come for a credit. By time a credit is due at `dueMs`. */
@@ -91,7 +95,7 @@ export class IncomingTransfer {
   credit(nowMs: number, window: number): Credit {
     this.#sinceCredit = 0;
     // Repeats back off, since they would keep a slow donor busy with nothing else.
-    this.#creditDueMs = nowMs + Math.max(limits.transferCreditMs, this.silentMs(nowMs) / 3);
+    this.#creditDueMs = nowMs + Math.max(this.#retryMs(nowMs), this.silentMs(nowMs) / 3);
     const missing: number[] = [];
     for (let index = this.#next; index < this.#highest; index++) {
       if (!this.#waiting.has(index)) missing.push(index);

@@ -136,8 +136,10 @@ export class Puller {
       transfer.skipped += taken.skipped;
       transfer.skewed += taken.skewed;
     }
+    // A slow donor has clients of its own to serve, so a join gives it credit only by the timer.
+    const isSpared = this.#joins.has(transfer) && peer.own.patienceMs(nowMs) > 0;
     if (progress.state === "done") this.#end(transfer, true, nowMs);
-    else if (transfer.creditDue) {
+    else if (transfer.creditDue && !isSpared) {
       this.#outbox.unicast(peer.address, [transfer.credit(nowMs, this.#window)]);
     }
     return true;
@@ -161,7 +163,7 @@ export class Puller {
         const credit = transfer.credit(nowMs, this.#window);
         if (transfer.started) this.#outbox.unicast(transfer.peer.address, [credit]);
         else {
-          transfer.peer.path.doubt(nowMs);
+          if (transfer.peer.own.patienceMs(nowMs) === 0) transfer.peer.path.doubt(nowMs);
           this.#want(transfer);
         }
       }

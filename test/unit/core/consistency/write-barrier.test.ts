@@ -120,3 +120,29 @@ test("all members wait for a node by the time it is ready", () => {
   while (joiner.replica.phase !== "ready") save(nodes[0], "s", "1");
   for (const node of nodes) assert.equal(save(node, "s", "2").result, 3);
 });
+
+test("a confirmed save causes no further heartbeats", () => {
+  const { cluster, nodes, save } = commandCluster();
+  const { membership } = nodes[0].replica.counters;
+  const before = membership.heartbeatsSent;
+  save(nodes[0], "s", "1");
+  cluster.advance(400);
+  assert(membership.heartbeatsSent - before <= 1, "only the regular one may come");
+});
+
+test("nodes that answer slowly are not flooded with repeats, and are awaited again later", () => {
+  const { cluster, nodes, save, read } = commandCluster();
+  cluster.faults.delayMs = 150;
+  const before = cluster.datagrams;
+  const endMs = cluster.nowMs + 10_000;
+  for (let turn = 0; cluster.nowMs < endMs; turn++) {
+    save(cluster.node(turn % 3), "s", `${turn}`);
+    cluster.advance(500);
+  }
+  const perSecond = (cluster.datagrams - before) / 10;
+  assert(perSecond < 150, `${perSecond} datagrams a second`);
+  cluster.faults.delayMs = 0.1;
+  cluster.advance(3_000);
+  assert.equal(save(nodes[0], "s", "last").result, 2);
+  assert.equal(read(nodes[1], "s"), "last");
+});
