@@ -22,10 +22,13 @@ export const whyCommand: Command<Arguments> = {
   handler: async ({ id, socket, json, full }) => {
     const { askStory } = await import("../../client/story.ts");
     const { formatStory, idOfCookie, storyJson } = await import("../story.ts");
-    const { print, printJson } = await import("../output/output.ts");
+    const { print, printError, printJson } = await import("../output/output.ts");
     const meant = idOfCookie(id);
     const story = await askStory(socket, meant);
     if (json) printJson(storyJson(story, meant, full));
     else print(formatStory(story, { id: meant, isFull: full, nowMs: Date.now() }));
+    if (!json && story.state === "unknown") {
+      printError("An id includes the prefix of its store or key, as sessioncast list --full shows");
+    }
   },
 };

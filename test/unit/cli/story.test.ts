@@ -68,3 +68,9 @@ test("the command asks the sidecar", async (t) => {
   assert.equal(code, 0);
   assert.deepEqual(service.calls, ["why"]);
 });
+
+test("for an id that nobody knows, the command points to prefixes", async (t) => {
+  const { path, service } = await serveFake(t);
+  service.story = { state: "unknown" };
+  assert.match((await runCommand(["why", "s-1", "--socket", path])).stderr, /includes the prefix/);
+});
