@@ -1,12 +1,19 @@
-/** Uses the client and a store as an app does. It has to end by itself, with clients still open. */
+/** Uses the client and the stores as an app does. It has to end by itself, with clients still open. */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { once } from "node:events";
 import process from "node:process";
 import express from "express";
 import session from "express-session";
+import { Hono } from "hono";
+import { createCookie } from "react-router";
 import { connect } from "sessioncast";
+import { sessioncastStorage } from "sessioncast/better-auth";
 import { SessioncastStore } from "sessioncast/express";
+import { SessioncastStore as HonoStore } from "sessioncast/hono";
+import { SessioncastStorage } from "sessioncast/react-router";
+import sessioncastDriver from "sessioncast/unstorage";
+import { createStorage } from "unstorage";
 
 const sockets = process.argv.slice(2);
 const [a, b] = await Promise.all(sockets.map((socket) => connect({ socket, timeoutMs: 60_000 })));
@@ -82,6 +89,46 @@ async function visitsAreCounted() {
   for (const server of servers) server.close();
 }
 
+/** Each store writes on one node, and reads and ends the session on the other. */
+async function loginsHold() {
+  const onBoth = (make) => sockets.map((socket) => make({ socket, timeoutMs: 60_000 }));
+  const apps = onBoth((options) =>
+    new Hono()
+      .use(new HonoStore(options).middleware)
+      .get("/", (c) => c.text(c.var.session.data.user ?? "nobody"))
+      .get("/in", (c) => c.var.session.login({ user: "ada" }).then(() => c.text("in")))
+      .get("/out", (c) => c.var.session.logout().then(() => c.text("out"))),
+  );
+  const headers = {
+    cookie: (await apps[0].request("/in")).headers.get("set-cookie").split(";")[0],
+  };
+  assert.equal(await (await apps[1].request("/", { headers })).text(), "ada");
+  await apps[1].request("/out", { headers });
+  assert.equal(await (await apps[0].request("/", { headers })).text(), "nobody");
+
+  const routers = onBoth(
+    (options) => new SessioncastStorage({ ...options, cookie: createCookie("s") }),
+  );
+  const begun = await routers[0].getSession();
+  begun.set("user", "ada");
+  const [cookie] = (await routers[0].commitSession(begun)).split(";");
+  const found = await routers[1].getSession(cookie);
+  assert.equal(found.get("user"), "ada");
+  await routers[1].destroySession(found);
+  assert.equal((await routers[0].getSession(cookie)).get("user"), undefined);
+
+  const storages = onBoth((options) => createStorage({ driver: sessioncastDriver(options) }));
+  await storages[0].setItem("id", { user: "ada" });
+  assert.deepEqual(await storages[1].getItem("id"), { user: "ada" });
+  await storages[1].removeItem("id");
+  assert.equal(await storages[0].getItem("id"), null);
+
+  const secondary = onBoth(sessioncastStorage);
+  await secondary[0].set("code", "4711", 600);
+  assert.equal(await secondary[1].getAndDelete("code"), "4711");
+  assert.equal(await secondary[0].get("code"), null);
+}
+
 /** The test restarts the second sidecar when it reads the line. */
 async function theClientConnectsAgain() {
   const watch = await b.watch({ prefix: "none" }, () => {});
@@ -99,5 +146,6 @@ await valuesComeBack();
 await atomicCallsAndTokensWork();
 await changesAreReported();
 await visitsAreCounted();
+await loginsHold();
 await theClientConnectsAgain();
 process.stdout.write("done\n");
