@@ -34,7 +34,8 @@ const droppedWarning =
 export default function sessioncastDriver(
   options: SessioncastDriverOptions = {},
 ): SessioncastDriver {
-  const withPrefix = { ...options, prefix: options?.prefix ?? "unstorage:" };
+  // Nitro also passes the name under which it has loaded the driver.
+  const withPrefix = { ...options, driver: undefined, prefix: options?.prefix ?? "unstorage:" };
   const engine = sharedEngine(place, withPrefix, ["idleMs", "ttl", "reuseKeys"]);
   const { ttl, reuseKeys = false } = options ?? {};
   ttlMsOf(ttl);

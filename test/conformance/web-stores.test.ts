@@ -116,7 +116,10 @@ test("a login that cannot be stored leaves the visitor the session", async (t) =
 });
 
 test("reading prolongs a session, but not beyond maxAge after its last login", async (t) => {
-  const { open, pass } = await openBrowser(t, { idleMs: "1d", cookie: { maxAge: 2 * 86_400 } });
+  const { open, pass, client } = await openBrowser(t, {
+    idleMs: "1d",
+    cookie: { maxAge: 2 * 86_400 },
+  });
   const userAfter = async (days: number) => {
     pass(days * dayMs);
     return (await open()).data.user;
@@ -125,11 +128,9 @@ test("reading prolongs a session, but not beyond maxAge after its last login", a
   await (await open()).login({ user: "bob" });
   assert.deepEqual([await userAfter(0.9), await userAfter(0.9)], ["bob", "bob"]);
   pass(0.19 * dayMs);
-  const session = await open();
-  session.data.cart = "book";
-  pass(0.009 * dayMs);
-  await session.save();
-  assert.equal(await userAfter(0.002), undefined);
+  // The sidecar may keep a session for longer than it was asked to.
+  await client.touch((await open()).id ?? "", { idleMs: dayMs });
+  assert.equal(await userAfter(0.02), undefined);
   await (await open()).login({ user: "eve" });
   assert.equal(await userAfter(1.1), undefined);
 });
