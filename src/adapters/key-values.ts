@@ -22,6 +22,7 @@ export interface SetOptions {
   readonly owner?: string | undefined;
 }
 
+/** The longest id that the client takes: `limits.sessionIdBytesMax`, which a test holds this to. */
 const idBytesMax = 255;
 const digestMark = "#";
 

@@ -96,6 +96,7 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
     const { maxAge, expires = this.#cookie.expires } = options ?? {};
     const endMs = typeof maxAge === "number" ? Date.now() + maxAge * 1000 : expires?.getTime();
     if (Number.isNaN(endMs)) throw wrongOption("the end of the cookie", endMs, "a valid time");
+    if (endMs !== undefined && endMs <= Date.now()) return this.destroySession(session, options);
     opened.endAt(endMs);
     await opened.save();
     const { id } = opened;

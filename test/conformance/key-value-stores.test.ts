@@ -5,7 +5,9 @@ import { createStorage } from "unstorage";
 import { sessioncastStorage } from "../../src/adapters/better-auth.ts";
 import sessioncastDriver, { type SessioncastDriverOptions } from "../../src/adapters/unstorage.ts";
 import { unavailable } from "../../src/client/errors.ts";
+import { limits } from "../../src/protocol/limits.ts";
 import { openFakeClient } from "../support/fake-client.ts";
+import { accountOf, authOrigin, betterAuthApp } from "../support/whole-session-sites.ts";
 
 async function openStorage(t: TestContext, options: SessioncastDriverOptions = {}) {
   const sidecar = await openFakeClient(t);
@@ -30,6 +32,14 @@ test("unstorage: keys of any length are listed and cleared by their base, and no
   assert.deepEqual([await storage.getKeys(), await storage.hasItem("ab")], [[], false]);
   assert.deepEqual(await other.getKeys(), ["of-another-driver"]);
   assert.notEqual(await client.get("a:of-another-app"), undefined);
+});
+
+test("unstorage: a key is its own id for as long as the client takes that", async (t) => {
+  const { storage, client } = await openStorage(t, { prefix: "p" });
+  const longest = "k".repeat(limits.sessionIdBytesMax - 1);
+  for (const key of [longest, `${longest}k`]) await storage.setItem(key, key);
+  assert.equal((await client.get(`p${longest}`))?.attributes.value, longest);
+  assert.equal(await storage.getItem(`${longest}k`), `${longest}k`);
 });
 
 test("unstorage: reading prolongs an item, unless it has a ttl", async (t) => {
@@ -84,4 +94,14 @@ test("Better Auth: a list of sessions is completed, and is as stored while the s
   assert.deepEqual(await list(), [...stored, { token: "lost", expiresAt: Date.now() + 60_000 }]);
   t.mock.method(client, "list", () => Promise.reject(unavailable("it is joining")));
   assert.deepEqual(await list(), stored);
+});
+
+test("Better Auth: in an outage its routes fail, and leave the cookie alone", async (t) => {
+  const { client } = await openFakeClient(t);
+  const auth = betterAuthApp()(sessioncastStorage({ client }));
+  const { headers } = await auth.api.signUpEmail({ body: accountOf("ada"), asResponse: true });
+  const init = { headers: { cookie: headers.getSetCookie()[0]?.split(";")[0] ?? "" } };
+  t.mock.method(client, "get", () => Promise.reject(unavailable("no sidecar answers")));
+  const response = await auth.handler(new Request(`${authOrigin}/api/auth/get-session`, init));
+  assert.deepEqual([response.status, response.headers.getSetCookie()], [500, []]);
 });

@@ -201,6 +201,10 @@ test("React Router: a session ends with the cookie of its last commit, however i
     pass(0.2 * dayMs);
     assert.equal((await getSession(cookie)).get("user"), undefined);
   }
+  const last = await getSession();
+  const cookie = await commitSession(last);
+  assert.match(await commitSession(last, { maxAge: 0 }), /^s=;.* 1970 /);
+  assert.equal((await getSession(cookie)).id, "");
 });
 
 test("React Router: neither a copy nor a new id brings back a session that has ended", async (t) => {
