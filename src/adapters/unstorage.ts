@@ -30,10 +30,7 @@ const droppedWarning =
   "if these keys are not ids of sessions, set reuseKeys to true";
 
 /** A driver for unstorage, in which Astro and Nuxt keep their sessions. */
-// biome-ignore lint/style/noDefaultExport: Astro and Nitro load a driver as the default export
-export default function sessioncastDriver(
-  options: SessioncastDriverOptions = {},
-): SessioncastDriver {
+export function sessioncastDriver(options: SessioncastDriverOptions = {}): SessioncastDriver {
   // Nitro also passes the name under which it has loaded the driver.
   const withPrefix = { ...options, driver: undefined, prefix: options?.prefix ?? "unstorage:" };
   const engine = sharedEngine(place, withPrefix, ["idleMs", "ttl", "reuseKeys"]);
@@ -66,3 +63,6 @@ export default function sessioncastDriver(
     },
   };
 }
+
+// biome-ignore lint/style/noDefaultExport: Astro and Nitro load a driver as the default export
+export default sessioncastDriver;
