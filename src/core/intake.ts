@@ -11,6 +11,7 @@ import type { Peer } from "./membership/peer.ts";
 import type { TransferBlock } from "./reconcile/block-assembler.ts";
 import { readStubs } from "./reconcile/stub-block.ts";
 import type { Store } from "./store/store.ts";
+import type { StoredRecord } from "./store/stored-record.ts";
 import { compareHashes } from "./store/stubs.ts";
 import type { BaseMiss } from "./stream/base-misses.ts";
 import { baseIn, versionOf } from "./stream/difference-base.ts";
@@ -82,9 +83,10 @@ export class Intake {
     let index = 0;
     for (const sent of deltas) {
       const difference = differences?.get(index++);
-      const delta = difference === undefined ? sent : this.#rebuild(sent, difference);
+      const found = difference && this.#store.find(sent.id);
+      const delta = difference === undefined ? sent : this.#rebuild(sent, difference, found);
       if (delta !== undefined) {
-        const outcome = this.#applyPart(peer, delta, now);
+        const outcome = this.#applyPart(peer, delta, now, found);
         if (outcome !== "changed" && outcome !== "known") whole = false;
       } else if (difference !== undefined) onMiss({ id: sent.id, stamp: difference.stamp });
     }
@@ -96,11 +98,14 @@ export class Intake {
    * Undefined: its base is not here. No part of it is merged then, since its floor alone would
    * leave an empty session.
    */
-  #rebuild(sent: SessionDelta, difference: Difference): SessionDelta | undefined {
+  #rebuild(
+    sent: SessionDelta,
+    difference: Difference,
+    record: StoredRecord | undefined,
+  ): SessionDelta | undefined {
     this.#counters.stream.differencesReceived += 1;
     const { id, life, floor, expiry } = sent;
     const { stamp, names, version } = difference;
-    const record = this.#store.peek(id);
     if (record === undefined) {
       // A stub only notes that an attribute was written.
       const attributes = [{ name: "", stamp, value: undefined }];
@@ -198,13 +203,13 @@ export class Intake {
   }
 
   /** Merges a delta of the stream. A destroy is kept even where only a stub is here. */
-  #applyPart(peer: Peer, delta: SessionDelta, now: Now): Outcome {
+  #applyPart(peer: Peer, delta: SessionDelta, now: Now, found?: StoredRecord): Outcome {
     if (this.#isAncient(delta, now.wallMs)) {
       this.#counters.stream.ancientDeltas += 1;
       return "late";
     }
     if (delta.life?.alive === false || !this.#store.hasStub(delta.id)) {
-      return this.#apply(peer, delta, now);
+      return this.#apply(peer, delta, now, found);
     }
     if (this.#isSkewed(peer, delta, now)) return "skewed";
     this.#counters.stream.stubDeltas += 1;
@@ -254,9 +259,9 @@ export class Intake {
     return true;
   }
 
-  #apply(peer: Peer, delta: SessionDelta, now: Now): Outcome {
+  #apply(peer: Peer, delta: SessionDelta, now: Now, found?: StoredRecord): Outcome {
     if (this.#isSkewed(peer, delta, now)) return "skewed";
-    const applied = this.#store.apply(delta, now.wallMs);
+    const applied = this.#store.apply(delta, now.wallMs, found);
     if (applied === undefined) {
       this.#counters.stream.lateDeltas += 1;
       return "late";

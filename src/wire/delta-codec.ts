@@ -3,7 +3,7 @@ import { type Attribute, copyOf, type SessionDelta, valueBytesOf } from "../sess
 import { type Stamp, zeroStamp } from "../session/stamp.ts";
 import { DeltaReader } from "./delta-reader.ts";
 import { DeltaWriter } from "./delta-writer.ts";
-import { differenceCodec } from "./difference-codec.ts";
+import { differenceCodecOf } from "./difference-codec.ts";
 import { PackedMerger } from "./record-merger.ts";
 
 const blockReader = new DeltaReader();
@@ -12,8 +12,7 @@ const blockReader = new DeltaReader();
  * Packs deltas by hand, because they are nearly all of the traffic: this takes a third less than a
  * self-describing format would. PROTOCOL.md, "Blocks", has the layout.
  */
-export const deltaCodec: DeltaCodec = {
-  differences: differenceCodec,
+const blockCodec: Omit<DeltaCodec, "differences"> = {
   packer: () => new Packer(),
   reader: () => new DeltaReader(),
   merger: () => new PackedMerger(),
@@ -104,6 +103,8 @@ class Packer implements DeltaPacker {
     return true;
   }
 }
+
+export const deltaCodec: DeltaCodec = { ...blockCodec, differences: differenceCodecOf(blockCodec) };
 
 function firstStamp(delta: SessionDelta): Stamp {
   return (

@@ -1,4 +1,5 @@
 import { crc32 } from "node:zlib";
+import type { DeltaCodec, DeltaPacker } from "../protocol/delta-codec.ts";
 import type {
   BaseName,
   Difference,
@@ -7,31 +8,52 @@ import type {
   StreamBlock,
 } from "../protocol/difference-codec.ts";
 import { limits } from "../protocol/limits.ts";
-import type { Attribute } from "../session/record.ts";
-import { laterStamp, type Stamp, zeroStamp } from "../session/stamp.ts";
+import type { Attribute, Value } from "../session/record.ts";
+import { laterStamp, zeroStamp } from "../session/stamp.ts";
 import { ByteReader } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
 import { runScript, writeScript } from "./edit-script.ts";
 
 /**
  * Encodes differences; PROTOCOL.md, "Differences", has the layout. Old and new attributes are each
- * written as one list, and a script turns the first into the second. So a session of many small
+ * packed as a block, and a script turns the first into the second. So a session of many small
  * attributes gains as much as one large value.
  */
-export const differenceCodec: DifferenceCodec = { table: () => new Table(), split, rebuild };
+export function differenceCodecOf(blocks: Pick<DeltaCodec, "packer" | "open">): DifferenceCodec {
+  const packer = blocks.packer();
+  const result = new ByteWriter();
+  return {
+    table: () => new Table(packer, blocks.packer()),
+    resembles,
+    split,
+    rebuild(base, { script, checksum }) {
+      result.position = 0;
+      if (!runScript(result, blockOf(packer, base), script)) return undefined;
+      const block = result.written();
+      return crc32(block) === checksum ? blocks.open(block)?.[0]?.attributes : undefined;
+    },
+  };
+}
 
 /** No ordinary block begins like this, and nodes without the feature refuse one that does. */
 const mark = Buffer.of(0, 0, 0, 0, 0, 64);
 const none: ReadonlyMap<number, Difference> = new Map();
 
-/** The memory of the two lists, and of a script. It is used again and again. */
-const baseList = new ByteWriter();
-const targetList = new ByteWriter();
+const sampleBytes = 12;
+
+/** The memory of a script, which is used again and again. */
 const script = new ByteWriter();
 
 class Table implements DifferenceTable {
+  readonly #basePacker: DeltaPacker;
+  readonly #targetPacker: DeltaPacker;
   readonly #writer = new ByteWriter();
   #lastAt = 0;
+
+  constructor(basePacker: DeltaPacker, targetPacker: DeltaPacker) {
+    this.#basePacker = basePacker;
+    this.#targetPacker = targetPacker;
+  }
 
   get bytes(): number {
     const { position } = this.#writer;
@@ -46,10 +68,10 @@ class Table implements DifferenceTable {
   ): number {
     let stamp = zeroStamp;
     for (const attribute of attributes) stamp = laterStamp(stamp, attribute.stamp);
-    const target = listOf(targetList, attributes, stamp);
+    const target = blockOf(this.#targetPacker, attributes);
     const bytesMax = Math.floor(target.length * limits.differenceShareMax);
     script.position = 0;
-    if (!writeScript(script, listOf(baseList, base), target, bytesMax)) return 0;
+    if (!writeScript(script, blockOf(this.#basePacker, base), target, bytesMax)) return 0;
     const writer = this.#writer;
     this.#lastAt = writer.position;
     if (writer.position === 0) writer.bytes(mark);
@@ -62,7 +84,7 @@ class Table implements DifferenceTable {
     writer.varint(names.length);
     for (const name of names) writer.text(name);
     writer.varint(script.position);
-    writer.bytes(script.written());
+    writer.part(script.memory, 0, script.position);
     const savedBytes = target.length - (this.bytes - this.#lastAt);
     if (savedBytes <= 0) this.undo();
     return Math.max(0, savedBytes);
@@ -81,6 +103,28 @@ class Table implements DifferenceTable {
     writer.position = 0;
     return joined;
   }
+}
+
+function resembles(value: Value, { bytes, valueAt = 0, valueBytes = 0 }: Attribute): boolean {
+  if (bytes === undefined) return true;
+  const growth = value.length - valueBytes;
+  const slack = 2 * sampleBytes + (value.length >> 4);
+  for (let quarter = 1; quarter < 4; quarter++) {
+    const from = (quarter * (value.length - sampleBytes)) >> 2;
+    let equal = 0;
+    while (
+      equal < sampleBytes &&
+      bytes[valueAt + from + equal] === value.charCodeAt(from + equal)
+    ) {
+      equal += 1;
+    }
+    if (equal === sampleBytes) return true;
+    const start = valueAt + Math.max(0, from - slack - Math.max(0, growth));
+    const end = valueAt + Math.min(valueBytes, from + slack + Math.max(0, -growth));
+    const near = (bytes as Buffer).toString("latin1", start, end);
+    if (near.includes(value.slice(from, from + sampleBytes))) return true;
+  }
+  return false;
 }
 
 function split(bytes: Uint8Array): StreamBlock | undefined {
@@ -119,36 +163,9 @@ function readNames(reader: ByteReader): string[] {
   return names;
 }
 
-function rebuild(base: readonly Attribute[], difference: Difference): Attribute[] | undefined {
-  targetList.position = 0;
-  if (!runScript(targetList, listOf(baseList, base), difference.script)) return undefined;
-  const list = targetList.written();
-  return crc32(list) === difference.checksum ? readList(list, difference.stamp) : undefined;
-}
-
-/** Without `latest`, the stamps are left out as if all were the latest, which new ones mostly are. */
-function listOf(writer: ByteWriter, attributes: readonly Attribute[], latest?: Stamp): Buffer {
-  writer.position = 0;
-  for (const { name, stamp, value } of attributes) {
-    writer.text(name);
-    writer.varint(latest === undefined ? 0 : latest.time - stamp.time);
-    writer.varint(value === undefined ? 0 : value.length + 1);
-    if (value !== undefined) writer.binary(value);
-  }
-  return writer.written();
-}
-
-function readList(list: Uint8Array, latest: Stamp): Attribute[] | undefined {
-  const reader = new ByteReader(list);
-  const attributes: Attribute[] = [];
-  while (reader.remaining > 0) {
-    const name = reader.text();
-    const age = reader.varint();
-    if (age >= latest.time) return undefined;
-    const stamp = age === 0 ? latest : { time: latest.time - age, tag: latest.tag };
-    const sizePlusOne = reader.varint();
-    const value = sizePlusOne === 0 ? undefined : reader.binary(sizePlusOne - 1);
-    attributes.push({ name, stamp, value });
-  }
-  return reader.failed ? undefined : attributes;
+/** A block of one delta that has only these attributes. It lies in the packer's memory. */
+function blockOf(packer: DeltaPacker, attributes: readonly Attribute[]): Buffer {
+  const delta = { id: "-", life: undefined, floor: undefined, attributes, expiry: undefined };
+  packer.add(delta, Number.POSITIVE_INFINITY);
+  return packer.show() as Buffer;
 }

@@ -6,18 +6,20 @@ import type { ByteWriter } from "./byte-writer.ts";
  * bytes, skips some of the base, and copies those that follow, as in VCDIFF (RFC 3284). It goes
  * through the base only once, so a result is never larger than base and script together.
  *
- * Sessions mostly change in a few places. So no index of the base is built: equal runs are compared
- * natively, and after a change a few anchors at growing distances are looked for nearby. Bytes that
- * have nothing in common with the base cost half a dozen such searches.
+ * Sessions mostly change in a few places, so no index of the base is built. An anchor from the middle
+ * of the target is sought in the base and extended both ways, and the same is done with what is left
+ * on either side. Long anchors come first: in a list of similar entries, a short one would match
+ * the wrong entry.
  */
 
-const anchorBytes = 12;
-const firstDistance = 4;
-const distanceFactor = 4;
+const anchorSizes = [256, 64, 16] as const;
+const anchorPlaces = [0.47, 0.23, 0.79] as const;
+/** A shorter run saves less than its step takes. */
+const runBytesMin = 4;
 /** Searches may read the base this many times, which bounds the time for any input. */
-const passesMax = 8;
-/** Native comparisons take these many bytes at a time, and a loop the rest. */
-const strides = [4096, 512, 64] as const;
+const passesMax = 24;
+/** Native comparisons take so many bytes at a time. A loop is faster for fewer. */
+const strideBytes = 1_024;
 
 /** Appends a script. False: it would take more than `bytesMax`, and only a part was written. */
 export function writeScript(
@@ -26,19 +28,7 @@ export function writeScript(
   target: Buffer,
   bytesMax: number,
 ): boolean {
-  const endMax = writer.position + bytesMax;
-  const matcher = new Matcher(base, target);
-  while (matcher.targetAt < target.length) {
-    const { baseAt, targetAt } = matcher;
-    const copied = matcher.next(endMax - writer.position);
-    const inserted = matcher.targetAt - copied - targetAt;
-    if (writer.position + inserted > endMax) return false;
-    writer.varint(inserted);
-    writer.part(target, targetAt, targetAt + inserted);
-    writer.varint(matcher.baseAt - copied - baseAt);
-    writer.varint(copied);
-  }
-  return writer.position <= endMax;
+  return new ScriptWriter(writer, base, target, bytesMax).write();
 }
 
 /** Appends the result of a peer's script. False: the script is invalid for this base. */
@@ -58,96 +48,136 @@ export function runScript(writer: ByteWriter, base: Uint8Array, script: Uint8Arr
   return true;
 }
 
-/** Finds the runs that two byte strings have in common, from left to right. */
-class Matcher {
-  /** The ends of the last run. */
-  baseAt = 0;
-  targetAt = 0;
+class ScriptWriter {
+  readonly #writer: ByteWriter;
+  readonly #endMax: number;
   readonly #base: Buffer;
   readonly #target: Buffer;
+  readonly #baseWords: DataView;
+  readonly #targetWords: DataView;
+  /** How far the steps that were written have come. */
+  #baseAt = 0;
+  #targetAt = 0;
   #searchBytesLeft: number;
+  #fits = true;
 
-  constructor(base: Buffer, target: Buffer) {
+  constructor(writer: ByteWriter, base: Buffer, target: Buffer, bytesMax: number) {
+    this.#writer = writer;
+    this.#endMax = writer.position + bytesMax;
     this.#base = base;
     this.#target = target;
+    this.#baseWords = wordsOf(base.buffer);
+    this.#targetWords = wordsOf(target.buffer);
     this.#searchBytesLeft = passesMax * base.length;
   }
 
-  /**
-   * Moves behind the next run that begins within `reach` bytes, and returns its length. If there
-   * is none, that is the run with which both end, which may be empty.
-   */
-  next(reach: number): number {
-    const left = this.#target.length - this.targetAt;
-    if (this.targetAt === 0) {
-      const length = this.#equalAfter(0, 0);
-      if (length >= anchorBytes) return this.#take(0, 0, length);
-    }
-    const distanceMax = Math.min(reach, left - anchorBytes);
-    for (let wanted = firstDistance; wanted < distanceMax * distanceFactor; ) {
-      const length = this.#tryAnchor(Math.min(wanted, distanceMax));
-      if (length > 0) return length;
-      wanted *= distanceFactor;
-    }
-    return this.#take(this.#base.length, this.#target.length, 0);
+  write(): boolean {
+    const baseEnd = this.#base.length;
+    const targetEnd = this.#target.length;
+    const most = Math.min(baseEnd, targetEnd);
+    const head = this.#equal(0, 0, most, 1);
+    if (head >= runBytesMin) this.#step(0, 0, head);
+    const tail = this.#equal(baseEnd, targetEnd, most - this.#baseAt, -1);
+    this.#match(baseEnd - tail, targetEnd - tail);
+    if (this.#targetAt < targetEnd) this.#step(baseEnd - tail, targetEnd - tail, tail);
+    return this.#fits;
   }
 
-  /** Returns the length of the run that was taken, or 0. */
-  #tryAnchor(distance: number): number {
-    const base = this.#base;
-    const target = this.#target;
-    const from = this.targetAt + distance;
-    // Most changes keep their length, like a time or a counter.
-    const inPlace = this.#equalAfter(this.baseAt + distance, from);
-    if (inPlace >= anchorBytes) return this.#take(this.baseAt + distance, from, inPlace);
-    if (this.#searchBytesLeft <= 0) return 0;
-    const surplus = base.length - this.baseAt - (target.length - this.targetAt);
-    const end = this.baseAt + 2 * (distance + anchorBytes) + Math.max(0, surplus);
-    const window = base.subarray(this.baseAt, end);
-    const found = window.indexOf(target.subarray(from, from + anchorBytes));
-    this.#searchBytesLeft -= found < 0 ? window.length : found;
-    if (found < 0) return 0;
-    const length = this.#equalAfter(this.baseAt + found, from);
-    // A chance match further on would skip what the target has yet to copy.
-    const skippedInVain = found - distance - Math.max(0, surplus);
-    return length > skippedInVain ? this.#take(this.baseAt + found, from, length) : 0;
-  }
-
-  /** Takes a run, with the equal bytes before it. */
-  #take(baseFrom: number, targetFrom: number, length: number): number {
-    const base = this.#base;
-    const target = this.#target;
-    const most = Math.min(baseFrom - this.baseAt, targetFrom - this.targetAt);
-    let before = 0;
-    while (before < most && base[baseFrom - before - 1] === target[targetFrom - before - 1]) {
-      before += 1;
-    }
-    this.baseAt = baseFrom + length;
-    this.targetAt = targetFrom + length;
-    return before + length;
-  }
-
-  #equalAfter(baseFrom: number, targetFrom: number): number {
-    const base = this.#base;
-    const target = this.#target;
-    const most = Math.min(base.length - baseFrom, target.length - targetFrom);
-    let length = this.#looped(baseFrom, targetFrom, 0, Math.min(most, 2 * anchorBytes));
-    if (length < 2 * anchorBytes) return length;
-    for (const stride of strides) {
-      for (; length + stride <= most; length += stride) {
-        const baseAt = baseFrom + length;
-        const targetAt = targetFrom + length;
-        if (base.compare(target, targetAt, targetAt + stride, baseAt, baseAt + stride) !== 0) break;
+  /** Writes the steps for the runs between the last step and these ends. */
+  #match(baseEnd: number, targetEnd: number): void {
+    const baseAt = this.#baseAt;
+    const targetAt = this.#targetAt;
+    const shorter = Math.min(baseEnd - baseAt, targetEnd - targetAt);
+    for (const size of anchorSizes) {
+      if (size > shorter || !this.#fits) continue;
+      for (const place of anchorPlaces) {
+        const from = targetAt + Math.floor(place * (targetEnd - targetAt - size));
+        const found = this.#find(from, size, baseEnd, targetEnd);
+        if (found < 0) continue;
+        const before = this.#equal(found, from, Math.min(found - baseAt, from - targetAt), -1);
+        const after = this.#equal(found, from, Math.min(baseEnd - found, targetEnd - from), 1);
+        this.#match(found - before, from - before);
+        this.#step(found - before, from - before, before + after);
+        this.#match(baseEnd, targetEnd);
+        return;
       }
     }
-    return this.#looped(baseFrom, targetFrom, length, most);
   }
 
-  #looped(baseFrom: number, targetFrom: number, known: number, most: number): number {
+  /** Returns where the base has this anchor of the target, or -1. */
+  #find(from: number, size: number, baseEnd: number, targetEnd: number): number {
+    const baseAt = this.#baseAt;
+    // Most changes keep their length, or are the only one that does not.
+    const fromStart = baseAt + from - this.#targetAt;
+    if (fromStart + size <= baseEnd && this.#equal(fromStart, from, size, 1) === size)
+      return fromStart;
+    const fromEnd = baseEnd - (targetEnd - from);
+    if (fromEnd >= baseAt && this.#equal(fromEnd, from, size, 1) === size) return fromEnd;
+    if (this.#searchBytesLeft <= 0) return -1;
+    this.#searchBytesLeft -= baseEnd - baseAt;
+    const anchor = this.#target.subarray(from, from + size);
+    const found = this.#base.subarray(baseAt, baseEnd).indexOf(anchor);
+    return found < 0 ? found : baseAt + found;
+  }
+
+  /** Inserts what the target has before this run, and copies the run. */
+  #step(baseFrom: number, targetFrom: number, length: number): void {
+    const writer = this.#writer;
+    const inserted = targetFrom - this.#targetAt;
+    if (writer.position + inserted <= this.#endMax) {
+      writer.varint(inserted);
+      writer.part(this.#target, this.#targetAt, targetFrom);
+      writer.varint(baseFrom - this.#baseAt);
+      writer.varint(length);
+      this.#fits &&= writer.position <= this.#endMax;
+    } else this.#fits = false;
+    this.#baseAt = baseFrom + length;
+    this.#targetAt = targetFrom + length;
+  }
+
+  /** Returns how many bytes are equal from these places on, or before them. */
+  #equal(baseFrom: number, targetFrom: number, most: number, direction: 1 | -1): number {
     const base = this.#base;
     const target = this.#target;
-    let length = known;
-    while (length < most && base[baseFrom + length] === target[targetFrom + length]) length += 1;
+    const back = direction < 0 ? 1 : 0;
+    const first = base[baseFrom - back] === target[targetFrom - back];
+    let length = 0;
+    for (; first && length + strideBytes <= most; length += strideBytes) {
+      const offset = direction * length - back * strideBytes;
+      const baseAt = baseFrom + offset;
+      const targetAt = targetFrom + offset;
+      if (
+        base.compare(target, targetAt, targetAt + strideBytes, baseAt, baseAt + strideBytes) !== 0
+      )
+        break;
+    }
+    const baseWords = this.#baseWords;
+    const targetWords = this.#targetWords;
+    const baseWord = base.byteOffset + baseFrom - back * 4;
+    const targetWord = target.byteOffset + targetFrom - back * 4;
+    for (; length + 4 <= most; length += 4) {
+      const offset = direction * length;
+      if (
+        baseWords.getInt32(baseWord + offset, true) !==
+        targetWords.getInt32(targetWord + offset, true)
+      )
+        break;
+    }
+    for (; length < most; length++) {
+      const offset = direction * length - back;
+      if (base[baseFrom + offset] !== target[targetFrom + offset]) break;
+    }
     return length;
   }
+}
+
+const views = new WeakMap<ArrayBufferLike, DataView>();
+
+/** The same memories come again and again, and to make a view takes longer than to compare. */
+function wordsOf(memory: ArrayBufferLike): DataView {
+  const known = views.get(memory);
+  if (known !== undefined) return known;
+  const view = new DataView(memory);
+  views.set(memory, view);
+  return view;
 }

@@ -68,6 +68,7 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
         savesEvery: values.saves?.split(",").map(Number) ?? (quick ? [1] : [1, 10]),
         pairs: Number(values.pairs ?? (quick ? 1 : 5)),
         sliceMs: quick ? 100 : 250,
+        warmUpPages: quick ? 0 : 40_000,
         sessionsMax: quick ? 200 : 5_000,
         checkout: values.checkout,
       },

@@ -1,7 +1,16 @@
 import { promisify } from "node:util";
 import type { Redis } from "ioredis";
 import type { SessioncastStore } from "../../src/adapters/express.ts";
-import { type Content, javaLong, javaString, php, pickle, type Visitor } from "./pages-sessions.ts";
+import {
+  type Content,
+  encrypted,
+  javaLong,
+  javaString,
+  php,
+  pickle,
+  type Serialiser,
+  type Visitor,
+} from "./pages-sessions.ts";
 
 /** The commands that a session library gives for the sessions with one content. */
 export interface Library {
@@ -30,18 +39,8 @@ export const libraries: Readonly<Record<string, Maker>> = {
     };
   },
 
-  django: (content, redis) => {
-    const serialise = pickle(content);
-    const save = (id: string, visitor: Visitor) =>
-      redis.set(id, serialise(visitor), "EX", ttlSeconds);
-    return {
-      login: save,
-      page: async (id, change) => {
-        found(await redis.getBuffer(id));
-        return change && save(id, change);
-      },
-    };
-  },
+  django: cacheOf(pickle),
+  encrypted: cacheOf(encrypted),
 
   /** Spring Session saves the fields that have changed, and each page changes the time of access. */
   spring: (content, redis) => {
@@ -79,6 +78,22 @@ export const libraries: Readonly<Record<string, Maker>> = {
     };
   },
 };
+
+/** A library that keeps sessions in its framework's cache, and writes only those that have changed. */
+function cacheOf(serialiser: Serialiser): Maker {
+  return (content, redis) => {
+    const serialise = serialiser(content);
+    const save = (id: string, visitor: Visitor) =>
+      redis.set(id, serialise(visitor), "EX", ttlSeconds);
+    return {
+      login: save,
+      page: async (id, change) => {
+        found(await redis.getBuffer(id));
+        return change && save(id, change);
+      },
+    };
+  };
+}
 
 interface Session {
   readonly cookie: { expires: Date };

@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { Prng } from "../../src/base/prng.ts";
 
 /** What an app keeps of a visitor. A page that saves changes `views` and `seen`, which lie apart. */
@@ -48,6 +49,15 @@ export const pickle: Serialiser = (content) => {
   const end = Buffer.from("u.");
   return ({ views, seen }) =>
     Buffer.concat([frame, head, withInt32(0x4a, views), middle, withInt32(0x4a, seen), end]);
+};
+
+/** An encrypted session, as Laravel can store one: no save has anything in common with the last. */
+export const encrypted: Serialiser = (content) => {
+  const { length } = php(content)({ views: 0, seen: 0 });
+  const texts = Array.from({ length: 7 }, () =>
+    Buffer.from(randomBytes(length * 0.75).toString("base64")),
+  );
+  return ({ views }) => texts[views % texts.length] as Buffer;
 };
 
 function withInt32(opcode: number, value: number): Buffer {

@@ -13,6 +13,7 @@ export interface PagesOptions {
   readonly savesEvery: readonly number[];
   readonly pairs: number;
   readonly sliceMs: number;
+  readonly warmUpPages: number;
   readonly sessionsMax: number;
   /** Another built checkout, whose sidecars and store run in turns with ours. */
   readonly checkout: string | undefined;
@@ -73,6 +74,7 @@ export async function benchPages(
       await add("checkout").withSidecars(resolve(options.checkout));
     const results: PagesResult[] = [];
     for (const library of options.libraries ?? Object.keys(libraries)) {
+      await warmUp(subjects, library, options);
       for (const bytes of options.sizes) {
         const sessions = Math.min(options.sessionsMax, Math.ceil(sessionsBytesMax / bytes));
         for (const { site } of subjects) await site.logIn({ library, bytes, sessions });
@@ -89,6 +91,20 @@ export async function benchPages(
   }
 }
 
+/** Node needs some ten thousand pages to compile what they run. */
+async function warmUp(
+  subjects: readonly Subject[],
+  library: string,
+  { sliceMs, warmUpPages }: PagesOptions,
+): Promise<void> {
+  for (const { site } of subjects) {
+    await site.logIn({ library, bytes: 2_048, sessions: 2 * inFlight });
+    for (let pages = 0; pages < warmUpPages; ) {
+      pages += (await site.run({ savesEvery: 2, inFlight, durationMs: sliceMs })).pages;
+    }
+  }
+}
+
 async function inTurns(
   subjects: readonly Subject[],
   savesEvery: number,
@@ -96,8 +112,7 @@ async function inTurns(
   print: (line: string) => void,
 ): Promise<Figures[]> {
   const busy = { savesEvery, inFlight, durationMs: sliceMs };
-  // These runs are not counted: code is not compiled yet.
-  for (const { site } of subjects) await site.run({ ...busy, durationMs: 2 * sliceMs });
+  for (const { site } of subjects) await site.run(busy);
   const runs = subjects.map((): Run[] => []);
   for (let pair = 0; pair < pairs; pair++) {
     for (const [at, { site }] of subjects.entries()) runs[at]?.push(await site.run(busy));

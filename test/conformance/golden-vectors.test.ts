@@ -9,6 +9,7 @@ import { test } from "node:test";
 import { Tag } from "../../src/protocol/frames.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { hashComponent, hashId } from "../../src/session/fingerprint.ts";
+import { copyOf } from "../../src/session/record.ts";
 import { DatagramCodec } from "../../src/wire/datagram-codec.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { clusterIdentity, Keyring } from "../../src/wire/keyring.ts";
@@ -58,7 +59,7 @@ test("a difference is written as its octets, and read from them", () => {
     { name: "v", stamp, value: "a".repeat(40) + middle + "b".repeat(58) },
   ];
   const hex =
-    "000000000040 01 e807 00000007 0000000100000002 be998120 010176 08 00002c 025859023a 00 ff".replaceAll(
+    "000000000040 01 e807 00000007 0000000100000002 37171a77 010176 08 000036 025859023a 00 ff".replaceAll(
       " ",
       "",
     );
@@ -66,7 +67,10 @@ test("a difference is written as its octets, and read from them", () => {
   table.add(0, { names: ["v"], version: { high: 1, low: 2 } }, valued("--"), valued("XY"));
   assert.equal(Buffer.from(table.join(Buffer.of(255))).toString("hex"), hex);
   const read = deltaCodec.differences.split(Buffer.from(hex, "hex"))?.differences.get(0);
-  assert.deepEqual(read && deltaCodec.differences.rebuild(valued("--"), read), valued("XY"));
+  assert.deepEqual(
+    read && deltaCodec.differences.rebuild(valued("--"), read)?.map(copyOf),
+    valued("XY"),
+  );
 });
 
 for (const { name, cluster, boot, counter, clock, frames, hex } of vectors.datagrams) {

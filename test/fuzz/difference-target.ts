@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { crc32 } from "node:zlib";
 import { limits } from "../../src/protocol/limits.ts";
-import type { Attribute } from "../../src/session/record.ts";
+import { type Attribute, copyOf } from "../../src/session/record.ts";
 import { ByteWriter } from "../../src/wire/byte-writer.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
-import { differenceCodec } from "../../src/wire/difference-codec.ts";
 import { runScript } from "../../src/wire/edit-script.ts";
 import { edited, edits, noise } from "../support/edited-values.ts";
 import { type FuzzTarget, sized } from "./target.ts";
@@ -13,8 +12,8 @@ import { encodedBlock, sampled } from "./wire-targets.ts";
 const stamp = { time: 1_000, tag: 7 };
 const value = noise(1, 100);
 const base: Attribute[] = [{ name: "a", stamp, value }];
-const baseList = Buffer.from(`\x01a\0\x65${value}`, "latin1");
 const head = { id: "id", life: undefined, floor: stamp, expiry: undefined };
+const baseBlock = encodedBlock([{ ...head, id: "-", floor: undefined, attributes: base }]);
 
 const differences: FuzzTarget = {
   name: "differences",
@@ -24,7 +23,7 @@ const differences: FuzzTarget = {
   executions: 20_000,
   corpus: () =>
     sampled(edits(2), 40).map((changes, index) => {
-      const table = differenceCodec.table();
+      const table = deltaCodec.differences.table();
       const attributes = [
         { name: "a", stamp, value: edited(value, changes) },
         { name: "b", stamp: { ...stamp, time: 999 - index }, value: undefined },
@@ -34,26 +33,28 @@ const differences: FuzzTarget = {
       return Buffer.from(table.join(encodedBlock([{ ...head, attributes: [] }])));
     }),
   run(input) {
-    const split = differenceCodec.split(input);
+    const split = deltaCodec.differences.split(input);
     if (split === undefined) return ["refused"];
     return [...split.differences.values()].map((difference) => {
       const { names, script } = difference;
       assert(
         names.length <= limits.attributesPerSessionMax && new Set(names).size === names.length,
       );
-      const list = new ByteWriter();
-      if (!runScript(list, baseList, script)) {
-        assert.equal(differenceCodec.rebuild(base, difference), undefined);
+      const block = new ByteWriter();
+      if (!runScript(block, baseBlock, script)) {
+        assert.equal(deltaCodec.differences.rebuild(base, difference), undefined);
         return "bad script";
       }
-      assert(list.position <= baseList.length + script.length);
+      assert(block.position <= baseBlock.length + script.length);
       // By chance the checksum would hardly ever hold, and nothing behind it be seen.
-      const checksum = crc32(list.written());
-      const attributes = differenceCodec.rebuild(base, { ...difference, checksum });
-      if (attributes === undefined) return "bad list";
+      const checksum = crc32(block.written());
+      const attributes = deltaCodec.differences
+        .rebuild(base, { ...difference, checksum })
+        ?.map(copyOf);
+      if (attributes === undefined) return "bad block";
       const delta = { ...head, attributes };
       assert.deepEqual(deltaCodec.decode(encodedBlock([delta])), [delta]);
-      return `${sized("attributes", attributes.length)} ${sized("bytes", list.position)}`;
+      return `${sized("attributes", attributes.length)} ${sized("bytes", block.position)}`;
     });
   },
 };

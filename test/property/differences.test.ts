@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { limits } from "../../src/protocol/limits.ts";
-import type { SessionDelta } from "../../src/session/record.ts";
+import { copyOf, type SessionDelta } from "../../src/session/record.ts";
 import { ByteWriter } from "../../src/wire/byte-writer.ts";
-import { differenceCodec } from "../../src/wire/difference-codec.ts";
+import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { runScript, writeScript } from "../../src/wire/edit-script.ts";
 import { edited, edits, noise } from "../support/edited-values.ts";
 import {
@@ -65,11 +65,12 @@ test("a script is in proportion to the edits, and not to the value", () => {
   );
 });
 
-test("a list that loses its first entry and gains a last one has a short script", () => {
+test("a list of similar entries that move by one has a short script", () => {
   const entry = (index: number) => `{"page":"/products/${noise(index, 30, 26)}","seen":true},`;
   const list = (first: number) =>
     Array.from({ length: 100 }, (_, at) => entry(first + at)).join("");
-  assert.notEqual(scriptOf(list(0), list(1), 3 * entry(0).length), false);
+  assert.notEqual(scriptOf(list(0), list(1), 2 * entry(0).length), false);
+  assert.notEqual(scriptOf(list(1), list(0), 2 * entry(0).length), false);
 });
 
 test("the attributes of a difference come back as they were, in their order", () => {
@@ -81,27 +82,24 @@ test("the attributes of a difference come back as they were, in their order", ()
       everything.stamp,
       fc.nat(999),
       (others, stamp, index) => {
-        const attributes = [
-          ...others.map((each) => ({ ...each, stamp: { time: each.stamp.time, tag: stamp.tag } })),
-          { name: "kept", stamp, value: base[0]?.value },
-        ];
-        const table = differenceCodec.table();
+        const attributes = [...others, { name: "kept", stamp, value: base[0]?.value }];
+        const table = deltaCodec.differences.table();
         assert(table.add(index, name, base, attributes) > 0);
         const { bytes } = table;
         const joined = table.join(Buffer.of(1, 2, 3));
         assert.equal(joined.length, bytes + 3);
-        const { block, differences } = differenceCodec.split(joined) ?? assert.fail();
+        const { block, differences } = deltaCodec.differences.split(joined) ?? assert.fail();
         const difference = differences.get(index) ?? assert.fail();
         assert.deepEqual(
           [[...block], difference.names, difference.version],
           [[1, 2, 3], name.names, name.version],
         );
-        assert.deepEqual(differenceCodec.rebuild(base, difference), attributes);
+        assert.deepEqual(deltaCodec.differences.rebuild(base, difference)?.map(copyOf), attributes);
         const other = base.map((each) => ({
           ...each,
           value: `${each.value.slice(0, 999)}!!!!${each.value.slice(1_003)}`,
         }));
-        assert.equal(differenceCodec.rebuild(other, difference), undefined);
+        assert.equal(deltaCodec.differences.rebuild(other, difference), undefined);
       },
     ),
   );

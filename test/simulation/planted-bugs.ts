@@ -1059,11 +1059,11 @@ const differences: readonly PlantedBug[] = [
     why: "the session is empty on the peer, which confirms the write",
   },
   {
-    name: "attributes of a difference all get its latest stamp",
+    name: "a difference has the stamp of its base",
     file: "wire/difference-codec.js",
-    find: "age === 0 ? latest :",
-    replace: "true ? latest :",
-    why: "an older write beats a later one of another node",
+    find: "stamp = laterStamp(stamp, attribute.stamp);",
+    replace: "stamp = base[0].stamp;",
+    why: "a peer drops the attributes, and confirms the write",
   },
 ];
 

@@ -1,16 +1,25 @@
 import { type Hash64, hashComponent, xorInto } from "../../session/fingerprint.ts";
-import type { Attribute } from "../../session/record.ts";
+import { type Attribute, valueBytesOf } from "../../session/record.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 
-/** Copies of the attributes with a value that these names stand for; see `BaseName`. */
+/** The attributes that these names stand for, valid until the store changes; see `BaseName`. */
 export function baseIn(record: StoredRecord, names: readonly string[]): Attribute[] {
-  if (names.length === 0) return record.attributes.filter(({ value }) => value !== undefined);
-  const base: Attribute[] = [];
+  if (names.length === 0) return record.inPlace().filter(hasValue);
+  const wanted = record.inPlace().filter((old) => hasValue(old) && names.includes(old.name));
+  return inOrderOf(names, wanted);
+}
+
+export function hasValue(attribute: Attribute): boolean {
+  return valueBytesOf(attribute) >= 0;
+}
+
+export function inOrderOf(names: readonly string[], attributes: readonly Attribute[]): Attribute[] {
+  const ordered: Attribute[] = [];
   for (const name of names) {
-    const attribute = record.attribute(name);
-    if (attribute?.value !== undefined) base.push(attribute);
+    const attribute = attributes.find((each) => each.name === name);
+    if (attribute !== undefined) ordered.push(attribute);
   }
-  return base;
+  return ordered;
 }
 
 /** Names a version of some attributes by their stamps, as the fingerprint does for a record. */

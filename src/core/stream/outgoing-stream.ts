@@ -32,7 +32,7 @@ const confirmBytes = limits.frameHeaderBytes + 12;
 
 /** A block that is being sent, in one datagram or in several. */
 interface Train {
-  /** In one datagram, this is the packer's memory, which the next block overwrites. */
+  /** This is the packer's memory. The next block is packed only when all of this one was sent. */
   readonly block: Uint8Array;
   /** The number of fragments; 1: the block is not fragmented. */
   readonly count: number;
@@ -432,8 +432,7 @@ function trainOf(block: Uint8Array, datagramBytes: number): Train {
   const leastBytes = Math.ceil(block.length / limits.fragmentsPerMessageMax);
   const pieceBytes = Math.max(fragmentBytesOf(datagramBytes), leastBytes);
   const count = Math.ceil(block.length / pieceBytes);
-  // The block is copied, since its fragments leave one by one.
-  return { block: new Uint8Array(block), count, pieceBytes, index: 0 };
+  return { block, count, pieceBytes, index: 0 };
 }
 
 function confirmOf(first: number, last: number): Confirm {

@@ -1,10 +1,11 @@
 import type { DeltaCodec, DeltaPacker } from "../../protocol/delta-codec.ts";
-import type { DifferenceTable } from "../../protocol/difference-codec.ts";
+import type { DifferenceCodec, DifferenceTable } from "../../protocol/difference-codec.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { Attribute, SessionDelta } from "../../session/record.ts";
+import { type Attribute, copyOf, type SessionDelta, valueBytesOf } from "../../session/record.ts";
+import { names } from "../commands/session-size.ts";
 import type { Counters } from "../counters.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
-import { baseIn, versionOf } from "./difference-base.ts";
+import { hasValue, inOrderOf, versionOf } from "./difference-base.ts";
 
 /** What the peers are taken to have of the attributes that unsent writes have replaced. */
 interface Base {
@@ -27,6 +28,7 @@ export class StreamPacker {
   makesDifferences = false;
   readonly #tag: number;
   readonly #packer: DeltaPacker;
+  readonly #codec: DifferenceCodec;
   readonly #table: DifferenceTable;
   readonly #counters: Counters["stream"];
   readonly #bases = new Map<string, Base>();
@@ -35,6 +37,7 @@ export class StreamPacker {
   constructor(tag: number, codec: DeltaCodec, counters: Counters) {
     this.#tag = tag;
     this.#packer = codec.packer();
+    this.#codec = codec.differences;
     this.#table = codec.differences.table();
     this.#counters = counters.stream;
   }
@@ -53,24 +56,26 @@ export class StreamPacker {
   }
 
   /** Call it before a write of this node is merged into the record. It keeps the old values. */
-  willChange(record: StoredRecord, delta: SessionDelta): void {
-    if (!this.makesDifferences || bytesOf(delta.attributes) < limits.differenceBytesMin) return;
+  willChange(record: StoredRecord, { attributes, floor }: SessionDelta): void {
+    const newBytes = this.makesDifferences ? bytesOf(attributes) : 0;
+    if (newBytes < limits.differenceBytesMin) return;
     const earlier = this.#bases.get(record.id);
     if (earlier?.isAll === true) return;
+    const held = record.inPlace();
+    if (this.#isMostlyNew(attributes, newBytes, held)) return;
     const isUnsent = ({ stamp }: Attribute) =>
       stamp.tag === this.#tag && stamp.time >= (record.dirtySince ?? Number.POSITIVE_INFINITY);
-    const isAll = earlier === undefined && delta.floor !== undefined && !record.some(isUnsent);
+    const isAll = earlier === undefined && floor !== undefined && !held.some(isUnsent);
     const base = earlier ?? { attributes: [], isAll, bytes: 0 };
-    const names = isAll ? [] : delta.attributes.map(({ name }) => name);
-    const isNew = (old: Attribute) =>
-      !isUnsent(old) && !base.attributes.some(({ name }) => name === old.name);
-    const replaced = isAll ? baseIn(record, names) : baseIn(record, names).filter(isNew);
+    const isReplaced = (old: Attribute) =>
+      names(attributes, old.name) && !isUnsent(old) && !names(base.attributes, old.name);
+    const replaced = held.filter((old) => hasValue(old) && (isAll || isReplaced(old)));
     const bytes = bytesOf(replaced) + replaced.length * limits.differenceAttributeBytes;
     const isFull =
       this.#baseBytes + bytes > limits.differenceBasesBytesMax ||
       base.attributes.length + replaced.length > limits.attributesPerSessionMax;
     if (replaced.length === 0 || isFull) return;
-    base.attributes.push(...replaced);
+    for (const old of replaced) base.attributes.push(copyOf(old));
     base.bytes += bytes;
     this.#baseBytes += bytes;
     this.#bases.set(record.id, base);
@@ -104,26 +109,34 @@ export class StreamPacker {
     return this.#table.join(this.#packer.show());
   }
 
+  /** Whether one value is so large and so different that no script could be short enough. */
+  #isMostlyNew(written: readonly Attribute[], bytes: number, held: readonly Attribute[]): boolean {
+    for (const { name, value = "" } of written) {
+      if (value.length <= bytes * limits.differenceShareMax) continue;
+      const old = held.find((each) => each.name === name);
+      return old !== undefined && !this.#codec.resembles(value, old);
+    }
+    return false;
+  }
+
   /** Returns the bytes that it saves; 0: the attributes have to go whole. */
   #addDifference(record: StoredRecord, { attributes }: SessionDelta): number {
     const base = this.#baseBytes === 0 ? undefined : this.#bases.get(record.id);
     if (base === undefined || !this.makesDifferences) return 0;
-    if (attributes.some(({ stamp }) => stamp.tag !== this.#tag)) return 0;
     // A script goes through its base in one direction, so both lists need the same order.
-    const old = base.isAll ? base.attributes : inOrderOf(attributes, base.attributes);
+    const old = base.isAll ? base.attributes : inOrderOf(namesOf(attributes), base.attributes);
     if (old.length === 0) return 0;
-    const names = base.isAll ? [] : old.map(({ name }) => name);
-    const version = versionOf(old, record.idHash);
-    return this.#table.add(this.count, { names, version }, old, attributes);
+    const name = { names: base.isAll ? [] : namesOf(old), version: versionOf(old, record.idHash) };
+    return this.#table.add(this.count, name, old, attributes);
   }
 }
 
-function inOrderOf(attributes: readonly Attribute[], old: readonly Attribute[]): Attribute[] {
-  return attributes.flatMap(({ name }) => old.find((each) => each.name === name) ?? []);
+function namesOf(attributes: readonly Attribute[]): string[] {
+  return attributes.map(({ name }) => name);
 }
 
 function bytesOf(attributes: readonly Attribute[]): number {
   let bytes = 0;
-  for (const { name, value } of attributes) bytes += name.length + (value?.length ?? 0);
+  for (const each of attributes) bytes += each.name.length + Math.max(0, valueBytesOf(each));
   return bytes;
 }

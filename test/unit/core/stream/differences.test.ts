@@ -33,7 +33,7 @@ test("a save that changes little takes one datagram, whichever node has made the
 
 test("saves of one turn go as one difference from what the peers have", () => {
   const { nodes, write, save, held } = withSession();
-  write(nodes[0], "cart", noise(2, 8_192));
+  write(nodes[0], "cart", page(1));
   save(nodes[0], "cart", page(2));
   assert.deepEqual(
     [countersOf(nodes[1]).differencesReceived, countersOf(nodes[1]).baseMisses],
