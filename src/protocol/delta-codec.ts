@@ -79,21 +79,29 @@ export interface Content {
   writeTo(target: Uint8Array, at: number): void;
 }
 
+/** A record whose head was merged already, with `mergeHead`. */
+export interface MergeTarget extends SessionHead {
+  readonly id: string;
+  readonly idHash: Hash64;
+  /** Told of each attribute of the result. Negative `valueBytes`: it was removed. */
+  tally(nameBytes: number, valueBytes: number, stamp: Stamp): void;
+}
+
 /** Merges deltas into packed records. Its content is the record that was merged last. */
 export interface RecordMerger extends Content {
   /**
-   * Does what `merge` does to the attributes. `head`: the record's id, and the result of
-   * `mergeHead`. `held`: a reader at the first attribute of the record, which must stay where it is
-   * until `writeTo`. Returns whether an attribute has won.
+   * Does what `merge` does to the attributes, and returns whether one has won. `held`: a reader at the
+   * first attribute of the record, which must stay where it is until `writeTo`.
    */
   merge(
-    head: SessionHead & { readonly id: string; readonly idHash: Hash64 },
+    record: MergeTarget,
     held: RecordReader | undefined,
+    isHeadKept: boolean,
     attributes: readonly Attribute[],
     fingerprint: Hash64,
   ): boolean;
-  /** The attribute with this name among those that have won. */
-  winner(name: string): Attribute | undefined;
+  /** The owner's attribute, if it is among those that have won. */
+  readonly owner: Attribute | undefined;
 }
 
 export interface DeltaPacker {

@@ -20,6 +20,8 @@ interface NativeBuffer extends Buffer {
   utf8Slice(start: number, end: number): string;
 }
 
+/** An array that grows from nothing takes far more than most deltas need. */
+const preparedMax = 16;
 const names = new TextCache();
 const noBytes = Buffer.alloc(0) as NativeBuffer;
 
@@ -80,8 +82,10 @@ export class DeltaReader implements RecordReader {
   at = 0;
   /** The stamp to which the first one of the block refers. */
   readonly base = { time: 0, tag: 0 };
-  /** Where the delta begins, and where the size of the last attribute stands. */
+  /** Where the block and the delta begin, and where the count and the last value's size stand. */
+  baseAt = 0;
   headAt = 0;
+  countAt = 0;
   sizeAt = 0;
   #lifeTag = 0;
   #floorTag = 0;
@@ -112,14 +116,16 @@ export class DeltaReader implements RecordReader {
       this.#head();
       if (!this.#isSound(this.headAt + 1)) return undefined;
       const id = this.id();
-      const [life, floor, expiry] = [this.#life(), this.#floor(), this.#expiry()];
+      const life = this.#life();
+      const floor = this.#floor();
+      const expiry = this.#expiry();
       // The number and size of attributes have no limit here: writes are limited, but merging the
       // writes of two partitions may give more. A false count runs out of bytes.
-      const attributes: Attribute[] = [];
-      for (let left = this.count; left > 0; left--) {
+      const attributes = new Array<Attribute>(Math.min(this.count, preparedMax));
+      for (let index = 0; index < this.count; index++) {
         this.next();
         if (!this.#isSound(this.nameAt)) return undefined;
-        attributes.push(this.attribute());
+        attributes[index] = this.attribute();
       }
       deltas.push({ id, life, floor, attributes, expiry });
     }
@@ -187,6 +193,7 @@ export class DeltaReader implements RecordReader {
   #begin(bytes: Uint8Array, start: number): void {
     const { stamp, base } = this;
     this.bytes = bytes as NativeBuffer;
+    this.baseAt = start;
     this.at = start;
     stamp.time = this.#varint();
     stamp.tag = this.#u32();
@@ -226,6 +233,7 @@ export class DeltaReader implements RecordReader {
       this.idleMs = this.#varint();
       this.idleDeadlineMs = this.#varint();
     }
+    this.countAt = this.at;
     this.count = this.#size();
     this.#firstAt = this.at;
     this.#first.time = stamp.time;

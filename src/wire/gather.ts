@@ -7,9 +7,10 @@ class Piece {
   source: Uint8Array | string = "";
   start = 0;
   length = 0;
-  /** So many bytes of the writer come before it, and so many in all. */
+  /** So many bytes of the writer come before it. */
   written = 0;
-  offset = 0;
+  /** Its place in the target. */
+  at = 0;
 }
 
 /** One large record must not keep its pieces for good. */
@@ -34,52 +35,59 @@ export class Gather implements Content {
   }
 
   clear(): void {
-    if (this.#count > piecesKeptMax) this.#pieces.length = piecesKeptMax;
+    if (this.#count > piecesKeptMax) this.#pieces.length = 0;
     this.#count = 0;
     this.#pieceBytes = 0;
   }
 
-  /** Puts a piece behind what the writer has so far. Those of one source come in their order. */
-  add(source: Uint8Array | string, start: number, length: number): void {
+  /**
+   * Puts a piece behind what the writer has so far, and returns its number. Pieces of the target must
+   * come in the order in which they lie there.
+   */
+  add(source: Uint8Array | string, start: number, length: number): number {
     if (this.#count === this.#pieces.length) this.#pieces.push(new Piece());
-    const piece = this.#pieces[this.#count++] as Piece;
+    const piece = this.#pieces[this.#count] as Piece;
     piece.source = source;
     piece.start = start;
     piece.length = length;
     piece.written = this.#writer.position;
-    piece.offset = this.length;
     this.#pieceBytes += length;
+    return this.#count++;
   }
 
+  grow(number: number, bytes: number): void {
+    (this.#pieces[number] as Piece).length += bytes;
+    this.#pieceBytes += bytes;
+  }
+
+  /** Call it once: the pieces give up their sources. */
   writeTo(target: Uint8Array, at: number): void {
     const pieces = this.#pieces;
     const count = this.#count;
     // Pieces within the target move first, in an order in which none overwrites another.
+    let behind = at;
     for (let index = 0; index < count; index++) {
-      const { source, start, length, offset } = pieces[index] as Piece;
-      if (source === target && at + offset < start) {
-        target.copyWithin(at + offset, start, start + length);
-      }
+      const piece = pieces[index] as Piece;
+      const { source, start, length } = piece;
+      piece.at = behind + piece.written;
+      behind += length;
+      if (piece.at < start && source === target) target.copyWithin(piece.at, start, start + length);
     }
     for (let index = count - 1; index >= 0; index--) {
-      const { source, start, length, offset } = pieces[index] as Piece;
-      if (source === target && at + offset > start) {
-        target.copyWithin(at + offset, start, start + length);
-      }
+      const { source, start, length, at } = pieces[index] as Piece;
+      if (at > start && source === target) target.copyWithin(at, start, start + length);
     }
     const { memory, position } = this.#writer;
     let from = 0;
-    let to = at;
     for (let index = 0; index < count; index++) {
       const piece = pieces[index] as Piece;
-      const { source, start, length, written, offset } = piece;
-      copyBytes(memory, from, written, target, to);
-      if (typeof source === "string") copyText(source, target, at + offset);
-      else if (source !== target) copyBytes(source, start, start + length, target, at + offset);
-      piece.source = "";
+      const { source, start, length, written, at } = piece;
+      copyBytes(memory, from, written, target, at - (written - from));
+      if (typeof source === "string") copyText(source, target, at);
+      else if (source !== target) copyBytes(source, start, start + length, target, at);
       from = written;
-      to = at + offset + length;
+      piece.source = "";
     }
-    copyBytes(memory, from, position, target, to);
+    copyBytes(memory, from, position, target, behind + from);
   }
 }

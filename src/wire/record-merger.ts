@@ -1,8 +1,9 @@
-import type { RecordMerger } from "../protocol/delta-codec.ts";
+import type { MergeTarget, RecordMerger } from "../protocol/delta-codec.ts";
 import { type Hash64, hashComponent, xorInto } from "../session/fingerprint.ts";
 import { attributeWins } from "../session/merge.ts";
-import { type Attribute, type SessionHead, valueBytesOf } from "../session/record.ts";
+import { type Attribute, ownerName, valueBytesOf } from "../session/record.ts";
 import { compareStamps, type Stamp, zeroStamp } from "../session/stamp.ts";
+import { ByteWriter } from "./byte-writer.ts";
 import type { DeltaReader } from "./delta-reader.ts";
 import { DeltaWriter } from "./delta-writer.ts";
 import { Gather } from "./gather.ts";
@@ -10,35 +11,26 @@ import { Gather } from "./gather.ts";
 /** Up to this many incoming names are compared one by one. A peer may send a million. */
 const scannedMax = 8;
 
-type Head = SessionHead & { readonly id: string; readonly idHash: Hash64 };
-
 /**
- * Neighbouring attributes that stay. Each stamp refers to the one before it, so only the first has to
- * be written anew, and all behind it are one piece of the old record.
- */
-interface Run {
-  readonly nameAt: number;
-  readonly stamp: Stamp;
-  readonly start: number;
-  end: number;
-  readonly last: { time: number; tag: number };
-}
-
-/**
- * Merges attributes into a packed record, bytes into bytes. The result is the record that packing the
- * result of session/merge.ts gives, which a property test demands. Attributes that stay are neither
- * unpacked nor, if their place stays the same, copied.
+ * Merges attributes into a packed record in one pass, bytes into bytes. The result is the record that
+ * packing the result of session/merge.ts gives, which a property test demands.
+ *
+ * Each stamp refers to the one before it. So of neighbouring attributes that stay, only the first
+ * stamp is written anew. All behind it is one piece of the old record, which is not unpacked, and not
+ * even copied if its place stays the same.
  */
 export class PackedMerger implements RecordMerger {
+  owner: Attribute | undefined = undefined;
   readonly #writer = new DeltaWriter();
   readonly #content = new Gather(this.#writer.out);
-  /** The incoming attributes, one for each name; undefined: it was compared with the held one. */
-  #incoming: (Attribute | undefined)[] = [];
-  #indexes: Map<string, number> | undefined;
-  /** The attributes of the result in their order, and their number. */
-  #parts: (Attribute | Run)[] = [];
+  /** The number of attributes stands before them and is known after them, so it is a piece. */
+  readonly #countWriter = new ByteWriter(8);
+  /** Negative: the head was not written yet. */
+  #countPiece = -1;
   #count = 0;
   #hasWinner = false;
+  /** For each incoming attribute, whether it was compared with a held one. */
+  #isCompared = new Uint8Array(256);
 
   get length(): number {
     return this.#content.length;
@@ -49,84 +41,85 @@ export class PackedMerger implements RecordMerger {
   }
 
   merge(
-    head: Head,
+    record: MergeTarget,
     held: DeltaReader | undefined,
+    isHeadKept: boolean,
     attributes: readonly Attribute[],
     fingerprint: Hash64,
   ): boolean {
-    this.#parts = [];
+    this.owner = undefined;
+    this.#countPiece = -1;
     this.#count = 0;
     this.#hasWinner = false;
-    this.#admit(attributes, head.floor);
-    if (held !== undefined) this.#mergeHeld(head, held, fingerprint);
-    for (const attribute of this.#incoming) {
-      if (attribute !== undefined) this.#take(attribute, head.idHash, fingerprint);
+    this.#content.clear();
+    if (held !== undefined && isHeadKept && held.lifeTime > 0) this.#keepHead(held);
+    const incoming = attributes.length > 1 ? admitted(attributes, record.floor) : attributes;
+    if (incoming.length > this.#isCompared.length) {
+      this.#isCompared = new Uint8Array(incoming.length);
     }
-    this.#write(head, held);
+    for (let index = 0; index < incoming.length; index++) this.#isCompared[index] = 0;
+    if (held !== undefined) this.#mergeHeld(record, held, incoming, fingerprint);
+    for (let index = 0; index < incoming.length; index++) {
+      const attribute = incoming[index] as Attribute;
+      if (this.#isCompared[index] === 1 || compareStamps(attribute.stamp, record.floor) < 0)
+        continue;
+      this.#take(record, attribute, fingerprint);
+    }
+    if (this.#countPiece < 0) this.#writeHead(record, zeroStamp);
+    this.#countWriter.position = 0;
+    this.#countWriter.varint(this.#count);
+    this.#content.grow(this.#countPiece, this.#countWriter.position);
     return this.#hasWinner;
   }
 
-  winner(name: string): Attribute | undefined {
-    for (const part of this.#parts) if (!("last" in part) && part.name === name) return part;
-    return undefined;
-  }
-
-  /** Keeps the attributes that are not below the floor, and of two with one name the winner. */
-  #admit(attributes: readonly Attribute[], floor: Stamp): void {
-    const incoming: Attribute[] = [];
-    const indexes = attributes.length > scannedMax ? new Map<string, number>() : undefined;
-    for (const attribute of attributes) {
-      if (compareStamps(attribute.stamp, floor) < 0) continue;
-      const { name } = attribute;
-      let index = indexes === undefined ? 0 : (indexes.get(name) ?? incoming.length);
-      while (index < incoming.length && incoming[index]?.name !== name) index += 1;
-      if (index === incoming.length) {
-        indexes?.set(name, index);
-        incoming.push(attribute);
-      } else if (attributeWins(attribute, incoming[index] as Attribute)) {
-        incoming[index] = attribute;
-      }
-    }
-    this.#incoming = incoming;
-    this.#indexes = indexes;
-  }
-
-  #mergeHeld({ floor, idHash }: Head, held: DeltaReader, fingerprint: Hash64): void {
-    const { stamp } = held;
-    let run: Run | undefined;
+  #mergeHeld(
+    record: MergeTarget,
+    held: DeltaReader,
+    incoming: readonly Attribute[],
+    fingerprint: Hash64,
+  ): void {
+    const { stamp, bytes } = held;
+    const { floor, idHash } = record;
+    const indexes = incoming.length > scannedMax ? indexesOf(incoming) : undefined;
+    let run = -1;
     for (let left = held.count; left > 0; left--) {
       held.next();
       const isDropped = compareStamps(stamp, floor) < 0;
-      const winner = isDropped ? undefined : this.#winnerOver(held);
+      const winner = isDropped ? undefined : this.#winnerOver(held, incoming, indexes);
       if (isDropped || winner !== undefined) {
         const name = winner?.name ?? held.name();
         xorInto(fingerprint, hashComponent(idHash, "attribute", name, stamp));
-        if (winner !== undefined) this.#take(winner, idHash, fingerprint);
-        run = undefined;
+        if (winner !== undefined) this.#take(record, winner, fingerprint);
+        run = -1;
         continue;
       }
-      if (run === undefined) {
-        const { time, tag } = stamp;
-        const { nameAt, sizeAt } = held;
-        run = { nameAt, stamp: { time, tag }, start: sizeAt, end: 0, last: { time, tag } };
-        this.#parts.push(run);
+      const { nameAt, sizeAt, at } = held;
+      const nameBytes = bytes[nameAt] as number;
+      if (run < 0) {
+        if (this.#countPiece < 0) this.#writeHead(record, stamp);
+        this.#writer.out.part(bytes, nameAt, nameAt + 1 + nameBytes);
+        this.#writer.stamp(stamp);
+        run = this.#content.add(bytes, sizeAt, at - sizeAt);
+      } else {
+        this.#content.grow(run, at - nameAt);
+        this.#writer.follow(stamp);
       }
-      run.end = held.at;
-      run.last.time = stamp.time;
-      run.last.tag = stamp.tag;
       this.#count += 1;
+      record.tally(nameBytes, held.valueBytes, stamp);
     }
   }
 
   /** The incoming attribute that replaces the one read last. */
-  #winnerOver(held: DeltaReader): Attribute | undefined {
-    const incoming = this.#incoming;
-    let index =
-      this.#indexes === undefined ? 0 : (this.#indexes.get(held.name()) ?? incoming.length);
+  #winnerOver(
+    held: DeltaReader,
+    incoming: readonly Attribute[],
+    indexes: Map<string, number> | undefined,
+  ): Attribute | undefined {
+    let index = indexes === undefined ? 0 : (indexes.get(held.name()) ?? incoming.length);
     for (; index < incoming.length; index++) {
-      const attribute = incoming[index];
-      if (attribute === undefined || !held.isNamed(attribute.name)) continue;
-      incoming[index] = undefined;
+      const attribute = incoming[index] as Attribute;
+      if (!held.isNamed(attribute.name)) continue;
+      this.#isCompared[index] = 1;
       const order = compareStamps(attribute.stamp, held.stamp);
       const wins = order === 0 ? attributeWins(attribute, held.attribute()) : order > 0;
       return wins ? attribute : undefined;
@@ -134,38 +127,58 @@ export class PackedMerger implements RecordMerger {
     return undefined;
   }
 
-  #take(attribute: Attribute, idHash: Hash64, fingerprint: Hash64): void {
-    xorInto(fingerprint, hashComponent(idHash, "attribute", attribute.name, attribute.stamp));
-    this.#parts.push(attribute);
+  #take(record: MergeTarget, attribute: Attribute, fingerprint: Hash64): void {
+    const { name, stamp } = attribute;
+    const { out } = this.#writer;
+    const size = valueBytesOf(attribute);
+    xorInto(fingerprint, hashComponent(record.idHash, "attribute", name, stamp));
+    if (this.#countPiece < 0) this.#writeHead(record, stamp);
+    const nameAt = out.position;
+    out.text(name);
+    record.tally(out.position - nameAt - 1, size, stamp);
+    this.#writer.stamp(stamp);
+    out.varint(size + 1);
+    const { bytes, valueAt = 0 } = attribute;
+    if (size > 0) this.#content.add(bytes ?? attribute.value ?? "", valueAt, size);
+    if (name === ownerName) this.owner = attribute;
     this.#count += 1;
     this.#hasWinner = true;
   }
 
-  #write(head: Head, held: DeltaReader | undefined): void {
-    const writer = this.#writer;
-    const { out } = writer;
-    const content = this.#content;
-    const life = head.life.stamp.time > 0 ? head.life : undefined;
-    const floor = head.floor.time > 0 ? head.floor : undefined;
-    const expiry = head.expiry.stamp.time > 0 ? head.expiry : undefined;
-    content.clear();
-    writer.begin(life?.stamp ?? floor ?? expiry?.stamp ?? this.#parts[0]?.stamp ?? zeroStamp);
-    writer.head(head.id, life, floor, expiry);
-    out.varint(this.#count);
-    for (const part of this.#parts) {
-      if ("last" in part) {
-        const { bytes } = held as DeltaReader;
-        out.part(bytes, part.nameAt, part.nameAt + 1 + (bytes[part.nameAt] as number));
-        writer.stamp(part.stamp);
-        content.add(bytes, part.start, part.end - part.start);
-        writer.follow(part.last);
-        continue;
-      }
-      const size = valueBytesOf(part);
-      out.text(part.name);
-      writer.stamp(part.stamp);
-      out.varint(size + 1);
-      if (size > 0) content.add(part.bytes ?? part.value ?? "", part.valueAt ?? 0, size);
-    }
+  #keepHead(held: DeltaReader): void {
+    this.#writer.out.position = 0;
+    this.#writer.follow(held.stamp);
+    this.#content.add(held.bytes, held.baseAt, held.countAt - held.baseAt);
+    this.#countPiece = this.#content.add(this.#countWriter.memory, 0, 0);
   }
+
+  /** `next`: the stamp of the first attribute, which is the base if the head has none. */
+  #writeHead(record: MergeTarget, next: Stamp): void {
+    const life = record.life.stamp.time > 0 ? record.life : undefined;
+    const floor = record.floor.time > 0 ? record.floor : undefined;
+    const expiry = record.expiry.stamp.time > 0 ? record.expiry : undefined;
+    this.#writer.begin(life?.stamp ?? floor ?? expiry?.stamp ?? next);
+    this.#writer.head(record.id, life, floor, expiry);
+    this.#countPiece = this.#content.add(this.#countWriter.memory, 0, 0);
+  }
+}
+
+/** The attributes that are not below the floor, and of two with one name the winner. */
+function admitted(attributes: readonly Attribute[], floor: Stamp): Attribute[] {
+  const kept: Attribute[] = [];
+  const indexes = attributes.length > scannedMax ? new Map<string, number>() : undefined;
+  for (const attribute of attributes) {
+    if (compareStamps(attribute.stamp, floor) < 0) continue;
+    const { name } = attribute;
+    let index = indexes === undefined ? 0 : (indexes.get(name) ?? kept.length);
+    while (index < kept.length && kept[index]?.name !== name) index += 1;
+    indexes?.set(name, index);
+    if (index === kept.length) kept.push(attribute);
+    else if (attributeWins(attribute, kept[index] as Attribute)) kept[index] = attribute;
+  }
+  return kept;
+}
+
+function indexesOf(attributes: readonly Attribute[]): Map<string, number> {
+  return new Map(attributes.map(({ name }, index) => [name, index]));
 }

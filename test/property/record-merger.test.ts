@@ -5,6 +5,7 @@ import fc from "fast-check";
 import { hashId } from "../../src/session/fingerprint.ts";
 import { merge, mergeHead } from "../../src/session/merge.ts";
 import { emptyState, type SessionDelta } from "../../src/session/record.ts";
+import type { Stamp } from "../../src/session/stamp.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { hashKey } from "../support/hash-key.ts";
 import { packedBytes } from "../support/packed-view.ts";
@@ -31,9 +32,13 @@ function assertSameAsMerge(delta: fc.Arbitrary<SessionDelta>, numRuns: number): 
   const reader = deltaCodec.reader();
   const memory = deltaCodec.memory(1 << 18);
   const law = fc.property(steps(delta), (sequence) => {
+    let tallied: unknown[] = [];
+    const tally = (nameBytes: number, valueBytes: number, { time, tag }: Stamp) => {
+      tallied.push([nameBytes, valueBytes, time, tag]);
+    };
     const [state, expected] = [emptyState(id), { high: 0, low: 0 }];
     const [head, fingerprint] = [
-      { ...emptyState(id), idHash },
+      { ...emptyState(id), idHash, tally },
       { high: 0, low: 0 },
     ];
     let at = 4_096;
@@ -48,11 +53,20 @@ function assertSameAsMerge(delta: fc.Arbitrary<SessionDelta>, numRuns: number): 
       const hasWon = merger.merge(
         head,
         index > 0 ? reader : undefined,
+        ofHead === "nothing",
         given.attributes,
         fingerprint,
       );
       assert.equal(hasWon ? "content" : ofHead, merged);
       assert.deepEqual(fingerprint, expected);
+      const sums = state.attributes.map(({ name, value, stamp }) => [
+        Buffer.byteLength(name),
+        value?.length ?? -1,
+        stamp.time,
+        stamp.tag,
+      ]);
+      assert.deepEqual(tallied, sums);
+      tallied = [];
       at += shift;
       const end = at + merger.length;
       const around = [memory[at - 1], memory[end]];
@@ -102,7 +116,7 @@ test("a value that stays is not touched when another one changes, unless it has 
     { time: 2, tag: 1 },
   ];
   const large = { name: "large", stamp: early, value: "l".repeat(65_536) };
-  const state = { ...emptyState(id), idHash, floor: early };
+  const state = { ...emptyState(id), idHash, floor: early, tally() {} };
   state.attributes = [{ name: "small", stamp: early, value: "1" }, large];
   const memory = deltaCodec.memory(70_000);
   memory.set(packedBytes(state));
@@ -115,7 +129,7 @@ test("a value that stays is not touched when another one changes, unless it has 
   const [merger, reader] = [deltaCodec.merger(), deltaCodec.reader()];
   const change = (name: string, value: string) => {
     reader.open(memory, 0);
-    merger.merge(state, reader, [{ name, stamp: late, value }], { high: 0, low: 0 });
+    merger.merge(state, reader, true, [{ name, stamp: late, value }], { high: 0, low: 0 });
     merger.writeTo(memory, 0);
   };
   change("small", "2");

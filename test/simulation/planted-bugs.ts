@@ -92,8 +92,8 @@ const dataModel: readonly PlantedBug[] = [
   {
     name: "the floor lets earlier attributes in",
     file: "wire/record-merger.js",
-    find: "if (compareStamps(attribute.stamp, floor) < 0)",
-    replace: "if (false)",
+    find: " || compareStamps(attribute.stamp, record.floor) < 0",
+    replace: "",
     why: "an attribute that a replace or a destroy removed comes back",
   },
   {

@@ -219,7 +219,8 @@ export class Sessions {
     const expiry = this.#used(record, undefined, stamp, wallMs);
     if (attributes.length === 0 && expiry === undefined) return onlyUsed;
     const delta = { id, life: undefined, floor, attributes, expiry };
-    return { ...this.write(delta, wallMs, floor ?? stamp, record), stamp };
+    this.write(delta, wallMs, floor ?? stamp, record);
+    return { applied: true, stamp, refusal: undefined };
   }
 
   touch(id: string, idleMs: number | undefined, { wallMs }: Now): WriteOutcome {
@@ -230,7 +231,7 @@ export class Sessions {
     if (expiry === undefined) return onlyUsed;
     if (isOtherIdleTime(record, expiry.idleMs)) this.saves += 1;
     const delta = { id, life: undefined, floor: undefined, attributes: [], expiry };
-    return this.write(delta, wallMs, stamp);
+    return this.write(delta, wallMs, stamp, record);
   }
 
   /**
@@ -425,8 +426,12 @@ export class Sessions {
     const applied = this.#store.apply(delta, wallMs, held);
     // A session that ends the moment it starts is not worth keeping.
     if (applied === undefined) return { applied: true, stamp, refusal: undefined };
-    if (applied.record.dirtySince === undefined) applied.record.queuedTime = stampTimeOf(wallMs);
-    this.#changed(applied.record, stamp);
+    const { record } = applied;
+    if (record.dirtySince === undefined) {
+      record.queuedTime = stampTimeOf(wallMs);
+      record.written = delta.attributes;
+    }
+    this.#changed(record, stamp);
     return { applied: true, stamp, refusal: undefined };
   }
 

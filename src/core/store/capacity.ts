@@ -150,16 +150,16 @@ export class StoreCapacity implements StoreMemory {
     record.place = "none";
   }
 
-  /**
-   * The room for more records. Each successful call of `takes` reserves a part; 0 bytes: a
-   * tombstone.
-   */
+  /** Whether there is room for one more record of this charge; 0: a tombstone. */
+  hasRoomFor(bytes: number): boolean {
+    return bytes === 0 ? this.#deadLeft >= 1 : bytes <= this.#bytesLeft && this.#countLeft > 0;
+  }
+
+  /** The same for several records: each successful call of `takes` reserves a part. */
   get room(): { takes(bytes: number): boolean } {
-    const { countMax, tombstonesMax } = this.#bounds;
-    let bytesLeft = this.bytesMax * fullShare - this.bytes;
-    let countLeft = countMax * fullShare - this.sessions;
-    const deadBytesLeft = this.#tombstoneBytesMax - this.#tombstones.bytes;
-    let deadLeft = Math.min(tombstonesMax - this.tombstones, deadBytesLeft / tombstoneBytesMax);
+    let bytesLeft = this.#bytesLeft;
+    let countLeft = this.#countLeft;
+    let deadLeft = this.#deadLeft;
     const takes = (bytes: number) => {
       if (bytes === 0) return deadLeft-- >= 1;
       if (bytes > bytesLeft || countLeft <= 0) return false;
@@ -174,6 +174,19 @@ export class StoreCapacity implements StoreMemory {
   get roomy(): boolean {
     const { countMax } = this.#bounds;
     return this.bytes < this.bytesMax * roomyShare && this.sessions < countMax * roomyShare;
+  }
+
+  get #bytesLeft(): number {
+    return this.bytesMax * fullShare - this.bytes;
+  }
+
+  get #countLeft(): number {
+    return this.#bounds.countMax * fullShare - this.sessions;
+  }
+
+  get #deadLeft(): number {
+    const bytesLeft = this.#tombstoneBytesMax - this.#tombstones.bytes;
+    return Math.min(this.#bounds.tombstonesMax - this.tombstones, bytesLeft / tombstoneBytesMax);
   }
 
   get #tombstoneBytesMax(): number {

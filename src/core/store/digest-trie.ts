@@ -11,6 +11,8 @@ export const recordLevel = 8;
 /** The index of each level's first node in one flat array. */
 const levelOffsets = [0, 1, 17, 273, 4369] as const;
 const nodeCount = 69_905;
+/** So many changes are summed up together, so that their waits for memory overlap. */
+const pendingMax = 128;
 
 /**
  * Sums up what this node knows: a tree of XOR sums over record fingerprints, with radix 16 and five
@@ -23,14 +25,19 @@ export class DigestTrie {
   /** The two halves of each hash lie together, so that a change waits for memory only once. */
   readonly #halves = new Int32Array(2 * nodeCount);
 
+  /** Changes that are not in the sums yet: leaf, high, low, leaf, … */
+  readonly #pending = new Int32Array(3 * pendingMax);
+  #pendingEnd = 0;
+
   /** Adds a fingerprint that was absent, or removes one that was present: XOR does both. */
   toggle(leaf: number, fingerprint: Hash64): void {
     assert(leaf >= 0 && leaf < leafCount, "a leaf number is in range");
-    for (let level = leafLevel; level >= 0; level--) {
-      const at = placeOf(level, leaf >>> (4 * (leafLevel - level)));
-      (this.#halves[at] as number) ^= fingerprint.high;
-      (this.#halves[at + 1] as number) ^= fingerprint.low;
-    }
+    const at = this.#pendingEnd;
+    this.#pending[at] = leaf;
+    this.#pending[at + 1] = fingerprint.high;
+    this.#pending[at + 2] = fingerprint.low;
+    this.#pendingEnd = at + 3;
+    if (this.#pendingEnd === this.#pending.length) this.#settle();
   }
 
   get root(): Hash64 {
@@ -38,6 +45,7 @@ export class DigestTrie {
   }
 
   hashOf({ level, prefix }: TrieRange): Hash64 {
+    this.#settle();
     const at = placeOf(level, prefix);
     return { high: this.#halves[at] as number, low: this.#halves[at + 1] as number };
   }
@@ -45,8 +53,24 @@ export class DigestTrie {
   /** The hashes of a node's 16 children: high, low, high, low, … */
   children(level: number, prefix: number): number[] {
     assert(level < leafLevel, "leaves have no children");
+    this.#settle();
     const first = placeOf(level + 1, prefix * 16);
     return [...this.#halves.subarray(first, first + 2 * 16)];
+  }
+
+  #settle(): void {
+    const halves = this.#halves;
+    const pending = this.#pending;
+    for (let level = leafLevel; level >= 0; level--) {
+      const first = placeOf(level, 0);
+      const shift = 4 * (leafLevel - level);
+      for (let from = 0; from < this.#pendingEnd; from += 3) {
+        const at = first + 2 * ((pending[from] as number) >>> shift);
+        (halves[at] as number) ^= pending[from + 1] as number;
+        (halves[at + 1] as number) ^= pending[from + 2] as number;
+      }
+    }
+    this.#pendingEnd = 0;
   }
 }
 

@@ -1,3 +1,4 @@
+import { assert } from "../../base/assert.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
 import { LeafTable } from "./leaf-table.ts";
 import type { StoredRecord } from "./stored-record.ts";
@@ -18,6 +19,10 @@ export class HeldRecords {
     high: (number) => (this.#records[number] as StoredRecord).idHash.high,
   });
 
+  get size(): number {
+    return this.#size;
+  }
+
   find(id: string, { high }: Readonly<Hash64>): StoredRecord | undefined {
     if (this.#size === 0) return undefined;
     for (let number = this.#table.first(high); number > 0; number = this.#next[number] as number) {
@@ -25,6 +30,14 @@ export class HeldRecords {
       if (record.idHash.high === high && record.id === id) return record;
     }
     return undefined;
+  }
+
+  /** See `PackedSessions.prefetch`. */
+  prefetch(hashes: readonly Readonly<Hash64>[]): void {
+    if (this.#records.length === 1) return;
+    let sum = 0;
+    for (const { high } of hashes) sum |= this.#table.first(high);
+    assert(sum >= 0, "numbers are not negative");
   }
 
   add(record: StoredRecord): void {

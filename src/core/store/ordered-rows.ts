@@ -4,13 +4,15 @@ import { compareBytes } from "./packed-id.ts";
 const rowsMax = 512;
 /** The memory of a block grows by so many rows. */
 const growthRows = 64;
+/** So many rows lie in one line of the processor's cache. */
+const strideRows = 8;
 /** The first text of all. */
 const noText = new Uint8Array(0);
 
 interface Block {
   /** All texts in the block come at or behind its fence, and before that of the next block. */
   fence: Uint8Array;
-  /** So many bytes are the same in all these texts, as the fences tell. */
+  /** At least so many bytes are the same in all these texts, as the fences tell. */
   shared: number;
   /** Each row, and its key: the four bytes of its text behind the shared ones. */
   cells: Int32Array;
@@ -146,8 +148,13 @@ export class OrderedRows {
   /** The first place whose text does not come before this one. */
   #placeIn({ cells, length, shared }: Block, text: Uint8Array): number {
     const key = keyOf(text, shared);
-    let low = 0;
+    // Unlike the first steps of a binary search, these reads need not wait for each other. They also
+    // load what an insertion has to shift.
     let high = length;
+    while (high > strideRows && (cells[(high - strideRows) * 2 + 1] as number) > key)
+      high -= strideRows;
+    let low = Math.max(0, high - strideRows);
+    if (cells[low * 2 + 1] === key) low = 0;
     while (low < high) {
       const middle = (low + high) >>> 1;
       const order = (cells[middle * 2 + 1] as number) - key;
@@ -191,13 +198,20 @@ export class OrderedRows {
     const block = this.#at(index);
     const next = this.#blocks[index + 1];
     const shared = next === undefined ? 0 : sharedBytes(block.fence, next.fence);
-    if (shared === block.shared) return;
+    // Keys from an earlier byte on stay valid, and new ones would cost a read of each text.
+    if (shared === block.shared || (block.shared >= 0 && !hasManyTies(block))) return;
     block.shared = shared;
     const { cells, length } = block;
     for (let place = 0; place < length * 2; place += 2) {
       cells[place + 1] = keyOf(this.#textOf(cells[place] as number), shared);
     }
   }
+}
+
+function hasManyTies({ cells, length }: Block): boolean {
+  let ties = 0;
+  for (let at = 3; at < length * 2; at += 2) if (cells[at] === cells[at - 2]) ties += 1;
+  return ties * 16 > length;
 }
 
 function joinable({ length }: Block, next: Block): boolean {

@@ -31,10 +31,11 @@ export class PackedSessions implements RecordSource {
   readonly #reader: RecordReader;
   /** For `StoredRecord`, which may be used while somebody reads in place. */
   readonly #ownReader: RecordReader;
+  /** The row whose head that reader has read; a command goes through one record several times. */
+  #openRow = 0;
   readonly #hashKey: HashKey;
   #parts = 0;
-  /** Used again and again. */
-  readonly #places: number[] = [];
+  #removals = 0;
 
   constructor(codec: DeltaCodec, hashKey: HashKey) {
     const { rows } = this;
@@ -82,18 +83,22 @@ export class PackedSessions implements RecordSource {
    * Prefetching").
    */
   prefetch(hashes: readonly Readonly<Hash64>[]): void {
-    const places = this.#places;
-    places.length = 0;
-    for (const { high } of hashes) places.push(this.#table.first(high));
+    const places = hashes.map(({ high }) => this.#table.first(high));
+    const { rows } = this;
     for (let index = 0; index < places.length; index++) {
       const row = places[index] as number;
-      places[index] = row === 0 ? 0 : this.#entryOf(row);
+      const isOther = row > 0 && rows.get(row, Field.high) !== hashes[index]?.high;
+      if (isOther) places[index] = rows.get(row, Field.next);
+    }
+    for (let index = 0; index < places.length; index++) {
+      const row = places[index] as number;
+      places[index] = row === 0 ? 0 : rows.get(row, Field.entry);
     }
     let sum = 0;
     for (const entry of places) {
       if (entry === 0) continue;
-      const { bytes } = this.#pages.pageOf(entry);
-      const at = contentAt(entry);
+      const { bytes } = this.#pages.pageOf(entry >>> 0);
+      const at = contentAt(entry >>> 0);
       for (let line = 0; line < prefetchedBytes; line += 64) sum += bytes[at + line] ?? 0;
     }
     // The compiler would drop reads whose result nobody uses.
@@ -114,12 +119,12 @@ export class PackedSessions implements RecordSource {
   /** Reads a record without unpacking its attributes. `id` and `hash`: if they are known. */
   read(row: number, id?: string, hash?: Readonly<Hash64>): StoredRecord {
     const entry = this.#entryOf(row);
-    const reader = this.#openWith(this.#ownReader, row);
+    const reader = this.#openOwn(row);
     const ownId = id ?? reader.id();
     const record = new StoredRecord(ownId, hash ?? hashId(this.#hashKey, ownId));
-    reader.readHead(record);
-    record.attach(this, reader);
+    record.read(this, reader);
     record.row = row;
+    record.removalsBefore = this.#removals;
     record.place = "sessions";
     record.gaveUp = this.#pages.hasFlag(entry);
     record.bytes = record.charge;
@@ -128,9 +133,10 @@ export class PackedSessions implements RecordSource {
   }
 
   openRecord(record: StoredRecord): RecordReader | undefined {
-    // Only the object that is held is sure to know its row.
-    const row = record.heldAs > 0 ? record.row : this.find(record.id, record.idHash);
-    return row === 0 ? undefined : this.#openWith(this.#ownReader, row);
+    // The row of a copy may have been given to another session since.
+    const isSure = record.heldAs > 0 || record.removalsBefore === this.#removals;
+    const row = isSure ? record.row : this.find(record.id, record.idHash);
+    return row === 0 ? undefined : this.#openOwn(row);
   }
 
   /** See `StoredRecord.ownDeadlineMs`. */
@@ -142,6 +148,7 @@ export class PackedSessions implements RecordSource {
   /** Writes the packed form of a record, which gets a row if it has none. */
   write(record: StoredRecord, content: Content): void {
     const { rows } = this;
+    this.#openRow = 0;
     if (record.row === 0) {
       record.row = rows.take();
       rows.set(record.row, Field.high, record.idHash.high);
@@ -151,7 +158,7 @@ export class PackedSessions implements RecordSource {
       this.#pages.remove(this.#entryOf(record.row));
       rows.set(record.row, Field.entry, this.#pages.add(record.row, record.gaveUp, content));
     }
-    record.attach(this, this.#openWith(this.#ownReader, record.row));
+    record.attach(this);
     this.noteUse(record);
   }
 
@@ -176,10 +183,12 @@ export class PackedSessions implements RecordSource {
   /** The record must be in no other structure any more. */
   remove(record: StoredRecord): void {
     const { row } = record;
+    this.#openRow = 0;
     this.setPart(row, false);
     this.#table.unlink(row, record.idHash.high);
     this.#pages.remove(this.#entryOf(row));
     this.rows.give(row);
+    this.#removals += 1;
     record.row = 0;
   }
 
@@ -208,11 +217,11 @@ export class PackedSessions implements RecordSource {
   }
 
   idOf(row: number): string {
-    return this.#openWith(this.#ownReader, row).id();
+    return this.#openOwn(row).id();
   }
 
   ownerOf(row: number): Value | undefined {
-    const reader = this.#openWith(this.#ownReader, row);
+    const reader = this.#openOwn(row);
     for (let left = reader.count; left > 0; left--) {
       reader.next();
       if (reader.isNamed(ownerName)) return reader.attribute().value;
@@ -240,7 +249,15 @@ export class PackedSessions implements RecordSource {
   /** Closes holes between packed records; to be called after changes. */
   tidy(): void {
     if (!this.#pages.hasManyHoles) return;
+    this.#openRow = 0;
     this.#pages.tidy((row, _, to) => this.rows.set(row, Field.entry, to));
+  }
+
+  #openOwn(row: number): RecordReader {
+    if (row === this.#openRow) this.#ownReader.rewind();
+    else this.#openWith(this.#ownReader, row);
+    this.#openRow = row;
+    return this.#ownReader;
   }
 
   #openWith(reader: RecordReader, row: number): RecordReader {

@@ -60,7 +60,7 @@ export class PackedTombstones implements RecordSource {
   /** The session must have been destroyed, and have no tombstone yet. */
   add(record: StoredRecord, content: Content): void {
     const entry = this.#pages.add(0, record.gaveUp, content);
-    record.attach(this, this.#open(entry));
+    record.attach(this);
     this.#pages.note(entry, record.life.stamp.time);
     this.#table.link(entry, record.idHash.high);
     this.#size += 1;
@@ -188,8 +188,7 @@ export class PackedTombstones implements RecordSource {
     const reader = this.#open(entry);
     const id = reader.id();
     const record = new StoredRecord(id, hashId(this.#hashKey, id));
-    reader.readHead(record);
-    record.attach(this, reader);
+    record.read(this, reader);
     record.place = "tombstones";
     record.gaveUp = this.#pages.hasFlag(entry);
     return record;

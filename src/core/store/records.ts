@@ -17,9 +17,10 @@ import { Tombstones } from "./tombstones.ts";
 export class Records {
   readonly sessions: PackedSessions;
   readonly tombstones: Tombstones;
-  readonly merger: RecordMerger;
+  readonly #merger: RecordMerger;
   readonly #held = new HeldRecords();
-  /** Records with unsent changes that have left the store in this turn. */
+  /** The records that were held in this turn, and the held ones that have left the store in it. */
+  #justHeld: StoredRecord[] = [];
   readonly #justGone: StoredRecord[] = [];
   readonly #hashKey: HashKey;
   /** The id hashed last, since one command needs the same hash several times. */
@@ -28,8 +29,8 @@ export class Records {
   /** The state of `#changes` in which there was no record of that id. */
   #absentAt = 0;
   /** The ids that will be sought in this order, hashed as well, and the first not sought yet. */
-  readonly #idsAhead: string[] = [];
-  readonly #hashesAhead: Readonly<Hash64>[] = [];
+  #ahead: readonly { readonly id: string }[] = [];
+  #hashesAhead: readonly Readonly<Hash64>[] = [];
   #aheadAt = 0;
   /** Grows with each change, so that copies from before are known. */
   #changes = 1;
@@ -37,14 +38,14 @@ export class Records {
   constructor(codec: DeltaCodec, hashKey: HashKey) {
     this.sessions = new PackedSessions(codec, hashKey);
     this.tombstones = new Tombstones(codec, hashKey);
-    this.merger = codec.merger();
+    this.#merger = codec.merger();
     this.#hashKey = hashKey;
     this.#idHash = hashId(hashKey, this.#hashedId);
   }
 
   hashOf(id: string): Readonly<Hash64> {
     if (id !== this.#hashedId) {
-      const isAhead = this.#idsAhead[this.#aheadAt] === id;
+      const isAhead = this.#aheadAt < this.#ahead.length && this.#ahead[this.#aheadAt]?.id === id;
       if (isAhead) this.#aheadAt += 1;
       this.#absentAt = 0;
       this.#hashedId = id;
@@ -87,25 +88,41 @@ export class Records {
    * Merges attributes into those of a current record, whose head was merged already. Returns whether
    * one has won. The store is as it was until the record is packed.
    */
-  merge(record: StoredRecord, attributes: readonly Attribute[], fingerprint: Hash64): boolean {
-    const { row, place } = record;
-    const dead = place === "tombstones" ? this.tombstones.openRecord(record) : undefined;
-    const held = row > 0 ? this.sessions.open(row) : dead;
-    return this.merger.merge(record, held, attributes, fingerprint);
+  merge(
+    record: StoredRecord,
+    isHeadKept: boolean,
+    attributes: readonly Attribute[],
+    fingerprint: Hash64,
+  ): boolean {
+    const table = record.place === "tombstones" ? this.tombstones : this.sessions;
+    const held = record.place === "none" ? undefined : table.openRecord(record);
+    record.beginTally();
+    return this.#merger.merge(record, held, isHeadKept, attributes, fingerprint);
+  }
+
+  /** The same for a record that has all its attributes itself. */
+  mergeWhole(record: StoredRecord): void {
+    record.beginTally();
+    this.#merger.merge(record, undefined, false, record.attributes, { high: 0, low: 0 });
+  }
+
+  /** The owner's attribute, if it has won in the last merge. */
+  get mergedOwner(): Attribute | undefined {
+    return this.#merger.owner;
   }
 
   /** Packs the record that was merged last: a session that may have had a tombstone. */
   packSession(record: StoredRecord): void {
     this.#changes += 1;
     if (record.place === "tombstones") this.tombstones.remove(record);
-    this.sessions.write(record, this.merger);
+    this.sessions.write(record, this.#merger);
   }
 
   /** The same for a destroyed session, which has left the others. */
   packTombstone(record: StoredRecord): void {
     this.#changes += 1;
     if (record.place === "tombstones") this.tombstones.remove(record);
-    this.tombstones.add(record, this.merger);
+    this.tombstones.add(record, this.#merger);
   }
 
   /** The record was removed. */
@@ -145,22 +162,23 @@ export class Records {
   /** Loads what a search for these needs into the processor's cache; see packed-sessions.ts. */
   prefetch(sought: readonly { readonly id: string }[]): void {
     this.#aheadAt = 0;
-    this.#idsAhead.length = 0;
-    this.#hashesAhead.length = 0;
-    for (const { id } of sought) {
-      this.#idsAhead.push(id);
-      this.#hashesAhead.push(hashId(this.#hashKey, id));
-    }
+    this.#ahead = sought;
+    this.#hashesAhead = sought.map(({ id }) => hashId(this.#hashKey, id));
     this.sessions.prefetch(this.#hashesAhead);
+    this.#held.prefetch(this.#hashesAhead);
   }
 
   /** From now on everybody gets this object. If the store has no room for it, it is kept whole. */
   hold(record: StoredRecord): void {
-    if (record.place !== "none") this.#held.add(record);
+    if (record.place === "none") return;
+    this.#held.add(record);
+    this.#justHeld.push(record);
   }
 
-  /** What has left the store and was not sent in this turn never will be. */
+  /** What was not sent in this turn waits without values, or is lost if it has left the store. */
   endTurn(): void {
+    if (this.#held.size > 0) for (const record of this.#justHeld) record.written = undefined;
+    if (this.#justHeld.length > 0) this.#justHeld = [];
     while (this.#justGone.length > 0) this.#justGone.pop()?.dropContent();
   }
 

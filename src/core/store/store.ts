@@ -169,7 +169,8 @@ export class Store {
     let merged = mergeHead(record, delta, record.idHash, difference);
     // Observers are shown what a session held before its end.
     const before = life.alive && !record.life.alive ? record.attributes : undefined;
-    if (this.records.merge(record, delta.attributes, difference)) merged = "content";
+    if (this.records.merge(record, merged === "nothing", delta.attributes, difference))
+      merged = "content";
     const changed = merged !== "nothing";
     const forgetAt = this.#forgetAtMs(record, delta);
     let wasStub = false;
@@ -218,7 +219,7 @@ export class Store {
       alive &&
       wasAlive &&
       mayHaveNewOwner &&
-      (this.records.merger.winner(ownerName) ?? (stays ? last : undefined))?.value !== lastOwner;
+      (this.records.mergedOwner ?? (stays ? last : undefined))?.value !== lastOwner;
     if (wasAlive && !alive) this.live.remove(record, lastOwner);
     else if (hasNewOwner) this.live.disown(record, lastOwner);
     if (alive || !hasLife(record)) this.records.packSession(record);
@@ -261,7 +262,7 @@ export class Store {
     record.ownDeadlineMs = undefined;
     if (record.dirtySince !== undefined) record.dirtySince = earliestTime(record);
     record.queuedTime = Math.min(record.queuedTime, latestOf(record));
-    this.records.merger.merge(record, undefined, record.attributes, { high: 0, low: 0 });
+    this.records.mergeWhole(record);
     if (record.place === "tombstones") this.records.packTombstone(record);
     else {
       this.records.packSession(record);
@@ -273,7 +274,7 @@ export class Store {
   /** Whether there is room for a whole record without evicting one that matters as much. */
   hasRoomFor(whole: SessionDelta): boolean {
     if (this.#capacity.hasSurplus && hasReturned(whole)) return true;
-    return this.room.takes(whole.life?.alive === false ? 0 : measureBytes(whole));
+    return this.#capacity.hasRoomFor(whole.life?.alive === false ? 0 : measureBytes(whole));
   }
 
   /** The room for more records; see `StoreCapacity.room`. */

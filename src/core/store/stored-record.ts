@@ -1,4 +1,4 @@
-import type { RecordReader } from "../../protocol/delta-codec.ts";
+import type { MergeTarget, RecordReader } from "../../protocol/delta-codec.ts";
 import { limits } from "../../protocol/limits.ts";
 import { fingerprintOf, type Hash64 } from "../../session/fingerprint.ts";
 import {
@@ -30,7 +30,7 @@ export interface RecordSource {
  * Only if the session has changes that were not sent yet, everybody gets the same object; see
  * records.ts.
  */
-export class StoredRecord implements SessionState {
+export class StoredRecord implements SessionState, MergeTarget {
   readonly id: string;
   readonly idHash: Readonly<Hash64>;
   life: Life = unborn;
@@ -40,8 +40,9 @@ export class StoredRecord implements SessionState {
   place: "none" | "sessions" | "tombstones" = "none";
   /** The row of the record while it is in `sessions`. */
   row = 0;
-  /** Tells the store whether the copy is still valid. */
+  /** These tell the store whether the copy is still valid, and whether its row is. */
   readAt = 0;
+  removalsBefore = -1;
   /** The memory that is charged for the record while it is in `sessions`. */
   bytes = 0;
   /**
@@ -56,6 +57,8 @@ export class StoredRecord implements SessionState {
   queuedTime = 0;
   /** False: it has left the store, and its attributes were not kept. */
   hasContent = true;
+  /** The attributes of a client's write, if it was the last change and made in this turn. */
+  written: readonly Attribute[] | undefined = undefined;
   /** Its number in the table of unsent records; 0: it is not there. */
   heldAs = 0;
   /** Where the attributes are packed; undefined: it is not in the store, and has its own. */
@@ -64,36 +67,56 @@ export class StoredRecord implements SessionState {
   /** The sums over packed attributes. */
   #count = 0;
   #textBytes = 0;
-  #newest: Stamp = zeroStamp;
-  #hasReturned = false;
-  #hasOwner = false;
+  #newestTime = 0;
+  #newestTag = 0;
+  /** The newest stamp time before the last change. */
+  #earlierTime = 0;
+  #hasLaterVisit = false;
+  #mayHaveOwner = false;
 
   constructor(id: string, idHash: Readonly<Hash64>) {
     this.id = id;
     this.idHash = idHash;
   }
 
-  /** The record lies packed in this table. The reader has just opened it, and the head is here. */
-  attach(source: RecordSource, reader: RecordReader): void {
-    const { bytes, count } = reader;
-    const begun = this.life.stamp;
-    let textBytes = 0;
-    let hasOwner = false;
-    let isLater = isOfLaterVisit(this.expiry.stamp, begun);
-    for (let left = count; left > 0; left--) {
-      reader.next();
-      const nameBytes = bytes[reader.nameAt] as number;
-      textBytes += nameBytes + Math.max(0, reader.valueBytes);
-      hasOwner ||= nameBytes === 0;
-      isLater ||= isOfLaterVisit(reader.stamp, begun);
-    }
+  /** The record lies packed in this table, and `tally` was told of all its attributes. */
+  attach(source: RecordSource): void {
     this.#source = source;
     this.#own = undefined;
-    this.#count = count;
-    this.#textBytes = textBytes;
-    this.#newest = { time: reader.newestTime, tag: reader.newestTag };
-    this.#hasReturned = isLater && this.life.alive;
-    this.#hasOwner = hasOwner;
+  }
+
+  /** Takes head and sums from a packed record that the reader has just opened. */
+  read(source: RecordSource, reader: RecordReader): void {
+    reader.readHead(this);
+    this.beginTally();
+    for (let left = reader.count; left > 0; left--) {
+      reader.next();
+      this.tally(reader.bytes[reader.nameAt] as number, reader.valueBytes, reader.stamp);
+    }
+    this.attach(source);
+  }
+
+  /** The head is complete, and the attributes are to be summed up anew. */
+  beginTally(): void {
+    const { time, tag } = laterStamp(this.life.stamp, this.floor);
+    this.written = undefined;
+    this.#earlierTime = this.#newestTime;
+    this.#count = 0;
+    this.#textBytes = 0;
+    this.#newestTime = time;
+    this.#newestTag = tag;
+    this.#hasLaterVisit = isOfLaterVisit(this.expiry.stamp, this.life.stamp);
+  }
+
+  tally(nameBytes: number, valueBytes: number, stamp: Stamp): void {
+    const { time, tag } = stamp;
+    this.#count += 1;
+    this.#textBytes += valueBytes > 0 ? nameBytes + valueBytes : nameBytes;
+    if (nameBytes === 0) this.#mayHaveOwner = true;
+    this.#hasLaterVisit ||= isOfLaterVisit(stamp, this.life.stamp);
+    if (time < this.#newestTime || (time === this.#newestTime && tag <= this.#newestTag)) return;
+    this.#newestTime = time;
+    this.#newestTag = tag;
   }
 
   /** Gives the record attributes of its own, which outlast its place in the store. */
@@ -118,16 +141,21 @@ export class StoredRecord implements SessionState {
     this.#own = attributes;
   }
 
-  /** The attributes whose names begin with this ASCII text, valid until the store changes. */
-  inPlace(prefix = ""): Attribute[] {
+  /**
+   * The attributes whose names begin with this ASCII text, from a stamp time on. They are valid until
+   * the store changes.
+   */
+  inPlace(prefix = "", time = 0): Attribute[] {
     if (this.#source === undefined) {
-      return this.attributes.filter(({ name }) => name.startsWith(prefix));
+      return this.attributes.filter(
+        ({ name, stamp }) => name.startsWith(prefix) && stamp.time >= time,
+      );
     }
     const found: Attribute[] = [];
     const reader = this.#source.openRecord(this);
     for (let left = reader?.count ?? 0; reader !== undefined && left > 0; left--) {
       reader.next();
-      if (reader.hasPrefix(prefix)) found.push(reader.attribute());
+      if (reader.hasPrefix(prefix) && reader.stamp.time >= time) found.push(reader.attribute());
     }
     return found;
   }
@@ -146,7 +174,7 @@ export class StoredRecord implements SessionState {
   /** A copy of one attribute. */
   attribute(name: string): Attribute | undefined {
     if (this.#source === undefined) return findAttribute(this, name);
-    if (name === ownerName && !this.#hasOwner) return undefined;
+    if (name === ownerName && !this.#mayHaveOwner) return undefined;
     const reader = this.#source.openRecord(this);
     for (let left = reader?.count ?? 0; reader !== undefined && left > 0; left--) {
       reader.next();
@@ -160,13 +188,10 @@ export class StoredRecord implements SessionState {
   /** See `deltaSince`. The values are in place, and valid until the store changes. */
   since(since: Stamp, ofAll: boolean): SessionDelta {
     if (this.#source === undefined) return deltaSince(this, since, ofAll);
-    const attributes: Attribute[] = [];
-    const reader = this.#source.openRecord(this);
-    for (let left = reader?.count ?? 0; reader !== undefined && left > 0; left--) {
-      reader.next();
-      if (reader.stamp.time >= since.time) attributes.push(reader.attribute());
-    }
-    const { id, life, floor, expiry } = this;
+    const { id, life, floor, expiry, written } = this;
+    // Mostly there was one write since, and the record need not be read.
+    const isAll = written !== undefined && this.#earlierTime < since.time;
+    const attributes = isAll ? written : this.inPlace("", since.time);
     return deltaSince({ id, life, floor, expiry, attributes }, since, ofAll);
   }
 
@@ -183,7 +208,7 @@ export class StoredRecord implements SessionState {
 
   /** See returning.ts. */
   get hasReturned(): boolean {
-    return this.#source === undefined ? hasReturned(this) : this.#hasReturned;
+    return this.#source === undefined ? hasReturned(this) : this.life.alive && this.#hasLaterVisit;
   }
 
   get fingerprint(): Hash64 {
@@ -193,7 +218,7 @@ export class StoredRecord implements SessionState {
 
   /** The latest write, to life, floor or attributes; a mere use does not count. */
   get newest(): Stamp {
-    if (this.#source !== undefined) return this.#newest;
+    if (this.#source !== undefined) return { time: this.#newestTime, tag: this.#newestTag };
     let newest = laterStamp(this.life.stamp, this.floor);
     for (const { stamp } of this.attributes) newest = laterStamp(newest, stamp);
     return newest;

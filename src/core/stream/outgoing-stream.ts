@@ -45,7 +45,7 @@ interface Train {
 export interface RecordKeeper {
   hold(record: StoredRecord): void;
   release(record: StoredRecord): void;
-  /** Records that have left the store lose their content. */
+  /** Those that are left wait without their values. */
   endTurn(): void;
 }
 
