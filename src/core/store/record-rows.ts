@@ -25,6 +25,16 @@ const fieldCount = 9;
 const chunkBits = 12;
 const rowsPerChunk = 1 << chunkBits;
 
+const noRows = new Int32Array(0);
+
+interface ChunkUse {
+  readonly number: number;
+  /** The number of its rows in use. */
+  count: number;
+  /** The last row that was given back; the others follow through `next`. 0: there is none. */
+  free: number;
+}
+
 /** The bytes of a row. */
 export const rowBytes = fieldCount * 4;
 
@@ -34,11 +44,12 @@ export const rowBytes = fieldCount * 4;
  * packed record moves. Rows are numbered from 1.
  */
 export class RecordRows {
+  /** A chunk without rows in use has no memory. */
   readonly #chunks: Int32Array[] = [];
-  /** The first row that was given back; the others follow through `next`. */
-  #free = 0;
-  /** Rows from here on were never used. Row 0 does not exist. */
-  #unused = 1;
+  readonly #uses: ChunkUse[] = [];
+  /** The chunks that have room. Rows are taken from the last. */
+  readonly #roomy: ChunkUse[] = [];
+  #spare: ChunkUse | undefined;
   #size = 0;
 
   /** The number of rows in use. */
@@ -58,27 +69,55 @@ export class RecordRows {
 
   /** A row whose numbers are all 0. */
   take(): number {
-    this.#size += 1;
-    const row = this.#free;
-    if (row > 0) {
-      this.#free = this.get(row, Field.next);
+    const use = this.#roomy.at(-1) ?? this.#addChunk();
+    if (this.#chunks[use.number] === noRows) {
+      this.#chunks[use.number] = new Int32Array(rowsPerChunk * fieldCount);
+    }
+    const row = use.free || use.number * rowsPerChunk + use.count;
+    if (use.free > 0) {
+      use.free = this.get(row, Field.next);
       const first = (row & (rowsPerChunk - 1)) * fieldCount;
-      this.#chunks[row >>> chunkBits]?.fill(0, first, first + fieldCount);
-      return row;
+      this.#chunks[use.number]?.fill(0, first, first + fieldCount);
     }
-    const chunk = this.#unused >>> chunkBits;
-    if (chunk === this.#chunks.length) {
-      this.#chunks.push(new Int32Array(rowsPerChunk * fieldCount));
-    }
-    this.#unused += 1;
-    return this.#unused - 1;
+    this.#size += 1;
+    use.count += 1;
+    if (use.count === rowsPerChunk) this.#roomy.pop();
+    return row;
   }
 
   /** The row is in no structure any more. */
   give(row: number): void {
-    assert(row > 0 && this.#size > 0, "a row is given back once");
+    const use = this.#uses[row >>> chunkBits];
+    assert(row > 0 && use !== undefined && use.count > 0, "a row is given back once");
+    if (use.count === rowsPerChunk) this.#roomy.push(use);
     this.#size -= 1;
-    this.set(row, Field.next, this.#free);
-    this.#free = row;
+    use.count -= 1;
+    this.set(row, Field.next, use.free);
+    use.free = row;
+    if (use.count === 0) this.#empty(use);
+  }
+
+  /** The memory of all chunks. */
+  get bytes(): number {
+    return this.#chunks.reduce((bytes, { byteLength }) => bytes + byteLength, 0);
+  }
+
+  #addChunk(): ChunkUse {
+    const number = this.#uses.length;
+    // Row 0 counts as taken.
+    const use = { number, count: number === 0 ? 1 : 0, free: 0 };
+    this.#chunks.push(noRows);
+    this.#uses.push(use);
+    this.#roomy.push(use);
+    return use;
+  }
+
+  /** The chunk that emptied last keeps its memory, so that this does not go to and fro. */
+  #empty(use: ChunkUse): void {
+    const spare = this.#spare;
+    this.#spare = use;
+    if (spare === undefined || spare === use || spare.count > 0) return;
+    this.#chunks[spare.number] = noRows;
+    spare.free = 0;
   }
 }

@@ -1,0 +1,29 @@
+/** The rows of sessions against a Set of their numbers. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { Field, RecordRows, rowBytes } from "../../src/core/store/record-rows.ts";
+
+/** So many rows are taken, and then a stretch of all is given back. */
+const waves = fc.array(fc.tuple(fc.nat(15_000), fc.nat(15_000), fc.nat(20_000)), { maxLength: 6 });
+
+test("rows are blank and distinct, keep their numbers, and leave no memory behind", () => {
+  const law = fc.property(waves, (sequence) => {
+    const rows = new RecordRows();
+    const held: number[] = [];
+    for (const [taken, start, given] of sequence) {
+      for (let left = taken; left > 0; left--) {
+        const row = rows.take();
+        assert(row > 0 && rows.get(row, Field.next) === 0 && rows.get(row, Field.own) === 0);
+        rows.set(row, Field.own, row);
+        held.push(row);
+      }
+      for (const row of held.splice(start, given)) rows.give(row);
+      assert.equal(new Set(held).size, rows.size);
+      assert(held.every((row) => rows.get(row, Field.own) === row));
+    }
+    for (const row of held) rows.give(row);
+    assert(rows.bytes <= 2 * 4_096 * rowBytes, "the first chunk and a spare one stay");
+  });
+  fc.assert(law, { numRuns: 40 });
+});
