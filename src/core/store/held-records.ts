@@ -19,10 +19,6 @@ export class HeldRecords {
     high: (number) => (this.#records[number] as StoredRecord).idHash.high,
   });
 
-  get size(): number {
-    return this.#size;
-  }
-
   find(id: string, { high }: Readonly<Hash64>): StoredRecord | undefined {
     if (this.#size === 0) return undefined;
     for (let number = this.#table.first(high); number > 0; number = this.#next[number] as number) {

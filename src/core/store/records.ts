@@ -20,7 +20,8 @@ export class Records {
   readonly #merger: RecordMerger;
   readonly #held = new HeldRecords();
   /** The records that were held in this turn, and the held ones that have left the store in it. */
-  #justHeld: StoredRecord[] = [];
+  readonly #justHeld: (StoredRecord | undefined)[] = [];
+  #justHeldCount = 0;
   readonly #justGone: StoredRecord[] = [];
   readonly #hashKey: HashKey;
   /** The id hashed last, since one command needs the same hash several times. */
@@ -172,13 +173,16 @@ export class Records {
   hold(record: StoredRecord): void {
     if (record.place === "none") return;
     this.#held.add(record);
-    this.#justHeld.push(record);
+    this.#justHeld[this.#justHeldCount++] = record;
   }
 
   /** What was not sent in this turn waits without values, or is lost if it has left the store. */
   endTurn(): void {
-    if (this.#held.size > 0) for (const record of this.#justHeld) record.written = undefined;
-    if (this.#justHeld.length > 0) this.#justHeld = [];
+    for (; this.#justHeldCount > 0; this.#justHeldCount--) {
+      const at = this.#justHeldCount - 1;
+      (this.#justHeld[at] as StoredRecord).written = undefined;
+      this.#justHeld[at] = undefined;
+    }
     while (this.#justGone.length > 0) this.#justGone.pop()?.dropContent();
   }
 

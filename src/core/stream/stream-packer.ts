@@ -31,7 +31,7 @@ export class StreamPacker {
   readonly #codec: DifferenceCodec;
   readonly #table: DifferenceTable;
   readonly #counters: Counters["stream"];
-  readonly #bases = new Map<string, Base>();
+  #bases = new Map<string, Base>();
   #baseBytes = 0;
 
   constructor(tag: number, codec: DeltaCodec, counters: Counters) {
@@ -87,6 +87,9 @@ export class StreamPacker {
     if (base === undefined) return;
     this.#baseBytes -= base.bytes;
     this.#bases.delete(record.id);
+    // The outgrown tables of an old Map point to its later ones, and keep every base alive until a
+    // full collection.
+    if (this.#bases.size === 0) this.#bases = new Map();
   }
 
   /** Adds the unsent changes of the record; see `DeltaPacker.add`. */
