@@ -564,7 +564,8 @@ export class SimNode implements Outbox {
     );
     const sendsCopies = this.#isUnicast || life.replica.counters.paths.copiesGranted > 0;
     if (life.streams?.isProbe(life.replica.counters.consistency.probes) === false) {
-      life.streams.sent(frames, nowMs, sendsCopies ? to : "");
+      const isAwaited = life.replica.consistency.barrier.confirmFrom !== undefined;
+      life.streams.sent(frames, nowMs, sendsCopies ? to : "", isAwaited);
     }
     life.pace.sent(frames, bytes.length, fanOut, monotonicMs);
     life.fetches?.sent(frames, nowMs);

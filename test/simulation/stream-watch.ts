@@ -86,10 +86,14 @@ export class StreamWatch {
     return isNew;
   }
 
-  /** `to`: the receiver, if this node sends copies, and so repairs for each alone. */
-  sent(frames: readonly Frame[], nowMs: number, to = ""): void {
+  /**
+   * `to`: the receiver, if this node sends copies, and so repairs for each alone. `isAwaited`: writes
+   * wait for this flush, so probes show its loss in place of heartbeats.
+   */
+  sent(frames: readonly Frame[], nowMs: number, to: string, isAwaited: boolean): void {
     for (const frame of frames) {
       if (frame.tag === Tag.delta || frame.tag === Tag.fragment) {
+        if (frame.sequence > this.#sent && !isAwaited) this.#untoldMs = nowMs;
         this.#onNumbered(frame.sequence, nowMs, to);
       } else if (frame.tag === Tag.heartbeat) {
         const fact = () => `${this.#label} says ${frame.sequence} after sending ${this.#sent}`;
@@ -113,7 +117,6 @@ export class StreamWatch {
       const fact = () => `${this.#label} sends ${sequence} after ${this.#sent}`;
       hold(sequence === this.#sent + 1, "numbers-are-consecutive", fact);
       this.#sent = sequence;
-      this.#untoldMs = nowMs;
       return;
     }
     this.repairs += 1;
