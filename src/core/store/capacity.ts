@@ -207,7 +207,9 @@ export class StoreCapacity implements StoreMemory {
     record.place = "sessions";
     order.add(record.row, record.bytes);
     // Large sessions have pages of their own, and the number of pages is limited.
-    while (this.sessions > this.#bounds.countMax || this.#packed.isFull) this.#evictOldest();
+    while (this.sessions > this.#bounds.countMax || this.#packed.isFull) {
+      this.#evictOldest(record);
+    }
   }
 
   /** Evicts records that have lost their room to the other kind, or to a lower limit. */
@@ -224,11 +226,12 @@ export class StoreCapacity implements StoreMemory {
     while (this.bytes > this.bytesMax) this.#evictOldest();
   }
 
-  #evictOldest(): void {
+  /** `put`: the record that was just put. If it has to go itself, its caller must see that. */
+  #evictOldest(put?: StoredRecord): void {
     const isProtected = this.#protected.size > 0 && !this.hasSurplus;
     const { oldest } = isProtected ? this.#protected : this.#probation;
     assert(oldest > 0, "without sessions there is room for one");
-    const record = this.#leavers.read(oldest);
+    const record = oldest === put?.row ? put : this.#leavers.read(oldest);
     this.take(record);
     this.#leavers.evicted(record, isProtected);
   }

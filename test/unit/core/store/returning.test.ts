@@ -104,3 +104,28 @@ test("released locks and deleted cache keys do not push out logouts", async (t) 
   assert.deepEqual([heldBy(0, logouts), heldBy(1, logouts)], [100, 100]);
   assert.deepEqual(storeWarnings(sides[1].node.replica), []);
 });
+
+test("a new session that is evicted at once is not sent with the attributes of the next in its row", (t) => {
+  const { cluster, sides } = virtualRedis(t, {}, { each: [{ countMax: 4 }] });
+  const { sessions } = sides[0].node.replica;
+  const create = (id: string) =>
+    sessions.create(id, [{ name: "of", value: id }], lifetime, sides[0].node.now);
+  for (const id of users.slice(0, 4)) {
+    create(id);
+    sides[0].node.replica.store.protect(id);
+  }
+  const { node } = sides[0];
+  node.wake();
+  node.backlogBytes = Number.POSITIVE_INFINITY;
+  create("first");
+  assert(!node.replica.store.has("first"));
+  node.wake();
+  sessions.destroy("user-0", node.now);
+  sessions.destroy("user-1", node.now);
+  for (const id of ["second", "third"]) create(id);
+  node.backlogBytes = 0;
+  cluster.advance(10);
+  const { replica, now } = sides[1].node;
+  assert.equal(replica.sessions.get("first", now), undefined);
+  assert.equal(replica.sessions.get("second", now)?.attributes[0]?.value, "second");
+});
