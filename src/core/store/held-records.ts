@@ -1,61 +1,94 @@
-import { assert } from "../../base/assert.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
-import { LeafTable } from "./leaf-table.ts";
 import type { StoredRecord } from "./stored-record.ts";
 
-/** The records with unsent changes, by id and by leaf. Mostly there are few, or none. */
+const bitsInitial = 9;
+
+/**
+ * The records with unsent changes, by id and by leaf. Every write passes through this hash table, and
+ * mostly it is nearly empty, so it is small enough to stay in the processor's cache. It grows in a
+ * backlog. Its lists stand in the order of the hashed ids, and link numbers, so that growing touches
+ * no record.
+ */
 export class HeldRecords {
-  /** By number, from 1. */
-  readonly #records: (StoredRecord | undefined)[] = [undefined];
-  /** The next number in the same list of the table, or among the free numbers. */
-  readonly #next: number[] = [0];
+  #heads = new Int32Array(1 << bitsInitial);
+  #shift = 32 - bitsInitial;
+  /** By number, from 1: the record, the first half of its hash, and the next number in its list. */
+  #records: (StoredRecord | undefined)[] = [undefined];
+  #highs: number[] = [0];
+  #next: number[] = [0];
+  /** The first number that was given back; the others follow through `#next`. */
   #free = 0;
   #size = 0;
-  readonly #table = new LeafTable({
-    next: (number) => this.#next[number] as number,
-    setNext: (number, next) => {
-      this.#next[number] = next;
-    },
-    high: (number) => (this.#records[number] as StoredRecord).idHash.high,
-  });
 
   find(id: string, { high }: Readonly<Hash64>): StoredRecord | undefined {
-    if (this.#size === 0) return undefined;
-    for (let number = this.#table.first(high); number > 0; number = this.#next[number] as number) {
-      const record = this.#records[number] as StoredRecord;
-      if (record.idHash.high === high && record.id === id) return record;
+    let number = this.#heads[high >>> this.#shift] as number;
+    for (; number > 0; number = this.#next[number] as number) {
+      const record = this.#highs[number] === high ? this.#records[number] : undefined;
+      if (record?.id === id) return record;
     }
     return undefined;
   }
 
-  /** See `PackedSessions.prefetch`. */
-  prefetch(hashes: readonly Readonly<Hash64>[]): void {
-    if (this.#records.length === 1) return;
-    let sum = 0;
-    for (const { high } of hashes) sum |= this.#table.first(high);
-    assert(sum >= 0, "numbers are not negative");
-  }
-
   add(record: StoredRecord): void {
+    if (this.#size === this.#heads.length) this.#grow();
     const number = this.#free || this.#records.length;
     if (this.#free > 0) this.#free = this.#next[number] as number;
     this.#records[number] = record;
-    this.#table.link(number, record.idHash.high);
+    this.#highs[number] = record.idHash.high;
+    this.#link(number);
     this.#size += 1;
     record.heldAs = number;
   }
 
   remove(record: StoredRecord): void {
+    const next = this.#next;
     const number = record.heldAs;
-    this.#table.unlink(number, record.idHash.high);
+    const place = (this.#highs[number] as number) >>> this.#shift;
+    let before = this.#heads[place] as number;
+    if (before === number) this.#heads[place] = next[number] as number;
+    else {
+      while (next[before] !== number) before = next[before] as number;
+      next[before] = next[number] as number;
+    }
     this.#records[number] = undefined;
-    this.#next[number] = this.#free;
+    next[number] = this.#free;
     this.#free = number;
     this.#size -= 1;
     record.heldAs = 0;
+    if (this.#size === 0 && this.#shift < 32 - bitsInitial - 3) this.#shrink();
   }
 
+  /** Whether it has a record of this leaf of the digest trie. */
   hasLeaf(leaf: number): boolean {
-    return this.#size > 0 && this.#table.hasLeaf(leaf);
+    const last = ((leaf << 16) | 0xffff) >>> this.#shift;
+    for (let place = (leaf << 16) >>> this.#shift; place <= last; place++) {
+      let number = this.#heads[place] as number;
+      for (; number > 0; number = this.#next[number] as number) {
+        if ((this.#highs[number] as number) >>> 16 === leaf) return true;
+      }
+    }
+    return false;
+  }
+
+  #link(number: number): void {
+    const place = (this.#highs[number] as number) >>> this.#shift;
+    this.#next[number] = this.#heads[place] as number;
+    this.#heads[place] = number;
+  }
+
+  /** All numbers are in use then: there were never more records than lists. */
+  #grow(): void {
+    this.#shift -= 1;
+    this.#heads = new Int32Array(2 * this.#heads.length);
+    for (let number = 1; number <= this.#size; number++) this.#link(number);
+  }
+
+  #shrink(): void {
+    this.#heads = new Int32Array(1 << bitsInitial);
+    this.#shift = 32 - bitsInitial;
+    this.#records = [undefined];
+    this.#highs = [0];
+    this.#next = [0];
+    this.#free = 0;
   }
 }

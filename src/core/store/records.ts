@@ -166,7 +166,6 @@ export class Records {
     this.#ahead = sought;
     this.#hashesAhead = sought.map(({ id }) => hashId(this.#hashKey, id));
     this.sessions.prefetch(this.#hashesAhead);
-    this.#held.prefetch(this.#hashesAhead);
   }
 
   /** From now on everybody gets this object. If the store has no room for it, it is kept whole. */
