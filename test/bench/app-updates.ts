@@ -99,7 +99,7 @@ async function run(subject: Subject, updates: number): Promise<Run> {
 }
 
 /** What these processes have used, by the clock ticks of Linux, of which a second has 100. */
-function cpuMicrosOf(pids: readonly number[]): number {
+export function cpuMicrosOf(pids: readonly number[]): number {
   let ticks = 0;
   for (const pid of pids) {
     const stat = readFileSync(`/proc/${pid}/stat`, "utf8");

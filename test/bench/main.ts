@@ -1,5 +1,6 @@
 import { parseArgs } from "node:util";
 import { benchAppUpdates } from "./app-updates.ts";
+import { benchAttributes } from "./attributes.ts";
 import { benchCollections } from "./collections.ts";
 import { benchConsistency } from "./consistency.ts";
 import { benchCrowd } from "./crowd.ts";
@@ -79,6 +80,11 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
       ? benchReplication(replication, print)
       : benchLoss({ ...replication, loss: Number(values.loss) }, print),
   app: () => benchAppUpdates(replication, print),
+  attributes: () =>
+    benchAttributes(
+      { repeats: quick ? 1 : 7, sessions: quick ? 100 : 1_000, passes: quick ? 20 : 40 },
+      print,
+    ),
   consistency: () =>
     benchConsistency(
       {

@@ -3,7 +3,12 @@ import { performance } from "node:perf_hooks";
 import { Redis } from "ioredis";
 import type { Client } from "../../src/client/connect.ts";
 import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
-import { eventually, ProcessCluster, type Stats } from "../support/sidecar-process.ts";
+import {
+  eventually,
+  ProcessCluster,
+  type SidecarProcess,
+  type Stats,
+} from "../support/sidecar-process.ts";
 import { pipelined, round } from "./measure.ts";
 
 export interface MemoryOptions {
@@ -20,6 +25,8 @@ export interface MemoryResult {
   readonly redisBytesPerSession: number | undefined;
   /** What the sidecar itself counts against `sessions.bytesMax`. */
   readonly countedBytesPerSession: number;
+  /** The growth of resident memory for each of half as many that were made and destroyed then. */
+  readonly bytesPerDestroyed: number;
   readonly eventLoopDelayMs: Stats["eventLoopDelayMs"];
   readonly longestRequestMs: number;
 }
@@ -73,6 +80,7 @@ export async function benchMemory(
       bytesPerSession: Math.round(grown / (sessions - tenth)),
       redisBytesPerSession: await redisBytes(sessions, print),
       countedBytesPerSession: Math.round(full.sessions.bytes / sessions),
+      bytesPerDestroyed: await bytesPerDestroyed(node, sessions / 2),
       eventLoopDelayMs,
       longestRequestMs: round(watch.longestMs),
     };
@@ -105,6 +113,18 @@ async function endSome(client: Client, count: number, watch: Stopwatch): Promise
     await watch.time(client.get(idOf(0)));
     return (await client.count()) === before;
   }, "the short ones end");
+}
+
+async function bytesPerDestroyed(node: SidecarProcess, count: number): Promise<number> {
+  const client = await node.client();
+  const before = await node.stats();
+  await pipelined(count, 256, async (index) => {
+    await client.create(idOf(-1 - index), { value }, lifetime);
+    await client.destroy(idOf(-1 - index));
+  });
+  const after = await node.stats();
+  if (after.sessions.tombstones !== count) throw new Error("not all are remembered");
+  return Math.round((after.memory.residentBytes - before.memory.residentBytes) / count);
 }
 
 async function redisBytes(
@@ -147,6 +167,7 @@ function printResult(result: MemoryResult, print: (line: string) => void): void 
     print(`  of Redis                      ${redisBytesPerSession}, ratio ${ratio}`);
   }
   print(`  counted by sessions.bytesMax  ${result.countedBytesPerSession}`);
+  print(`  per destroyed session         ${result.bytesPerDestroyed}`);
   print(`  delay of its event loop, ms   p50 ${p50}, p99 ${p99}, p99.9 ${p999}, max ${max}`);
   print(`  longest request, ms           ${result.longestRequestMs}`);
 }

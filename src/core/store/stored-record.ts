@@ -276,5 +276,5 @@ function withHoles(bytes: number): number {
 
 /** The bytes of an attribute, as limited per session. */
 export function attributeBytes(attribute: Omit<Attribute, "stamp">): number {
-  return nameBytesOf(attribute) + Math.max(0, valueBytesOf(attribute)) + 16;
+  return attribute.name.length + Math.max(0, valueBytesOf(attribute)) + 16;
 }

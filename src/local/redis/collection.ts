@@ -35,6 +35,8 @@ import {
 import type { Refusal } from "./refusals.ts";
 import { emptyText } from "./stored-value.ts";
 
+const blankBytes = bytesOf("", "");
+
 /** One record of a collection, with what the command has changed in it so far. */
 class Page {
   readonly id: string;
@@ -75,9 +77,12 @@ class Page {
     for (const [name, value] of this.changes) load.bytes += bytesOf(name, value);
     const count = (attribute: Attribute | undefined, sign: 1 | -1) => {
       if (attribute === undefined) return;
-      const isKept = valueBytesOf(attribute) >= 0;
+      const valueBytes = valueBytesOf(attribute);
+      const isKept = valueBytes >= 0;
       if (isKept || attribute.stamp.time > settledTime) load.count += sign;
-      if (isKept) load.bytes += sign * attributeBytes(attribute);
+      // The bytes of a name are known without unpacking it, and are no fewer than its characters.
+      const nameBytes = attribute.nameBytes ?? attribute.name.length;
+      if (isKept) load.bytes += sign * (nameBytes + valueBytes + blankBytes);
     };
     for (const attribute of this.held?.record.inPlace() ?? []) count(attribute, 1);
     for (const name of new Set([...this.changes.keys(), databaseMark.name])) {
