@@ -28,7 +28,7 @@ export interface DeltaCodec {
 
 /**
  * Reads a packed record in place, without making objects. A packed record is a block with one delta
- * of the whole state.
+ * of the whole state, whose large values lie apart.
  */
 export interface RecordReader {
   /** The memory in which the record lies, and all that the places below refer to. */

@@ -1,6 +1,8 @@
+import { assert } from "../base/assert.ts";
 import type { DeltaCodec, DeltaPacker } from "../protocol/delta-codec.ts";
 import { type Attribute, copyOf, type SessionDelta, valueBytesOf } from "../session/record.ts";
 import { type Stamp, zeroStamp } from "../session/stamp.ts";
+import { blockAt } from "./delta-layout.ts";
 import { DeltaReader } from "./delta-reader.ts";
 import { DeltaWriter } from "./delta-writer.ts";
 import { differenceCodecOf } from "./difference-codec.ts";
@@ -59,6 +61,12 @@ class Packer implements DeltaPacker {
   }
 
   copy(record: DeltaReader): void {
+    if (record.hasValuesApart) {
+      const delta = record.delta();
+      assert(delta !== undefined, "a stored record is valid");
+      this.add(delta, Number.POSITIVE_INFINITY);
+      return;
+    }
     const writer = this.#writer;
     const { bytes, headAt, base } = record;
     for (let left = record.count; left > 0; left--) record.next();
@@ -118,7 +126,7 @@ function firstStamp(delta: SessionDelta): Stamp {
 
 /** The id stands behind the base stamp and the flags of the first delta. */
 function idAt(bytes: Uint8Array, start: number): number {
-  let at = start;
+  let at = blockAt(bytes, start);
   while ((bytes[at] as number) >= 128) at += 1;
   return at + 6;
 }

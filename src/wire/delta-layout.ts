@@ -10,3 +10,22 @@ export const Flag = {
 
 /** The bits of the first byte of a stamp. */
 export const StampBit = { more: 128, tagChanged: 64, backwards: 32, distance: 31 } as const;
+
+/**
+ * In the store, large values lie before their record, in the order of their attributes. So a search
+ * for an attribute reads neighbouring bytes only, and a small change moves no large value. Such a
+ * record begins with two bytes with which no packer begins a block, and 32 bits with the distance
+ * from there to the block.
+ */
+export const Apart = { bytesMin: 384, mark: 0x8000, headerBytes: 6 } as const;
+
+/** Where the block of a stored record begins. */
+export function blockAt(bytes: Uint8Array, start: number): number {
+  if (bytes[start] !== Apart.mark >>> 8 || bytes[start + 1] !== 0) return start;
+  return start + u32At(bytes, start + 2);
+}
+
+export function u32At(bytes: Uint8Array, at: number): number {
+  const high = ((bytes[at] as number) << 24) | ((bytes[at + 1] as number) << 16);
+  return (high | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number)) >>> 0;
+}

@@ -12,7 +12,7 @@ import {
   type Value,
 } from "../session/record.ts";
 import { type Stamp, zeroStamp } from "../session/stamp.ts";
-import { Flag, StampBit } from "./delta-layout.ts";
+import { Apart, blockAt, Flag, StampBit, u32At } from "./delta-layout.ts";
 
 /** Native methods of Buffer that its type declarations leave out; half the cost of `toString`. */
 interface NativeBuffer extends Buffer {
@@ -94,12 +94,19 @@ export class DeltaReader implements RecordReader {
   /** Where the attributes begin, and the stamp before them. */
   #firstAt = 0;
   readonly #first = { time: 0, tag: 0 };
+  /** Where the first and the next of the values lie that are apart; 0: there are none. */
+  #firstApartAt = 0;
+  #apartAt = 0;
   /** The stamp that was last made an object. The changes of one request share it. */
   #made: Stamp = { time: 0, tag: 0 };
   #isInvalid = false;
 
   open(bytes: Uint8Array, start: number): void {
-    this.#begin(bytes, start);
+    const at = blockAt(bytes, start);
+    this.#isInvalid = false;
+    this.#firstApartAt = at === start ? 0 : start + Apart.headerBytes;
+    this.#apartAt = this.#firstApartAt;
+    this.#begin(bytes, at);
     this.#head();
   }
 
@@ -110,30 +117,38 @@ export class DeltaReader implements RecordReader {
       ? block
       : Buffer.from(block.buffer, block.byteOffset, length);
     this.#isInvalid = false;
+    this.#apartAt = 0;
     this.#begin(bytes, 0);
     const deltas: SessionDelta[] = [];
     while (this.at < length) {
       this.#head();
       if (!this.#isSound(this.headAt + 1)) return undefined;
-      const id = this.id();
-      const life = this.#life();
-      const floor = this.#floor();
-      const expiry = this.#expiry();
-      // The number and size of attributes have no limit here: writes are limited, but merging the
-      // writes of two partitions may give more. A false count runs out of bytes.
-      const attributes = new Array<Attribute>(Math.min(this.count, preparedMax));
-      for (let index = 0; index < this.count; index++) {
-        this.next();
-        if (!this.#isSound(this.nameAt)) return undefined;
-        attributes[index] = this.attribute();
-      }
-      deltas.push({ id, life, floor, attributes, expiry });
+      const delta = this.delta();
+      if (delta === undefined) return undefined;
+      deltas.push(delta);
     }
     return deltas.length === 0 || this.#isInvalid ? undefined : deltas;
   }
 
+  /** Reads the attributes, and returns the delta with its values in place; undefined: invalid. */
+  delta(): SessionDelta | undefined {
+    // The number and size of attributes have no limit here: writes are limited, but merging the
+    // writes of two partitions may give more. A false count runs out of bytes.
+    const life = this.#life();
+    const floor = this.#floor();
+    const expiry = this.#expiry();
+    const attributes = new Array<Attribute>(Math.min(this.count, preparedMax));
+    for (let index = 0; index < this.count; index++) {
+      this.next();
+      if (!this.#isSound(this.nameAt)) return undefined;
+      attributes[index] = this.attribute();
+    }
+    return { id: this.id(), life, floor, attributes, expiry };
+  }
+
   rewind(): void {
     this.at = this.#firstAt;
+    this.#apartAt = this.#firstApartAt;
     this.stamp.time = this.#first.time;
     this.stamp.tag = this.#first.tag;
   }
@@ -146,8 +161,17 @@ export class DeltaReader implements RecordReader {
     this.sizeAt = this.at;
     const size = this.#size();
     this.valueBytes = size - 1;
+    if (size > Apart.bytesMin && this.#apartAt > 0) {
+      this.valueAt = this.#apartAt;
+      this.#apartAt += size - 1;
+      return;
+    }
     this.valueAt = this.at;
     if (size > 0) this.at += size - 1;
+  }
+
+  get hasValuesApart(): boolean {
+    return this.#apartAt > 0;
   }
 
   id(): string {
@@ -294,12 +318,18 @@ export class DeltaReader implements RecordReader {
     if (time <= 0 || time > Number.MAX_SAFE_INTEGER) this.#isInvalid = true;
   }
 
-  /** Reads a number that cannot be larger than the memory, and so stays a small integer. */
+  /** Reads a count or a size, which stays a small integer: a large one is checked against the memory. */
   #size(): number {
-    const first = (this.bytes[this.at] as number) | 0;
+    const { bytes, at } = this;
+    const first = (bytes[at] as number) | 0;
     if (first < 128) {
-      this.at += 1;
+      this.at = at + 1;
       return first;
+    }
+    const second = (bytes[at + 1] as number) | 0;
+    if (second < 128) {
+      this.at = at + 2;
+      return (first & 127) | (second << 7);
     }
     const size = this.#varint();
     if (size <= this.bytes.length) return size | 0;
@@ -325,10 +355,8 @@ export class DeltaReader implements RecordReader {
   }
 
   #u32(): number {
-    const { bytes, at } = this;
-    this.at = at + 4;
-    const high = ((bytes[at] as number) << 24) | ((bytes[at + 1] as number) << 16);
-    return (high | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number)) >>> 0;
+    this.at += 4;
+    return u32At(this.bytes, this.at - 4);
   }
 }
 

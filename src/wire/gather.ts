@@ -24,6 +24,9 @@ export class Gather implements Content {
   readonly #writer: ByteWriter;
   readonly #pieces: Piece[] = [];
   #count = 0;
+  /** Pieces that come before all else, and their bytes. */
+  #front: Piece[] = [];
+  #frontBytes = 0;
   #pieceBytes = 0;
 
   constructor(writer: ByteWriter) {
@@ -31,11 +34,17 @@ export class Gather implements Content {
   }
 
   get length(): number {
-    return this.#writer.position + this.#pieceBytes;
+    return this.#frontBytes + this.#writer.position + this.#pieceBytes;
+  }
+
+  get frontBytes(): number {
+    return this.#frontBytes;
   }
 
   clear(): void {
     if (this.#count > piecesKeptMax) this.#pieces.length = 0;
+    if (this.#frontBytes > 0) this.#front = [];
+    this.#frontBytes = 0;
     this.#count = 0;
     this.#pieceBytes = 0;
   }
@@ -55,6 +64,21 @@ export class Gather implements Content {
     return this.#count++;
   }
 
+  /** Appends a piece to those at the front. It joins the last one if it follows that in its source. */
+  addFront(source: Uint8Array | string, start: number, length: number): void {
+    this.#frontBytes += length;
+    const last = this.#front.length > 0 ? this.#front[this.#front.length - 1] : undefined;
+    if (last !== undefined && last.start + last.length === start && last.source === source) {
+      last.length += length;
+      return;
+    }
+    const piece = new Piece();
+    piece.source = source;
+    piece.start = start;
+    piece.length = length;
+    this.#front.push(piece);
+  }
+
   grow(number: number, bytes: number): void {
     (this.#pieces[number] as Piece).length += bytes;
     this.#pieceBytes += bytes;
@@ -62,8 +86,9 @@ export class Gather implements Content {
 
   /** Call it once: the pieces give up their sources. */
   writeTo(target: Uint8Array, at: number): void {
-    const pieces = this.#pieces;
-    const count = this.#count;
+    const count = this.#front.length + this.#count;
+    const pieces =
+      count === this.#count ? this.#pieces : this.#front.concat(this.#pieces.slice(0, this.#count));
     // Pieces within the target move first, in an order in which none overwrites another.
     let behind = at;
     for (let index = 0; index < count; index++) {

@@ -4,6 +4,7 @@ import { attributeWins } from "../session/merge.ts";
 import { type Attribute, ownerName, valueBytesOf } from "../session/record.ts";
 import { compareStamps, type Stamp, zeroStamp } from "../session/stamp.ts";
 import { ByteWriter } from "./byte-writer.ts";
+import { Apart } from "./delta-layout.ts";
 import type { DeltaReader } from "./delta-reader.ts";
 import { DeltaWriter } from "./delta-writer.ts";
 import { Gather } from "./gather.ts";
@@ -12,8 +13,8 @@ import { Gather } from "./gather.ts";
 const scannedMax = 8;
 
 /**
- * Merges attributes into a packed record in one pass, bytes into bytes. The result is the record that
- * packing the result of session/merge.ts gives, which a property test demands.
+ * Merges attributes into a packed record in one pass, bytes into bytes. The result is that of
+ * session/merge.ts, which a property test demands.
  *
  * Each stamp refers to the one before it. So of neighbouring attributes that stay, only the first
  * stamp is written anew. All behind it is one piece of the old record, which is not unpacked, and not
@@ -25,6 +26,8 @@ export class PackedMerger implements RecordMerger {
   readonly #content = new Gather(this.#writer.out);
   /** The number of attributes stands before them and is known after them, so it is a piece. */
   readonly #countWriter = new ByteWriter(8);
+  /** So is the header of a record with values apart. */
+  readonly #header = Buffer.alloc(Apart.headerBytes);
   /** Negative: the head was not written yet. */
   #countPiece = -1;
   #count = 0;
@@ -69,6 +72,9 @@ export class PackedMerger implements RecordMerger {
     this.#countWriter.position = 0;
     this.#countWriter.varint(this.#count);
     this.#content.grow(this.#countPiece, this.#countWriter.position);
+    const { frontBytes } = this.#content;
+    if (frontBytes > 0)
+      this.#header.writeUInt32BE(frontBytes, this.#header.writeUInt16BE(Apart.mark));
     return this.#hasWinner;
   }
 
@@ -104,6 +110,7 @@ export class PackedMerger implements RecordMerger {
         this.#content.grow(run, at - nameAt);
         this.#writer.follow(stamp);
       }
+      if (held.valueBytes >= Apart.bytesMin) this.#putApart(bytes, held.valueAt, held.valueBytes);
       this.#count += 1;
       record.tally(nameBytes, held.valueBytes, stamp);
     }
@@ -139,10 +146,17 @@ export class PackedMerger implements RecordMerger {
     this.#writer.stamp(stamp);
     out.varint(size + 1);
     const { bytes, valueAt = 0 } = attribute;
-    if (size > 0) this.#content.add(bytes ?? attribute.value ?? "", valueAt, size);
+    const source = bytes ?? attribute.value ?? "";
+    if (size >= Apart.bytesMin) this.#putApart(source, valueAt, size);
+    else if (size > 0) this.#content.add(source, valueAt, size);
     if (name === ownerName) this.owner = attribute;
     this.#count += 1;
     this.#hasWinner = true;
+  }
+
+  #putApart(source: Uint8Array | string, start: number, length: number): void {
+    if (this.#content.frontBytes === 0) this.#content.addFront(this.#header, 0, Apart.headerBytes);
+    this.#content.addFront(source, start, length);
   }
 
   #keepHead(held: DeltaReader): void {

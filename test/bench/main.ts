@@ -82,7 +82,7 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
   app: () => benchAppUpdates(replication, print),
   attributes: () =>
     benchAttributes(
-      { repeats: quick ? 1 : 7, sessions: quick ? 100 : 1_000, passes: quick ? 20 : 40 },
+      { repeats: quick ? 1 : 7, sessions: quick ? 50 : 500, passes: quick ? 20 : 60 },
       print,
     ),
   consistency: () =>

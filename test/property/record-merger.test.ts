@@ -7,6 +7,7 @@ import { merge, mergeHead } from "../../src/session/merge.ts";
 import { emptyState, type SessionDelta } from "../../src/session/record.ts";
 import type { Stamp } from "../../src/session/stamp.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
+import { Apart } from "../../src/wire/delta-layout.ts";
 import { hashKey } from "../support/hash-key.ts";
 import { packedBytes } from "../support/packed-view.ts";
 import { crowded, type DeltaRanges, deltas, everything } from "../support/session-arbitraries.ts";
@@ -30,6 +31,7 @@ function inBlock(delta: SessionDelta): SessionDelta {
 function assertSameAsMerge(delta: fc.Arbitrary<SessionDelta>, numRuns: number): void {
   const merger = deltaCodec.merger();
   const reader = deltaCodec.reader();
+  const packer = deltaCodec.packer();
   const memory = deltaCodec.memory(1 << 18);
   const law = fc.property(steps(delta), (sequence) => {
     let tallied: unknown[] = [];
@@ -71,9 +73,16 @@ function assertSameAsMerge(delta: fc.Arbitrary<SessionDelta>, numRuns: number): 
       const end = at + merger.length;
       const around = [memory[at - 1], memory[end]];
       merger.writeTo(memory, at);
-      assert.deepEqual(memory.subarray(at, end), packedBytes(state));
       assert.deepEqual([memory[at - 1], memory[end]], around, "nothing is written beside it");
-      memory.fill(guard, at - 400, at).fill(guard, end, end + 400);
+      memory.fill(guard, 0, at).fill(guard, end, end + 20_000);
+      const packed = packedBytes(state);
+      const isApart = state.attributes.some(({ value = "" }) => value.length >= Apart.bytesMin);
+      assert.equal(merger.length, packed.length + (isApart ? Apart.headerBytes : 0));
+      if (isApart) {
+        reader.open(memory, at);
+        packer.copy(reader);
+      }
+      assert.deepEqual(isApart ? packer.take() : memory.subarray(at, end), packed);
     }
   });
   fc.assert(law, { numRuns });
@@ -96,7 +105,12 @@ test("the same with many attributes, of which some grow and some shrink", () => 
     name: fc.nat(30).map((number) => `${["", "ä", "n".repeat(40)][number % 3]}${number}`),
     stamp,
     value: fc.option(
-      fc.tuple(fc.string({ maxLength: 3 }), fc.nat(100)).map(([text, times]) => text.repeat(times)),
+      fc
+        .tuple(
+          fc.string({ maxLength: 3 }),
+          fc.oneof(fc.nat(100), fc.integer({ min: 380, max: 388 })),
+        )
+        .map(([text, times]) => text.repeat(times)),
       { nil: undefined },
     ),
   });
@@ -110,31 +124,27 @@ test("the same with many attributes, of which some grow and some shrink", () => 
   assertSameAsMerge(delta, 500);
 });
 
-test("a value that stays is not touched when another one changes, unless it has to move", () => {
-  const [early, late] = [
-    { time: 1, tag: 1 },
-    { time: 2, tag: 1 },
-  ];
-  const large = { name: "large", stamp: early, value: "l".repeat(65_536) };
-  const state = { ...emptyState(id), idHash, floor: early, tally() {} };
-  state.attributes = [{ name: "small", stamp: early, value: "1" }, large];
+test("a large value stays where it is, however the small ones around it change", () => {
+  const state = { ...emptyState(id), idHash, tally() {} };
   const memory = deltaCodec.memory(70_000);
-  memory.set(packedBytes(state));
-  const moved: number[] = [];
+  const [merger, reader] = [deltaCodec.merger(), deltaCodec.reader()];
+  let time = 0;
+  const change = (name: string, value: string | undefined) => {
+    if (time > 0) reader.open(memory, 0);
+    const attributes = [{ name, stamp: { time: 1_000 ** time, tag: 1 }, value }];
+    merger.merge(state, time++ > 0 ? reader : undefined, true, attributes, { high: 0, low: 0 });
+    merger.writeTo(memory, 0);
+  };
+  change("small", "1");
+  change("large", "l".repeat(65_536));
+  let movedBytes = 0;
   memory.copyWithin = (target, start, end = 0) => {
-    moved.push(end - start);
+    movedBytes += end - start;
     return Uint8Array.prototype.copyWithin.call(memory, target, start, end);
   };
   memory.set = () => assert.fail("nothing large is copied");
-  const [merger, reader] = [deltaCodec.merger(), deltaCodec.reader()];
-  const change = (name: string, value: string) => {
-    reader.open(memory, 0);
-    merger.merge(state, reader, true, [{ name, stamp: late, value }], { high: 0, low: 0 });
-    merger.writeTo(memory, 0);
-  };
-  change("small", "2");
+  change("small", "longer");
   change("added", "anything");
-  assert.deepEqual(moved, []);
-  change("small", "22");
-  assert.equal(moved.length, 1);
+  change("small", undefined);
+  assert(movedBytes < 100, `${movedBytes} bytes have moved`);
 });

@@ -98,7 +98,7 @@ export class PackedSessions implements RecordSource {
     for (const entry of places) {
       if (entry === 0) continue;
       const { bytes } = this.#pages.pageOf(entry >>> 0);
-      const at = contentAt(entry >>> 0);
+      const at = this.#codec.idAt(bytes, contentAt(entry >>> 0));
       for (let line = 0; line < prefetchedBytes; line += 64) sum += bytes[at + line] ?? 0;
     }
     // The compiler would drop reads whose result nobody uses.
