@@ -156,8 +156,13 @@ export class DeltaReader implements RecordReader {
   next(): void {
     const { bytes, at } = this;
     this.nameAt = at;
-    this.at = at + 1 + ((bytes[at] as number) | 0);
-    this.#write();
+    const stampAt = at + 1 + ((bytes[at] as number) | 0);
+    // Most attributes have the stamp of the one before, which was looked at already.
+    if (bytes[stampAt] === 0 && at !== this.#firstAt) this.at = stampAt + 1;
+    else {
+      this.at = stampAt;
+      this.#write();
+    }
     this.sizeAt = this.at;
     const size = this.#size();
     this.valueBytes = size - 1;

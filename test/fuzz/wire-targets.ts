@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { type Frame, Tag } from "../../src/protocol/frames.ts";
 import { framesBytesMax, limits } from "../../src/protocol/limits.ts";
-import type { SessionDelta } from "../../src/session/record.ts";
+import { mergeHead } from "../../src/session/merge.ts";
+import { copyOf, emptyState, type SessionDelta } from "../../src/session/record.ts";
 import { ByteReader } from "../../src/wire/byte-reader.ts";
 import { ByteWriter } from "../../src/wire/byte-writer.ts";
 import { DatagramCodec } from "../../src/wire/datagram-codec.ts";
@@ -13,7 +14,7 @@ import { HeaderCheck } from "../../src/wire/header-check.ts";
 import { clusterIdentity, Keyring } from "../../src/wire/keyring.ts";
 import { frameLists, plain } from "../support/frame-arbitraries.ts";
 import { readVectors } from "../support/golden-form.ts";
-import { deltas, everything } from "../support/session-arbitraries.ts";
+import { deltas, everything, joinOf } from "../support/session-arbitraries.ts";
 import { breedSections } from "./sections.ts";
 import { type Breed, type FuzzTarget, sized } from "./target.ts";
 
@@ -196,9 +197,35 @@ function checkDelta({ id, life, floor, attributes, expiry }: SessionDelta): void
   for (const time of times) assert(time === undefined || Number.isSafeInteger(time));
 }
 
+const [merger, reader, page] = [
+  deltaCodec.merger(),
+  deltaCodec.reader(),
+  deltaCodec.memory(65_536),
+];
+
+/** All deltas are merged into one packed record, straight from their block, and as copies. */
+function checkMerge(inPlace: readonly SessionDelta[], copies: readonly SessionDelta[]): void {
+  const { state, fingerprint, idHash } = joinOf(copies);
+  const head = { ...emptyState(state.id), idHash, tally() {} };
+  const sum = { high: 0, low: 0 };
+  for (const [index, delta] of inPlace.entries()) {
+    if (index > 0) reader.open(page, 0);
+    const isHeadKept = mergeHead(head, delta, idHash, sum) === "nothing";
+    merger.merge(head, index > 0 ? reader : undefined, isHeadKept, delta.attributes, sum);
+    merger.writeTo(page, 0);
+  }
+  reader.open(page, 0);
+  const attributes = Array.from({ length: reader.count }, () => {
+    reader.next();
+    return copyOf(reader.attribute());
+  });
+  assert.deepEqual([attributes, sum], [state.attributes, fingerprint]);
+}
+
 const block: FuzzTarget = {
   name: "block",
-  about: "blocks of deltas: no more is read than there are octets, and it can be packed again",
+  about:
+    "blocks of deltas: no more is read than there are octets, and it can be merged and packed again",
   bytesMax: 4_096,
   executions: 6_000,
   corpus: () => [
@@ -215,6 +242,7 @@ const block: FuzzTarget = {
     assert(octets <= input.length, "values come from the octets of the block");
     for (const delta of read) checkDelta(delta);
     assert.deepEqual(deltaCodec.decode(encodedBlock(read)), read);
+    checkMerge(deltaCodec.open(input) ?? [], read);
     return [
       sized("deltas", read.length),
       sized("attributes", attributes.length),
