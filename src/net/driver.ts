@@ -7,7 +7,7 @@ import type { Via } from "../core/membership/reachability.ts";
 import type { Address, CoreEvent, Outbox } from "../core/outbox.ts";
 import type { ReplicaOptions } from "../core/replica.ts";
 import { Replica } from "../core/replica.ts";
-import type { BootId, Frame } from "../protocol/frames.ts";
+import { type BootId, type Frame, Tag } from "../protocol/frames.ts";
 import { limits } from "../protocol/limits.ts";
 import { type Stamp, stampTimeOf } from "../session/stamp.ts";
 import { DatagramCodec } from "../wire/datagram-codec.ts";
@@ -176,7 +176,8 @@ export class Driver implements Outbox {
 
   multicast(frames: readonly Frame[], copies: readonly Address[] = []): void {
     const bytes = this.#encode(frames);
-    this.#uplink?.multicast(bytes);
+    const tag = frames[0]?.tag;
+    this.#uplink?.multicast(bytes, tag !== Tag.delta && tag !== Tag.fragment);
     for (const address of copies) this.#uplink?.unicast(address, bytes);
     this.#sent();
   }
@@ -295,6 +296,7 @@ export class Driver implements Outbox {
     const passage = isOther
       ? this.#gate.refuseOther(source)
       : this.#gate.take(bytes, source, via, now);
+    if (passage === "taken" && source !== undefined) this.#uplink?.heard(source);
     if (passage === "taken") this.wake();
     else if (passage === "cloned") this.#stopAsClone();
     else if (passage === "twin") this.#tellTwins(bytes, source);

@@ -39,7 +39,11 @@ export class Origins {
 
   /** Whether datagrams may be exchanged with a host at all. */
   reaches(address: Address): boolean {
-    return !this.#stays || this.#isOwn(parseAddress(address).host);
+    return !this.#stays || this.isOfThisHost(address);
+  }
+
+  isOfThisHost(address: Address): boolean {
+    return this.#isOwn(parseAddress(address).host);
   }
 
   /**

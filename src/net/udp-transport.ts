@@ -62,7 +62,8 @@ export interface Transport extends Narrowable {
   readonly datagramBytesMax: number;
   /** Bytes that the kernel has not taken yet. */
   readonly queuedBytes: number;
-  multicast(bytes: Buffer): void;
+  /** `loopsBack`: whether the programs of this host get it, too; that is the default. */
+  multicast(bytes: Buffer, loopsBack?: boolean): void;
   unicast(address: Address, bytes: Buffer): void;
   /** Leaves the group and joins it again, so that switches notice it. */
   rejoin(): void;
@@ -121,6 +122,7 @@ class UdpTransport implements Transport {
   readonly #joined: Joined | undefined;
   /** The host part of the group's address. */
   readonly #host: string;
+  #loopsBack = true;
   #closing: Promise<void> | undefined;
 
   constructor(
@@ -143,8 +145,14 @@ class UdpTransport implements Transport {
     return this.#closing === undefined ? this.#unicast.getSendQueueSize() : 0;
   }
 
-  multicast(bytes: Buffer): void {
-    if (this.#joined !== undefined) this.#send(bytes, this.#options.port, this.#host);
+  multicast(bytes: Buffer, loopsBack = true): void {
+    if (this.#joined === undefined) return;
+    // The option would also apply to datagrams that wait in the queue, so it stays on for them.
+    const isOn = loopsBack || (this.#loopsBack && this.queuedBytes > 0);
+    if (isOn !== this.#loopsBack && this.#change(() => this.#unicast.setMulticastLoopback(isOn))) {
+      this.#loopsBack = isOn;
+    }
+    this.#send(bytes, this.#options.port, this.#host);
   }
 
   unicast(address: Address, bytes: Buffer): void {

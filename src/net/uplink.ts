@@ -48,11 +48,15 @@ export class Uplink implements Transport {
   #lookDueMs = Number.NEGATIVE_INFINITY;
   #looking: Promise<void> | undefined;
   #isClosed = false;
+  #mustLoopBack: boolean;
+  readonly #heard = new Set<Address>();
 
   private constructor(options: UplinkOptions, receive: Receive) {
     this.#options = options;
     this.#receive = receive;
     this.#interface = options.interface;
+    // A router on this host needs the copy, too, and other systems read the option differently.
+    this.#mustLoopBack = options.ttl !== 1 || process.platform !== "linux";
     this.#origins = new Origins(options.interface, options.interfaces(), options.ttl);
   }
 
@@ -86,8 +90,20 @@ export class Uplink implements Transport {
     return via === "multicast" ? this.#origins.hears(source) : this.#origins.reaches(source);
   }
 
-  multicast(bytes: Buffer): void {
-    this.#transport?.multicast(bytes);
+  /** Another node of the cluster was heard from this address. */
+  heard(source: Address): void {
+    if (this.#mustLoopBack || this.#heard.has(source)) return;
+    if (this.#heard.size >= limits.originsKeptMax) this.#heard.clear();
+    this.#heard.add(source);
+    this.#mustLoopBack = this.#origins.isOfThisHost(source);
+  }
+
+  /**
+   * To receive its own multicast makes large writes a tenth more expensive. So without
+   * `isForAll` a datagram loops back only once another node of this host has been heard.
+   */
+  multicast(bytes: Buffer, isForAll = true): void {
+    this.#transport?.multicast(bytes, isForAll || this.#mustLoopBack);
   }
 
   unicast(address: Address, bytes: Buffer): void {
