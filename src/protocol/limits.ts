@@ -135,8 +135,9 @@ export const limits = {
   reassemblyBytesMax: 16_777_216,
   reassemblyMessagesMax: 64,
   reassemblyMs: 3_000,
-  /** A write of fewer bytes goes whole, and so does one whose script would exceed this share. */
-  differenceBytesMin: 128,
+  /** Smaller writes share datagrams, and take less processor time whole. */
+  differenceBytesMin: 400,
+  /** A write also goes whole if its script would exceed this share of it. */
   differenceShareMax: 0.5,
   /** The memory for replaced values whose writes are unsent, and what each takes beside its bytes. */
   differenceBasesBytesMax: 8_388_608,

@@ -578,6 +578,7 @@ function drawLimits(seed: number, wide: boolean): Record<string, number> {
   small("dirtyRecordsMin", 0.2, 4, 100);
   small("rangesWaitingMax", 0.3, 1, 16);
   if (drawn.rangesWaitingMax !== undefined) drawn.refillRangesMax = drawn.rangesWaitingMax;
+  small("differenceBytesMin", 0.8, 20, 150);
   small("differenceBasesBytesMax", 0.2, 500, 20_000);
   small("baseMissesMax", 0.2, 1, 8);
   small("fetchWaitersMax", 0.3, 1, 8);

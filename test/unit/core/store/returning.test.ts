@@ -117,12 +117,9 @@ test("a new session that is evicted at once is not sent with the attributes of t
   const { node } = sides[0];
   node.wake();
   node.backlogBytes = Number.POSITIVE_INFINITY;
-  create("first");
+  for (const id of ["first", "second"]) create(id);
   assert(!node.replica.store.has("first"));
   node.wake();
-  sessions.destroy("user-0", node.now);
-  sessions.destroy("user-1", node.now);
-  for (const id of ["second", "third"]) create(id);
   node.backlogBytes = 0;
   cluster.advance(10);
   const { replica, now } = sides[1].node;
