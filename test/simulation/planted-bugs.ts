@@ -1050,6 +1050,7 @@ const differences: readonly PlantedBug[] = [
     find: "Math.min(this.#highest, this.withheldFrom - 1)",
     replace: "this.#highest",
     why: "a read on that peer misses an answered write",
+    isRare: true,
   },
   {
     name: "a difference without its base is merged without attributes",
