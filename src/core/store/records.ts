@@ -30,7 +30,7 @@ export class Records {
   /** The state of `#changes` in which there was no record of that id. */
   #absentAt = 0;
   /** The ids that will be sought in this order, hashed as well, and the first not sought yet. */
-  #ahead: readonly { readonly id: string }[] = [];
+  #ahead: readonly string[] = [];
   #hashesAhead: readonly Readonly<Hash64>[] = [];
   #aheadAt = 0;
   /** Grows with each change, so that copies from before are known. */
@@ -46,7 +46,7 @@ export class Records {
 
   hashOf(id: string): Readonly<Hash64> {
     if (id !== this.#hashedId) {
-      const isAhead = this.#aheadAt < this.#ahead.length && this.#ahead[this.#aheadAt]?.id === id;
+      const isAhead = this.#aheadAt < this.#ahead.length && this.#ahead[this.#aheadAt] === id;
       if (isAhead) this.#aheadAt += 1;
       this.#absentAt = 0;
       this.#hashedId = id;
@@ -163,8 +163,9 @@ export class Records {
   /** Loads what a search for these needs into the processor's cache; see packed-sessions.ts. */
   prefetch(sought: readonly { readonly id: string }[]): void {
     this.#aheadAt = 0;
-    this.#ahead = sought;
-    this.#hashesAhead = sought.map(({ id }) => hashId(this.#hashKey, id));
+    // The ids are copied, since callers use their objects again for other commands.
+    this.#ahead = sought.map(({ id }) => id);
+    this.#hashesAhead = this.#ahead.map((id) => hashId(this.#hashKey, id));
     this.sessions.prefetch(this.#hashesAhead);
   }
 
