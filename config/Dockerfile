@@ -12,9 +12,9 @@ COPY src src
 RUN npm pack
 
 FROM node:24-slim
-# wasmoon runs the Lua scripts of Redis clients.
+# wasmoon runs the Lua scripts of Redis clients, and ioredis talks to a backing store.
 RUN --mount=from=package,source=/package,target=/package \
-    npm install --global /package/sessioncast-*.tgz wasmoon@1.16.0
+    npm install --global /package/sessioncast-*.tgz wasmoon@1.16.0 ioredis@6
 # Where sidecar and apps look for the socket by themselves. A volume that is mounted here for the
 # first time has the same owner.
 RUN install --directory --owner=node --group=node --mode=0750 /run/sessioncast

@@ -42,6 +42,11 @@ export const configurationOptions = {
     type: "boolean",
     describe: "Allow datagrams that are neither encrypted nor authenticated beyond this host",
   },
+  "backing-url": {
+    type: "string",
+    requiresArg: true,
+    describe: "Valkey or Redis that holds all sessions, such as redis://host:6379",
+  },
   "log-level": { type: "string", requiresArg: true, describe: "debug, info, warn or error" },
 } as const satisfies Record<string, Options>;
 
@@ -65,6 +70,7 @@ export async function loadFromArguments(
       "gossip.interface": argv.interface,
       "gossip.keyFile": argv["key-file"],
       "gossip.insecurePlaintext": argv["insecure-plaintext"],
+      "backing.url": argv["backing-url"],
       "log.level": argv["log-level"],
     },
   });

@@ -15,12 +15,14 @@ export async function drain(socket: string | undefined, timeoutMs: number): Prom
     const stats: Fields = await withClient(socket, async (client) => ({
       ...(await client.stats()),
     }));
-    const sessions = numberOf(recordOf(stats.sessions).count);
+    const { unstored } = recordOf(stats.backing);
+    const sessions = numberOf(unstored ?? recordOf(stats.sessions).count);
+    const none = unstored === undefined ? "it has no sessions" : "the backing store has all";
     const successor = presentPeers(stats).find(({ hasAll }) => hasAll === true);
     if (sessions > 0 && successor === undefined) return whyNot(stats, sessions);
     proof =
       successor === undefined
-        ? `${stats.node} may stop: it has no sessions`
+        ? `${stats.node} may stop: ${none}`
         : `${stats.node} may stop: ${successor.node} has all ${count(sessions, "session")}, too`;
     return undefined;
   }, timeoutMs);

@@ -1,4 +1,5 @@
 import type { LoadedConfiguration } from "../configuration/configuration.ts";
+import { describeBacking } from "../monitor/backing-figures.ts";
 import { isUp, presentPeers } from "../monitor/present-peers.ts";
 import { askReport, type Problem, problemOf, problemOfError } from "../monitor/problems.ts";
 import { codeOf } from "../monitor/remedies.ts";
@@ -47,6 +48,8 @@ export async function examine(
   if (stats !== undefined) {
     const { node, cluster, state } = stats;
     const remarks = [...remarksOn(stats), ...unconfirmedRemarks(stats)];
+    if (stats.backing !== undefined)
+      remarks.push(`Its backing store is ${describeBacking(stats)}.`);
     return {
       state: String(state),
       node: String(node),

@@ -1,3 +1,4 @@
+import { describeBacking } from "../monitor/backing-figures.ts";
 import { isUp, presentPeers } from "../monitor/present-peers.ts";
 import { type Fields, numberOf, recordOf, textsOf } from "../monitor/report-fields.ts";
 import { count, formatDuration, formatSize, printable } from "./output/format.ts";
@@ -69,6 +70,7 @@ function figures(stats: Fields, peers: readonly Fields[]): (readonly [string, st
   const elsewhere = stubs === 0 ? "" : `, and ${stubs} for which there is no room here`;
   return [
     ["sessions", `${numberOf(sessions.count)}, in ${bytes} of ${bytesMax}${elsewhere}`],
+    ...(stats.backing === undefined ? [] : [["backing", describeBacking(stats)] as const]),
     ["memory", formatSize(numberOf(recordOf(stats.memory).residentBytes))],
     ["clients", `${numberOf(recordOf(stats.local).clients)}, commands included`],
     ["running", `${formatDuration(numberOf(stats.uptimeMs))}, version ${stats.version}`],
@@ -79,7 +81,7 @@ function figures(stats: Fields, peers: readonly Fields[]): (readonly [string, st
 /** `2 up with the same sessions, 1 down`. */
 function describePeers({ digest }: Fields, peers: readonly Fields[]): string {
   const present = peers.filter(isUp);
-  const isEqual = present.every((peer) => peer.digest === digest);
+  const isEqual = present.every((peer) => peer.digest === digest || peer.isBacked === true);
   const sameness = isEqual ? "with the same sessions" : "not all with the same sessions now";
   const absent = new Set(peers.filter((peer) => !isUp(peer)).map(({ state }) => String(state)));
   const counts = [...absent].map((state) => {

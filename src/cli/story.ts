@@ -22,6 +22,12 @@ export function storyJson({ movedTo, ...story }: Fields, id: string, isFull: boo
   return { ...idField(id, isFull), ...story, ...moved };
 }
 
+const storedWords: Readonly<Record<string, string>> = {
+  held: "has it",
+  absent: "does not have it",
+  silent: "has not answered",
+};
+
 export function formatStory(story: Fields, shown: ShownStory): string {
   const { created, written, usedMs, endsMs, state, nodes } = story;
   const time = (atMs: unknown) => formatTime(numberOf(atMs), shown.nowMs);
@@ -37,6 +43,7 @@ export function formatStory(story: Fields, shown: ShownStory): string {
     ["used", numberOf(usedMs) === 0 ? undefined : time(usedMs)],
     ["ends", created === undefined ? undefined : end],
     ["held by", state === "alive" ? names("held") : undefined],
+    ["backing store", storedWords[String(story.stored)]],
     ["no room on", names("evicted")],
     ["no answer of", names("silent")],
   ];
@@ -67,6 +74,7 @@ function headingOf(story: Fields, shown: ShownStory): string {
         : `${id} was destroyed ${when} on ${where}: by a logout or a command, or by a change of ` +
             "its id, if that session has ended, too";
     default:
+      if (story.stored === "silent") return `no node knows ${id}: it may be in the backing store`;
       if (silent !== "") return `no node in reach knows ${id}: it may live on ${silent}`;
       return (
         `no node has heard of ${id} since ${formatTime(numberOf(sinceMs), nowMs)}: it ended ` +

@@ -1,3 +1,4 @@
+import { readEngineAddress } from "../backing/engine-address.ts";
 import type { GossipMode } from "../core/membership/group.ts";
 import { readHostPort } from "../net/address.ts";
 import { limits } from "../protocol/limits.ts";
@@ -86,6 +87,13 @@ export interface Configuration {
     readonly directory: string;
     /** How long a change may wait to be on disk. */
     readonly flushMs: number;
+  };
+  readonly backing: {
+    /** The Redis or Valkey that holds all sessions, or empty for none; see `readEngineAddress`. */
+    readonly url: string;
+    readonly passwordFile: string;
+    /** The certificates of the authorities to trust, in place of the system's. */
+    readonly caFile: string;
   };
   readonly log: {
     readonly level: LogLevel;
@@ -208,6 +216,15 @@ export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationVa
   "sessions.stubsMax": integer({ default: 4_000_000, min: 1, max: entriesMax }),
   "sessions.directory": path({ emptyMeans: "none", bytesMax: directoryPathBytesMax }),
   "sessions.flushMs": duration({ default: 1_000, min: 10, max: limits.durationMsMax }),
+  "backing.url": text({
+    default: "",
+    allowed:
+      'a URL without a password, such as "redis://host:6379", "rediss://user@one,two" or ' +
+      '"redis+sentinel://one,two,three/master" (empty: no backing store)',
+    accept: (url) => url === "" || readEngineAddress(url) !== undefined,
+  }),
+  "backing.passwordFile": path({ emptyMeans: "none", bytesMax: pathBytesMax }),
+  "backing.caFile": path({ emptyMeans: "the system's", bytesMax: pathBytesMax }),
   "log.level": choice({ default: "info", choices: logLevels, synonyms: { warning: "warn" } }),
 };
 

@@ -102,6 +102,11 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
       directory: value("sessions.directory"),
       flushMs: value("sessions.flushMs"),
     },
+    backing: {
+      url: value("backing.url"),
+      passwordFile: value("backing.passwordFile"),
+      caFile: value("backing.caFile"),
+    },
     log: { level: value("log.level") },
   };
   const entries = configurationKeys.map((key) => ({
@@ -166,10 +171,15 @@ function readCandidate<K extends ConfigurationKey>(
   const value = read(candidate.value);
   if (value !== undefined) return value;
   const why = fault?.(candidate.value);
-  const fact = `${key} is ${showValue(candidate.value)} (${candidate.place})`;
+  const shown = showValue(withoutPassword(candidate.value));
+  const fact = `${key} is ${shown} (${candidate.place})`;
   throw new OperatorError(
     "E_CONFIG_VALUE",
     why === undefined ? fact : `${fact}, which ${why}`,
     `Set it to ${allowed}`,
   );
+}
+
+function withoutPassword(value: unknown): unknown {
+  return typeof value === "string" ? value.replace(/(:\/\/[^:@/]*:).*@/s, "$1***@") : value;
 }

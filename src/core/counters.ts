@@ -177,6 +177,33 @@ export class Counters {
     /** How often the machine's clock began to show another time than the cluster's. */
     stepsRefused: 0,
   };
+  readonly backing = {
+    /** Commands that were answered from memory, and those that had to wait for a read. */
+    hits: 0,
+    misses: 0,
+    /** Records that were asked of the backing store, and those that did not come. */
+    reads: 0,
+    readsFailed: 0,
+    /** Commands that were refused because too many wait for reads. */
+    readsRefused: 0,
+    /** Records that a peer had read. */
+    copiesTaken: 0,
+    /** Records that were saved, that were there already, and that have to be saved again. */
+    writes: 0,
+    writesNeedless: 0,
+    writesFailed: 0,
+    /** Records that this node has saved for a peer. */
+    takenOver: 0,
+    /** Deltas of peers that the backlog had no room for. */
+    deltasRefused: 0,
+    evicted: 0,
+    /** How often this node had missed writes, so that all its records were read anew. */
+    invalidations: 0,
+    /** How often the backing store was found empty, or to be another one. */
+    storeLosses: 0,
+    /** Messages of peers with a backing store that this node does not have. */
+    foreignNotices: 0,
+  };
   readonly store = {
     evicted: 0,
     /** Those of the evicted sessions that nobody had come back for. */

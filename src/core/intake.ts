@@ -38,6 +38,13 @@ export interface IntakeHooks {
   arrived(session: Arrived, delta: SessionDelta, now: Now): void;
 }
 
+/** What the backlog of a backing store is told; see `Backing`. */
+export interface IntakeBacking {
+  readonly fullness: number;
+  streamed(peer: Peer, record: StoredRecord, delta: SessionDelta, now: Now): void;
+  pulled(peer: Peer, record: StoredRecord, whole: SessionDelta, isChanged: boolean): void;
+}
+
 /**
  * Merges what peers write, unless it is stamped too far in the future. A write to a session of
  * which only a stub is here is not kept: a partial record cannot be served, and fetching the whole
@@ -49,6 +56,7 @@ export class Intake {
   readonly #clock: HybridClock;
   readonly #counters: Counters;
   readonly hooks: IntakeHooks;
+  backing: IntakeBacking | undefined;
 
   constructor(
     codec: DeltaCodec,
@@ -76,6 +84,11 @@ export class Intake {
     if (peer.clock.isApart) {
       this.#counters.stream.skewedDeltas += deltas.length;
       peer.sync.lost();
+      return false;
+    }
+    // The peer keeps what it has written until that is stored.
+    if ((this.backing?.fullness ?? 0) >= limits.backlogFullForPeers) {
+      this.#counters.backing.deltasRefused += deltas.length;
       return false;
     }
     this.#store.prefetch(deltas);
@@ -209,7 +222,7 @@ export class Intake {
       return "late";
     }
     if (delta.life?.alive === false || !this.#store.hasStub(delta.id)) {
-      return this.#apply(peer, delta, now, found);
+      return this.#apply(peer, delta, now, found, true);
     }
     if (this.#isSkewed(peer, delta, now)) return "skewed";
     this.#counters.stream.stubDeltas += 1;
@@ -259,13 +272,21 @@ export class Intake {
     return true;
   }
 
-  #apply(peer: Peer, delta: SessionDelta, now: Now, found?: StoredRecord): Outcome {
+  #apply(
+    peer: Peer,
+    delta: SessionDelta,
+    now: Now,
+    found?: StoredRecord,
+    isOfStream = false,
+  ): Outcome {
     if (this.#isSkewed(peer, delta, now)) return "skewed";
     const applied = this.#store.apply(delta, now.wallMs, found);
     if (applied === undefined) {
       this.#counters.stream.lateDeltas += 1;
       return "late";
     }
+    if (isOfStream) this.backing?.streamed(peer, applied.record, delta, now);
+    else this.backing?.pulled(peer, applied.record, delta, applied.changed);
     if (!applied.changed) return "known";
     this.#counters.stream.deltasApplied += 1;
     this.hooks.written(delta.id);

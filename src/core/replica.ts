@@ -5,8 +5,10 @@ import { Feature } from "../protocol/features.ts";
 import { type BootId, type Datagram, type Heartbeat, type Phase, Tag } from "../protocol/frames.ts";
 import { limits } from "../protocol/limits.ts";
 import { HybridClock } from "../session/hybrid-clock.ts";
-import { showsWrite } from "../session/record.ts";
+import { type SessionDelta, showsWrite } from "../session/record.ts";
 import { type Stamp, tagOf } from "../session/stamp.ts";
+import { Backing } from "./backing/backing.ts";
+import type { BackingStore } from "./backing/backing-store.ts";
 import type { AckRequest } from "./commands/commands.ts";
 import { KeyCommands } from "./commands/key-commands.ts";
 import { Sessions } from "./commands/sessions.ts";
@@ -33,6 +35,7 @@ import { Puller } from "./reconcile/puller.ts";
 import { Refill } from "./reconcile/refill.ts";
 import { bufferReport, pacingReport } from "./replica-report.ts";
 import { Store, type StoreOptions } from "./store/store.ts";
+import type { StoredRecord } from "./store/stored-record.ts";
 import { BaseMisses } from "./stream/base-misses.ts";
 import { Confirmations } from "./stream/confirmations.ts";
 import { Gaps } from "./stream/gaps.ts";
@@ -52,6 +55,8 @@ export interface ReplicaOptions extends StoreOptions, MembershipOptions {
   readonly handoverMs?: number;
   /** The highest rate of deltas and repairs, with each copy counted. */
   readonly rateBytesPerSecondMax?: number;
+  /** With it, this node is a cache of all sessions. */
+  readonly backingStore?: BackingStore | undefined;
   /** False: this node sends whole values only. */
   readonly differences?: boolean;
 }
@@ -93,6 +98,7 @@ export class Replica {
   readonly #confirmations: Confirmations;
   readonly consistency: Consistency;
   readonly messages: Messages;
+  readonly backing: Backing | undefined;
   readonly #departure: Departure;
   readonly #group: Group;
   readonly #sweep: Sweep;
@@ -125,7 +131,7 @@ export class Replica {
       counters,
       {
         willChange: (record, delta) => this.#outgoing.packer.willChange(record, delta),
-        changed: (record, stamp) => this.#outgoing.changed(record, stamp),
+        changed: (record, stamp, delta) => this.#changed(record, stamp, delta),
         movedTogether: (source, target) => this.#outgoing.changedTogether(source, target),
         toMachineTime: (wallMs) => this.time.onMachine(wallMs),
         mayBeBehind: () => this.keyCommands.mayBeBehind,
@@ -164,6 +170,7 @@ export class Replica {
     this.#agreement = new TimeAgreement(this, this.#clock, this.#heartbeats, outbox);
     this.consistency = this.#makeConsistency();
     this.messages = new Messages(this.peers, this.consistency.barrier, outbox, counters);
+    this.backing = this.#makeBacking(codec);
     // Last, since it passes frames to all other parts.
     this.#dispatch = this.#makeDispatch();
   }
@@ -182,6 +189,31 @@ export class Replica {
       heartbeat: () => this.#heartbeat(false),
     };
     return new Consistency(parts, this.#group, this.counters);
+  }
+
+  #makeBacking(codec: DeltaCodec): Backing | undefined {
+    const { backingStore } = this.#options;
+    const { store, counters, peers, discovery, join, messages } = this;
+    const parts = {
+      ...{ store, counters, peers, discovery, join, messages, codec },
+      clock: this.#clock,
+      hooks: this.#intake.hooks,
+      stream: this.#outgoing,
+      isFresh: () => this.consistency.isFresh,
+    };
+    const backing = backingStore && new Backing(parts, backingStore);
+    store.backing = backing;
+    this.#intake.backing = backing;
+    messages.onNotice = (peer, text) => {
+      if (backing === undefined) counters.backing.foreignNotices += 1;
+      else backing.receive(peer, text, this.#now);
+    };
+    return backing;
+  }
+
+  #changed(record: StoredRecord, stamp: Stamp, delta: SessionDelta | undefined): void {
+    this.backing?.wrote(record, delta);
+    this.#outgoing.changed(record, stamp);
   }
 
   #makeDispatch(): Dispatch {
@@ -224,6 +256,7 @@ export class Replica {
 
   /** The node is told to stop. It serves its clients until another one has everything. */
   handOver(now: Now, linger?: Linger): void {
+    this.backing?.hurry();
     this.#departure.handOver(now.monotonicMs, linger);
   }
 
@@ -268,6 +301,7 @@ export class Replica {
   resumed(pausedMs: number, now: Now): void {
     this.counters.consistency.pauses += 1;
     this.#agreement.resumed(now);
+    this.backing?.resumed(pausedMs, now);
     this.consistency.resumed(pausedMs, now.monotonicMs);
   }
 
@@ -331,6 +365,7 @@ export class Replica {
     this.#puller.tick(monotonicMs);
     this.#baseMisses.tick(monotonicMs);
     this.join.tick(this.peers, monotonicMs);
+    this.backing?.tick(now);
     this.messages.setTime(monotonicMs);
     this.consistency.tick(monotonicMs);
     this.messages.tick(monotonicMs);
@@ -343,7 +378,7 @@ export class Replica {
     this.#departure.tick(
       this.peers,
       this.store,
-      this.pending || this.messages.pending,
+      this.pending || this.messages.pending || this.backing?.isSaving === true,
       monotonicMs,
     );
   }
@@ -365,12 +400,17 @@ export class Replica {
       this.#confirmations.dueMs,
       this.consistency.dueMs,
       this.messages.dueMs,
+      this.backing?.dueMs ?? Number.POSITIVE_INFINITY,
       this.#compares ? this.#antiEntropy.dueMs(this.peers) : Number.POSITIVE_INFINITY,
     );
   }
 
   get peers(): PeerTable {
     return this.#membership.peers;
+  }
+
+  get boot(): BootId {
+    return this.#options.boot;
   }
 
   get mode(): GossipMode {

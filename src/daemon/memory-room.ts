@@ -35,9 +35,12 @@ export function processMemory(): ProcessMemory {
 export function boundMemory(
   store: StoreMemory,
   sessions: Configuration["sessions"],
+  hasBridge = false,
 ): MemoryRoom & { readonly warnings: readonly Warning[] } {
   const memory = processMemory();
-  const room = memoryRoom(memory, sessions);
+  // The bridge to a backing store shares the container, and there are no stubs then.
+  const left = { ...memory, totalBytes: memory.totalBytes - limits.bridgeBytes };
+  const room = hasBridge ? memoryRoom(left, { stubsMax: 0 }) : memoryRoom(memory, sessions);
   store.memoryMax = room.storeBytes;
   return { ...room, warnings: memoryWarnings(memory, room, sessions) };
 }

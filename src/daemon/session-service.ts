@@ -1,7 +1,9 @@
 import type { Now } from "../base/now.ts";
+import { isBackingChannel } from "../core/backing/notice.ts";
 import type { KeyLease } from "../core/consistency/leases.ts";
 import type { KeyService, Lease, SessionService } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
+import { withBacking } from "./backing-service.ts";
 import type { StoryTeller } from "./session-story.ts";
 
 /** What runs the replica: the driver, or a node of the simulator. */
@@ -47,7 +49,7 @@ export function sessionService(
     return outcome;
   };
   const told = wakingAfterReturns(driver);
-  return {
+  const service: SessionService = {
     ...about,
     ...consistencyService(driver, clock),
     knowsAll: () => replica.state !== "joining",
@@ -69,8 +71,10 @@ export function sessionService(
     rotate: (id, newId) => written(replica.sessions.rotate(id, newId, clock.now())),
     destroyAll: (owner, except) => written(replica.sessions.destroyAll(owner, except, clock.now())),
     observe: (observer) => teller.observe(observer),
-    publish: (channel, text, done) =>
-      written(replica.messages.publish(channel, text, clock.now().monotonicMs, done)),
+    publish: (channel, text, done) => {
+      if (isBackingChannel(channel)) done?.();
+      else written(replica.messages.publish(channel, text, clock.now().monotonicMs, done));
+    },
     subscribe: (listener) => {
       replica.messages.listener = listener;
     },
@@ -79,6 +83,8 @@ export function sessionService(
     count: () => replica.store.live.size,
     keys: keyService(driver, clock),
   };
+  const host = { replica, now: () => clock.now(), wake: () => driver.wake() };
+  return replica.backing === undefined ? service : withBacking(service, replica.backing, host);
 }
 
 /** Passes on the result of a read, and wakes the driver if that has something to tell peers. */

@@ -5,6 +5,7 @@ import type { Observer } from "../core/store/change.ts";
 import { deadlinesOf, expiresAtMs, isVisible } from "../core/store/lifetime.ts";
 import type { Driver } from "../net/driver.ts";
 import { limits } from "../protocol/limits.ts";
+import type { SessionState } from "../session/record.ts";
 import { compareStamps, type Stamp, stampWallMs, tagOf } from "../session/stamp.ts";
 import { ExpiredSessions } from "./expired-sessions.ts";
 
@@ -25,6 +26,8 @@ export interface SessionStory {
   readonly ended?: Mark;
   /** The session that it has become, under another id. */
   readonly movedTo?: string | undefined;
+  /** What the backing store has of it, if there is one. */
+  readonly stored?: "held" | "absent" | "silent";
   /** The names of the nodes that have this of it, and of those that are silent or unreachable. */
   readonly nodes: Readonly<Record<Holding | "silent", readonly string[]>>;
   /** This node, which remembers all that has expired since then. */
@@ -77,11 +80,30 @@ export class StoryTeller {
     const { store } = this.#driver.replica;
     const here = store.has(id) ? "held" : store.hasStub(id) ? "evicted" : "absent";
     const nodes = await this.#askAll(id, here);
+    const stored = await this.#askBacking(id);
     const life = this.#lifeOf(id) ?? { state: nodes.held.length > 0 ? "alive" : "unknown" };
     const { ended, state } = life;
     const movedTo = state === "destroyed" && ended ? await this.#successorOf(id) : undefined;
     const sinceMs = Math.max(this.#startedMs, this.expired.sinceMs);
-    return { ...life, movedTo, nodes, node: this.#node, sinceMs };
+    return { ...life, movedTo, ...(stored && { stored }), nodes, node: this.#node, sinceMs };
+  }
+
+  /** Takes the session into memory, or remembers it if it has expired. */
+  async #askBacking(id: string): Promise<SessionStory["stored"]> {
+    const driver = this.#driver;
+    const { backing } = driver.replica;
+    if (backing === undefined) return undefined;
+    driver.wake();
+    const [found] = await Promise.all([
+      new Promise<SessionState | "none" | "unavailable">((resolve) =>
+        backing.scans.peek(id, driver.now(), resolve),
+      ),
+      new Promise((resolve) => backing.load(id, false, resolve)),
+    ]);
+    if (typeof found === "string") return found === "none" ? "absent" : "silent";
+    const { wallMs } = driver.now();
+    if (found.life.alive && !isVisible(found, wallMs)) this.expired.note(found, wallMs);
+    return "held";
   }
 
   async #askAll(id: string, here: Holding): Promise<SessionStory["nodes"]> {

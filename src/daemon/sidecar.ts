@@ -10,6 +10,7 @@ import { systemLookup } from "../net/seed-resolver.ts";
 import type { BootId } from "../protocol/frames.ts";
 import { limits } from "../protocol/limits.ts";
 import { clusterIdentity, type KeyMaterial, Keyring } from "../wire/keyring.ts";
+import { BackingLink } from "./backing-link.ts";
 import { newBootId } from "./boot-id.ts";
 import { logCoreEvent } from "./core-log.ts";
 import { watchEventLoop } from "./event-loop-delay.ts";
@@ -26,7 +27,7 @@ import type { Log } from "./log.ts";
 import { boundMemory, memoryRoom, processMemory } from "./memory-room.ts";
 import { guardNetwork } from "./network-guard.ts";
 import { NodeKeys, reloadNodeKeys } from "./node-keys.ts";
-import { makeSessionDisk } from "./session-disk.ts";
+import { makeSessionDisk, type SessionDisk } from "./session-disk.ts";
 import { sessionService } from "./session-service.ts";
 import { StoryTeller } from "./session-story.ts";
 import { StateJobs } from "./state-jobs.ts";
@@ -62,27 +63,18 @@ export async function startSidecar(options: {
   const node = resolveNodeName(configuration.node, hostname());
   const { gossip, cluster, local } = configuration;
   const chosen = chooseUplink(gossip);
-  const { keyFile } = gossip;
-  const keys = keyFile === "" ? undefined : new NodeKeys(keyFile, credentialsDirectory);
+  const keys = gossip.keyFile ? new NodeKeys(gossip.keyFile, credentialsDirectory) : undefined;
   const warnings = new Warnings(log);
   const ofNetwork = guardNetwork(gossip, chosen);
-  let fail = (_error: OperatorError): void => {};
-  const failed = new Promise<OperatorError>((resolve) => {
-    fail = resolve;
-  });
-  const onCloned = () => fail(cloned());
+  const { failed, onCloned } = failureByClone();
   const boot = newBootId(Date.now());
-  const settled = { configuration, node, boot, chosen, keys: keys?.material };
-  const driver = new Driver(driverOptions(settled, log, (event) => onEvent(event), onCloned));
+  const link = configuration.backing.url ? new BackingLink(configuration, keys, log) : undefined;
+  const settled = { configuration, node, boot, chosen, keys: keys?.material, link };
+  const driver: Driver = new Driver(driverOptions(settled, log, (event) => onEvent(event), onCloned));
   const disk = makeSessionDisk(configuration, driver, keys, log);
   const teller = new StoryTeller(driver, { name: node, boot });
-  const onEvent = (event: CoreEvent) => {
-    if (event.event === "peer_up") teller.met(event.peer);
-    if (event.event === "time_followed" && event.records > 0) disk?.renew();
-    disk?.noteMembers();
-    logCoreEvent(log, event, disk?.isKeeping);
-  };
-  const room = boundMemory(driver.replica.store.memory, configuration.sessions);
+  const onEvent = eventHandler(teller, disk, log);
+  const room = boundMemory(driver.replica.store.memory, configuration.sessions, link !== undefined);
   warnings.watch(() => room.warnings);
   const version = readVersion();
   const sockets: LocalSockets = { apps: undefined, stats: undefined, redis: undefined };
@@ -98,11 +90,13 @@ export async function startSidecar(options: {
     expired: teller.expired,
     keys,
     disk,
+    link,
   };
   const reloadKeys = () =>
     reloadNodeKeys(keys, log, (material) => {
       driver.rekey(new Keyring(material));
       disk?.rekey(material);
+      link?.reload();
     });
   const service = sessionService(driver, teller, {
     hello: () => ({ version, node, cluster, state: driver.replica.state }),
@@ -112,7 +106,9 @@ export async function startSidecar(options: {
   });
   const paths = await openLocalSockets(sockets, { ...room, local, service, log });
   disk?.open();
+  await link?.start(driver);
   await driver.open().catch(async (error) => {
+    link?.close();
     await closeLocalSockets(sockets);
     await disk?.close();
     throw error;
@@ -120,7 +116,7 @@ export async function startSidecar(options: {
   warnings.watch(() => [...ofNetwork, ...faultWarnings(configuration)]);
   watchSockets(warnings, sockets);
   warnings.watch(() => disk?.look() ?? []);
-  watchConditions(warnings, driver, node, configuration);
+  watchConditions(warnings, driver, node, configuration, link);
   for (const condition of conditions) warnings.watch(condition);
   const look = () => warnings.look(driver.now().monotonicMs);
   look();
@@ -132,9 +128,27 @@ export async function startSidecar(options: {
     clearInterval(looking);
     await closeLocalSockets(sockets);
     await driver.close();
+    link?.close();
     await disk?.close();
   });
   return { ...paths, node, failed, reloadKeys, close };
+}
+
+function eventHandler(teller: StoryTeller, disk: SessionDisk | undefined, log: Log) {
+  return (event: CoreEvent): void => {
+    if (event.event === "peer_up") teller.met(event.peer);
+    if (event.event === "time_followed" && event.records > 0) disk?.renew();
+    disk?.noteMembers();
+    logCoreEvent(log, event, disk?.isKeeping);
+  };
+}
+
+function failureByClone(): { failed: Promise<OperatorError>; onCloned: () => void } {
+  let onCloned = (): void => {};
+  const failed = new Promise<OperatorError>((resolve) => {
+    onCloned = () => resolve(cloned());
+  });
+  return { failed, onCloned };
 }
 
 function lingerOf({ local, gossip }: Configuration, { apps, redis }: LocalSockets): Linger {
@@ -161,10 +175,11 @@ interface Settled {
   readonly boot: BootId;
   readonly chosen: ChosenInterface;
   readonly keys: KeyMaterial | undefined;
+  readonly link: BackingLink | undefined;
 }
 
 function driverOptions(
-  { configuration, node, boot, chosen, keys }: Settled,
+  { configuration, node, boot, chosen, keys, link }: Settled,
   log: Log,
   onEvent: DriverOptions["onEvent"],
   onCloned: () => void,
@@ -191,6 +206,7 @@ function driverOptions(
       differences: gossip.differences,
       idleMsDefault: sessions.idleMs,
       absoluteMsDefault: sessions.absoluteMs,
+      backingStore: link,
     },
     uplink: uplinkOptions(gossip, chosen),
     seeds: {

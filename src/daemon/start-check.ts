@@ -9,6 +9,7 @@ import { prepareDirectory } from "../local/socket/socket-directory.ts";
 import { findStale } from "../local/socket/socket-file.ts";
 import { daemonSocketPath } from "../local/socket/socket-path.ts";
 import { openTransport } from "../net/udp-transport.ts";
+import { checkBacking } from "./backing-link.ts";
 import type { Warning } from "./health/warnings.ts";
 import { accessOf, redisPortOf } from "./local-sockets.ts";
 import { guardNetwork } from "./network-guard.ts";
@@ -43,6 +44,10 @@ export async function checkStart({
     },
     () => {
       guardDisk(sessions, gossip);
+      return [];
+    },
+    () => {
+      if (configuration.backing.url !== "") checkBacking(configuration);
       return [];
     },
     () => checkNetwork(gossip),

@@ -26,6 +26,11 @@ interface ImportJob {
 const keyless =
   "this sidecar has no key, and sessions leave it only sealed: make one with sessioncast keygen, " +
   "and start the sidecar with --key-file";
+const onlyCached =
+  "this sidecar holds only a part of the sessions, and its backing store all: back that up, or " +
+  "use sessioncast export redis://";
+const backlogFull =
+  "too many changes wait for the backing store: see sessioncast doctor, and import the file again";
 const unknownJob = "this sidecar knows of no such export or import any more: begin it anew";
 
 /**
@@ -48,7 +53,8 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
 
   readonly exportState = (asked: number): StatePiece | string => {
     if (this.#keys === undefined) return keyless;
-    const { store } = this.#driver.replica;
+    const { store, backing } = this.#driver.replica;
+    if (backing !== undefined) return onlyCached;
     const job = asked === 0 ? this.#begin(this.#exports, this.#newExport(this.#keys)) : asked;
     const under = this.#exports.get(job);
     if (under === undefined) return unknownJob;
@@ -70,6 +76,7 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
     const job = asked === 0 ? this.#begin(this.#imports, this.#newImport(this.#keys)) : asked;
     const under = this.#imports.get(job);
     if (under === undefined) return unknownJob;
+    if ((this.#driver.replica.backing?.fullness ?? 0) >= 1) return backlogFull;
     const { scanner } = under;
     scanner.feed(bytes.length === 0 ? undefined : bytes);
     for (let block = scanner.next(); block !== undefined; block = scanner.next()) {

@@ -5,6 +5,7 @@ import type { Store } from "../core/store/store.ts";
 import { showFingerprint } from "../keys/key-file-text.ts";
 import type { Driver } from "../net/driver.ts";
 import { featureNames } from "../protocol/features.ts";
+import type { BackingLink } from "./backing-link.ts";
 import type { EventLoopDelayMs } from "./event-loop-delay.ts";
 import type { ExpiredSessions } from "./expired-sessions.ts";
 import { describeSearch } from "./health/discovery-warnings.ts";
@@ -30,6 +31,8 @@ export interface StatsSources {
   readonly keys: NodeKeys | undefined;
   /** Undefined: sessions are not kept on disk. */
   readonly disk: SessionDisk | undefined;
+  /** Undefined: there is no backing store. */
+  readonly link?: BackingLink | undefined;
 }
 
 /** What `sessioncast stats` shows: plain data, numbers only grow unless they are sizes. */
@@ -92,6 +95,7 @@ export function collectStats(sources: StatsSources): Record<string, unknown> {
     clock: { ...counters.clock, machineAheadMs: Math.round(replica.time.machineAheadMs) },
     store: counters.store,
     ...(sources.disk && { disk: sources.disk.stats }),
+    ...describeBacking(sources, now),
     buffers: { ...driver.buffers, expiredSessions: sources.expired.size },
     local: describeSockets(sources.sockets),
     cpuMicros: Math.round(process.cpuUsage().user + process.cpuUsage().system),
@@ -102,6 +106,26 @@ export function collectStats(sources: StatsSources): Record<string, unknown> {
       heapTotalBytes: memory.heapTotal,
       /** Buffers are in it, and it is no part of the heap. */
       externalBytes: memory.external,
+    },
+  };
+}
+
+function describeBacking({ driver: { replica }, link }: StatsSources, now: Now): object {
+  const { backing, counters } = replica;
+  if (backing === undefined) return {};
+  return {
+    backing: {
+      isReachable: backing.isReachable,
+      lagMs: Math.round(backing.lagMs(now.monotonicMs)),
+      backlog: backing.backlog.size,
+      backlogBytes: backing.backlog.bytes,
+      backlogBytesMax: backing.backlogBytesMax,
+      /** The backlog, and the records that an audit has yet to compare. */
+      unstored: backing.unstored,
+      ...counters.backing,
+      ...backing.buffers,
+      bridgeRestarts: link?.restarts,
+      bridgeResidentBytes: link?.status?.residentBytes,
     },
   };
 }
@@ -162,6 +186,7 @@ function describePeer(peer: Peer, now: Now): Record<string, unknown> {
     stubs: peer.stubs,
     /** Whether nothing is lost if this node stops in order. */
     hasAll: hasAll(peer),
+    ...(peer.isBacked && { isBacked: true }),
     digest: hex(peer.digest.high) + hex(peer.digest.low),
     /** The largest that reaches it. */
     datagramBytes: peer.path.datagramBytes,
@@ -180,8 +205,13 @@ function describePeer(peer: Peer, now: Now): Record<string, unknown> {
 
 /** Apart from writes that are on their way. */
 function hasAll(peer: Peer): boolean {
-  const { phase, stubs, sync } = peer;
-  return standingOf(peer) === "up" && phase === "ready" && stubs === 0 && !sync.mayLack;
+  const { phase, stubs, sync, isBacked } = peer;
+  return (
+    standingOf(peer) === "up" &&
+    phase === "ready" &&
+    stubs === 0 &&
+    (isBacked ? isAwaited(peer) : !sync.mayLack)
+  );
 }
 
 /** Nothing for a peer that has told of none. */

@@ -12,17 +12,31 @@ const othersMask = process.platform === "win32" ? 0 : 0o007;
  * need the password, too, so the file's group may read it. Throws OperatorError: E_PASSWORD_FILE.
  */
 export function readPasswordFile(path: string): string {
-  const password = readPrivate(path)?.trim();
-  const { redisPasswordLengthMin: min, redisPasswordFileBytesMax: max } = limits;
-  if (password === undefined) throw unusable(path, `has more than ${max} bytes`);
-  if (/[\r\n]/.test(password)) throw unusable(path, "has more than one line");
-  if (/[\p{Cc}\uFFFD]/u.test(password)) throw unusable(path, "is not text in UTF-8 or UTF-16");
+  const password = readLine(path);
+  const min = limits.redisPasswordLengthMin;
   if (password.length >= min) return password;
   throw unusable(path, `has fewer than ${min} characters, so local users could guess it`);
 }
 
+/** Reads the password of the backing store, which others have chosen, in the same way. */
+export function readEnginePassword(path: string): string {
+  const remedy = "Write the password of the backing store into that file";
+  const password = readLine(path, remedy);
+  if (password === "") throw unusable(path, "is empty", remedy);
+  return password;
+}
+
+function readLine(path: string, remedy?: string): string {
+  const password = readPrivate(path, remedy)?.trim();
+  const max = limits.redisPasswordFileBytesMax;
+  if (password === undefined) throw unusable(path, `has more than ${max} bytes`, remedy);
+  if (/[\r\n]/.test(password)) throw unusable(path, "has more than one line", remedy);
+  if (!/[\p{Cc}\uFFFD]/u.test(password)) return password;
+  throw unusable(path, "is not text in UTF-8 or UTF-16", remedy);
+}
+
 /** Checks the open descriptor and not the path, since the file could be replaced in between. */
-function readPrivate(path: string): string | undefined {
+function readPrivate(path: string, usualRemedy: string | undefined): string | undefined {
   let descriptor: number | undefined;
   try {
     const real = realpathSync(path);
@@ -38,7 +52,7 @@ function readPrivate(path: string): string | undefined {
   } catch (cause) {
     if (cause instanceof OperatorError) throw cause;
     const { code } = cause as NodeJS.ErrnoException;
-    const remedy = code === "EACCES" ? remedyOfDenied(path) : undefined;
+    const remedy = code === "EACCES" ? remedyOfDenied(path) : usualRemedy;
     throw unusable(path, `cannot be read (${code})`, remedy);
   } finally {
     if (descriptor !== undefined) closeSync(descriptor);

@@ -21,7 +21,7 @@ export function fetchThenRun(
     connection.reply((wasHeld) => {
       // While the reply was held, this node may have evicted the sessions again.
       if (wasHeld && ids.some(isUnknown)) fetchThenRun(service, connection, ids, write, run);
-      else run(wasHeld || areKnown);
+      else run(wasHeld || (areKnown && !ids.some((id) => service.backing?.lacks(id))));
     });
   });
 }

@@ -1,3 +1,4 @@
+import type { ScanOutcome, ScanPage, ScanQuery } from "../core/backing/scans.ts";
 import type {
   AckRequest,
   DestroyedAll,
@@ -106,6 +107,8 @@ export interface SessionService {
   list(query: ListQuery): ListPage;
   count(): number;
   readonly keys: KeyService;
+  /** With a backing store, `list`, `count` and `destroyAll` concern only what is in memory. */
+  readonly backing?: BackingService;
   stats(): Record<string, unknown>;
   /** Calls back later with what all nodes know of the life of a session. */
   why(id: string, done: (story: Record<string, unknown>) => void): void;
@@ -123,6 +126,29 @@ export interface SessionService {
   importState(job: number, evenOld: boolean, bytes: Buffer): StateReport | string;
 }
 
+/** What a node with a backing store has besides; see core/backing/. */
+export interface BackingService {
+  isReachable(): boolean;
+  /** Whether memory has all that the backing store has of this id. */
+  isValid(id: string): boolean;
+  /** Whether not even an outage would let this node answer for the id from memory. */
+  lacks(id: string): boolean;
+  /** Whether the backlog has no room for a write. Removals have more. */
+  refuses(isRemoval: boolean): boolean;
+  /** Whether this is the one node that looks for garbage in the backing store. */
+  isSweeper(): boolean;
+  /** Calls back later. A scan shows all writes that were answered before its start. */
+  scan(query: StoredQuery, done: (page: StoredPage | ScanFailure) => void): void;
+}
+
+export type StoredQuery = ScanQuery;
+export type ScanFailure = Extract<ScanOutcome, string>;
+
+export interface StoredPage extends Omit<ScanPage, "records"> {
+  /** The live ones, in no order. They are copies. */
+  readonly records: readonly Held[];
+}
+
 /** What the keys of Redis are built on, besides the above; see `KeyCommands`. */
 export interface KeyService {
   /** The time by which keys end, in milliseconds since 1970. */
@@ -133,8 +159,10 @@ export interface KeyService {
   /** The first ids with this prefix behind `after`, in order. Some may have just expired. */
   ids(prefix: string, after: string, countMax: number): string[];
   count(prefix: string): number;
-  /** Whether there is such a record, which this node has evicted. */
+  /** Whether there may be such a record, which this node has evicted. */
   isEvicted(id: string): boolean;
+  /** Whether there is a backing store, so that this is true of every id that was not read. */
+  readonly isCache?: true;
   hasOldMembers(): boolean;
   mayBeBehind(): boolean;
 }

@@ -40,6 +40,13 @@ const counters: readonly Row[] = [
   ["store.evicted", "sessions_evicted", "Sessions that left this node for lack of room."],
   ["store.evictedOneVisit", "sessions_evicted_one_visit", "Those that nobody had come back for."],
   ["store.tombstonesDropped", "tombstones_dropped", "Destroyed sessions forgotten too early."],
+  ["backing.hits", "backing_hits", "Commands that did not wait for the backing store."],
+  ["backing.misses", "backing_misses", "Commands that did."],
+  ["backing.reads", "backing_reads", "Sessions asked of the backing store."],
+  ["backing.readsFailed", "backing_reads_failed", "Those that it did not give."],
+  ["backing.writes", "backing_writes", "Sessions written to the backing store."],
+  ["backing.writesFailed", "backing_writes_failed", "Writes that have to be repeated."],
+  ["backing.invalidations", "backing_invalidations", "How often the node had missed writes."],
   ["membership.suspicions", "peer_suspicions", "How often a peer was silent for a moment."],
   ["local.requests", "requests", "Requests of local clients."],
   ["local.clientsDropped", "clients_dropped", "Local clients dropped, as they did not read."],
@@ -51,6 +58,10 @@ const gauges: readonly Row[] = [
   ["sessions.bytesMax", "session_bytes_limit", "Room for sessions."],
   ["sessions.stubs", "session_stubs", "Sessions for which there is no room here."],
   ["sessions.tombstones", "tombstones", "Destroyed sessions that the node remembers."],
+  ["backing.isReachable", "backing_up", "Whether the backing store answers."],
+  ["backing.backlog", "backing_backlog", "Sessions with changes that wait to be stored."],
+  ["backing.backlogBytes", "backing_backlog_bytes", "Memory of these sessions."],
+  ["backing.backlogBytesMax", "backing_backlog_bytes_limit", "Beyond this, writes are refused."],
   ["pacing.dirtyRecords", "updates_waiting", "Sessions with changes that wait to be sent."],
   ["pacing.rateBytesPerSecond", "send_rate_bytes", "Bytes that may be sent in a second."],
   ["local.clients", "clients", "Local clients that are connected."],
@@ -65,6 +76,7 @@ const secondCounters: readonly Row[] = [
 const secondGauges: readonly Row[] = [
   ["uptimeMs", "uptime_seconds", "Time since the start of the sidecar."],
   ["pacing.lagMs", "replication_lag_seconds", "How long the oldest unsent change has waited."],
+  ["backing.lagMs", "backing_lag_seconds", "How long the oldest unstored change has waited."],
   ["clock.machineAheadMs", "clock_offset_seconds", "How far this machine's clock is ahead."],
 ];
 
@@ -81,8 +93,9 @@ export function metricsOf({ stats, problems }: Report): Family[] {
   const from = (rows: readonly Row[], type: Family["type"], factor = 1) => {
     return rows.flatMap(([path, name, help]) => {
       const value = path.split(".").reduce<unknown>((at, key) => recordOf(at)[key], stats);
-      if (typeof value !== "number") return [];
-      return [{ name: `sessioncast_${name}`, type, help, samples: [{ value: value * factor }] }];
+      if (typeof value !== "number" && typeof value !== "boolean") return [];
+      const samples = [{ value: Number(value) * factor }];
+      return [{ name: `sessioncast_${name}`, type, help, samples }];
     });
   };
   const { version, node, cluster, state } = stats;
@@ -157,7 +170,7 @@ function ofPeers(stats: Fields): Family[] {
       return numberOf(peer.missedShare);
     }),
     each("sessions_equal", "Whether the peer has the same sessions at this moment.", (peer) => {
-      return peer.digest === stats.digest ? 1 : 0;
+      return peer.digest === stats.digest || peer.isBacked === true ? 1 : 0;
     }),
     gauge(
       "member_unreachable",

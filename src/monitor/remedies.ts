@@ -42,6 +42,7 @@ export function remedyOf(error: CodedError): string | undefined {
   if (error.message.includes("cannot tell yet")) {
     return "Try again in a moment; warnings in sessioncast stats say what it waits for";
   }
+  if (error.message.includes("backing store")) return "See sessioncast doctor";
   if (error.code !== "SESSIONCAST_UNAVAILABLE") return remedies.get(error.code);
   return remediesOfSilence.get(codeOf(error.cause)) ?? remedyOfAbsence();
 }

@@ -1,3 +1,4 @@
+import { type BackingFigures, backingFiguresOf } from "./backing-figures.ts";
 import type { Charts } from "./history.ts";
 import { isUp, memberKey, presentPeers, unreachableMembers } from "./present-peers.ts";
 import type { Problem, Report } from "./problems.ts";
@@ -13,6 +14,7 @@ export interface Status {
     readonly state: string;
     readonly uptimeMs: number;
     readonly sessions: Readonly<Record<"count" | "bytes" | "bytesMax" | "stubs", number>>;
+    readonly backing?: BackingFigures;
     readonly clients: number;
     readonly residentBytes: number;
   };
@@ -58,6 +60,7 @@ export function statusOf(
       bytesMax: numberOf(bytesMax),
       stubs: numberOf(stubs),
     },
+    ...(stats.backing !== undefined && { backing: backingFiguresOf(stats) }),
     clients: numberOf(recordOf(stats.local).clients),
     residentBytes: numberOf(recordOf(stats.memory).residentBytes),
   };

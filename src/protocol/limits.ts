@@ -750,6 +750,76 @@ export const limits = {
   stateTimeoutMs: 60_000,
   /** How often a quiet node writes that it is still there; see `DiskLog`. */
   diskSignMs: 600_000,
+
+  // The backing store; see core/backing/ and backing/.
+  /** Changes are saved in rounds that begin this far apart. */
+  backingRoundMs: 100,
+  /** A request has so many records or bytes, and so many saves are under way. */
+  backingBatchMax: 128,
+  backingBatchBytes: 262_144,
+  backingBatchesMax: 2,
+  /** A read ends within a client's default timeout. Saves and scans may take longer. */
+  backingReadMsMax: 700,
+  backingSaveMsMax: 5_000,
+  /** How often a read is tried whose record has left meanwhile. */
+  backingReadTriesMax: 4,
+  /** How many commands may wait for reads, and how many misses and tombstones count as validated. */
+  backingWaitersMax: 16_384,
+  backingMissesMax: 16_384,
+  /** A record is validated again after this time; after the second while something is amiss. */
+  backingValidMs: 300_000,
+  backingUnsureMs: 10_000,
+  /** After a pause of this length all records are stale. */
+  backingAwayMs: 10_000,
+  /** A node tells its peers what is stored at least this often, and pauses this long for each peer. */
+  backingNoticeMs: 1_000,
+  backingNoticePerPeerMs: 10,
+  /** The writes of a peer that has saved nothing for this long are taken over. */
+  backingTakeoverMs: 3_000,
+  /** Records that were read go to the peers, unless so many bytes of messages wait. */
+  backingCopiesBytesMax: 1_048_576,
+  /** An audit adds so many records or bytes to a round. */
+  backingAuditPerRound: 1_024,
+  backingAuditBytesPerRound: 1_048_576,
+  /** The backlog may take this share of the room for sessions, with so many bytes for each entry. */
+  backlogShare: 0.5,
+  backlogEntryBytes: 200,
+  /** At these multiples of its bound it refuses removals, too, and then the deltas of peers. */
+  backlogFullForRemovals: 1.5,
+  backlogFullForPeers: 2,
+  /** An eviction passes over so many pinned sessions of each segment. */
+  pinnedSkipsMax: 16,
+  /** The backing store keeps a record this long beyond its end, for touches that are saved late. */
+  backingGraceMs: 600_000,
+  /** A step of a scan looks at so many keys, and a count or KEYS at so many in all. */
+  backingScanCount: 256,
+  backingCountedMax: 10_000,
+  backingKeysScannedMax: 1_000_000,
+  /** For so many lists the rest of a page is kept. */
+  backingListsMax: 64,
+  /** The engine is asked this often whether it is there, and each command may take this long. */
+  bridgeLookMs: 500,
+  bridgeCommandMsMax: 2_000,
+  bridgeConnectMsMax: 10_000,
+  /** A read gives up the keys of a cluster's silent node after this time, and returns the others. */
+  bridgeReadMsMax: 500,
+  /** The size of the bridge's young generation, which takes three times as much memory. */
+  bridgeSemiSpaceMiB: 8,
+  /** A bridge that is silent for this long is killed, and one that has ended restarted after this. */
+  bridgeSilentMsMax: 10_000,
+  bridgeRestartMs: 500,
+  /** How often a save is tried whose record others change meanwhile. */
+  bridgeSwapTriesMax: 8,
+  /** The bridge keeps the keys of so many salts. */
+  bridgeSaltsMax: 4_096,
+  /** `doctor` warns of a change that has waited for this long. */
+  backingLagWarnMs: 5_000,
+  /** It warns for this long after the backing store has lost or damaged something. */
+  backingHarmWarnMs: 600_000,
+  /** A sidecar waits this long at most for the first word of its bridge before it joins. */
+  bridgeStartMsMax: 5_000,
+  /** The memory that is set aside for the bridge. */
+  bridgeBytes: 134_217_728,
 } as const;
 
 /** The bytes left for frames beside header, preamble and seal in a datagram of the usual size. */

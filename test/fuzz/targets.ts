@@ -1,3 +1,4 @@
+import { backingTargets } from "./backing-targets.ts";
 import { clientTargets } from "./client-targets.ts";
 import { connectionTargets } from "./connection-target.ts";
 import { coreTargets } from "./core-targets.ts";
@@ -26,4 +27,5 @@ export const targets: readonly FuzzTarget[] = [
   ...connectionTargets,
   ...textTargets,
   ...diskTargets,
+  ...backingTargets,
 ];

@@ -96,6 +96,7 @@ class Subject {
     this.places = new StoreCapacity(bounds, sessions, dead, {
       read: (row) => [...this.#records.values()].find((each) => each.row === row) as StoredRecord,
       evicted: ({ id, place }) => this.left.push(place === "none" ? `evicted ${id}` : "too early"),
+      isPinned: () => false,
       dropTombstone: () => {
         const [oldest] = tombstones.keys();
         assert(oldest !== undefined);

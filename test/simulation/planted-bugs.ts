@@ -242,8 +242,8 @@ const lifetimes: readonly PlantedBug[] = [
   {
     name: "an eviction is replicated as a destroy",
     file: "core/store/store.js",
-    find: "this.#counters.store.evicted += 1;",
-    replace: `this.#counters.store.evicted += 1;
+    find: "this.onEvicted(record.id);",
+    replace: `this.onEvicted(record.id);
         const stamp = { time: record.newest.time + 1, tag: record.newest.tag };
         const life = { stamp, alive: false, absoluteDeadlineMs: 0 };
         const end = { id: record.id, life, floor: stamp, attributes: [], expiry: undefined };
@@ -491,7 +491,7 @@ const restarts: readonly PlantedBug[] = [
   {
     name: "a node that stops does not wait for somebody who has everything",
     file: "core/lifecycle/handover.js",
-    find: "this.#isOver = isLate || (awaited.length === 0 && nowMs >= this.#seekUntilMs);",
+    find: "this.#isOver = isLate || (mayGiveUp && nowMs >= this.#seekUntilMs);",
     replace: "this.#isOver = true;",
     why: "a rolling restart loses the sessions that nobody had taken over yet",
     test: "rolling-restart",

@@ -1,13 +1,14 @@
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { LabHost } from "./network-lab.ts";
 import { eventually } from "./sidecar-process.ts";
 
-const program = "redis-server";
+/** Another server of this protocol can be named, such as `valkey-server`. */
+const program = process.env.SESSIONCAST_TEST_REDIS ?? "redis-server";
 
 /** What to say where there is none; false: there is one. */
 export function withoutRedis(): string | false {
@@ -20,6 +21,7 @@ interface RedisOptions {
   readonly port?: number;
   /** The port of the Redis whose replica it is. */
   readonly replicaOf?: number;
+  readonly isSentinel?: boolean;
   /** Further arguments, such as `--cluster-enabled yes`. */
   readonly settings?: readonly string[];
   /** The host of a lab on which it runs, and that of its master, in place of loopback. */
@@ -32,11 +34,16 @@ export class RedisProcess {
   readonly #directory: string;
   readonly #child: ChildProcess;
 
-  private constructor({ port = 0, replicaOf, hosts, settings = [] }: RedisOptions) {
+  private constructor({ port = 0, replicaOf, hosts, isSentinel, settings = [] }: RedisOptions) {
     this.#directory = mkdtempSync(join(tmpdir(), "sessioncast-redis-"));
     this.socket = join(this.#directory, "redis.sock");
     const [command = program, ...argv] = [...(hosts?.own.prefix ?? []), program];
     const [own = "127.0.0.1", master = own] = [hosts?.own.address, hosts?.master.address];
+    if (isSentinel) {
+      const file = join(this.#directory, "sentinel.conf");
+      writeFileSync(file, "");
+      argv.push(file, "--sentinel");
+    }
     argv.push("--port", String(port), "--bind", own, "--unixsocket", this.socket);
     if (hosts !== undefined) argv.push("--protected-mode", "no");
     if (replicaOf !== undefined) argv.push("--replicaof", `${master} ${replicaOf}`);

@@ -52,6 +52,7 @@ export interface Stats {
   readonly stream: Record<string, number>;
   readonly reconcile: Record<string, number>;
   readonly store: Record<string, number>;
+  readonly backing?: Record<string, number>;
   readonly guard: Record<string, number>;
   readonly local: Record<string, number> & { readonly refusals: Record<string, number> };
   readonly cpuMicros: number;

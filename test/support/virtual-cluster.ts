@@ -1,6 +1,7 @@
 import { strict as assert } from "node:assert";
 import type { Now } from "../../src/base/now.ts";
 import { Prng } from "../../src/base/prng.ts";
+import type { BackingRequest } from "../../src/core/backing/backing-store.ts";
 import type { Linger } from "../../src/core/lifecycle/handover.ts";
 import type { Via } from "../../src/core/membership/reachability.ts";
 import type { Address, CoreEvent, Outbox } from "../../src/core/outbox.ts";
@@ -14,6 +15,7 @@ import { DatagramCodec } from "../../src/wire/datagram-codec.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { clusterIdentity } from "../../src/wire/keyring.ts";
 import { EventQueue } from "./event-queue.ts";
+import type { MemoryBacking } from "./memory-backing.ts";
 
 export interface NetworkFaults {
   /** Probabilities per datagram and receiver. */
@@ -32,6 +34,8 @@ export interface ClusterOptions {
   readonly replica?: Partial<ReplicaOptions>;
   /** What is different on each node, by its index. */
   readonly each?: readonly Partial<ReplicaOptions>[];
+  /** The backing store of all nodes. */
+  readonly backing?: MemoryBacking;
 }
 
 const startWallMs = 1_800_000_000_000;
@@ -225,7 +229,7 @@ export class VirtualNode implements Outbox {
 
   start(): void {
     this.#starts += 1;
-    const { seed, replica, each } = this.#cluster.options;
+    const { seed, replica, each, backing } = this.#cluster.options;
     const boot = this.#bootId();
     const identity = clusterIdentity("virtual");
     this.#codec = new DatagramCodec(boot, identity);
@@ -241,6 +245,7 @@ export class VirtualNode implements Outbox {
         tombstoneRetentionMs: 86_400_000,
         idleMsDefault: 1_800_000,
         absoluteMsDefault: 0,
+        backingStore: backing && { send: (request) => this.#askBacking(backing, request) },
         ...replica,
         ...each?.[this.index],
       },
@@ -269,6 +274,7 @@ export class VirtualNode implements Outbox {
   /** To be called after commands: the driver's end of turn. */
   wake(): void {
     if (this.#replica === undefined || this.#cluster.nowMs < this.#awakeMs) return;
+    this.#replica.backing?.reached(this.#cluster.options.backing?.idFor(this.index) ?? 0);
     this.#replica.tick(this.now);
     if (this.#isToLeave && this.#replica.mayLeave) {
       this.#isToLeave = false;
@@ -290,6 +296,21 @@ export class VirtualNode implements Outbox {
       if (this.#replica !== replica || this.#timerAtMs !== dueMs) return;
       this.#timerAtMs = Number.POSITIVE_INFINITY;
       this.wake();
+    });
+  }
+
+  #askBacking(backing: MemoryBacking, request: BackingRequest): void {
+    const { replica } = this;
+    const cluster = this.#cluster;
+    const later = (run: () => void) => cluster.queue.push(cluster.nowMs + backing.delayMs, run);
+    later(() => {
+      if (backing.idFor(this.index) === 0) return;
+      const reply = backing.run(request, cluster.now.wallMs);
+      later(() => {
+        if (this.#replica !== replica || cluster.nowMs < this.#awakeMs) return;
+        replica.backing?.answered(reply, this.now);
+        this.wake();
+      });
     });
   }
 

@@ -93,6 +93,7 @@ export function virtualRedis(
   return {
     cluster,
     sides,
+    serve,
     one: sides[0].connect(),
     two: sides[1].connect(),
     /** Lets the garbage get old, and both nodes collect it. */

@@ -15,12 +15,16 @@ export function formatPeers(
   const rows = peers.map((peer) => [
     printable(String(peer.node || "-")),
     String(isUp(peer) && peer.phase !== "ready" ? peer.phase : peer.state),
-    isUp(peer) ? (peer.digest === shown.digest ? "the same" : "others") : "-",
+    isUp(peer) ? sameness(peer, shown.digest) : "-",
     `${formatDuration(numberOf(peer.lastHeardMs))} ago`,
     ...addresses.map((name) => printable(String(peer[name]))),
   ]);
   const columns = [...titles, ...addresses].map((title) => ({ title }));
   return formatTable(columns, rows, shown.columnsMax);
+}
+
+function sameness({ digest, isBacked }: Fields, own: unknown): string {
+  return isBacked === true ? "a cache" : digest === own ? "the same" : "others";
 }
 
 /** What is wrong with a peer or on the way to it, and what to do, each told on its own. */

@@ -91,7 +91,7 @@ export class KeyCommands {
   /** `isUse`: whether it counts in the order of eviction. */
   lookUp(id: string, isUse: boolean, now: Now): Held | undefined {
     const record = isUse ? this.#store.find(id) : this.#store.peek(id);
-    if (record === undefined) return undefined;
+    if (record === undefined || this.#store.backing?.isStale(record)) return undefined;
     const isThere = isVisible(record, now.wallMs);
     const begun = record.life.stamp;
     if (isUse && isThere && latestOf(record) < begun.time + visitTime) {

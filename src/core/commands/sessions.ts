@@ -63,7 +63,7 @@ export class Sessions {
   readonly #clock: HybridClock;
   readonly #counters: Counters;
   readonly #willChange: (record: StoredRecord, delta: SessionDelta) => void;
-  readonly #changed: (record: StoredRecord, stamp: Stamp) => void;
+  readonly #changed: (record: StoredRecord, stamp: Stamp, delta?: SessionDelta) => void;
   readonly #movedTogether: (source: StoredRecord, target: StoredRecord) => void;
   readonly #toMachineTime: (wallMs: number) => number;
   readonly #mayBeBehind: () => boolean;
@@ -79,7 +79,7 @@ export class Sessions {
       /** A write is about to be merged into this record. */
       willChange(record: StoredRecord, delta: SessionDelta): void;
       /** A write is to be sent to the peers. */
-      changed(record: StoredRecord, stamp: Stamp): void;
+      changed(record: StoredRecord, stamp: Stamp, delta?: SessionDelta): void;
       /** One write has changed both records, and no peer must learn of one without the other. */
       movedTogether(source: StoredRecord, target: StoredRecord): void;
       /**
@@ -431,7 +431,7 @@ export class Sessions {
       record.queuedTime = stampTimeOf(wallMs);
       record.written = delta.attributes;
     }
-    this.#changed(record, stamp);
+    this.#changed(record, stamp, delta);
     return { applied: true, stamp, refusal: undefined };
   }
 

@@ -90,10 +90,11 @@ export class Departure {
   }
 
   #haveAll(peers: PeerTable, { trie: { root } }: Store): boolean {
-    for (const { state, phase, heartbeatMs, digest } of peers.all()) {
+    for (const { state, phase, heartbeatMs, digest, isBacked } of peers.all()) {
       if (state !== "up" || phase === "leaving") continue;
       // The peer may be stopping too and rely on this node. By then its heartbeat has said so.
       if (heartbeatMs < this.#startedMs + limits.leaveHelloMs) return false;
+      if (isBacked) continue;
       if (digest.high !== root.high || digest.low !== root.low) return false;
     }
     return true;

@@ -79,7 +79,7 @@ export class Handover {
     if (this.#servesApps(nowMs)) return;
     const others = [...peers.all()];
     this.#isLast = !others.some((peer) => isLeaving(peer) && peer.boot < this.#self);
-    const sessions = store.live.size;
+    const sessions = store.backing?.unstored ?? store.live.size;
     if (sessions === 0 || others.some((peer) => isSuccessor(peer, store, nowMs))) {
       this.#isOver = true;
       return;
@@ -87,8 +87,9 @@ export class Handover {
     const awaited = others.filter((peer) => this.#mayBecomeSuccessor(peer, nowMs));
     const isLate = nowMs >= this.#begunMs + this.#timeoutMs;
     const wasOver = this.#isOver;
-    this.#isOver = isLate || (awaited.length === 0 && nowMs >= this.#seekUntilMs);
-    if (!this.#isOver) this.#tell(awaited, sessions, nowMs);
+    const mayGiveUp = awaited.length === 0 && store.backing === undefined;
+    this.#isOver = isLate || (mayGiveUp && nowMs >= this.#seekUntilMs);
+    if (!this.#isOver) this.#tell(awaited, store, nowMs);
     else if (!wasOver) this.#outbox.notify({ event: "sessions_left_behind", sessions });
   }
 
@@ -125,18 +126,23 @@ export class Handover {
     return true;
   }
 
-  #tell(awaited: readonly Peer[], sessions: number, nowMs: number): void {
+  #tell(awaited: readonly Peer[], { backing, live }: Store, nowMs: number): void {
     if (!this.#isTimeToTell(nowMs)) return;
-    const names = awaited.map(({ name, address }) => name || address);
-    this.#outbox.notify({ event: "handing_over", sessions, to: [...new Set(names)] });
+    const to = new Set(awaited.map(({ name, address }) => name || address));
+    if (backing !== undefined) to.add("the backing store");
+    const sessions = backing?.unstored ?? live.size;
+    this.#outbox.notify({ event: "handing_over", sessions, to: [...to] });
   }
 }
 
 /** Sessions of which a peer has only stubs do not count, and neither does a peer that is silent. */
 function isSuccessor(peer: Peer, store: Store, nowMs: number): boolean {
   const { state, phase, sync, count, lastHeardMs } = peer;
-  if (state !== "up" || phase !== "ready" || sync.mayLack) return false;
+  if (state !== "up" || phase !== "ready") return false;
   const isThere = nowMs <= lastHeardMs + limits.successorSilentMs;
+  // A peer that has confirmed the stream has the whole backlog.
+  if (peer.isBacked) return isThere && peer.progress.state === "awaited";
+  if (sync.mayLack) return false;
   return isThere && count >= (store.recordCount * limits.donorSharePercent) / 100;
 }
 

@@ -250,7 +250,8 @@ export class Join {
    * was on its disk, and gives it up for good if others have much more.
    */
   #compares(peers: PeerTable, nowMs: number): boolean {
-    if (this.#restoration.deltas === 0 || this.#isPulling) return false;
+    const isCache = this.#store.backing !== undefined;
+    if (this.#restoration.deltas === 0 || this.#isPulling || isCache) return false;
     const up = [...peers.up()];
     const most = Math.max(0, ...up.map(({ count }) => count));
     const isInVain = nowMs > this.#comparesSinceMs + limits.joinCompareMsMax;
@@ -319,7 +320,7 @@ export class Join {
     const restoration = this.#restoration;
     const { onSpareWanted } = restoration;
     restoration.onSpareWanted = undefined;
-    onSpareWanted?.(reason !== "in_sync");
+    onSpareWanted?.(reason !== "in_sync" && this.#store.backing === undefined);
     return restoration.isOpen;
   }
 

@@ -118,7 +118,9 @@ export class Restoration {
     if (!this.#clock.observe(latestTime(delta), wallMs)) return false;
     if (store.has(delta.id) || store.hasRoomFor(delta)) {
       if (delta.life !== undefined || !store.hasStub(delta.id)) {
-        return store.apply(delta, writtenMs)?.changed === true;
+        const applied = store.apply(delta, writtenMs);
+        if (applied?.changed) store.backing?.restored(applied.record);
+        return applied?.changed === true;
       }
       store.markStubStale(delta);
     } else if (delta.life !== undefined) store.storeAsStub(delta, writtenMs);

@@ -112,6 +112,8 @@ export class Peer {
   features: number | undefined;
   /** Its address, if the configured names have listed that; see `Discovery.isRetired`. */
   listedAddress: Address | undefined;
+  /** Whether it has the same backing store as this node. Both are caches then, and may differ. */
+  isBacked = false;
   /** How well it receives this node's stream. */
   readonly feedback = new Feedback();
   readonly progress = new PeerProgress();

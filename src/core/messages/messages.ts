@@ -1,6 +1,7 @@
 import { Feature } from "../../protocol/features.ts";
 import { type Publish, type Published, Tag } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
+import { isBackingChannel } from "../backing/notice.ts";
 import { isAwaited, type WriteBarrier } from "../consistency/write-barrier.ts";
 import type { Counters } from "../counters.ts";
 import type { Peer } from "../membership/peer.ts";
@@ -27,6 +28,8 @@ interface Waiter {
 export class Messages {
   /** It is called within `Replica.receive`. */
   listener: MessageListener = () => {};
+  /** Gets the messages that nodes send to each other in place of `listener`. */
+  onNotice: (peer: Peer, text: Uint8Array) => void = () => {};
   readonly #peers: PeerTable;
   readonly #barrier: WriteBarrier;
   readonly #outbox: Outbox;
@@ -78,7 +81,9 @@ export class Messages {
     if (frame.tag === Tag.published) {
       this.#outgoing.get(peer)?.onAck(frame.next, this.#released, nowMs);
     } else {
-      peer.messages.take(frame, this.listener, this.#counters);
+      const listener: MessageListener = (channel, text) =>
+        isBackingChannel(channel) ? this.onNotice(peer, text) : this.listener(channel, text);
+      peer.messages.take(frame, listener, this.#counters);
       this.#toAcknowledge.add(peer);
     }
   }

@@ -335,7 +335,7 @@ export class AntiEntropy {
 
   #eligible(peer: Peer): boolean {
     const isAsked = peer.phase === "ready" || (peer.phase === "joining" && peer.sync.mayKnowMore);
-    if (peer.state !== "up" || !isAsked || peer.clock.isApart) return false;
+    if (peer.state !== "up" || !isAsked || peer.clock.isApart || peer.isBacked) return false;
     return !this.#puller.isPulling(peer);
   }
 

@@ -5,6 +5,8 @@
  * was transferred is enough.
  */
 export class SyncState {
+  /** How often a part of the peer's stream was lost. */
+  losses = 0;
   #mayKnowMore = true;
   #mayLack = true;
   #hasGap = false;
@@ -29,6 +31,7 @@ export class SyncState {
   }
 
   lost(): void {
+    this.losses += 1;
     this.#hasGap = true;
     this.#isAnswered = false;
   }

@@ -20,6 +20,7 @@ export interface StoreMemory {
   memoryMax: number;
   /** The present limit for sessions. */
   readonly bytesMax: number;
+  readonly countMax: number;
 }
 
 /** What the store does for its capacity. */
@@ -27,6 +28,8 @@ export interface Leavers {
   read(row: number): StoredRecord;
   /** The record has to leave the store. It is in no order of use any more. */
   evicted(record: StoredRecord, wasProtected: boolean): void;
+  /** Whether the record should stay if another one can leave. */
+  isPinned(id: string): boolean;
   /** The oldest tombstone has to leave. */
   dropTombstone(): void;
 }
@@ -95,6 +98,10 @@ export class StoreCapacity implements StoreMemory {
   set memoryMax(bytes: number) {
     this.#memoryMax = bytes;
     this.#makeRoom();
+  }
+
+  get countMax(): number {
+    return this.#bounds.countMax;
   }
 
   get bytesMax(): number {
@@ -226,13 +233,26 @@ export class StoreCapacity implements StoreMemory {
     while (this.bytes > this.bytesMax) this.#evictOldest();
   }
 
-  /** `put`: the record that was just put. If it has to go itself, its caller must see that. */
+  /**
+   * Pinned sessions get another turn. If a segment seems to have no others, the other one gives.
+   * `put`: the record that was just put, and is not pinned yet. If it has to go itself, its caller
+   * must see that.
+   */
   #evictOldest(put?: StoredRecord): void {
-    const isProtected = this.#protected.size > 0 && !this.hasSurplus;
-    const { oldest } = isProtected ? this.#protected : this.#probation;
-    assert(oldest > 0, "without sessions there is room for one");
-    const record = oldest === put?.row ? put : this.#leavers.read(oldest);
+    let order = this.#protected.size > 0 && !this.hasSurplus ? this.#protected : this.#probation;
+    assert(order.oldest > 0, "without sessions there is room for one");
+    const oldestOf = ({ oldest }: UseOrder) =>
+      oldest === put?.row ? put : this.#leavers.read(oldest);
+    let record = oldestOf(order);
+    const { pinnedSkipsMax } = limits;
+    for (let skips = 1; skips <= 2 * pinnedSkipsMax; skips++) {
+      if (!this.#leavers.isPinned(record.id) && (record !== put || skips === 1)) break;
+      order.use(record.row);
+      const other = order === this.#protected ? this.#probation : this.#protected;
+      if (skips === pinnedSkipsMax && other.size > 0) order = other;
+      record = oldestOf(order);
+    }
     this.take(record);
-    this.#leavers.evicted(record, isProtected);
+    this.#leavers.evicted(record, order === this.#protected);
   }
 }

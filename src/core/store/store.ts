@@ -32,6 +32,21 @@ export interface StoreOptions extends CapacityBounds {
   readonly stubsMax: number;
 }
 
+/** What a store that is the cache of a backing store tells it; see core/backing/. */
+export interface StoreBacking {
+  /** Whether the record has changes that may not be stored, and should not be evicted. */
+  isPinned(id: string): boolean;
+  /** The record is about to leave, and no stub of it will be kept. */
+  leaving(record: StoredRecord): void;
+  freed(row: number): void;
+  /** Whether the backing store may have more of it, so that it must not be shown. */
+  isStale(record: StoredRecord): boolean;
+  /** The record has come from a disk or a file. */
+  restored(record: StoredRecord): void;
+  /** About how many records the backing store may lack. */
+  readonly unstored: number;
+}
+
 /**
  * All sessions that this node knows. Live ones are bounded by memory and by count; see
  * `StoreCapacity`. Destroyed ones stay as tombstones with bounds of their own:
@@ -52,6 +67,8 @@ export class Store {
   journal: ((delta: SessionDelta) => void) | undefined;
   /** A record was evicted, and only a stub of it is left. */
   onEvicted: (id: string) => void = () => {};
+  backing: StoreBacking | undefined;
+  #isLoading = false;
 
   constructor(options: StoreOptions, codec: DeltaCodec, counters: Counters) {
     this.#counters = counters;
@@ -63,6 +80,7 @@ export class Store {
     this.#capacity = new StoreCapacity(options, sessions, tombstones, {
       read: (row) => this.records.read(row),
       evicted: (record, wasProtected) => this.#evicted(record, wasProtected),
+      isPinned: (id) => this.backing?.isPinned(id) === true,
       dropTombstone: () => this.#dropTombstone(),
     });
   }
@@ -191,7 +209,8 @@ export class Store {
     // A record that comes back from a peer existed all the time, unless it has ended meanwhile.
     const isDestroyed = hasLife(record) && !record.life.alive;
     const change = wasStub ? isDestroyed && "destroyed" : changeOf(record, merged, life);
-    if (change === "destroyed") {
+    if (this.#isLoading && life.stamp.time === 0) this.observer?.(record.id, "touched");
+    else if (change === "destroyed") {
       const ended = new StoredRecord(record.id, record.idHash);
       Object.assign(ended, { life, floor, expiry, attributes: before ?? [] });
       this.observer?.(record.id, change, ended);
@@ -199,6 +218,14 @@ export class Store {
     this.#capacity.put(record);
     this.records.tidy();
     return { record, changed };
+  }
+
+  /** Like `apply`, for a record of the backing store: to observers it was there all the time. */
+  load(whole: SessionDelta, wallMs: number): ReturnType<Store["apply"]> {
+    this.#isLoading = true;
+    const applied = this.apply(whole, wallMs);
+    this.#isLoading = false;
+    return applied;
   }
 
   /** The end of a record that was merged with this delta, and is not packed yet. */
@@ -232,6 +259,7 @@ export class Store {
   }
 
   #leaveSessions(record: StoredRecord): void {
+    this.backing?.freed(record.row);
     this.#expiryQueue.remove(record.row);
     this.#capacity.take(record);
     this.records.sessions.remove(record);
@@ -273,6 +301,7 @@ export class Store {
 
   /** Whether there is room for a whole record without evicting one that matters as much. */
   hasRoomFor(whole: SessionDelta): boolean {
+    if (this.backing !== undefined) return true;
     if (this.#capacity.hasSurplus && hasReturned(whole)) return true;
     return this.#capacity.hasRoomFor(whole.life?.alive === false ? 0 : measureBytes(whole));
   }
@@ -320,6 +349,7 @@ export class Store {
    * was no room for it.
    */
   mergeStub(stub: Stub, wallMs: number, isJoining = false): boolean | undefined {
+    if (this.backing !== undefined) return false;
     if (stub.endSlot > 0 && stub.endSlot <= currentSlot(wallMs)) return false;
     if (isJoining) this.records.compare(stub.idHash, stub.fingerprint);
     if (this.records.holds(stub.idHash)) return false;
@@ -392,7 +422,7 @@ export class Store {
   #dropTombstone(): void {
     const record = this.records.oldestTombstone;
     const counter = isMinorEnd(record.life) ? "minorTombstonesDropped" : "tombstonesDropped";
-    this.#counters.store[counter] += 1;
+    if (this.backing === undefined) this.#counters.store[counter] += 1;
     this.#leaveStub(record);
   }
 
@@ -405,8 +435,9 @@ export class Store {
   }
 
   #evicted(record: StoredRecord, wasProtected: boolean): void {
-    if (!wasProtected) this.#counters.store.evictedOneVisit += 1;
-    this.#counters.store.evicted += 1;
+    const { store, backing } = this.#counters;
+    if (!wasProtected && this.backing === undefined) store.evictedOneVisit += 1;
+    (this.backing === undefined ? store : backing).evicted += 1;
     this.observer?.(record.id, "evicted");
     this.onEvicted(record.id);
     this.#leaveStub(record);
@@ -414,11 +445,13 @@ export class Store {
 
   #leaveStub(record: StoredRecord): void {
     this.#unlink(record);
+    if (this.backing !== undefined) return;
     this.stubs.put(stubOf(record, this.#expiryQueue.forgetAtMs(record)));
   }
 
   #unlink(record: StoredRecord): void {
     record.detach();
+    this.backing?.leaving(record);
     this.trie.toggle(record.leaf, record.fingerprint);
     if (record.life.alive) this.live.remove(record, ownerOf(record));
     if (record.row > 0) this.#leaveSessions(record);

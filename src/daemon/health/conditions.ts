@@ -2,7 +2,9 @@ import { networkInterfaces } from "node:os";
 import type { Configuration } from "../../configuration/configuration.ts";
 import type { Driver } from "../../net/driver.ts";
 import { limits } from "../../protocol/limits.ts";
+import type { BackingLink } from "../backing-link.ts";
 import { uplinkWarnings } from "../uplink.ts";
+import { BackingWarnings } from "./backing-warnings.ts";
 import { clockWarnings } from "./clock-warnings.ts";
 import { ConsistencyWarnings } from "./consistency-warnings.ts";
 import { discoveryWarnings } from "./discovery-warnings.ts";
@@ -21,7 +23,8 @@ export function watchConditions(
   warnings: Warnings,
   driver: Driver,
   node: string,
-  { gossip, sessions }: Configuration,
+  { gossip, sessions, backing }: Configuration,
+  link?: BackingLink,
 ): void {
   const { replica } = driver;
   warnings.watch(() => uplinkWarnings(gossip, driver));
@@ -30,7 +33,9 @@ export function watchConditions(
   warnings.watch(() => joinWarnings(driver));
   warnings.watch((nowMs) => discoveryWarnings(replica, gossip.nodesMin, nowMs));
   warnings.watch(() => storeWarnings(replica));
-  warnings.watch(() => fullnessWarnings(replica, sessions));
+  if (link === undefined) warnings.watch(() => fullnessWarnings(replica, sessions));
+  const ofBacking = new BackingWarnings();
+  warnings.watch((nowMs) => ofBacking.look(replica, link, backing.url, nowMs));
   warnings.watch(() => membershipWarnings(replica, node));
   warnings.watch(() => pathWarnings(replica.peers.all()));
   warnings.watch(() => narrowWarnings(replica.peers.all()));

@@ -1,5 +1,5 @@
 import { unreachable } from "../../base/assert.ts";
-import type { AckRequest, WriteOutcome } from "../../core/commands/commands.ts";
+import type { AckRequest, ListPage, WriteOutcome } from "../../core/commands/commands.ts";
 import { limits } from "../../protocol/limits.ts";
 import { fetchThenRun } from "../fetch-then-run.ts";
 import { consistencyFeature, type RefusalReason, Verb } from "../protocol/messages.ts";
@@ -26,13 +26,15 @@ import type {
   FeedRequest,
   GetRequest,
   ImportRequest,
+  ListRequest,
   Request,
   ServiceRequest,
   WriteRequest,
 } from "../protocol/requests.ts";
 import { runAtomically } from "../run-atomically.ts";
-import type { Lease, SessionService } from "../service.ts";
+import type { BackingService, Lease, ScanFailure, SessionService } from "../service.ts";
 import type { Connection } from "../socket/connection.ts";
+import { countStored, StoredLists, scanAll } from "../stored-queries.ts";
 import { increment, lock, reasonOf, take } from "./atomic-commands.ts";
 import type { Subscription } from "./change-feed.ts";
 import type { ServerCounters } from "./server-counters.ts";
@@ -53,6 +55,7 @@ export class RequestHandler {
   readonly #writer: MsgpackWriter;
   readonly #counters: ServerCounters;
   readonly #verbs: ReadonlySet<Verb> | undefined;
+  readonly #storedLists = new StoredLists();
 
   /** `verbs`: the only ones that it handles; by default all. */
   constructor(
@@ -96,8 +99,10 @@ export class RequestHandler {
     caller.waitingBytes += bytes;
     runAtomically(this.#service, caller.connection, [request.id], (lease) => {
       caller.waitingBytes -= bytes;
-      if (lease === undefined) this.refuse(request.requestId, "leaseMissing");
-      else this.#runLeased(request, lease, caller);
+      if (lease !== undefined) this.#runLeased(request, lease, caller);
+      else if (this.#service.backing?.isReachable() === false) {
+        this.refuse(request.requestId, "backingUnavailable");
+      } else this.refuse(request.requestId, "leaseMissing");
     });
   }
 
@@ -121,7 +126,13 @@ export class RequestHandler {
     const write = request.verb === Verb.get ? request.atLeast : undefined;
     const ids = request.verb === Verb.rotate ? [request.id, request.newId] : [request.id];
     fetchThenRun(this.#service, caller.connection, ids, write, (isKnown) => {
-      if (isKnown) this.#handle(request, caller);
+      const { backing } = this.#service;
+      const isLacking = !isKnown && ids.some((id) => backing?.lacks(id));
+      // Ids are random, so a login does not depend on the backing store.
+      const isWhole = request.verb === Verb.create || request.verb === Verb.set;
+      const isLogin = isLacking && isWhole && this.#service.knowsAll();
+      if (isKnown || isLogin) this.#handle(request, caller);
+      else if (isLacking) this.refuse(request.requestId, "backingUnavailable");
       else this.refuse(request.requestId, write === undefined ? "stillJoining" : "writeNotHere");
     });
   }
@@ -150,26 +161,24 @@ export class RequestHandler {
       case Verb.touch:
       case Verb.destroy:
       case Verb.rotate:
-        this.#wrote(request, runWrite(service, request), caller);
+        if (this.#mayWrite(request)) this.#wrote(request, runWrite(service, request), caller);
         break;
       case Verb.increment:
       case Verb.take:
       case Verb.lock:
       case Verb.extendLock:
-        this.#runAtomic(request);
+        if (this.#mayWrite(request)) this.#runAtomic(request);
         break;
       case Verb.list:
-        if (this.#knowsAll(requestId)) {
-          encodeListReply(writer, requestId, service.list(request.query));
-        }
+        if (this.#knowsAll(requestId)) this.#list(request, caller);
         break;
       case Verb.count:
-        if (this.#knowsAll(requestId)) encodeCountReply(writer, requestId, service.count());
+        if (this.#knowsAll(requestId)) this.#count(requestId, caller);
         break;
       case Verb.destroyAll:
-        if (this.#knowsAll(requestId)) {
-          this.#destroyAll(request, caller, noneDestroyed);
-        }
+        if (!this.#knowsAll(requestId) || !this.#mayWrite(request)) break;
+        if (service.backing === undefined) this.#destroyAll(request, caller, noneDestroyed);
+        else this.#destroyAllStored(request, service.backing, caller);
         break;
       case Verb.watch:
       case Verb.unwatch:
@@ -273,7 +282,7 @@ export class RequestHandler {
     const sum = {
       count: before.count + outcome.count,
       stamp: outcome.stamp ?? before.stamp,
-      complete: outcome.complete,
+      complete: this.#service.backing === undefined ? outcome.complete : before.complete,
     };
     const isFirst = before === noneDestroyed;
     const write = () => encodeDestroyAllReply(this.#writer, requestId, sum);
@@ -283,6 +292,64 @@ export class RequestHandler {
       setImmediate(() => this.#destroyAll(request, caller, sum));
     } else if (isFirst) finish();
     else connection.reply(finish);
+  }
+
+  /** Ends what is in memory at once, and then each session that the backing store has of the owner. */
+  #destroyAllStored(request: DestroyAllRequest, backing: BackingService, caller: Caller): void {
+    const { owner, except } = request;
+    let { count, stamp } = noneDestroyed;
+    const onLoaded = () => {
+      const outcome = this.#service.destroyAll(owner, except);
+      count += outcome.count;
+      stamp = outcome.stamp ?? stamp;
+    };
+    onLoaded();
+    caller.connection.defer();
+    scanAll(
+      backing,
+      { owner, onLoaded },
+      () => true,
+      (last) => {
+        this.#destroyAll(request, caller, { count, stamp, complete: typeof last !== "string" });
+      },
+    );
+  }
+
+  #list({ requestId, query }: ListRequest, caller: Caller): void {
+    const { backing } = this.#service;
+    const write = (page: ListPage) => encodeListReply(this.#writer, requestId, page);
+    if (backing === undefined) write(this.#service.list(query));
+    else this.#storedLists.list(backing, query, this.#afterScan(requestId, caller, write));
+  }
+
+  #count(requestId: number, caller: Caller): void {
+    const { backing } = this.#service;
+    const write = (count: number) => encodeCountReply(this.#writer, requestId, count);
+    if (backing === undefined) write(this.#service.count());
+    else {
+      const done = this.#afterScan(requestId, caller, write);
+      countStored(backing, (records) => records.map(({ record }) => record.id), done);
+    }
+  }
+
+  #afterScan<T extends object | number>(
+    requestId: number,
+    caller: Caller,
+    write: (found: T) => void,
+  ) {
+    const answer = defer(caller, limits.backingBatchBytes);
+    return (found: T | ScanFailure): void =>
+      answer(() => {
+        if (typeof found !== "string") write(found);
+        else this.refuse(requestId, found === "unavailable" ? "backingUnavailable" : found);
+      });
+  }
+
+  #mayWrite({ requestId, verb }: ServiceRequest): boolean {
+    const isRemoval = verb === Verb.destroy || verb === Verb.destroyAll || verb === Verb.take;
+    const isRefused = this.#service.backing?.refuses(isRemoval) === true;
+    if (isRefused) this.refuse(requestId, "backlogFull");
+    return !isRefused;
   }
 
   #feed(request: FeedRequest, subscription: Subscription): void {

@@ -144,6 +144,18 @@ export const refusals = {
     ErrorCode.uncertain,
     "the write may or may not count, since the other nodes have not confirmed it in time",
   ],
+  backingUnavailable: [
+    ErrorCode.unavailable,
+    "the sidecar cannot tell: the backing store has not answered",
+  ],
+  backlogFull: [
+    ErrorCode.unavailable,
+    "nothing was written, since too many changes wait for the backing store",
+  ],
+  cursorInvalid: [
+    ErrorCode.invalid,
+    "the cursor is not valid, or the backing store has changed its nodes: list from the start",
+  ],
 } as const satisfies Record<string, readonly [ErrorCode, string]>;
 
 export type RefusalReason = keyof typeof refusals;

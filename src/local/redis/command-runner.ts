@@ -9,12 +9,13 @@ import { type Call, type Command, oneKey, placesOfKeys } from "./command.ts";
 import { findCommand } from "./command-table.ts";
 import { isConditional } from "./conditional-commands.ts";
 import type { Databases } from "./databases.ts";
-import { keyOfBytes } from "./key-ids.ts";
+import { flushesId, keyOfBytes } from "./key-ids.ts";
 import { ScriptCache } from "./lua/script-cache.ts";
 import { fetchingPages, PageMissing } from "./pages.ts";
 import type { Refusal } from "./refusals.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import { ScanCursors } from "./scan-cursors.ts";
+import { isRefusedWrite, isWholeSave, loadingFlushes, storedListings } from "./stored-keys.ts";
 
 /** How much of an unknown command an error repeats. */
 const shownBytesMax = 128;
@@ -36,7 +37,9 @@ export class CommandRunner {
     channels: Channels,
     databases: Databases,
   ) {
-    this.#service = fetchingPages(service);
+    const { backing } = service;
+    const refresh = () => databases.refreshFlushes();
+    this.#service = fetchingPages(backing ? loadingFlushes(service, backing, refresh) : service);
     this.#isLocal = isLocal;
     this.#reply = reply;
     this.#databases = databases;
@@ -68,6 +71,7 @@ export class CommandRunner {
       return;
     }
     const call = this.#call(command, args, client, false);
+    if (command.isAboutAll && this.#listsStored(call)) return;
     if (!this.#needsLease(call) && call.ids.some(this.#isUnknown)) this.#fetchThenRun(call);
     else this.#start(call, noPages);
   }
@@ -86,8 +90,35 @@ export class CommandRunner {
 
   #resume(call: Call, isKnown: boolean, fetched: readonly string[]): void {
     call.client.isBlocked = false;
-    if (isKnown) this.#start(call, fetched);
-    else this.#refuseLate(call, "stillJoining");
+    const service = this.#service;
+    const isLacking = !isKnown && service.backing !== undefined && service.knowsAll();
+    // A login does not depend on the backing store.
+    const isLogin =
+      isLacking && call.ids.some((id) => service.backing?.lacks(id)) && isWholeSave(call);
+    if (isKnown || isLogin) this.#start(call, fetched);
+    else this.#refuseLate(call, isLacking ? "backingUnavailable" : "stillJoining");
+  }
+
+  /** Runs a command that lists keys on the backing store. False: it is none, or there is none. */
+  #listsStored(call: Call): boolean {
+    const { backing } = this.#service;
+    const list = storedListings.get(call.command.name);
+    if (backing === undefined || list === undefined || !this.#service.knowsAll()) return false;
+    const { client } = call;
+    const { connection } = client;
+    const finish = (write: () => void) =>
+      connection.reply(() => {
+        client.isBlocked = false;
+        write();
+      });
+    client.isBlocked = true;
+    connection.defer();
+    this.#service.fetch(flushesId, undefined, (isKnown) => {
+      if (!isKnown) return finish(() => this.#reply.refuse("backingUnavailable"));
+      connection.defer();
+      connection.reply(() => list(call, backing, finish));
+    });
+    return true;
   }
 
   /** `fetched`: the pages that earlier tries of the command have missed. */
@@ -111,7 +142,9 @@ export class CommandRunner {
     runAtomically(this.#service, connection, call.ids, (lease) => {
       client.isBlocked = false;
       if (lease === undefined) {
-        return this.#refuseLate(call, this.#service.knowsAll() ? "leaseMissing" : "stillJoining");
+        const isDown = this.#service.backing?.isReachable() === false;
+        const reason = isDown ? "backingUnavailable" : "leaseMissing";
+        return this.#refuseLate(call, this.#service.knowsAll() ? reason : "stillJoining");
       }
       const missing = this.#run(call);
       if (missing !== undefined) {
@@ -169,9 +202,14 @@ export class CommandRunner {
 
   /** Returns the id of a missing page, if the command has done nothing for want of it. */
   #run(call: Call): string | undefined {
+    const { command } = call;
+    const { backing } = this.#service;
     try {
-      if (call.command.isAboutAll && !this.#service.knowsAll()) this.#reply.refuse("stillJoining");
-      else call.command.run(call);
+      if (command.isAboutAll && !this.#service.knowsAll()) this.#reply.refuse("stillJoining");
+      else if (backing && isRefusedWrite(backing, command)) this.#reply.refuse("backlogFull");
+      else if (backing && command.isAboutAll && storedListings.has(command.name)) {
+        this.#reply.refuse("notSupported", "ERR with a backing store, not in MULTI or a script");
+      } else command.run(call);
       return undefined;
     } catch (error) {
       if (error instanceof PageMissing) return error.id;

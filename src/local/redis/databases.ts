@@ -37,7 +37,7 @@ export class Databases {
   constructor(options: DatabaseOptions, channels: Channels, counters: { lateWrites: number }) {
     const { service, isLocal = false, isShared = false } = options;
     const flushes = new Flushes(service.keys);
-    const garbage = new GarbageCollector(service.keys, flushes);
+    const garbage = new GarbageCollector(service, flushes);
     const rules = new LogoutRules(options.logoutRules);
     const parts = { service, flushes, garbage, rules, counters, isLocal, isShared };
     this.#options = options;
@@ -51,6 +51,10 @@ export class Databases {
 
   get(database: number): Keyspace {
     return this.#keyspaces[database] as Keyspace;
+  }
+
+  refreshFlushes(): void {
+    this.#flushes.refresh();
   }
 
   /** `database` undefined: all of them. */

@@ -1,8 +1,9 @@
 import type { Held } from "../../core/commands/key-commands.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { KeyService } from "../service.ts";
+import { stampWallMs } from "../../session/stamp.ts";
+import type { KeyService, SessionService } from "../service.ts";
 import type { Flushes } from "./flushes.ts";
-import { databaseCount, isPlain, parseId, treePrefix } from "./key-ids.ts";
+import { databaseCount, flushesId, isPlain, pagePrefix, parseId, treePrefix } from "./key-ids.ts";
 import { chainOf, hasItems, linksOf, ownerIdName, pagesPrefixOf } from "./pages.ts";
 import { isMarked, kindOf, stringName, valueIn } from "./record-layout.ts";
 import { rawOf } from "./stored-value.ts";
@@ -16,6 +17,7 @@ const stepMax = limits.redisCollectedPerStepMax;
  * and trees whose key has ended in whatever way. No reply depends on it, so it works in small steps.
  */
 export class GarbageCollector {
+  readonly #service: SessionService;
   readonly #keys: KeyService;
   readonly #flushes: Flushes;
   /** Since when each of these ids looks like garbage, the oldest first. */
@@ -24,10 +26,13 @@ export class GarbageCollector {
   #treeCursor = "";
   /** Undefined: no flush is being collected. */
   #flushCursor: string | undefined;
+  /** Where the walk through the backing store goes on; undefined: a step is under way. */
+  #storedCursor: string | undefined = "";
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(keys: KeyService, flushes: Flushes) {
-    this.#keys = keys;
+  constructor(service: SessionService, flushes: Flushes) {
+    this.#service = service;
+    this.#keys = service.keys;
     this.#flushes = flushes;
     this.#schedule(false);
   }
@@ -56,6 +61,7 @@ export class GarbageCollector {
     // The other side of a partition may have added to what looks like garbage here.
     if (this.#keys.mayBeBehind()) return this.#collectFlushed();
     this.#findOrphans();
+    this.#sweepStored();
     const more = [this.#collectFlushed(), this.#collectEmptied(dueMs), this.#collectOrphans(dueMs)];
     return more.includes(true);
   }
@@ -66,13 +72,52 @@ export class GarbageCollector {
     this.#timer = setTimeout(() => this.#schedule(this.step()), delayMs).unref();
   }
 
+  /** Reads the next records of the backing store, and loads those that may be garbage. */
+  #sweepStored(): void {
+    const { backing } = this.#service;
+    const cursor = this.#storedCursor;
+    if (cursor === undefined || !backing?.isSweeper() || !backing.isReachable()) return;
+    if (!backing.isValid(flushesId)) {
+      this.#service.fetch(flushesId, undefined, () => {});
+      return;
+    }
+    this.#storedCursor = undefined;
+    backing.scan({ owner: undefined, cursor, count: limits.backingScanCount }, (page) => {
+      if (typeof page === "string") this.#storedCursor = page === "unavailable" ? cursor : "";
+      else {
+        this.#storedCursor = page.cursor;
+        for (const held of page.records) this.#sweep(held);
+      }
+    });
+  }
+
+  #sweep(stored: Held): void {
+    const { id, newest } = stored.record;
+    const load = (wanted: string, then: (held: Held | undefined) => void) =>
+      this.#service.fetch(wanted, undefined, (isKnown) => {
+        if (isKnown) then(this.#keys.lookUp(wanted, false));
+      });
+    const discardIf = (isGarbage: (held: Held) => boolean) =>
+      load(id, (held) => held?.isVisible && isGarbage(held) && this.#keys.discard(held, "expiry"));
+    const isOld = stampWallMs(newest.time) < this.#keys.nowMs() - limits.redisGarbageAgeMs;
+    if (this.#isFlushed(stored)) discardIf((held) => this.#isFlushed(held));
+    else if (id.startsWith(treePrefix)) load(id, () => {});
+    else if (id.startsWith(pagePrefix) && isOld) {
+      const top = treePrefix + id.slice(pagePrefix.length, id.indexOf("/"));
+      load(top, (held) => held?.isVisible || discardIf(() => true));
+    }
+  }
+
+  #isFlushed(held: Held): boolean {
+    return held.isVisible && held.record.life.stamp.time < this.#flushTimeOf(held);
+  }
+
   #collectFlushed(): boolean {
     if (this.#flushCursor === undefined) return false;
     const ids = this.#keys.ids("", this.#flushCursor, stepMax);
     for (const id of ids) {
       const held = this.#keys.lookUp(id, false);
-      const isFlushed = held?.isVisible && held.record.life.stamp.time < this.#flushTimeOf(held);
-      if (isFlushed) this.#discard(held, "expiry");
+      if (held !== undefined && this.#isFlushed(held)) this.#discard(held, "expiry");
     }
     this.#flushCursor = ids.length < stepMax ? undefined : ids.at(-1);
     return this.#flushCursor !== undefined;

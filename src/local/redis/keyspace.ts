@@ -63,12 +63,21 @@ export class Keyspace {
     this.#parts = parts;
   }
 
+  /** The same database on other records. */
+  over(keys: KeyService): Keyspace {
+    const { service } = this.#parts;
+    return new Keyspace(this.database, { ...this.#parts, service: { ...service, keys } });
+  }
+
   /** The ids under which these keys may lie. */
   idsOf(keys: readonly string[]): readonly string[] {
     if (this.database === 0 && keys.every(isPlain)) return keys;
     return keys.flatMap((key) => {
       const id = idOf(this.database, key);
-      return id !== key && isPlain(key) ? [id, key] : [id];
+      if (id === key || !isPlain(key)) return [id];
+      // A key that is there under its own id does not cost a read of the backing store.
+      const isOwn = this.#parts.service.backing && this.#slot(key, id, false).kind !== undefined;
+      return isOwn ? [id] : [id, key];
     });
   }
 

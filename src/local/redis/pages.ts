@@ -91,8 +91,11 @@ export function chainOf(keys: KeyService, { record }: Held): string[] {
   if (kind !== "set" && kind !== "zset") return ids;
   for (;;) {
     const id = chainId(record.id, ids.length + 1);
-    if (!keys.lookUp(id, false)?.isVisible && !keys.isEvicted(id)) return ids;
+    const isHere = keys.lookUp(id, false)?.isVisible === true;
+    if (!isHere && !keys.isEvicted(id)) return ids;
     ids.push(id);
+    // A backing store may have any page, so the chain is followed only as far as it is known.
+    if (!isHere && keys.isCache) return ids;
   }
 }
 
@@ -137,9 +140,19 @@ export function fetchingPages(service: SessionService): SessionService {
       areKnown ? descend(batch, wanted, done) : done(false),
     );
   };
+  const chainLength = (id: string) => {
+    const held = keys.isCache ? keys.lookUp(id, false) : undefined;
+    return held?.isVisible ? chainOf(keys, held).length : 0;
+  };
+  const fetchPages = (id: string, done: (isKnown: boolean) => void) => {
+    const before = chainLength(id);
+    descend([id], [], (isKnown) =>
+      isKnown && chainLength(id) > before ? fetchPages(id, done) : done(isKnown),
+    );
+  };
   return {
     ...service,
     fetch: (id, write, done) =>
-      service.fetch(id, write, (isKnown) => (isKnown ? descend([id], [], done) : done(false))),
+      service.fetch(id, write, (isKnown) => (isKnown ? fetchPages(id, done) : done(false))),
   };
 }

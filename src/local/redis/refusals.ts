@@ -41,6 +41,8 @@ export const refusals = {
   cursorUnknown: "ERR this scan is too old; start again with cursor 0",
   keysTooMany: `ERR there are more than ${limits.redisKeysMax} keys; use SCAN`,
   stillJoining: "LOADING this node does not have all sessions yet",
+  backingUnavailable: "TRYAGAIN nothing was done: the backing store has not answered",
+  backlogFull: "OOM nothing was written: too many changes wait for the backing store",
   leaseMissing: "TRYAGAIN nothing was done: the coordinator or too many nodes are out of reach",
   databaseInvalid: "ERR DB index is out of range",
   notSupported: "ERR not supported by sessioncast",

@@ -69,6 +69,7 @@ function otherValueOf(key: ConfigurationKey): string {
   if (key === "local.redisDatabases") return "shared";
   if (key === "local.redisLogoutRules") return "never=shop:*";
   if (key === "local.redisPort") return "6380";
+  if (key === "backing.url") return "redis://engine";
   if (key === "log.level") return "warn";
   if (key === "gossip.faultDropRate") return "0.25";
   if (key === "gossip.ttl") return "77";

@@ -78,7 +78,7 @@ export function readScan(
   return scan;
 }
 
-function replyKeys({ reply }: Call, keys: readonly string[]): void {
+export function replyKeys({ reply }: Call, keys: readonly string[]): void {
   reply.array(keys.length);
   for (const key of keys) reply.bulk(key);
 }

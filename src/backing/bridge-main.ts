@@ -1,0 +1,33 @@
+/** The process of the bridge. A sidecar starts it, and it ends when that sidecar has gone. */
+import { setTimeout as pause } from "node:timers/promises";
+import { limits } from "../protocol/limits.ts";
+import { Bridge } from "./bridge.ts";
+import type { FromBridge, ToBridge } from "./bridge-messages.ts";
+
+let bridge: Bridge | undefined;
+
+function send(message: FromBridge): void {
+  if (process.connected) process.send?.(message, undefined, undefined, () => {});
+}
+
+async function watch(started: Bridge): Promise<never> {
+  // A look may take several timeouts, and the sidecar must hear that this process lives.
+  setInterval(() => send(started.status), limits.bridgeSilentMsMax / 4);
+  for (;;) {
+    await started.look();
+    send(started.status);
+    await pause(limits.bridgeLookMs);
+  }
+}
+
+process.on("message", (message: ToBridge) => {
+  if (message.kind !== "settings") void bridge?.run(message).then(send);
+  else if (bridge !== undefined) bridge.change(message);
+  else {
+    bridge = new Bridge(message);
+    void watch(bridge);
+  }
+});
+process.on("disconnect", () => process.exit(0));
+// These signals often go to all processes of a group, and a sidecar that stops has writes to save.
+for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(signal, () => {});

@@ -1,0 +1,145 @@
+/** Names and seals the records of the backing store; see FORMAT.md. */
+import {
+  createCipheriv,
+  createDecipheriv,
+  createHmac,
+  createSecretKey,
+  type KeyObject,
+  randomBytes,
+} from "node:crypto";
+import { limits } from "../protocol/limits.ts";
+import type { Value } from "../session/record.ts";
+import { derive, keyBytes } from "../wire/keyring.ts";
+
+export const formatVersion = 1;
+
+const algorithm = "aes-256-gcm";
+const gcmOptions = { authTagLength: 16 };
+const saltAt = 5;
+const counterAt = 21;
+/** No two values have the same head, so it also tells whether a value is still the same. */
+export const headBytes = 27;
+/** One key seals at most so many values, and then another salt is drawn. */
+const counterMax = 2 ** 32;
+
+/** The names of all that a cluster keeps in an engine. */
+export class KeyNames {
+  readonly meta: string;
+  readonly records: string;
+  /** Tells clusters of one name apart. */
+  readonly identity: string;
+  readonly #prefix: string;
+  readonly #secret: KeyObject;
+
+  constructor(cluster: string, identity: Buffer) {
+    this.#prefix = `sc:${cluster}:`;
+    this.meta = `${this.#prefix}meta`;
+    this.records = `${this.#prefix}r:`;
+    this.#secret = createSecretKey(derive(identity, `sessioncast backing names ${cluster}`, 32));
+    this.identity = derive(identity, "sessioncast backing identity", 8).toString("hex");
+  }
+
+  record(id: string): string {
+    return this.records + this.#hash(`r${id}`, "utf8");
+  }
+
+  owner(owner: Value): string {
+    return `${this.#prefix}o:${this.#hash(`o${owner}`, "latin1")}`;
+  }
+
+  #hash(text: string, encoding: BufferEncoding): string {
+    return createHmac("sha256", this.#secret)
+      .update(text, encoding)
+      .digest("base64url")
+      .slice(0, 22);
+  }
+}
+
+/** A key for values, which is derived from a key of the cluster and has its fingerprint. */
+export interface StorageKey {
+  readonly fingerprint: number;
+  readonly secret: Buffer;
+}
+
+/** Seals values under one key. The salt belongs to this object alone, so no nonce comes twice. */
+export class RecordSealer {
+  readonly key: StorageKey;
+  readonly #drawSalt: () => Buffer;
+  readonly #head = Buffer.alloc(headBytes);
+  #secret: KeyObject | undefined;
+  #counter = 0;
+
+  constructor(key: StorageKey, drawSalt = () => randomBytes(counterAt - saltAt)) {
+    this.key = key;
+    this.#drawSalt = drawSalt;
+    this.#head[0] = formatVersion;
+    this.#head.writeUInt32BE(key.fingerprint, 1);
+  }
+
+  /** The value opens only under this name. */
+  seal(name: string, content: Uint8Array): Buffer {
+    const head = this.#head;
+    if (this.#secret === undefined || this.#counter === counterMax) {
+      this.#drawSalt().copy(head, saltAt);
+      this.#secret = saltedKey(this.key.secret, head);
+      this.#counter = 0;
+    }
+    head.writeUIntBE(this.#counter++, counterAt, headBytes - counterAt);
+    const cipher = createCipheriv(algorithm, this.#secret, nonceOf(head), gcmOptions);
+    cipher.setAAD(associated(head, name));
+    return Buffer.concat([head, cipher.update(content), cipher.final(), cipher.getAuthTag()]);
+  }
+}
+
+export class RecordOpener {
+  /** The secrets of all keys that are known, by their fingerprints. */
+  readonly keys = new Map<number, Buffer>();
+  /** By fingerprint and salt, the oldest first. */
+  readonly #salted = new Map<string, KeyObject>();
+
+  /** `foreign`: it is of a later format, or its key is not known. This never throws. */
+  open(name: string, value: Buffer): Buffer | "foreign" | "damaged" {
+    const tagAt = value.length - gcmOptions.authTagLength;
+    if (tagAt < headBytes) return "damaged";
+    const secret = value[0] === formatVersion ? this.#secretOf(value) : undefined;
+    if (secret === undefined) return "foreign";
+    const decipher = createDecipheriv(algorithm, secret, nonceOf(value), gcmOptions);
+    decipher.setAAD(associated(value, name)).setAuthTag(value.subarray(tagAt));
+    const content = decipher.update(value.subarray(headBytes, tagAt));
+    try {
+      decipher.final();
+      return content;
+    } catch {
+      return "damaged";
+    }
+  }
+
+  #secretOf(value: Buffer): KeyObject | undefined {
+    const name = value.toString("latin1", 1, counterAt);
+    let secret = this.#salted.get(name);
+    const key = secret === undefined ? this.keys.get(value.readUInt32BE(1)) : undefined;
+    if (key === undefined) return secret;
+    secret = saltedKey(key, value);
+    this.#salted.set(name, secret);
+    if (this.#salted.size > limits.bridgeSaltsMax) {
+      this.#salted.delete(this.#salted.keys().next().value as string);
+    }
+    return secret;
+  }
+}
+
+function saltedKey(key: Buffer, head: Buffer): KeyObject {
+  const salt = head.subarray(saltAt, counterAt);
+  return createSecretKey(derive(key, "sessioncast backing value", keyBytes, salt));
+}
+
+function nonceOf(head: Buffer): Buffer {
+  return head.subarray(headBytes - 12, headBytes);
+}
+
+function associated(head: Buffer, name: string): Buffer {
+  const bytes = Buffer.allocUnsafe(headBytes + name.length);
+  head.copy(bytes, 0, 0, headBytes);
+  bytes.write(name, headBytes, "latin1");
+  return bytes;
+}

@@ -1,0 +1,69 @@
+import { limits } from "../../protocol/limits.ts";
+import type { Store } from "../store/store.ts";
+
+const leafCount = 65_536;
+
+/**
+ * Why the whole memory is compared with the backing store:
+ * - `joined`: it came from peers, and some of it may be in their backlogs;
+ * - `stale`: it may lack writes;
+ * - `unstored`: it came from a disk, a file or a node without this backing store, or that was emptied.
+ */
+export type AuditReason = "joined" | "stale" | "unstored";
+
+/**
+ * Walks through all records, so that each is saved once. That also brings what the backing store has
+ * more, and costs a read for a record that is there already. Any record that the walk has not passed
+ * may be the only copy.
+ */
+export class Audit {
+  readonly #store: Store;
+  readonly #reasons = new Set<AuditReason>();
+  #leaf = leafCount;
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  get isOpen(): boolean {
+    return this.#reasons.size > 0;
+  }
+
+  has(reason: AuditReason): boolean {
+    return this.#reasons.has(reason);
+  }
+
+  /** The share of the records that is left. */
+  get left(): number {
+    return 1 - this.#leaf / leafCount;
+  }
+
+  begin(reason: AuditReason): void {
+    this.#reasons.add(reason);
+    this.#leaf = 0;
+  }
+
+  isAhead(leaf: number): boolean {
+    return leaf >= this.#leaf;
+  }
+
+  /** Returns the ids for the next round. */
+  next(): string[] {
+    const ids: string[] = [];
+    let bytes = 0;
+    while (ids.length < limits.backingAuditPerRound && bytes < limits.backingAuditBytesPerRound) {
+      this.#leaf = this.#store.nextLeaf(this.#leaf, leafCount);
+      if (this.#leaf === leafCount) break;
+      for (const record of this.#store.recordsOfLeaf(this.#leaf++)) {
+        ids.push(record.id);
+        bytes += record.bytes;
+      }
+    }
+    return ids;
+  }
+
+  /** All ids that were returned are saved. */
+  saved(): void {
+    if (this.#leaf === leafCount) this.#reasons.clear();
+  }
+}

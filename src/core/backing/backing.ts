@@ -1,0 +1,343 @@
+import type { Now } from "../../base/now.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { SessionDelta } from "../../session/record.ts";
+import { stampTimeOf } from "../../session/stamp.ts";
+import type { Join } from "../lifecycle/join.ts";
+import type { Discovery } from "../membership/discovery.ts";
+import type { Peer } from "../membership/peer.ts";
+import type { PeerTable } from "../membership/peer-table.ts";
+import type { Messages } from "../messages/messages.ts";
+import type { StoreBacking } from "../store/store.ts";
+import type { StoredRecord } from "../store/stored-record.ts";
+import { Audit } from "./audit.ts";
+import type { BackingReply, BackingStore } from "./backing-store.ts";
+import { Backlog } from "./backlog.ts";
+import { Cache, type CacheParts } from "./cache.ts";
+import { backingChannel, decodeNotice, encodeNotice, type Notice } from "./notice.ts";
+import { PeerBacklog, type Stewardship } from "./peer-backlog.ts";
+import { ReadThrough } from "./read-through.ts";
+import { Requests } from "./requests.ts";
+import { Scans } from "./scans.ts";
+import { Validity } from "./validity.ts";
+import { WriteBehind } from "./write-behind.ts";
+
+export interface BackingParts extends CacheParts {
+  readonly peers: PeerTable;
+  readonly discovery: Discovery;
+  readonly join: Join;
+  readonly messages: Messages;
+  readonly stream: { readonly sequence: number };
+  /** Whether this node has all writes that its peers have answered. */
+  isFresh(): boolean;
+}
+
+/**
+ * Makes the store a write-behind, read-through cache of a backing store. A session is what the two
+ * hold, merged. Every node keeps every write until it is stored, so the backing store and any one
+ * node that has missed nothing have all of it. No stubs are kept, and no digests compared.
+ */
+export class Backing implements StoreBacking, Stewardship {
+  readonly backlog = new Backlog();
+  readonly audit: Audit;
+  readonly scans: Scans;
+  readonly #parts: BackingParts;
+  readonly #requests: Requests;
+  readonly #validity: Validity;
+  readonly #cache: Cache;
+  readonly #reads: ReadThrough;
+  readonly #writes: WriteBehind;
+  readonly #ofPeers = new Map<Peer, PeerBacklog>();
+  #now: Now = { monotonicMs: 0, wallMs: 0 };
+  #storeId = 0;
+  #told: Notice | undefined;
+  #toldMs = Number.NEGATIVE_INFINITY;
+  /** The peers that were up when the last notice was sent. */
+  #toldPeers = new Set<Peer>();
+  /** Until then records are validated often, since writes may reach the backing store unseen. */
+  #unsureMs = 0;
+  #lookedMs = Number.NEGATIVE_INFINITY;
+  #wasJoining = true;
+
+  constructor(parts: BackingParts, backingStore: BackingStore) {
+    const { store, codec, counters } = parts;
+    const { backlog } = this;
+    const requests = new Requests(backingStore, codec);
+    const validity = new Validity(store);
+    const cache = new Cache(parts, backlog, validity);
+    const audit = new Audit(store);
+    const own = { ...parts, requests, validity, cache, audit, backlog };
+    this.#parts = parts;
+    this.#requests = requests;
+    this.#validity = validity;
+    this.#cache = cache;
+    this.audit = audit;
+    this.#reads = new ReadThrough(own, counters);
+    this.#writes = new WriteBehind(own, counters);
+    this.scans = new Scans({ ...own, writes: this.#writes });
+  }
+
+  /**
+   * Says whether the backing store answers. `storeId`: a random number that is kept in it, or 0 if
+   * it does not answer. A new number means that it has lost its content.
+   */
+  reached(storeId: number): void {
+    this.#requests.isReachable = storeId !== 0;
+    if (storeId === 0 || storeId === this.#storeId) return;
+    if (this.#storeId !== 0) {
+      this.#parts.counters.backing.storeLosses += 1;
+      this.audit.begin("unstored");
+    }
+    this.#storeId = storeId;
+  }
+
+  answered(reply: BackingReply, now: Now): void {
+    this.#now = now;
+    this.#requests.answered(reply, now);
+    this.#share(now);
+  }
+
+  /** Whether a command can be answered from memory. If not, `load` its session first. */
+  knows(id: string): boolean {
+    return this.#validity.isValid(id) && !this.#reads.isReading(id);
+  }
+
+  /** Calls back at once or later; false: nobody can tell. `anew`: even what is valid is read. */
+  load(id: string, anew: boolean, done: (isKnown: boolean) => void): void {
+    if (!anew && this.knows(id)) done(true);
+    else this.#reads.read(id, anew, (isValid) => done(isValid || this.#makeDo(id)));
+  }
+
+  /** Whether the memory may be served for want of anything better. */
+  isUsable(id: string): boolean {
+    return this.#validity.isUsable(id);
+  }
+
+  isStale(record: StoredRecord): boolean {
+    return this.#validity.isStale(record);
+  }
+
+  get isReachable(): boolean {
+    return this.#requests.isReachable;
+  }
+
+  /** How full the backlog is. From 1 on, clients may only remove sessions. */
+  get fullness(): number {
+    const { bytes, size } = this.backlog;
+    const sizeMax = this.#parts.store.memory.countMax * limits.backlogShare;
+    return Math.max(bytes / this.backlogBytesMax, size / sizeMax);
+  }
+
+  get backlogBytesMax(): number {
+    return Math.floor(this.#parts.store.memory.bytesMax * limits.backlogShare);
+  }
+
+  /** For how long the oldest change that this node is to save has waited. */
+  lagMs(nowMs: number): number {
+    return Math.max(0, nowMs - this.#writes.waitsSinceMs);
+  }
+
+  get buffers(): Record<string, number> {
+    return { waiters: this.#reads.waiters, missesKept: this.#validity.misses };
+  }
+
+  /** A client of this node has written. `delta`: what, unless it repeats a peer's write. */
+  wrote(record: StoredRecord, delta: SessionDelta | undefined): void {
+    this.#writes.add(record.id);
+    this.#changed(record, delta);
+  }
+
+  /** A peer's stream has changed the record. */
+  streamed(peer: Peer, record: StoredRecord, delta: SessionDelta, { monotonicMs }: Now): void {
+    this.#of(peer).written(record.id, monotonicMs);
+    this.#changed(record, delta);
+  }
+
+  /** A peer has given its record, of which nobody says when it is stored. */
+  pulled(peer: Peer, record: StoredRecord, whole: SessionDelta, isChanged: boolean): void {
+    const isSound = peer.isBacked && this.#of(peer).notice?.isSound === true;
+    if (isSound && whole.life !== undefined) this.#validity.inherit(record.id);
+    if (!isChanged) return;
+    const isJoining = this.#parts.join.phase === "joining";
+    if (peer.isBacked && !isJoining) {
+      this.#writes.add(record.id, true);
+      this.backlog.changed(record);
+    } else this.#unsaved(record, !peer.isBacked ? "unstored" : isSound ? "joined" : "stale");
+  }
+
+  /** The record has come from a disk or a file. */
+  restored(record: StoredRecord): void {
+    this.#unsaved(record, "unstored");
+  }
+
+  isPinned(id: string): boolean {
+    return this.backlog.has(id);
+  }
+
+  freed(row: number): void {
+    this.#validity.freed(row);
+  }
+
+  leaving(record: StoredRecord): void {
+    if (this.audit.isAhead(record.leaf)) this.#writes.add(record.id);
+    this.backlog.spill(record);
+    this.#validity.left(record);
+  }
+
+  get unstored(): number {
+    return this.backlog.size + Math.ceil(this.#parts.store.recordCount * this.audit.left);
+  }
+
+  /** Whether this node has writes to save, and gets on with that. */
+  get isSaving(): boolean {
+    return !this.#writes.isIdle && !this.#writes.hasFailed && this.isReachable;
+  }
+
+  /** The node is about to stop. */
+  hurry(): void {
+    this.#writes.hurries = true;
+  }
+
+  takeOver(id: string): void {
+    this.#parts.counters.backing.takenOver += 1;
+    this.#writes.add(id, true);
+  }
+
+  invalidate(): void {
+    this.#parts.counters.backing.invalidations += 1;
+    this.#validity.invalidate(this.#now.monotonicMs, stampTimeOf(this.#now.wallMs));
+    this.audit.begin("stale");
+  }
+
+  /** In a long pause a node may have come, written and gone. */
+  resumed(pausedMs: number, now: Now): void {
+    this.#now = now;
+    if (pausedMs >= limits.backingAwayMs) this.invalidate();
+    else if (pausedMs >= limits.ownPauseMsMin) this.#validity.expire(now.monotonicMs);
+  }
+
+  receive(peer: Peer, text: Uint8Array, now: Now): void {
+    this.#now = now;
+    const message = decodeNotice(text);
+    if (message === undefined) this.#parts.counters.messages.malformed += 1;
+    else if (message.kind === "notice") {
+      const { storeId } = message;
+      const isSame = storeId === this.#storeId;
+      peer.isBacked = isSame || storeId === 0 || this.#storeId === 0;
+      // Until both have reached their stores, it is not known where the peer has saved anything.
+      const stored = isSame && storeId !== 0 ? message.stored : 0;
+      if (peer.isBacked) this.#of(peer).onNotice({ ...message, stored }, now.monotonicMs);
+      else this.#parts.counters.backing.foreignNotices += 1;
+    } else if (peer.isBacked && !peer.clock.isApart) {
+      this.#cache.takeCopies(message, this.#hasAllWrites, now);
+    }
+  }
+
+  tick(now: Now): void {
+    const nowMs = now.monotonicMs;
+    const { peers, join } = this.#parts;
+    this.#now = now;
+    for (const peer of peers.all()) this.#of(peer).tick(join.hasBegun, nowMs);
+    if (nowMs >= this.#lookedMs + limits.backingRoundMs) this.#look(nowMs);
+    // What was loaded during the join may lack what a donor has saved before it gave that range.
+    if (this.#wasJoining && join.phase !== "joining") this.#validity.expire(nowMs);
+    this.#wasJoining = join.phase === "joining";
+    this.#reads.tick(now);
+    if (!this.#wasJoining || !this.#writes.isIdle) this.#writes.tick(now);
+    this.#requests.tick(now);
+    this.#tell(nowMs);
+  }
+
+  get dueMs(): number {
+    const mayWrite = !this.#wasJoining || !this.#writes.isIdle;
+    const writesMs = mayWrite ? this.#writes.dueMs : Number.POSITIVE_INFINITY;
+    let dueMs = Math.min(this.#reads.dueMs, writesMs, this.#requests.dueMs, this.#tellMs);
+    for (const ofPeer of this.#ofPeers.values()) dueMs = Math.min(dueMs, ofPeer.dueMs);
+    return dueMs;
+  }
+
+  #of(peer: Peer): PeerBacklog {
+    let ofPeer = this.#ofPeers.get(peer);
+    if (ofPeer === undefined) {
+      ofPeer = new PeerBacklog(peer, this);
+      this.#ofPeers.set(peer, ofPeer);
+    }
+    return ofPeer;
+  }
+
+  #changed(record: StoredRecord, delta: SessionDelta | undefined): void {
+    this.backlog.changed(record);
+    if (delta === undefined || record.place === "none") return;
+    this.#validity.written(record, delta, this.#now.monotonicMs);
+  }
+
+  #unsaved(record: StoredRecord, reason: Parameters<Audit["begin"]>[0]): void {
+    this.audit.begin(reason);
+    if (record.place === "none") this.leaving(record);
+  }
+
+  /** The backing store has not answered. What is usable is served, and not asked for each time. */
+  #makeDo(id: string): boolean {
+    const nowMs = this.#now.monotonicMs;
+    this.#unsureMs = nowMs + 2 * limits.backingUnsureMs;
+    if (!this.#validity.isUsable(id)) return false;
+    for (const { isInDoubt } of this.#ofPeers.values()) if (isInDoubt) return false;
+    this.#validity.validate(id, this.#validity.mark(nowMs).atMs);
+    return true;
+  }
+
+  get #hasAllWrites(): boolean {
+    for (const { hasGap } of this.#ofPeers.values()) if (hasGap) return false;
+    return !this.#wasJoining && this.#parts.isFresh();
+  }
+
+  #look(nowMs: number): void {
+    const { peers, discovery } = this.#parts;
+    this.#lookedMs = nowMs;
+    for (const [peer, ofPeer] of this.#ofPeers) {
+      if (peers.get(peer.boot) === peer) continue;
+      ofPeer.close();
+      this.#ofPeers.delete(peer);
+    }
+    if (discovery.unreachable().length > 0) this.#unsureMs = nowMs + 2 * limits.backingUnsureMs;
+    const isUnsure = nowMs < this.#unsureMs;
+    this.#validity.expire(nowMs - (isUnsure ? limits.backingUnsureMs : limits.backingValidMs));
+  }
+
+  /** The copies leave before the writes that follow them, which may be differences from them. */
+  #share(now: Now): void {
+    const { messages } = this.#parts;
+    const copies = this.#cache.takeShared(now);
+    if (copies === undefined || !this.#hasAllWrites) return;
+    if (messages.backlogBytes > limits.backingCopiesBytesMax) return;
+    messages.publish(backingChannel, encodeNotice(copies), now.monotonicMs);
+    messages.tick(now.monotonicMs);
+  }
+
+  get #notice(): Notice {
+    const isSound = !this.audit.has("stale") && !this.audit.has("unstored");
+    return { kind: "notice", storeId: this.#storeId, stored: this.#writes.stored, isSound };
+  }
+
+  get #tellMs(): number {
+    const { stored, storeId, isSound } = this.#notice;
+    const told = this.#told;
+    if (told?.storeId !== storeId || told.isSound !== isSound) return Number.NEGATIVE_INFINITY;
+    for (const peer of this.#parts.peers.up()) {
+      if (!this.#toldPeers.has(peer)) return Number.NEGATIVE_INFINITY;
+    }
+    // Each notice goes to each peer, so they become rarer in a large cluster.
+    const soonMs = this.#writes.hurries ? 0 : this.#toldPeers.size * limits.backingNoticePerPeerMs;
+    const { backingNoticeMs } = limits;
+    return (
+      this.#toldMs + Math.min(backingNoticeMs, stored > told.stored ? soonMs : backingNoticeMs)
+    );
+  }
+
+  #tell(nowMs: number): void {
+    if (nowMs < this.#tellMs) return;
+    this.#told = this.#notice;
+    this.#toldMs = nowMs;
+    this.#toldPeers = new Set(this.#parts.peers.up());
+    this.#parts.messages.publish(backingChannel, encodeNotice(this.#told), nowMs);
+  }
+}

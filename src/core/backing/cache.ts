@@ -1,0 +1,109 @@
+import type { Now } from "../../base/now.ts";
+import type { DeltaCodec, DeltaPacker } from "../../protocol/delta-codec.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { HybridClock } from "../../session/hybrid-clock.ts";
+import { type SessionDelta, wholeDelta } from "../../session/record.ts";
+import { stampsPerMs, stampTimeOf } from "../../session/stamp.ts";
+import type { Counters } from "../counters.ts";
+import { type IntakeHooks, latestTime } from "../intake.ts";
+import type { Store } from "../store/store.ts";
+import type { Backlog } from "./backlog.ts";
+import { hasEndedBefore, mergeStored, stateOf } from "./merge-stored.ts";
+import type { Copies } from "./notice.ts";
+import type { Mark, Validity } from "./validity.ts";
+
+export interface CacheParts {
+  readonly store: Store;
+  readonly codec: DeltaCodec;
+  readonly clock: HybridClock;
+  readonly hooks: Pick<IntakeHooks, "arrived">;
+  readonly counters: Counters;
+}
+
+/**
+ * Takes records of the backing store into memory, and passes them on. Behind round robin a user who
+ * comes back goes to all nodes, so one of them reads the record and the others get copies.
+ */
+export class Cache {
+  readonly #parts: CacheParts;
+  readonly #backlog: Backlog;
+  readonly #validity: Validity;
+  readonly #copies: DeltaPacker;
+
+  constructor(parts: CacheParts, backlog: Backlog, validity: Validity) {
+    this.#parts = parts;
+    this.#backlog = backlog;
+    this.#validity = validity;
+    this.#copies = parts.codec.packer();
+  }
+
+  /**
+   * Merges what the backing store had of this id after `mark`; undefined: nothing that is not here.
+   * Returns whether the id is valid now.
+   */
+  take(id: string, stored: SessionDelta | undefined, mark: Mark, now: Now): boolean {
+    const isComplete = this.#validity.isComplete(id, mark);
+    if (!this.#merge(id, stored, now) || !isComplete) return false;
+    this.#validate(id, mark.atMs);
+    return true;
+  }
+
+  /** Merges a record for a command that deals with it next, and so counts it if it ends it. */
+  takeFor(stored: SessionDelta, now: Now): void {
+    this.#merge(stored.id, stored, now, false);
+  }
+
+  /** Notes the record for the peers, as it is now. */
+  share(id: string): void {
+    const record = this.#parts.store.peek(id);
+    if (record === undefined || this.#copies.bytes >= limits.backingCopiesBytesMax) return;
+    this.#copies.add(wholeDelta(record), Number.POSITIVE_INFINITY);
+  }
+
+  /** The records that were noted, if any. */
+  takeShared({ wallMs }: Now): Copies | undefined {
+    if (this.#copies.count === 0) return undefined;
+    return { kind: "copies", time: stampTimeOf(wallMs), block: this.#copies.take() };
+  }
+
+  /**
+   * Merges a peer's copies. They lack at most what was on its way to that peer, so they are complete
+   * if this node has kept all writes since then. Others only update what is here.
+   */
+  takeCopies({ time, block }: Copies, mayValidate: boolean, now: Now): void {
+    const { store, codec, counters } = this.#parts;
+    const sinceTime = time - limits.underWayMs * stampsPerMs;
+    const records = codec.open(block);
+    if (records === undefined) counters.stream.badBlocks += 1;
+    for (const record of records ?? []) {
+      const { id } = record;
+      const isComplete = mayValidate && this.#validity.hasAllSince(id, sinceTime);
+      if (!isComplete && !store.has(id)) continue;
+      if (!this.#merge(id, record, now) || !isComplete) continue;
+      counters.backing.copiesTaken += 1;
+      store.protect(id);
+      this.#validate(id, this.#validity.mark(now.monotonicMs).atMs);
+    }
+  }
+
+  #validate(id: string, atMs: number): void {
+    this.#parts.store.records.settle(id);
+    this.#validity.validate(id, atMs);
+  }
+
+  /** False: the record is from the future, or too large for this node. */
+  #merge(id: string, stored: SessionDelta | undefined, now: Now, mayEnd = true): boolean {
+    const { store, clock, hooks } = this.#parts;
+    const spilled = this.#backlog.spilled(id);
+    const base = stored && spilled && mergeStored(stateOf(stored), wholeDelta(spilled)).state;
+    const rest = base ?? spilled;
+    const delta = rest === undefined ? stored : wholeDelta(rest);
+    if (delta === undefined) return true;
+    if (!clock.observe(latestTime(delta), now.wallMs)) return false;
+    const held = store.peek(id);
+    if (held?.life.alive && hasEndedBefore(stateOf(delta), held)) return true;
+    const applied = store.load(delta, now.wallMs);
+    if (applied?.changed && mayEnd) hooks.arrived(applied.record, delta, now);
+    return applied?.record.place !== "none";
+  }
+}

@@ -1,0 +1,30 @@
+import { merge } from "../../session/merge.ts";
+import { emptyState, type SessionDelta, type SessionState } from "../../session/record.ts";
+import { compareStamps, stampWallMs } from "../../session/stamp.ts";
+import { deadlinesOf, isBefore } from "../store/lifetime.ts";
+
+const noHash = { high: 0, low: 0 };
+
+/**
+ * Merges a delta into a record that is kept beyond its end, as those of a backing store are. A
+ * record that had ended when the delta's life began is dropped first, since all nodes had forgotten
+ * it by then. Returns the result, which may be `state` itself, and whether anything has changed.
+ */
+export function mergeStored(
+  state: SessionState | undefined,
+  delta: SessionDelta,
+): { state: SessionState; isChanged: boolean } {
+  const base = state === undefined || hasEndedBefore(state, delta) ? emptyState(delta.id) : state;
+  const isChanged = merge(base, delta, noHash, { high: 0, low: 0 }) !== "nothing";
+  return { state: base, isChanged };
+}
+
+export function hasEndedBefore(state: SessionState, { life }: Pick<SessionDelta, "life">): boolean {
+  if (!state.life.alive || life === undefined) return false;
+  const isLater = compareStamps(life.stamp, state.life.stamp) > 0;
+  return isLater && !isBefore(stampWallMs(life.stamp.time), deadlinesOf(state));
+}
+
+export function stateOf(delta: SessionDelta): SessionState {
+  return mergeStored(undefined, delta).state;
+}

@@ -1,0 +1,57 @@
+/**
+ * What nodes with a backing store tell each other. These are messages on a channel of their own, so
+ * they arrive in order and at most once; see PROTOCOL.md.
+ */
+export const backingChannel = Uint8Array.from("\0backing", (text) => text.charCodeAt(0));
+
+export interface Notice {
+  readonly kind: "notice";
+  /** The random number of the sender's backing store, or 0 until it has reached it. */
+  readonly storeId: number;
+  /** All that the sender's stream has carried up to this number is in that store. */
+  readonly stored: number;
+  /** Whether it holds no stale record. */
+  readonly isSound: boolean;
+}
+
+/** Records that were complete at this stamp time. */
+export interface Copies {
+  readonly kind: "copies";
+  readonly time: number;
+  readonly block: Uint8Array;
+}
+
+const Kind = { notice: 1, copies: 2 } as const;
+const noticeBytes = 14;
+const copiesHeadBytes = 9;
+
+export function isBackingChannel(channel: Uint8Array): boolean {
+  const { length } = backingChannel;
+  return channel.length === length && channel.every((byte, at) => byte === backingChannel[at]);
+}
+
+export function encodeNotice(message: Notice | Copies): Uint8Array {
+  const isNotice = message.kind === "notice";
+  const bytes = new Uint8Array(isNotice ? noticeBytes : copiesHeadBytes + message.block.length);
+  const view = new DataView(bytes.buffer);
+  view.setUint8(0, Kind[message.kind]);
+  view.setFloat64(1, isNotice ? message.stored : message.time);
+  if (isNotice) {
+    view.setUint32(9, message.storeId);
+    view.setUint8(13, Number(message.isSound));
+  } else bytes.set(message.block, copiesHeadBytes);
+  return bytes;
+}
+
+/** Undefined: it is no such message. This never throws. */
+export function decodeNotice(bytes: Uint8Array): Notice | Copies | undefined {
+  if (bytes.length <= copiesHeadBytes) return undefined;
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  const number = view.getFloat64(1);
+  if (!Number.isSafeInteger(number) || number < 0) return undefined;
+  if (bytes[0] === Kind.copies) {
+    return { kind: "copies", time: number, block: bytes.subarray(copiesHeadBytes) };
+  }
+  if (bytes[0] !== Kind.notice || bytes.length < noticeBytes) return undefined;
+  return { kind: "notice", stored: number, storeId: view.getUint32(9), isSound: bytes[13] === 1 };
+}

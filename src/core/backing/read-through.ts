@@ -1,0 +1,107 @@
+import type { Now } from "../../base/now.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Counters } from "../counters.ts";
+import type { Store } from "../store/store.ts";
+import type { Cache } from "./cache.ts";
+import { type Answer, hasFailed, type Requests } from "./requests.ts";
+import type { Mark, Validity } from "./validity.ts";
+
+interface Read {
+  readonly id: string;
+  readonly waiters: ((isValid: boolean) => void)[];
+  isSent: boolean;
+  tries: number;
+}
+
+/** Reads records from the backing store: the misses of one turn together, and each id once. */
+export class ReadThrough {
+  readonly #store: Store;
+  readonly #requests: Requests;
+  readonly #cache: Cache;
+  readonly #validity: Validity;
+  readonly #counters: Counters["backing"];
+  /** The latest read of each id. */
+  readonly #reads = new Map<string, Read>();
+  #queue: Read[] = [];
+  #waiters = 0;
+
+  constructor(
+    parts: { store: Store; requests: Requests; cache: Cache; validity: Validity },
+    counters: Counters,
+  ) {
+    this.#store = parts.store;
+    this.#requests = parts.requests;
+    this.#cache = parts.cache;
+    this.#validity = parts.validity;
+    this.#counters = counters.backing;
+  }
+
+  isReading(id: string): boolean {
+    return this.#reads.size > 0 && this.#reads.has(id);
+  }
+
+  get waiters(): number {
+    return this.#waiters;
+  }
+
+  get dueMs(): number {
+    return this.#queue.length > 0 ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
+  }
+
+  /** `anew`: a read that is under way will not do. `done` is called at once if too many wait. */
+  read(id: string, anew: boolean, done: (isValid: boolean) => void): void {
+    if (this.#waiters >= limits.backingWaitersMax) {
+      this.#counters.readsRefused += 1;
+      done(false);
+      return;
+    }
+    let read = this.#reads.get(id);
+    if (read === undefined || (anew && read.isSent)) {
+      read = { id, waiters: [], isSent: false, tries: 0 };
+      this.#reads.set(id, read);
+      this.#queue.push(read);
+    }
+    read.waiters.push(done);
+    this.#waiters += 1;
+  }
+
+  tick(now: Now): void {
+    if (this.#queue.length === 0) return;
+    const queue = this.#queue;
+    this.#queue = [];
+    const mark = this.#validity.mark(now.monotonicMs);
+    for (let at = 0; at < queue.length; at += limits.backingBatchMax) {
+      const reads = queue.slice(at, at + limits.backingBatchMax);
+      for (const read of reads) read.isSent = true;
+      this.#counters.reads += reads.length;
+      const request = { kind: "load", ids: reads.map(({ id }) => id) } as const;
+      this.#requests.send(request, limits.backingReadMsMax, now, (answer, then) =>
+        this.#answered(reads, answer, mark, then),
+      );
+    }
+  }
+
+  /** The commands of one record run before the next is merged, which might evict it. */
+  #answered(reads: readonly Read[], answer: Answer, mark: Mark, now: Now): void {
+    const found = new Map(answer.records.map((record) => [record.id, record]));
+    for (const read of reads) {
+      const { id } = read;
+      const isFailed = hasFailed(answer, id);
+      const isNew = found.has(id) && !this.#validity.isUsable(id);
+      const isValid = !isFailed && this.#cache.take(id, found.get(id), mark, now);
+      if (!isValid && !isFailed && ++read.tries < limits.backingReadTriesMax) {
+        read.isSent = false;
+        this.#queue.push(read);
+        continue;
+      }
+      if (!isValid) this.#counters.readsFailed += 1;
+      else if (isNew) {
+        this.#store.protect(id);
+        this.#cache.share(id);
+      }
+      if (this.#reads.get(id) === read) this.#reads.delete(id);
+      this.#waiters -= read.waiters.length;
+      for (const done of read.waiters) done(isValid);
+    }
+  }
+}

@@ -1,0 +1,86 @@
+import type { Now } from "../../base/now.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { SessionState, Value } from "../../session/record.ts";
+import type { Audit } from "./audit.ts";
+import type { Backlog } from "./backlog.ts";
+import type { Cache } from "./cache.ts";
+import { stateOf } from "./merge-stored.ts";
+import { hasFailed, type Requests } from "./requests.ts";
+import type { WriteBehind } from "./write-behind.ts";
+
+export interface ScanQuery {
+  /** With an owner, the records that have or had this owner. */
+  readonly owner: Value | undefined;
+  /** That of the page before, or empty at the start. */
+  readonly cursor: string;
+  readonly count: number;
+  /** If given, each record is taken into memory, and this is called while it is surely there. */
+  readonly onLoaded?: (id: string) => void;
+}
+
+export interface ScanPage {
+  /** In no order, and with records that have ended. */
+  readonly records: readonly SessionState[];
+  /** Empty: this is the last page. */
+  readonly cursor: string;
+  /** About which share of the backing store the page has covered. */
+  readonly share: number;
+}
+
+export type ScanOutcome = ScanPage | "unavailable" | "cursorInvalid";
+
+interface ScanParts {
+  readonly requests: Requests;
+  readonly writes: WriteBehind;
+  readonly backlog: Backlog;
+  readonly audit: Audit;
+  readonly cache: Cache;
+}
+
+/** Answers questions about all sessions from the backing store, once that has the whole backlog. */
+export class Scans {
+  readonly #parts: ScanParts;
+
+  constructor(parts: ScanParts) {
+    this.#parts = parts;
+  }
+
+  /** Calls back later. `now` gives the time at that moment. */
+  scan(query: ScanQuery, now: () => Now, done: (outcome: ScanOutcome) => void): void {
+    const { writes, backlog, audit, requests } = this.#parts;
+    if (query.cursor !== "" || !requests.isReachable) {
+      this.#ask(query, now(), done);
+      return;
+    }
+    for (const id of backlog.ids()) writes.add(id);
+    writes.flush((isStored) => {
+      if (isStored && !audit.has("unstored")) this.#ask(query, now(), done);
+      else done("unavailable");
+    });
+  }
+
+  /** Reads one record without taking it into memory, so that one that has ended shows as well. */
+  peek(id: string, now: Now, done: (found: SessionState | "none" | "unavailable") => void): void {
+    const load = { kind: "load", ids: [id] } as const;
+    this.#parts.requests.send(load, limits.backingReadMsMax, now, (answer) => {
+      const [record] = answer.records;
+      done(hasFailed(answer, id) ? "unavailable" : record === undefined ? "none" : stateOf(record));
+    });
+  }
+
+  #ask(query: ScanQuery, now: Now, done: (outcome: ScanOutcome) => void): void {
+    const { requests, cache } = this.#parts;
+    const { owner, count, onLoaded } = query;
+    const scan = { kind: "scan", owner, cursor: query.cursor, count } as const;
+    requests.send(scan, limits.backingSaveMsMax, now, (answer, then) => {
+      const { records, cursor, scanned = 0, total = 0 } = answer;
+      if (answer.failed === "all") return done("unavailable");
+      if (cursor === undefined) return done("cursorInvalid");
+      for (const record of onLoaded === undefined ? [] : records) {
+        cache.takeFor(record, then);
+        onLoaded?.(record.id);
+      }
+      done({ records: records.map(stateOf), cursor, share: scanned / Math.max(1, total) });
+    });
+  }
+}

@@ -1,0 +1,149 @@
+import { limits } from "../../protocol/limits.ts";
+import type { SessionDelta } from "../../session/record.ts";
+import { latestOf, type Store } from "../store/store.ts";
+import type { StoredRecord } from "../store/stored-record.ts";
+
+const leafCount = 65_536;
+/** This is enough to tell an event from an invalidation at the same reading of the clock. */
+const justAfterMs = 0.001;
+
+/**
+ * Knows for which ids the memory of this node has all that the backing store has. It keeps when each
+ * was last validated against the store; from then on the stream keeps it up to date. An id is
+ * - *valid* if that was lately,
+ * - *usable* if it was longer ago, but no write is known to be lost since. It is validated before
+ *   it is used, and served as it is if the backing store cannot be reached,
+ * - otherwise *stale* or unknown, and never served.
+ */
+export class Validity {
+  readonly #store: Store;
+  /** The times of validation: of sessions by their rows, and of tombstones and misses by their ids. */
+  #ofRows = new Float64Array(1_024);
+  readonly #ofOthers = new Map<string, number>();
+  /** What was validated up to the first time is stale, and up to the second only usable. */
+  #staleMs = 0;
+  #dueMs = 0;
+  /** The stamp time of the last invalidation. */
+  #staleTime = 0;
+  /** For each leaf of the trie: the latest stamp time of the records that have left it. */
+  readonly #leftTimes = new Float64Array(leafCount);
+  /** Counts the records that have left, and has the count of the last one for each leaf. */
+  #left = 0;
+  readonly #leftCounts = new Float64Array(leafCount);
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  isValid(id: string): boolean {
+    return this.#validatedMs(id) > this.#dueMs;
+  }
+
+  isUsable(id: string): boolean {
+    return this.#validatedMs(id) > this.#staleMs;
+  }
+
+  isStale({ row }: StoredRecord): boolean {
+    return row > 0 && !((this.#ofRows[row] ?? 0) > this.#staleMs);
+  }
+
+  get misses(): number {
+    return this.#ofOthers.size;
+  }
+
+  /** A write was lost, and it is not known to which record. */
+  invalidate(nowMs: number, stampTime: number): void {
+    this.#staleMs = this.mark(nowMs).atMs;
+    this.#staleTime = stampTime;
+    this.expire(this.#staleMs);
+  }
+
+  /** What was validated up to this time is to be validated again. */
+  expire(atMs: number): void {
+    this.#dueMs = Math.max(this.#dueMs, atMs + 2 * justAfterMs);
+  }
+
+  /** Marks the moment before a request to the backing store; see `validate`. */
+  mark(nowMs: number): Mark {
+    return { atMs: Math.max(nowMs, this.#dueMs) + justAfterMs, left: this.#left };
+  }
+
+  /**
+   * Whether a reply and the memory together hold all writes. They may not if the record has left
+   * since the request: the backing store may have got its last write only after it had answered.
+   */
+  isComplete(id: string, mark: Mark): boolean {
+    const left = this.#leftCounts[this.#store.leafOf(id)] as number;
+    return mark.atMs > this.#staleMs && left <= mark.left;
+  }
+
+  validate(id: string, atMs: number): void {
+    const row = this.#rowOf(id);
+    if (row > 0) {
+      this.#setRow(row, atMs);
+      return;
+    }
+    this.#ofOthers.delete(id);
+    this.#ofOthers.set(id, atMs);
+    if (this.#ofOthers.size > limits.backingMissesMax) {
+      this.#ofOthers.delete(this.#ofOthers.keys().next().value as string);
+    }
+  }
+
+  /** A peer that can vouch for it has given the whole record. */
+  inherit(id: string): void {
+    if (!this.isUsable(id)) this.validate(id, this.#staleMs + justAfterMs);
+  }
+
+  /** Whether this node still has every write to the record from this stamp time on. */
+  hasAllSince(id: string, time: number): boolean {
+    return time > this.#staleTime && time > (this.#leftTimes[this.#store.leafOf(id)] as number);
+  }
+
+  /** A write was merged. One that begins or ends a life needs nothing from before it. */
+  written({ id, row }: StoredRecord, { life, floor }: SessionDelta, nowMs: number): void {
+    if (row > 0 && !this.#ofRows[row]) {
+      const missedMs = this.#ofOthers.get(id);
+      if (missedMs !== undefined) this.#setRow(row, missedMs);
+    }
+    if (life === undefined || floor === undefined) return;
+    if (this.hasAllSince(id, floor.time)) this.validate(id, this.mark(nowMs).atMs);
+  }
+
+  /** A record leaves this row, for a tombstone or for good. */
+  freed(row: number): void {
+    if (row < this.#ofRows.length) this.#ofRows[row] = 0;
+  }
+
+  /** The record leaves the store. */
+  left(record: StoredRecord): void {
+    const { id, leaf } = record;
+    this.#ofOthers.delete(id);
+    this.#leftCounts[leaf] = ++this.#left;
+    this.#leftTimes[leaf] = Math.max(this.#leftTimes[leaf] as number, latestOf(record));
+  }
+
+  #validatedMs(id: string): number {
+    const row = this.#rowOf(id);
+    return (row > 0 ? this.#ofRows[row] : this.#ofOthers.get(id)) ?? 0;
+  }
+
+  #rowOf(id: string): number {
+    const { records } = this.#store;
+    return records.sessions.find(id, records.hashOf(id));
+  }
+
+  #setRow(row: number, atMs: number): void {
+    if (row >= this.#ofRows.length) {
+      const grown = new Float64Array(Math.ceil(1.5 * row));
+      grown.set(this.#ofRows);
+      this.#ofRows = grown;
+    }
+    this.#ofRows[row] = atMs;
+  }
+}
+
+export interface Mark {
+  readonly atMs: number;
+  readonly left: number;
+}

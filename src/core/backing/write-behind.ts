@@ -1,0 +1,185 @@
+import type { Now } from "../../base/now.ts";
+import type { DeltaCodec, DeltaPacker } from "../../protocol/delta-codec.ts";
+import { limits } from "../../protocol/limits.ts";
+import { wholeDelta } from "../../session/record.ts";
+import type { Counters } from "../counters.ts";
+import type { Store } from "../store/store.ts";
+import type { Audit } from "./audit.ts";
+import type { Backlog } from "./backlog.ts";
+import type { Cache } from "./cache.ts";
+import { type Answer, hasFailed, type Requests } from "./requests.ts";
+import type { Mark, Validity } from "./validity.ts";
+
+export interface WriteBehindParts {
+  readonly store: Store;
+  readonly codec: DeltaCodec;
+  readonly stream: { readonly sequence: number };
+  readonly requests: Requests;
+  readonly backlog: Backlog;
+  readonly cache: Cache;
+  readonly validity: Validity;
+  readonly audit: Audit;
+}
+
+interface Round {
+  readonly beganMs: number;
+  /** The stream had carried this number, and so nothing that is not in the round or stored. */
+  readonly sequence: number;
+  readonly ids: string[];
+  sent: number;
+  batches: number;
+  hasFailed: boolean;
+  readonly waiters: ((isStored: boolean) => void)[];
+}
+
+/**
+ * Saves records in rounds. A round has all that have changed since the last one began, so a record
+ * is written once however often it changed. What fails goes into the next round, and only a round
+ * without a failure releases anything.
+ */
+export class WriteBehind {
+  /** The backing store has all that this node's stream has carried up to this number. */
+  stored = 0;
+  /** Since when a change waits, or Infinity. */
+  waitsSinceMs = Number.POSITIVE_INFINITY;
+  hasFailed = false;
+  /** Whether rounds follow each other without a pause. */
+  hurries = false;
+  readonly #parts: WriteBehindParts;
+  readonly #counters: Counters["backing"];
+  readonly #packer: DeltaPacker;
+  /** The ids that this node has pinned, each with whether peers may lack what it saves. */
+  readonly #pinned = new Map<string, boolean>();
+  #dirty = new Set<string>();
+  #waiters: Round["waiters"] = [];
+  #round: Round | undefined;
+  #beganMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: WriteBehindParts, counters: Counters) {
+    this.#parts = parts;
+    this.#counters = counters.backing;
+    this.#packer = parts.codec.packer();
+  }
+
+  /** `isTakenOver`: the change was sent by a node that may not have reached all others. */
+  add(id: string, isTakenOver = false): void {
+    this.#dirty.add(id);
+    const wasTakenOver = this.#pinned.get(id);
+    if (wasTakenOver === undefined) this.#parts.backlog.pin(id);
+    if (wasTakenOver === undefined || isTakenOver) this.#pinned.set(id, isTakenOver);
+  }
+
+  get isIdle(): boolean {
+    return this.#pinned.size === 0;
+  }
+
+  /** Calls back when a round that begins after this call has ended. */
+  flush(done: (isStored: boolean) => void): void {
+    this.#waiters.push(done);
+  }
+
+  get dueMs(): number {
+    const { audit, stream, requests } = this.#parts;
+    if (this.#round !== undefined) return Number.POSITIVE_INFINITY;
+    if (this.#waiters.length > 0) return Number.NEGATIVE_INFINITY;
+    const hasWork = this.#dirty.size > 0 || audit.isOpen;
+    if (hasWork ? !requests.isReachable : this.stored === stream.sequence) {
+      return Number.POSITIVE_INFINITY;
+    }
+    return this.#beganMs + (this.hurries && !this.hasFailed ? 1 : limits.backingRoundMs);
+  }
+
+  tick(now: Now): void {
+    const nowMs = now.monotonicMs;
+    if (!this.isIdle) this.waitsSinceMs = Math.min(this.waitsSinceMs, nowMs);
+    if (nowMs < this.dueMs) return;
+    const { audit, stream } = this.#parts;
+    if (!this.hasFailed) for (const id of audit.next()) this.add(id);
+    const round = {
+      beganMs: nowMs,
+      sequence: stream.sequence,
+      ids: [...this.#dirty],
+      sent: 0,
+      batches: 0,
+      hasFailed: false,
+      waiters: this.#waiters,
+    };
+    this.#round = round;
+    this.#beganMs = nowMs;
+    this.#dirty = new Set();
+    this.#waiters = [];
+    this.#goOn(round, now);
+  }
+
+  #goOn(round: Round, now: Now): void {
+    const { store, requests, validity } = this.#parts;
+    while (round.sent < round.ids.length && round.batches < limits.backingBatchesMax) {
+      const ids = this.#pack(round);
+      if (this.#packer.count === 0) continue;
+      const mark = validity.mark(now.monotonicMs);
+      const { tombstoneRetentionMs } = store;
+      const save = { block: this.#packer.take(), wallMs: now.wallMs, tombstoneRetentionMs };
+      round.batches += 1;
+      requests.send({ kind: "save", ...save }, limits.backingSaveMsMax, now, (answer, then) => {
+        round.batches -= 1;
+        this.#answered(round, ids, answer, mark, then);
+        this.#goOn(round, then);
+      });
+    }
+    if (round.batches === 0) this.#end(round);
+  }
+
+  /** Packs the next records as they are now, and returns their ids. */
+  #pack(round: Round): string[] {
+    const { store, backlog } = this.#parts;
+    const packer = this.#packer;
+    const ids: string[] = [];
+    while (ids.length < limits.backingBatchMax && packer.bytes < limits.backingBatchBytes) {
+      const id = round.ids[round.sent];
+      if (id === undefined) break;
+      round.sent += 1;
+      ids.push(id);
+      for (const state of [backlog.spilled(id), store.peek(id)]) {
+        if (state !== undefined) packer.add(wholeDelta(state), Number.POSITIVE_INFINITY);
+      }
+    }
+    return ids;
+  }
+
+  #answered(round: Round, ids: readonly string[], answer: Answer, mark: Mark, now: Now): void {
+    const { store, cache } = this.#parts;
+    const more = new Map(answer.records.map((record) => [record.id, record]));
+    const written = new Set(answer.written);
+    this.#counters.writes += written.size;
+    for (const id of ids) {
+      if (hasFailed(answer, id)) {
+        this.#counters.writesFailed += 1;
+        round.hasFailed = true;
+        this.#dirty.add(id);
+        continue;
+      }
+      if (!written.has(id)) this.#counters.writesNeedless += 1;
+      const isValid = store.has(id) && cache.take(id, more.get(id), mark, now);
+      if (isValid && written.has(id) && this.#pinned.get(id)) cache.share(id);
+    }
+    if (answer.failed !== "all") return;
+    for (const id of round.ids.splice(round.sent)) this.#dirty.add(id);
+  }
+
+  #end(round: Round): void {
+    const { backlog, audit } = this.#parts;
+    this.#round = undefined;
+    this.hasFailed = round.hasFailed;
+    if (!round.hasFailed) {
+      this.stored = round.sequence;
+      for (const id of this.#pinned.keys()) {
+        if (this.#dirty.has(id)) continue;
+        this.#pinned.delete(id);
+        backlog.release(id);
+      }
+      audit.saved();
+      this.waitsSinceMs = this.isIdle ? Number.POSITIVE_INFINITY : round.beganMs;
+    }
+    for (const done of round.waiters) done(!round.hasFailed);
+  }
+}

@@ -1,0 +1,153 @@
+/** What differs for clients of Redis on a node with a backing store. */
+import type { Held } from "../../core/commands/key-commands.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { BackingService, ScanFailure, SessionService } from "../service.ts";
+import { countStored, scanAll } from "../stored-queries.ts";
+import type { Arguments } from "./arguments.ts";
+import { argumentsFrom, type Call, type Command } from "./command.ts";
+import { readScan, replyKeys } from "./commands/keys.ts";
+import { isConditional } from "./conditional-commands.ts";
+import { Glob } from "./glob.ts";
+import { flushesId } from "./key-ids.ts";
+import { type KeyQuery, listKeys } from "./key-listing.ts";
+
+const removals = wordsOf(
+  "del unlink getdel delex delifeq hdel srem zrem zremrangebyscore zremrangebyrank flushdb flushall",
+);
+const otherWrites =
+  wordsOf(`set setex psetex setnx getset getex mset msetnx append hset hmset hsetnx
+  expire pexpire expireat pexpireat persist zadd zincrby rename renamenx sadd
+  incr decr incrby decrby incrbyfloat hincrby hincrbyfloat`);
+
+function wordsOf(text: string): ReadonlySet<string> {
+  return new Set(text.split(/\s+/));
+}
+
+/** Whether the backlog has no room for what this command writes. */
+export function isRefusedWrite(backing: BackingService, { name }: Command): boolean {
+  if (!backing.refuses(false)) return false;
+  return otherWrites.has(name) || (removals.has(name) && backing.refuses(true));
+}
+
+/** Whether it saves a whole session, and so needs nothing of what its key held. */
+export function isWholeSave(call: Call): boolean {
+  const { command, args } = call;
+  const { name } = command;
+  // Only the first save of a session of Spring has this field.
+  if (name === "hset" || name === "hmset") return argumentsFrom(call, 2).includes("creationTime");
+  if (name === "set") return !isConditional(command, args) && !keepsTtl(args);
+  return name === "setex" || name === "psetex";
+}
+
+function keepsTtl(args: Arguments): boolean {
+  return args.count > 3 && args.word(3) === "KEEPTTL";
+}
+
+/**
+ * The same service, but the record of flushes is loaded with the first keys, and whenever it is due.
+ * While the backing store is down, the flushes that this node knows have to do.
+ */
+export function loadingFlushes(
+  service: SessionService,
+  backing: BackingService,
+  refresh: () => void,
+): SessionService {
+  let isDue = true;
+  return {
+    ...service,
+    prefetch: (sought) => {
+      isDue = backing.isReachable() && !backing.isValid(flushesId);
+      service.prefetch(sought);
+    },
+    knows: (id, write) => !isDue && service.knows(id, write),
+    fetch: (id, write, done) => {
+      if (!isDue) return service.fetch(id, write, done);
+      service.fetch(flushesId, undefined, (isKnown) => {
+        if (!isKnown && backing.isReachable()) return done(false);
+        isDue = false;
+        refresh();
+        if (id === flushesId) done(true);
+        else service.fetch(id, write, done);
+      });
+    },
+  };
+}
+
+/** Gets a function that writes the reply. */
+type Finish = (write: () => void) => void;
+
+/** SCAN, KEYS and DBSIZE, from the backing store. */
+export const storedListings: ReadonlyMap<
+  string,
+  (call: Call, backing: BackingService, finish: Finish) => void
+> = new Map([
+  ["scan", scan],
+  ["keys", keysLike],
+  ["dbsize", size],
+]);
+
+function scan(call: Call, backing: BackingService, finish: Finish): void {
+  const { cursors, reply } = call;
+  const query = readScan(call, 1);
+  const cursor = query && cursors.find(query.cursor);
+  if (query === undefined || cursor === undefined) {
+    finish(() => query && reply.refuse("cursorUnknown"));
+    return;
+  }
+  const count = Math.max(query.count, limits.backingScanCount);
+  backing.scan({ owner: undefined, cursor, count }, (page) =>
+    finish(() => {
+      if (typeof page === "string") return refuse(call, page);
+      reply.array(2);
+      reply.bulk(String(cursors.keep(page.cursor)));
+      replyKeys(call, keysAmong(call, page.records, query));
+    }),
+  );
+}
+
+function keysLike(call: Call, backing: BackingService, finish: Finish): void {
+  const query = { glob: new Glob(call.args.raw(1)), type: undefined };
+  const keys = new Set<string>();
+  let pages = 0;
+  const isSmall = () =>
+    keys.size <= limits.redisKeysMax &&
+    pages * limits.backingScanCount <= limits.backingKeysScannedMax;
+  const onPage = ({ records }: { records: readonly Held[] }) => {
+    for (const key of keysAmong(call, records, query)) keys.add(key);
+    pages += 1;
+    return isSmall();
+  };
+  scanAll(backing, { owner: undefined }, onPage, (last) =>
+    finish(() => {
+      if (typeof last === "string") refuse(call, last);
+      else if (isSmall()) replyKeys(call, [...keys]);
+      else call.reply.refuse("keysTooMany");
+    }),
+  );
+}
+
+function size(call: Call, backing: BackingService, finish: Finish): void {
+  const query = { glob: new Glob("*"), type: undefined };
+  countStored(
+    backing,
+    (records) => keysAmong(call, records, query),
+    (count) =>
+      finish(() => (typeof count === "string" ? refuse(call, count) : call.reply.integer(count))),
+  );
+}
+
+/** Lists a database as if it had only these records. */
+function keysAmong({ keyspace }: Call, records: readonly Held[], query: Omit<KeyQuery, "count">) {
+  const byId = new Map(records.map((held) => [held.record.id, held]));
+  const view = keyspace.over({
+    ...keyspace.keys,
+    lookUp: (id) => byId.get(id),
+    ids: (prefix) => [...byId.keys()].filter((id) => id.startsWith(prefix)),
+    isEvicted: () => false,
+  });
+  return listKeys(view, { ...query, count: Number.POSITIVE_INFINITY }, "").keys;
+}
+
+function refuse({ reply }: Call, failure: ScanFailure): void {
+  reply.refuse(failure === "unavailable" ? "backingUnavailable" : "cursorUnknown");
+}

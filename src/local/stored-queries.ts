@@ -1,0 +1,81 @@
+/** Answers questions about all sessions on a node with a backing store. */
+import type { ListPage, ListQuery } from "../core/commands/commands.ts";
+import type { Held } from "../core/commands/key-commands.ts";
+import { limits } from "../protocol/limits.ts";
+import { ownerName } from "../session/record.ts";
+import type { BackingService, ScanFailure, StoredPage, StoredQuery } from "./service.ts";
+
+/** Scans from the start for as long as `onPage` returns true. `done` gets the last page. */
+export function scanAll(
+  backing: BackingService,
+  query: Pick<StoredQuery, "owner" | "onLoaded">,
+  onPage: (page: StoredPage) => boolean,
+  done: (last: StoredPage | ScanFailure) => void,
+  cursor = "",
+): void {
+  backing.scan({ ...query, cursor, count: limits.backingScanCount }, (page) => {
+    if (typeof page === "string" || !onPage(page) || page.cursor === "") done(page);
+    else scanAll(backing, query, onPage, done, page.cursor);
+  });
+}
+
+/**
+ * Counts the names that `namesOf` finds in all records. That is exact up to `backingCountedMax`
+ * records, and beyond that projected from so many.
+ */
+export function countStored(
+  backing: BackingService,
+  namesOf: (records: readonly Held[]) => readonly string[],
+  done: (count: number | ScanFailure) => void,
+): void {
+  const found = new Set<string>();
+  let [pages, share] = [0, 0];
+  const onPage = (page: StoredPage) => {
+    for (const name of namesOf(page.records)) found.add(name);
+    share += page.share;
+    return ++pages * limits.backingScanCount < limits.backingCountedMax;
+  };
+  scanAll(backing, { owner: undefined }, onPage, (last) => {
+    if (typeof last === "string") done(last);
+    else done(last.cursor === "" || share === 0 ? found.size : Math.round(found.size / share));
+  });
+}
+
+/**
+ * Cuts the pages of a scan to the size that a client asks for. Its cursor names what is left of a
+ * page, and the page itself, which is read again if this node has forgotten the rest.
+ */
+export class StoredLists {
+  readonly #rests = new Map<string, ListPage>();
+  #last = 0;
+
+  list(
+    backing: BackingService,
+    { prefix, owner, limit, cursor }: ListQuery,
+    done: (page: ListPage | ScanFailure) => void,
+  ): void {
+    const place = cursor.slice(cursor.indexOf(" ") + 1);
+    const cut = ({ sessions, cursor: next }: ListPage) => {
+      if (sessions.length <= limit) return done({ sessions, cursor: next });
+      const kept = `${++this.#last} ${place}`;
+      this.#rests.set(kept, { sessions: sessions.slice(limit), cursor: next });
+      const [oldest = ""] = this.#rests.keys();
+      if (this.#rests.size > limits.backingListsMax) this.#rests.delete(oldest);
+      done({ sessions: sessions.slice(0, limit), cursor: kept });
+    };
+    const rest = this.#rests.get(cursor);
+    if (rest !== undefined) {
+      this.#rests.delete(cursor);
+      cut(rest);
+      return;
+    }
+    backing.scan({ owner, cursor: place, count: limits.backingScanCount }, (page) => {
+      if (typeof page === "string") return done(page);
+      const sessions = page.records
+        .filter(({ record }) => record.id.startsWith(prefix))
+        .filter(({ record }) => owner === undefined || record.attribute(ownerName)?.value === owner)
+        .map(({ record, expiresAtMs }) => ({ id: record.id, expiresAtMs }));
+      cut({ sessions, cursor: page.cursor });
+    });
+  }
+}

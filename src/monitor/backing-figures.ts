@@ -1,0 +1,33 @@
+import { type Fields, numberOf, recordOf } from "./report-fields.ts";
+
+export interface BackingFigures {
+  readonly isReachable: boolean;
+  readonly lagMs: number;
+  /** The sessions that wait to be stored, and which share of their room they take. */
+  readonly backlog: number;
+  readonly backlogPercent: number;
+  /** Of the commands since the start, those that did not wait for the backing store. */
+  readonly hitPercent: number;
+}
+
+export function backingFiguresOf({ backing }: Fields): BackingFigures {
+  const { isReachable, lagMs, backlog, backlogBytes, backlogBytesMax, hits, misses } =
+    recordOf(backing);
+  const commands = numberOf(hits) + numberOf(misses);
+  return {
+    isReachable: isReachable === true,
+    lagMs: numberOf(lagMs),
+    backlog: numberOf(backlog),
+    backlogPercent: Math.round(
+      (100 * numberOf(backlogBytes)) / Math.max(1, numberOf(backlogBytesMax)),
+    ),
+    hitPercent: commands === 0 ? 100 : Math.round((100 * numberOf(hits)) / commands),
+  };
+}
+
+/** `up, lag 80 ms, backlog 12 (0 %), hit rate 97 %`. */
+export function describeBacking(stats: Fields): string {
+  const { isReachable, lagMs, backlog, backlogPercent, hitPercent } = backingFiguresOf(stats);
+  const waiting = `lag ${lagMs} ms, backlog ${backlog} (${backlogPercent} %)`;
+  return `${isReachable ? "up" : "DOWN"}, ${waiting}, hit rate ${hitPercent} %`;
+}

@@ -1,0 +1,248 @@
+/** Real sidecars with a real Redis as their backing store: one server, with TLS, and with Sentinel. */
+import { strict as assert } from "node:assert";
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { addKey, retireKey, useKey } from "../../src/keys/key-file-edit.ts";
+import { backedSite, patiently } from "../support/backed-site.ts";
+import { runCommand } from "../support/command-line.ts";
+import { freeTcpPort } from "../support/free-port.ts";
+import { writeKeys, writePrivate } from "../support/key-files.ts";
+import { RedisClient } from "../support/redis-client.ts";
+import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
+import { eventually, type SidecarProcess } from "../support/sidecar-process.ts";
+import { sortedItems } from "../support/virtual-redis.ts";
+
+const skip = withoutRedis();
+
+async function startRedis(t: TestContext, options: Parameters<typeof RedisProcess.start>[0] = {}) {
+  const port = options.port ?? (await freeTcpPort());
+  const server = await RedisProcess.start({ ...options, port });
+  const redis = await RedisClient.connect(server.socket);
+  t.after(() => Promise.all([redis.close(), server.close()]));
+  return { port, server, redis, url: `redis://127.0.0.1:${port}` };
+}
+
+async function save(node: SidecarProcess, id: string, owner?: string): Promise<void> {
+  const client = await node.client();
+  await patiently(() =>
+    client.set(id, { secret: `of ${id}` }, { ack: "all", ...(owner && { owner }) }),
+  );
+}
+
+async function has(node: SidecarProcess, id: string): Promise<boolean> {
+  const client = await node.client();
+  return (await patiently(() => client.get(id))) !== undefined;
+}
+
+test("new sidecars answer for all that earlier ones have stored", { skip }, async (t) => {
+  const { url, redis } = await startRedis(t);
+  const site = await backedSite(t, url);
+  const first = await site.start();
+  for (let index = 0; index < 300; index++)
+    await save(first, `user-${index}`, `owner-${index % 2}`);
+  await (await first.client()).set("brief", {}, { absoluteMs: 1 });
+  await site.stored();
+  await site.killAll();
+  const names = sortedItems(await redis.ask("KEYS", "*")).map((key) => String(key));
+  const values = sortedItems(await redis.ask("MGET", ...names));
+  assert.doesNotMatch([...names, ...values].join(), /user-|owner-|secret/);
+
+  const [node, other] = [await site.start(), await site.start()];
+  const client = await node.client();
+  assert.equal(await patiently(() => client.count()), 300);
+  const listed: string[] = [];
+  let cursor: string | undefined;
+  do {
+    const page = await client.list({ prefix: "user-1", limit: 7, cursor });
+    assert(page.sessions.length <= 7);
+    listed.push(...page.sessions.map(({ id }) => id));
+    cursor = page.cursor;
+  } while (cursor !== undefined);
+  assert.equal(new Set(listed).size, 111);
+  await assert.rejects(client.list({ cursor: "x" }), { code: "SESSIONCAST_INVALID" });
+  assert.equal((await node.stats()).sessions.count, 0);
+
+  const why = await runCommand(["why", "user-2", "--socket", node.socket]);
+  assert.match(why.stdout, /lives[\s\S]*backing store +has it/);
+  assert.equal(
+    (await patiently(() => client.rotate("user-4", "moved", { ack: "all" }))).applied,
+    true,
+  );
+  await assert.rejects(
+    patiently(() => client.create("user-6", {}, { atomic: true })),
+    /alive/,
+  );
+  const ended = await client.destroyAll({ owner: "owner-1", except: "user-1", ack: "all" });
+  assert.deepEqual([ended.count, ended.complete], [149, true]);
+  const owned = await client.list({ owner: "owner-1" });
+  assert.deepEqual(
+    owned.sessions.map(({ id }) => id),
+    ["user-1"],
+  );
+  const ids = ["user-0", "user-1", "user-3", "user-4", "moved"];
+  assert.deepEqual(await Promise.all(ids.map((id) => has(other, id))), [
+    true,
+    true,
+    false,
+    false,
+    true,
+  ]);
+  const doctor = await runCommand(["doctor", "--socket", node.socket]);
+  assert.match(
+    doctor.stdout,
+    /backing store is up, lag \d+ ms, backlog \d+ \(\d+ %\), hit rate \d+ %/,
+  );
+  const metrics = await runCommand(["metrics", "--socket", node.socket]);
+  assert.match(metrics.stdout, /^sessioncast_backing_up 1$/m);
+});
+
+test("an outage is named, and a stop and a new bridge lose nothing", { skip }, async (t) => {
+  const { url, redis, server } = await startRedis(t);
+  const site = await backedSite(t, url);
+  const node = await site.start();
+  const client = await node.client();
+  await save(node, "warm");
+  process.kill(server.pid, "SIGSTOP");
+  await site.warns(node, "backing_down");
+  await client.create("login", {});
+  assert.deepEqual([await has(node, "warm"), await has(node, "login")], [true, true]);
+  await assert.rejects(client.get("other"), {
+    code: "SESSIONCAST_UNAVAILABLE",
+    message: /backing store/,
+  });
+  assert.equal((await client.destroyAll({ owner: "ada" })).complete, false);
+  const bridge = Number(readFileSync(`/proc/${node.pid}/task/${node.pid}/children`, "utf8"));
+  process.kill(bridge, "SIGKILL");
+  const stopped = node.kill();
+  await eventually(() => /handing_over.*the backing store/.test(node.log), "it waits");
+  process.kill(server.pid, "SIGCONT");
+  assert.equal(await stopped, 0);
+
+  const next = await site.start();
+  assert(await has(next, "login"));
+  await redis.ask("CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "volatile-lru");
+  await site.warns(next, "backing_evicts");
+  await redis.ask("FLUSHALL");
+  await site.warns(next, "backing_emptied");
+  await site.stored();
+  await site.killAll();
+  assert(await has(await site.start(), "login"));
+});
+
+test("keys are rotated without touching a record, and another identity is refused", {
+  skip,
+}, async (t) => {
+  const { url, redis } = await startRedis(t);
+  const site = await backedSite(t, url);
+  const node = await site.start();
+  await save(node, "old");
+  const step = async (edit: Parameters<typeof site.keys.edit>[0]) => {
+    const fingerprint = site.keys.edit(edit);
+    site.keys.copyTo(node.node);
+    await (await node.client()).reloadKeys();
+    return fingerprint;
+  };
+  await site.stored();
+  const next = await step(addKey);
+  await step((text, file) => useKey(text, file, next));
+  await step((text, file) => retireKey(text, file, site.keys.fingerprint));
+  await save(node, "new");
+  const field = `key:${site.keys.fingerprint}:${next}`;
+  const meta = `sc:${site.cluster.name}:meta`;
+  await eventually(
+    async () => (await redis.ask("HEXISTS", meta, field)) === ":1",
+    "the old key is kept",
+  );
+  await site.stored();
+  await site.killAll();
+  const fresh = await site.start();
+  assert.deepEqual([await has(fresh, "old"), await has(fresh, "new")], [true, true]);
+  await site.killAll();
+
+  const keyFile = join(site.cluster.directory, "other.key");
+  writeKeys(keyFile, ["identity", 1], ["use", 2]);
+  const stranger = await site.add({ SESSIONCAST_GOSSIP_KEY_FILE: keyFile }).start();
+  await eventually(
+    async () => /another key file/.test((await stranger.stats()).warnings.join()),
+    "it says so",
+  );
+});
+
+test("TLS with a private authority, and a password from a file", { skip }, async (t) => {
+  const port = await freeTcpPort();
+  const site = await backedSite(t, `rediss://localhost:${port}/2`);
+  const [certificate, key, password] = ["crt", "key", "pw"].map((name) =>
+    join(site.cluster.directory, `engine.${name}`),
+  ) as [string, string, string];
+  const request =
+    "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost";
+  assert.equal(
+    spawnSync("openssl", [...request.split(" "), "-keyout", key, "-out", certificate]).status,
+    0,
+  );
+  const tls = ["--tls-port", `${port}`, "--tls-cert-file", certificate, "--tls-key-file", key];
+  const { redis } = await startRedis(t, { settings: [...tls, "--tls-auth-clients", "no"] });
+  await redis.ask("CONFIG", "SET", "requirepass", "right");
+  writePrivate(password, "wrong\n");
+  const says = (node: SidecarProcess, text: RegExp) =>
+    eventually(async () => text.test((await node.stats()).warnings.join()), String(text));
+  await says(await site.add().start(), /self.signed certificate/);
+  await site.killAll();
+  const files = {
+    SESSIONCAST_BACKING_CA_FILE: certificate,
+    SESSIONCAST_BACKING_PASSWORD_FILE: password,
+  };
+  const node = await site.add(files).start();
+  await says(node, /WRONGPASS/);
+  writePrivate(password, "right\r\n");
+  node.signal("SIGHUP");
+  await site.reaches(node);
+  await save(node, "s");
+  await site.stored();
+  await redis.ask("SELECT", "2");
+  assert.equal(await redis.ask("DBSIZE"), ":2");
+});
+
+test("the bridge follows a failover by Sentinel", { skip }, async (t) => {
+  const master = await startRedis(t, { settings: ["--repl-diskless-sync-delay", "0"] });
+  const replica = await startRedis(t, { replicaOf: master.port });
+  const sentinel = await startRedis(t, { isSentinel: true });
+  const isLinked = async () => /link_status:up/.test(String(await replica.redis.ask("INFO")));
+  await eventually(isLinked, "the replica follows");
+  await sentinel.redis.ask("SENTINEL", "MONITOR", "main", "127.0.0.1", `${master.port}`, "1");
+  const site = await backedSite(t, `redis+sentinel://127.0.0.1:${sentinel.port}/main`);
+  const node = await site.start();
+  await save(node, "before");
+  await site.stored();
+  await eventually(async () => (await replica.redis.ask("DBSIZE")) === ":2", "the replica has it");
+  await eventually(
+    async () => (await sentinel.redis.ask("SENTINEL", "FAILOVER", "main")) === "+OK",
+    "a failover",
+  );
+  // A failover ends the connections to both servers, so the Sentinel is asked.
+  const named = () => sentinel.redis.ask("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "main");
+  await eventually(
+    async () => sortedItems(await named()).includes(`${replica.port}`),
+    "it is the master",
+  );
+  await master.server.close();
+  await save(node, "after");
+  await site.stored();
+  await site.killAll();
+  const fresh = await site.start();
+  assert.deepEqual([await has(fresh, "before"), await has(fresh, "after")], [true, true]);
+});
+
+test("a start without a key, or with a password in the URL, says what to do", async () => {
+  const keyless = await runCommand(["start"], {
+    SESSIONCAST_BACKING_URL: "redis://engine.invalid",
+  });
+  assert.match(keyless.stderr, /only sealed.*keygen/s);
+  const open = await runCommand(["config"], {
+    SESSIONCAST_BACKING_URL: "redis://:hunter2@engine.invalid",
+  });
+  assert.match(open.stderr, /without a password/);
+  assert.doesNotMatch(open.stderr, /hunter2/);
+});

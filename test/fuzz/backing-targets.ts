@@ -1,0 +1,60 @@
+import assert from "node:assert/strict";
+import { readEngineAddress } from "../../src/backing/engine-address.ts";
+import { KeyChain } from "../../src/backing/key-chain.ts";
+import { decodeNotice, encodeNotice } from "../../src/core/backing/notice.ts";
+import { testKey } from "../support/test-keys.ts";
+import type { FuzzTarget } from "./target.ts";
+
+const notices: FuzzTarget = {
+  name: "backing-notices",
+  about: "messages between nodes with a backing store: refused, or read as they would be written",
+  bytesMax: 64,
+  executions: 5_000,
+  corpus: () => [
+    Buffer.from(encodeNotice({ kind: "notice", storeId: 7, stored: 300, isSound: true })),
+    Buffer.from(encodeNotice({ kind: "copies", time: 2 ** 45, block: Uint8Array.of(1, 2, 3) })),
+  ],
+  run(input) {
+    const message = decodeNotice(Uint8Array.from(input));
+    if (message === undefined) return ["refused"];
+    assert.deepEqual(decodeNotice(encodeNotice(message)), message);
+    return [message.kind];
+  },
+};
+
+const chain = new KeyChain({ use: testKey(1), open: [], olderCount: 0 });
+const content = Buffer.from("a record");
+
+const values: FuzzTarget = {
+  name: "backing-values",
+  about: "values of an engine: only what was sealed opens",
+  bytesMax: 128,
+  executions: 3_000,
+  corpus: () => [chain.sealer.seal("name", content)],
+  run(input) {
+    const opened = chain.opener.open("name", Buffer.from(input));
+    if (typeof opened === "string") return [opened];
+    assert.deepEqual(opened, content);
+    return ["opened"];
+  },
+};
+
+const urls: FuzzTarget = {
+  name: "backing-urls",
+  about: "the URL of an engine: refused, or hosts with valid ports and no password",
+  bytesMax: 128,
+  executions: 5_000,
+  corpus: () =>
+    ["redis://a", "rediss://me@a:1,[::1]:2/3", "redis+sentinel://a,b/main/1"].map((url) =>
+      Buffer.from(url),
+    ),
+  run(input) {
+    const address = readEngineAddress(input.toString());
+    if (address === undefined) return ["refused"];
+    assert(address.hosts.every(({ host, port }) => host !== "" && port > 0 && port < 65_536));
+    assert(!address.username?.includes(":"));
+    return [`${address.hosts.length} hosts ${address.master !== undefined}`];
+  },
+};
+
+export const backingTargets: readonly FuzzTarget[] = [notices, values, urls];

@@ -1,0 +1,307 @@
+/** Nodes with a backing store, through the Redis protocol. Time is virtual. */
+import { strict as assert } from "node:assert";
+import { type TestContext, test } from "node:test";
+import { limits } from "../../../../src/protocol/limits.ts";
+import { MemoryBacking } from "../../../support/memory-backing.ts";
+import type { ClusterOptions } from "../../../support/virtual-cluster.ts";
+import { type Ask, sortedItems, virtualRedis } from "../../../support/virtual-redis.ts";
+
+const [ok, unavailable] = ["+OK", /^-TRYAGAIN .*backing store/];
+const room = 50;
+
+function backed(t: TestContext, options: Partial<ClusterOptions> = {}) {
+  const backing = new MemoryBacking();
+  const site = virtualRedis(t, {}, { backing, replica: { countMax: room }, ...options });
+  let floods = 0;
+  const { cluster, one } = site;
+  return {
+    ...site,
+    backing,
+    counters: (node: number) => cluster.node(node).replica.counters.backing,
+    /** Has all nodes evict all that they hold, even sessions that somebody has come back for. */
+    async flood() {
+      cluster.advance(limits.underWayMs);
+      const ids = Array.from({ length: 2 * room }, () => `flood:${floods++}`);
+      for (const [at, id] of ids.entries()) {
+        await one("SET", id, "x", "EX", 600);
+        for (const { replica } of at < 1.5 * room ? cluster.live : []) replica.store.protect(id);
+        cluster.advance(20);
+      }
+      cluster.advance(500);
+    },
+    isHeld: (id: string) => cluster.live.some(({ replica }) => replica.store.has(id)),
+    restart(index: number): Ask {
+      const node = cluster.nodes[index] ?? cluster.add();
+      node.kill();
+      node.start();
+      assert(cluster.advanceUntil(() => cluster.ready, 60_000));
+      return site.serve(node).connect();
+    },
+  };
+}
+
+test("a change is written once for all nodes, and many changes of a round together", async (t) => {
+  const { one, backing, cluster, counters } = backed(t);
+  await one("SET", "a", "0");
+  for (let turn = 1; turn <= 20; turn++) await one("SET", "a", turn);
+  cluster.advance(2 * limits.backingTakeoverMs);
+  assert.deepEqual([backing.writes, counters(1).takenOver], [2, 0]);
+  for (const { replica } of cluster.nodes) assert.equal(replica.backing?.backlog.bytes, 0);
+});
+
+test("what all nodes have evicted is read once, for all, and leaves no stub", async (t) => {
+  const { one, two, backing, cluster, flood, isHeld } = backed(t);
+  await one("HSET", "user", "name", "ada");
+  await flood();
+  assert(!isHeld("user"));
+  const before = backing.reads;
+  assert.equal(await two("HGET", "user", "name"), "ada");
+  cluster.advance(1);
+  assert.equal(await one("HGET", "user", "name"), "ada");
+  // The second node has also looked for flushes.
+  assert.equal(backing.reads - before, 2);
+  for (const { replica } of cluster.nodes) assert.equal(replica.store.stubs.size, 0);
+  assert.equal(cluster.node(0).replica.counters.reconcile.rounds, 0);
+});
+
+test("waiters share a read, and a miss is remembered", async (t) => {
+  const { one, sides, backing } = backed(t);
+  await one("GET", "first");
+  const before = backing.reads;
+  const clients = [one, sides[0].connect(), sides[0].connect()];
+  backing.delayMs = 5;
+  assert.deepEqual(await Promise.all(clients.map((ask) => ask("GET", "none"))), [null, null, null]);
+  assert.equal(await one("GET", "none"), null);
+  assert.equal(backing.reads - before, 1);
+});
+
+test("a peer saves what a writer leaves behind", async (t) => {
+  const { one, backing, cluster, restart } = backed(t);
+  await one("SET", "first", "1");
+  await one("SET", "a", "1");
+  cluster.node(0).kill();
+  assert(!backing.records.has("a"));
+  cluster.advance(limits.backingTakeoverMs + 500);
+  cluster.node(1).kill();
+  assert.equal(await restart(0)("GET", "a"), "1");
+});
+
+test("a peer saves for a writer that does not reach the backing store", async (t) => {
+  const { one, backing, cluster } = backed(t);
+  backing.reaches = (node) => node === 1;
+  cluster.advance(1_000);
+  assert.equal(await one("SET", "a", "1"), ok);
+  cluster.advance(limits.backingTakeoverMs + 500);
+  assert(backing.records.has("a"));
+});
+
+test("a logout, conditions and counters hold for keys that no node has", async (t) => {
+  const { one, two, flood, isHeld } = backed(t);
+  for (const key of ["sess:1", "lock", "count"]) await one("SET", key, "7");
+  await flood();
+  assert(!["sess:1", "lock", "count"].some(isHeld));
+  assert.equal(await two("SET", "lock", "mine", "NX"), null);
+  assert.equal(await two("INCR", "count"), ":8");
+  assert.equal(await two("DEL", "sess:1"), ":1");
+  await flood();
+  assert.deepEqual([await one("GET", "sess:1"), await one("GET", "count")], [null, "8"]);
+});
+
+test("a late save does not revive a logout that only the backing store remembers", async (t) => {
+  const { one, cluster, restart } = backed(t);
+  await one("SET", "sess:1", "in");
+  await one("DEL", "sess:1");
+  cluster.advance(500);
+  cluster.node(1).kill();
+  const fresh = restart(0);
+  await fresh("SET", "sess:1", "late");
+  assert.equal(await fresh("GET", "sess:1"), null);
+});
+
+test("a node that was away serves nothing that was changed or ended meanwhile", async (t) => {
+  for (const how of ["asleep", "cut off"]) {
+    const { one, two, cluster, flood, counters } = backed(t, { each: [{}, { countMax: 10_000 }] });
+    for (const key of ["changed", "ended"]) await one("SET", key, "old");
+    assert.equal(await two("GET", "ended"), "old");
+    if (how === "asleep") cluster.node(1).sleep(9_000);
+    else cluster.linked = () => false;
+    await one("SET", "changed", "new");
+    await one("DEL", "ended");
+    await flood();
+    // The writer cannot repeat what it has sent.
+    const large = "x".repeat(500_000);
+    for (let turn = 0; turn < 40; turn++) await one("SET", "large", `${turn}${large}`, "PX", 50);
+    cluster.linked = () => true;
+    cluster.advanceUntil(() => counters(1).invalidations > 0 || how === "asleep", 5_000);
+    if (how === "asleep")
+      cluster.advanceUntil(() => cluster.node(1).replica.counters.consistency.pauses > 0, 9_000);
+    assert.deepEqual([await two("GET", "changed"), await two("GET", "ended")], ["new", null], how);
+  }
+});
+
+test("in a partition each side sees the other's writes through the backing store", async (t) => {
+  const { one, two, cluster } = backed(t);
+  await one("SET", "a", "old");
+  cluster.linked = () => false;
+  cluster.advance(limits.isolatedDownAfterMs);
+  assert.equal(await two("GET", "a"), "old");
+  await one("DEL", "a");
+  cluster.advance(limits.backingUnsureMs + 500);
+  assert.equal(await two("GET", "a"), null);
+});
+
+test("in an outage what is in memory and logins work, and nothing else says 'no key'", async (t) => {
+  const { one, two, backing, cluster, flood, restart } = backed(t);
+  await one("SET", "cold", "1");
+  await flood();
+  await one("SET", "warm", "1");
+  backing.reaches = () => false;
+  cluster.advance(limits.backingValidMs + 1_000);
+  assert.equal(await two("GET", "warm"), "1");
+  for (const command of [
+    ["GET", "cold"],
+    ["GET", "none"],
+    ["DEL", "cold"],
+    ["SETNX", "cold", "2"],
+    ["SCAN", "0"],
+  ]) {
+    assert.match(String(await two(...command)), unavailable);
+  }
+  assert.equal(await one("SET", "sess:new", "in", "EX", 600), ok);
+  assert.equal(await one("HMSET", "spring:session:sessions:1", "creationTime", "1"), ok);
+  assert.equal(await two("GET", "sess:new"), "in");
+  // A deploy replaces both nodes.
+  restart(0);
+  const fresh = restart(1);
+  assert.deepEqual([await fresh("GET", "warm"), await fresh("GET", "sess:new")], ["1", "in"]);
+  backing.reaches = () => true;
+  cluster.advance(2_000);
+  assert.equal(await fresh("GET", "cold"), "1");
+  assert(backing.records.has("sess:new"));
+});
+
+test("a full backlog refuses writes but not logouts, and drops nothing", async (t) => {
+  const { one, two, backing, cluster } = backed(t, { replica: { bytesMax: 100_000 } });
+  backing.reaches = () => false;
+  cluster.advance(1_000);
+  let count = 0;
+  let reply = await one("SET", "k0", "x".repeat(500));
+  while (reply === ok) reply = await one("SET", `k${++count}`, "x".repeat(500));
+  assert.match(String(reply), /^-OOM nothing was written/);
+  assert(count > 50);
+  assert.equal(await one("DEL", `k${count - 1}`), ":1");
+  cluster.advance(limits.backingTakeoverMs);
+  cluster.node(0).kill();
+  backing.reaches = () => true;
+  cluster.advance(limits.backingTakeoverMs + 1_000);
+  for (let index = 0; index < count - 1; index++)
+    assert.equal(await two("STRLEN", `k${index}`), ":500");
+  assert.deepEqual([await two("GET", `k${count - 1}`), await two("SET", "more", "1")], [null, ok]);
+});
+
+test("the LRU passes over what is not stored", async (t) => {
+  const { one, backing, cluster, isHeld } = backed(t);
+  for (let index = 0; index < room; index++) {
+    await one("SET", `old${index}`, "1");
+    cluster.node(0).replica.store.protect(`old${index}`);
+    cluster.advance(20);
+  }
+  cluster.advance(500);
+  backing.reaches = () => false;
+  cluster.advance(1_000);
+  const ids = Array.from({ length: 20 }, (_, index) => `new${index}`);
+  for (const id of ids) await one("SET", id, "1");
+  cluster.node(1).kill();
+  assert(ids.every(isHeld));
+});
+
+test("a key that ends before it is saved does not come back", async (t) => {
+  const { one, two, backing, cluster } = backed(t);
+  await one("HSET", "a", "old", "1");
+  cluster.advance(500);
+  backing.reaches = () => false;
+  await one("PEXPIRE", "a", 100);
+  cluster.advance(3_000);
+  backing.reaches = () => true;
+  assert.equal(await two("EXISTS", "a"), ":0");
+  await two("HSET", "a", "new", "1");
+  cluster.advance(500);
+  assert.deepEqual(sortedItems(await one("HKEYS", "a")), ["new"]);
+  assert(!backing.records.get("a")?.attributes.some(({ name }) => name === "old"));
+});
+
+test("one record that fails does not hold up the others", async (t) => {
+  const { one, backing, cluster } = backed(t);
+  await one("SET", "stuck", "1");
+  backing.fails = (id) => id === "stuck";
+  await one("SET", "stuck", "2");
+  await one("SET", "other", "1");
+  cluster.advance(500);
+  assert(backing.records.has("other"));
+  backing.fails = () => false;
+  cluster.advance(1_500);
+  for (const { replica } of cluster.nodes) assert.equal(replica.backing?.backlog.size, 0);
+});
+
+test("SCAN, KEYS, DBSIZE and flushes cover what no node holds", async (t) => {
+  const { one, two, flood, cluster, restart, backing, sides } = backed(t);
+  await one("SELECT", 3);
+  await two("SELECT", 3);
+  const members = Array.from({ length: 600 }, (_, index) => `m${index}`);
+  await one("SADD", "set", ...members);
+  for (const key of ["a", "gone"]) await one("SET", key, "1");
+  await one("SELECT", 0);
+  await flood();
+  await two("DEL", "gone");
+  await two("SET", "b", "1");
+  assert.deepEqual(sortedItems(await two("KEYS", "*")), ["a", "b", "set"]);
+  assert.deepEqual(await two("SCAN", 0, "TYPE", "set"), await two("SCAN", 0, "MATCH", "s*"));
+  assert.deepEqual([await two("DBSIZE"), await one("DBSIZE")], [":3", `:${2 * room}`]);
+  assert.equal(await two("SCARD", "set"), ":600");
+  await two("FLUSHDB");
+  await flood();
+  for (let round = 0; round < 8; round++) {
+    for (const { server } of sides) server.databases.garbage.step();
+    cluster.advance(limits.redisGarbageAgeMs / 2);
+  }
+  const lasting = [...backing.records.values()].filter(
+    ({ life, expiry }) => life.alive && !expiry.idleDeadlineMs,
+  );
+  assert.deepEqual(
+    lasting.map(({ id }) => id),
+    ["sessioncast.flushes"],
+  );
+  cluster.node(1).kill();
+  const fresh = restart(0);
+  await fresh("SELECT", 3);
+  assert.deepEqual([await fresh("GET", "a"), await fresh("DBSIZE")], [null, ":0"]);
+});
+
+test("a node that stops alone saves everything first, also after an outage", async (t) => {
+  const { one, backing, cluster } = backed(t);
+  cluster.node(1).kill();
+  backing.reaches = () => false;
+  cluster.advance(1_000);
+  await one("SET", "a", "1");
+  cluster.node(0).leave();
+  cluster.advance(30_000);
+  assert(cluster.node(0).running);
+  backing.reaches = () => true;
+  assert(cluster.advanceUntil(() => !cluster.node(0).running, 5_000));
+  assert(backing.records.has("a"));
+});
+
+test("a backing store gets the sessions of nodes without one, and those that it has lost", async (t) => {
+  const without = { backingStore: undefined };
+  const { one, backing, cluster, restart } = backed(t, { each: [without, without] });
+  await one("SET", "before", "1");
+  const joined = restart(2);
+  await one("SET", "during", "1");
+  cluster.advance(limits.backingTakeoverMs + 500);
+  assert.deepEqual([...backing.records.keys()].sort(), ["before", "during"]);
+  backing.records.clear();
+  backing.id += 1;
+  cluster.advance(1_500);
+  assert.deepEqual([backing.records.size, await joined("GET", "before")], [2, "1"]);
+  assert(cluster.node(0).replica.counters.backing.foreignNotices > 0);
+});
