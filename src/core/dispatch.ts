@@ -24,7 +24,7 @@ import {
 import type { Consistency } from "./consistency/consistency.ts";
 import type { Counters } from "./counters.ts";
 import type { Fetcher } from "./fetch/fetcher.ts";
-import type { Intake } from "./intake.ts";
+import type { BaseMiss, Intake } from "./intake.ts";
 import type { Group } from "./membership/group.ts";
 import type { Membership } from "./membership/membership.ts";
 import type { Peer } from "./membership/peer.ts";
@@ -35,7 +35,7 @@ import type { AntiEntropy } from "./reconcile/anti-entropy.ts";
 import type { Donor } from "./reconcile/donor.ts";
 import type { Puller } from "./reconcile/puller.ts";
 import type { Refill } from "./reconcile/refill.ts";
-import type { BaseMiss, BaseMisses } from "./stream/base-misses.ts";
+import type { BaseMisses } from "./stream/base-misses.ts";
 import type { Confirmations } from "./stream/confirmations.ts";
 import type { OutgoingStream } from "./stream/outgoing-stream.ts";
 

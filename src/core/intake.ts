@@ -4,7 +4,7 @@ import type { Difference } from "../protocol/difference-codec.ts";
 import { limits } from "../protocol/limits.ts";
 import type { HybridClock } from "../session/hybrid-clock.ts";
 import type { SessionDelta } from "../session/record.ts";
-import { compareStamps, stampTimeOf, stampWallMs } from "../session/stamp.ts";
+import { compareStamps, type Stamp, stampTimeOf, stampWallMs } from "../session/stamp.ts";
 import type { Arrived } from "./commands/pending-destroys.ts";
 import type { Counters } from "./counters.ts";
 import type { Peer } from "./membership/peer.ts";
@@ -13,7 +13,6 @@ import { readStubs } from "./reconcile/stub-block.ts";
 import type { Store } from "./store/store.ts";
 import type { StoredRecord } from "./store/stored-record.ts";
 import { compareHashes } from "./store/stubs.ts";
-import type { BaseMiss } from "./stream/base-misses.ts";
 import { baseIn, versionOf } from "./stream/difference-base.ts";
 
 /** Counts what happened to the records of a transfer; see `Intake.takeTransfer`. */
@@ -28,6 +27,12 @@ export interface Taken {
 type Outcome = "changed" | "known" | "late" | "skewed" | "stub" | "skipped";
 
 type FetchOutcome = "complete" | "partial" | "rejected";
+
+/** A write of a peer that came as a difference from a version that is not here. */
+export interface BaseMiss {
+  readonly id: string;
+  readonly stamp: Stamp;
+}
 
 export interface IntakeHooks {
   /** Whether this node has yet to take over a whole state. */

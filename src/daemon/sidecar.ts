@@ -70,7 +70,9 @@ export async function startSidecar(options: {
   const boot = newBootId(Date.now());
   const link = configuration.backing.url ? new BackingLink(configuration, keys, log) : undefined;
   const settled = { configuration, node, boot, chosen, keys: keys?.material, link };
-  const driver: Driver = new Driver(driverOptions(settled, log, (event) => onEvent(event), onCloned));
+  const driver: Driver = new Driver(
+    driverOptions(settled, log, (event) => onEvent(event), onCloned),
+  );
   const disk = makeSessionDisk(configuration, driver, keys, log);
   const teller = new StoryTeller(driver, { name: node, boot });
   const onEvent = eventHandler(teller, disk, log);

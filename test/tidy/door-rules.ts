@@ -19,7 +19,7 @@ const doors: Readonly<Record<string, Door>> = {
   session: { rooms: ["base"], packages: [], builtins: [] },
   protocol: { rooms: ["base", "session"], packages: [], builtins: [] },
   core: { rooms: pureRooms, packages: [], builtins: [] },
-  wire: { rooms: pureRooms, packages: [], builtins: ["node:crypto", "node:buffer"] },
+  wire: { rooms: pureRooms, packages: [], builtins: ["node:crypto", "node:buffer", "node:zlib"] },
   net: {
     rooms: [...pureRooms, "core", "wire"],
     packages: [],

@@ -1,15 +1,10 @@
 import { limits } from "../../protocol/limits.ts";
-import { compareStamps, type Stamp } from "../../session/stamp.ts";
+import { compareStamps } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
+import type { BaseMiss } from "../intake.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Puller } from "../reconcile/puller.ts";
 import type { Store } from "../store/store.ts";
-
-/** A write of a peer that came as a difference from a version that is not here. */
-export interface BaseMiss {
-  readonly id: string;
-  readonly stamp: Stamp;
-}
 
 interface Miss extends BaseMiss {
   readonly sequence: number;
