@@ -3,12 +3,7 @@ import { performance } from "node:perf_hooks";
 import { Redis } from "ioredis";
 import type { Client } from "../../src/client/connect.ts";
 import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
-import {
-  eventually,
-  ProcessCluster,
-  type SidecarProcess,
-  type Stats,
-} from "../support/sidecar-process.ts";
+import { eventually, ProcessCluster, type Stats } from "../support/sidecar-process.ts";
 import { pipelined, round } from "./measure.ts";
 
 export interface MemoryOptions {
@@ -25,7 +20,7 @@ export interface MemoryResult {
   readonly redisBytesPerSession: number | undefined;
   /** What the sidecar itself counts against `sessions.bytesMax`. */
   readonly countedBytesPerSession: number;
-  /** The growth of resident memory for each of half as many that were made and destroyed then. */
+  /** The growth of resident memory for each session that was made and destroyed. */
   readonly bytesPerDestroyed: number;
   readonly eventLoopDelayMs: Stats["eventLoopDelayMs"];
   readonly longestRequestMs: number;
@@ -80,7 +75,7 @@ export async function benchMemory(
       bytesPerSession: Math.round(grown / (sessions - tenth)),
       redisBytesPerSession: await redisBytes(sessions, print),
       countedBytesPerSession: Math.round(full.sessions.bytes / sessions),
-      bytesPerDestroyed: await bytesPerDestroyed(node, sessions / 2),
+      bytesPerDestroyed: await bytesPerDestroyed(Math.min(sessions / 2, 500_000)),
       eventLoopDelayMs,
       longestRequestMs: round(watch.longestMs),
     };
@@ -115,16 +110,26 @@ async function endSome(client: Client, count: number, watch: Stopwatch): Promise
   }, "the short ones end");
 }
 
-async function bytesPerDestroyed(node: SidecarProcess, count: number): Promise<number> {
-  const client = await node.client();
-  const before = await node.stats();
-  await pipelined(count, 256, async (index) => {
-    await client.create(idOf(-1 - index), { value }, lifetime);
-    await client.destroy(idOf(-1 - index));
-  });
-  const after = await node.stats();
-  if (after.sessions.tombstones !== count) throw new Error("not all are remembered");
-  return Math.round((after.memory.residentBytes - before.memory.residentBytes) / count);
+/** In a sidecar of its own, from the time on when its heap and its repair ring have their sizes. */
+async function bytesPerDestroyed(count: number): Promise<number> {
+  const cluster = await ProcessCluster.open();
+  try {
+    const node = await cluster.add("one").start();
+    const client = await node.client();
+    const residentAfter = async (first: number, more: number) => {
+      await pipelined(more, 256, async (index) => {
+        await client.create(idOf(first + index), { value }, lifetime);
+        await client.destroy(idOf(first + index));
+      });
+      const { sessions, memory } = await node.stats();
+      if (sessions.tombstones !== first + more) throw new Error("not all are remembered");
+      return memory.residentBytes;
+    };
+    const early = await residentAfter(0, count / 2);
+    return Math.round(((await residentAfter(count / 2, count)) - early) / count);
+  } finally {
+    await cluster.close();
+  }
 }
 
 async function redisBytes(

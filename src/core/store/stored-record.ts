@@ -73,6 +73,8 @@ export class StoredRecord implements SessionState, MergeTarget {
   #earlierTime = 0;
   #hasLaterVisit = false;
   #mayHaveOwner = false;
+  /** No name begins with this, as a search has shown. */
+  #lacking: string | undefined = undefined;
 
   constructor(id: string, idHash: Readonly<Hash64>) {
     this.id = id;
@@ -100,6 +102,7 @@ export class StoredRecord implements SessionState, MergeTarget {
   beginTally(): void {
     const { time, tag } = laterStamp(this.life.stamp, this.floor);
     this.written = undefined;
+    this.#lacking = undefined;
     this.#earlierTime = this.#newestTime;
     this.#count = 0;
     this.#textBytes = 0;
@@ -152,11 +155,13 @@ export class StoredRecord implements SessionState, MergeTarget {
       );
     }
     const found: Attribute[] = [];
+    if (this.#lacking !== undefined && prefix.startsWith(this.#lacking)) return found;
     const reader = this.#source.openRecord(this);
     for (let left = reader?.count ?? 0; reader !== undefined && left > 0; left--) {
       reader.next();
       if (reader.hasPrefix(prefix) && reader.stamp.time >= time) found.push(reader.attribute());
     }
+    if (found.length === 0 && time === 0) this.#lacking = prefix;
     return found;
   }
 

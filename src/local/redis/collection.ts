@@ -35,6 +35,8 @@ import {
 import type { Refusal } from "./refusals.ts";
 import { emptyText } from "./stored-value.ts";
 
+/** A command that seeks more names in one record is served sooner by unpacking all of it. */
+const soughtMax = 6;
 const blankBytes = bytesOf("", "");
 
 /** One record of a collection, with what the command has changed in it so far. */
@@ -44,6 +46,7 @@ class Page {
   readonly changes = new Map<string, Value | undefined>();
   /** The attributes that were sought in the record. */
   readonly #stored = new Map<string, Attribute | undefined>();
+  #isUnpacked = false;
   #load: { count: number; bytes: number } | undefined;
 
   constructor(id: string, held: Held | undefined) {
@@ -52,8 +55,12 @@ class Page {
   }
 
   stored(name: string): Attribute | undefined {
-    if (!this.#stored.has(name)) this.#stored.set(name, this.held?.record.attribute(name));
-    return this.#stored.get(name);
+    const stored = this.#stored;
+    if (this.#isUnpacked || stored.has(name)) return stored.get(name);
+    this.#isUnpacked = stored.size === soughtMax;
+    if (!this.#isUnpacked) stored.set(name, this.held?.record.attribute(name));
+    else for (const each of this.held?.record.attributes ?? []) stored.set(each.name, each);
+    return stored.get(name);
   }
 
   get(name: string): Value | undefined {

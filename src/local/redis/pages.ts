@@ -86,9 +86,9 @@ export function chainId(id: string, index: number): string {
 /** The ids of the chain behind the record of a key, also of pages that were evicted. */
 export function chainOf(keys: KeyService, { record }: Held): string[] {
   const ids: string[] = [];
-  if (record.id.startsWith(reservedPrefix) || isMarked(record)) return ids;
+  if (record.id.startsWith(reservedPrefix)) return ids;
   const kind = kindOf(record);
-  if (kind !== "set" && kind !== "zset") return ids;
+  if ((kind !== "set" && kind !== "zset") || isMarked(record)) return ids;
   for (;;) {
     const id = chainId(record.id, ids.length + 1);
     const isHere = keys.lookUp(id, false)?.isVisible === true;
