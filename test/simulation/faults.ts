@@ -2,6 +2,7 @@ import type { Prng } from "../../src/base/prng.ts";
 import { between, exponential, prngFor } from "./chance.ts";
 import type { Network } from "./network.ts";
 import type { NarrowOptions, Recurring, SimulationOptions } from "./options.ts";
+import type { SimBacking } from "./sim-backing.ts";
 import type { SimNode } from "./sim-node.ts";
 import type { Trace } from "./trace.ts";
 
@@ -11,6 +12,7 @@ export interface FaultShell {
   readonly network: Network;
   readonly nodes: readonly SimNode[];
   readonly trace: Trace;
+  readonly backing: SimBacking | undefined;
   at(atMs: number, run: () => void): void;
 }
 
@@ -57,6 +59,7 @@ export class Faults {
     this.#recur("slow", apps?.slow ?? null, (prng, forMs) => this.#slowDown(prng, forMs));
     if (apps?.rollEveryMs) this.#roll(apps.rollEveryMs);
     this.#stall();
+    this.#troubleBacking();
     this.#setClocks();
   }
 
@@ -66,6 +69,7 @@ export class Faults {
     this.changedMs = this.#shell.nowMs;
     const { seed, network, apps } = this.#shell.options;
     this.#shell.network.heal();
+    this.#shell.backing?.heal();
     if (network.deaf?.stays !== true) this.#shell.network.deaf.clear();
     if (network.narrow?.stays !== true) this.#shell.network.narrow.clear();
     const prng = prngFor(seed, "heal");
@@ -274,6 +278,15 @@ export class Faults {
     this.#recur("stall", recurring, (prng, forMs) => {
       this.#anyNode(prng).inbox.pause(this.#shell.nowMs + forMs);
     });
+  }
+
+  #troubleBacking(): void {
+    const { backing, options } = this.#shell;
+    if (backing === undefined || options.backing === null) return;
+    const { cut, slow, fails } = options.backing;
+    this.#recur("backing cut", cut, (prng, forMs) => backing.cut(prng, forMs));
+    this.#recur("backing slow", slow, (prng, forMs) => backing.slowDown(prng, forMs));
+    this.#recur("backing fails", fails, (prng, forMs) => backing.failSome(prng, forMs));
   }
 
   #setClocks(): void {

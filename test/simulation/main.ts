@@ -5,6 +5,7 @@
  *     npm run sim -- --runs 1000 [--from 1]    seeds 1 to 1000
  *     npm run sim -- --runs 1000 --deploys     deploys with new addresses and late DNS
  *     npm run sim -- --runs 1000 --consistency apps that take the cluster for one store
+ *     npm run sim -- --runs 1000 --backing     small nodes in front of a faulty backing store
  *     npm run sim -- --figures                 what their writes cost with 3, 8 and 40 nodes
  *
  * `--nodes K` overrides the number of nodes; `--disks` gives each node a disk, and `--wide` jumbo
@@ -28,6 +29,7 @@ function parse() {
       disks: { type: "boolean", default: false },
       wide: { type: "boolean", default: false },
       consistency: { type: "boolean", default: false },
+      backing: { type: "boolean", default: false },
       deploys: { type: "boolean", default: false },
       figures: { type: "boolean", default: false },
       trace: { type: "boolean", default: false },
@@ -42,6 +44,7 @@ function parse() {
     disks: values.disks,
     wide: values.wide,
     consistency: values.consistency,
+    backing: values.backing,
     deploys: values.deploys,
     figures: values.figures,
     single: values.seed !== undefined,

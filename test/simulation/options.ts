@@ -168,6 +168,19 @@ export interface AppOptions {
   readonly rollEveryMs: number | null;
 }
 
+/** A backing store and its faults. */
+export interface BackingOptions {
+  readonly delayMs: number;
+  /** It is out of reach for one node or for all, is slow, or fails for some ids. */
+  readonly cut: Recurring | null;
+  readonly slow: Recurring | null;
+  readonly fails: Recurring | null;
+  /** Shares of the requests: without a reply, carried out seconds later, or then once more. */
+  readonly lostReplies: number;
+  readonly late: number;
+  readonly repeats: number;
+}
+
 export interface SimulationOptions {
   readonly seed: number;
   readonly profile: Profile;
@@ -188,6 +201,8 @@ export interface SimulationOptions {
   readonly seal: { readonly rotates: boolean } | null;
   /** null: sessions are in memory only. */
   readonly disks: DiskOptions | null;
+  /** With it, nodes are its caches. */
+  readonly backing: BackingOptions | null;
   /** Limits of the product made small, so that a short run reaches them. */
   readonly limits: Readonly<Record<string, number>>;
 }
@@ -200,6 +215,8 @@ export interface Wishes {
   readonly wide?: boolean | undefined;
   /** Apps take the cluster for one store. */
   readonly consistency?: boolean | undefined;
+  /** Nodes are small, and have a backing store. */
+  readonly backing?: boolean | undefined;
 }
 
 const yearMs = 31_557_600_000;
@@ -208,7 +225,48 @@ export const retentionMsDefault = 86_400_000;
 
 export function drawOptions(seed: number, wishes: Wishes = {}): SimulationOptions {
   const options = drawCluster(seed, wishes);
+  if (wishes.backing === true) return withBacking(withApps(options, wishes));
   return wishes.consistency === true ? withApps(options, wishes) : options;
+}
+
+/** Users make many times more sessions than a node has room for. */
+function withBacking(options: SimulationOptions): SimulationOptions {
+  const { seed } = options;
+  const apps = options.apps as AppOptions;
+  const prng = prngFor(seed, "shape of backing");
+  const often = (name: string, share: number) =>
+    maybe(seed, `backing ${name}`, share, (each) => ({
+      everyMs: scaled(each, 2_000, 15_000),
+      forMs: scaled(each, 300, 15_000),
+    }));
+  const share = (name: string) =>
+    maybe(seed, `backing ${name}`, 0.3, (each) => scaled(each, 0.002, 0.1)) ?? 0;
+  const count = integer(prng, 12, 60);
+  const bytes = prng.chance(0.5) ? count * (apps.valueBytes + 500) : 1 << 24;
+  const small = (name: string, low: number, high: number) =>
+    maybe(seed, `limit ${name}`, 0.4, (each) => ({ [name]: integer(each, low, high) }));
+  return {
+    ...options,
+    chaosMs: integer(prng, 10_000, 30_000),
+    node: { ...options.node, tiny: { node: null, count, bytes, stubs: null } },
+    apps: { ...apps, visitors: integer(prng, 4, 10), competitors: 0 },
+    backing: {
+      delayMs: scaled(prng, 0.1, 10),
+      cut: often("cut", 0.5),
+      slow: often("slow", 0.3),
+      fails: often("fails", 0.3),
+      lostReplies: share("lost replies"),
+      late: share("late"),
+      repeats: share("repeats"),
+    },
+    limits: {
+      ...options.limits,
+      backingAuditPerRound: integer(prng, 1, 4),
+      ...small("backingBatchMax", 1, 4),
+      ...small("backingMissesMax", 4, 40),
+      ...small("repairRingDatagramsMax", 4, 100),
+    },
+  };
 }
 
 /** A LAN with room for all keys and fairly right clocks, on which anything else may happen. */
@@ -310,6 +368,7 @@ function drawCluster(seed: number, wishes: Wishes): SimulationOptions {
     tombstoneRetentionMs: many ? retentionMsDefault : drawRetention(seed, chaosMs),
     seal: profile === "unsealed" ? null : drawSeal(seed, node.foreign?.by === "key"),
     disks: wishes.disks === true ? drawDisks(seed) : null,
+    backing: null,
     limits: calm
       ? drawSlices(seed)
       : { ...drawLimits(seed, wishes.wide === true), ...drawSlices(seed) },

@@ -47,18 +47,22 @@ export class Request {
     shell.at(shell.nowMs + lookMs, look);
   }
 
-  /** Runs a plain command. The reply to one that writes waits for all peers. */
-  plain(id: string, command: () => void): void {
+  /** 
+   * Runs a plain command. The reply to one that writes waits for all peers. A login does not depend
+   * on a backing store.
+   */
+  plain(id: string, command: () => void, isLogin = false): void {
     const service = this.#service;
     const run = (isKnown: boolean) => {
-      if (!isKnown) return this.#reply("refused");
+      const mayGoOn = isLogin && service.backing?.lacks(id) === true && service.knowsAll();
+      if (!isKnown && !mayGoOn) return this.#reply("refused");
       const saves = service.saves();
       command();
       if (service.saves() === saves) this.#reply("done");
       else service.replicate(limits.confirmMsMax, () => this.#reply("done"));
     };
     this.#whenRead(() => {
-      if (service.knows(id)) run(true);
+      if ((isLogin && service.mayCreate(id)) || service.knows(id)) run(true);
       else fetchThenRun(service, this.#connection, [id], undefined, run);
     });
   }

@@ -22,6 +22,7 @@ import { nodeService } from "./node-service.ts";
 import type { ForeignOptions, SimulationOptions } from "./options.ts";
 import { PaceWatch } from "./pace-watch.ts";
 import { RangeWatch } from "./range-watch.ts";
+import type { SimBacking } from "./sim-backing.ts";
 import { StoreWatch } from "./store-watch.ts";
 import { StreamWatch } from "./stream-watch.ts";
 import type { Trace } from "./trace.ts";
@@ -37,6 +38,7 @@ export interface World {
   readonly issued: Issued;
   readonly trace: Trace;
   readonly boots: Prng;
+  readonly backing: SimBacking | undefined;
   /** Which node's socket has this address now. */
   nodeAt(address: Address): number | undefined;
   at(atMs: number, run: () => void): void;
@@ -264,6 +266,7 @@ export class SimNode implements Outbox {
         discoveryMs,
         nodesMin: options.apps?.nodesMin ?? 1,
         seeds: options.paths.seeds ? ["all"] : [],
+        backingStore: this.#world.backing?.bridgeOf(this),
       },
       deltaCodec,
       this,
@@ -304,6 +307,7 @@ export class SimNode implements Outbox {
     this.#world.onStart(this);
     this.disk?.start(this.#life);
     replica.evidence.recall(this.#survivors);
+    this.#world.backing?.tell(this);
     replica.start(this.now);
     this.resolveSeeds();
     this.wake();

@@ -4,6 +4,7 @@ import type { BootId } from "../../src/protocol/frames.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { EventQueue } from "../support/event-queue.ts";
 import { Apps } from "./apps.ts";
+import { BackedApps } from "./backed-apps.ts";
 import { checkBounds, checkClock, NameWatch } from "./bounds.ts";
 import { between, prngFor } from "./chance.ts";
 import { Faults } from "./faults.ts";
@@ -17,6 +18,7 @@ import { Network, type Packet } from "./network.ts";
 import { retentionMsDefault, type SimulationOptions } from "./options.ts";
 import { PeerWaits } from "./peer-waits.ts";
 import { checkReach } from "./reach.ts";
+import { SimBacking } from "./sim-backing.ts";
 import { SimNode, type World } from "./sim-node.ts";
 import { useLimits } from "./small-limits.ts";
 import type { StreamWatch } from "./stream-watch.ts";
@@ -75,6 +77,7 @@ export class Simulation implements World {
   readonly logouts: LogoutWatch;
   readonly waits: PeerWaits;
   readonly boots: Prng;
+  readonly backing: SimBacking | undefined;
   readonly statistics: Statistics = {
     events: 0,
     convergedMs: 0,
@@ -96,6 +99,7 @@ export class Simulation implements World {
   /** What must be there at the end, once all is healed. */
   #heritage: Heritage | undefined;
   #healedMs = 0;
+  #backedApps: BackedApps | undefined;
   nowMs = 1;
 
   constructor(options: SimulationOptions, trace: Trace) {
@@ -110,6 +114,8 @@ export class Simulation implements World {
       this.nodes.push(new SimNode(this, index));
       this.#names.push(new NameWatch());
     }
+    const { backing, seed, nodes } = options;
+    this.backing = backing === null ? undefined : new SimBacking(this, backing, seed, nodes);
     this.faults = new Faults(this);
     this.#joins = new JoinWatch(this);
     this.ledger = new WriteLedger(this);
@@ -136,10 +142,7 @@ export class Simulation implements World {
     // A gentle run is about repair, so all are ready before the first write.
     const startMs = options.profile === "gentle" ? 2_000 : this.nowMs;
     const endMs = startMs + options.chaosMs;
-    const clients =
-      options.apps === null
-        ? new Workload(this, startMs, endMs)
-        : new Apps(this, options.apps, endMs);
+    const clients = this.#makeClients(startMs, endMs);
     this.advance(endMs);
     this.statistics.operations = clients.operations;
     this.statistics.writes = this.ledger.writes;
@@ -150,8 +153,16 @@ export class Simulation implements World {
     this.faults.heal();
     this.trace.note(this.nowMs, "healed", -1, 0);
     if (options.profile === "unsealed") this.advance(this.nowMs + settleMs);
-    else this.#demandConvergence();
-    if (clients instanceof Apps) this.statistics.judged = clients.check();
+    else if (this.backing === undefined) this.#demandConvergence();
+    if (!(clients instanceof Workload)) this.statistics.judged = clients.check();
+  }
+
+  #makeClients(startMs: number, endMs: number): Workload | Apps | BackedApps {
+    const { apps } = this.options;
+    if (apps === null) return new Workload(this, startMs, endMs);
+    if (this.backing === undefined) return new Apps(this, apps, endMs);
+    this.#backedApps = new BackedApps(this, apps, this.backing, endMs);
+    return this.#backedApps;
   }
 
   /** One node after the other, as an operator would, some only when all is healed. */
@@ -183,6 +194,7 @@ export class Simulation implements World {
     // Foreign octets can put any name into the table.
     if (this.options.profile !== "unsealed") this.#names[node.index]?.check(node);
     this.ledger.checkMoves(node);
+    this.#backedApps?.afterTurn(node);
     const { life } = node;
     life?.pace.afterTurn(life.replica, node.now.monotonicMs);
     life?.guard?.check();
@@ -193,6 +205,7 @@ export class Simulation implements World {
   onEvent(node: SimNode, event: CoreEvent): void {
     this.#joins.onEvent(node, event);
     this.#leaves.onEvent(node, event);
+    this.#backedApps?.onEvent(node, event);
     if (event.event === "time_followed") this.#heritage?.timeMoved(node);
     if (event.event === "sessions_left_behind") this.#heritage?.leftBehind(node);
     // Foreign octets can answer for anybody.
@@ -212,10 +225,12 @@ export class Simulation implements World {
 
   onLeft(node: SimNode): void {
     this.#leaves.onLeft(node);
+    this.#backedApps?.onLeft(node);
   }
 
   onEnd(boot: BootId): void {
     this.#members.onEnd(boot, this.nowMs);
+    this.#backedApps?.onEnd(boot);
     this.#dead.add(boot);
   }
 

@@ -1,0 +1,293 @@
+import type { Prng } from "../../src/base/prng.ts";
+import type { WriteOutcome } from "../../src/core/commands/commands.ts";
+import type { CoreEvent } from "../../src/core/outbox.ts";
+import type { SessionService } from "../../src/local/service.ts";
+import type { BootId } from "../../src/protocol/frames.ts";
+import { limits } from "../../src/protocol/limits.ts";
+import { compareStamps, type Stamp } from "../../src/session/stamp.ts";
+import type { AppsShell } from "./apps.ts";
+import { BackedWrites, includes, type Write } from "./backed-writes.ts";
+import { exponential, oneOf, prngFor } from "./chance.ts";
+import type { AppOptions } from "./options.ts";
+import { type Reply, Request } from "./request.ts";
+import type { SimBacking } from "./sim-backing.ts";
+import type { Life, SimNode } from "./sim-node.ts";
+import type { Trace } from "./trace.ts";
+import { hold, Violation } from "./violation.ts";
+
+interface Shell extends AppsShell {
+  readonly trace: Trace;
+  advance(untilMs: number): void;
+}
+
+interface Session {
+  readonly id: string;
+  readonly writes: Write[];
+  /** What was written, by `cellOf`. */
+  readonly values: Map<string, string>;
+}
+
+const names = ["cart", "page", "token"];
+const lifetime = { idleMs: 0, absoluteMs: 0 };
+const drainMsMax = 60_000;
+const settleMs = 5_000;
+
+/** Users who come back, on nodes that have room for few of them; see config/BACKING.md. */
+export class BackedApps {
+  /** How many answers were judged, how many wrong ones the limits excuse, and how many writes. */
+  readonly tally = { reads: 0, readsExcused: 0, commands: 0 };
+  operations = 0;
+  readonly #shell: Shell;
+  readonly #options: AppOptions;
+  readonly #backing: SimBacking;
+  readonly #writes: BackedWrites;
+  readonly #prng: Prng;
+  readonly #sessions: Session[] = [];
+  readonly #open = new Set<Request>();
+  readonly #haveWarned = new WeakSet<Life>();
+  readonly #writeOf = new WeakMap<Request, Write>();
+
+  constructor(shell: Shell, options: AppOptions, backing: SimBacking, endMs: number) {
+    this.#shell = shell;
+    this.#options = options;
+    this.#backing = backing;
+    this.#writes = new BackedWrites(shell, backing);
+    this.#prng = prngFor(shell.options.seed, "apps");
+    const again = () => {
+      const atMs = shell.nowMs + exponential(this.#prng, options.thinkMs / options.visitors);
+      if (atMs >= endMs) return;
+      shell.at(atMs, () => {
+        this.#visit();
+        again();
+      });
+    };
+    again();
+  }
+
+  afterTurn({ life, label }: SimNode): void {
+    const { store, backing } = (life as Life).replica;
+    hold(store.stubs.size === 0, "caches-keep-no-stubs", () => `${label} has ${store.stubs.size}`);
+    // All that is in memory may join a backlog that has reached its last bound.
+    const fullness = backing?.fullness ?? 0;
+    const isBounded = fullness <= limits.backlogFullForPeers + 2 / limits.backlogShare;
+    hold(isBounded, "backlogs-are-bounded", () => `${label} has ${fullness} times its bound`);
+  }
+
+  onEvent({ life }: SimNode, { event }: CoreEvent): void {
+    if (event === "sessions_left_behind") this.#haveWarned.add(life as Life);
+  }
+
+  /** A node that stops in order loses nothing without a word, unless its successor is just gone. */
+  onLeft({ life, label }: SimNode): void {
+    const { faults, reach, nowMs } = this.#shell;
+    const lost = this.#writes.ending((life as Life).boot).find(({ answeredMs }) => answeredMs <= nowMs);
+    const isCalm = faults.lostMs < nowMs - settleMs && !reach.wasAnyCut(nowMs);
+    const fact = () => `${label} leaves at ${nowMs} ms with ${show(lost as Write)}`;
+    const mayLose = !isCalm || this.#haveWarned.has(life as Life);
+    hold(lost === undefined || mayLose, "leaving-loses-nothing", fact);
+  }
+
+  onEnd(boot: BootId): void {
+    this.#writes.ending(boot);
+  }
+
+  /** Call it when all faults have ended. */
+  check(): BackedApps["tally"] {
+    const { nodes } = this.#shell;
+    this.#pass(settleMs);
+    this.#drain();
+    for (const { node, sentMs } of this.#open) {
+      hold(false, "requests-are-answered", () => `${node.label} keeps one of ${sentMs} ms`);
+    }
+    for (const { id, writes } of this.#sessions) {
+      const stored = this.#backing.memory.records.get(id);
+      const lost = writes.find((write) => isDemanded(write) && !includes(stored, write));
+      hold(lost === undefined, "all-is-stored", () => `it lacks ${show(lost as Write)}`);
+    }
+    this.#readAll();
+    for (const node of nodes) if (node.running) node.crash();
+    for (const node of nodes) node.start();
+    this.#pass(settleMs);
+    this.#drain();
+    this.#readAll();
+    return this.tally;
+  }
+
+  #visit(): void {
+    const prng = this.#prng;
+    const node = this.#anyNode();
+    const among = prng.chance(0.5) ? this.#sessions.slice(-8) : this.#sessions;
+    const session = prng.chance(0.2) ? undefined : prng.pick(among);
+    if (node === undefined) return;
+    if (session === undefined) this.#logIn(node);
+    else if (prng.chance(0.4)) this.#read(session, node);
+    else this.#change(session, node);
+  }
+
+  #logIn(node: SimNode): void {
+    const session = { id: `user-${this.#sessions.length}`, writes: [], values: new Map() };
+    this.#sessions.push(session);
+    const request = this.#writing(session, node);
+    const command = () => {
+      const values = this.#valuesOf(names);
+      this.#write(session, request, values, (to) => to.create(session.id, values, lifetime));
+    };
+    request.plain(session.id, command, true);
+  }
+
+  #change(session: Session, node: SimNode): void {
+    const { id } = session;
+    const prng = this.#prng;
+    const request = this.#writing(session, node);
+    const command = () => {
+      if (!this.#checkRead(session, request)) return;
+      if (prng.chance(0.12)) return this.#write(session, request, [], (to) => to.destroy(id));
+      const isWhole = prng.chance(0.4);
+      const values = this.#valuesOf(isWhole ? names : [oneOf(prng, names)]);
+      this.#write(session, request, values, (to) =>
+        isWhole ? to.set(id, values, lifetime) : to.patch(id, values, [], undefined),
+      );
+    };
+    if (prng.chance(0.15)) request.conditional([id], command);
+    else request.plain(id, command);
+  }
+
+  /** Values differ little, so that large ones travel as differences. */
+  #valuesOf(written: readonly string[]): { name: string; value: string }[] {
+    const value = `${this.operations}`.padEnd(this.#options.valueBytes / names.length, ".");
+    return written.map((name) => ({ name, value }));
+  }
+
+  #write(
+    { id, writes, values: all }: Session,
+    request: Request,
+    values: readonly { name: string; value: string }[],
+    command: (service: SessionService) => WriteOutcome,
+  ): void {
+    const { node, life } = request;
+    if (life.service.backing?.refuses(values.length === 0)) return;
+    const { stamp } = command(life.service);
+    if (stamp === undefined) return;
+    for (const { name, value } of values) all.set(cellOf(name, stamp), value);
+    const written = values.map(({ name }) => name);
+    const write = this.#writes.add(node, id, written, stamp);
+    this.#shell.trace.note(write.writtenMs, "write", node.index, `${id} ${written}`);
+    writes.push(write);
+    this.#writeOf.set(request, write);
+    this.tally.commands += 1;
+  }
+
+  /** A request whose write, once it is answered, is read on any node. */
+  #writing(session: Session, node: SimNode): Request {
+    const request = this.#request(node, (reply) => {
+      const write = this.#writeOf.get(request);
+      if (write === undefined || reply !== "done") return;
+      write.answeredMs = this.#shell.nowMs;
+      this.#shell.at(this.#shell.nowMs + 0.01, () => {
+        const reader = this.#prng.chance(0.5) ? this.#anyNode() : undefined;
+        if (reader !== undefined) this.#read(session, reader);
+      });
+    });
+    return request;
+  }
+
+  #read(session: Session, node: SimNode, onReply: (reply: Reply) => void = () => {}): void {
+    const request = this.#request(node, onReply);
+    request.plain(session.id, () => this.#checkRead(session, request));
+  }
+
+  /** Returns whether there is a session. */
+  #checkRead({ id, writes, values }: Session, { node, life, sentMs }: Request): boolean {
+    const view = life.service.get(id);
+    const { nowMs, trace } = this.#shell;
+    const where = `${node.label} at ${nowMs} ms, asked at ${sentMs} ms,`;
+    trace.note(nowMs, "read", node.index, id);
+    for (const { name, stamp, value } of view?.attributes ?? []) {
+      const fact = () => `${where} shows ${value} as ${name} of ${id}`;
+      hold(values.get(cellOf(name, stamp)) === value, "reads-show-what-was-written", fact);
+    }
+    const shows = ({ names: written, stamp }: Write) => {
+      // A logout that is under way may show already.
+      if (view === undefined) return writes.some((write) => write.names.length === 0);
+      const later = view.attributes.filter((each) => compareStamps(each.stamp, stamp) >= 0);
+      return written.length > 0 && written.every((name) => later.some((at) => at.name === name));
+    };
+    const missed = writes.filter((write) => write.answeredMs < sentMs && !shows(write));
+    // Without its login nothing of a session shows.
+    for (const write of view === undefined ? missed.slice(0, 1) : missed) {
+      const rule = write.names.length === 0 ? "logouts-stay" : "reads-include-answered-writes";
+      const fact = () => `${where} ${view ? "misses" : "has no session after"} ${show(write)}`;
+      const needed = view === undefined ? (writes[0] as Write) : write;
+      hold(this.#writes.mayMiss(node, needed, sentMs), rule, fact);
+    }
+    this.tally[missed.length === 0 ? "reads" : "readsExcused"] += 1;
+    return view !== undefined;
+  }
+
+  /** Waits until all nodes are ready, and have nothing left to save. */
+  #drain(): void {
+    const shell = this.#shell;
+    const untilMs = shell.nowMs + drainMsMax;
+    const isBusy = ({ life, ending }: SimNode) =>
+      life !== undefined &&
+      (ending || life.replica.state !== "ready" || life.replica.backing?.unstored !== 0);
+    for (let busy = shell.nodes.find(isBusy); busy; busy = shell.nodes.find(isBusy)) {
+      const { state, backing } = (busy.life as Life).replica;
+      const fact = `${busy.label} is ${state}, and has ${backing?.unstored} records to save`;
+      if (shell.nowMs >= untilMs) throw new Violation("backlogs-drain", fact, "liveness");
+      this.#pass(100);
+    }
+  }
+
+  /** Each node reads each session, in an order of its own. */
+  #readAll(): void {
+    for (const node of this.#shell.nodes.filter(({ running }) => running)) {
+      const first = this.#prng.below(this.#sessions.length);
+      for (const session of [...this.#sessions.slice(first), ...this.#sessions.slice(0, first)]) {
+        let reply: Reply | undefined;
+        const untilMs = this.#shell.nowMs + settleMs;
+        this.#read(session, node, (given) => {
+          reply = given;
+        });
+        while (reply === undefined && this.#shell.nowMs < untilMs) this.#pass(1);
+        const fact = () => `${node.label} at ${this.#shell.nowMs} ms: ${session.id} is ${reply}`;
+        hold(reply === "done", "no-request-fails", fact);
+      }
+    }
+  }
+
+  #pass(ms: number): void {
+    this.#shell.advance(this.#shell.nowMs + ms);
+  }
+
+  /** A balancer needs a moment to notice that a node stands still. */
+  #anyNode(): SimNode | undefined {
+    const takesPaused = this.#prng.chance(0.1);
+    const isFound = (node: SimNode) => node.serving && (takesPaused || !node.paused);
+    return this.#prng.pick(this.#shell.nodes.filter(isFound));
+  }
+
+  #request(node: SimNode, onReply: (reply: Reply) => void): Request {
+    this.operations += 1;
+    const request: Request = new Request(this.#shell, node, (reply) => {
+      this.#open.delete(request);
+      onReply(reply);
+    });
+    this.#open.add(request);
+    return request;
+  }
+}
+
+function isDemanded({ answeredMs, mayBeLost }: Write): boolean {
+  return answeredMs < Number.POSITIVE_INFINITY && !mayBeLost;
+}
+
+function cellOf(name: string, { time, tag }: Stamp): string {
+  return `${name} ${time} ${tag}`;
+}
+
+function show({ id, names: written, life, writer, writtenMs, storedMs }: Write): string {
+  const what = written.length === 0 ? "the logout" : written.join(", ");
+  const by = `${writer.name}${writer.life === life ? "" : ", since ended,"}`;
+  return `${what} of ${id}, which ${by} wrote at ${writtenMs} ms, stored at ${storedMs} ms`;
+}

@@ -1,0 +1,96 @@
+import type { BootId } from "../../src/protocol/frames.ts";
+import { limits } from "../../src/protocol/limits.ts";
+import { findAttribute, type SessionState } from "../../src/session/record.ts";
+import { compareStamps, type Stamp } from "../../src/session/stamp.ts";
+import type { InReach, InReachShell } from "./in-reach.ts";
+import type { SimBacking } from "./sim-backing.ts";
+import type { Life, SimNode } from "./sim-node.ts";
+
+/** A write to a session whose id is used once, so that a logout includes all other writes. */
+export interface Write {
+  readonly id: string;
+  /** The attributes that it has written. A logout has none. */
+  readonly names: readonly string[];
+  readonly stamp: Stamp;
+  readonly writer: SimNode;
+  readonly life: Life;
+  readonly writtenMs: number;
+  answeredMs: number;
+  storedMs: number;
+  /** The running processes that were seen to have it, until it is stored. */
+  readonly holders: Set<BootId>;
+  /** All of them have ended before that. */
+  mayBeLost: boolean;
+}
+
+/** After this time a node that is cut off from the writer has to see a write in the backing store. */
+const throughStoreMs = limits.isolatedDownAfterMs + limits.backingUnsureMs + 1_000;
+
+export function includes(state: SessionState | undefined, { names, stamp }: Write): boolean {
+  if (state === undefined) return false;
+  if (state.life.stamp.time > 0 && !state.life.alive) return true;
+  const has = (name: string) =>
+    compareStamps(findAttribute(state, name)?.stamp ?? state.floor, stamp) >= 0;
+  return names.length > 0 && names.every(has);
+}
+
+/** Follows each write into the backing store, and tells where the promises of the manual end. */
+export class BackedWrites {
+  readonly #shell: InReachShell & { readonly reach: InReach };
+  readonly #backing: SimBacking;
+  readonly #unstored = new Set<Write>();
+
+  constructor(shell: InReachShell & { readonly reach: InReach }, backing: SimBacking) {
+    this.#shell = shell;
+    this.#backing = backing;
+    backing.onSaved = () => {
+      for (const write of this.#unstored) {
+        if (!includes(backing.memory.records.get(write.id), write)) continue;
+        write.storedMs = shell.nowMs;
+        this.#unstored.delete(write);
+      }
+    };
+  }
+
+  add(writer: SimNode, id: string, names: readonly string[], stamp: Stamp): Write {
+    const life = writer.life as Life;
+    const never = Number.POSITIVE_INFINITY;
+    const times = { writtenMs: this.#shell.nowMs, answeredMs: never, storedMs: never };
+    const fate = { holders: new Set([life.boot]), mayBeLost: false };
+    const write = { id, names, stamp, writer, life, ...times, ...fate };
+    this.#unstored.add(write);
+    return write;
+  }
+
+  /** Call it before a process ends. Returns the writes that it was the last to have. */
+  ending(ended: BootId): Write[] {
+    const lost: Write[] = [];
+    for (const write of this.#unstored) {
+      for (const { life } of this.#shell.nodes) {
+        if (life !== undefined && holds(life, write)) write.holders.add(life.boot);
+      }
+      if (!write.holders.delete(ended) || write.holders.size > 0) continue;
+      write.mayBeLost = true;
+      lost.push(write);
+    }
+    return lost;
+  }
+
+  /** Whether a read that began at `beganMs` may miss the write. */
+  mayMiss(reader: SimNode, write: Write, beganMs: number): boolean {
+    const { reach } = this.#shell;
+    const { writer, storedMs } = write;
+    if (write.mayBeLost) return true;
+    const sinceMs = Math.max(storedMs, this.#backing.troubledMs(reader));
+    if (beganMs > sinceMs + throughStoreMs) return false;
+    if (reach.wereCut(writer, reader, beganMs)) return true;
+    if (writer.life === write.life && reach.answers(writer, reader, beganMs)) return false;
+    const isAt = ({ life }: SimNode) => life !== undefined && holds(life, write);
+    return reach.cannotGet(reader, { ...write, isAt }, beganMs);
+  }
+}
+
+function holds({ replica }: Life, write: Write): boolean {
+  const { store, backing } = replica;
+  return includes(store.peek(write.id), write) || includes(backing?.backlog.spilled(write.id), write);
+}
