@@ -30,10 +30,14 @@ export function withBacking(service: SessionService, backing: Backing, host: Hos
     mayCreate: (id) => service.mayCreate(id) && isCached(id),
     fetch: (id, write, done) => {
       if (!backing.knows(id)) counters.misses += 1;
-      load(id, false, (isLoaded) => {
-        if (!isLoaded || service.knows(id, write)) return done(isLoaded);
-        // A peer may have saved a write and evicted it before it was asked.
+      // A peer may have saved a write and evicted it before it was asked.
+      const askPeers = () =>
         service.fetch(id, write, (isKnown) => (isKnown ? load(id, true, done) : done(false)));
+      // A joining node lacks the backlog of its peers, and would not ask them for what it holds.
+      if (host.replica.phase === "joining" && !host.replica.store.has(id)) return askPeers();
+      load(id, false, (isLoaded) => {
+        if (!isLoaded || service.knows(id, write)) done(isLoaded);
+        else askPeers();
       });
     },
     keys: {

@@ -787,8 +787,9 @@ export const limits = {
   /** At these multiples of its bound it refuses removals, too, and then the deltas of peers. */
   backlogFullForRemovals: 1.5,
   backlogFullForPeers: 2,
-  /** An eviction passes over so many pinned sessions of each segment. */
-  pinnedSkipsMax: 16,
+  /** An eviction passes over so many pinned sessions of each segment in turn, and so many in all. */
+  pinnedSkipsInRow: 16,
+  pinnedSkipsMax: 1_024,
   /** The backing store keeps a record this long beyond its end, for touches that are saved late. */
   backingGraceMs: 600_000,
   /** A step of a scan looks at so many keys, and a count or KEYS at so many in all. */

@@ -11,7 +11,9 @@ const notices: FuzzTarget = {
   bytesMax: 64,
   executions: 5_000,
   corpus: () => [
-    Buffer.from(encodeNotice({ kind: "notice", storeId: 7, stored: 300, isSound: true })),
+    Buffer.from(
+      encodeNotice({ kind: "notice", storeId: 7, stored: 300, savedTime: 2 ** 45, isSound: true }),
+    ),
     Buffer.from(encodeNotice({ kind: "copies", time: 2 ** 45, block: Uint8Array.of(1, 2, 3) })),
   ],
   run(input) {

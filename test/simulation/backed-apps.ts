@@ -54,7 +54,7 @@ export class BackedApps {
     this.#writes = new BackedWrites(shell, backing);
     this.#prng = prngFor(shell.options.seed, "apps");
     const again = () => {
-      const atMs = shell.nowMs + exponential(this.#prng, options.thinkMs / options.visitors);
+      const atMs = shell.nowMs + exponential(this.#prng, options.thinkMs);
       if (atMs >= endMs) return;
       shell.at(atMs, () => {
         this.#visit();
@@ -80,7 +80,9 @@ export class BackedApps {
   /** A node that stops in order loses nothing without a word, unless its successor is just gone. */
   onLeft({ life, label }: SimNode): void {
     const { faults, reach, nowMs } = this.#shell;
-    const lost = this.#writes.ending((life as Life).boot).find(({ answeredMs }) => answeredMs <= nowMs);
+    const lost = this.#writes
+      .ending((life as Life).boot)
+      .find(({ answeredMs }) => answeredMs <= nowMs);
     const isCalm = faults.lostMs < nowMs - settleMs && !reach.wasAnyCut(nowMs);
     const fact = () => `${label} leaves at ${nowMs} ms with ${show(lost as Write)}`;
     const mayLose = !isCalm || this.#haveWarned.has(life as Life);
@@ -104,12 +106,14 @@ export class BackedApps {
       const lost = writes.find((write) => isDemanded(write) && !includes(stored, write));
       hold(lost === undefined, "all-is-stored", () => `it lacks ${show(lost as Write)}`);
     }
-    this.#readAll();
+    const running = nodes.filter((node) => node.running);
+    for (const node of running) this.#readAll(node, true);
+    this.#readAll(oneOf(this.#prng, running), false);
     for (const node of nodes) if (node.running) node.crash();
     for (const node of nodes) node.start();
     this.#pass(settleMs);
     this.#drain();
-    this.#readAll();
+    this.#readAll(oneOf(this.#prng, nodes), false);
     return this.tally;
   }
 
@@ -239,20 +243,18 @@ export class BackedApps {
     }
   }
 
-  /** Each node reads each session, in an order of its own. */
-  #readAll(): void {
-    for (const node of this.#shell.nodes.filter(({ running }) => running)) {
-      const first = this.#prng.below(this.#sessions.length);
-      for (const session of [...this.#sessions.slice(first), ...this.#sessions.slice(0, first)]) {
-        let reply: Reply | undefined;
-        const untilMs = this.#shell.nowMs + settleMs;
-        this.#read(session, node, (given) => {
-          reply = given;
-        });
-        while (reply === undefined && this.#shell.nowMs < untilMs) this.#pass(1);
-        const fact = () => `${node.label} at ${this.#shell.nowMs} ms: ${session.id} is ${reply}`;
-        hold(reply === "done", "no-request-fails", fact);
-      }
+  /** `onlyCached`: those that the node answers from memory, where a stale one would be. */
+  #readAll(node: SimNode, onlyCached: boolean): void {
+    const { service } = node.life as Life;
+    for (const session of this.#sessions.filter(({ id }) => !onlyCached || service.knows(id))) {
+      let reply: Reply | undefined;
+      const untilMs = this.#shell.nowMs + settleMs;
+      this.#read(session, node, (given) => {
+        reply = given;
+      });
+      while (reply === undefined && this.#shell.nowMs < untilMs) this.#pass(1);
+      const fact = () => `${node.label} at ${this.#shell.nowMs} ms: ${session.id} is ${reply}`;
+      hold(reply === "done", "no-request-fails", fact);
     }
   }
 

@@ -92,5 +92,7 @@ export class BackedWrites {
 
 function holds({ replica }: Life, write: Write): boolean {
   const { store, backing } = replica;
-  return includes(store.peek(write.id), write) || includes(backing?.backlog.spilled(write.id), write);
+  return (
+    includes(store.peek(write.id), write) || includes(backing?.backlog.spilled(write.id), write)
+  );
 }

@@ -241,15 +241,15 @@ function withBacking(options: SimulationOptions): SimulationOptions {
     }));
   const share = (name: string) =>
     maybe(seed, `backing ${name}`, 0.3, (each) => scaled(each, 0.002, 0.1)) ?? 0;
-  const count = integer(prng, 12, 60);
+  const count = integer(prng, 10, 40);
   const bytes = prng.chance(0.5) ? count * (apps.valueBytes + 500) : 1 << 24;
   const small = (name: string, low: number, high: number) =>
     maybe(seed, `limit ${name}`, 0.4, (each) => ({ [name]: integer(each, low, high) }));
   return {
     ...options,
-    chaosMs: integer(prng, 10_000, 30_000),
+    chaosMs: integer(prng, 8_000, 25_000),
     node: { ...options.node, tiny: { node: null, count, bytes, stubs: null } },
-    apps: { ...apps, visitors: integer(prng, 4, 10), competitors: 0 },
+    apps: { ...apps, visitors: 1, competitors: 0, thinkMs: scaled(prng, 20, 80) },
     backing: {
       delayMs: scaled(prng, 0.1, 10),
       cut: often("cut", 0.5),

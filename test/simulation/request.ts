@@ -47,7 +47,7 @@ export class Request {
     shell.at(shell.nowMs + lookMs, look);
   }
 
-  /** 
+  /**
    * Runs a plain command. The reply to one that writes waits for all peers. A login does not depend
    * on a backing store.
    */

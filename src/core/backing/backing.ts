@@ -14,7 +14,7 @@ import type { BackingReply, BackingStore } from "./backing-store.ts";
 import { Backlog } from "./backlog.ts";
 import { Cache, type CacheParts } from "./cache.ts";
 import { backingChannel, decodeNotice, encodeNotice, type Notice } from "./notice.ts";
-import { PeerBacklog, type Stewardship } from "./peer-backlog.ts";
+import { PeerBacklog, type Stewardship, takenOverTime } from "./peer-backlog.ts";
 import { ReadThrough } from "./read-through.ts";
 import { Requests } from "./requests.ts";
 import { Scans } from "./scans.ts";
@@ -55,8 +55,11 @@ export class Backing implements StoreBacking, Stewardship {
   #toldPeers = new Set<Peer>();
   /** Until then records are validated often, since writes may reach the backing store unseen. */
   #unsureMs = 0;
+  /** Until all peers have saved up to this stamp time, they may save writes of a dead one. */
+  #orphanedTime = 0;
   #lookedMs = Number.NEGATIVE_INFINITY;
   #wasJoining = true;
+  #hasUnsoundDonor = false;
 
   constructor(parts: BackingParts, backingStore: BackingStore) {
     const { store, codec, counters } = parts;
@@ -154,14 +157,15 @@ export class Backing implements StoreBacking, Stewardship {
 
   /** A peer has given its record, of which nobody says when it is stored. */
   pulled(peer: Peer, record: StoredRecord, whole: SessionDelta, isChanged: boolean): void {
-    const isSound = peer.isBacked && this.#of(peer).notice?.isSound === true;
+    const { isSound } = peer;
     if (isSound && whole.life !== undefined) this.#validity.inherit(record.id);
-    if (!isChanged) return;
     const isJoining = this.#parts.join.phase === "joining";
+    if (isJoining && !isSound) this.#hasUnsoundDonor = true;
+    if (!isChanged) return;
     if (peer.isBacked && !isJoining) {
       this.#writes.add(record.id, true);
       this.backlog.changed(record);
-    } else this.#unsaved(record, !peer.isBacked ? "unstored" : isSound ? "joined" : "stale");
+    } else this.#unsaved(record, peer.isBacked ? "joined" : "unstored");
   }
 
   /** The record has come from a disk or a file. */
@@ -169,8 +173,9 @@ export class Backing implements StoreBacking, Stewardship {
     this.#unsaved(record, "unstored");
   }
 
-  isPinned(id: string): boolean {
-    return this.backlog.has(id);
+  /** A change that is saved before it is sent has to reach the peers' caches all the same. */
+  isPinned({ id, dirtySince }: StoredRecord): boolean {
+    return dirtySince !== undefined || this.backlog.has(id);
   }
 
   freed(row: number): void {
@@ -208,11 +213,18 @@ export class Backing implements StoreBacking, Stewardship {
     this.audit.begin("stale");
   }
 
+  /** Its last writes may have been lost on the way here, and nobody would tell. */
+  lose(isMissed: boolean): void {
+    this.#validity.expire(this.#now.monotonicMs);
+    this.#orphanedTime = takenOverTime(this.#now);
+    if (isMissed) this.#askAll();
+  }
+
   /** In a long pause a node may have come, written and gone. */
   resumed(pausedMs: number, now: Now): void {
     this.#now = now;
     if (pausedMs >= limits.backingAwayMs) this.invalidate();
-    else if (pausedMs >= limits.ownPauseMsMin) this.#validity.expire(now.monotonicMs);
+    if (pausedMs >= limits.ownPauseMsMin) this.lose(pausedMs >= limits.backingAwayMs);
   }
 
   receive(peer: Peer, text: Uint8Array, now: Now): void {
@@ -223,9 +235,10 @@ export class Backing implements StoreBacking, Stewardship {
       const { storeId } = message;
       const isSame = storeId === this.#storeId;
       peer.isBacked = isSame || storeId === 0 || this.#storeId === 0;
+      peer.isSound = peer.isBacked && message.isSound;
       // Until both have reached their stores, it is not known where the peer has saved anything.
-      const stored = isSame && storeId !== 0 ? message.stored : 0;
-      if (peer.isBacked) this.#of(peer).onNotice({ ...message, stored }, now.monotonicMs);
+      const notice = isSame && storeId !== 0 ? message : { ...message, stored: 0, savedTime: 0 };
+      if (peer.isBacked) this.#of(peer).onNotice(notice, now.monotonicMs);
       else this.#parts.counters.backing.foreignNotices += 1;
     } else if (peer.isBacked && !peer.clock.isApart) {
       this.#cache.takeCopies(message, this.#hasAllWrites, now);
@@ -236,10 +249,9 @@ export class Backing implements StoreBacking, Stewardship {
     const nowMs = now.monotonicMs;
     const { peers, join } = this.#parts;
     this.#now = now;
-    for (const peer of peers.all()) this.#of(peer).tick(join.hasBegun, nowMs);
+    for (const peer of peers.all()) this.#of(peer).tick(join.hasBegun, now);
     if (nowMs >= this.#lookedMs + limits.backingRoundMs) this.#look(nowMs);
-    // What was loaded during the join may lack what a donor has saved before it gave that range.
-    if (this.#wasJoining && join.phase !== "joining") this.#validity.expire(nowMs);
+    if (this.#wasJoining && join.phase !== "joining") this.#joined(nowMs);
     this.#wasJoining = join.phase === "joining";
     this.#reads.tick(now);
     if (!this.#wasJoining || !this.#writes.isIdle) this.#writes.tick(now);
@@ -264,6 +276,19 @@ export class Backing implements StoreBacking, Stewardship {
     return ofPeer;
   }
 
+  /** Reads ask the peers, until each has saved what it holds now. */
+  #askAll(): void {
+    for (const ofPeer of this.#ofPeers.values()) ofPeer.mayHoldMissed(takenOverTime(this.#now));
+  }
+
+  /** What was loaded during the join may lack what a donor has saved before it gave that range. */
+  #joined(nowMs: number): void {
+    this.#validity.expire(nowMs);
+    if (!this.#hasUnsoundDonor) return;
+    this.audit.begin("stale");
+    this.#askAll();
+  }
+
   #changed(record: StoredRecord, delta: SessionDelta | undefined): void {
     this.backlog.changed(record);
     if (delta === undefined || record.place === "none") return;
@@ -285,9 +310,13 @@ export class Backing implements StoreBacking, Stewardship {
     return true;
   }
 
+  get #hasGap(): boolean {
+    for (const { hasGap } of this.#ofPeers.values()) if (hasGap) return true;
+    return false;
+  }
+
   get #hasAllWrites(): boolean {
-    for (const { hasGap } of this.#ofPeers.values()) if (hasGap) return false;
-    return !this.#wasJoining && this.#parts.isFresh();
+    return !this.#hasGap && !this.#wasJoining && this.#parts.isFresh();
   }
 
   #look(nowMs: number): void {
@@ -298,7 +327,11 @@ export class Backing implements StoreBacking, Stewardship {
       ofPeer.close();
       this.#ofPeers.delete(peer);
     }
-    if (discovery.unreachable().length > 0) this.#unsureMs = nowMs + 2 * limits.backingUnsureMs;
+    const holdsOrphans = (peer: Peer) =>
+      peer.isBacked && (this.#of(peer).notice?.savedTime ?? 0) < this.#orphanedTime;
+    if (discovery.unreachable().length > 0 || [...peers.up()].some(holdsOrphans)) {
+      this.#unsureMs = nowMs + 2 * limits.backingUnsureMs;
+    }
     const isUnsure = nowMs < this.#unsureMs;
     this.#validity.expire(nowMs - (isUnsure ? limits.backingUnsureMs : limits.backingValidMs));
   }
@@ -314,8 +347,9 @@ export class Backing implements StoreBacking, Stewardship {
   }
 
   get #notice(): Notice {
-    const isSound = !this.audit.has("stale") && !this.audit.has("unstored");
-    return { kind: "notice", storeId: this.#storeId, stored: this.#writes.stored, isSound };
+    const isSound = !this.audit.has("stale") && !this.audit.has("unstored") && !this.#hasGap;
+    const { stored, savedTime } = this.#writes;
+    return { kind: "notice", storeId: this.#storeId, stored, savedTime, isSound };
   }
 
   get #tellMs(): number {

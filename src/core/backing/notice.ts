@@ -10,7 +10,9 @@ export interface Notice {
   readonly storeId: number;
   /** All that the sender's stream has carried up to this number is in that store. */
   readonly stored: number;
-  /** Whether it holds no stale record. */
+  /** All that it held at this stamp time is there as well, whoever had written it. */
+  readonly savedTime: number;
+  /** Whether it holds no stale record, and lacks no write that it knows of. */
   readonly isSound: boolean;
 }
 
@@ -22,7 +24,7 @@ export interface Copies {
 }
 
 const Kind = { notice: 1, copies: 2 } as const;
-const noticeBytes = 14;
+const noticeBytes = 22;
 const copiesHeadBytes = 9;
 
 export function isBackingChannel(channel: Uint8Array): boolean {
@@ -39,6 +41,7 @@ export function encodeNotice(message: Notice | Copies): Uint8Array {
   if (isNotice) {
     view.setUint32(9, message.storeId);
     view.setUint8(13, Number(message.isSound));
+    view.setFloat64(14, message.savedTime);
   } else bytes.set(message.block, copiesHeadBytes);
   return bytes;
 }
@@ -48,10 +51,16 @@ export function decodeNotice(bytes: Uint8Array): Notice | Copies | undefined {
   if (bytes.length <= copiesHeadBytes) return undefined;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const number = view.getFloat64(1);
-  if (!Number.isSafeInteger(number) || number < 0) return undefined;
+  if (!isWhole(number)) return undefined;
   if (bytes[0] === Kind.copies) {
     return { kind: "copies", time: number, block: bytes.subarray(copiesHeadBytes) };
   }
   if (bytes[0] !== Kind.notice || bytes.length < noticeBytes) return undefined;
-  return { kind: "notice", stored: number, storeId: view.getUint32(9), isSound: bytes[13] === 1 };
+  const [storeId, savedTime] = [view.getUint32(9), view.getFloat64(14)];
+  if (!isWhole(savedTime)) return undefined;
+  return { kind: "notice", storeId, stored: number, savedTime, isSound: bytes[13] === 1 };
+}
+
+function isWhole(number: number): boolean {
+  return Number.isSafeInteger(number) && number >= 0;
 }

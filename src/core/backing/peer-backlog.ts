@@ -1,4 +1,6 @@
+import type { Now } from "../../base/now.ts";
 import { limits } from "../../protocol/limits.ts";
+import { stampTimeOf } from "../../session/stamp.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Backlog } from "./backlog.ts";
 import type { Notice } from "./notice.ts";
@@ -10,6 +12,13 @@ export interface Stewardship {
   takeOver(id: string): void;
   /** A write that this node has missed may be in the backing store, and no longer at the peer. */
   invalidate(): void;
+  /** The peer is gone. `isMissed`: this node lacks writes of it, which others may have yet to save. */
+  lose(isMissed: boolean): void;
+}
+
+/** By this stamp time all nodes have taken over the writes of those that are gone now. */
+export function takenOverTime({ wallMs }: Now): number {
+  return stampTimeOf(wallMs + limits.backingTakeoverMs);
 }
 
 /**
@@ -19,6 +28,9 @@ export interface Stewardship {
  * Those that were lost on the way form a gap. While the peer has not saved them it still holds them,
  * so reads ask it (see `Freshness`). Once it has, any record here may be stale. This takes the place
  * of anti-entropy, which cannot compare caches.
+ *
+ * The peer may also hold missed writes of others, who cannot be asked. These have no numbers, so such a
+ * gap is one in time, and ends when the peer has saved all that it held at that time.
  */
 export class PeerBacklog {
   notice: Notice | undefined;
@@ -28,7 +40,11 @@ export class PeerBacklog {
   readonly #pinned = new Map<string, number>();
   /** When the peer has last saved anything, or had nothing to save. */
   #advancedMs = 0;
-  #gap: { first: number; last: number; isJudged: boolean } | undefined;
+  #gap: { first: number; last: number } | undefined;
+  /** The stamp time at which a gap in time ends, or 0. */
+  #gapTime = 0;
+  #isJudged = true;
+  #isInReach = false;
   /** What the last look has seen of the stream. */
   #losses = 0;
   #contiguous = 0;
@@ -39,12 +55,21 @@ export class PeerBacklog {
   }
 
   get hasGap(): boolean {
-    return this.#gap !== undefined;
+    return this.#gap !== undefined || this.#gapTime > 0;
   }
 
-  /** Whether writes were lost, and the peer has not said since whether they are stored. */
+  /** Whether writes have not arrived that may be stored, and so no longer at the peer. */
   get isInDoubt(): boolean {
-    return this.#gap?.isJudged === false;
+    const { trusted, incoming } = this.#peer;
+    return !this.#isJudged || (trusted && incoming.contiguous < (this.notice?.stored ?? 0));
+  }
+
+  /** The peer may hold writes that this node lacks, and has taken them over by this stamp time. */
+  mayHoldMissed(time: number): void {
+    if (!this.#isInReach) return;
+    this.#gapTime = time;
+    this.#isJudged = false;
+    this.#askFirst();
   }
 
   written(id: string, nowMs: number): void {
@@ -56,43 +81,54 @@ export class PeerBacklog {
 
   /** The peer has the same backing store. */
   onNotice(notice: Notice, nowMs: number): void {
-    const { stored } = notice;
+    const { stored, savedTime } = notice;
     const peer = this.#peer;
     if (stored > (this.notice?.stored ?? 0)) this.#advancedMs = nowMs;
+    const gap = this.#gap;
+    const hasSaved = this.#gapTime > 0 && savedTime > (this.notice?.savedTime ?? 0);
+    if (hasSaved || (gap !== undefined && stored >= gap.first)) this.#node.invalidate();
     this.notice = notice;
+    this.#isJudged = true;
     for (const [id, sequence] of this.#pinned) {
       if (sequence > stored) continue;
       this.#pinned.delete(id);
       this.#node.backlog.release(id);
     }
-    const gap = this.#gap;
     if (gap !== undefined) {
-      if (stored >= gap.first) this.#node.invalidate();
       gap.first = Math.max(gap.first, stored + 1);
-      gap.isJudged = true;
       if (stored >= gap.last) this.#gap = undefined;
     }
-    const isWhole = this.#gap === undefined && this.#lossesNow() === this.#losses;
+    if (savedTime >= this.#gapTime) this.#gapTime = 0;
+    const isWhole = !this.hasGap && this.#lossesNow() === this.#losses;
     if (isWhole && peer.incoming.contiguous >= stored) peer.sync.reached();
   }
 
   /** `countsLosses`: false while a join is still to bring all that was sent before. */
-  tick(countsLosses: boolean, nowMs: number): void {
+  tick(countsLosses: boolean, now: Now): void {
     const peer = this.#peer;
-    const losses = this.#lossesNow();
-    if (losses !== this.#losses && countsLosses) this.#lost();
-    this.#losses = this.#lossesNow();
-    this.#contiguous = peer.incoming.contiguous;
-    if (!peer.trusted || nowMs >= this.dueMs) this.#takeOver();
+    const { sync, incoming, trusted } = peer;
     // A peer without the backing store makes up for a gap by anti-entropy.
-    const isCompared = !peer.isBacked && !peer.sync.hasGap;
-    if (!peer.trusted || isCompared) this.#giveUpGap();
+    if (this.hasGap && !peer.isBacked && !sync.hasGap) this.#giveUpGap();
+    if (this.#lossesNow() !== this.#losses && countsLosses) this.#lost();
+    if (!trusted || now.monotonicMs >= this.dueMs) this.#takeOver();
+    const wasInReach = this.#isInReach;
+    this.#isInReach = trusted;
+    if (wasInReach && !trusted) this.#leave();
+    else if (!trusted) this.#giveUpGap();
+    else if (!wasInReach && countsLosses && (peer.phase !== "joining" || incoming.highest > 0)) {
+      this.mayHoldMissed(takenOverTime(now));
+    }
+    if (this.hasGap) this.#askFirst();
+    this.#losses = this.#lossesNow();
+    this.#contiguous = incoming.contiguous;
   }
 
   /** The peer is forgotten. */
   close(): void {
     this.#takeOver();
-    this.#giveUpGap();
+    if (!this.#isInReach) return;
+    this.#isInReach = false;
+    this.#leave();
   }
 
   get dueMs(): number {
@@ -106,17 +142,38 @@ export class PeerBacklog {
   }
 
   #lost(): void {
-    const { sync, own, incoming } = this.#peer;
-    const first = Math.min(this.#gap?.first ?? Number.POSITIVE_INFINITY, this.#contiguous + 1);
-    this.#gap = { first, last: incoming.highest, isJudged: false };
-    sync.lost();
-    // Reads ask the peer even if none of its writes has waited for confirmations.
+    const last = this.#peer.incoming.highest;
+    this.#gap = { first: Math.min(this.#gap?.first ?? last, this.#contiguous + 1), last };
+    this.#isJudged = false;
+  }
+
+  /** Reads ask the peer, even if none of its writes has waited for confirmations. */
+  #askFirst(): void {
+    const { sync, own } = this.#peer;
     own.isSynchronous = true;
+    if (sync.hasGap) return;
+    sync.lost();
+    this.#losses += 1;
+  }
+
+  #leave(): void {
+    const { own, incoming, state } = this.#peer;
+    const isBehind = !own.isAwaited || own.pausedMs > 0 || this.#contiguous < incoming.highest;
+    const isMissed = this.hasGap || (isBehind && own.isSynchronous);
+    if (isMissed) this.#node.invalidate();
+    if (isMissed || state !== "left") this.#node.lose(isMissed);
+    this.#closeGap();
   }
 
   #giveUpGap(): void {
-    if (this.#gap !== undefined) this.#node.invalidate();
+    if (this.hasGap) this.#node.invalidate();
+    this.#closeGap();
+  }
+
+  #closeGap(): void {
     this.#gap = undefined;
+    this.#gapTime = 0;
+    this.#isJudged = true;
   }
 
   #takeOver(): void {

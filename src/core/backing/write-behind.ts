@@ -2,6 +2,7 @@ import type { Now } from "../../base/now.ts";
 import type { DeltaCodec, DeltaPacker } from "../../protocol/delta-codec.ts";
 import { limits } from "../../protocol/limits.ts";
 import { wholeDelta } from "../../session/record.ts";
+import { stampTimeOf } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import type { Store } from "../store/store.ts";
 import type { Audit } from "./audit.ts";
@@ -23,6 +24,7 @@ export interface WriteBehindParts {
 
 interface Round {
   readonly beganMs: number;
+  readonly beganTime: number;
   /** The stream had carried this number, and so nothing that is not in the round or stored. */
   readonly sequence: number;
   readonly ids: string[];
@@ -40,6 +42,8 @@ interface Round {
 export class WriteBehind {
   /** The backing store has all that this node's stream has carried up to this number. */
   stored = 0;
+  /** It has all that this node was to save at this stamp time. */
+  savedTime = 0;
   /** Since when a change waits, or Infinity. */
   waitsSinceMs = Number.POSITIVE_INFINITY;
   hasFailed = false;
@@ -92,11 +96,13 @@ export class WriteBehind {
   tick(now: Now): void {
     const nowMs = now.monotonicMs;
     if (!this.isIdle) this.waitsSinceMs = Math.min(this.waitsSinceMs, nowMs);
+    else this.#savedUpTo(stampTimeOf(now.wallMs));
     if (nowMs < this.dueMs) return;
     const { audit, stream } = this.#parts;
-    if (!this.hasFailed) for (const id of audit.next()) this.add(id);
+    if (!this.hasFailed) for (const id of audit.next()) this.add(id, true);
     const round = {
       beganMs: nowMs,
+      beganTime: stampTimeOf(now.wallMs),
       sequence: stream.sequence,
       ids: [...this.#dirty],
       sent: 0,
@@ -166,6 +172,13 @@ export class WriteBehind {
     for (const id of round.ids.splice(round.sent)) this.#dirty.add(id);
   }
 
+  /** The time stands still in an outage, so that peers can tell that nothing has been stored. */
+  #savedUpTo(time: number): void {
+    const { audit, requests } = this.#parts;
+    if (!requests.isReachable || audit.has("joined") || audit.has("unstored")) return;
+    this.savedTime = Math.max(this.savedTime, time);
+  }
+
   #end(round: Round): void {
     const { backlog, audit } = this.#parts;
     this.#round = undefined;
@@ -177,6 +190,7 @@ export class WriteBehind {
         this.#pinned.delete(id);
         backlog.release(id);
       }
+      this.#savedUpTo(round.beganTime);
       audit.saved();
       this.waitsSinceMs = this.isIdle ? Number.POSITIVE_INFINITY : round.beganMs;
     }

@@ -140,8 +140,8 @@ function isSuccessor(peer: Peer, store: Store, nowMs: number): boolean {
   const { state, phase, sync, count, lastHeardMs } = peer;
   if (state !== "up" || phase !== "ready") return false;
   const isThere = nowMs <= lastHeardMs + limits.successorSilentMs;
-  // A peer that has confirmed the stream has the whole backlog.
-  if (peer.isBacked) return isThere && peer.progress.state === "awaited";
+  // A peer that has confirmed the stream, and has no gap in any, has the whole backlog.
+  if (peer.isBacked) return isThere && peer.isSound && peer.progress.state === "awaited";
   if (sync.mayLack) return false;
   return isThere && count >= (store.recordCount * limits.donorSharePercent) / 100;
 }

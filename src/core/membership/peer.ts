@@ -114,6 +114,8 @@ export class Peer {
   listedAddress: Address | undefined;
   /** Whether it has the same backing store as this node. Both are caches then, and may differ. */
   isBacked = false;
+  /** Whether it has also said that it holds no stale record, and lacks no write that it knows of. */
+  isSound = false;
   /** How well it receives this node's stream. */
   readonly feedback = new Feedback();
   readonly progress = new PeerProgress();

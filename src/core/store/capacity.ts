@@ -29,7 +29,7 @@ export interface Leavers {
   /** The record has to leave the store. It is in no order of use any more. */
   evicted(record: StoredRecord, wasProtected: boolean): void;
   /** Whether the record should stay if another one can leave. */
-  isPinned(id: string): boolean;
+  isPinned(record: StoredRecord): boolean;
   /** The oldest tombstone has to leave. */
   dropTombstone(): void;
 }
@@ -244,12 +244,12 @@ export class StoreCapacity implements StoreMemory {
     const oldestOf = ({ oldest }: UseOrder) =>
       oldest === put?.row ? put : this.#leavers.read(oldest);
     let record = oldestOf(order);
-    const { pinnedSkipsMax } = limits;
-    for (let skips = 1; skips <= 2 * pinnedSkipsMax; skips++) {
-      if (!this.#leavers.isPinned(record.id) && (record !== put || skips === 1)) break;
+    const skipsMax = Math.min(limits.pinnedSkipsMax, 2 * (this.sessions + limits.pinnedSkipsInRow));
+    for (let skips = 1; skips <= skipsMax; skips++) {
+      if (!this.#leavers.isPinned(record) && (record !== put || skips === 1)) break;
       order.use(record.row);
       const other = order === this.#protected ? this.#probation : this.#protected;
-      if (skips === pinnedSkipsMax && other.size > 0) order = other;
+      if (skips % limits.pinnedSkipsInRow === 0 && other.size > 0) order = other;
       record = oldestOf(order);
     }
     this.take(record);

@@ -35,7 +35,7 @@ export interface StoreOptions extends CapacityBounds {
 /** What a store that is the cache of a backing store tells it; see core/backing/. */
 export interface StoreBacking {
   /** Whether the record has changes that may not be stored, and should not be evicted. */
-  isPinned(id: string): boolean;
+  isPinned(record: StoredRecord): boolean;
   /** The record is about to leave, and no stub of it will be kept. */
   leaving(record: StoredRecord): void;
   freed(row: number): void;
@@ -80,7 +80,7 @@ export class Store {
     this.#capacity = new StoreCapacity(options, sessions, tombstones, {
       read: (row) => this.records.read(row),
       evicted: (record, wasProtected) => this.#evicted(record, wasProtected),
-      isPinned: (id) => this.backing?.isPinned(id) === true,
+      isPinned: (record) => this.backing?.isPinned(record) === true,
       dropTombstone: () => this.#dropTombstone(),
     });
   }
