@@ -1,6 +1,7 @@
 import { parseArgs } from "node:util";
 import { benchAppUpdates } from "./app-updates.ts";
 import { benchAttributes } from "./attributes.ts";
+import { benchBacking } from "./backing.ts";
 import { benchCollections } from "./collections.ts";
 import { benchConsistency } from "./consistency.ts";
 import { benchCrowd } from "./crowd.ts";
@@ -92,6 +93,20 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
         pairs: quick ? 1 : 12,
         sliceMs: quick ? 50 : 100,
         checkout: values.checkout,
+      },
+      print,
+    ),
+  backing: () =>
+    benchBacking(
+      {
+        sizes: (values.sessions ?? (quick ? "10000,20000" : "1000000,10000000"))
+          .split(",")
+          .map(Number),
+        roomBytes: quick ? 2 ** 21 : 2 ** 27,
+        logins: quick ? 6_000 : 300_000,
+        hot: quick ? 1_000 : 100_000,
+        pairs: Number(values.pairs ?? (quick ? 1 : 5)),
+        sliceMs: quick ? 100 : 1_000,
       },
       print,
     ),
