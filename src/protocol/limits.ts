@@ -754,6 +754,10 @@ export const limits = {
   // The backing store; see core/backing/ and backing/.
   /** Changes are saved in rounds that begin this far apart. */
   backingRoundMs: 100,
+  /** A round with many records is followed later, but at once if the backlog is this full. */
+  backingRoundMsPerRecord: 0.5,
+  backingRoundMsMax: 1_000,
+  backlogUrgentShare: 0.25,
   /** A request has so many records or bytes, and so many saves are under way. */
   backingBatchMax: 128,
   backingBatchBytes: 262_144,

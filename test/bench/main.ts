@@ -102,7 +102,7 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
         sizes: (values.sessions ?? (quick ? "10000,20000" : "1000000,10000000"))
           .split(",")
           .map(Number),
-        roomBytes: quick ? 2 ** 21 : 2 ** 27,
+        roomBytes: quick ? 2 ** 24 : 2 ** 27,
         logins: quick ? 6_000 : 300_000,
         hot: quick ? 1_000 : 100_000,
         pairs: Number(values.pairs ?? (quick ? 1 : 5)),

@@ -75,7 +75,7 @@ export class Backing implements StoreBacking, Stewardship {
     this.#cache = cache;
     this.audit = audit;
     this.#reads = new ReadThrough(own, counters);
-    this.#writes = new WriteBehind(own, counters);
+    this.#writes = new WriteBehind({ ...own, fullness: () => this.fullness }, counters);
     this.scans = new Scans({ ...own, writes: this.#writes });
   }
 

@@ -20,6 +20,7 @@ export interface WriteBehindParts {
   readonly cache: Cache;
   readonly validity: Validity;
   readonly audit: Audit;
+  fullness(): number;
 }
 
 interface Round {
@@ -58,6 +59,7 @@ export class WriteBehind {
   #waiters: Round["waiters"] = [];
   #round: Round | undefined;
   #beganMs = Number.NEGATIVE_INFINITY;
+  #pauseMs: number = limits.backingRoundMs;
 
   constructor(parts: WriteBehindParts, counters: Counters) {
     this.#parts = parts;
@@ -90,7 +92,8 @@ export class WriteBehind {
     if (hasWork ? !requests.isReachable : this.stored === stream.sequence) {
       return Number.POSITIVE_INFINITY;
     }
-    return this.#beganMs + (this.hurries && !this.hasFailed ? 1 : limits.backingRoundMs);
+    const isUrgent = this.hurries || this.#parts.fullness() > limits.backlogUrgentShare;
+    return this.#beganMs + (isUrgent && !this.hasFailed ? 1 : this.#pauseMs);
   }
 
   tick(now: Now): void {
@@ -99,6 +102,9 @@ export class WriteBehind {
     else this.#savedUpTo(stampTimeOf(now.wallMs));
     if (nowMs < this.dueMs) return;
     const { audit, stream } = this.#parts;
+    // Under load the rounds become longer, so that each write of a record covers more changes.
+    const busyMs = this.hasFailed ? 0 : this.#dirty.size * limits.backingRoundMsPerRecord;
+    this.#pauseMs = Math.min(Math.max(limits.backingRoundMs, busyMs), limits.backingRoundMsMax);
     if (!this.hasFailed) for (const id of audit.next()) this.add(id, true);
     const round = {
       beganMs: nowMs,
