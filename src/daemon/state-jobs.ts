@@ -27,8 +27,7 @@ const keyless =
   "this sidecar has no key, and sessions leave it only sealed: make one with sessioncast keygen, " +
   "and start the sidecar with --key-file";
 const onlyCached =
-  "this sidecar holds only a part of the sessions, and its backing store all: back that up, or " +
-  "use sessioncast export redis://";
+  "this sidecar holds only a part of the sessions, and its backing store all: back that up instead";
 const backlogFull =
   "too many changes wait for the backing store: see sessioncast doctor, and import the file again";
 const unknownJob = "this sidecar knows of no such export or import any more: begin it anew";
