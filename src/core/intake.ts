@@ -47,6 +47,7 @@ export interface IntakeHooks {
 export interface IntakeBacking {
   readonly fullness: number;
   streamed(peer: Peer, record: StoredRecord, delta: SessionDelta, now: Now): void;
+  streamedLate(peer: Peer, delta: SessionDelta, now: Now): void;
   pulled(peer: Peer, record: StoredRecord, whole: SessionDelta, isChanged: boolean): void;
 }
 
@@ -288,7 +289,9 @@ export class Intake {
     const applied = this.#store.apply(delta, now.wallMs, found);
     if (applied === undefined) {
       this.#counters.stream.lateDeltas += 1;
-      return "late";
+      if (!isOfStream || this.backing === undefined) return "late";
+      this.backing.streamedLate(peer, delta, now);
+      return "known";
     }
     if (isOfStream) this.backing?.streamed(peer, applied.record, delta, now);
     else this.backing?.pulled(peer, applied.record, delta, applied.changed);

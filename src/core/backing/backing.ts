@@ -1,6 +1,6 @@
 import type { Now } from "../../base/now.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { SessionDelta } from "../../session/record.ts";
+import { copyOf, type SessionDelta } from "../../session/record.ts";
 import { stampTimeOf } from "../../session/stamp.ts";
 import type { Join } from "../lifecycle/join.ts";
 import type { Discovery } from "../membership/discovery.ts";
@@ -166,6 +166,15 @@ export class Backing implements StoreBacking, Stewardship {
       this.#writes.add(record.id, true);
       this.backlog.changed(record);
     } else this.#unsaved(record, peer.isBacked ? "joined" : "unstored");
+  }
+
+  /**
+   * The store has not kept a delta, which by itself is past its end. It may still count for a record
+   * of the backing store, as the backdated note of a second visit does.
+   */
+  streamedLate(peer: Peer, delta: SessionDelta, { monotonicMs }: Now): void {
+    this.#of(peer).written(delta.id, monotonicMs);
+    this.backlog.keep({ ...delta, attributes: delta.attributes.map(copyOf) });
   }
 
   /** The record has come from a disk or a file. */

@@ -1,5 +1,5 @@
 import { limits } from "../../protocol/limits.ts";
-import { type SessionState, wholeDelta } from "../../session/record.ts";
+import { type SessionDelta, type SessionState, wholeDelta } from "../../session/record.ts";
 import { measureBytes, type StoredRecord } from "../store/stored-record.ts";
 import { mergeStored } from "./merge-stored.ts";
 
@@ -57,9 +57,14 @@ export class Backlog {
 
   /** Keeps a copy of a record that leaves the store, if it is pinned. */
   spill(record: StoredRecord): void {
-    const entry = this.#entries.get(record.id);
+    if (this.has(record.id)) this.keep(wholeDelta(record));
+  }
+
+  /** Keeps a delta of a pinned record that is not in the store. */
+  keep(delta: SessionDelta): void {
+    const entry = this.#entries.get(delta.id);
     if (entry === undefined) return;
-    entry.spilled = mergeStored(entry.spilled, wholeDelta(record)).state;
+    entry.spilled = mergeStored(entry.spilled, delta).state;
     this.#charge(entry, 0);
   }
 

@@ -64,6 +64,22 @@ test("what all nodes have evicted is read once, for all, and leaves no stub", as
   assert.equal(cluster.node(0).replica.counters.reconcile.rounds, 0);
 });
 
+test("the return of a user whom a peer does not hold is no lost write there", async (t) => {
+  const { one, cluster, counters } = backed(t, { each: [{ countMax: 1_000 }] });
+  await one("SET", "user", "1");
+  for (let index = 0; index < 2 * room; index++) {
+    await one("SET", `other${index}`, "1");
+    cluster.advance(20);
+  }
+  cluster.advance(limits.unbornRetentionMs + 10_000);
+  assert.equal(await one("GET", "user"), "1");
+  cluster.advance(2_000);
+  assert.deepEqual(
+    [cluster.node(1).replica.counters.stream.lateDeltas, counters(1).invalidations],
+    [1, 0],
+  );
+});
+
 test("waiters share a read, and a miss is remembered", async (t) => {
   const { one, sides, backing } = backed(t);
   await one("GET", "first");
