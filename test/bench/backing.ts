@@ -120,6 +120,8 @@ export async function benchBacking(options: BackingOptions, print: Print): Promi
     for (const size of options.sizes) {
       const first = Math.max(filled, size - options.logins);
       await preload(redis, backed.cluster, filled, first);
+      // Memory settles only when the cache has been turned over.
+      if (filled === 0) await backed.each(0, Math.min(first, 6 * options.logins), check);
       results.push(await grow(backed, first, size, print));
       filled = size;
     }
@@ -174,7 +176,7 @@ async function grow(site: Site, first: number, size: number, print: Print) {
   await site.fill(first, size);
   const loginsPerSecond = Math.round((1_000 * (size - first)) / (performance.now() - startMs));
   await site.stored();
-  await site.each(0, Math.min(size, 100_000), (client) => check(client, skewed(size)));
+  await site.each(0, 2 * (size - first), (client) => check(client, skewed(size)));
   const all = await Promise.all(site.nodes.map((node) => node.stats()));
   const resident = all.map(({ memory }) => memory.residentBytes / 2 ** 20);
   const ofBridge = all.map(({ backing }) => (backing?.bridgeResidentBytes ?? 0) / 2 ** 20);
@@ -196,7 +198,7 @@ async function timeMisses(
   const client = await (site.nodes[0] as SidecarProcess).client();
   await redis.set("direct", cart);
   const count = Math.min(1_000, size / 100);
-  let next = Math.floor(size / 4);
+  let next = Math.floor(size / 2) - options.pairs * count;
   const timed = async (run: () => Promise<unknown>) => {
     const times: number[] = [];
     for (let left = count; left > 0; left--) {

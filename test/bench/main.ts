@@ -103,7 +103,7 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
           .split(",")
           .map(Number),
         roomBytes: quick ? 2 ** 24 : 2 ** 27,
-        logins: quick ? 6_000 : 300_000,
+        logins: quick ? 3_000 : 100_000,
         hot: quick ? 1_000 : 100_000,
         pairs: Number(values.pairs ?? (quick ? 1 : 5)),
         sliceMs: quick ? 100 : 1_000,

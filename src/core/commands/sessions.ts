@@ -148,6 +148,8 @@ export class Sessions {
       if (!readsBack || begun.tag !== tag || ageMs >= limits.oneVisitMs) this.#store.protect(id);
       return;
     }
+    // Peers protect what was read from a backing store by its copy, which spares that store a write.
+    if (this.#store.backing !== undefined && !this.#store.protect(id)) return;
     const record = held ?? this.#store.peek(id);
     if (record === undefined || this.#store.isPartial(id)) return;
     const stamp = { time: begun.time + visitTime, tag };

@@ -118,12 +118,13 @@ export class StoreCapacity implements StoreMemory {
     if (isHalfFull) this.#orderOf(row).use(row);
   }
 
-  /** Somebody has come back for a session. */
-  protect(row: number): void {
-    if (this.#protected.has(row)) return;
+  /** Somebody has come back for a session. False: it was protected already. */
+  protect(row: number): boolean {
+    if (this.#protected.has(row)) return false;
     const { bytes } = this.#leavers.read(row);
     this.#probation.remove(row, bytes);
     this.#protected.add(row, bytes);
+    return true;
   }
 
   /** Whether sessions on probation would give way to a protected one. */

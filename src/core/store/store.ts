@@ -124,10 +124,10 @@ export class Store {
     return { record, ownDeadlineMs: sessions.ownDeadlineMs(row, record.idleDeadlineMs) };
   }
 
-  /** Somebody has come back for a session that is here; see returning.ts. */
-  protect(id: string): void {
+  /** Somebody has come back for a session that is here; see returning.ts. Returns whether that is news. */
+  protect(id: string): boolean {
     const row = this.records.sessions.find(id, this.records.hashOf(id));
-    if (row > 0) this.#capacity.protect(row);
+    return row > 0 && this.#capacity.protect(row);
   }
 
   /** Whether there is a record, dead or alive. This does not count as a use. */

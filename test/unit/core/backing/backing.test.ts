@@ -60,6 +60,9 @@ test("what all nodes have evicted is read once, for all, and leaves no stub", as
   assert.equal(await one("HGET", "user", "name"), "ada");
   // The second node has also looked for flushes.
   assert.equal(backing.reads - before, 2);
+  const { writes } = backing;
+  cluster.advance(1_000);
+  assert.equal(backing.writes, writes);
   for (const { replica } of cluster.nodes) assert.equal(replica.store.stubs.size, 0);
   assert.equal(cluster.node(0).replica.counters.reconcile.rounds, 0);
 });
