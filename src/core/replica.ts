@@ -250,7 +250,10 @@ export class Replica {
     this.#donor.isEarly = () => this.restoration.isOpen;
     this.#donor.isCatchingUp = (nowMs) => this.consistency.freshness.isCatchingUp(nowMs);
     this.fetcher.onAskedAgain = (peer, nowMs) => this.consistency.freshness.question(peer, nowMs);
-    this.#outgoing.onGivenUp = (record) => this.#confirmations.givenUp(record);
+    this.#outgoing.onGivenUp = (record) => {
+      this.#confirmations.givenUp(record);
+      this.backing?.unsent(this.#now);
+    };
     this.join.start(now);
   }
 

@@ -2,6 +2,7 @@ import { leafCount } from "../core/store/digest-trie.ts";
 import type { Store } from "../core/store/store.ts";
 import type { DeltaPacker } from "../protocol/delta-codec.ts";
 import { limits } from "../protocol/limits.ts";
+import { wholeDelta } from "../session/record.ts";
 
 const everything = { level: 0, prefix: 0 };
 
@@ -20,6 +21,10 @@ export function* walkState(
   for (let leaf = store.nextLeaf((range ?? 0) * leaves, end); leaf < end; ) {
     // Packed records may move or go while this waits, so those of a leaf are copied at once.
     const full: Uint8Array[] = [];
+    for (const { state } of store.backing?.backlog.spilledOf(leaf) ?? []) {
+      packer.add(wholeDelta(state), Number.POSITIVE_INFINITY);
+      if (packer.bytes >= limits.diskBlockBytes) full.push(packer.take());
+    }
     for (const record of store.records.inPlace(leaf, everything)) {
       packer.copy(record);
       if (packer.bytes >= limits.diskBlockBytes) full.push(packer.take());

@@ -12,7 +12,14 @@ const notices: FuzzTarget = {
   executions: 5_000,
   corpus: () => [
     Buffer.from(
-      encodeNotice({ kind: "notice", storeId: 7, stored: 300, savedTime: 2 ** 45, isSound: true }),
+      encodeNotice({
+        kind: "notice",
+        storeId: 7,
+        stored: 300,
+        savedTime: 2 ** 45,
+        unsentTime: 0,
+        isSound: true,
+      }),
     ),
     Buffer.from(encodeNotice({ kind: "copies", time: 2 ** 45, block: Uint8Array.of(1, 2, 3) })),
   ],

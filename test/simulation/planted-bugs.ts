@@ -1068,6 +1068,33 @@ const differences: readonly PlantedBug[] = [
   },
 ];
 
+const backing: readonly PlantedBug[] = [
+  {
+    name: "a failed save counts as stored",
+    file: "core/backing/write-behind.js",
+    find: "if (hasFailed(answer, id)) {",
+    replace: "if (false) {",
+    why: "acknowledged writes never reach the backing store",
+    test: "backing",
+  },
+  {
+    name: "a failed read counts as no session",
+    file: "core/backing/read-through.js",
+    find: "const isFailed = hasFailed(answer, id);",
+    replace: "const isFailed = false;",
+    why: "users are logged out while the backing store is down",
+    test: "backing",
+  },
+  {
+    name: "a cache that has missed writes stays valid",
+    file: "core/backing/validity.js",
+    find: "this.#dueMs = Math.max(this.#dueMs, atMs + 2 * justAfterMs);",
+    replace: "",
+    why: "a node that was away serves what was changed or ended meanwhile",
+    test: "backing",
+  },
+];
+
 export const plantedBugs: readonly PlantedBug[] = [
   ...disks,
   ...dataModel,
@@ -1081,6 +1108,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...restarts,
   ...promises,
   ...oneStore,
+  ...backing,
   ...paths,
   ...pace,
   ...stubs,

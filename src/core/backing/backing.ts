@@ -57,6 +57,7 @@ export class Backing implements StoreBacking, Stewardship {
   #unsureMs = 0;
   /** Until all peers have saved up to this stamp time, they may save writes of a dead one. */
   #orphanedTime = 0;
+  #unsentTime = 0;
   #lookedMs = Number.NEGATIVE_INFINITY;
   #wasJoining = true;
   #hasUnsoundDonor = false;
@@ -158,7 +159,8 @@ export class Backing implements StoreBacking, Stewardship {
   /** A peer has given its record, of which nobody says when it is stored. */
   pulled(peer: Peer, record: StoredRecord, whole: SessionDelta, isChanged: boolean): void {
     const { isSound } = peer;
-    if (isSound && whole.life !== undefined) this.#validity.inherit(record.id);
+    const isWhole = whole.life !== undefined && this.backlog.spilled(record.id) === undefined;
+    if (isSound && isWhole) this.#validity.inherit(record.id);
     const isJoining = this.#parts.join.phase === "joining";
     if (isJoining && !isSound) this.#hasUnsoundDonor = true;
     if (!isChanged) return;
@@ -174,7 +176,8 @@ export class Backing implements StoreBacking, Stewardship {
    */
   streamedLate(peer: Peer, delta: SessionDelta, { monotonicMs }: Now): void {
     this.#of(peer).written(delta.id, monotonicMs);
-    this.backlog.keep({ ...delta, attributes: delta.attributes.map(copyOf) });
+    const idHash = this.#parts.store.records.hashOf(delta.id);
+    this.backlog.keep({ ...delta, attributes: delta.attributes.map(copyOf) }, idHash);
   }
 
   /** The record has come from a disk or a file. */
@@ -185,6 +188,11 @@ export class Backing implements StoreBacking, Stewardship {
   /** A change that is saved before it is sent has to reach the peers' caches all the same. */
   isPinned({ id, dirtySince }: StoredRecord): boolean {
     return dirtySince !== undefined || this.backlog.has(id);
+  }
+
+  /** A record had to leave before its change was sent. */
+  unsent({ wallMs }: Now): void {
+    this.#unsentTime = stampTimeOf(wallMs) + 1;
   }
 
   freed(row: number): void {
@@ -358,11 +366,12 @@ export class Backing implements StoreBacking, Stewardship {
   get #notice(): Notice {
     const isSound = !this.audit.has("stale") && !this.audit.has("unstored") && !this.#hasGap;
     const { stored, savedTime } = this.#writes;
-    return { kind: "notice", storeId: this.#storeId, stored, savedTime, isSound };
+    const [storeId, unsentTime] = [this.#storeId, this.#unsentTime];
+    return { kind: "notice", storeId, stored, savedTime, unsentTime, isSound };
   }
 
   get #tellMs(): number {
-    const { stored, storeId, isSound } = this.#notice;
+    const { stored, storeId, isSound, unsentTime } = this.#notice;
     const told = this.#told;
     if (told?.storeId !== storeId || told.isSound !== isSound) return Number.NEGATIVE_INFINITY;
     for (const peer of this.#parts.peers.up()) {
@@ -371,9 +380,8 @@ export class Backing implements StoreBacking, Stewardship {
     // Each notice goes to each peer, so they become rarer in a large cluster.
     const soonMs = this.#writes.hurries ? 0 : this.#toldPeers.size * limits.backingNoticePerPeerMs;
     const { backingNoticeMs } = limits;
-    return (
-      this.#toldMs + Math.min(backingNoticeMs, stored > told.stored ? soonMs : backingNoticeMs)
-    );
+    const hasNews = stored > told.stored || unsentTime > told.unsentTime;
+    return this.#toldMs + Math.min(backingNoticeMs, hasNews ? soonMs : backingNoticeMs);
   }
 
   #tell(nowMs: number): void {

@@ -1,24 +1,28 @@
 import { limits } from "../../protocol/limits.ts";
 import { type SessionDelta, type SessionState, wholeDelta } from "../../session/record.ts";
+import type { Spilled } from "../store/store.ts";
 import { measureBytes, type StoredRecord } from "../store/stored-record.ts";
 import { mergeStored } from "./merge-stored.ts";
+
+const none: readonly Spilled[] = [];
 
 interface Entry {
   /** How many wait for it to be stored: this node, and each peer that has written it. */
   pins: number;
   bytes: number;
-  spilled: SessionState | undefined;
+  spilled: Spilled | undefined;
 }
 
 /**
  * The records with changes that may not be in the backing store yet. The LRU passes over them. One
  * that has to leave the store all the same, because it ends or nothing else can, is spilled: a copy
- * stays here.
+ * stays here, and is given to peers like a record of the store.
  */
 export class Backlog {
   /** The charge of the records, and of their entries. */
   bytes = 0;
   readonly #entries = new Map<string, Entry>();
+  readonly #spilledOfLeaves = new Map<number, Spilled[]>();
 
   get size(): number {
     return this.#entries.size;
@@ -46,6 +50,11 @@ export class Backlog {
     if (entry === undefined || --entry.pins > 0) return;
     this.#entries.delete(id);
     this.bytes -= limits.backlogEntryBytes + entry.bytes;
+    if (entry.spilled === undefined) return;
+    const { leaf } = entry.spilled;
+    const others = this.spilledOf(leaf).filter((spilled) => spilled !== entry.spilled);
+    if (others.length > 0) this.#spilledOfLeaves.set(leaf, others);
+    else this.#spilledOfLeaves.delete(leaf);
   }
 
   /** Call it after each change of a pinned record. */
@@ -57,23 +66,33 @@ export class Backlog {
 
   /** Keeps a copy of a record that leaves the store, if it is pinned. */
   spill(record: StoredRecord): void {
-    if (this.has(record.id)) this.keep(wholeDelta(record));
+    if (this.has(record.id)) this.keep(wholeDelta(record), record.idHash);
   }
 
   /** Keeps a delta of a pinned record that is not in the store. */
-  keep(delta: SessionDelta): void {
+  keep(delta: SessionDelta, idHash: Spilled["idHash"]): void {
     const entry = this.#entries.get(delta.id);
     if (entry === undefined) return;
-    entry.spilled = mergeStored(entry.spilled, delta).state;
+    const { state } = mergeStored(entry.spilled?.state, delta);
+    if (entry.spilled !== undefined) entry.spilled.state = state;
+    else {
+      const leaf = idHash.high >>> 16;
+      entry.spilled = { leaf, idHash, state };
+      this.#spilledOfLeaves.set(leaf, [...this.spilledOf(leaf), entry.spilled]);
+    }
     this.#charge(entry, 0);
   }
 
   spilled(id: string): SessionState | undefined {
-    return this.#entries.get(id)?.spilled;
+    return this.#entries.get(id)?.spilled?.state;
+  }
+
+  spilledOf(leaf: number): readonly Spilled[] {
+    return this.#spilledOfLeaves.get(leaf) ?? none;
   }
 
   #charge(entry: Entry, heldBytes: number): void {
-    const bytes = heldBytes + (entry.spilled === undefined ? 0 : measureBytes(entry.spilled));
+    const bytes = heldBytes + (entry.spilled === undefined ? 0 : measureBytes(entry.spilled.state));
     this.bytes += bytes - entry.bytes;
     entry.bytes = bytes;
   }

@@ -12,6 +12,8 @@ export interface Notice {
   readonly stored: number;
   /** All that it held at this stamp time is there as well, whoever had written it. */
   readonly savedTime: number;
+  /** By this stamp time it has given up the last write that its stream will never carry, or 0. */
+  readonly unsentTime: number;
   /** Whether it holds no stale record, and lacks no write that it knows of. */
   readonly isSound: boolean;
 }
@@ -24,7 +26,7 @@ export interface Copies {
 }
 
 const Kind = { notice: 1, copies: 2 } as const;
-const noticeBytes = 22;
+const noticeBytes = 30;
 const copiesHeadBytes = 9;
 
 export function isBackingChannel(channel: Uint8Array): boolean {
@@ -42,6 +44,7 @@ export function encodeNotice(message: Notice | Copies): Uint8Array {
     view.setUint32(9, message.storeId);
     view.setUint8(13, Number(message.isSound));
     view.setFloat64(14, message.savedTime);
+    view.setFloat64(22, message.unsentTime);
   } else bytes.set(message.block, copiesHeadBytes);
   return bytes;
 }
@@ -56,9 +59,10 @@ export function decodeNotice(bytes: Uint8Array): Notice | Copies | undefined {
     return { kind: "copies", time: number, block: bytes.subarray(copiesHeadBytes) };
   }
   if (bytes[0] !== Kind.notice || bytes.length < noticeBytes) return undefined;
-  const [storeId, savedTime] = [view.getUint32(9), view.getFloat64(14)];
-  if (!isWhole(savedTime)) return undefined;
-  return { kind: "notice", storeId, stored: number, savedTime, isSound: bytes[13] === 1 };
+  const [storeId, isSound] = [view.getUint32(9), bytes[13] === 1];
+  const [savedTime, unsentTime] = [view.getFloat64(14), view.getFloat64(22)];
+  if (!isWhole(savedTime) || !isWhole(unsentTime)) return undefined;
+  return { kind: "notice", storeId, stored: number, savedTime, unsentTime, isSound };
 }
 
 function isWhole(number: number): boolean {

@@ -29,8 +29,9 @@ export function takenOverTime({ wallMs }: Now): number {
  * so reads ask it (see `Freshness`). Once it has, any record here may be stale. This takes the place
  * of anti-entropy, which cannot compare caches.
  *
- * The peer may also hold missed writes of others, who cannot be asked. These have no numbers, so such a
- * gap is one in time, and ends when the peer has saved all that it held at that time.
+ * The peer may also hold missed writes of others, who cannot be asked, or writes that it has given up
+ * sending. These have no numbers, so such a gap is one in time, and ends when the peer has saved all
+ * that it held at that time.
  */
 export class PeerBacklog {
   notice: Notice | undefined;
@@ -64,10 +65,10 @@ export class PeerBacklog {
     return !this.#isJudged || (trusted && incoming.contiguous < (this.notice?.stored ?? 0));
   }
 
-  /** The peer may hold writes that this node lacks, and has taken them over by this stamp time. */
+  /** The peer may hold writes that this node lacks, and saves them in a round from this stamp time. */
   mayHoldMissed(time: number): void {
     if (!this.#isInReach) return;
-    this.#gapTime = time;
+    this.#gapTime = Math.max(this.#gapTime, time);
     this.#isJudged = false;
     this.#askFirst();
   }
@@ -81,7 +82,8 @@ export class PeerBacklog {
 
   /** The peer has the same backing store. */
   onNotice(notice: Notice, nowMs: number): void {
-    const { stored, savedTime } = notice;
+    const { stored, savedTime, unsentTime } = notice;
+    if (unsentTime > (this.notice?.unsentTime ?? savedTime)) this.mayHoldMissed(unsentTime);
     const peer = this.#peer;
     if (stored > (this.notice?.stored ?? 0)) this.#advancedMs = nowMs;
     const gap = this.#gap;

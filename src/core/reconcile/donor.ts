@@ -73,7 +73,8 @@ export class Donor {
   onFetch(peer: Peer, fetch: Fetch, nowMs: number): void {
     if (this.#wouldMislead(peer, nowMs)) return;
     const { nonce } = fetch;
-    const record = this.#store.find(fetch.id);
+    const held = this.#store.find(fetch.id);
+    const record = held ?? this.#store.backing?.backlog.spilled(fetch.id);
     // A record without its create or destroy says no more than a stub: there is, or was, such a
     // session.
     if (record === undefined || !hasLife(record)) {
@@ -88,7 +89,7 @@ export class Donor {
     const block = fits ? whole : whole.subarray(0, 0);
     // Nobody will tell whether this datagram arrives, so the path is checked.
     if (whole.length > foundBytesOf(limits.datagramBytesMin)) peer.path.doubt(nowMs);
-    const kept = !record.gaveUp;
+    const kept = held?.gaveUp === false;
     this.#outbox.unicast(peer.address, [{ tag: Tag.found, nonce, kept, block }]);
   }
 

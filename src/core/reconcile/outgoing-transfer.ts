@@ -2,6 +2,7 @@ import { chunkBytesOf } from "../../protocol/datagram-room.ts";
 import type { DeltaPacker, RecordReader } from "../../protocol/delta-codec.ts";
 import { type Chunk, type Credit, Tag, type TrieRange } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
+import { wholeDelta } from "../../session/record.ts";
 import type { Path } from "../membership/path.ts";
 import { isWithin, leavesOf } from "../store/digest-trie.ts";
 import type { Store } from "../store/store.ts";
@@ -150,6 +151,10 @@ function* framedBlocks(
     for (let leaf = store.nextLeaf(first, end); leaf < end; leaf = store.nextLeaf(leaf + 1, end)) {
       // Packed records may move or go while this waits, so those of a leaf are copied at once.
       const full: Uint8Array[] = [];
+      for (const { idHash, state } of store.backing?.backlog.spilledOf(leaf) ?? []) {
+        if (isWithin(range, idHash)) packer.add(wholeDelta(state), Number.POSITIVE_INFINITY);
+        if (packer.bytes >= limits.transferBlockBytes) full.push(records(packer));
+      }
       for (const record of store.records.inPlace(leaf, range)) {
         packer.copy(record);
         source.onRecord(record);

@@ -1,7 +1,13 @@
 import type { DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
-import type { HashKey } from "../../session/fingerprint.ts";
+import type { Hash64, HashKey } from "../../session/fingerprint.ts";
 import { merge, mergeHead } from "../../session/merge.ts";
-import { hasLife, isMinorEnd, ownerName, type SessionDelta } from "../../session/record.ts";
+import {
+  hasLife,
+  isMinorEnd,
+  ownerName,
+  type SessionDelta,
+  type SessionState,
+} from "../../session/record.ts";
 import { type Correction, earliestTime, restamp } from "../../session/restamp.ts";
 import { compareStamps } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
@@ -32,8 +38,19 @@ export interface StoreOptions extends CapacityBounds {
   readonly stubsMax: number;
 }
 
+/** A record that has left the store, and is kept until a backing store has it. */
+export interface Spilled {
+  readonly leaf: number;
+  readonly idHash: Readonly<Hash64>;
+  state: SessionState;
+}
+
 /** What a store that is the cache of a backing store tells it; see core/backing/. */
 export interface StoreBacking {
+  readonly backlog: {
+    spilled(id: string): SessionState | undefined;
+    spilledOf(leaf: number): readonly Spilled[];
+  };
   /** Whether the record has changes that may not be stored, and should not be evicted. */
   isPinned(record: StoredRecord): boolean;
   /** The record is about to leave, and no stub of it will be kept. */
@@ -391,10 +408,13 @@ export class Store {
     return this.#expiryQueue.behind;
   }
 
-  /** The first leaf from `from` on that has records or stubs; `end`: there is none before that. */
+  /** The first leaf from `from` on that has records, spilled or not, or stubs; `end`: there is none. */
   nextLeaf(from: number, end: number): number {
     let leaf = from;
-    while (leaf < end && !this.records.hasLeaf(leaf) && !this.stubs.hasLeaf(leaf)) leaf += 1;
+    while (leaf < end && !this.records.hasLeaf(leaf) && !this.stubs.hasLeaf(leaf)) {
+      if (this.backing?.backlog.spilledOf(leaf).length) break;
+      leaf += 1;
+    }
     return leaf;
   }
 

@@ -1,7 +1,10 @@
 /** Nodes with a backing store, through the Redis protocol. Time is virtual. */
 import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
+import { walkState } from "../../../../src/disk/state-walk.ts";
+import type { SessionService } from "../../../../src/local/service.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
+import { deltaCodec } from "../../../../src/wire/delta-codec.ts";
 import { MemoryBacking } from "../../../support/memory-backing.ts";
 import type { ClusterOptions } from "../../../support/virtual-cluster.ts";
 import { type Ask, sortedItems, virtualRedis } from "../../../support/virtual-redis.ts";
@@ -283,11 +286,11 @@ test("SCAN, KEYS, DBSIZE and flushes cover what no node holds", async (t) => {
     for (const { server } of sides) server.databases.garbage.step();
     cluster.advance(limits.redisGarbageAgeMs / 2);
   }
-  const lasting = [...backing.records.values()].filter(
+  const endless = [...backing.records.values()].filter(
     ({ life, expiry }) => life.alive && !expiry.idleDeadlineMs,
   );
   assert.deepEqual(
-    lasting.map(({ id }) => id),
+    endless.map(({ id }) => id),
     ["sessioncast.flushes"],
   );
   cluster.node(1).kill();
@@ -323,4 +326,115 @@ test("a backing store gets the sessions of nodes without one, and those that it 
   cluster.advance(1_500);
   assert.deepEqual([backing.records.size, await joined("GET", "before")], [2, "1"]);
   assert(cluster.node(0).replica.counters.backing.foreignNotices > 0);
+});
+
+const lasting = { idleMs: 0, absoluteMs: 0 };
+
+function save({ service }: { service: SessionService }, id: string, value: string): void {
+  service.set(id, [{ name: "value", value }], lasting);
+}
+
+test("a node that has just started does not miss what its peer has yet to save", (t) => {
+  const { sides, serve, backing, cluster } = backed(t);
+  save(sides[0], "a", "old");
+  cluster.advance(500);
+  backing.reaches = (node) => node === 1;
+  cluster.node(1).kill();
+  save(sides[0], "a", "new");
+  cluster.advance(10);
+  cluster.linked = () => false;
+  cluster.node(1).start();
+  const { service } = serve(cluster.node(1));
+  service.fetch("a", undefined, () => {});
+  cluster.advance(10);
+  assert(!service.knows("a"));
+  cluster.linked = () => true;
+  assert(cluster.advanceUntil(() => cluster.ready, 5_000));
+  assert.equal(service.get("a")?.attributes[0]?.value, "new");
+});
+
+test("a node that was away asks for the unsaved writes of one that has died", async (t) => {
+  for (const how of ["asleep", "cut off"]) {
+    const { one, two, backing, cluster } = backed(t, { nodes: 3 });
+    await one("SET", "a", "in");
+    cluster.advance(500);
+    backing.reaches = (node) => node === 1;
+    if (how === "asleep") cluster.node(1).sleep(2_000);
+    else cluster.linked = (from, to) => from !== 1 && to !== 1;
+    await one("DEL", "a");
+    cluster.node(0).kill();
+    cluster.advance(2 * limits.isolatedDownAfterMs);
+    cluster.linked = () => true;
+    cluster.advance(3_000);
+    assert.equal(await two("GET", "a"), null, how);
+  }
+});
+
+test("a write that was lost with its writer shows, though the writer is back at once", async (t) => {
+  const { one, two, cluster, restart } = backed(t);
+  await one("SET", "a", "in");
+  assert.equal(await two("GET", "a"), "in");
+  cluster.linked = () => false;
+  await one("DEL", "a");
+  cluster.advance(2 * limits.backingRoundMs);
+  cluster.linked = () => true;
+  restart(0);
+  assert.equal(await two("GET", "a"), null);
+});
+
+test("a node that stops does not leave its backlog to a peer with a gap", async (t) => {
+  const { one, backing, cluster } = backed(t);
+  backing.reaches = () => false;
+  cluster.advance(1_000);
+  cluster.linked = () => false;
+  await one("SET", "a", "1");
+  cluster.advance(2 * limits.isolatedDownAfterMs);
+  cluster.linked = () => true;
+  cluster.advance(limits.cautionMs);
+  cluster.node(0).leave();
+  cluster.advance(10_000);
+  assert(cluster.node(0).running);
+  backing.reaches = () => true;
+  assert(cluster.advanceUntil(() => !cluster.node(0).running, 5_000));
+  assert(backing.records.has("a"));
+});
+
+test("unsaved records that did not fit are passed on to a node that joins, and to a disk", async (t) => {
+  const { one, backing, cluster, restart } = backed(t, { each: [{}, { countMax: 10 }] });
+  backing.reaches = () => false;
+  cluster.node(1).kill();
+  cluster.advance(1_000);
+  for (let index = 0; index < 20; index++) assert.equal(await one("SET", `k${index}`, "1"), ok);
+  restart(1);
+  const blocks = [...walkState(cluster.node(1).replica.store, deltaCodec.packer())];
+  assert.equal(blocks.flatMap((block) => deltaCodec.decode(block) ?? []).length, 20);
+  restart(0);
+  cluster.node(1).kill();
+  backing.reaches = () => true;
+  cluster.advance(2_000);
+  assert.equal(backing.records.size, 20);
+});
+
+test("a change that is saved and evicted before it is sent leaves no peer stale", async (t) => {
+  const each = [{ countMax: 10, rateBytesPerSecondMax: 50_000 }];
+  for (const others of [3, 20]) {
+    const { one, two, sides, cluster, counters } = backed(t, { each });
+    await one("SET", "a", "old");
+    assert.equal(await two("GET", "a"), "old");
+    for (let index = 0; index < 8; index++) save(sides[0], `idle${index}`, "");
+    cluster.advance(500);
+    save(sides[0], "large", "x".repeat(300_000));
+    cluster.advance(1);
+    sides[0].service.patch("a", [{ name: "mark", value: "new" }], [], undefined);
+    for (let index = 0; index < 8; index++) sides[0].service.get(`idle${index}`);
+    for (let index = 0; index < others; index++) {
+      cluster.advance(2 * limits.backingRoundMs);
+      save(sides[0], `other${index}`, "");
+    }
+    cluster.advance(15_000);
+    await two("EXISTS", "a");
+    assert(sides[1].service.get("a")?.attributes.some(({ name }) => name === "mark"));
+    // While others can go, it stays until it is sent.
+    assert.equal(counters(1).invalidations > 0, others > 10);
+  }
 });
