@@ -67,6 +67,8 @@ export class BackedApps {
   afterTurn({ life, label }: SimNode): void {
     const { store, backing } = (life as Life).replica;
     hold(store.stubs.size === 0, "caches-keep-no-stubs", () => `${label} has ${store.stubs.size}`);
+    // What a disk has beyond memory comes on top; see config/BACKING.md.
+    if (this.#shell.options.disks !== null) return;
     // All that is in memory may join a backlog that has reached its last bound.
     const fullness = backing?.fullness ?? 0;
     const isBounded = fullness <= limits.backlogFullForPeers + 2 / limits.backlogShare;

@@ -377,6 +377,8 @@ test("a write that was lost with its writer shows, though the writer is back at 
   cluster.linked = () => false;
   await one("DEL", "a");
   cluster.advance(2 * limits.backingRoundMs);
+  cluster.node(0).kill();
+  cluster.advance(10);
   cluster.linked = () => true;
   restart(0);
   assert.equal(await two("GET", "a"), null);
