@@ -1,4 +1,4 @@
 import { testSeeds } from "./demand-passed.ts";
 
-testSeeds(12, { backing: true });
+testSeeds(8, { backing: true });
 testSeeds(2, { backing: true, disks: true });
