@@ -371,14 +371,13 @@ test("a node that was away asks for the unsaved writes of one that has died", as
 });
 
 test("a write that was lost with its writer shows, though the writer is back at once", async (t) => {
-  const { one, two, cluster, restart } = backed(t);
+  const { one, two, backing, cluster, restart } = backed(t);
   await one("SET", "a", "in");
   assert.equal(await two("GET", "a"), "in");
+  cluster.advance(limits.backingTakeoverMs);
   cluster.linked = () => false;
   await one("DEL", "a");
-  cluster.advance(2 * limits.backingRoundMs);
-  cluster.node(0).kill();
-  cluster.advance(10);
+  assert(cluster.advanceUntil(() => backing.records.get("a")?.life.alive === false, 2_000));
   cluster.linked = () => true;
   restart(0);
   assert.equal(await two("GET", "a"), null);
