@@ -27,7 +27,8 @@ export function virtualRedis(
 
   function serve(node: VirtualNode) {
     const { replica } = node;
-    const now = () => node.now;
+    // The timers of a server are real, and may fire after its node was killed.
+    const now = () => (node.running ? node.now : cluster.now);
     // As in the driver, no tick comes in the middle of a command.
     let isWaking = false;
     const wake = () => {
@@ -39,7 +40,7 @@ export function virtualRedis(
       });
     };
     const fetch: Parameters<typeof sessionService>[0]["fetch"] = (id, write, done) => {
-      const ticket = replica.fetch(id, write, node.now);
+      const ticket = replica.fetch(id, write, now());
       if (ticket === undefined) return done(false);
       const poll = () => {
         const isKnown = node.fetches.get(ticket);
