@@ -40,6 +40,16 @@ test("the page shows a killed node", { skip }, async (t) => {
   await page.locator("#figures").getByText("1 of 2", { exact: true }).waitFor();
 });
 
+test("the page shows lag, backlog and hit rate of a backing store", { skip }, async (t) => {
+  const backlog = { backlog: 50, backlogBytes: 1, backlogBytesMax: 4 };
+  const backing = { isReachable: false, lagMs: 8_300, ...backlog, hits: 9, misses: 1 };
+  const page = await pageOf(t, () => ({ node: "one", state: "ready", backing }));
+  assert.match(
+    await page.locator("#figures").innerText(),
+    /store\s+down\s+8.3 s behind\s+Backlog\s+50\s+25 % .*\s+Hit rate\s+90 %/,
+  );
+});
+
 const markup = '<img src=x onerror="document.title=1"><b>';
 
 test("foreign texts stay texts, and 50 nodes fit a phone", { skip }, async (t) => {
