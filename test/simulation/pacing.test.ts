@@ -50,8 +50,10 @@ function slowDown(cluster: VirtualCluster, node: number, perSecond: number): voi
   };
 }
 
+/** The load repeats one value, which as a difference would not fill the rate. */
 function fourNodes(): VirtualCluster {
-  return new VirtualCluster({ seed: 1, nodes: 4, replica: { rateBytesPerSecondMax } });
+  const replica = { rateBytesPerSecondMax, differences: false };
+  return new VirtualCluster({ seed: 1, nodes: 4, replica });
 }
 
 test("under overload nodes converge as soon as it ends, and deltas are merged meanwhile", () => {

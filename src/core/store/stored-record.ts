@@ -85,6 +85,8 @@ export class StoredRecord implements SessionState, MergeTarget {
   attach(source: RecordSource): void {
     this.#source = source;
     this.#own = undefined;
+    // A search between the merge and this call has seen the attributes from before.
+    this.#lacking = undefined;
   }
 
   /** Takes head and sums from a packed record that the reader has just opened. */
