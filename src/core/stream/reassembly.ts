@@ -24,11 +24,9 @@ export class Reassembly {
     const first = fragment.sequence - fragment.index;
     const partial = this.#partialOf(first, fragment.count, nowMs);
     if (partial === undefined || partial.pieces[fragment.index] !== undefined) return undefined;
-    // The fragment is a view, and keeps its whole datagram in memory; so a small part is copied.
+    // The fragment is a view, and would keep its whole datagram in memory; so it is copied.
     // `slice()` would make another view of it, if it is a Buffer.
-    const { bytes } = fragment;
-    const isMost = bytes.length >= 0.9 * bytes.buffer.byteLength;
-    partial.pieces[fragment.index] = isMost ? bytes : new Uint8Array(bytes);
+    partial.pieces[fragment.index] = new Uint8Array(fragment.bytes);
     partial.missing -= 1;
     partial.bytes += fragment.bytes.length;
     partial.progressMs = nowMs;

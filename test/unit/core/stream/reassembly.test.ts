@@ -84,3 +84,11 @@ test("the octets held are bounded, and the oldest block goes", () => {
   }
   assert.equal(reassembly.takeDropped(), 40 - limits.reassemblyBytesMax / bytes.length);
 });
+
+test("a piece outlasts its datagram, however much of that it is", () => {
+  const reassembly = new Reassembly();
+  const datagram = new Uint8Array(8_000).fill(1);
+  reassembly.add(piece(5, 0, 2, datagram.subarray(40)), 0);
+  datagram.fill(0xee);
+  assert.equal(reassembly.add(piece(5, 1, 2), 0)?.[0], 1);
+});
