@@ -1,7 +1,6 @@
 import { limits } from "../../protocol/limits.ts";
+import { leafCount } from "../store/digest-trie.ts";
 import type { Store } from "../store/store.ts";
-
-const leafCount = 65_536;
 
 /**
  * Why the whole memory is compared with the backing store:

@@ -1,9 +1,9 @@
 import { limits } from "../../protocol/limits.ts";
 import type { SessionDelta } from "../../session/record.ts";
+import { leafCount } from "../store/digest-trie.ts";
 import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 
-const leafCount = 65_536;
 /** This is enough to tell an event from an invalidation at the same reading of the clock. */
 const justAfterMs = 0.001;
 

@@ -305,11 +305,13 @@ export class RequestHandler {
     };
     onLoaded();
     caller.connection.defer();
+    caller.waitingBytes += limits.backingBatchBytes;
     scanAll(
       backing,
       { owner, onLoaded },
       () => true,
       (last) => {
+        caller.waitingBytes -= limits.backingBatchBytes;
         this.#destroyAll(request, caller, { count, stamp, complete: typeof last !== "string" });
       },
     );

@@ -5,6 +5,7 @@ import type { BackingService, ScanFailure, SessionService } from "../service.ts"
 import { countStored, scanAll } from "../stored-queries.ts";
 import type { Arguments } from "./arguments.ts";
 import { argumentsFrom, type Call, type Command } from "./command.ts";
+import { wordsOf } from "./command-names.ts";
 import { readScan, replyKeys } from "./commands/keys.ts";
 import { isConditional } from "./conditional-commands.ts";
 import { Glob } from "./glob.ts";
@@ -18,10 +19,6 @@ const otherWrites =
   wordsOf(`set setex psetex setnx getset getex mset msetnx append hset hmset hsetnx
   expire pexpire expireat pexpireat persist zadd zincrby rename renamenx sadd
   incr decr incrby decrby incrbyfloat hincrby hincrbyfloat`);
-
-function wordsOf(text: string): ReadonlySet<string> {
-  return new Set(text.split(/\s+/));
-}
 
 /** Whether the backlog has no room for what this command writes. */
 export function isRefusedWrite(backing: BackingService, { name }: Command): boolean {
