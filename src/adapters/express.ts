@@ -45,6 +45,8 @@ export class SessioncastStore extends ExpressStore {
   readonly #visits = new WeakMap<object, Visit>();
   /** The requests whose responses wait for their saves. */
   readonly #held = new WeakSet<object>();
+  /** The responses that have ended, and wait for express-session to save these changed sessions. */
+  readonly #ended = new WeakMap<object, HttpResponse>();
   /** The request that express-session is being called for at this moment. */
   #visit: Visit | undefined;
   #generate: Generate | undefined;
@@ -244,16 +246,16 @@ export class SessioncastStore extends ExpressStore {
       unconfirmed: () => this.#engine.unconfirmed(firstId, request.sessionID),
       begin: (isEnd) => {
         const { session, sessionID: id } = request;
-        if (isEnd && !savesAtEnd) return undefined;
         if (!session || typeof id !== "string" || !this.#isChanged(session)) return undefined;
+        if (isEnd && !savesAtEnd) return void this.#ended.set(session, response);
         // express-session does not know of this save, and would miss a change that undoes it.
         savesAtEnd = true;
         return this.#set(id, session);
       },
       failed: (error) => {
+        response.destroy();
         if (next === undefined) return;
         if (request.session) this.#ending.failed(request.session);
-        response.destroy();
         next(error);
       },
     });
@@ -277,7 +279,13 @@ export class SessioncastStore extends ExpressStore {
   async #set(id: string, session: object): Promise<void> {
     const baseline = this.#baselineOf(id, session);
     this.#baselines.set(session, baseline);
-    await this.#sessions.save(baseline, session);
+    try {
+      await this.#sessions.save(baseline, session);
+    } catch (error) {
+      // express-session would send the page, and so tell of a login that has not happened.
+      this.#ended.get(session)?.destroy();
+      throw error;
+    }
   }
 
   #baselineOf(id: string, session: object): Baseline {

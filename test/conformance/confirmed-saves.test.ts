@@ -209,6 +209,16 @@ test("with the wrapper, no page reaches the browser whose save has failed", asyn
   assert.deepEqual(errors, Array(4).fill("SESSIONCAST_TOO_LARGE"));
 });
 
+test("without the wrapper, such a page is cut off", async (t) => {
+  const { visit, errors } = await serveApp(t, false);
+  const site = await visit();
+  const refusal = { applied: false, stamp: undefined, refusal: "too_large" } as const;
+  t.mock.method(site.service, "patch", () => refusal);
+  for (const page of ["/redirect", "/bare", "/flushed", "/piped"])
+    assert.equal(await ask(t, site, page).received, "", page);
+  assert.equal(errors[0], "SESSIONCAST_TOO_LARGE");
+});
+
 test("Fastify with the wrapper waits for a logout that the app does not await", async (t) => {
   const { path, service } = await serveFake(t);
   const store = new FastifyStore({ socket: path, timeoutMs });
