@@ -47,8 +47,11 @@ export async function runMove(
   const progress = new Progress();
   const summary = await moveKeys({
     direction,
-    redis: new Endpoint({ place: url, password: passwordIn(given["password-file"]) }),
-    sidecar: new Endpoint({ place, password: passwordIn(isRedisUrl(place) ? file : undefined) }),
+    redis: new Endpoint({ place: url, password: passwordIn(given["password-file"]) }, "redis"),
+    sidecar: new Endpoint(
+      { place, password: passwordIn(isRedisUrl(place) ? file : undefined) },
+      "sidecar",
+    ),
     database: database === undefined ? undefined : Number(database),
     pattern: given.match ?? "*",
     isFresh: given.fresh === true,

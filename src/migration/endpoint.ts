@@ -12,10 +12,12 @@ export interface Address {
 export class Endpoint {
   /** Host and port, or the path. */
   readonly name: string;
+  readonly isSidecar: boolean;
   readonly #address: Address;
   readonly #opened: Redis[] = [];
 
-  constructor(address: Address) {
+  constructor(address: Address, kind: "redis" | "sidecar") {
+    this.isSidecar = kind === "sidecar";
     this.#address = address;
     this.name = URL.canParse(address.place) ? hostOf(new URL(address.place)) : address.place;
   }

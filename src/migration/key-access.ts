@@ -51,7 +51,7 @@ export class KeyAccess {
   }
 
   async read(keys: readonly Buffer[]): Promise<(Content | LeftOut | undefined)[]> {
-    const types = (await this.ask(keys.map((key) => ["TYPE", key]))).map(String);
+    const types = await this.#typesOf(keys);
     const commands = keys.flatMap((key, at): Command[] => {
       const type = types[at] as string;
       if (!isMovable(type)) return [];
@@ -63,6 +63,7 @@ export class KeyAccess {
     });
     const replies = await this.ask(commands);
     return types.map((type) => {
+      if (type === "msgpack") return new LeftOut("of the native socket; export those to a file");
       if (!isMovable(type)) return type === "none" ? undefined : new LeftOut(`of type ${type}`);
       const [value, leftMs] = replies.splice(0, 2) as [Buffer | Buffer[] | null, number];
       const texts = [value ?? []].flat().map((bytes) => bytes.toString("latin1"));
@@ -71,6 +72,15 @@ export class KeyAccess {
       const endMs = leftMs < 0 ? Number.POSITIVE_INFINITY : Date.now() + leftMs;
       return { type, items, endMs, digest: digestOf(type, items) };
     });
+  }
+
+  /** A sidecar shows the sessions of its native socket as hashes, and tells them by their encoding. */
+  async #typesOf(keys: readonly Buffer[]): Promise<string[]> {
+    const types = (await this.ask(keys.map((key) => ["TYPE", key]))).map(String);
+    const hashes = this.#endpoint.isSidecar ? keys.filter((_, at) => types[at] === "hash") : [];
+    const encodings = await this.ask(hashes.map((key) => ["OBJECT", "ENCODING", key]));
+    const native = new Set(hashes.filter((_, at) => String(encodings[at]) === "msgpack"));
+    return types.map((type, at) => (native.has(keys[at] as Buffer) ? "msgpack" : type));
   }
 
   /**

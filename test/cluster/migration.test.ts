@@ -12,7 +12,7 @@ import { freeTcpPort } from "../support/free-port.ts";
 import { RedisClient } from "../support/redis-client.ts";
 import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
 import { RedisSite } from "../support/redis-site.ts";
-import { binPath, eventually } from "../support/sidecar-process.ts";
+import { binPath, eventually, type SidecarProcess } from "../support/sidecar-process.ts";
 import { sortedItems } from "../support/virtual-redis.ts";
 
 const skip = withoutRedis();
@@ -40,7 +40,8 @@ async function startSidecar(t: test.TestContext) {
     ]);
     return `${code} ${out}${errors}`;
   };
-  return { ours: await site.connect(0), directory, env, run };
+  const native = await (site.cluster.nodes[0] as SidecarProcess).client();
+  return { ours: await site.connect(0), native, directory, env, run };
 }
 
 async function each(client: RedisClient, ...lines: string[]): Promise<void> {
@@ -126,6 +127,19 @@ test("a key that is refused holds up no other of its batch", { skip }, async (t)
   assert.match(summary ?? "", /^1 copied 300 keys, removed 0, prolonged 0; 0 unchanged/);
   assert.match(reasons.sort().join(), /^.* 1 key refused: ERR .*,.* 1 key too long$/);
   assert.deepEqual(await ours.ask("MGET", ...keysOf(300)), { type: "*", items: keysOf(300) });
+});
+
+test("an export leaves out the sessions that a copy would garble", { skip }, async (t) => {
+  const [{ redis, url }, { ours, native, run }] = await Promise.all([
+    startRedis(t),
+    startSidecar(t),
+  ]);
+  await native.create("typed", { cookie: { path: "/" } });
+  await native.create("owned", { name: "ada" }, { owner: "ada" });
+  await each(ours, "HSET plain text a bytes \xff");
+  const said = await run("export", `${url}/0`);
+  assert.match(said, /^1 copied 1 key,.*left out 2 keys of the native socket; export those/s);
+  assert.deepEqual(sortedItems(await redis.ask("KEYS", "*")), ["plain"]);
 });
 
 test("the way back into a Redis that was emptied is no logout of all", { skip }, async (t) => {

@@ -4,7 +4,7 @@ import type { StoredRecord } from "../../core/store/stored-record.ts";
 import { limits } from "../../protocol/limits.ts";
 import { ownerName, type Value, valueBytesOf } from "../../session/record.ts";
 import { bytesOfKey, hashOf, isShortText, keyOfBytes, reservedPrefix } from "./key-ids.ts";
-import { emptyText, rawOf, storedValue } from "./stored-value.ts";
+import { emptyText, headerBytesOf, rawOf, storedValue } from "./stored-value.ts";
 
 export type CollectionKind = "hash" | "set" | "zset";
 export type Kind = "string" | CollectionKind;
@@ -71,6 +71,14 @@ export function kindOf(record: StoredRecord): Kind {
 export function isMarked(record: StoredRecord): boolean {
   const mark = record.attribute(databaseMark.name);
   return mark !== undefined && mark.value === undefined;
+}
+
+/** Whether the record has an owner or a value of a type that Redis lacks. */
+export function isNative(record: StoredRecord): boolean {
+  return record.some(({ name, value }) => {
+    if (value === undefined) return false;
+    return name === ownerName || headerBytesOf(value.charCodeAt(0)) === 0;
+  });
 }
 
 export function valueIn(record: StoredRecord, name: string): Value | undefined {

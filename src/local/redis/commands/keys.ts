@@ -13,7 +13,7 @@ import {
 import { Glob } from "../glob.ts";
 import { allKeysLike, estimateKeys, type KeyQuery, listKeys } from "../key-listing.ts";
 import { chainOf } from "../pages.ts";
-import type { Entry } from "../record-layout.ts";
+import { type Entry, isNative } from "../record-layout.ts";
 import type { Refusal } from "../refusals.ts";
 
 function del({ client, keys, keyspace, reply }: Call): void {
@@ -27,6 +27,17 @@ function exists(call: Call): void {
 function type(call: Call): void {
   call.reply.status(call.keyspace.find(keyOf(call))?.kind ?? "none");
 }
+
+const encodings = { string: "raw", hash: "hashtable", set: "hashtable", zset: "skiplist" } as const;
+
+/** The encoding `msgpack` tells tools that a copy by commands of Redis would not be the same. */
+const object: Run = (call) => {
+  const { args, keyspace, reply } = call;
+  if (args.word(1) !== "ENCODING") return reply.refuse("unknownSubcommand");
+  const found = keyspace.find(keyOf(call));
+  if (found === undefined) reply.null();
+  else reply.bulk(isNative(found.held.record) ? "msgpack" : encodings[found.kind]);
+};
 
 /** The ids of a chain of pages hold its key, so its members are copied. */
 function move({ client, keyspace }: Call, source: Entry, newKey: string): Refusal | undefined {
@@ -122,6 +133,7 @@ export const keyCommands: readonly Command[] = [
   { name: "exists", arity: -2, keys: allKeys, run: exists },
   { name: "touch", arity: -2, keys: allKeys, run: exists },
   { name: "type", arity: 2, keys: oneKey, run: type },
+  { name: "object", arity: 3, keys: [2, 2, 1], run: object },
   { name: "rename", arity: 3, keys: [1, 2, 1], run: rename(false) },
   { name: "renamenx", arity: 3, keys: [1, 2, 1], run: rename(true) },
   { name: "scan", arity: -2, isAboutAll: true, run: scan },
