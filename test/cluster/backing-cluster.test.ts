@@ -13,8 +13,6 @@ class Users {
   readonly values = new Map<string, number | undefined>();
   logins = 0;
   errors = 0;
-  isPaused = false;
-  isBusy = false;
   #isRunning = true;
   readonly #loop: Promise<void>;
 
@@ -34,8 +32,7 @@ class Users {
 
   async #run(nodes: readonly SidecarProcess[]): Promise<void> {
     for (let turn = 0; this.#isRunning; turn++) {
-      this.isBusy = !this.isPaused;
-      if (this.isBusy) await this.#step(nodes[turn % nodes.length] as SidecarProcess, turn);
+      await this.#step(nodes[turn % nodes.length] as SidecarProcess, turn);
       await pause(1);
     }
   }
@@ -89,13 +86,12 @@ test("no acknowledged write is lost, and no answer is wrong", {
   for (const node of nodes) await site.reaches(node);
   await users.more();
 
-  // What a primary has not replicated dies with it, so it has replicated all when it is killed.
-  users.isPaused = true;
-  await eventually(() => !users.isBusy, "the load pauses");
-  await site.stored();
-  for (const index of [0, 1, 2]) await engine.replicated(index);
-  await engine.member(0).server.close();
-  users.isPaused = false;
+  // What a primary has answered but not replicated dies with it. So it is killed while saves wait.
+  const { client: primary, server } = engine.member(0);
+  await primary.ask("CLIENT", "PAUSE", "600000", "WRITE");
+  await engine.replicated(0);
+  await users.more(20);
+  await server.close();
   const { client: replica } = engine.member(3);
   await eventually(async () => /role:master/.test(String(await replica.ask("INFO"))), "a failover");
   await users.more();
