@@ -87,7 +87,7 @@ export class Restoration {
     const { journal } = this.#store;
     for (const delta of deltas) {
       this.#store.journal = undefined;
-      const isNews = this.#merge(delta, writtenMs, wallMs);
+      const isNews = this.#merge(delta, writtenMs, wallMs, true);
       this.#store.journal = journal;
       if (isNews) this.#arrived(delta, delta, { monotonicMs: now.monotonicMs, wallMs });
     }
@@ -106,17 +106,20 @@ export class Restoration {
     for (const written of deltas ?? []) {
       const delta = aheadMs > limits.timeApartMs ? restampDelta(written, -aheadMs) : written;
       const atMs = Math.min(writtenMs, now.wallMs);
-      if (this.#merge(delta, atMs, now.wallMs)) this.#arrived(delta, delta, now);
+      if (this.#merge(delta, atMs, now.wallMs, false)) this.#arrived(delta, delta, now);
     }
     return deltas?.length;
   }
 
-  /** A session that has no room is known by a stub, as if it had been evicted. */
-  #merge(delta: SessionDelta, writtenMs: number, wallMs: number): boolean {
+  /**
+   * A journal evicts as its writes once did: only a later delta tells that somebody has come back for
+   * a new session. Otherwise one that has no room is known by a stub, as if it had been evicted.
+   */
+  #merge(delta: SessionDelta, writtenMs: number, wallMs: number, mayEvict: boolean): boolean {
     const store = this.#store;
     // Its stamps are no later than what peers accepted then.
     if (!this.#clock.observe(latestTime(delta), wallMs)) return false;
-    if (store.has(delta.id) || store.hasRoomFor(delta)) {
+    if (mayEvict || store.has(delta.id) || store.hasRoomFor(delta)) {
       if (delta.life !== undefined || !store.hasStub(delta.id)) {
         const applied = store.apply(delta, writtenMs);
         if (applied?.changed) store.backing?.restored(applied.record);
