@@ -47,7 +47,7 @@ export interface IntakeHooks {
 export interface IntakeBacking {
   readonly fullness: number;
   streamed(peer: Peer, record: StoredRecord, delta: SessionDelta, now: Now): void;
-  streamedLate(peer: Peer, delta: SessionDelta, now: Now): void;
+  late(peer: Peer, delta: SessionDelta, isOfStream: boolean, now: Now): void;
   pulled(peer: Peer, record: StoredRecord, whole: SessionDelta, isChanged: boolean): void;
 }
 
@@ -289,9 +289,8 @@ export class Intake {
     const applied = this.#store.apply(delta, now.wallMs, found);
     if (applied === undefined) {
       this.#counters.stream.lateDeltas += 1;
-      if (!isOfStream || this.backing === undefined) return "late";
-      this.backing.streamedLate(peer, delta, now);
-      return "known";
+      this.backing?.late(peer, delta, isOfStream, now);
+      return isOfStream && this.backing !== undefined ? "known" : "late";
     }
     if (isOfStream) this.backing?.streamed(peer, applied.record, delta, now);
     else this.backing?.pulled(peer, applied.record, delta, applied.changed);

@@ -254,6 +254,7 @@ export class Replica {
       this.#confirmations.givenUp(record);
       this.backing?.unsent(this.#now);
     };
+    this.backing?.start(now);
     this.join.start(now);
   }
 
@@ -497,6 +498,8 @@ export class Replica {
 
   #heartbeat(hello: boolean): Heartbeat {
     const { wallMs } = this.#now;
+    // Nodes that start must not believe that nobody has sessions while a disk or a backlog has some.
+    const hasMore = this.restoration.isOpen || (this.backing?.backlog.size ?? 0) > 0;
     return {
       tag: Tag.heartbeat,
       name: this.#options.name,
@@ -504,8 +507,7 @@ export class Replica {
       sequence: this.#outgoing.sequence,
       phase: this.phase,
       digest: this.store.trie.root,
-      // While the disk is read, nodes that start must not believe that nobody has sessions.
-      count: Math.max(this.store.recordCount, this.restoration.isOpen ? 1 : 0),
+      count: Math.max(this.store.recordCount, hasMore ? 1 : 0),
       stubs: this.store.stubs.size,
       wallMs: wholeMs(wallMs),
       machineMs: wholeMs(wallMs + this.time.machineAheadMs),

@@ -1,6 +1,7 @@
 import { limits } from "../../protocol/limits.ts";
 import { leafCount } from "../store/digest-trie.ts";
 import type { Store } from "../store/store.ts";
+import type { StoredRecord } from "../store/stored-record.ts";
 
 /**
  * Why the whole memory is compared with the backing store:
@@ -19,6 +20,8 @@ export class Audit {
   readonly #store: Store;
   readonly #reasons = new Set<AuditReason>();
   #leaf = leafCount;
+  /** The rows of records that have come from the backing store meanwhile. */
+  readonly #spared = new Set<number>();
 
   constructor(store: Store) {
     this.#store = store;
@@ -42,8 +45,20 @@ export class Audit {
     this.#leaf = 0;
   }
 
-  isAhead(leaf: number): boolean {
-    return leaf >= this.#leaf;
+  /** Whether the record may be the only copy. */
+  isAhead({ leaf, row }: StoredRecord): boolean {
+    return leaf >= this.#leaf && !this.#spared.has(row);
+  }
+
+  /** Otherwise each miss would add to the backlog, as long as the backing store refuses saves. */
+  spare({ row }: StoredRecord): void {
+    if (this.isOpen && row > 0) this.#spared.add(row);
+  }
+
+  /** The row has another record now, or one with more. Undefined: all may have. */
+  doubt(row?: number): void {
+    if (row === undefined) this.#spared.clear();
+    else this.#spared.delete(row);
   }
 
   /** Returns the ids for the next round. */
@@ -63,6 +78,8 @@ export class Audit {
 
   /** All ids that were returned are saved. */
   saved(): void {
-    if (this.#leaf === leafCount) this.#reasons.clear();
+    if (this.#leaf < leafCount) return;
+    this.#reasons.clear();
+    this.#spared.clear();
   }
 }

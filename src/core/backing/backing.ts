@@ -67,8 +67,8 @@ export class Backing implements StoreBacking, Stewardship {
     const { backlog } = this;
     const requests = new Requests(backingStore, codec);
     const validity = new Validity(store);
-    const cache = new Cache(parts, backlog, validity);
     const audit = new Audit(store);
+    const cache = new Cache(parts, backlog, validity, audit);
     const own = { ...parts, requests, validity, cache, audit, backlog };
     this.#parts = parts;
     this.#requests = requests;
@@ -80,6 +80,11 @@ export class Backing implements StoreBacking, Stewardship {
     this.scans = new Scans({ ...own, writes: this.#writes });
   }
 
+  start(now: Now): void {
+    this.#now = now;
+    this.#validity.startedMs = now.monotonicMs;
+  }
+
   /**
    * Says whether the backing store answers. `storeId`: a random number that is kept in it, or 0 if
    * it does not answer. A new number means that it has lost its content.
@@ -89,6 +94,7 @@ export class Backing implements StoreBacking, Stewardship {
     if (storeId === 0 || storeId === this.#storeId) return;
     if (this.#storeId !== 0) {
       this.#parts.counters.backing.storeLosses += 1;
+      this.audit.doubt();
       this.audit.begin("unstored");
     }
     this.#storeId = storeId;
@@ -147,13 +153,13 @@ export class Backing implements StoreBacking, Stewardship {
   /** A client of this node has written. `delta`: what, unless it repeats a peer's write. */
   wrote(record: StoredRecord, delta: SessionDelta | undefined): void {
     this.#writes.add(record.id);
-    this.#changed(record, delta);
+    this.#changed(record, delta, this.#now);
   }
 
   /** A peer's stream has changed the record. */
-  streamed(peer: Peer, record: StoredRecord, delta: SessionDelta, { monotonicMs }: Now): void {
-    this.#of(peer).written(record.id, monotonicMs);
-    this.#changed(record, delta);
+  streamed(peer: Peer, record: StoredRecord, delta: SessionDelta, now: Now): void {
+    this.#of(peer).written(record.id, now.monotonicMs);
+    this.#changed(record, delta, now);
   }
 
   /** A peer has given its record, of which nobody says when it is stored. */
@@ -172,10 +178,11 @@ export class Backing implements StoreBacking, Stewardship {
 
   /**
    * The store has not kept a delta, which by itself is past its end. It may still count for a record
-   * of the backing store, as the backdated note of a second visit does.
+   * of the backing store, as a shortened lifetime or the backdated note of a second visit does.
    */
-  streamedLate(peer: Peer, delta: SessionDelta, { monotonicMs }: Now): void {
-    this.#of(peer).written(delta.id, monotonicMs);
+  late(peer: Peer, delta: SessionDelta, isOfStream: boolean, { monotonicMs }: Now): void {
+    if (isOfStream) this.#of(peer).written(delta.id, monotonicMs);
+    else this.#writes.add(delta.id);
     const idHash = this.#parts.store.records.hashOf(delta.id);
     this.backlog.keep({ ...delta, attributes: delta.attributes.map(copyOf) }, idHash);
   }
@@ -197,10 +204,11 @@ export class Backing implements StoreBacking, Stewardship {
 
   freed(row: number): void {
     this.#validity.freed(row);
+    this.audit.doubt(row);
   }
 
   leaving(record: StoredRecord): void {
-    if (this.audit.isAhead(record.leaf)) this.#writes.add(record.id);
+    if (this.audit.isAhead(record)) this.#writes.add(record.id);
     this.backlog.spill(record);
     this.#validity.left(record);
   }
@@ -226,7 +234,7 @@ export class Backing implements StoreBacking, Stewardship {
 
   invalidate(): void {
     this.#parts.counters.backing.invalidations += 1;
-    this.#validity.invalidate(this.#now.monotonicMs, stampTimeOf(this.#now.wallMs));
+    this.#validity.invalidate(this.#now.monotonicMs);
     this.audit.begin("stale");
   }
 
@@ -306,13 +314,14 @@ export class Backing implements StoreBacking, Stewardship {
     this.#askAll();
   }
 
-  #changed(record: StoredRecord, delta: SessionDelta | undefined): void {
+  #changed(record: StoredRecord, delta: SessionDelta | undefined, now: Now): void {
     this.backlog.changed(record);
     if (delta === undefined || record.place === "none") return;
-    this.#validity.written(record, delta, this.#now.monotonicMs);
+    this.#validity.written(record, delta, now);
   }
 
   #unsaved(record: StoredRecord, reason: Parameters<Audit["begin"]>[0]): void {
+    this.audit.doubt(record.row);
     this.audit.begin(reason);
     if (record.place === "none") this.leaving(record);
   }

@@ -7,6 +7,7 @@ import { stampsPerMs, stampTimeOf } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import { type IntakeHooks, latestTime } from "../intake.ts";
 import type { Store } from "../store/store.ts";
+import type { Audit } from "./audit.ts";
 import type { Backlog } from "./backlog.ts";
 import { hasEndedBefore, mergeStored, stateOf } from "./merge-stored.ts";
 import type { Copies } from "./notice.ts";
@@ -28,9 +29,11 @@ export class Cache {
   readonly #parts: CacheParts;
   readonly #backlog: Backlog;
   readonly #validity: Validity;
+  readonly #audit: Audit;
   readonly #copies: DeltaPacker;
 
-  constructor(parts: CacheParts, backlog: Backlog, validity: Validity) {
+  constructor(parts: CacheParts, backlog: Backlog, validity: Validity, audit: Audit) {
+    this.#audit = audit;
     this.#parts = parts;
     this.#backlog = backlog;
     this.#validity = validity;
@@ -77,12 +80,12 @@ export class Cache {
     if (records === undefined) counters.stream.badBlocks += 1;
     for (const record of records ?? []) {
       const { id } = record;
-      const isComplete = mayValidate && this.#validity.hasAllSince(id, sinceTime);
-      if (!isComplete && !store.has(id)) continue;
-      if (!this.#merge(id, record, now) || !isComplete) continue;
+      const atMs = mayValidate ? this.#validity.momentOf(id, sinceTime, now) : undefined;
+      if (atMs === undefined && !store.has(id)) continue;
+      if (!this.#merge(id, record, now) || atMs === undefined) continue;
       counters.backing.copiesTaken += 1;
       store.protect(id);
-      this.#validate(id, this.#validity.mark(now.monotonicMs).atMs);
+      this.#validate(id, atMs);
     }
   }
 
@@ -103,6 +106,7 @@ export class Cache {
     const held = store.peek(id);
     if (held?.life.alive && hasEndedBefore(stateOf(delta), held)) return true;
     const applied = store.load(delta, now.wallMs);
+    if (applied && held === undefined && spilled === undefined) this.#audit.spare(applied.record);
     if (applied?.changed && mayEnd) hooks.arrived(applied.record, delta, now);
     return applied?.record.place !== "none";
   }

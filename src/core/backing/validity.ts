@@ -1,5 +1,7 @@
+import type { Now } from "../../base/now.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { SessionDelta } from "../../session/record.ts";
+import { stampWallMs } from "../../session/stamp.ts";
 import { leafCount } from "../store/digest-trie.ts";
 import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
@@ -23,8 +25,8 @@ export class Validity {
   /** What was validated up to the first time is stale, and up to the second only usable. */
   #staleMs = 0;
   #dueMs = 0;
-  /** The stamp time of the last invalidation. */
-  #staleTime = 0;
+  /** This node has missed the writes before its start. */
+  startedMs = 0;
   /** For each leaf of the trie: the latest stamp time of the records that have left it. */
   readonly #leftTimes = new Float64Array(leafCount);
   /** Counts the records that have left, and has the count of the last one for each leaf. */
@@ -52,9 +54,8 @@ export class Validity {
   }
 
   /** A write was lost, and it is not known to which record. */
-  invalidate(nowMs: number, stampTime: number): void {
+  invalidate(nowMs: number): void {
     this.#staleMs = this.mark(nowMs).atMs;
-    this.#staleTime = stampTime;
     this.expire(this.#staleMs);
   }
 
@@ -77,14 +78,16 @@ export class Validity {
     return mark.atMs > this.#staleMs && left <= mark.left;
   }
 
+  /** A later validation stays in force. */
   validate(id: string, atMs: number): void {
     const row = this.#rowOf(id);
+    const latestMs = Math.max(atMs, (row > 0 ? this.#ofRows[row] : this.#ofOthers.get(id)) ?? 0);
     if (row > 0) {
-      this.#setRow(row, atMs);
+      this.#setRow(row, latestMs);
       return;
     }
     this.#ofOthers.delete(id);
-    this.#ofOthers.set(id, atMs);
+    this.#ofOthers.set(id, latestMs);
     if (this.#ofOthers.size > limits.backingMissesMax) {
       this.#ofOthers.delete(this.#ofOthers.keys().next().value as string);
     }
@@ -95,19 +98,25 @@ export class Validity {
     if (!this.isUsable(id)) this.validate(id, this.#staleMs + justAfterMs);
   }
 
-  /** Whether this node still has every write to the record from this stamp time on. */
-  hasAllSince(id: string, time: number): boolean {
-    return time > this.#staleTime && time > (this.#leftTimes[this.#store.leafOf(id)] as number);
+  /**
+   * Of which moment a state counts as validated that was complete at this stamp time. It may have
+   * come long after that. Undefined: this node may lack writes to the record since.
+   */
+  momentOf(id: string, time: number, { monotonicMs, wallMs }: Now): number | undefined {
+    const ageMs = Math.max(0, Math.floor(wallMs - stampWallMs(time)));
+    const atMs = this.mark(monotonicMs).atMs - ageMs;
+    const hasLeft = time <= (this.#leftTimes[this.#store.leafOf(id)] as number);
+    return hasLeft || atMs <= Math.max(this.#staleMs, this.startedMs) ? undefined : atMs;
   }
 
   /** A write was merged. One that begins or ends a life needs nothing from before it. */
-  written({ id, row }: StoredRecord, { life, floor }: SessionDelta, nowMs: number): void {
+  written({ id, row }: StoredRecord, { life, floor }: SessionDelta, now: Now): void {
     if (row > 0 && !this.#ofRows[row]) {
       const missedMs = this.#ofOthers.get(id);
       if (missedMs !== undefined) this.#setRow(row, missedMs);
     }
-    if (life === undefined || floor === undefined) return;
-    if (this.hasAllSince(id, floor.time)) this.validate(id, this.mark(nowMs).atMs);
+    const atMs = life && floor && this.momentOf(id, floor.time, now);
+    if (atMs !== undefined) this.validate(id, atMs);
   }
 
   /** A record leaves this row, for a tombstone or for good. */

@@ -4,6 +4,7 @@ import { type TestContext, test } from "node:test";
 import { walkState } from "../../../../src/disk/state-walk.ts";
 import type { SessionService } from "../../../../src/local/service.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
+import { wholeDelta } from "../../../../src/session/record.ts";
 import { deltaCodec } from "../../../../src/wire/delta-codec.ts";
 import { MemoryBacking } from "../../../support/memory-backing.ts";
 import type { ClusterOptions } from "../../../support/virtual-cluster.ts";
@@ -161,6 +162,28 @@ test("a node that was away serves nothing that was changed or ended meanwhile", 
   }
 });
 
+test("a create that comes late does not vouch for the time since", async (t) => {
+  const { one, cluster, flood, restart } = backed(t);
+  await one("SET", "a", "old");
+  const record = cluster.node(0).replica.store.peek("a") ?? assert.fail();
+  record.detach();
+  const create = wholeDelta(record);
+  await one("SET", "a", "new");
+  await flood();
+  const joined = restart(1);
+  cluster.advance(1_000);
+  const { replica, now } = cluster.node(1);
+  const applied = replica.store.apply(create, now.wallMs) ?? assert.fail();
+  replica.backing?.streamed(
+    [...replica.peers.up()][0] ?? assert.fail(),
+    applied.record,
+    create,
+    now,
+  );
+  assert(!replica.backing?.isUsable("a"));
+  assert.equal(await joined("GET", "a"), "new");
+});
+
 test("in a partition each side sees the other's writes through the backing store", async (t) => {
   const { one, two, cluster } = backed(t);
   await one("SET", "a", "old");
@@ -250,6 +273,34 @@ test("a key that ends before it is saved does not come back", async (t) => {
   cluster.advance(500);
   assert.deepEqual(sortedItems(await one("HKEYS", "a")), ["new"]);
   assert(!backing.records.get("a")?.attributes.some(({ name }) => name === "old"));
+});
+
+test("nor does it if only a node that has joined since is left", async (t) => {
+  const { one, backing, cluster, restart } = backed(t);
+  await one("SET", "a", "1");
+  cluster.advance(500);
+  backing.reaches = () => false;
+  await one("PEXPIRE", "a", 100);
+  cluster.advance(3_000);
+  const joined = restart(1);
+  cluster.node(0).kill();
+  backing.reaches = () => true;
+  cluster.advance(limits.isolatedDownAfterMs);
+  assert.equal(await joined("EXISTS", "a"), ":0");
+});
+
+test("misses do not fill the backlog of a node whose audit cannot end", async (t) => {
+  const { one, backing, cluster, flood, restart } = backed(t);
+  for (let round = 0; round < 5; round++) await flood();
+  backing.fails = (id) => id.startsWith("new");
+  await one("SET", "new", "1");
+  cluster.advance(500);
+  const joined = restart(1);
+  cluster.advance(500);
+  const { backing: own } = cluster.node(1).replica;
+  own?.invalidate();
+  for (let at = 0; at < 8 * room; at++) assert.equal(await joined("GET", `flood:${at}`), "x");
+  assert((own?.backlog.size ?? 0) <= 2 * room, `${own?.backlog.size}`);
 });
 
 test("one record that fails does not hold up the others", async (t) => {
