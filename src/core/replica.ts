@@ -358,6 +358,7 @@ export class Replica {
     this.#group.tick(this.peers, monotonicMs);
     this.#rateControl.tick(this.peers.up(), monotonicMs);
     this.#outgoing.packer.makesDifferences = this.#areDifferencesOfUse();
+    this.backing?.share(this.#outgoing.pending, now);
     const { confirmFrom } = this.consistency.barrier;
     const hasSent = this.#outgoing.flush(monotonicMs, confirmFrom);
     // The barrier finds the loss of what it waits for by itself.

@@ -780,7 +780,8 @@ export const limits = {
   backingNoticePerPeerMs: 10,
   /** The writes of a peer that has saved nothing for this long are taken over. */
   backingTakeoverMs: 3_000,
-  /** Records that were read go to the peers, unless so many bytes of messages wait. */
+  /** Records that were read go to the peers at most this often, unless so many bytes of messages wait. */
+  backingCopiesMs: 10,
   backingCopiesBytesMax: 1_048_576,
   /** An audit adds so many records or bytes to a round. */
   backingAuditPerRound: 1_024,

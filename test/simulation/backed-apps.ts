@@ -67,10 +67,10 @@ export class BackedApps {
   }
 
   afterTurn({ life, label }: SimNode): void {
-    const { store, backing, phase } = (life as Life).replica;
+    const { store, backing, join } = (life as Life).replica;
     hold(store.stubs.size === 0, "caches-keep-no-stubs", () => `${label} has ${store.stubs.size}`);
     // What a disk or a join brings beyond memory comes on top; see config/BACKING.md.
-    if (this.#shell.options.disks !== null || phase === "joining") return;
+    if (this.#shell.options.disks !== null || join.phase === "joining") return;
     const fullness = backing?.fullness ?? 0;
     if (!this.#joinedAt.has(life as Life)) this.#joinedAt.set(life as Life, fullness);
     // All that is in memory may join a backlog that has reached its last bound.

@@ -59,6 +59,7 @@ export class Backing implements StoreBacking, Stewardship {
   #orphanedTime = 0;
   #unsentTime = 0;
   #lookedMs = Number.NEGATIVE_INFINITY;
+  #shareMs = Number.NEGATIVE_INFINITY;
   #wasJoining = true;
   #hasUnsoundDonor = false;
 
@@ -103,7 +104,6 @@ export class Backing implements StoreBacking, Stewardship {
   answered(reply: BackingReply, now: Now): void {
     this.#now = now;
     this.#requests.answered(reply, now);
-    this.#share(now);
   }
 
   /** Whether a command can be answered from memory. If not, `load` its session first. */
@@ -270,6 +270,21 @@ export class Backing implements StoreBacking, Stewardship {
     }
   }
 
+  /**
+   * Sends the peers the records that were read, those of a few milliseconds together. They leave
+   * before the writes that follow them, which may be differences from them.
+   */
+  share(hasWrites: boolean, now: Now): void {
+    if (!this.#cache.hasShared || (!hasWrites && now.monotonicMs < this.#shareMs)) return;
+    this.#shareMs = now.monotonicMs + limits.backingCopiesMs;
+    const { messages } = this.#parts;
+    const copies = this.#cache.takeShared(now);
+    if (!this.#hasAllWrites) return;
+    if (messages.backlogBytes > limits.backingCopiesBytesMax) return;
+    messages.publish(backingChannel, encodeNotice(copies), now.monotonicMs);
+    messages.tick(now.monotonicMs);
+  }
+
   tick(now: Now): void {
     const nowMs = now.monotonicMs;
     const { peers, join } = this.#parts;
@@ -288,6 +303,7 @@ export class Backing implements StoreBacking, Stewardship {
     const mayWrite = !this.#wasJoining || !this.#writes.isIdle;
     const writesMs = mayWrite ? this.#writes.dueMs : Number.POSITIVE_INFINITY;
     let dueMs = Math.min(this.#reads.dueMs, writesMs, this.#requests.dueMs, this.#tellMs);
+    if (this.#cache.hasShared) dueMs = Math.min(dueMs, this.#shareMs);
     for (const ofPeer of this.#ofPeers.values()) dueMs = Math.min(dueMs, ofPeer.dueMs);
     return dueMs;
   }
@@ -360,16 +376,6 @@ export class Backing implements StoreBacking, Stewardship {
     }
     const isUnsure = nowMs < this.#unsureMs;
     this.#validity.expire(nowMs - (isUnsure ? limits.backingUnsureMs : limits.backingValidMs));
-  }
-
-  /** The copies leave before the writes that follow them, which may be differences from them. */
-  #share(now: Now): void {
-    const { messages } = this.#parts;
-    const copies = this.#cache.takeShared(now);
-    if (copies === undefined || !this.#hasAllWrites) return;
-    if (messages.backlogBytes > limits.backingCopiesBytesMax) return;
-    messages.publish(backingChannel, encodeNotice(copies), now.monotonicMs);
-    messages.tick(now.monotonicMs);
   }
 
   get #notice(): Notice {

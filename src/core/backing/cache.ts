@@ -63,9 +63,12 @@ export class Cache {
     this.#copies.add(wholeDelta(record), Number.POSITIVE_INFINITY);
   }
 
-  /** The records that were noted, if any. */
-  takeShared({ wallMs }: Now): Copies | undefined {
-    if (this.#copies.count === 0) return undefined;
+  get hasShared(): boolean {
+    return this.#copies.count > 0;
+  }
+
+  /** The records that were noted. */
+  takeShared({ wallMs }: Now): Copies {
     return { kind: "copies", time: stampTimeOf(wallMs), block: this.#copies.take() };
   }
 
