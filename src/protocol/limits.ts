@@ -540,6 +540,10 @@ export const limits = {
   localAttributesPerRequest: 8,
   /** After this time the event loop goes round, however many clients wait for a turn. */
   localTurnsMs: 1,
+  /** Output of this size is worth a buffer of the pool, which keeps none larger, and so much in all. */
+  pooledBufferBytesMin: 4_096,
+  pooledBufferBytesMax: 1_048_576,
+  pooledBytesMax: 4_194_304,
   /** After this many replies the first leave, so that the client need not wait for all. */
   localRepliesPerWrite: 24,
   /** Requests per turn on the stats socket, where one may cost a hundred times as much. */

@@ -16,7 +16,7 @@ export class FakeSocket extends EventEmitter {
   destroyed = false;
   readonly #readsAtOnce: boolean;
   readonly #onWrite: (octets: Buffer) => void;
-  #waiting: Buffer[] = [];
+  #waiting: { octets: Buffer; sent: (() => void) | undefined }[] = [];
   #isPaused = false;
   #needsDrain = false;
   #timer: NodeJS.Timeout | undefined;
@@ -31,11 +31,11 @@ export class FakeSocket extends EventEmitter {
     return !this.ended && !this.destroyed;
   }
 
-  write(octets: Buffer): boolean {
+  write(octets: Buffer, sent?: () => void): boolean {
     assert(this.writable, "nothing is written after the end");
     this.#onWrite(octets);
     this.writes += 1;
-    this.#waiting.push(octets);
+    this.#waiting.push({ octets, sent });
     this.writableLength += octets.length;
     if (this.writableCorked === 0) this.#readAtOnce();
     this.#needsDrain ||= this.writableLength > 0;
@@ -47,12 +47,12 @@ export class FakeSocket extends EventEmitter {
     for (let left = bytes; left > 0; ) {
       const [first] = this.#waiting;
       if (first === undefined) break;
-      const part = first.subarray(0, left);
+      const part = first.octets.subarray(0, left);
       this.taken.push(Buffer.from(part));
       left -= part.length;
       this.writableLength -= part.length;
-      if (part.length === first.length) this.#waiting.shift();
-      else this.#waiting[0] = first.subarray(part.length);
+      first.octets = first.octets.subarray(part.length);
+      if (first.octets.length === 0) this.#waiting.shift()?.sent?.();
     }
     if (this.writableLength > 0 || !this.#needsDrain || this.destroyed) return;
     this.#needsDrain = false;

@@ -1,4 +1,5 @@
 import type { Value } from "../../session/record.ts";
+import { borrow, giveBack, isPooled } from "./buffer-pool.ts";
 
 /** Native methods of Buffer that its type declarations leave out; half the cost of `toString`. */
 interface NativeBuffer extends Buffer {
@@ -10,7 +11,7 @@ interface NativeBuffer extends Buffer {
 interface Sink {
   readonly writableLength: number;
   readonly writableCorked: number;
-  write(bytes: Buffer): unknown;
+  write(bytes: Buffer, done?: () => void): unknown;
 }
 
 /** Memory that grows on demand. What is written gathers there until the owner sends it at once. */
@@ -26,7 +27,7 @@ export class OutputBuffer {
 
   constructor(bytesInitial = 65_536) {
     this.#bytesInitial = bytesInitial;
-    this.buffer = Buffer.allocUnsafe(bytesInitial) as NativeBuffer;
+    this.buffer = borrow(bytesInitial) as NativeBuffer;
   }
 
   get position(): number {
@@ -49,7 +50,13 @@ export class OutputBuffer {
    * or for a corked socket, would keep this whole memory.
    */
   sendTo(socket: Sink): void {
-    if (this.#pass(this.written(), socket)) this.renew();
+    const { buffer } = this;
+    const bytes = this.written();
+    let isLent = false;
+    const isReusable = isPooled(bytes.length) && this.#isOnlyUser;
+    const sent = isReusable ? () => isLent && giveBack(buffer) : undefined;
+    isLent = this.#pass(bytes, socket, sent);
+    if (isLent) this.renew();
     else this.clear();
   }
 
@@ -80,7 +87,7 @@ export class OutputBuffer {
 
   /** The memory is still being sent, so new memory takes its place. */
   renew(): void {
-    this.buffer = Buffer.allocUnsafe(this.#bytesInitial) as NativeBuffer;
+    this.buffer = borrow(this.#bytesInitial) as NativeBuffer;
     this.end = 0;
     this.#start = 0;
     this.#isKept = false;
@@ -117,18 +124,24 @@ export class OutputBuffer {
   protected reserve(bytes: number): void {
     const needed = this.end + bytes;
     if (needed <= this.buffer.length) return;
-    const grown = Buffer.allocUnsafe(Math.max(needed, 2 * this.buffer.length)) as NativeBuffer;
+    const grown = borrow(Math.max(needed, 2 * this.buffer.length)) as NativeBuffer;
     this.buffer.copy(grown, 0, this.#start, this.end);
+    if (this.#isOnlyUser) giveBack(this.buffer);
     this.buffer = grown;
     this.end = this.position;
     this.#start = 0;
   }
 
+  /** Whether nothing that was taken refers to the memory. */
+  get #isOnlyUser(): boolean {
+    return this.#start === 0 && !this.#isKept;
+  }
+
   /** Returns whether the socket still needs the memory. */
-  #pass(bytes: Buffer, socket: Sink): boolean {
+  #pass(bytes: Buffer, socket: Sink, sent?: () => void): boolean {
     const isLittle = bytes.length * 8 < this.buffer.length;
     const isCopied = isLittle && (socket.writableLength > 0 || socket.writableCorked > 0);
-    socket.write(isCopied ? Buffer.from(bytes) : bytes);
+    socket.write(isCopied ? Buffer.from(bytes) : bytes, sent);
     return !isCopied && socket.writableLength > 0;
   }
 }

@@ -145,8 +145,10 @@ export class Connection {
     const gate = this.#gates.close();
     return () => {
       const replies = this.#gates.open(gate);
-      if (replies === undefined) return;
-      if (this.#socket.writable) this.#socket.write(replies);
+      if (replies.length === 0) return;
+      const socket = this.#socket;
+      if (replies.length > 1 && socket.writableCorked === 0) socket.cork();
+      if (socket.writable) for (const { bytes, sent } of replies) socket.write(bytes, sent);
       this.#sent();
       if (this.#state === "ended") this.#end();
       else if (this.#state === "paused" && this.#hasRoom) this.#resume();

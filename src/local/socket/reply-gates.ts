@@ -1,7 +1,16 @@
+import { borrow, giveBack, isPooled } from "../protocol/buffer-pool.ts";
+
+/** A copy of some replies. */
+interface HeldReplies {
+  readonly bytes: Buffer;
+  /** To be called when the socket has sent them. */
+  readonly sent: (() => void) | undefined;
+}
+
 interface Gate {
   /** The number of things that it still waits for. */
   waits: number;
-  readonly replies: Buffer[];
+  readonly replies: HeldReplies[];
 }
 
 /** Replies that are written but may not leave yet, and all that follow them, in their order. */
@@ -26,19 +35,26 @@ export class ReplyGates {
 
   /** Keeps a copy behind the last gate. */
   add(replies: Buffer): void {
-    this.#gates.at(-1)?.replies.push(Buffer.from(replies));
+    this.#gates.at(-1)?.replies.push(copyOf(replies));
     this.bytes += replies.length;
   }
 
-  /** Returns the replies that may leave now, if there are any. */
-  open(gate: Gate): Buffer | undefined {
+  /** Returns the replies that may leave now. */
+  open(gate: Gate): readonly HeldReplies[] {
     gate.waits -= 1;
-    if (gate.waits > 0) return undefined;
+    if (gate.waits > 0) return [];
     let count = 0;
     while (this.#gates[count]?.waits === 0) count += 1;
     const free = this.#gates.splice(0, count).flatMap(({ replies }) => replies);
-    const replies = free.length > 1 ? Buffer.concat(free) : free[0];
-    this.bytes -= replies?.length ?? 0;
-    return replies;
+    for (const { bytes } of free) this.bytes -= bytes.length;
+    return free;
   }
+}
+
+function copyOf(replies: Buffer): HeldReplies {
+  const { length } = replies;
+  if (!isPooled(length)) return { bytes: Buffer.from(replies), sent: undefined };
+  const memory = borrow(length);
+  memory.set(replies);
+  return { bytes: memory.subarray(0, length), sent: () => giveBack(memory) };
 }
