@@ -129,7 +129,8 @@ export async function benchBacking(options: BackingOptions, print: Print): Promi
     print(`the engine takes ${Math.round(Number(used) / filled)} bytes a session`);
     results.push(await timeMisses(backed, redis, filled, options, print));
     await plain.start();
-    await plain.fill(0, options.hot);
+    // A store keeps its order of use only when it is half full, so both get many sessions.
+    await plain.fill(0, 2 * options.hot);
     results.push(await compareRates(backed, plain, options, print));
     await plain.cluster.close();
     await verify(backed, redis, options, print);
@@ -221,7 +222,7 @@ async function timeMisses(
 }
 
 async function compareRates(backed: Site, plain: Site, options: BackingOptions, print: Print) {
-  const { hot, pairs, sliceMs } = options;
+  const { hot } = options;
   const jobs: Record<string, Job> = {
     "cached reads": (client) => check(client, skewed(hot)),
     writes: (client, turn) => client.patch(idOf(skewed(hot)), { set: { turn }, ack: "all" }),
@@ -232,6 +233,11 @@ async function compareRates(backed: Site, plain: Site, options: BackingOptions, 
   }
   const results: Record<string, number> = {};
   for (const [name, job] of Object.entries(jobs)) {
+    // Reads differ little, which takes many pairs to see. Writes need several rounds of saves.
+    const [pairs, sliceMs] =
+      name === "writes"
+        ? [options.pairs, 3 * options.sliceMs]
+        : [8 * options.pairs, options.sliceMs / 4];
     const [ours, theirs]: [number[], number[]] = [[], []];
     for (const site of [backed, plain]) await site.rate(sliceMs, job);
     for (let pair = 0; pair < pairs; pair++) {
