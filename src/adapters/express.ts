@@ -45,7 +45,7 @@ export class SessioncastStore extends ExpressStore {
   readonly #visits = new WeakMap<object, Visit>();
   /** The requests whose responses wait for their saves. */
   readonly #held = new WeakSet<object>();
-  /** The responses that have ended, and wait for express-session to save these changed sessions. */
+  /** The responses that have ended, and wait for express-session to save these sessions. */
   readonly #ended = new WeakMap<object, HttpResponse>();
   /** The request that express-session is being called for at this moment. */
   #visit: Visit | undefined;
@@ -246,8 +246,9 @@ export class SessioncastStore extends ExpressStore {
       unconfirmed: () => this.#engine.unconfirmed(firstId, request.sessionID),
       begin: (isEnd) => {
         const { session, sessionID: id } = request;
-        if (!session || typeof id !== "string" || !this.#isChanged(session)) return undefined;
+        if (!session || typeof id !== "string") return undefined;
         if (isEnd && !savesAtEnd) return void this.#ended.set(session, response);
+        if (!this.#isChanged(session)) return undefined;
         // express-session does not know of this save, and would miss a change that undoes it.
         savesAtEnd = true;
         return this.#set(id, session);
@@ -283,7 +284,8 @@ export class SessioncastStore extends ExpressStore {
       await this.#sessions.save(baseline, session);
     } catch (error) {
       // express-session would send the page, and so tell of a login that has not happened.
-      this.#ended.get(session)?.destroy();
+      const response = this.#ended.get(session);
+      if (response !== undefined && this.#isChanged(session)) response.destroy();
       throw error;
     }
   }
