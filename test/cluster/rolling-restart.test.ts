@@ -29,9 +29,15 @@ for (const nodes of [2, 3]) {
       for (const [index, node] of cluster.nodes.entries()) {
         const next = cluster.nodes[(index + 1) % nodes];
         const writer = await next?.client();
-        await Promise.all(
-          Array.from({ length: 100 }, () => writer?.create(`new-${written++}`, { index })),
+        const outcomes = await Promise.allSettled(
+          Array.from({ length: 100 }, (_, at) => writer?.create(`new-${index}-${at}`, { index })),
         );
+        // A joining node refuses a create, and writes nothing, if no peer tells in time that the id is free.
+        for (const outcome of outcomes) {
+          if (outcome.status === "fulfilled") written += 1;
+          else if (index === nodes - 1) assert.match(outcome.reason.message, /cannot tell yet/);
+          else throw outcome.reason;
+        }
         assert.equal(await node.kill(), 0, node.log);
         await node.launch();
       }
