@@ -53,9 +53,7 @@ export class Engine {
   private constructor(client: Redis | Cluster) {
     client.defineCommand("swapRecords", { lua: swapScript });
     client.defineCommand("indexRecord", { lua: indexScript, numberOfKeys: 1 });
-    client.on("error", (error) => {
-      this.lastError = error;
-    });
+    client.on("error", this.#note);
     this.client = client as Engine["client"];
   }
 
@@ -136,15 +134,21 @@ export class Engine {
     return this.#each(keys, timeoutMs, (key) => client.getBuffer(key));
   }
 
-  /** Returns for each whether it was done. */
+  /** Returns for each whether it was done. A refusal leaves the rest of a save to succeed. */
   async swap(swaps: readonly Swap[]): Promise<Each<number>> {
     const run = (some: readonly Swap[]) => {
       const values = some.flatMap(({ expected, value, ttlMs }) => [expected, value, ttlMs]);
       return this.client.swapRecords(some.length, [...some.map(({ key }) => key), ...values]);
     };
     if (swaps.length === 0) return [];
-    if (!this.client.isCluster) return await run(swaps);
+    if (!this.client.isCluster) return (await run(swaps).catch(this.#note)) ?? [];
     return await this.#each(swaps, limits.bridgeCommandMsMax, async (one) => (await run([one]))[0]);
+  }
+
+  /** Adds a record to the index of its owner, and returns whether that was done. */
+  async index(key: string, member: string, endMs: number, nowMs: number): Promise<boolean> {
+    const isDone = this.client.indexRecord(key, member, endMs, nowMs).then(() => true);
+    return (await isDone.catch(this.#note)) === true;
   }
 
   /** The servers that hold keys, and a name that changes when cursors of theirs become invalid. */
@@ -162,6 +166,10 @@ export class Engine {
     if (!nodes.every((node) => node !== undefined)) throw new Error("the cluster is changing");
     return { nodes, layout: shortHash(owners.join()) };
   }
+
+  readonly #note = (error: unknown): undefined => {
+    this.lastError = error;
+  };
 
   /** Runs one command for each item, and sends those for one node in one write. */
   async #each<I, T>(

@@ -98,7 +98,7 @@ export class StoredRecords {
       limits.bridgeCommandMsMax,
     );
     const swaps: (Swap & { change: Change })[] = [];
-    const indexing: Promise<unknown>[] = [];
+    const indexing = new Map<Change, Promise<boolean>>();
     for (const [at, change] of changes.entries()) {
       const { id, key, deltas } = change;
       const value = values[at];
@@ -118,18 +118,19 @@ export class StoredRecords {
       if (entry && (entry.owner !== indexed?.owner || entry.endMs > indexed.endMs)) {
         const index = this.#names.owner(entry.owner);
         const member = key.slice(this.#names.records.length);
-        indexing.push(
-          engine.client.indexRecord(index, member, entry.endMs, Math.floor(save.wallMs)),
-        );
+        indexing.set(change, engine.index(index, member, entry.endMs, Math.floor(save.wallMs)));
       }
       const expected = value?.subarray(0, headBytes) ?? nothing;
       const sealed = this.#chain.sealer.seal(key, this.#pack([whole]));
       swaps.push({ change, key, expected, value: sealed, ttlMs: ttlMsOf(state, save) });
     }
     // The index comes first, so that it names every record of an owner that is there.
-    await Promise.all(indexing);
-    const results = await engine.swap(swaps);
-    return swaps.flatMap(({ change }, at) => {
+    const unindexed = new Set<Change>();
+    for (const [change, isDone] of indexing) if (!(await isDone)) unindexed.add(change);
+    for (const { id } of unindexed) failed.push(id);
+    const ready = swaps.filter(({ change }) => !unindexed.has(change));
+    const results = await engine.swap(ready);
+    return ready.flatMap(({ change }, at) => {
       if (results[at] === 0) return [change];
       (results[at] === 1 ? written : failed).push(change.id);
       return [];

@@ -131,6 +131,27 @@ test("an outage is named, and a stop and a new bridge lose nothing", { skip }, a
   assert(await has(await site.start(), "login"));
 });
 
+test("deploys in front of a full engine pass on only what it lacks", { skip }, async (t) => {
+  const { url, redis } = await startRedis(t);
+  const site = await backedSite(t, url);
+  let node = await site.start();
+  for (let index = 0; index < 1_500; index++) await save(node, `user-${index}`);
+  await site.stored();
+  await redis.ask("CONFIG", "SET", "maxmemory", "1");
+  await save(node, "unsaved");
+  for (let deploy = 0; deploy < 3; deploy++) {
+    const next = await site.start();
+    await node.kill("SIGKILL");
+    node = next;
+    for (let at = 0; at < 500; at++) assert(await has(node, `user-${500 * deploy + at}`));
+    await eventually(async () => (await next.stats()).backing?.backlog === 1, "one record waits");
+  }
+  await redis.ask("CONFIG", "SET", "maxmemory", "0");
+  await site.stored();
+  await site.killAll();
+  assert(await has(await site.start(), "unsaved"));
+});
+
 test("keys are rotated without touching a record, and another identity is refused", {
   skip,
 }, async (t) => {

@@ -45,8 +45,6 @@ export class BackedApps {
   readonly #sessions: Session[] = [];
   readonly #open = new Set<Request>();
   readonly #haveWarned = new WeakSet<Life>();
-  /** How full each backlog was at the end of its node's join. */
-  readonly #joinedAt = new WeakMap<Life, number>();
   readonly #writeOf = new WeakMap<Request, Write>();
 
   constructor(shell: Shell, options: AppOptions, backing: SimBacking, endMs: number) {
@@ -67,15 +65,13 @@ export class BackedApps {
   }
 
   afterTurn({ life, label }: SimNode): void {
-    const { store, backing, join } = (life as Life).replica;
+    const { store, backing } = (life as Life).replica;
     hold(store.stubs.size === 0, "caches-keep-no-stubs", () => `${label} has ${store.stubs.size}`);
-    // What a disk or a join brings beyond memory comes on top; see config/BACKING.md.
-    if (this.#shell.options.disks !== null || join.phase === "joining") return;
-    const fullness = backing?.fullness ?? 0;
-    if (!this.#joinedAt.has(life as Life)) this.#joinedAt.set(life as Life, fullness);
+    // What a disk has beyond memory comes on top; see config/BACKING.md.
+    if (this.#shell.options.disks !== null) return;
     // All that is in memory may join a backlog that has reached its last bound.
-    const last = Math.max(limits.backlogFullForPeers, this.#joinedAt.get(life as Life) ?? 0);
-    const isBounded = fullness <= last + 2 / limits.backlogShare;
+    const fullness = backing?.fullness ?? 0;
+    const isBounded = fullness <= limits.backlogFullForPeers + 2 / limits.backlogShare;
     hold(isBounded, "backlogs-are-bounded", () => `${label} has ${fullness} times its bound`);
   }
 

@@ -152,7 +152,7 @@ export class Backing implements StoreBacking, Stewardship {
 
   /** A client of this node has written. `delta`: what, unless it repeats a peer's write. */
   wrote(record: StoredRecord, delta: SessionDelta | undefined): void {
-    this.#writes.add(record.id);
+    this.#writes.addOwn(record.id);
     this.#changed(record, delta, this.#now);
   }
 

@@ -37,8 +37,11 @@ interface Round {
 
 /**
  * Saves records in rounds. A round has all that have changed since the last one began, so a record
- * is written once however often it changed. What fails goes into the next round, and only a round
- * without a failure releases anything.
+ * is written once however often it changed. What fails goes into the next round.
+ *
+ * Writes of this node stay pinned until a round has no failure, since a peer that has missed one asks
+ * for it until `stored` moves. Any other record is released once it is saved. Otherwise each deploy
+ * during a partial outage would pass on the backlog, and add a memory of records in doubt to it.
  */
 export class WriteBehind {
   /** The backing store has all that this node's stream has carried up to this number. */
@@ -55,7 +58,11 @@ export class WriteBehind {
   readonly #packer: DeltaPacker;
   /** The ids that this node has pinned, each with whether peers may lack what it saves. */
   readonly #pinned = new Map<string, boolean>();
+  /** Those of them that clients of this node have written. */
+  readonly #own = new Set<string>();
   #dirty = new Set<string>();
+  /** What a failure has left over. It comes last in the next round, and so holds up nothing new. */
+  #retries = new Set<string>();
   #waiters: Round["waiters"] = [];
   #round: Round | undefined;
   #beganMs = Number.NEGATIVE_INFINITY;
@@ -75,6 +82,12 @@ export class WriteBehind {
     if (wasTakenOver === undefined || isTakenOver) this.#pinned.set(id, isTakenOver);
   }
 
+  /** A client of this node has written. */
+  addOwn(id: string): void {
+    this.add(id);
+    this.#own.add(id);
+  }
+
   get isIdle(): boolean {
     return this.#pinned.size === 0;
   }
@@ -88,7 +101,7 @@ export class WriteBehind {
     const { audit, stream, requests } = this.#parts;
     if (this.#round !== undefined) return Number.POSITIVE_INFINITY;
     if (this.#waiters.length > 0) return Number.NEGATIVE_INFINITY;
-    const hasWork = this.#dirty.size > 0 || audit.isOpen;
+    const hasWork = this.#dirty.size + this.#retries.size > 0 || audit.isOpen;
     if (hasWork ? !requests.isReachable : this.stored === stream.sequence) {
       return Number.POSITIVE_INFINITY;
     }
@@ -106,6 +119,7 @@ export class WriteBehind {
     const busyMs = this.hasFailed ? 0 : this.#dirty.size * limits.backingRoundMsPerRecord;
     this.#pauseMs = Math.min(Math.max(limits.backingRoundMs, busyMs), limits.backingRoundMsMax);
     if (!this.hasFailed) for (const id of audit.next()) this.add(id, true);
+    for (const id of this.#retries) this.#dirty.add(id);
     const round = {
       beganMs: nowMs,
       beganTime: stampTimeOf(now.wallMs),
@@ -119,6 +133,7 @@ export class WriteBehind {
     this.#round = round;
     this.#beganMs = nowMs;
     this.#dirty = new Set();
+    this.#retries = new Set();
     this.#waiters = [];
     this.#goOn(round, now);
   }
@@ -163,19 +178,21 @@ export class WriteBehind {
     const more = new Map(answer.records.map((record) => [record.id, record]));
     const written = new Set(answer.written);
     this.#counters.writes += written.size;
+    // An engine that takes nothing is spared the rest, which is tried before these next time.
+    if (ids.every((id) => hasFailed(answer, id))) {
+      for (const id of round.ids.splice(round.sent)) this.#retries.add(id);
+    }
     for (const id of ids) {
       if (hasFailed(answer, id)) {
         this.#counters.writesFailed += 1;
         round.hasFailed = true;
-        this.#dirty.add(id);
+        this.#retries.add(id);
         continue;
       }
       if (!written.has(id)) this.#counters.writesNeedless += 1;
       const isValid = store.has(id) && cache.take(id, more.get(id), mark, now);
       if (isValid && written.has(id) && this.#pinned.get(id)) cache.share(id);
     }
-    if (answer.failed !== "all") return;
-    for (const id of round.ids.splice(round.sent)) this.#dirty.add(id);
   }
 
   /** The time stands still in an outage, so that peers can tell that nothing has been stored. */
@@ -187,19 +204,24 @@ export class WriteBehind {
 
   #end(round: Round): void {
     const { backlog, audit } = this.#parts;
+    const { size } = this.#pinned;
     this.#round = undefined;
     this.hasFailed = round.hasFailed;
+    for (const id of this.#pinned.keys()) {
+      const isUnsaved = this.#dirty.has(id) || this.#retries.has(id);
+      if (isUnsaved || (round.hasFailed && this.#own.has(id))) continue;
+      this.#pinned.delete(id);
+      this.#own.delete(id);
+      backlog.release(id);
+    }
     if (!round.hasFailed) {
       this.stored = round.sequence;
-      for (const id of this.#pinned.keys()) {
-        if (this.#dirty.has(id)) continue;
-        this.#pinned.delete(id);
-        backlog.release(id);
-      }
       this.#savedUpTo(round.beganTime);
       audit.saved();
       this.waitsSinceMs = this.isIdle ? Number.POSITIVE_INFINITY : round.beganMs;
     }
+    // The least step tells peers that this node may no longer hold a write that they have missed.
+    else if (this.#pinned.size < size) this.savedTime += 1;
     for (const done of round.waiters) done(!round.hasFailed);
   }
 }

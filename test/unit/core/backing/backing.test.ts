@@ -303,6 +303,42 @@ test("misses do not fill the backlog of a node whose audit cannot end", async (t
   assert((own?.backlog.size ?? 0) <= 2 * room, `${own?.backlog.size}`);
 });
 
+test("deploys do not add to a backlog that cannot be saved", async (t) => {
+  const { one, backing, cluster, flood, restart } = backed(t);
+  for (let round = 0; round < 6; round++) await flood();
+  backing.fails = (id) => id === "new";
+  await one("SET", "new", "1");
+  for (let deploy = 0; deploy < 6; deploy++) {
+    cluster.advance(500);
+    const joined = restart(deploy % 2);
+    for (let at = 2 * room * deploy; at < 2 * room * (deploy + 1); at++) {
+      assert.equal(await joined("GET", `flood:${at}`), "x");
+    }
+  }
+  cluster.advance(500);
+  for (const { replica } of cluster.nodes) {
+    assert.deepEqual([...(replica.backing?.backlog.ids() ?? [])], ["new"]);
+  }
+  backing.fails = () => false;
+  cluster.advance(500);
+  assert(backing.records.has("new"));
+});
+
+test("many records that fail neither flood the backing store nor hold up another", async (t) => {
+  const { one, backing, cluster, counters } = backed(t, { replica: { countMax: 100_000 } });
+  const underWay = limits.backingBatchMax * limits.backingBatchesMax;
+  const pairs = Array.from({ length: 10 * underWay }, (_, at) => [`bad${at}`, "1"]);
+  assert.equal(await one("MSET", ...pairs.flat()), ok);
+  backing.fails = (id) => id.startsWith("bad");
+  cluster.advance(15 * limits.backingRoundMs);
+  const before = counters(0).writesFailed;
+  await one("SET", "good", "1");
+  cluster.advance(2 * limits.backingRoundMs);
+  assert(backing.records.has("good"));
+  const failed = counters(0).writesFailed - before;
+  assert(failed > 0 && failed <= 6 * underWay, `${failed}`);
+});
+
 test("one record that fails does not hold up the others", async (t) => {
   const { one, backing, cluster } = backed(t);
   await one("SET", "stuck", "1");
