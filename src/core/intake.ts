@@ -10,6 +10,7 @@ import type { Counters } from "./counters.ts";
 import type { Peer } from "./membership/peer.ts";
 import type { TransferBlock } from "./reconcile/block-assembler.ts";
 import { readStubs } from "./reconcile/stub-block.ts";
+import { mergeBlock } from "./store/merge-block.ts";
 import type { Store } from "./store/store.ts";
 import type { StoredRecord } from "./store/stored-record.ts";
 import { compareHashes } from "./store/stubs.ts";
@@ -97,18 +98,16 @@ export class Intake {
       this.#counters.backing.deltasRefused += deltas.length;
       return false;
     }
-    this.#store.prefetch(deltas);
     let whole = true;
-    let index = 0;
-    for (const sent of deltas) {
-      const difference = differences?.get(index++);
+    mergeBlock(this.#store, { bytes: block, deltas }, (sent, index) => {
+      const difference = differences?.get(index);
       const found = difference && this.#store.find(sent.id);
       const delta = difference === undefined ? sent : this.#rebuild(sent, difference, found);
       if (delta !== undefined) {
         const outcome = this.#applyPart(peer, delta, now, found);
         if (outcome !== "changed" && outcome !== "known") whole = false;
       } else if (difference !== undefined) onMiss({ id: sent.id, stamp: difference.stamp });
-    }
+    });
     return whole;
   }
 
@@ -197,13 +196,12 @@ export class Intake {
       const deltas = this.#decode(bytes);
       if (deltas === undefined) return undefined;
       this.#counters.reconcile.recordsReceived += deltas.length;
-      this.#store.prefetch(deltas);
-      for (const delta of deltas) {
+      mergeBlock(this.#store, { bytes, deltas }, (delta) => {
         const outcome = this.#applyWhole(peer, delta, isWanted, now);
         if (delta.life !== undefined) this.#store.records.settle(delta.id);
         if (outcome === "changed" && latestTime(delta) < oldTime) peer.sync.tookOld();
         count(outcome);
-      }
+      });
     }
     return { changes, skipped, skewed };
   }

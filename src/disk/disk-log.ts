@@ -1,6 +1,6 @@
 import type { Now } from "../base/now.ts";
 import type { Store } from "../core/store/store.ts";
-import type { DeltaCodec } from "../protocol/delta-codec.ts";
+import type { Block, DeltaCodec } from "../protocol/delta-codec.ts";
 import { limits } from "../protocol/limits.ts";
 import type { SessionDelta } from "../session/record.ts";
 import type { BlockSealer } from "./block-seal.ts";
@@ -41,8 +41,8 @@ export interface DiskFault {
 }
 
 /**
- * Decides what is written to disk, and when. Each change of the store is packed as for a peer, and
- * written to a journal. When the journals have grown, a snapshot of one range of the sessions takes
+ * Decides what is written to disk, and when. Each change of the store goes to a journal, as a peer has
+ * packed it or as for a peer. When the journals have grown, a snapshot of one range of the sessions takes
  * the place of the oldest one, and a new journal begins with it. So the newest snapshot of each
  * range and the journals since the oldest of these hold everything, and all other files are
  * removed. As one range is written at a time, the files hold few sessions twice for that.
@@ -191,10 +191,10 @@ export class DiskLog {
     }
   }
 
-  readonly #note = (delta: SessionDelta): void => {
+  readonly #note = (change: SessionDelta | Block): void => {
     if (!this.#isCollecting) return;
     const isFirst = this.#pending.bytes === 0;
-    this.#pending.add(delta);
+    this.#pending.add(change);
     if (isFirst) this.#options.wake();
     else if (this.#pending.bytes > limits.diskPendingBytesMax) this.#stop("SLOW");
   };

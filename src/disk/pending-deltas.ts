@@ -1,4 +1,4 @@
-import type { DeltaCodec, DeltaPacker } from "../protocol/delta-codec.ts";
+import type { Block, DeltaCodec, DeltaPacker } from "../protocol/delta-codec.ts";
 import { limits } from "../protocol/limits.ts";
 import type { SessionDelta } from "../session/record.ts";
 
@@ -16,8 +16,9 @@ export class PendingDeltas {
     return this.#fullBytes + (this.#packer.count > 0 ? this.#packer.bytes : 0);
   }
 
-  add(delta: SessionDelta): void {
-    this.#packer.add(delta, Number.POSITIVE_INFINITY);
+  add(change: SessionDelta | Block): void {
+    if ("deltas" in change) this.#packer.append(change);
+    else this.#packer.add(change, Number.POSITIVE_INFINITY);
     if (this.#packer.bytes >= limits.diskBlockBytes) this.#close();
   }
 

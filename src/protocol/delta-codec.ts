@@ -72,6 +72,12 @@ export interface RecordReader {
   attribute(): Attribute;
 }
 
+/** A valid block, and what `open` has read from it. */
+export interface Block {
+  readonly bytes: Uint8Array;
+  readonly deltas: readonly SessionDelta[];
+}
+
 /** Bytes that are not in one piece yet. */
 export interface Content {
   readonly length: number;
@@ -112,6 +118,8 @@ export interface DeltaPacker {
   add(delta: SessionDelta, bytesMax: number): boolean;
   /** Appends a whole record as it lies in the store. The reader has just opened it. */
   copy(record: RecordReader): void;
+  /** Appends all deltas of another block, without packing them anew. */
+  append(block: Block): void;
   /** The finished block, in memory of its own. The packer begins a new one. */
   take(): Uint8Array;
   /** The same, in the packer's memory: the next `add` may overwrite it. */

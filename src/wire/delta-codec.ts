@@ -1,8 +1,8 @@
 import { assert } from "../base/assert.ts";
-import type { DeltaCodec, DeltaPacker } from "../protocol/delta-codec.ts";
+import type { Block, DeltaCodec, DeltaPacker } from "../protocol/delta-codec.ts";
 import { type Attribute, copyOf, type SessionDelta, valueBytesOf } from "../session/record.ts";
 import { type Stamp, zeroStamp } from "../session/stamp.ts";
-import { blockAt } from "./delta-layout.ts";
+import { blockAt, Flag } from "./delta-layout.ts";
 import { DeltaReader } from "./delta-reader.ts";
 import { DeltaWriter } from "./delta-writer.ts";
 import { differenceCodecOf } from "./difference-codec.ts";
@@ -67,23 +67,24 @@ class Packer implements DeltaPacker {
       this.add(delta, Number.POSITIVE_INFINITY);
       return;
     }
-    const writer = this.#writer;
     const { bytes, headAt, base } = record;
     for (let left = record.count; left > 0; left--) record.next();
-    if (this.#count === 0) writer.begin(base);
-    // A stored record has a life, a floor or an expiry, whose stamp follows the id, or else a first
-    // attribute. That first stamp is the base, and takes one byte there. All others refer to their
-    // predecessors, so the rest is the same in any block.
-    let stampAt = headAt + 2 + (bytes[headAt + 1] as number);
-    if (bytes[headAt] === 0) {
-      while ((bytes[stampAt] as number) >= 128) stampAt += 1;
-      stampAt += 2 + (bytes[stampAt + 1] as number);
-    }
-    writer.out.part(bytes, headAt, stampAt);
-    writer.stamp(base);
-    writer.out.part(bytes, stampAt + 1, record.at);
-    writer.follow(record.stamp);
+    this.#splice(bytes, headAt, record.at, base, record.stamp);
     this.#count += 1;
+  }
+
+  append({ bytes, deltas }: Block): void {
+    const headAt = idAt(bytes, 0) - 1;
+    const first = firstStamp(deltas[0] as SessionDelta);
+    const last = lastStamp(deltas.at(-1) as SessionDelta);
+    // Packers begin with the base, but the format lets a peer begin otherwise.
+    const isUsual = blockAt(bytes, 0) === 0 && bytes[firstStampAt(bytes, headAt)] === 0;
+    if (!isUsual || first.time === 0 || last === undefined) {
+      for (const delta of deltas) this.add(delta, Number.POSITIVE_INFINITY);
+      return;
+    }
+    this.#splice(bytes, headAt, bytes.length, first, last);
+    this.#count += deltas.length;
   }
 
   take(): Uint8Array {
@@ -95,6 +96,20 @@ class Packer implements DeltaPacker {
     this.#writer.out.position = 0;
     this.#count = 0;
     return block;
+  }
+
+  /**
+   * Copies deltas whose first stamp is the base of their block, and so takes one byte there. All other
+   * stamps refer to their predecessors, so the rest is the same in any block.
+   */
+  #splice(bytes: Uint8Array, headAt: number, end: number, first: Stamp, last: Stamp): void {
+    const writer = this.#writer;
+    const stampAt = firstStampAt(bytes, headAt);
+    if (this.#count === 0) writer.begin(first);
+    writer.out.part(bytes, headAt, stampAt);
+    writer.stamp(first);
+    writer.out.part(bytes, stampAt + 1, end);
+    writer.follow(last);
   }
 
   /** False: its value would end behind `endMax`, and was not copied. */
@@ -122,6 +137,18 @@ function firstStamp(delta: SessionDelta): Stamp {
     delta.attributes[0]?.stamp ??
     zeroStamp
   );
+}
+
+function lastStamp({ life, floor, expiry, attributes }: SessionDelta): Stamp | undefined {
+  return attributes.at(-1)?.stamp ?? expiry?.stamp ?? floor ?? life?.stamp;
+}
+
+/** That of a life, a floor or an expiry follows the id. Without these it is an attribute's. */
+function firstStampAt(bytes: Uint8Array, headAt: number): number {
+  let at = headAt + 2 + (bytes[headAt + 1] as number);
+  if ((bytes[headAt] as number) & (Flag.life | Flag.floor | Flag.expiry)) return at;
+  while ((bytes[at] as number) >= 128) at += 1;
+  return at + 2 + (bytes[at + 1] as number);
 }
 
 /** The id stands behind the base stamp and the flags of the first delta. */

@@ -1,4 +1,4 @@
-import type { DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
+import type { Block, DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import type { Hash64, HashKey } from "../../session/fingerprint.ts";
 import { merge, mergeHead } from "../../session/merge.ts";
 import {
@@ -80,8 +80,8 @@ export class Store {
   readonly #expiryQueue: ExpiryQueue;
   /** Undefined: nobody observes changes, and they cost nothing. */
   observer: Observer | undefined;
-  /** Told of each delta that has changed a record, before anything else changes. */
-  journal: ((delta: SessionDelta) => void) | undefined;
+  /** Told of each delta that has changed a record, or of a block of such. It must copy them. */
+  journal: ((change: SessionDelta | Block) => void) | undefined;
   /** A record was evicted, and only a stub of it is left. */
   onEvicted: (id: string) => void = () => {};
   backing: StoreBacking | undefined;
