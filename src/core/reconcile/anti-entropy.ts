@@ -324,7 +324,9 @@ export class AntiEntropy {
     return peer.leavesTold < most;
   }
 
-  #isEqual({ digest }: Peer): boolean {
+  #isEqual({ digest, phase, count }: Peer): boolean {
+    // A peer that has yet to read its disk has the digest of an empty store, and counts one record.
+    if (phase === "joining" && count > 0 && digest.high === 0 && digest.low === 0) return false;
     const { root } = this.#store.trie;
     return root.high === digest.high && root.low === digest.low;
   }

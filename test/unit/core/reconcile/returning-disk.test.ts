@@ -1,0 +1,12 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { LoneReplica, peerHeartbeat } from "../../../support/lone-replica.ts";
+
+test("an empty node denies no session while a peer has yet to read its disk", () => {
+  const lone = new LoneReplica();
+  lone.settle();
+  lone.receive(peerHeartbeat({ phase: "joining", count: 1 }));
+  assert(!lone.replica.knows("on-that-disk"));
+  lone.receive(peerHeartbeat({ phase: "joining", count: 0 }));
+  assert(lone.replica.knows("on-that-disk"));
+});
