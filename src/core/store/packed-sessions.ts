@@ -134,7 +134,7 @@ export class PackedSessions implements RecordSource {
 
   openRecord(record: StoredRecord): RecordReader | undefined {
     // The row of a copy may have been given to another session since.
-    const isSure = record.heldAs > 0 || record.removalsBefore === this.#removals;
+    const isSure = record.isHeld || record.removalsBefore === this.#removals;
     const row = isSure ? record.row : this.find(record.id, record.idHash);
     return row === 0 ? undefined : this.#openOwn(row);
   }

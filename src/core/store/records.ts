@@ -3,7 +3,7 @@ import type { DeltaCodec, RecordMerger, RecordReader } from "../../protocol/delt
 import type { TrieRange } from "../../protocol/frames.ts";
 import { type Hash64, type HashKey, hashId } from "../../session/fingerprint.ts";
 import type { Attribute } from "../../session/record.ts";
-import { HeldRecords } from "./held-records.ts";
+import { leafCount } from "./digest-trie.ts";
 import { PackedSessions } from "./packed-sessions.ts";
 import type { StoredRecord } from "./stored-record.ts";
 import { compareHashes } from "./stubs.ts";
@@ -18,7 +18,9 @@ export class Records {
   readonly sessions: PackedSessions;
   readonly tombstones: Tombstones;
   readonly #merger: RecordMerger;
-  readonly #held = new HeldRecords();
+  #held = new Map<string, StoredRecord>();
+  /** How many held records each leaf of the digest trie has. */
+  readonly #heldOfLeaves = new Uint32Array(leafCount);
   /** The records that were held in this turn, and the held ones that have left the store in it. */
   readonly #justHeld: (StoredRecord | undefined)[] = [];
   #justHeldCount = 0;
@@ -60,7 +62,7 @@ export class Records {
   find(id: string): StoredRecord | undefined {
     const hash = this.hashOf(id);
     if (this.#absentAt === this.#changes) return undefined;
-    const held = this.#held.find(id, hash);
+    const held = this.#held.size > 0 ? this.#held.get(id) : undefined;
     if (held !== undefined) return held;
     const row = this.sessions.find(id, hash);
     const record = row > 0 ? this.sessions.read(row, id, hash) : this.tombstones.find(id, hash);
@@ -76,13 +78,13 @@ export class Records {
 
   /** The object that is held of the record, or else this copy. */
   current(copy: StoredRecord): StoredRecord {
-    return this.#held.find(copy.id, copy.idHash) ?? copy;
+    return this.#held.get(copy.id) ?? copy;
   }
 
   /** Whether nothing has changed since somebody found this record. */
   isCurrent(record: StoredRecord): boolean {
     if (record.place === "none") return false;
-    return record.readAt === this.#changes || record.heldAs > 0;
+    return record.readAt === this.#changes || record.isHeld;
   }
 
   /**
@@ -129,7 +131,7 @@ export class Records {
   /** The record was removed. */
   gone(record: StoredRecord): void {
     this.#changes += 1;
-    if (record.heldAs > 0) this.#justGone.push(record);
+    if (record.isHeld) this.#justGone.push(record);
     this.release(record);
     record.place = "none";
   }
@@ -172,7 +174,9 @@ export class Records {
   /** From now on everybody gets this object. If the store has no room for it, it is kept whole. */
   hold(record: StoredRecord): void {
     if (record.place === "none") return;
-    this.#held.add(record);
+    record.isHeld = true;
+    this.#held.set(record.id, record);
+    (this.#heldOfLeaves[record.leaf] as number) += 1;
     this.#justHeld[this.#justHeldCount++] = record;
   }
 
@@ -188,7 +192,12 @@ export class Records {
 
   /** From now on everybody gets copies again. */
   release(record: StoredRecord): void {
-    if (record.heldAs > 0) this.#held.remove(record);
+    if (!record.isHeld) return;
+    record.isHeld = false;
+    this.#held.delete(record.id);
+    (this.#heldOfLeaves[record.leaf] as number) -= 1;
+    // The outgrown tables of an old Map would keep its records alive until a full collection.
+    if (this.#held.size === 0) this.#held = new Map();
   }
 
   has(id: string): boolean {
@@ -210,7 +219,7 @@ export class Records {
 
   /** Whether a record of the leaf has changes that were not sent. */
   hasUnsent(leaf: number): boolean {
-    return this.#held.hasLeaf(leaf);
+    return (this.#heldOfLeaves[leaf] as number) > 0;
   }
 
   /** The records of a leaf, in no particular order. */

@@ -59,8 +59,8 @@ export class StoredRecord implements SessionState, MergeTarget {
   hasContent = true;
   /** The attributes of a client's write, if it was the last change and made in this turn. */
   written: readonly Attribute[] | undefined = undefined;
-  /** Its number in the table of unsent records; 0: it is not there. */
-  heldAs = 0;
+  /** Whether everybody gets this object. */
+  isHeld = false;
   /** Where the attributes are packed; undefined: it is not in the store, and has its own. */
   #source: RecordSource | undefined = undefined;
   #own: Attribute[] | undefined = undefined;

@@ -1,0 +1,17 @@
+import { strict as assert } from "node:assert";
+import { test } from "node:test";
+import { withReadyPeer } from "../../../support/lone-replica.ts";
+
+test("a record is one object, and counts for its leaf, until its changes are sent", () => {
+  const lone = withReadyPeer();
+  const { store, sessions } = lone.replica;
+  const seen = () => [
+    store.peek("s") === store.peek("s"),
+    store.records.hasUnsent(store.leafOf("s")),
+  ];
+  sessions.create("s", [], { idleMs: undefined, absoluteMs: undefined }, lone.now);
+  sessions.patch("s", [{ name: "a", value: "1" }], [], lone.now);
+  assert.deepEqual(seen(), [true, true]);
+  lone.tick();
+  assert.deepEqual(seen(), [false, false]);
+});
