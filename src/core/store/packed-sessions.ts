@@ -85,10 +85,14 @@ export class PackedSessions implements RecordSource {
   prefetch(hashes: readonly Readonly<Hash64>[]): void {
     const places = hashes.map(({ high }) => this.#table.first(high));
     const { rows } = this;
-    for (let index = 0; index < places.length; index++) {
-      const row = places[index] as number;
-      const isOther = row > 0 && rows.get(row, Field.high) !== hashes[index]?.high;
-      if (isOther) places[index] = rows.get(row, Field.next);
+    for (let isOpen = true; isOpen; ) {
+      isOpen = false;
+      for (let index = 0; index < places.length; index++) {
+        const row = places[index] as number;
+        if (row === 0 || rows.get(row, Field.high) === hashes[index]?.high) continue;
+        places[index] = rows.get(row, Field.next);
+        isOpen = true;
+      }
     }
     for (let index = 0; index < places.length; index++) {
       const row = places[index] as number;
