@@ -6,7 +6,7 @@ test("a record is one object, and counts for its leaf, until its changes are sen
   const lone = withReadyPeer();
   const { store, sessions } = lone.replica;
   const seen = () => [
-    store.peek("s") === store.peek("s"),
+    new Set([store.peek("s"), store.peek("s")]).size === 1,
     store.records.hasUnsent(store.leafOf("s")),
   ];
   sessions.create("s", [], { idleMs: undefined, absoluteMs: undefined }, lone.now);
