@@ -25,8 +25,9 @@ const disks: readonly PlantedBug[] = [
   {
     name: "the ends of sessions are not on disk",
     file: "disk/disk-log.js",
-    find: "this.#pending.add(delta);",
-    replace: "this.#pending.add({ ...delta, expiry: undefined });",
+    find: "this.#pending.add(change);",
+    replace:
+      "for (const delta of change.deltas ?? [change]) this.#pending.add({ ...delta, expiry: undefined });",
     why: "after a restart sessions never end",
     test: "disks",
   },
