@@ -61,6 +61,7 @@ export class Backing implements StoreBacking, Stewardship {
   #lookedMs = Number.NEGATIVE_INFINITY;
   #shareMs = Number.NEGATIVE_INFINITY;
   #wasJoining = true;
+  #wasAlone = true;
   #hasUnsoundDonor = false;
 
   constructor(parts: BackingParts, backingStore: BackingStore) {
@@ -293,6 +294,10 @@ export class Backing implements StoreBacking, Stewardship {
     if (nowMs >= this.#lookedMs + limits.backingRoundMs) this.#look(nowMs);
     if (this.#wasJoining && join.phase !== "joining") this.#joined(nowMs);
     this.#wasJoining = join.phase === "joining";
+    // A node that started cut off may have shared the backing store with others that it never met.
+    const isAlone = peers.up().next().done === true;
+    if (this.#wasAlone && !isAlone) this.#validity.expire(nowMs);
+    this.#wasAlone = isAlone;
     this.#reads.tick(now);
     if (!this.#wasJoining || !this.#writes.isIdle) this.#writes.tick(now);
     this.#requests.tick(now);

@@ -195,6 +195,22 @@ test("in a partition each side sees the other's writes through the backing store
   assert.equal(await two("GET", "a"), null);
 });
 
+test("a node that was alone compares its memory once it meets another", async (t) => {
+  const { backing, cluster, restart } = backed(t);
+  for (const node of cluster.nodes) node.kill();
+  cluster.linked = () => false;
+  const [one, unmet] = [restart(0), restart(1)];
+  await one("SET", "user", "in");
+  cluster.advance(500);
+  assert.equal(await unmet("DEL", "user"), ":1");
+  cluster.advance(500);
+  assert.equal(backing.records.get("user")?.life.alive, false);
+  cluster.node(1).kill();
+  cluster.linked = () => true;
+  restart(1);
+  assert.equal(await one("GET", "user"), null);
+});
+
 test("in an outage what is in memory and logins work, and nothing else says 'no key'", async (t) => {
   const { one, two, backing, cluster, flood, restart } = backed(t);
   await one("SET", "cold", "1");
