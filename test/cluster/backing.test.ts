@@ -135,7 +135,8 @@ test("deploys in front of a full engine pass on only what it lacks", { skip }, a
   const { url, redis } = await startRedis(t);
   const site = await backedSite(t, url);
   let node = await site.start();
-  for (let index = 0; index < 1_500; index++) await save(node, `user-${index}`);
+  // The last 500 are not read: a second visit to a session in memory is a write, which would wait, too.
+  for (let index = 0; index < 2_000; index++) await save(node, `user-${index}`);
   await site.stored();
   await redis.ask("CONFIG", "SET", "maxmemory", "1");
   await save(node, "unsaved");
