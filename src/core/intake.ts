@@ -10,7 +10,6 @@ import type { Counters } from "./counters.ts";
 import type { Peer } from "./membership/peer.ts";
 import type { TransferBlock } from "./reconcile/block-assembler.ts";
 import { readStubs } from "./reconcile/stub-block.ts";
-import { mergeBlock } from "./store/merge-block.ts";
 import type { Store } from "./store/store.ts";
 import type { StoredRecord } from "./store/stored-record.ts";
 import { compareHashes } from "./store/stubs.ts";
@@ -99,7 +98,8 @@ export class Intake {
       return false;
     }
     let whole = true;
-    mergeBlock(this.#store, { bytes: block, deltas }, (sent, index) => {
+    this.#store.prefetch(deltas);
+    this.#store.journal.receive({ bytes: block, deltas }, (sent, index) => {
       const difference = differences?.get(index);
       const found = difference && this.#store.find(sent.id);
       const delta = difference === undefined ? sent : this.#rebuild(sent, difference, found);
@@ -196,7 +196,8 @@ export class Intake {
       const deltas = this.#decode(bytes);
       if (deltas === undefined) return undefined;
       this.#counters.reconcile.recordsReceived += deltas.length;
-      mergeBlock(this.#store, { bytes, deltas }, (delta) => {
+      this.#store.prefetch(deltas);
+      this.#store.journal.receive({ bytes, deltas }, (delta) => {
         const outcome = this.#applyWhole(peer, delta, isWanted, now);
         if (delta.life !== undefined) this.#store.records.settle(delta.id);
         if (outcome === "changed" && latestTime(delta) < oldTime) peer.sync.tookOld();

@@ -250,6 +250,7 @@ export class Replica {
     this.#donor.isEarly = () => this.restoration.isOpen;
     this.#donor.isCatchingUp = (nowMs) => this.consistency.freshness.isCatchingUp(nowMs);
     this.fetcher.onAskedAgain = (peer, nowMs) => this.consistency.freshness.question(peer, nowMs);
+    this.#outgoing.onPacked = (block) => this.store.journal.sent(block);
     this.#outgoing.onGivenUp = (record) => {
       this.#confirmations.givenUp(record);
       this.backing?.unsent(this.#now);
@@ -361,6 +362,7 @@ export class Replica {
     this.backing?.share(this.#outgoing.pending, now);
     const { confirmFrom } = this.consistency.barrier;
     const hasSent = this.#outgoing.flush(monotonicMs, confirmFrom);
+    this.store.journal.flush();
     // The barrier finds the loss of what it waits for by itself.
     if (hasSent && confirmFrom === undefined) this.#heartbeats.dataSent(monotonicMs);
     this.#confirmations.sent(this.#outgoing.sequenceTaken, monotonicMs);

@@ -267,10 +267,10 @@ export class SessionDisk {
   #bring(content: Uint8Array, wallMs: number): void {
     const { driver } = this.#options;
     const { store, restoration } = driver.replica;
-    const { journal } = store;
-    store.journal = undefined;
+    const { append } = store.journal;
+    store.journal.append = undefined;
     restoration.bring(content, wallMs, driver.now());
-    store.journal = journal;
+    store.journal.append = append;
   }
 
   #begin(isSound: boolean): void {

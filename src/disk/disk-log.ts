@@ -41,8 +41,8 @@ export interface DiskFault {
 }
 
 /**
- * Decides what is written to disk, and when. Each change of the store goes to a journal, as a peer has
- * packed it or as for a peer. When the journals have grown, a snapshot of one range of the sessions takes
+ * Decides what is written to disk, and when. Each change of the store goes to a journal, mostly in
+ * the block that the peers get. When the journals have grown, a snapshot of one range of the sessions takes
  * the place of the oldest one, and a new journal begins with it. So the newest snapshot of each
  * range and the journals since the oldest of these hold everything, and all other files are
  * removed. As one range is written at a time, the files hold few sessions twice for that.
@@ -99,7 +99,7 @@ export class DiskLog {
     this.#number = this.files.lastNumber + 1;
     this.#isBegun = false;
     this.#isCollecting = true;
-    this.#options.store.journal = this.#note;
+    this.#options.store.journal.append = this.#note;
   }
 
   /** What was on disk has been taken back. `isSound`: it need not be written anew. */
@@ -120,6 +120,7 @@ export class DiskLog {
 
   /** All that waits is due now, and no snapshot begins any more. */
   hurry(): void {
+    this.#options.store.journal.flush();
     this.#isClosing = true;
     this.#giveUpSnapshot();
     this.#signDueMs = Number.NEGATIVE_INFINITY;
@@ -135,7 +136,7 @@ export class DiskLog {
   }
 
   get pendingBytes(): number {
-    return this.#pending.bytes;
+    return this.#pending.bytes + this.#options.store.journal.waitingBytes;
   }
 
   /** How long the oldest change waits that the device does not have. */
@@ -243,6 +244,7 @@ export class DiskLog {
     if (step !== undefined) return { kind: "append", file: snapshot.part, ...step };
     if (this.#isCovered) return { kind: "rename", file: snapshot.part, to: snapshot.name };
     this.#isCovered = true;
+    this.#options.store.journal.flush();
     if (this.#pending.bytes > 0) this.#pendingSinceMs = Number.NEGATIVE_INFINITY;
     return this.#journalWork({ monotonicMs: nowMs, wallMs }) ?? this.#snapshotWork(now);
   }

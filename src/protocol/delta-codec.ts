@@ -72,7 +72,7 @@ export interface RecordReader {
   attribute(): Attribute;
 }
 
-/** A valid block, and what `open` has read from it. */
+/** A valid block, and its deltas. */
 export interface Block {
   readonly bytes: Uint8Array;
   readonly deltas: readonly SessionDelta[];

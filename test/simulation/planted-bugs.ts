@@ -17,8 +17,9 @@ const disks: readonly PlantedBug[] = [
   {
     name: "logouts are not written to disk",
     file: "disk/disk-log.js",
-    find: "if (!this.#isCollecting)\n            return;",
-    replace: "if (!this.#isCollecting || delta.life?.alive === false)\n            return;",
+    find: "this.#pending.add(change);",
+    replace:
+      "for (const delta of change.deltas ?? [change]) if (delta.life?.alive !== false) this.#pending.add(delta);",
     why: "a session that was ended comes back when all nodes have stopped",
     test: "disks",
   },
@@ -29,6 +30,14 @@ const disks: readonly PlantedBug[] = [
     replace:
       "for (const delta of change.deltas ?? [change]) this.#pending.add({ ...delta, expiry: undefined });",
     why: "after a restart sessions never end",
+    test: "disks",
+  },
+  {
+    name: "writes that the stream has not packed are not on disk",
+    file: "core/store/journal.js",
+    find: "this.#appendUpTo(this.#writes.length);",
+    replace: "",
+    why: "saves that went as differences, or late, are gone after a restart",
     test: "disks",
   },
   {

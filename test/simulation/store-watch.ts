@@ -53,8 +53,8 @@ export class StoreWatch {
     this.#issued = issued;
     this.#options = options;
     const apply = store.apply.bind(store);
-    store.apply = (delta, wallMs, held) =>
-      this.#onApply(() => apply(delta, wallMs, held), delta, wallMs);
+    store.apply = (delta, wallMs, ...rest) =>
+      this.#onApply(() => apply(delta, wallMs, ...rest), delta, wallMs);
     const restamp = store.restamp.bind(store);
     store.restamp = (correction, wallMs) => {
       const outcome = restamp(correction, wallMs);

@@ -425,7 +425,7 @@ export class Sessions {
     if (delta.life?.alive === true) this.#pendingDestroys.forget(delta.id);
     if (!isUse(delta)) this.saves += 1;
     if (held !== undefined) this.#willChange(held, delta);
-    const applied = this.#store.apply(delta, wallMs, held);
+    const applied = this.#store.apply(delta, wallMs, held, true);
     // A session that ends the moment it starts is not worth keeping.
     if (applied === undefined) return { applied: true, stamp, refusal: undefined };
     const { record } = applied;

@@ -85,10 +85,11 @@ export class Restoration {
     this.#untilMs = Math.max(this.#untilMs, writtenMs);
     this.#store.prefetch(deltas);
     const { journal } = this.#store;
+    const { append } = journal;
     for (const delta of deltas) {
-      this.#store.journal = undefined;
+      journal.append = undefined;
       const isNews = this.#merge(delta, writtenMs, wallMs, true);
-      this.#store.journal = journal;
+      journal.append = append;
       if (isNews) this.#arrived(delta, delta, { monotonicMs: now.monotonicMs, wallMs });
     }
     this.#deltas += deltas.length;

@@ -1,4 +1,4 @@
-import type { Block, DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
+import type { DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import type { Hash64, HashKey } from "../../session/fingerprint.ts";
 import { merge, mergeHead } from "../../session/merge.ts";
 import {
@@ -16,6 +16,7 @@ import { changeOf, isUse, mayChangeOwner, type Observer } from "./change.ts";
 import { DigestTrie } from "./digest-trie.ts";
 import { ExpiryQueue } from "./expiry-queue.ts";
 import { currentSlot, isPast, slotOf } from "./expiry-wheel.ts";
+import { Journal } from "./journal.ts";
 import { latestEndMs } from "./lifetime.ts";
 import { LiveSessions, ownerOf } from "./live-sessions.ts";
 import { Records } from "./records.ts";
@@ -80,8 +81,7 @@ export class Store {
   readonly #expiryQueue: ExpiryQueue;
   /** Undefined: nobody observes changes, and they cost nothing. */
   observer: Observer | undefined;
-  /** Told of each delta that has changed a record, or of a block of such. It must copy them. */
-  journal: ((change: SessionDelta | Block) => void) | undefined;
+  readonly journal = new Journal();
   /** A record was evicted, and only a stub of it is left. */
   onEvicted: (id: string) => void = () => {};
   backing: StoreBacking | undefined;
@@ -189,12 +189,13 @@ export class Store {
   /**
    * Merges a delta of a client or a peer; a stub of the session gives way to the record. `found`:
    * the record, if it was found already; if anything has changed since, it is sought again.
-   * Undefined: the record is past its end already, and was not taken in.
+   * `isWrite`: a client here made it. Undefined: the record is past its end, and was not taken in.
    */
   apply(
     delta: SessionDelta,
     wallMs: number,
     found?: StoredRecord,
+    isWrite = false,
   ): { record: StoredRecord; changed: boolean } | undefined {
     const isCurrent = found !== undefined && this.records.isCurrent(found);
     const held = isCurrent ? found : this.find(delta.id);
@@ -215,7 +216,7 @@ export class Store {
       record.gaveUp = wasStub || this.stubs.isIncomplete;
     }
     if (!changed) return { record, changed };
-    this.journal?.(delta);
+    this.journal.changed(delta, isWrite);
     this.trie.toggle(record.leaf, difference);
     if (record.expiry !== expiry) record.ownDeadlineMs = undefined;
     this.#pack(record, life.alive, mayChangeOwner(delta));

@@ -1,5 +1,5 @@
 import { blockBytesOf, fragmentBytesOf } from "../../protocol/datagram-room.ts";
-import type { DeltaCodec } from "../../protocol/delta-codec.ts";
+import type { Block, DeltaCodec } from "../../protocol/delta-codec.ts";
 import { Feature } from "../../protocol/features.ts";
 import {
   type BootId,
@@ -98,6 +98,8 @@ export class OutgoingStream {
   #behindSinceMs = Number.POSITIVE_INFINITY;
   /** A record was evicted, and its unsent changes will never be sent. */
   onGivenUp: (record: StoredRecord) => void = () => {};
+  /** A block without differences is about to be sent. It is valid during the call. */
+  onPacked: (block: Block) => void = () => {};
 
   constructor(
     self: { readonly boot: BootId; readonly tag: number; readonly keeper: RecordKeeper },
@@ -273,8 +275,10 @@ export class OutgoingStream {
     }
     if (this.packer.count === 0) return undefined;
     const { hasDifferences } = this.packer;
-    const train = trainOf(this.packer.show(), datagramBytes);
+    const block = this.packer.show();
+    const train = trainOf(block.bytes, datagramBytes);
     if (hasDifferences) this.#differencesUpTo = this.#sequence + train.count;
+    else this.onPacked(block);
     return train;
   }
 

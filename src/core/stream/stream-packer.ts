@@ -1,4 +1,4 @@
-import type { DeltaCodec, DeltaPacker } from "../../protocol/delta-codec.ts";
+import type { Block, DeltaCodec, DeltaPacker } from "../../protocol/delta-codec.ts";
 import type { DifferenceCodec, DifferenceTable } from "../../protocol/difference-codec.ts";
 import { limits } from "../../protocol/limits.ts";
 import { type Attribute, copyOf, type SessionDelta, valueBytesOf } from "../../session/record.ts";
@@ -31,6 +31,7 @@ export class StreamPacker {
   readonly #codec: DifferenceCodec;
   readonly #table: DifferenceTable;
   readonly #counters: Counters["stream"];
+  #deltas: SessionDelta[] = [];
   #bases = new Map<string, Base>();
   #baseBytes = 0;
 
@@ -98,6 +99,7 @@ export class StreamPacker {
     const { id, life, floor, expiry } = delta;
     const rest = savedBytes === 0 ? delta : { id, life, floor, attributes: [], expiry };
     const fits = this.#packer.add(rest, bytesMax - this.#table.bytes);
+    if (fits) this.#deltas.push(delta);
     if (savedBytes === 0) this.forget(record);
     else if (!fits) this.#table.undo();
     else {
@@ -108,8 +110,10 @@ export class StreamPacker {
   }
 
   /** The finished block, which the next `add` may overwrite. */
-  show(): Uint8Array {
-    return this.#table.join(this.#packer.show());
+  show(): Block {
+    const deltas = this.#deltas;
+    this.#deltas = [];
+    return { bytes: this.#table.join(this.#packer.show()), deltas };
   }
 
   /** Whether one value is so large and so different that no script could be short enough. */

@@ -30,10 +30,10 @@ class Start {
     const options = { store: this.store, codec: deltaCodec, flushMs, newSealer, wake: () => {} };
     this.log = new DiskLog(options);
     this.log.open(disk.list());
-    const { journal } = this.store;
-    this.store.journal = undefined;
+    const { append } = this.store.journal;
+    this.store.journal.append = undefined;
     for (const delta of this.restored()) this.store.apply(delta, startMs);
-    this.store.journal = journal;
+    this.store.journal.append = append;
     if (isBegun) this.log.begin(true);
   }
 
@@ -45,12 +45,14 @@ class Start {
     });
   }
 
-  write(id: string, bytes = 10): void {
+  /** `isOwn`: a client makes it, in a turn that does not end. */
+  write(id: string, bytes = 10, isOwn = false): void {
     this.#writes += 1;
     const stamp = { time: stampTimeOf(startMs + this.nowMs) + this.#writes, tag: 1 };
     const attributes = [{ name: "value", stamp, value: "v".repeat(bytes) }];
     const life = { stamp, alive: true, absoluteDeadlineMs: 0 };
-    this.store.apply({ id, life, floor: stamp, attributes, expiry: undefined }, startMs);
+    const delta = { id, life, floor: stamp, attributes, expiry: undefined };
+    this.store.apply(delta, startMs, undefined, isOwn);
   }
 
   end(id: string): void {
@@ -277,7 +279,26 @@ test("many starts do not leave many files", () => {
 test("what stops in order writes all that waits at once", () => {
   const node = new Start();
   node.write("a");
+  node.write("own", 10, true);
   node.log.hurry();
   node.pass(0);
-  assert.equal(node.again().store.recordCount, 1);
+  assert.equal(node.again().store.recordCount, 2);
+});
+
+test("a write that waits for the end of its turn counts as pending", () => {
+  const node = new Start();
+  node.write("own", 1_000, true);
+  assert(node.log.pendingBytes >= 1_000);
+});
+
+test("a snapshot gets its name only when the journal has the writes of the present turn", () => {
+  const node = new Start();
+  node.log.renew();
+  let isWritten = false;
+  node.pass(flushMs, () => {
+    // The walk of the first range is over, so only the journal can have those that belong there.
+    for (let id = 0; id < 100 && !isWritten; id++) node.write(`own-${id}`, 10, true);
+    isWritten = true;
+  });
+  assert.equal(node.again().store.recordCount, 100);
 });

@@ -1,0 +1,82 @@
+import type { Block } from "../../protocol/delta-codec.ts";
+import type { SessionDelta } from "../../session/record.ts";
+import { measureBytes } from "./stored-record.ts";
+
+/**
+ * Passes the changes of a store on to the disk. A change is packed once, by the stream of the node
+ * that made it, and the journals of all nodes get that block.
+ *
+ * A block serves only if each of its deltas is a change as it was merged here. The journal must hold
+ * no delta that was refused, and no difference, since a damaged base would cost all later saves. Nor
+ * does it wait for the pace of the stream. In these cases it gets single deltas.
+ */
+export class Journal {
+  /** Must copy what it gets. Undefined: nothing is kept on disk. */
+  append: ((change: SessionDelta | Block) => void) | undefined;
+  /** The writes of clients in this turn, in their order, and how many of them were appended. */
+  #writes: SessionDelta[] = [];
+  #appended = 0;
+  /** The deltas of the peer's block that is being merged, and how many in a row were changes. */
+  #arriving: readonly SessionDelta[] = [];
+  #merged = 0;
+
+  /** The delta has changed a record. `isWrite`: a client made it, and the stream will pack it. */
+  changed(delta: SessionDelta, isWrite: boolean): void {
+    if (this.append === undefined) return;
+    if (isWrite) this.#writes.push(delta);
+    else if (delta === this.#arriving[this.#merged]) this.#merged += 1;
+    else this.append(delta);
+  }
+
+  /** Calls `merge` for each delta of a peer's block. */
+  receive(block: Block, merge: (delta: SessionDelta, index: number) => void): void {
+    const { deltas } = block;
+    this.#arriving = deltas;
+    this.#merged = 0;
+    deltas.forEach(merge);
+    this.#arriving = [];
+    if (this.#merged === deltas.length) this.append?.(block);
+    else for (const delta of deltas.slice(0, this.#merged)) this.append?.(delta);
+  }
+
+  /** The stream has packed this block, without differences. */
+  sent(block: Block): void {
+    const writes = this.#writes;
+    const { deltas } = block;
+    let from = this.#appended;
+    while (from < writes.length && !isSame(deltas[0] as SessionDelta, writes[from])) from += 1;
+    if (!deltas.every((delta, index) => isSame(delta, writes[from + index]))) return;
+    this.#appendUpTo(from);
+    this.#appended += deltas.length;
+    this.append?.(block);
+  }
+
+  /** Appends the writes that no block has brought. The end of each turn calls for it. */
+  flush(): void {
+    if (this.#writes.length === 0) return;
+    this.#appendUpTo(this.#writes.length);
+    this.#writes = [];
+    this.#appended = 0;
+  }
+
+  /** About the size of the writes that wait for `flush`. */
+  get waitingBytes(): number {
+    return this.#writes.slice(this.#appended).reduce((sum, write) => sum + measureBytes(write), 0);
+  }
+
+  #appendUpTo(end: number): void {
+    while (this.#appended < end) this.append?.(this.#writes[this.#appended++] as SessionDelta);
+  }
+}
+
+/** Records and the stream pass on the parts of a write as the same objects. */
+function isSame(sent: SessionDelta, write: SessionDelta | undefined): boolean {
+  return (
+    sent.id === write?.id &&
+    sent.life === write.life &&
+    sent.floor === write.floor &&
+    sent.expiry === write.expiry &&
+    sent.attributes.length === write.attributes.length &&
+    sent.attributes.every((attribute, index) => attribute === write.attributes[index])
+  );
+}
