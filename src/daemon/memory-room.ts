@@ -22,6 +22,8 @@ export interface MemoryRoom {
   readonly stubsMax: number;
   /** For the lists of copies that clients keep, as a number of sessions. */
   readonly trackedMax: number;
+  /** Whether the heap may keep more garbage than V8 would; see heap-headroom.ts. */
+  readonly hasHeadroom: boolean;
 }
 
 export function processMemory(): ProcessMemory {
@@ -62,6 +64,7 @@ export function memoryRoom(
     storeBytes: Math.min(limits.storeBytesMax, Math.max(limits.storeBytesMin, storeBytes)),
     stubsMax: stubsRoom,
     trackedMax: Math.min(limits.trackedMax, Math.max(limits.trackedMaxMin, tracked)),
+    hasHeadroom: heap >= limits.heapBytesMin,
   };
 }
 

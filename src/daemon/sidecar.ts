@@ -16,6 +16,7 @@ import { logCoreEvent } from "./core-log.ts";
 import { watchEventLoop } from "./event-loop-delay.ts";
 import { watchConditions } from "./health/conditions.ts";
 import { type Condition, type Warning, Warnings } from "./health/warnings.ts";
+import { keepHeapHeadroom } from "./heap-headroom.ts";
 import {
   closeLocalSockets,
   type LocalSocketPaths,
@@ -77,7 +78,7 @@ export async function startSidecar(options: {
   const teller = new StoryTeller(driver, { name: node, boot });
   const onEvent = eventHandler(teller, disk, log);
   const room = boundMemory(driver.replica.store.memory, configuration.sessions, link !== undefined);
-  warnings.watch(() => room.warnings);
+  if (room.hasHeadroom) keepHeapHeadroom();
   const version = readVersion();
   const sockets: LocalSockets = { apps: undefined, stats: undefined, redis: undefined };
   const sources: StatsSources = {
@@ -115,7 +116,7 @@ export async function startSidecar(options: {
     await disk?.close();
     throw error;
   });
-  warnings.watch(() => [...ofNetwork, ...faultWarnings(configuration)]);
+  warnings.watch(() => [...room.warnings, ...ofNetwork, ...faultWarnings(configuration)]);
   watchSockets(warnings, sockets);
   warnings.watch(() => disk?.look() ?? []);
   watchConditions(warnings, driver, node, configuration, link);

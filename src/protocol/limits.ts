@@ -702,6 +702,10 @@ export const limits = {
   heapBytesMin: 134_217_728,
   /** ...and an entry of those lists. */
   trackedBytes: 120,
+  /** Garbage that may wait for a full collection, if the heap has `heapBytesMin`. */
+  heapHeadroomBytes: 33_554_432,
+  /** How often the size of the heap is looked at for that. */
+  heapLookMs: 2_000,
   /** In a container of up to this size, V8 keeps its young generation small... */
   smallContainerBytes: 268_435_456,
   /** ...and the heap of a busy sidecar stays below this, garbage included. */

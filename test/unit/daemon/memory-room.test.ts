@@ -68,3 +68,9 @@ test("a container of 256 MiB has room for 64 MiB of sessions and their tombstone
   const { storeBytes } = given(259, 256).room;
   assert(storeBytes >= 72 * mebi, `${storeBytes / mebi} MiB`);
 });
+
+test("only a container with room for it keeps more garbage than V8 would", () => {
+  assert.equal(given(259, 256).room.hasHeadroom, false);
+  assert.equal(given(112, 4_096).room.hasHeadroom, false);
+  assert.equal(given(259, 512).room.hasHeadroom, true);
+});

@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { test } from "node:test";
+import { growingPercent } from "../../../src/daemon/heap-headroom.ts";
+
+const mebi = 1_048_576;
+
+test("a small heap may grow by the same bytes whatever its size, and a large one as V8 likes", () => {
+  const percents = [8, 16, 64, 65, 400].map((size) => growingPercent(size * mebi));
+  assert.deepEqual(percents, [400, 200, 50, 0, 0]);
+});
+
+test("this release of Node takes the flag, and does not complain in the log", () => {
+  const url = new URL("../../../src/daemon/heap-headroom.js", import.meta.url);
+  // The tag is made of the flags of V8.
+  const script = `
+    import { cachedDataVersionTag } from "node:v8";
+    import { keepHeapHeadroom } from "${url}";
+    const before = cachedDataVersionTag();
+    keepHeapHeadroom();
+    console.log(cachedDataVersionTag() !== before);`;
+  const options = { encoding: "utf8", env: {} } as const;
+  const { stdout, stderr } = spawnSync(
+    process.execPath,
+    ["--input-type=module", "-e", script],
+    options,
+  );
+  assert.deepEqual({ stdout, stderr }, { stdout: "true\n", stderr: "" });
+});
