@@ -29,7 +29,7 @@ import { benchSealing } from "./sealing.ts";
  * ten times what may be sent, for so long. `deploys` takes `--checkout DIRECTORY` to run the
  * sidecar of another built checkout, and `--deploys 4,5` to run only those. `consistency` compares
  * its reads with those of a `--checkout`, and `pages` all its pages. `pages` also takes
- * `--libraries php,express`, `--sizes 300,8192`, `--saves 1,10` and `--pairs 5`.
+ * `--libraries php,express`, `--sizes 300,8192`, `--saves 1,10`, `--pairs 5` and `--disks`.
  */
 const { values, positionals } = parseArgs({
   options: {
@@ -46,6 +46,7 @@ const { values, positionals } = parseArgs({
     sizes: { type: "string" },
     saves: { type: "string" },
     pairs: { type: "string" },
+    disks: { type: "boolean" },
   },
   allowPositionals: true,
 });
@@ -73,6 +74,7 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
         warmUpPages: quick ? 0 : 40_000,
         sessionsMax: quick ? 200 : 5_000,
         checkout: values.checkout,
+        disks: values.disks === true,
       },
       print,
     ),

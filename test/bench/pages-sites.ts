@@ -29,7 +29,7 @@ export class Site {
   #copied = async (): Promise<unknown> => undefined;
 
   /** Two hosts with a sidecar each, which have a key and default settings. */
-  async withSidecars(checkout: string): Promise<void> {
+  async withSidecars(checkout: string, hasDisks = false): Promise<void> {
     const hosts = this.#hosts(2);
     const cluster = await ProcessCluster.sealed();
     this.#closers.push(() => cluster.close());
@@ -38,6 +38,7 @@ export class Site {
       const settings = {
         SESSIONCAST_GOSSIP_INTERFACE: address,
         SESSIONCAST_LOCAL_REDIS_SOCKET: pathOf(index),
+        ...(hasDisks && { SESSIONCAST_SESSIONS_DIRECTORY: join(cluster.directory, `n${index}`) }),
       };
       cluster.add(`n${index}`, settings, prefix).bin = join(checkout, "bin/sessioncast.js");
     }

@@ -17,6 +17,8 @@ export interface PagesOptions {
   readonly sessionsMax: number;
   /** Another built checkout, whose sidecars and store run in turns with ours. */
   readonly checkout: string | undefined;
+  /** Sidecars that keep their sessions on disk run in turns with the others. */
+  readonly disks: boolean;
 }
 
 interface Subject {
@@ -69,7 +71,9 @@ export async function benchPages(
   };
   try {
     await add("Redis").withRedis();
-    await add("sessioncast").withSidecars(resolve(binPath, "../.."));
+    const own = resolve(binPath, "../..");
+    await add("sessioncast").withSidecars(own);
+    if (options.disks) await add("with disks").withSidecars(own, true);
     if (options.checkout !== undefined)
       await add("checkout").withSidecars(resolve(options.checkout));
     const results: PagesResult[] = [];
