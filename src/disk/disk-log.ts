@@ -41,8 +41,8 @@ export interface DiskFault {
 }
 
 /**
- * Decides what is written to disk, and when. Each change of the store goes to a journal, mostly in
- * the block that the peers get. When the journals have grown, a snapshot of one range of the sessions takes
+ * Decides what is written to disk, and when. Each change of the store goes to a journal; see
+ * core/store/journal.ts. When the journals have grown, a snapshot of one range of the sessions takes
  * the place of the oldest one, and a new journal begins with it. So the newest snapshot of each
  * range and the journals since the oldest of these hold everything, and all other files are
  * removed. As one range is written at a time, the files hold few sessions twice for that.

@@ -7,8 +7,9 @@ import { measureBytes } from "./stored-record.ts";
  * that made it, and the journals of all nodes get that block.
  *
  * A block serves only if each of its deltas is a change as it was merged here. The journal must hold
- * no delta that was refused, and no difference, since a damaged base would cost all later saves. Nor
- * does it wait for the pace of the stream. In these cases it gets single deltas.
+ * no delta that was refused. It holds no difference either: disk/FORMAT.md promises that blocks can
+ * be read in any order and that a damaged one costs only itself, and a lost base would cost all later
+ * saves. Nor does it wait for the pace of the stream. In these cases it gets single deltas.
  */
 export class Journal {
   /** Must copy what it gets. Undefined: nothing is kept on disk. */
