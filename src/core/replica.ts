@@ -250,6 +250,7 @@ export class Replica {
     this.#donor.isEarly = () => this.restoration.isOpen;
     this.#donor.isCatchingUp = (nowMs) => this.consistency.freshness.isCatchingUp(nowMs);
     this.fetcher.onAskedAgain = (peer, nowMs) => this.consistency.freshness.question(peer, nowMs);
+    this.store.journal.hasStream = true;
     this.#outgoing.onPacked = (block) => this.store.journal.sent(block);
     this.#outgoing.onGivenUp = (record) => {
       this.#confirmations.givenUp(record);

@@ -14,6 +14,8 @@ import { measureBytes } from "./stored-record.ts";
 export class Journal {
   /** Must copy what it gets. Undefined: nothing is kept on disk. */
   append: ((change: SessionDelta | Block) => void) | undefined;
+  /** Clients may write before the network is open, and no turn ends then. */
+  hasStream = false;
   /** The writes of clients in this turn, in their order, and how many of them were appended. */
   #writes: SessionDelta[] = [];
   #appended = 0;
@@ -24,7 +26,7 @@ export class Journal {
   /** The delta has changed a record. `isWrite`: a client made it, and the stream will pack it. */
   changed(delta: SessionDelta, isWrite: boolean): void {
     if (this.append === undefined) return;
-    if (isWrite) this.#writes.push(delta);
+    if (isWrite && this.hasStream) this.#writes.push(delta);
     else if (delta === this.#arriving[this.#merged]) this.#merged += 1;
     else this.append(delta);
   }

@@ -279,20 +279,30 @@ test("many starts do not leave many files", () => {
 test("what stops in order writes all that waits at once", () => {
   const node = new Start();
   node.write("a");
+  node.store.journal.hasStream = true;
   node.write("own", 10, true);
   node.log.hurry();
   node.pass(0);
   assert.equal(node.again().store.recordCount, 2);
 });
 
+test("a write is on disk in time though the node has no network yet, and so no turns", () => {
+  const node = new Start();
+  node.write("early", 10, true);
+  node.pass(flushMs);
+  assert.equal(node.again().store.recordCount, 1);
+});
+
 test("a write that waits for the end of its turn counts as pending", () => {
   const node = new Start();
+  node.store.journal.hasStream = true;
   node.write("own", 1_000, true);
   assert(node.log.pendingBytes >= 1_000);
 });
 
 test("a snapshot gets its name only when the journal has the writes of the present turn", () => {
   const node = new Start();
+  node.store.journal.hasStream = true;
   node.log.renew();
   let isWritten = false;
   node.pass(flushMs, () => {
