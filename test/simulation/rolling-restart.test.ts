@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { limits } from "../../src/protocol/limits.ts";
-import { VirtualCluster } from "../support/virtual-cluster.ts";
+import { VirtualCluster, type VirtualNode } from "../support/virtual-cluster.ts";
 
 /** Nodes that stop and start in the orders in which operators have them do that. */
 
@@ -47,8 +47,8 @@ for (const nodes of [2, 3, 5]) {
   });
 }
 
-test("all nodes restarted at once lose nothing", () => {
-  const cluster = filled(3);
+/** Stops all nodes at once; a supervisor starts each one again soon after it has gone. */
+function restartAll(cluster: VirtualCluster): void {
   for (const node of cluster.nodes) node.leave();
   const isStarted = cluster.nodes.map(() => false);
   const supervise = () => {
@@ -60,6 +60,23 @@ test("all nodes restarted at once lose nothing", () => {
     return !isStarted.includes(false);
   };
   for (let passedMs = 0; passedMs < 60_000 && !supervise(); passedMs += 500) cluster.advance(500);
+}
+
+test("all nodes restarted at once lose nothing", () => {
+  const cluster = filled(3);
+  restartAll(cluster);
+  checkWhole(cluster);
+});
+
+test("nor do they if each has just seen that the others have everything", () => {
+  const cluster = filled(3);
+  cluster.advance(5_000);
+  const isSureOfPeers = ({ replica, now }: VirtualNode) =>
+    [...replica.peers.up()].every(
+      ({ lastHeardMs }) => now.monotonicMs < lastHeardMs + limits.successorSilentMs / 2,
+    );
+  assert(cluster.advanceUntil(() => cluster.nodes.every(isSureOfPeers), 60_000));
+  restartAll(cluster);
   checkWhole(cluster);
 });
 
