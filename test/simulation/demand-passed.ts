@@ -6,13 +6,13 @@ import { runSeed } from "./run.ts";
 
 const seedsPerTest = 20;
 
-/** Runs the seeds from 1 to `count`. A failure names the broken rule, and how to see it again. */
-export function testSeeds(count: number, wishes: Wishes = {}): void {
+/** Runs the seeds `from` to `to`. A failure names the broken rule, and how to see it again. */
+export function testSeeds(to: number, wishes: Wishes = {}, from = 1): void {
   const flags = Object.entries(wishes)
     .map(([name, value]) => (value === true ? ` --${name}` : ` --${name} ${value}`))
     .join("");
-  for (let first = 1; first <= count; first += seedsPerTest) {
-    const last = Math.min(count, first + seedsPerTest - 1);
+  for (let first = from; first <= to; first += seedsPerTest) {
+    const last = Math.min(to, first + seedsPerTest - 1);
     test(`seeds ${first} to ${last}${flags} keep every promise`, async () => {
       for (let seed = first; seed <= last; seed++) {
         const { failure } = runSeed(seed, wishes);
