@@ -154,9 +154,12 @@ function consistencyService(
       driver.wake();
     },
   });
+  // The peer that has not answered may have been replaced meanwhile, and the doubt with it.
+  const fetch: SessionService["fetch"] = (id, write, done) =>
+    driver.fetch(id, write, (isKnown) => done(isKnown || replica.knows(id, write)));
   const read: SessionService["fetch"] = (id, write, done) => {
     consistency.reads.read(id, (isRead) => {
-      if (isRead && !replica.knows(id, write)) driver.fetch(id, write, done);
+      if (isRead && !replica.knows(id, write)) fetch(id, write, done);
       else done(isRead);
     });
     driver.wake();
@@ -167,7 +170,7 @@ function consistencyService(
     fetch: (id, write, done) => {
       if (!consistency.isFresh) return read(id, write, done);
       // A joining node may meet its first peer only now.
-      driver.fetch(id, write, (isKnown) => {
+      fetch(id, write, (isKnown) => {
         if (isKnown && !consistency.isFresh) read(id, write, done);
         else done(isKnown);
       });

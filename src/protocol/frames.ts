@@ -412,6 +412,9 @@ export interface Commit {
   readonly sentMs: number;
 }
 
+/** No term has this number. A CLAIM with it withdraws a consent, and a CONSENT accepts that. */
+export const withdrawalTerm = 0;
+
 /** "I coordinate, in this term." The oldest ready member repeats it until CONSENT is given. */
 export interface Claim {
   readonly tag: typeof Tag.claim;

@@ -445,6 +445,8 @@ export const limits = {
 
   // Leases for conditional commands; see `Leases`.
   leaseMs: 2_000,
+  /** With a minimum of nodes, a coordinator counts on a consent for this long after its claim. */
+  consentMs: 500,
   /** After this silence a member's leases have run out, and a coordinator is replaced. */
   failoverMs: 2_500,
   /** How long a command waits for its lease. */
@@ -780,7 +782,7 @@ export const limits = {
   backingMissesMax: 16_384,
   /** A record is validated again after this time; after the second while something is amiss. */
   backingValidMs: 300_000,
-  backingUnsureMs: 10_000,
+  backingUnsureMs: 9_000,
   /** After a pause of this length all records are stale. */
   backingAwayMs: 10_000,
   /** A node tells its peers what is stored at least this often, and pauses this long for each peer. */

@@ -34,6 +34,19 @@ export class CalmCluster extends Simulation {
     this.advance(this.nowMs + ms);
   }
 
+  /** Nothing passes between the two, in either direction. */
+  cut(one: SimNode, other: SimNode): void {
+    for (const link of this.#linksOf(one, other)) this.network.blocked.add(link);
+  }
+
+  mend(one: SimNode, other: SimNode): void {
+    for (const link of this.#linksOf(one, other)) this.network.blocked.delete(link);
+  }
+
+  #linksOf({ index: one }: SimNode, { index: other }: SimNode): number[] {
+    return [this.network.linkOf(one, other), this.network.linkOf(other, one)];
+  }
+
   /** Lets time pass until the condition holds. */
   until(isDone: () => boolean): void {
     const endMs = this.nowMs + 20_000;

@@ -76,6 +76,20 @@ test("a dead peer that may know more fails no new session", () => {
   assert(cluster.save(first, "next login", "any").ms < 5);
 });
 
+test("a read that waits for a dead peer succeeds once that has restarted", () => {
+  const cluster = new CalmCluster(2);
+  const [reader, peer] = [cluster.node(0), cluster.node(1)];
+  cluster.save(reader, "cart", "any");
+  peer.crash();
+  reader.inbox.pause(cluster.nowMs + limits.ownPauseMsMin);
+  const answer = cluster.send(reader, "unknown", "plain", (value) => value);
+  cluster.until(() => reader.life?.replica.buffers.fetches === 1);
+  // The last question has left by then.
+  cluster.pass(limits.fetchMsMax - 200);
+  peer.start();
+  assert.equal(cluster.answerOf(answer).reply, "done");
+});
+
 test("a command that the majority has not confirmed is uncertain", () => {
   const cluster = new CalmCluster(3, {}, 2);
   const { network } = cluster;

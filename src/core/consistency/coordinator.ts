@@ -6,6 +6,7 @@ import {
   type Grant,
   type GrantedLease,
   Tag,
+  withdrawalTerm,
 } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
@@ -15,8 +16,12 @@ import { LeaseTable } from "./lease-table.ts";
 
 interface Follower {
   hasConsented: boolean;
-  /** When it was first asked, or has last refused. */
+  /** When it was first asked, or has last answered. */
   heardMs: number;
+  /** When the oldest unanswered claim was sent; Infinity: there is none. */
+  claimedMs: number;
+  /** When the claim was sent that its latest consent answers. */
+  consentMs: number;
   askDueMs: number;
   tries: number;
 }
@@ -34,25 +39,31 @@ interface Term {
  * nothing until each member has consented, which a member does once it sees the same coordinator
  * and uses no earlier lease. The leases of a member that is silent run out.
  *
+ * With a minimum of nodes it also needs a recent consent of so many, like the lease of a leader in
+ * Raft. A member consents to one coordinator at a time, so two that do not see each other cannot
+ * both count on it. Consents are renewed only while leases are wanted.
+ *
  * A holder gives its lease back when all have its write, so the next one can read from memory.
  * Where that is in doubt, grants are cautious for a while: their holders ask all peers first.
  */
 export class Coordinator {
   dueMs = Number.POSITIVE_INFINITY;
   readonly #self: BootId;
+  readonly #nodesMin: number;
   readonly #peers: PeerTable;
-  readonly #send: (to: BootId, frame: Claim | Grant) => void;
+  readonly #send: (to: BootId, frame: Claim | Consent | Grant) => void;
   readonly #counters: Counters["leases"];
   #term: Term | undefined;
   #terms = 0;
   #cautiousUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(
-    { boot, peers }: { boot: BootId; peers: PeerTable },
-    send: (to: BootId, frame: Claim | Grant) => void,
+    { boot, nodesMin, peers }: { boot: BootId; nodesMin: number; peers: PeerTable },
+    send: (to: BootId, frame: Claim | Consent | Grant) => void,
     counters: Counters,
   ) {
     this.#self = boot;
+    this.#nodesMin = nodesMin;
     this.#peers = peers;
     this.#send = send;
     this.#counters = counters.leases;
@@ -68,6 +79,22 @@ export class Coordinator {
     if (follower === undefined) return;
     follower.hasConsented ||= isGiven;
     follower.heardMs = nowMs;
+    if (isGiven && follower.claimedMs <= nowMs) {
+      follower.consentMs = follower.claimedMs;
+      follower.askDueMs = follower.consentMs + limits.consentMs / 2;
+      follower.tries = 0;
+    }
+    follower.claimedMs = Number.POSITIVE_INFINITY;
+  }
+
+  /** A member wants to follow another node. It may, as soon as no lease rests on its consent. */
+  onWithdrawal(from: BootId): void {
+    const term = this.#term;
+    if (term?.followers.has(from)) {
+      for (const { grants } of term.table.all()) if (grants > 0) return;
+      this.resign();
+    }
+    this.#send(from, { tag: Tag.consent, term: withdrawalTerm, isGiven: false });
   }
 
   onAcquire(from: BootId, acquire: Acquire, nowMs: number): void {
@@ -98,7 +125,7 @@ export class Coordinator {
     const term = this.#term ?? this.#begin();
     if (!this.#hasAllConsent(term, view, nowMs) || term.table.size === 0) return;
     this.#expire(term.table, nowMs);
-    this.#grant(term, nowMs);
+    if (this.#hasQuorum(term, nowMs)) this.#grant(term, nowMs);
   }
 
   #begin(): Term {
@@ -126,17 +153,40 @@ export class Coordinator {
   }
 
   /** Asks a member for its consent if that is due. Returns whether it uses no earlier lease. */
-  #canvass({ number, followers }: Term, boot: BootId, nowMs: number): boolean {
-    let follower = followers.get(boot);
+  #canvass(term: Term, boot: BootId, nowMs: number): boolean {
+    let follower = term.followers.get(boot);
     if (follower?.hasConsented) return true;
-    follower ??= { hasConsented: false, heardMs: nowMs, askDueMs: nowMs, tries: 0 };
-    followers.set(boot, follower);
+    follower ??= {
+      hasConsented: false,
+      heardMs: nowMs,
+      claimedMs: nowMs,
+      consentMs: Number.NEGATIVE_INFINITY,
+      askDueMs: nowMs,
+      tries: 0,
+    };
+    term.followers.set(boot, follower);
+    this.#claim(term, boot, follower, nowMs);
+    return follower.hasConsented || nowMs >= follower.heardMs + limits.leaseMs;
+  }
+
+  /** Whether `nodesMin` nodes have consented lately. Renews the consents that are getting old. */
+  #hasQuorum(term: Term, nowMs: number): boolean {
+    if (this.#nodesMin <= 1) return true;
+    let count = 0;
+    for (const [boot, follower] of term.followers) {
+      this.#claim(term, boot, follower, nowMs);
+      if (nowMs < follower.consentMs + limits.consentMs) count += 1;
+    }
+    return count >= this.#nodesMin;
+  }
+
+  #claim({ number }: Term, boot: BootId, follower: Follower, nowMs: number): void {
     if (nowMs >= follower.askDueMs) {
       follower.askDueMs = nowMs + leaseRetryMs(follower.tries++);
+      follower.claimedMs = Math.min(follower.claimedMs, nowMs);
       this.#send(boot, { tag: Tag.claim, term: number });
     }
     this.dueMs = Math.min(this.dueMs, follower.askDueMs);
-    return follower.hasConsented || nowMs >= follower.heardMs + limits.leaseMs;
   }
 
   #expire(table: LeaseTable, nowMs: number): void {

@@ -6,6 +6,7 @@ import {
   type Grant,
   Tag,
   type WantedLease,
+  withdrawalTerm,
 } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
@@ -35,7 +36,7 @@ export interface HeldLease extends WantedLease {
  */
 export class LeaseHolder {
   dueMs = Number.POSITIVE_INFINITY;
-  readonly #send: (to: BootId, frame: Acquire | Consent) => void;
+  readonly #send: (to: BootId, frame: Acquire | Claim | Consent) => void;
   readonly #counters: Counters["leases"];
   readonly #wanted = new Map<number, HeldLease>();
   readonly #held = new Map<number, HeldLease>();
@@ -45,10 +46,12 @@ export class LeaseHolder {
   #coordinator: BootId | undefined;
   /** The coordinator's term to which this node has consented, or 0. */
   #term = 0;
+  /** The coordinator that may still count on this node's consent, and until when. */
+  #promise: { readonly to: BootId; readonly untilMs: number } | undefined;
   #ticket = 0;
   #partialUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(send: (to: BootId, frame: Acquire | Consent) => void, counters: Counters) {
+  constructor(send: (to: BootId, frame: Acquire | Claim | Consent) => void, counters: Counters) {
     this.#send = send;
     this.#counters = counters.leases;
   }
@@ -91,15 +94,23 @@ export class LeaseHolder {
     this.#term = 0;
   }
 
-  onClaim(from: BootId, { term }: Claim, nowMs: number): void {
-    const isFollowed = from === this.#coordinator;
+  /** `rivals`: the peers that may coordinate. */
+  onClaim(from: BootId, { term }: Claim, rivals: readonly BootId[], nowMs: number): void {
+    const isFree = from === this.#coordinator && !this.#isPromisedElsewhere(from, rivals, nowMs);
     const isInUse = [...this.#held.values()].some(({ validUntilMs }) => nowMs < validUntilMs);
-    if (isFollowed && term > this.#term && !isInUse) {
+    if (isFree && term > this.#term && !isInUse) {
       this.#term = term;
       for (const lease of this.#wanted.values()) lease.askDueMs = nowMs;
       if (this.#wanted.size > 0) this.dueMs = nowMs;
     }
-    this.#send(from, { tag: Tag.consent, term, isGiven: isFollowed && term === this.#term });
+    const isGiven = isFree && term === this.#term;
+    if (isGiven) this.#promise = { to: from, untilMs: nowMs + limits.consentMs + limits.leaseMs };
+    this.#send(from, { tag: Tag.consent, term, isGiven });
+  }
+
+  /** A former coordinator no longer counts on this node. */
+  onDismissal(from: BootId): void {
+    if (from === this.#promise?.to && from !== this.#coordinator) this.#promise = undefined;
   }
 
   onGrant(from: BootId, { term, isCautious, leases }: Grant, nowMs: number): void {
@@ -136,6 +147,15 @@ export class LeaseHolder {
       this.dueMs = Math.min(this.dueMs, lease.askDueMs);
     }
     while (due.length + this.#released.length > 0) this.#sendSome(due, nowMs);
+  }
+
+  /** If so, the consent is withdrawn, and the next claim may find this node free. */
+  #isPromisedElsewhere(claimant: BootId, rivals: readonly BootId[], nowMs: number): boolean {
+    const promise = this.#promise;
+    if (promise === undefined || promise.to === claimant || nowMs >= promise.untilMs) return false;
+    if (!rivals.includes(promise.to)) return false;
+    this.#send(promise.to, { tag: Tag.claim, term: withdrawalTerm });
+    return true;
   }
 
   #want(key: string, slots: readonly number[], nowMs: number): HeldLease {

@@ -6,6 +6,7 @@ import {
   type LeaseFrame,
   type Phase,
   Tag,
+  withdrawalTerm,
 } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
@@ -187,9 +188,14 @@ export class Leases {
   }
 
   #take(from: BootId, frame: LeaseFrame): void {
-    if (frame.tag === Tag.claim) this.#holder.onClaim(from, frame, this.#nowMs);
-    else if (frame.tag === Tag.consent) this.#coordinator.onConsent(from, frame, this.#nowMs);
-    else if (frame.tag === Tag.acquire) this.#coordinator.onAcquire(from, frame, this.#nowMs);
+    if (frame.tag === Tag.claim) {
+      const rivals = this.#view.peers.flatMap(({ boot, phase }) => (phase === "ready" ? boot : []));
+      if (frame.term === withdrawalTerm) this.#coordinator.onWithdrawal(from);
+      else this.#holder.onClaim(from, frame, rivals, this.#nowMs);
+    } else if (frame.tag === Tag.consent) {
+      if (frame.term === withdrawalTerm) this.#holder.onDismissal(from);
+      else this.#coordinator.onConsent(from, frame, this.#nowMs);
+    } else if (frame.tag === Tag.acquire) this.#coordinator.onAcquire(from, frame, this.#nowMs);
     else if (frame.tag === Tag.grant) this.#holder.onGrant(from, frame, this.#nowMs);
     else unreachable(frame);
   }
