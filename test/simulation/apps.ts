@@ -7,20 +7,21 @@ import type { AppOptions, SimulationOptions } from "./options.ts";
 import { PlainKeys } from "./plain-keys.ts";
 import { type Reply, Request } from "./request.ts";
 import type { SimNode } from "./sim-node.ts";
+import type { Tally } from "./tally.ts";
 import { hold } from "./violation.ts";
 
 export interface AppsShell extends InReachShell {
   readonly options: SimulationOptions;
   readonly faults: Faults;
   readonly reach: InReach;
+  readonly tally: Tally;
   at(atMs: number, run: () => void): void;
 }
 
 /** The apps of a cluster without sticky sessions, which take it for one store. */
 export class Apps {
   readonly reach: InReach;
-  /** How many answers were judged, and how many wrong ones the manual's limits excuse. */
-  readonly tally = { reads: 0, readsExcused: 0, commands: 0 };
+  readonly tally: Tally;
   readonly #shell: AppsShell;
   readonly #options: AppOptions;
   readonly #prng: Prng;
@@ -37,6 +38,7 @@ export class Apps {
     this.#prng = prngFor(seed, "apps");
     this.#endMs = endMs;
     this.reach = shell.reach;
+    this.tally = shell.tally;
     this.#plain = new PlainKeys(this, seed);
     this.#conditional = new ConditionalKeys(this, seed);
     for (let count = 0; count < options.visitors; count++) {
@@ -63,14 +65,13 @@ export class Apps {
   }
 
   /** Call it when the cluster has come to rest. */
-  check(): Apps["tally"] {
+  check(): void {
     for (const { node, sentMs } of this.#open) {
       hold(false, "requests-are-answered", () => `${node.label} keeps one of ${sentMs} ms`);
     }
     const serving = this.nodes.filter((node) => node.serving);
     if (serving[0] !== undefined) this.#conditional.check(serving[0]);
     for (const node of serving) this.#plain.readAll(node);
-    return this.tally;
   }
 
   afterThinking(act: () => void): void {

@@ -34,8 +34,6 @@ const settleMs = 5_000;
 
 /** Users who come back, on nodes that have room for few of them; see config/BACKING.md. */
 export class BackedApps {
-  /** How many answers were judged, how many wrong ones the limits excuse, and how many writes. */
-  readonly tally = { reads: 0, readsExcused: 0, commands: 0 };
   operations = 0;
   readonly #shell: Shell;
   readonly #options: AppOptions;
@@ -96,7 +94,7 @@ export class BackedApps {
   }
 
   /** Call it when all faults have ended. */
-  check(): BackedApps["tally"] {
+  check(): void {
     const { nodes } = this.#shell;
     this.#pass(settleMs);
     this.#drain();
@@ -116,7 +114,6 @@ export class BackedApps {
     this.#pass(settleMs);
     this.#drain();
     this.#readAll(oneOf(this.#prng, nodes), false);
-    return this.tally;
   }
 
   #visit(): void {
@@ -180,7 +177,7 @@ export class BackedApps {
     this.#shell.trace.note(write.writtenMs, "write", node.index, `${id} ${written}`);
     writes.push(write);
     this.#writeOf.set(request, write);
-    this.tally.commands += 1;
+    this.#shell.tally.commands += 1;
   }
 
   /** A request whose write, once it is answered, is read on any node. */
@@ -226,7 +223,7 @@ export class BackedApps {
       const needed = view === undefined ? (writes[0] as Write) : write;
       hold(this.#writes.mayMiss(node, needed, sentMs), rule, fact);
     }
-    this.tally[missed.length === 0 ? "reads" : "readsExcused"] += 1;
+    this.#shell.tally[missed.length === 0 ? "reads" : "readsExcused"] += 1;
     return view !== undefined;
   }
 

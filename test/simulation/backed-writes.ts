@@ -1,5 +1,4 @@
 import type { BootId } from "../../src/protocol/frames.ts";
-import { limits } from "../../src/protocol/limits.ts";
 import { findAttribute, type SessionState } from "../../src/session/record.ts";
 import { compareStamps, type Stamp } from "../../src/session/stamp.ts";
 import type { InReach, InReachShell } from "./in-reach.ts";
@@ -23,8 +22,8 @@ export interface Write {
   mayBeLost: boolean;
 }
 
-/** After this time a node that is cut off from the writer has to see a write in the backing store. */
-const throughStoreMs = limits.isolatedDownAfterMs + limits.backingUnsureMs + 1_000;
+/** The manual gives a node that is cut off from the writer this long to see a write that is saved. */
+const throughStoreMs = 10_000;
 
 export function includes(state: SessionState | undefined, { names, stamp }: Write): boolean {
   if (state === undefined) return false;

@@ -1,13 +1,12 @@
 /**
  * Shows that the simulator has teeth: each planted bug is put into a copy of the compiled core, and
- * seeds are run on it until one fails, or a test that it names. One that survives is a hole in the
- * simulator.
+ * seeds are run on it until one breaks a rule, or the test that it names fails an assertion. A bug
+ * that survives is a hole in the simulator. One that only crashes the run has shown nothing.
  *
  *     npm run sim:canary [-- --runs 1000] [--only text]
  *     npm run sim:canary -- --fit        only sees whether each still fits the code
- *     npm run sim:canary -- --rotate 3   also plants three, which change with each commit
  */
-import { spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import {
   cpSync,
   mkdirSync,
@@ -17,22 +16,16 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
+import { availableParallelism, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { type Finding, findingOfRun, findingOfTests } from "./finding.ts";
 import { type PlantedBug, plantedBugs } from "./planted-bugs.ts";
 
 const dist = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
 const repository = join(dist, "..");
-const outputBytesMax = 1 << 28;
-/** One run takes a fraction of a second; a bug may make it hang instead. */
-const runMsMax = 2_000;
-
-interface Verdict {
-  readonly caught: boolean;
-  readonly text: string;
-}
 
 function print(line: string): void {
   process.stdout.write(`${line}\n`);
@@ -55,48 +48,52 @@ function plant(text: string, { find, replace }: PlantedBug): string | undefined 
   return text.split(find).length === 2 ? text.replace(find, () => replace) : undefined;
 }
 
-function simulate(folder: string, runs: number): Verdict {
-  const main = join(folder, "test", "simulation", "main.js");
-  const result = spawnSync(process.execPath, [main, "--runs", String(runs), "--json"], {
-    encoding: "utf8",
-    maxBuffer: outputBytesMax,
-    timeout: runs * runMsMax,
-  });
-  const lines = result.stdout.trim().split("\n");
-  const last = lines.at(-1) ?? "";
-  if (result.status === 0) return { caught: false, text: `survived ${lines.length} seeds` };
-  if (!last.startsWith("{")) {
-    const isCode = !result.stderr.includes("SyntaxError");
-    return { caught: isCode, text: `died: ${result.stderr.slice(0, 200)}` };
+/** Runs a script until a line of its output has a finding. */
+async function search(
+  argv: readonly string[],
+  findingOf: (line: string) => Finding | undefined,
+): Promise<Finding> {
+  const child = spawn(process.execPath, argv, { stdio: ["ignore", "pipe", "inherit"] });
+  const exited = new Promise<number | null>((resolve) => child.once("close", resolve));
+  for await (const line of createInterface(child.stdout)) {
+    const finding = findingOf(line);
+    if (finding === undefined) continue;
+    child.kill("SIGKILL");
+    return finding;
   }
-  const { options, failure } = JSON.parse(last) as {
-    options: { seed: number };
-    failure?: { rule: string };
-  };
-  if (failure === undefined) return { caught: true, text: `hung after seed ${options.seed}` };
-  return { caught: true, text: `seed ${options.seed}: ${failure.rule}` };
+  const code = await exited;
+  return code === 0
+    ? { verdict: "SURVIVED", text: "nothing has failed" }
+    : { verdict: "CRASHED", text: `exit code ${code}` };
 }
 
-/** A test beside the simulator: its file has to fail. */
-function runTest(folder: string, name: string): Verdict {
-  const path = join(folder, "test", "simulation", `${name}.test.js`);
-  const result = spawnSync(process.execPath, ["--test", path], { encoding: "utf8" });
-  if (result.status === 0) return { caught: false, text: `survived the tests on ${name}` };
-  return { caught: true, text: `the tests on ${name}` };
+function simulate(folder: string, { test, seeds }: PlantedBug, range: string[]): Promise<Finding> {
+  const path = (name: string) => join(folder, "test", "simulation", name);
+  if (test !== undefined) {
+    return search(["--test-reporter=tap", path(`${test}.test.js`)], findingOfTests);
+  }
+  const kind = seeds === undefined ? [] : [`--${seeds}`];
+  return search([path("main.js"), ...range, "--json", ...kind], findingOfRun);
 }
 
-function tryBug(bug: PlantedBug, runs: number): boolean {
+/** A seed has caught a bug only if it passes without it. */
+async function confirmed(finding: Finding, bug: PlantedBug): Promise<Finding> {
+  if (finding.seed === undefined) return finding;
+  const control = await simulate(dist, bug, ["--seed", `${finding.seed}`]);
+  if (control.verdict === "SURVIVED") return finding;
+  return { verdict: "CRASHED", text: `without the bug, too: ${control.text}` };
+}
+
+async function isCaught(bug: PlantedBug, runs: string): Promise<boolean> {
   const folder = makeCopy();
   try {
     const path = join(folder, "src", bug.file);
-    const planted = plant(readFileSync(path, "utf8"), bug);
-    if (planted === undefined) return false;
-    writeFileSync(path, planted);
-    const { test } = bug;
-    const { caught, text } = test === undefined ? simulate(folder, runs) : runTest(folder, test);
-    print(`${caught ? "caught  " : "SURVIVED"}  ${bug.name}: ${text}`);
-    if (!caught) print(`          ${bug.why}`);
-    return caught;
+    writeFileSync(path, plant(readFileSync(path, "utf8"), bug) as string);
+    const finding = await simulate(folder, bug, ["--runs", runs]);
+    const { verdict, text } = await confirmed(finding, bug);
+    print(`${verdict.padEnd(8)}  ${bug.name}: ${bug.test ?? bug.seeds ?? "swarm"}, ${text}`);
+    if (verdict !== "caught") print(`          ${bug.why}`);
+    return verdict === "caught";
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
@@ -108,48 +105,28 @@ function fits(bug: PlantedBug): boolean {
   return isFit;
 }
 
-/** Without any bug the same seeds must pass, or being caught would mean nothing. */
-function tryNone(runs: number): boolean {
-  const { caught, text } = simulate(dist, runs);
-  print(`${caught ? "FAILED  " : "passed  "}  no bug: ${text}`);
-  return !caught;
-}
-
-/** The commit's hash picks the bugs, so that a failure can be repeated. */
-function inTurn(bugs: readonly PlantedBug[], count: number): PlantedBug[] {
-  const { stdout } = spawnSync("git", ["rev-parse", "--short=8", "HEAD"], { cwd: repository });
-  const first = (Number.parseInt(String(stdout), 16) || 0) % bugs.length;
-  const stride = Math.ceil(bugs.length / count);
-  return [...bugs.slice(first), ...bugs.slice(0, first)].filter((_, at) => at % stride === 0);
-}
-
-function main(): number {
+async function main(): Promise<number> {
   const { values } = parseArgs({
     options: {
       runs: { type: "string", default: "1000" },
       only: { type: "string", default: "" },
-      rotate: { type: "string" },
       fit: { type: "boolean", default: false },
     },
   });
-  const runs = Number(values.runs);
   const chosen = plantedBugs.filter(({ name }) => name.includes(values.only));
   const unfit = chosen.filter((bug) => !fits(bug)).length;
-  if (unfit > 0 || values.fit) {
+  if (unfit > 0 || values.fit || chosen.length === 0) {
     print(`${chosen.length} planted bugs, ${unfit === 0 ? "all fit" : `${unfit} do not fit`}`);
-    return unfit === 0 ? 0 : 1;
+    return unfit === 0 && chosen.length > 0 ? 0 : 1;
   }
-  const tried =
-    values.rotate === undefined
-      ? chosen
-      : inTurn(
-          chosen.filter(({ isRare }) => !isRare),
-          Number(values.rotate),
-        );
-  let survivors = tried.length === plantedBugs.length && !tryNone(runs) ? 1 : 0;
-  for (const bug of tried) if (!tryBug(bug, runs)) survivors += 1;
-  print(`${tried.length} planted bugs, ${survivors === 0 ? "all caught" : `${survivors} not`}`);
-  return survivors === 0 ? 0 : 1;
+  let missed = 0;
+  const waiting = chosen.values();
+  const work = async () => {
+    for (const bug of waiting) if (!(await isCaught(bug, values.runs))) missed += 1;
+  };
+  await Promise.all(Array.from({ length: availableParallelism() }, work));
+  print(`${chosen.length} planted bugs, ${missed === 0 ? "all caught" : `${missed} not caught`}`);
+  return missed === 0 ? 0 : 1;
 }
 
-process.exitCode = main();
+process.exitCode = await main();

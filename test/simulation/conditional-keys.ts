@@ -1,9 +1,11 @@
 import type { Prng } from "../../src/base/prng.ts";
+import { hasLife } from "../../src/session/record.ts";
 import type { Apps } from "./apps.ts";
 import { oneOf, prngFor } from "./chance.ts";
 import type { Answered } from "./in-reach.ts";
 import type { Reply, Request } from "./request.ts";
 import type { Life, SimNode } from "./sim-node.ts";
+import type { Tally } from "./tally.ts";
 import { hold } from "./violation.ts";
 
 /** What a key holds; undefined: there is no such key. */
@@ -30,6 +32,8 @@ const stepsPerKey = 25;
 /** What the manual allows after a node has died or stalled, and what is "at once" under loss. */
 const failoverMsMax = 3_000;
 const promptMsMax = 1_000;
+/** The manual lets a command fail only if no lease has come in this time. */
+const leaseWaitMs = 5_000;
 
 /**
  * Apps that compete for counters, locks and one-time codes. A lease is exclusive, so the order in
@@ -65,7 +69,7 @@ export class ConditionalKeys {
       const saw = node.life?.service.get(key.id)?.attributes[0]?.value;
       const isExcused = this.#isExcused(key, { node, sentMs: nowMs });
       key.steps.push({ where: "the end", saw, left: saw, isExcused, reply: "done" });
-      tally.commands += checkSteps(key);
+      checkSteps(key, tally);
     }
   }
 
@@ -159,18 +163,20 @@ export class ConditionalKeys {
     const sinceMs = Math.max(sentMs, faults.lostMs);
     const mostMs = isCalm ? promptMsMax : failoverMsMax;
     hold(nowMs <= sinceMs + mostMs, "conditional-commands-go-on", fact);
-    const isLate = nowMs > sentMs + failoverMsMax;
+    const isLate = nowMs >= sentMs + leaseWaitMs;
     hold(reply === "done" || isLate, "conditional-commands-succeed", fact);
   }
 }
 
-/** Returns how many commands with a certain outcome were judged. */
-function checkSteps({ id, steps }: Key): number {
+function checkSteps({ id, steps }: Key, tally: Tally): void {
   let certain: State;
   const uncertain = new Set<State>();
-  let judged = 0;
-  for (const [index, { saw, left, isExcused, reply }] of steps.entries()) {
-    if (isExcused) break;
+  const excusedFrom = steps.findIndex(({ isExcused }) => isExcused);
+  const judged = excusedFrom < 0 ? steps : steps.slice(0, excusedFrom);
+  tally.commandsExcused += steps
+    .slice(judged.length)
+    .filter(({ reply }) => reply === "done").length;
+  for (const [index, { saw, left, reply }] of judged.entries()) {
     const isPossible = saw === certain || uncertain.has(saw);
     if (reply !== "done") {
       if (isPossible) uncertain.add(left);
@@ -184,18 +190,18 @@ function checkSteps({ id, steps }: Key): number {
     );
     certain = left;
     if (left !== saw) uncertain.clear();
-    judged += 1;
+    tally.commands += 1;
   }
-  return judged;
 }
 
 function told({ where, saw, left, reply }: Step): string {
   return `${where} made ${left?.trim()} of ${saw?.trim()}, ${reply}`;
 }
 
-function latestTime({ life }: SimNode, id: string): number {
+/** The time of the latest write to the key that the node can show, or 0. */
+export function latestTime({ life }: SimNode, id: string): number {
   const record = life?.replica.store.peek(id);
   // An update without its create is of no use.
-  if (record?.life === undefined) return 0;
+  if (record === undefined || !hasLife(record)) return 0;
   return Math.max(...[record.life, ...record.attributes].map(({ stamp }) => stamp.time));
 }

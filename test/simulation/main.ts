@@ -17,6 +17,7 @@ import { Deploys, drawDeploy } from "./deploys.ts";
 import { figures } from "./figures.ts";
 import { drawOptions, type SimulationOptions } from "./options.ts";
 import { failureOf, type Outcome, runSeed } from "./run.ts";
+import { type Tally, whyUnproven } from "./tally.ts";
 import { exitCodes } from "./violation.ts";
 
 function parse() {
@@ -109,6 +110,7 @@ function main(): number {
   }
   let code = 0;
   let failed: Outcome | undefined;
+  const tallies: Tally[] = [];
   for (let run = 0; run < wishes.runs; run++) {
     const seed = wishes.first + run;
     const write = wishes.trace ? (line: string) => process.stdout.write(line) : undefined;
@@ -121,10 +123,18 @@ function main(): number {
       if (!wishes.single && failure !== undefined) print(showOptions(options));
       print(status(outcome));
     }
-    if (failure === undefined) continue;
+    if (failure === undefined) {
+      tallies.push(outcome.statistics.judged);
+      continue;
+    }
     failed ??= outcome;
     code = code === 0 ? exitCodes[failure.kind] : code;
     if (!wishes.keepGoing) break;
+  }
+  const unproven = code === 0 ? whyUnproven(tallies, wishes) : undefined;
+  if (unproven !== undefined) {
+    process.stderr.write(`FAILED: only ${unproven}\n`);
+    return exitCodes.invariant;
   }
   if (wishes.json) return code;
   if (failed === undefined) print(`PASSED ${wishes.runs} from seed ${wishes.first}`);

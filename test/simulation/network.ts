@@ -20,6 +20,8 @@ export interface Packet {
   readonly intact: boolean;
   /** Carries numbered deltas, whose loss the sender is asked to repair. */
   readonly numbered: boolean;
+  /** Somebody has recorded it, and sends it again. */
+  readonly isRecording?: true;
 }
 
 export interface NetworkShell {
@@ -131,7 +133,8 @@ export class Network {
     if (old === undefined) return;
     const to = this.#prng.chance(0.7) ? old.to : this.#prng.below(this.#shell.nodeCount);
     this.#trace.note(this.#shell.nowMs, "replay", to, old.packet.checksum);
-    this.#shell.at(this.#shell.nowMs, () => this.#shell.arrive(to, old.packet));
+    const packet = { ...old.packet, isRecording: true } as const;
+    this.#shell.at(this.#shell.nowMs, () => this.#shell.arrive(to, packet));
   }
 
   /** Sends a change of something recorded: another counter, key or content under the old header. */

@@ -8,6 +8,7 @@ import type { Issued } from "./issued.ts";
 import { type Cell, cellsOf, expiryKey, isOver, type ModelSession } from "./model.ts";
 import type { SimulationOptions } from "./options.ts";
 import type { SimNode } from "./sim-node.ts";
+import type { Tally } from "./tally.ts";
 import { hold } from "./violation.ts";
 
 export interface WaitsShell {
@@ -16,6 +17,7 @@ export interface WaitsShell {
   readonly nodes: readonly SimNode[];
   readonly issued: Issued;
   readonly reach: InReach;
+  readonly tally: Tally;
   at(atMs: number, run: () => void): void;
 }
 
@@ -65,11 +67,13 @@ export class PeerWaits {
   checkAnswered(reader: SimNode, id: string): void {
     const write = this.#answered.get(id);
     if (write === undefined || !reader.serving || reader.paused || !reader.correct) return;
-    if (write.isAt(reader) || reader.life?.service.knows(id) !== true) return;
-    const { nowMs, reach } = this.#shell;
+    if (reader.life?.service.knows(id) !== true) return;
+    const { nowMs, reach, tally } = this.#shell;
+    const isRight = write.isAt(reader);
+    tally[isRight ? "reads" : "readsExcused"] += 1;
     const fact = () =>
       `${reader.label} answers for ${id} at ${nowMs} ms without what ${write.writer.label} wrote at ${write.writtenMs} ms`;
-    hold(reach.mayMiss(reader, write, nowMs), "reads-include-answered-writes", fact);
+    hold(isRight || reach.mayMiss(reader, write, nowMs), "reads-include-answered-writes", fact);
   }
 
   /** Clients read, again and again, what nobody ever wrote. */

@@ -1,5 +1,4 @@
 import type { Prng } from "../../src/base/prng.ts";
-import { limits } from "../../src/protocol/limits.ts";
 import type { Apps } from "./apps.ts";
 import { integer, prngFor } from "./chance.ts";
 import type { Answered } from "./in-reach.ts";
@@ -15,7 +14,9 @@ interface Visit {
 }
 
 /** What the manual allows a dead or slow peer to cost. */
-const delayMsMax = 250;
+const delayMsMax = 200;
+/** Differences of times are rounded. */
+const roundingMs = 1e-6;
 
 /**
  * Visitors whose requests follow one another on any node, and readers beside them. No read may miss
@@ -108,9 +109,9 @@ export class PlainKeys {
   #checkDelay({ node, life }: Request, writtenMs: number): void {
     const { nowMs, faults } = this.#apps;
     const delayMs = nowMs - writtenMs;
-    if (delayMs < limits.barrierMsMax || node.inbox.troubledMs >= writtenMs) return;
+    if (delayMs < delayMsMax - roundingMs || node.inbox.troubledMs >= writtenMs) return;
     const fact = () => `${node.label} answers a write of ${writtenMs} ms after ${delayMs} ms`;
-    hold(delayMs <= delayMsMax, "writes-wait-briefly", fact);
+    hold(delayMs <= delayMsMax + roundingMs, "writes-wait-briefly", fact);
     const before = this.#delayed.get(life);
     if (before !== undefined && writtenMs < before.answeredMs) return;
     this.#delayed.set(life, { writtenMs, answeredMs: nowMs });

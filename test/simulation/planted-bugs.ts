@@ -9,8 +9,8 @@ export interface PlantedBug {
   readonly why: string;
   /** The test beside the simulator that notices it, where random seeds hardly could. */
   readonly test?: string;
-  /** The first few seeds do not show it, so it takes too long for `--rotate`. */
-  readonly isRare?: true;
+  /** The kind of seeds that shows it, if the ordinary ones do not. */
+  readonly seeds?: "consistency" | "backing" | "disks";
 }
 
 const disks: readonly PlantedBug[] = [
@@ -21,7 +21,7 @@ const disks: readonly PlantedBug[] = [
     replace:
       "for (const delta of change.deltas ?? [change]) if (delta.life?.alive !== false) this.#pending.add(delta);",
     why: "a session that was ended comes back when all nodes have stopped",
-    test: "disks",
+    seeds: "disks",
   },
   {
     name: "the ends of sessions are not on disk",
@@ -30,7 +30,7 @@ const disks: readonly PlantedBug[] = [
     replace:
       "for (const delta of change.deltas ?? [change]) this.#pending.add({ ...delta, expiry: undefined });",
     why: "after a restart sessions never end",
-    test: "disks",
+    seeds: "disks",
   },
   {
     name: "writes that the stream has not packed are not on disk",
@@ -38,7 +38,7 @@ const disks: readonly PlantedBug[] = [
     find: "this.#appendUpTo(this.#writes.length);",
     replace: "",
     why: "saves that went as differences, or late, are gone after a restart",
-    test: "disks",
+    seeds: "disks",
   },
   {
     name: "blocks on disk are sealed under one number",
@@ -46,7 +46,7 @@ const disks: readonly PlantedBug[] = [
     find: "this.#number += 1;",
     replace: "",
     why: "a nonce comes twice, which reveals what it seals",
-    test: "disks",
+    seeds: "disks",
   },
   {
     name: "what comes from disk is shown at once",
@@ -65,7 +65,7 @@ const disks: readonly PlantedBug[] = [
             if (delta.life !== undefined)
                 delta.life.stamp.time += 4_096_000;`,
     why: "sessions that were ended come back from an old disk",
-    test: "disks",
+    seeds: "disks",
   },
 ];
 
@@ -81,7 +81,6 @@ const dataModel: readonly PlantedBug[] = [
     }
     let high = idHash.high ^ seed;`,
     why: "replicas that differ below the newest stamp look equal and stay different",
-    isRare: true,
   },
   {
     name: "the digest keeps what was forgotten",
@@ -126,7 +125,6 @@ const dataModel: readonly PlantedBug[] = [
     find: "this.#pendingDestroys.endSession(id, isConfirmed, now);",
     replace: "{}",
     why: "who logs out on another node than he logged in on, and soon, stays logged in",
-    isRare: true,
   },
   {
     name: "a patch writes life",
@@ -179,7 +177,6 @@ const clocks: readonly PlantedBug[] = [
     find: "if (Math.abs(aheadMs) > limits.clockDriftMsMax)",
     replace: "if (false)",
     why: "what came from them moves once more when this node goes over to their time",
-    isRare: true,
   },
   {
     name: "deadlines stay when stamps move",
@@ -187,7 +184,6 @@ const clocks: readonly PlantedBug[] = [
     find: "deadlineMs + byMs",
     replace: "deadlineMs",
     why: "sessions end by as much too early or too late as a clock was wrong",
-    isRare: true,
   },
   {
     name: "restamped records keep their fingerprint",
@@ -198,7 +194,6 @@ const clocks: readonly PlantedBug[] = [
         this.trie.toggle(record.leaf, record.fingerprint);`,
     replace: "record.detach(); restamp(record, correction);",
     why: "the digest says that nothing has changed, or something that nobody can repair",
-    isRare: true,
   },
 ];
 
@@ -240,7 +235,6 @@ const lifetimes: readonly PlantedBug[] = [
     find: "!changed || isPast(forgetAt, wallMs)",
     replace: "!changed",
     why: "nodes trade a dead session back and forth for ever",
-    isRare: true,
   },
   {
     name: "nothing is ever forgotten",
@@ -260,7 +254,6 @@ const lifetimes: readonly PlantedBug[] = [
         (this.ends ??= []).push(end);
         if (this.ends.length > 4) this.apply(this.ends.shift(), 0);`,
     why: "one small node logs out the users of all",
-    isRare: true,
   },
 ];
 
@@ -306,7 +299,6 @@ const stream: readonly PlantedBug[] = [
     find: "peer.incoming.forget(frame.oldest)",
     replace: "true",
     why: "a sender is asked again and again for what it said it does not have",
-    isRare: true,
   },
   {
     name: "gaps are never given up",
@@ -314,7 +306,6 @@ const stream: readonly PlantedBug[] = [
     find: "if (tries === limits.nakTriesMax)",
     replace: "if (false)",
     why: "what a dead peer sent is waited for for ever",
-    isRare: true,
   },
   {
     name: "gaps are not bounded",
@@ -322,7 +313,6 @@ const stream: readonly PlantedBug[] = [
     find: "if (this.#missing.size >= limits.gapAheadMax)",
     replace: "if (false)",
     why: "a node that was cut off for long remembers each number it missed",
-    isRare: true,
   },
   {
     name: "what a slice leaves over is forgotten",
@@ -330,7 +320,6 @@ const stream: readonly PlantedBug[] = [
     find: "return this.#sequence > before;",
     replace: "this.#dirty.sweep(() => false);\n        return this.#sequence > before;",
     why: "the change is never sent, nor any later one of its record",
-    isRare: true,
   },
   {
     name: "the ring forgets after eight datagrams",
@@ -352,7 +341,6 @@ const stream: readonly PlantedBug[] = [
     find: "while (this.#bytes > limits.reassemblyBytesMax)",
     replace: "while (false)",
     why: "incomplete blocks fill the memory",
-    isRare: true,
   },
 ];
 
@@ -402,7 +390,6 @@ const clusterState: readonly PlantedBug[] = [
     find: "nonce !== peer.challenge || ",
     replace: "",
     why: "late datagrams of a dead node bring it back",
-    isRare: true,
   },
   {
     name: "only who has more records is asked",
@@ -410,7 +397,6 @@ const clusterState: readonly PlantedBug[] = [
     find: "return !this.#puller.isPulling(peer);",
     replace: "return !this.#puller.isPulling(peer) && peer.count > this.#store.recordCount;",
     why: "nodes with equally many records, but different ones, stay different",
-    isRare: true,
   },
   {
     name: "a transfer loses its last block",
@@ -429,7 +415,6 @@ const joining: readonly PlantedBug[] = [
     find: "own?.high === sum.high && own.low === sum.low",
     replace: "own !== undefined",
     why: "a session that both have, but not alike, stays different",
-    isRare: true,
   },
   {
     name: "a broken transfer counts as complete",
@@ -437,7 +422,6 @@ const joining: readonly PlantedBug[] = [
     find: "queue.ended(transfer.ranges, isDone);",
     replace: "queue.ended(transfer.ranges, true);",
     why: "a node answers for sessions that it does not have",
-    isRare: true,
   },
   {
     name: "ranges of a donor that fails are lost",
@@ -445,7 +429,6 @@ const joining: readonly PlantedBug[] = [
     find: "this.#waiting.push(...ranges);",
     replace: "this.#waiting.push();",
     why: "a node answers for sessions that it does not have",
-    isRare: true,
   },
   {
     name: "nodes that join take nothing from each other",
@@ -453,7 +436,6 @@ const joining: readonly PlantedBug[] = [
     find: "const parts = donors.length === 0 ? partsAmong(peers) : [];",
     replace: "const parts = [];",
     why: "when the last full node restarts, the session that one had taken over are denied",
-    isRare: true,
   },
   {
     name: "an absence is remembered for ever",
@@ -469,7 +451,6 @@ const joining: readonly PlantedBug[] = [
     find: "this.#untilMs.size > limits.absencesMax &&",
     replace: "false &&",
     why: "who reads unknown ids fills the memory of a joining node",
-    isRare: true,
   },
   {
     name: "requests for one session are not bounded",
@@ -477,7 +458,6 @@ const joining: readonly PlantedBug[] = [
     find: "fetch.tickets.length >= limits.fetchWaitersMax",
     replace: "false",
     why: "who reads one id fills the memory of a joining node",
-    isRare: true,
   },
   {
     name: "ranges that wait are not bounded",
@@ -485,7 +465,6 @@ const joining: readonly PlantedBug[] = [
     find: "if (waiting.size < limits.rangesWaitingMax)",
     replace: "if (true)",
     why: "two stores with little in common fill the memory with what to ask for",
-    isRare: true,
   },
   {
     name: "fetches are not limited",
@@ -493,7 +472,6 @@ const joining: readonly PlantedBug[] = [
     find: "this.#rateLimit.tryTake(nowMs)",
     replace: "true",
     why: "who reads unknown ids floods the network",
-    isRare: true,
   },
 ];
 
@@ -538,7 +516,6 @@ const promises: readonly PlantedBug[] = [
     find: "if (first <= this.#spoiledUpTo || last > this.#highest)",
     replace: "if (last > this.#highest)",
     why: "a client is told that its write is safe when it is not",
-    isRare: true,
   },
   {
     name: "a later write is taken for an earlier one",
@@ -560,7 +537,6 @@ const promises: readonly PlantedBug[] = [
     find: "if (group === undefined)",
     replace: "if (true)",
     why: "a receiver has a moved session under both ids, or under none",
-    isRare: true,
   },
 ];
 
@@ -578,7 +554,6 @@ const paths: readonly PlantedBug[] = [
     find: "reachability.askDueMs = nowMs + limits.copiesEveryMs;",
     replace: "reachability.askDueMs = Number.POSITIVE_INFINITY;",
     why: "a node without multicast falls back to reconciliation after ten seconds",
-    isRare: true,
   },
   {
     name: "a deaf link is not noticed",
@@ -586,7 +561,6 @@ const paths: readonly PlantedBug[] = [
     find: "return lives ? reachability.silentSinceMs + limits.deafAfterMs",
     replace: "return lives ? Number.POSITIVE_INFINITY",
     why: "a node without multicast gets every write seconds late",
-    isRare: true,
   },
   {
     name: "copies are not sent",
@@ -601,7 +575,6 @@ const paths: readonly PlantedBug[] = [
     find: "if (!isUnsure(peer)) {",
     replace: "if (true) {",
     why: "a node without multicast does not learn of peers that start after it",
-    isRare: true,
   },
   {
     name: "a boot is where it was",
@@ -609,7 +582,6 @@ const paths: readonly PlantedBug[] = [
     find: "peer.address = peer.source;",
     replace: "",
     why: "what is for a node whose address has changed goes where it was",
-    isRare: true,
   },
   {
     name: "who has moved is heard once it is down",
@@ -625,7 +597,6 @@ const paths: readonly PlantedBug[] = [
     find: "new Set([peer.address, peer.source])",
     replace: "[peer.address]",
     why: "a node that hears no multicast never meets one that has moved again",
-    isRare: true,
   },
   {
     name: "configured peers are greeted once",
@@ -633,7 +604,6 @@ const paths: readonly PlantedBug[] = [
     find: "seed.dueMs = nowMs + seed.pauseMs;",
     replace: "seed.dueMs = Number.POSITIVE_INFINITY;",
     why: "nodes that no multicast connects do not find each other again",
-    isRare: true,
   },
 ];
 
@@ -644,7 +614,6 @@ const pace: readonly PlantedBug[] = [
     find: "this.#tokens = Math.min(this.#burst, this.#tokens + sinceMs * this.#perMs);",
     replace: "",
     why: "after a burst nothing is sent any more",
-    isRare: true,
   },
   {
     name: "repairs are not charged",
@@ -680,7 +649,6 @@ const stubs: readonly PlantedBug[] = [
     find: "this.#trie.toggle(leafOf(stub.idHash), difference);",
     replace: "",
     why: "a node without room and its peers reconcile without end",
-    isRare: true,
   },
   {
     name: "an eviction leaves no stub",
@@ -691,7 +659,6 @@ const stubs: readonly PlantedBug[] = [
         this.#unlink(record);
         return;`,
     why: "a node without room says that there is no session while a peer has it",
-    isRare: true,
   },
   {
     name: "one peer that has not settles a stub",
@@ -699,7 +666,6 @@ const stubs: readonly PlantedBug[] = [
     find: "up.every((peer) => without.has(peer))",
     replace: "up.some((peer) => without.has(peer))",
     why: "a session is denied that another peer has",
-    isRare: true,
   },
   {
     name: "a stub adopts nothing",
@@ -707,7 +673,6 @@ const stubs: readonly PlantedBug[] = [
     find: "return this.stubs.put({ ...stub, version });",
     replace: "return false;",
     why: "once a record changes elsewhere, the digests differ for ever",
-    isRare: true,
   },
   {
     name: "a stub outlives its session",
@@ -715,7 +680,6 @@ const stubs: readonly PlantedBug[] = [
     find: "if (endSlot <= slot)",
     replace: "if (false)",
     why: "the digest keeps sessions that all others have forgotten",
-    isRare: true,
   },
   {
     name: "a write to a stub counts as applied",
@@ -723,7 +687,6 @@ const stubs: readonly PlantedBug[] = [
     find: 'if (outcome !== "changed" && outcome !== "known")',
     replace: 'if (outcome === "skewed" || outcome === "late")',
     why: "a client is told that a peer has its write which has not",
-    isRare: true,
   },
   {
     name: "an equal digest confirms whatever the peer holds",
@@ -731,7 +694,6 @@ const stubs: readonly PlantedBug[] = [
     find: "return equal && !this.#store.hasEvicted && peer.stubs === 0;",
     replace: "return equal;",
     why: "a client is told that a peer has its write which only knows of it",
-    isRare: true,
   },
   {
     name: "part of a record ends its stub",
@@ -739,7 +701,6 @@ const stubs: readonly PlantedBug[] = [
     find: "delta.life?.alive === false || !this.#store.hasStub(delta.id)",
     replace: "true",
     why: "a client is shown the part of a session that was written last, as if it were all",
-    isRare: true,
   },
   {
     name: "a part without life is taken for all there is",
@@ -754,7 +715,6 @@ const stubs: readonly PlantedBug[] = [
     find: "if (stubs.length > 0)",
     replace: "if (false)",
     why: "a node that joined through one without room believes to know all sessions",
-    isRare: true,
   },
   {
     name: "a node with room never gets the records of its stubs",
@@ -788,7 +748,6 @@ const security: readonly PlantedBug[] = [
     find: "catch {\n        return false;",
     replace: "catch {\n        return true;",
     why: "anybody can write sessions",
-    isRare: true,
   },
   {
     name: "the window is off by one",
@@ -803,7 +762,6 @@ const security: readonly PlantedBug[] = [
     find: 'return "copy";',
     replace: 'return "fresh";',
     why: "what came by unicast can be sent again by multicast",
-    isRare: true,
   },
   {
     name: "the challenge is skipped",
@@ -825,7 +783,6 @@ const security: readonly PlantedBug[] = [
     find: "peer.incoming.note(frame.sequence);",
     replace: "peer.incoming.accept(frame.sequence, this.#now.monotonicMs);",
     why: "a new node's first writes count as applied and are not",
-    isRare: true,
   },
 ];
 
@@ -928,7 +885,7 @@ const oneStore: readonly PlantedBug[] = [
     replace:
       "confirmed = confirmed === Infinity ? peer.progress.confirmed : Math.max(confirmed, peer.progress.confirmed);",
     why: "the next request misses it on the other nodes",
-    test: "consistency",
+    seeds: "consistency",
   },
   {
     name: "one store: a dead peer is awaited again and again",
@@ -936,7 +893,7 @@ const oneStore: readonly PlantedBug[] = [
     find: 'if (progress.confirmed < last) {\n                progress.state = "left_out";',
     replace: 'if (progress.confirmed < last) {\n                progress.state = "awaited";',
     why: "it delays every write",
-    test: "consistency",
+    seeds: "consistency",
   },
   {
     name: "one store: writes wait long for a dead peer",
@@ -944,7 +901,7 @@ const oneStore: readonly PlantedBug[] = [
     find: "owed.sentMs + limits.barrierMsMax",
     replace: "owed.sentMs + 2 * limits.barrierMsMax",
     why: "requests take longer than the manual says",
-    test: "consistency",
+    seeds: "consistency",
   },
   {
     name: "one store: a node does not notice that it stood still",
@@ -952,7 +909,7 @@ const oneStore: readonly PlantedBug[] = [
     find: "this.freshness.resumed(pausedMs, nowMs);",
     replace: "",
     why: "it answers with what it had before",
-    test: "consistency",
+    seeds: "consistency",
   },
   {
     name: "one store: a node that is behind answers from memory",
@@ -960,7 +917,7 @@ const oneStore: readonly PlantedBug[] = [
     find: "this.sources = isUnsure ? undefined : ahead;",
     replace: "this.sources = isUnsure ? undefined : [];",
     why: "it misses the writes that were answered without it",
-    test: "consistency",
+    seeds: "consistency",
   },
   {
     name: "one store: a joining node serves before it has met the members",
@@ -992,7 +949,7 @@ const oneStore: readonly PlantedBug[] = [
     find: "!entry.slots.some((slot) => taken.has(slot))",
     replace: "true",
     why: "two nodes give out the same lock",
-    test: "consistency",
+    seeds: "consistency",
   },
   {
     name: "one store: a lease goes back before its write is confirmed",
@@ -1001,7 +958,7 @@ const oneStore: readonly PlantedBug[] = [
     replace:
       'const release = (nowMs, done) => ((answer) => answer(this.#parts.nodesMin, "all"))((peers, extent) => {',
     why: "the next holder counts from the old value",
-    test: "consistency",
+    seeds: "consistency",
   },
   {
     name: "one store: a command is certain without a majority",
@@ -1033,7 +990,7 @@ const oneStore: readonly PlantedBug[] = [
     find: "term.isEstablished ||= hasAll;",
     replace: "hasAll = true;",
     why: "the leases of two coordinators overlap in a rolling restart",
-    test: "consistency",
+    seeds: "consistency",
   },
   {
     name: "one store: a dead coordinator is replaced late",
@@ -1041,7 +998,7 @@ const oneStore: readonly PlantedBug[] = [
     find: "nowMs >= heardMs + limits.failoverMs",
     replace: "false",
     why: "conditional commands wait for longer than 3 s",
-    test: "consistency",
+    seeds: "consistency",
   },
   {
     name: "one store: a joining node trusts a donor that a writer has left out",
@@ -1060,7 +1017,6 @@ const differences: readonly PlantedBug[] = [
     find: "Math.min(this.#highest, this.withheldFrom - 1)",
     replace: "this.#highest",
     why: "a read on that peer misses an answered write",
-    isRare: true,
   },
   {
     name: "a difference without its base is merged without attributes",
@@ -1085,7 +1041,7 @@ const backing: readonly PlantedBug[] = [
     find: "if (hasFailed(answer, id)) {",
     replace: "if (false) {",
     why: "acknowledged writes never reach the backing store",
-    test: "backing",
+    seeds: "backing",
   },
   {
     name: "a failed read counts as no session",
@@ -1093,7 +1049,7 @@ const backing: readonly PlantedBug[] = [
     find: "const isFailed = hasFailed(answer, id);",
     replace: "const isFailed = false;",
     why: "users are logged out while the backing store is down",
-    test: "backing",
+    seeds: "backing",
   },
   {
     name: "a cache that has missed writes stays valid",
@@ -1101,7 +1057,7 @@ const backing: readonly PlantedBug[] = [
     find: "this.#dueMs = Math.max(this.#dueMs, atMs + 2 * justAfterMs);",
     replace: "",
     why: "a node that was away serves what was changed or ended meanwhile",
-    test: "backing",
+    seeds: "backing",
   },
 ];
 

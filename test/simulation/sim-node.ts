@@ -42,6 +42,8 @@ export interface World {
   /** Which node's socket has this address now. */
   nodeAt(address: Address): number | undefined;
   at(atMs: number, run: () => void): void;
+  /** A node has taken a recorded datagram that it had not received before, of a peer that is up. */
+  heardRecording(boot: BootId): void;
   /** After each turn of a node: bounds are held at every step. */
   afterTurn(node: SimNode): void;
   onEvent(node: SimNode, event: CoreEvent): void;
@@ -524,6 +526,10 @@ export class SimNode implements Outbox {
     const bytes = Buffer.from(packet.bytes);
     const passage = life.gate.take(bytes, packet.source, packet.via, this.look());
     bytes.fill(0xee);
+    if (passage === "taken" && packet.isRecording) {
+      const boot = life.codec.bootOf(packet.bytes);
+      if (life.replica.peers.get(boot)?.state === "up") this.#world.heardRecording(boot);
+    }
     // It has moved, and the node does not know yet.
     if (passage === "strayed") network.lost(packet);
     if (options.profile === "unsealed") return;

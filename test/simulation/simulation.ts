@@ -22,6 +22,7 @@ import { SimBacking } from "./sim-backing.ts";
 import { SimNode, type World } from "./sim-node.ts";
 import { useLimits } from "./small-limits.ts";
 import type { StreamWatch } from "./stream-watch.ts";
+import { Tally } from "./tally.ts";
 import type { Trace } from "./trace.ts";
 import {
   checkContents,
@@ -62,7 +63,7 @@ export interface Statistics {
   /** How many the nodes that run at the end have received, and how many of those without a base. */
   differences: number;
   baseMisses: number;
-  judged?: Apps["tally"];
+  readonly judged: Tally;
 }
 
 /** One cluster through chaos to rest. Throws a `Violation` when a demand does not hold. */
@@ -78,6 +79,7 @@ export class Simulation implements World {
   readonly waits: PeerWaits;
   readonly boots: Prng;
   readonly backing: SimBacking | undefined;
+  readonly tally = new Tally();
   readonly statistics: Statistics = {
     events: 0,
     convergedMs: 0,
@@ -85,6 +87,7 @@ export class Simulation implements World {
     writes: 0,
     differences: 0,
     baseMisses: 0,
+    judged: this.tally,
   };
   readonly #queue = new EventQueue();
   readonly faults: Faults;
@@ -154,7 +157,9 @@ export class Simulation implements World {
     this.trace.note(this.nowMs, "healed", -1, 0);
     if (options.profile === "unsealed") this.advance(this.nowMs + settleMs);
     else if (this.backing === undefined) this.#demandConvergence();
-    if (!(clients instanceof Workload)) this.statistics.judged = clients.check();
+    if (clients instanceof Workload) return;
+    clients.check();
+    hold(this.tally.reads > 0, "something-is-judged", () => "no read was");
   }
 
   #makeClients(startMs: number, endMs: number): Workload | Apps | BackedApps {
@@ -186,6 +191,12 @@ export class Simulation implements World {
     const node = this.nodes[to];
     const isHeard = node?.hearsGroup === true || packet.via === "unicast";
     if (node?.running && isHeard) node.inbox.arrive(packet);
+  }
+
+  /** Such a recording makes a silent node count as alive, as SECURITY.md says. */
+  heardRecording(boot: BootId): void {
+    const sender = this.nodes.find(({ life }) => life?.boot === boot);
+    if (sender === undefined || sender.paused) this.faults.lostMs = this.nowMs;
   }
 
   afterTurn(node: SimNode): void {

@@ -1,0 +1,56 @@
+/** The judges of the simulator neither pass empty, nor blame the product for a stated limit. */
+import { strict as assert } from "node:assert";
+import { test } from "node:test";
+import { CalmCluster } from "./calm-cluster.ts";
+import { latestTime } from "./conditional-keys.ts";
+import { findingOfRun, findingOfTests } from "./finding.ts";
+import { seedsPerVerdict, Tally, whyUnproven } from "./tally.ts";
+
+test("seeds prove nothing if they judge too few answers, or excuse too many", () => {
+  const why = (counts: Partial<Tally>) => {
+    const tally = Object.assign(new Tally(), { reads: 500, commands: 400 }, counts);
+    return whyUnproven(Array(seedsPerVerdict).fill(tally), { consistency: true });
+  };
+  assert.equal(why({ readsExcused: 5, commandsExcused: 40 }), undefined);
+  assert.match(String(why({ reads: 0 })), /judged 0 reads/);
+  assert.match(String(why({ commands: 0 })), /judged 0 commands/);
+  assert.match(String(why({ readsExcused: 100 })), /reads, and excused 2000/);
+  assert.match(String(why({ commandsExcused: 400 })), /commands, and excused 8000/);
+});
+
+test("a planted bug is caught by a broken rule or a failed assertion, and not by a crash", () => {
+  const verdictOf = (kind: string) => {
+    const failure = { kind, rule: "any", detail: "TypeError: x is not a function" };
+    return findingOfRun(JSON.stringify({ options: { seed: 1 }, failure }))?.verdict;
+  };
+  assert.deepEqual(["invariant", "liveness", "crash"].map(verdictOf), [
+    "caught",
+    "caught",
+    "CRASHED",
+  ]);
+  assert.equal(findingOfTests("  code: 'ERR_ASSERTION'")?.verdict, "caught");
+  assert.equal(findingOfTests("  name: 'Violation'")?.verdict, "caught");
+  assert.equal(findingOfTests("  name: 'TypeError'"), undefined);
+});
+
+test("a node that has only an update of a counter does not count as having the counter", () => {
+  const cluster = new CalmCluster(2);
+  const [writer, other] = [cluster.node(0), cluster.node(1)];
+  cluster.cut(writer, other);
+  cluster.save(writer, "count", "1");
+  cluster.mend(writer, other);
+  writer.life?.service.patch("count", [{ name: "value", value: "2" }], [], undefined);
+  cluster.until(() => other.life?.replica.store.isPartial("count") === true);
+  assert.deepEqual([latestTime(writer, "count") > 0, latestTime(other, "count")], [true, 0]);
+});
+
+test("a failover is timed from the last recording that has kept a dead node alive", () => {
+  const cluster = new CalmCluster(3, { replay: { everyMs: 1 } });
+  for (let count = 0; count < 100; count++) cluster.increment(cluster.node(1), "count");
+  cluster.node(0).crash();
+  cluster.pass(1_000);
+  const replayedMs = cluster.nowMs;
+  for (let count = 0; count < 200; count++) cluster.network.replay();
+  cluster.pass(1);
+  assert.equal(cluster.faults.lostMs, replayedMs);
+});

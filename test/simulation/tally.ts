@@ -1,0 +1,43 @@
+/** How many answers a judge has checked, and how many the limits of the manual have excused. */
+export class Tally {
+  reads = 0;
+  readsExcused = 0;
+  /** Conditional commands, or with a backing store all writes. */
+  commands = 0;
+  commandsExcused = 0;
+}
+
+/** One seed may be nearly all partition, so only so many together are held to the bounds below. */
+export const seedsPerVerdict = 20;
+
+interface Bounds {
+  /** How many answers an average seed has to have judged. */
+  readonly readsMin: number;
+  readonly commandsMin: number;
+  /** The largest shares of all answers that may be excused. */
+  readonly readsExcusedMax: number;
+  readonly commandsExcusedMax: number;
+}
+
+const bounds = {
+  swarm: { readsMin: 5, commandsMin: 0, readsExcusedMax: 0.1, commandsExcusedMax: 0 },
+  consistency: { readsMin: 200, commandsMin: 150, readsExcusedMax: 0.05, commandsExcusedMax: 0.25 },
+  backing: { readsMin: 200, commandsMin: 100, readsExcusedMax: 0.05, commandsExcusedMax: 0 },
+} satisfies Record<string, Bounds>;
+
+/** Says why these runs prove too little. Returns undefined if they prove enough. */
+export function whyUnproven(
+  tallies: readonly Tally[],
+  wishes: { readonly consistency?: boolean | undefined; readonly backing?: boolean | undefined },
+): string | undefined {
+  if (tallies.length < seedsPerVerdict) return undefined;
+  const bound = bounds[wishes.backing ? "backing" : wishes.consistency ? "consistency" : "swarm"];
+  const sum = (name: keyof Tally) => tallies.reduce((total, tally) => total + tally[name], 0);
+  for (const name of ["reads", "commands"] as const) {
+    const [judged, excused] = [sum(name), sum(`${name}Excused`)];
+    const fact = `${tallies.length} seeds have judged ${judged} ${name}, and excused ${excused}`;
+    if (judged < bound[`${name}Min`] * tallies.length) return fact;
+    if (excused > bound[`${name}ExcusedMax`] * (judged + excused)) return fact;
+  }
+  return undefined;
+}
