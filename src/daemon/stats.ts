@@ -1,5 +1,6 @@
 import type { Now } from "../base/now.ts";
 import { isAwaited } from "../core/consistency/write-barrier.ts";
+import type { Counters } from "../core/counters.ts";
 import type { Peer } from "../core/membership/peer.ts";
 import type { Store } from "../core/store/store.ts";
 import { showFingerprint } from "../keys/key-file-text.ts";
@@ -14,6 +15,7 @@ import { standingOf } from "./health/peer-standing.ts";
 import type { Warnings } from "./health/warnings.ts";
 import type { LocalSockets } from "./local-sockets.ts";
 import type { NodeKeys } from "./node-keys.ts";
+import { publicCounters } from "./public-counters.ts";
 import type { SessionDisk } from "./session-disk.ts";
 
 export interface StatsSources {
@@ -39,7 +41,8 @@ export interface StatsSources {
 export function collectStats(sources: StatsSources): Record<string, unknown> {
   const { driver } = sources;
   const { replica, transport } = driver;
-  const { store, counters } = replica;
+  const { store } = replica;
+  const counters = (group: keyof Counters) => publicCounters(replica.counters, group);
   const now = driver.now();
   const memory = process.memoryUsage();
   const warnings = sources.warnings.look(now.monotonicMs);
@@ -74,26 +77,26 @@ export function collectStats(sources: StatsSources): Record<string, unknown> {
     },
     pacing: {
       ...replica.pacing(now.wallMs),
-      ...counters.pacing,
+      ...counters("pacing"),
       backlogBytes: driver.backlogBytes,
     },
-    naks: counters.naks,
-    confirmations: counters.confirmations,
-    consistency: { ...counters.consistency, isBehind: !replica.consistency.isFresh },
-    leases: { ...counters.leases, coordinator: coordinatorOf(sources) },
-    messages: counters.messages,
-    stream: counters.stream,
-    reconcile: counters.reconcile,
-    membership: counters.membership,
-    guard: counters.guard,
+    naks: counters("naks"),
+    confirmations: counters("confirmations"),
+    consistency: { ...counters("consistency"), isBehind: !replica.consistency.isFresh },
+    leases: { ...counters("leases"), coordinator: coordinatorOf(sources) },
+    messages: counters("messages"),
+    stream: counters("stream"),
+    reconcile: counters("reconcile"),
+    membership: counters("membership"),
+    guard: counters("guard"),
     paths: {
       mode: replica.mode,
-      ...counters.paths,
+      ...counters("paths"),
       seedLookups: driver.seeds.counters.lookups,
       seedFailures: driver.seeds.counters.failures,
     },
-    clock: { ...counters.clock, machineAheadMs: Math.round(replica.time.machineAheadMs) },
-    store: counters.store,
+    clock: { ...counters("clock"), machineAheadMs: Math.round(replica.time.machineAheadMs) },
+    store: counters("store"),
     ...(sources.disk && { disk: sources.disk.stats }),
     ...describeBacking(sources, now),
     buffers: { ...driver.buffers, expiredSessions: sources.expired.size },
@@ -122,7 +125,7 @@ function describeBacking({ driver: { replica }, link }: StatsSources, now: Now):
       backlogBytesMax: backing.backlogBytesMax,
       /** The backlog, and the records that an audit has yet to compare. */
       unstored: backing.unstored,
-      ...counters.backing,
+      ...publicCounters(counters, "backing"),
       ...backing.buffers,
       bridgeRestarts: link?.restarts,
       bridgeResidentBytes: link?.status?.residentBytes,

@@ -64,7 +64,6 @@ export class IncomingMessages {
       const bodyBytes = channelBytes + head.getUint32(4);
       if (target !== this.#head) {
         this.#begin(this.#head);
-        counters.received += 1;
         listener(target.subarray(0, channelBytes), target.subarray(channelBytes));
       } else if (bodyBytes <= limits.messageBytesMax) this.#begin(new Uint8Array(bodyBytes));
       else {

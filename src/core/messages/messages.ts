@@ -38,6 +38,7 @@ export class Messages {
   readonly #toAcknowledge = new Set<Peer>();
   readonly #waiters: Waiter[] = [];
   #newest: Message | undefined;
+  #appended = 0;
   #end = 0;
   /** The stream may leave up to this offset. The rest waits at the barrier. */
   #released = 0;
@@ -56,10 +57,10 @@ export class Messages {
    */
   publish(channel: Uint8Array, text: Uint8Array, nowMs: number, done?: () => void): void {
     this.#nowMs = nowMs;
-    this.#counters.published += 1;
+    const isOfClient = !isBackingChannel(channel);
+    if (isOfClient) this.#counters.published += 1;
     for (const peer of this.#peers.up()) {
-      if (lacksFeature(peer)) this.#counters.givenUp += 1;
-      else if (!this.#outgoing.has(peer)) {
+      if (!this.#outgoing.has(peer)) {
         this.#outgoing.set(peer, new OutgoingMessages(peer, this.#counters));
       }
     }
@@ -67,7 +68,7 @@ export class Messages {
       done?.();
       return;
     }
-    const { end } = this.#append(encodeMessage(channel, text), nowMs);
+    const { end } = this.#append(encodeMessage(channel, text), isOfClient, nowMs);
     if (done === undefined) this.#released = end;
     else {
       this.#barrier.wait(limits.confirmMsMax, nowMs, () => {
@@ -81,8 +82,11 @@ export class Messages {
     if (frame.tag === Tag.published) {
       this.#outgoing.get(peer)?.onAck(frame.next, this.#released, nowMs);
     } else {
-      const listener: MessageListener = (channel, text) =>
-        isBackingChannel(channel) ? this.onNotice(peer, text) : this.listener(channel, text);
+      const listener: MessageListener = (channel, text) => {
+        if (isBackingChannel(channel)) return this.onNotice(peer, text);
+        this.#counters.received += 1;
+        this.listener(channel, text);
+      };
       peer.messages.take(frame, listener, this.#counters);
       this.#toAcknowledge.add(peer);
     }
@@ -127,11 +131,12 @@ export class Messages {
     if (this.#waiters.length > 0) this.#answer(nowMs);
   }
 
-  #append(bytes: Uint8Array, publishedMs: number): Message {
+  #append(bytes: Uint8Array, isOfClient: boolean, publishedMs: number): Message {
     const start = this.#end;
-    this.#end += bytes.length;
-    const number = this.#counters.published;
-    const message = { number, start, end: this.#end, bytes, publishedMs, next: undefined };
+    const end = start + bytes.length;
+    const number = ++this.#appended;
+    const message = { number, start, end, bytes, isOfClient, publishedMs, next: undefined };
+    this.#end = end;
     if (this.#newest !== undefined) this.#newest.next = message;
     this.#newest = message;
     for (const outgoing of this.#outgoing.values()) outgoing.add(message);

@@ -12,6 +12,8 @@ export interface Message {
   readonly start: number;
   readonly end: number;
   readonly bytes: Uint8Array;
+  /** False for the notices that nodes send each other, which `stats` does not count. */
+  readonly isOfClient: boolean;
   readonly publishedMs: number;
   next: Message | undefined;
 }
@@ -60,7 +62,7 @@ export class OutgoingMessages {
   /** Gives up the oldest messages, as long as they meet the condition. */
   giveUp(isOver: (message: Message) => boolean): void {
     while (this.#owed !== undefined && isOver(this.#owed)) {
-      this.#counters.givenUp += 1;
+      if (this.#owed.isOfClient) this.#counters.givenUp += 1;
       this.#advance(this.#owed.end);
     }
   }

@@ -53,6 +53,19 @@ test("a change is written once for all nodes, and many changes of a round togeth
   for (const { replica } of cluster.nodes) assert.equal(replica.backing?.backlog.bytes, 0);
 });
 
+test("notices do not count as messages of clients", async (t) => {
+  const { one, cluster } = backed(t);
+  const counted = () => {
+    const { published, received, givenUp } = cluster.node(0).replica.counters.messages;
+    return { published, received, givenUp };
+  };
+  await one("SET", "a", "0");
+  await one("PUBLISH", "news", "any");
+  cluster.node(1).kill();
+  cluster.advance(2 * limits.messageMsMax);
+  assert.deepEqual(counted(), { published: 1, received: 0, givenUp: 0 });
+});
+
 test("what all nodes have evicted is read once, for all, and leaves no stub", async (t) => {
   const { one, two, backing, cluster, flood, isHeld } = backed(t);
   await one("HSET", "user", "name", "ada");
