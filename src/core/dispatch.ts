@@ -21,9 +21,9 @@ import {
   paddingTransfer,
   Tag,
 } from "../protocol/frames.ts";
-import type { Consistency } from "./consistency/consistency.ts";
+import type { Leases } from "./consistency/leases.ts";
+import type { WriteBarrier } from "./consistency/write-barrier.ts";
 import type { Counters } from "./counters.ts";
-import type { Fetcher } from "./fetch/fetcher.ts";
 import type { BaseMiss, Intake } from "./intake.ts";
 import type { Group } from "./membership/group.ts";
 import type { Membership } from "./membership/membership.ts";
@@ -31,18 +31,21 @@ import type { Peer } from "./membership/peer.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
 import type { Messages } from "./messages/messages.ts";
 import type { Outbox } from "./outbox.ts";
+import type { Fetcher } from "./reads/fetcher.ts";
+import type { Freshness } from "./reads/freshness.ts";
 import type { AntiEntropy } from "./reconcile/anti-entropy.ts";
 import type { Donor } from "./reconcile/donor.ts";
 import type { Puller } from "./reconcile/puller.ts";
 import type { Refill } from "./reconcile/refill.ts";
 import type { BaseMisses } from "./stream/base-misses.ts";
-import type { Confirmations } from "./stream/confirmations.ts";
 import type { OutgoingStream } from "./stream/outgoing-stream.ts";
 
 /** The parts of a replica that handle frames. */
 export interface FrameTakers {
   readonly boot: BootId;
-  readonly consistency: Consistency;
+  readonly barrier: WriteBarrier;
+  readonly freshness: Freshness;
+  readonly leases: Leases;
   readonly messages: Messages;
   readonly peers: PeerTable;
   readonly membership: Membership;
@@ -55,7 +58,6 @@ export interface FrameTakers {
   readonly antiEntropy: AntiEntropy;
   readonly refill: Refill;
   readonly fetcher: Fetcher;
-  readonly confirmations: Confirmations;
   /** This node's present phase. */
   phase(): Phase;
   /** Whether its join has begun to pull, or is over. */
@@ -246,9 +248,7 @@ export class Dispatch {
     const { monotonicMs } = this.#now;
     const isLatest = this.#introduce(peer, heartbeat);
     peer.incoming.announce(heartbeat.sequence, monotonicMs);
-    if (isLatest && this.#to.antiEntropy.compare(peer, monotonicMs)) {
-      this.#to.confirmations.onEqual(peer);
-    }
+    if (isLatest && this.#to.antiEntropy.compare(peer, monotonicMs)) this.#to.barrier.holds(peer);
     if (this.#to.phase() === "ready") this.#to.refill.from(peer, monotonicMs);
     if (heartbeat.hello) this.#answerHello(peer);
   }
@@ -283,17 +283,14 @@ export class Dispatch {
 
   #onConsistency(peer: Peer, frame: ConsistencyFrame | Confirmed): void {
     const { monotonicMs } = this.#now;
-    const { boot, confirmations, consistency } = this.#to;
+    const { boot, barrier, freshness, leases } = this.#to;
     // A late answer to a former boot of this node is about other numbers.
     if ("boot" in frame && frame.boot !== boot) this.#count(false);
-    else if (frame.tag === Tag.receipt) {
-      confirmations.onReceipt(peer, frame);
-      consistency.barrier.onReceipt(peer, frame, monotonicMs);
-    } else if (frame.tag === Tag.confirmed) {
-      const isNews = consistency.barrier.onConfirmed(peer, frame, monotonicMs);
-      this.#count(confirmations.onConfirmed(peer, frame) || isNews);
-    } else if (frame.tag === Tag.commit) consistency.freshness.onCommit(peer, frame, monotonicMs);
-    else consistency.leases.receive(peer.boot, frame);
+    else if (frame.tag === Tag.receipt) barrier.onReceipt(peer, frame, monotonicMs);
+    else if (frame.tag === Tag.commit) freshness.onCommit(peer, frame, monotonicMs);
+    else if (frame.tag === Tag.confirmed)
+      this.#count(barrier.onConfirmed(peer, frame, monotonicMs));
+    else leases.receive(peer.boot, frame);
   }
 
   #onMessages(peer: Peer, frame: Publish | Published): void {
@@ -302,13 +299,14 @@ export class Dispatch {
     else this.#count(false);
   }
 
+  /** A peer gets receipts only once it has announced that it knows them. */
   #onConfirm(peer: Peer, confirm: Confirm): void {
     if (peer.supports(Feature.consistency)) {
-      this.#to.consistency.freshness.onConfirm(peer, confirm, this.#now.monotonicMs);
+      peer.sync.confirmAsked(confirm.last, this.#now.monotonicMs);
       return;
     }
     const { first, last } = confirm;
-    if (!peer.hasApplied(first, last)) return;
+    if (first < peer.heldFrom || last > peer.incoming.contiguous) return;
     this.#counters.confirmations.given += 1;
     this.#outbox.unicast(peer.address, [{ tag: Tag.confirmed, boot: peer.boot, first, last }]);
   }
@@ -330,13 +328,13 @@ export class Dispatch {
   }
 
   #onWithout(peer: Peer, { tag, nonce }: Absent | Evicted): void {
-    const { fetcher, peers } = this.#to;
+    const { fetcher } = this.#to;
     const fetch = fetcher.asked(nonce);
     const holding = tag === Tag.evicted ? "evicted" : "absent";
     this.#count(fetcher.census.onAnswer(peer, nonce, holding) || fetch !== undefined);
     if (fetch === undefined) return;
     if (tag === Tag.evicted) fetcher.onEvicted(peer, fetch);
-    else fetcher.onAbsent(peers, peer, fetch, this.#now.monotonicMs);
+    else fetcher.onAbsent(peer, fetch, this.#now.monotonicMs);
   }
 
   /** A donor sends a credit to refuse or end a transfer, a receiver to ask for more. */

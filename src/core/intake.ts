@@ -41,6 +41,7 @@ export interface IntakeHooks {
   written(id: string): void;
   /** The delta has changed the record here, or has left a stub for lack of room. */
   arrived(session: Arrived, delta: SessionDelta, now: Now): void;
+  backing(): IntakeBacking | undefined;
 }
 
 /** What the backlog of a backing store is told; see `Backing`. */
@@ -61,8 +62,7 @@ export class Intake {
   readonly #store: Store;
   readonly #clock: HybridClock;
   readonly #counters: Counters;
-  readonly hooks: IntakeHooks;
-  backing: IntakeBacking | undefined;
+  readonly #hooks: IntakeHooks;
 
   constructor(
     codec: DeltaCodec,
@@ -71,7 +71,7 @@ export class Intake {
     counters: Counters,
     hooks: IntakeHooks,
   ) {
-    this.hooks = hooks;
+    this.#hooks = hooks;
     this.#codec = codec;
     this.#store = store;
     this.#clock = clock;
@@ -93,7 +93,7 @@ export class Intake {
       return false;
     }
     // The peer keeps what it has written until that is stored.
-    if ((this.backing?.fullness ?? 0) >= limits.backlogFullForPeers) {
+    if ((this.#hooks.backing()?.fullness ?? 0) >= limits.backlogFullForPeers) {
       this.#counters.backing.deltasRefused += deltas.length;
       return false;
     }
@@ -180,7 +180,7 @@ export class Intake {
       if (outcome === "skewed") skewed += 1;
     };
     const oldTime = stampTimeOf(now.wallMs - limits.underWayMs);
-    const isJoining = this.hooks.isJoining();
+    const isJoining = this.#hooks.isJoining();
     for (const { kind, bytes } of blocks) {
       if (kind === "stubs") {
         const stubs = readStubs(bytes);
@@ -232,7 +232,7 @@ export class Intake {
     if (this.#isSkewed(peer, delta, now)) return "skewed";
     this.#counters.stream.stubDeltas += 1;
     this.#store.markStubStale(delta);
-    this.hooks.written(delta.id);
+    this.#hooks.written(delta.id);
     return "stub";
   }
 
@@ -253,7 +253,7 @@ export class Intake {
     if (!isPart && isTakenIn) return this.#apply(peer, delta, now);
     if (this.#isSkewed(peer, delta, now)) return "skewed";
     const isNews = store.storeAsStub(delta, now.wallMs);
-    if (isNews === true) this.hooks.arrived(delta, delta, now);
+    if (isNews === true) this.#hooks.arrived(delta, delta, now);
     // The stub was of this very state, and there is room: so the record can replace it.
     return isNews === false && hasRoom ? this.#apply(peer, delta, now) : outcomeOf(isNews);
   }
@@ -288,17 +288,18 @@ export class Intake {
     const applied = this.#store.apply(delta, now.wallMs, found);
     if (applied === undefined) {
       this.#counters.stream.lateDeltas += 1;
-      this.backing?.late(peer, delta, isOfStream, now);
-      return isOfStream && this.backing !== undefined ? "known" : "late";
+      this.#hooks.backing()?.late(peer, delta, isOfStream, now);
+      // A write of the stream that is past its end leaves nothing that this node could lack.
+      return isOfStream ? "known" : "late";
     }
-    if (isOfStream) this.backing?.streamed(peer, applied.record, delta, now);
-    else this.backing?.pulled(peer, applied.record, delta, applied.changed);
+    if (isOfStream) this.#hooks.backing()?.streamed(peer, applied.record, delta, now);
+    else this.#hooks.backing()?.pulled(peer, applied.record, delta, applied.changed);
     if (!applied.changed) return "known";
     this.#counters.stream.deltasApplied += 1;
-    this.hooks.written(delta.id);
+    this.#hooks.written(delta.id);
     // The record may be too large for this node.
     const isHere = applied.record.place !== "none";
-    this.hooks.arrived(applied.record, delta, now);
+    this.#hooks.arrived(applied.record, delta, now);
     return isHere ? "changed" : "stub";
   }
 }

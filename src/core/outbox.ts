@@ -13,13 +13,6 @@ export interface Outbox {
   /** Sends one datagram to one peer. */
   unicast(address: Address, frames: readonly Frame[]): void;
   notify(event: CoreEvent): void;
-  /**
-   * Tells how many peers have applied a write, once they are enough or its time is over; see
-   * `Replica.confirm`.
-   */
-  confirmed(ticket: number, peers: number): void;
-  /** A fetch has ended. `known`: it can now be said truthfully whether there is such a session. */
-  fetched(ticket: number, known: boolean): void;
   /** Asks the sockets to leave the group and join it again, because no multicast arrives. */
   rejoin(): void;
   /** The largest datagram that leaves this host in one piece. */

@@ -1,11 +1,11 @@
 import { stampWallMs } from "../session/stamp.ts";
-import type { Fetcher } from "./fetch/fetcher.ts";
+import type { WriteBarrier } from "./consistency/write-barrier.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
 import type { Messages } from "./messages/messages.ts";
+import type { Fetcher } from "./reads/fetcher.ts";
 import type { Donor } from "./reconcile/donor.ts";
 import type { Puller } from "./reconcile/puller.ts";
 import type { BaseMisses } from "./stream/base-misses.ts";
-import type { Confirmations } from "./stream/confirmations.ts";
 import type { OutgoingStream } from "./stream/outgoing-stream.ts";
 import type { Pacer } from "./stream/pacer.ts";
 
@@ -32,7 +32,7 @@ interface Buffering {
   readonly donor: Donor;
   readonly puller: Puller;
   readonly baseMisses: BaseMisses;
-  readonly confirmations: Confirmations;
+  readonly barrier: WriteBarrier;
   readonly fetcher: Fetcher;
   readonly messages: Messages;
 }
@@ -40,7 +40,7 @@ interface Buffering {
 /** The sizes of buffers, for `stats`: incomplete data of peers, and data of this node for peers. */
 export function bufferReport(
   peers: PeerTable,
-  { outgoing, donor, puller, baseMisses, confirmations, fetcher, messages }: Buffering,
+  { outgoing, donor, puller, baseMisses, barrier, fetcher, messages }: Buffering,
 ): Record<string, number> {
   let missingSequences = 0;
   let reassemblyBytes = 0;
@@ -62,7 +62,7 @@ export function bufferReport(
     incomingTransfers: puller.transferCount,
     chunksAhead: puller.chunksAhead,
     rangesWaiting: puller.rangesWaiting,
-    confirmations: confirmations.size,
+    confirmations: barrier.countingWaiters,
     fetches: fetcher.waiting,
     fetchWaiters: fetcher.waiters,
     absences: fetcher.absent,

@@ -5,18 +5,16 @@ import { Feature } from "../protocol/features.ts";
 import { type BootId, type Datagram, type Heartbeat, type Phase, Tag } from "../protocol/frames.ts";
 import { limits } from "../protocol/limits.ts";
 import { HybridClock } from "../session/hybrid-clock.ts";
-import { type SessionDelta, showsWrite } from "../session/record.ts";
-import { type Stamp, tagOf } from "../session/stamp.ts";
+import { tagOf } from "../session/stamp.ts";
 import { Backing } from "./backing/backing.ts";
 import type { BackingStore } from "./backing/backing-store.ts";
-import type { AckRequest } from "./commands/commands.ts";
 import { KeyCommands } from "./commands/key-commands.ts";
-import { Sessions } from "./commands/sessions.ts";
-import { Consistency } from "./consistency/consistency.ts";
+import { type SessionHooks, Sessions } from "./commands/sessions.ts";
+import { Leases } from "./consistency/leases.ts";
+import { WriteBarrier } from "./consistency/write-barrier.ts";
 import { Counters } from "./counters.ts";
 import { Dispatch } from "./dispatch.ts";
-import { Fetcher } from "./fetch/fetcher.ts";
-import { Intake } from "./intake.ts";
+import { Intake, type IntakeHooks } from "./intake.ts";
 import { Departure } from "./lifecycle/departure.ts";
 import type { Linger } from "./lifecycle/handover.ts";
 import { Join } from "./lifecycle/join.ts";
@@ -29,17 +27,18 @@ import type { PeerTable } from "./membership/peer-table.ts";
 import type { Via } from "./membership/reachability.ts";
 import { Messages } from "./messages/messages.ts";
 import type { Address, Outbox } from "./outbox.ts";
+import { Fetcher } from "./reads/fetcher.ts";
+import { Freshness } from "./reads/freshness.ts";
+import { Reads } from "./reads/reads.ts";
 import { AntiEntropy } from "./reconcile/anti-entropy.ts";
-import { Donor } from "./reconcile/donor.ts";
-import { Puller } from "./reconcile/puller.ts";
+import { Donor, type DonorHooks } from "./reconcile/donor.ts";
+import { Puller, type PullerHooks } from "./reconcile/puller.ts";
 import { Refill } from "./reconcile/refill.ts";
 import { bufferReport, pacingReport } from "./replica-report.ts";
-import { Store, type StoreOptions } from "./store/store.ts";
-import type { StoredRecord } from "./store/stored-record.ts";
+import { latestOf, Store, type StoreHooks, type StoreOptions } from "./store/store.ts";
 import { BaseMisses } from "./stream/base-misses.ts";
-import { Confirmations } from "./stream/confirmations.ts";
 import { Gaps } from "./stream/gaps.ts";
-import { OutgoingStream } from "./stream/outgoing-stream.ts";
+import { OutgoingStream, type Sender } from "./stream/outgoing-stream.ts";
 import { Pacer } from "./stream/pacer.ts";
 import { RateControl } from "./stream/rate-control.ts";
 import { Sweep } from "./sweep.ts";
@@ -61,6 +60,20 @@ export interface ReplicaOptions extends StoreOptions, MembershipOptions {
   readonly differences?: boolean;
 }
 
+type Hooks = Omit<StoreHooks & IntakeHooks, "backing"> &
+  SessionHooks &
+  DonorHooks &
+  PullerHooks &
+  Pick<Sender, "makesDifferences" | "packed" | "givenUp"> & {
+    phase(): Phase;
+    heartbeat(hello?: boolean): Heartbeat;
+    backing(): Backing | undefined;
+    isFresh(): boolean;
+    followTime(aheadMs: number, now: Now): void;
+    lost(peer: Peer): void;
+    onNotice(peer: Peer, text: Uint8Array): void;
+  };
+
 /**
  * One node of the cluster, as a pure state machine. Datagrams, commands and the time go in;
  * datagrams and events come out through the outbox. It never waits, never throws on a peer's bytes,
@@ -80,7 +93,7 @@ export class Replica {
   readonly #membership: Membership;
   readonly #gaps: Gaps;
   readonly #baseMisses: BaseMisses;
-  /** The commands of clients. Ask `knows` first. */
+  /** The commands of clients. Ask `reads` first. */
   readonly sessions: Sessions;
   readonly keyCommands: KeyCommands;
   readonly #intake: Intake;
@@ -95,8 +108,10 @@ export class Replica {
   readonly join: Join;
   readonly fetcher: Fetcher;
   readonly restoration: Restoration;
-  readonly #confirmations: Confirmations;
-  readonly consistency: Consistency;
+  readonly barrier: WriteBarrier;
+  readonly #freshness: Freshness;
+  readonly leases: Leases;
+  readonly reads: Reads;
   readonly messages: Messages;
   readonly backing: Backing | undefined;
   readonly #departure: Departure;
@@ -109,43 +124,95 @@ export class Replica {
   /** Makes the parts in the order of their dependencies. Callbacks may use parts made later. */
   constructor(options: ReplicaOptions, codec: DeltaCodec, shell: Outbox, prng: Prng) {
     this.#options = options;
-    const { counters } = this;
-    const { boot, name, idleMsDefault, absoluteMsDefault } = options;
+    const { counters, time } = this;
+    const { boot, name, idleMsDefault, absoluteMsDefault, nodesMin = 1 } = options;
+    const [tag, clock] = [tagOf(boot), this.#clock];
     // All parts below send through the group, which knows the paths to all peers.
     const outbox = new Group(this.mode, shell, counters);
     this.#group = outbox;
-    this.store = new Store(options, codec, counters);
-    const heartbeat = (hello: boolean) => this.#heartbeat(hello);
-    const self = { boot, name, tag: tagOf(boot), heartbeat, keeper: this.store.records };
+    const hooks = this.#makeHooks();
+    const store = new Store(options, codec, counters, hooks);
+    this.store = store;
+    const self = { ...hooks, boot, name, tag, keeper: store.records };
     this.#membership = new Membership(self, options, prng, outbox, counters);
+    const { peers, evidence, discovery } = this.#membership;
     // Sending: writes leave as numbered deltas, as fast as the pacer allows.
     this.#heartbeats = new HeartbeatSchedule(prng);
     this.#pacer = new Pacer(options.rateBytesPerSecondMax ?? limits.rateBytesPerSecondDefault);
     this.#rateControl = new RateControl(this.#pacer, counters);
-    this.#outgoing = new OutgoingStream(self, codec, this.#pacer, outbox, counters);
+    const stream = new OutgoingStream(self, codec, this.#pacer, outbox, counters);
+    this.#outgoing = stream;
     // Commands of clients and deltas of peers are merged into the same store.
-    this.sessions = new Sessions(
-      { tag: self.tag, idleMsDefault, absoluteMsDefault },
-      this.store,
-      this.#clock,
-      counters,
-      {
-        willChange: (record, delta) => this.#outgoing.packer.willChange(record, delta),
-        changed: (record, stamp, delta) => this.#changed(record, stamp, delta),
-        movedTogether: (source, target) => this.#outgoing.changedTogether(source, target),
-        toMachineTime: (wallMs) => this.time.onMachine(wallMs),
-        mayBeBehind: () => this.keyCommands.mayBeBehind,
-      },
-    );
+    const defaults = { tag, idleMsDefault, absoluteMsDefault };
+    this.sessions = new Sessions(defaults, store, clock, counters, hooks);
     this.keyCommands = new KeyCommands(this, absoluteMsDefault);
-    this.#intake = new Intake(codec, this.store, this.#clock, counters, {
+    this.#intake = new Intake(codec, store, clock, counters, hooks);
+    this.restoration = new Restoration({ ...hooks, store, codec, clock, time });
+    // Anti-entropy finds what repair misses. Refill, join and reads also use transfers.
+    this.#donor = new Donor(store, codec, outbox, counters, hooks);
+    const puller = new Puller(prng, outbox, counters, hooks);
+    this.#puller = puller;
+    const join = new Join(this, puller, outbox, prng);
+    this.join = join;
+    const parts = { ...self, store, peers, evidence, clock, stream, puller, join, counters };
+    this.#antiEntropy = new AntiEntropy(parts, outbox, counters);
+    this.#gaps = new Gaps(peers, outbox, counters, hooks.lost);
+    this.#baseMisses = new BaseMisses(store, puller, counters, hooks.lost);
+    this.#refill = new Refill(store, puller, counters);
+    this.#departure = new Departure(boot, outbox, options.handoverMs);
+    this.#sweep = new Sweep(store, this.restoration, peers, this.#gaps);
+    this.#agreement = new TimeAgreement(this, clock, this.#heartbeats, outbox);
+    // Writes wait at the barrier, so that reads can stay local.
+    const barrier = new WriteBarrier(parts, outbox, counters);
+    this.barrier = barrier;
+    const freshness = new Freshness(parts, outbox, counters);
+    this.#freshness = freshness;
+    this.leases = new Leases(
+      { ...parts, nodesMin, discovery, barrier, freshness },
+      outbox,
+      counters,
+    );
+    const messages = new Messages({ ...parts, barrier }, outbox, counters);
+    this.messages = messages;
+    const { backingStore } = options;
+    const cacheParts = { ...parts, discovery, messages, codec, hooks };
+    this.backing = backingStore && new Backing(cacheParts, backingStore);
+    const fetcher = new Fetcher({ ...parts, freshness }, prng, outbox, counters);
+    this.fetcher = fetcher;
+    this.reads = new Reads({ ...parts, freshness, fetcher, backing: this.backing });
+    // Last, since it passes frames to all other parts.
+    this.#dispatch = this.#makeDispatch();
+  }
+
+  /** How parts reach those that are made after them. Each part's type says which it needs. */
+  #makeHooks(): Hooks {
+    return {
+      phase: () => this.phase,
+      heartbeat: (hello = false) => this.#heartbeat(hello),
+      backing: () => this.backing,
       isJoining: () => this.join.phase === "joining",
+      isEarly: () => this.restoration.isOpen,
+      isFresh: () => this.reads.isFresh,
+      isCatchingUp: (nowMs) => this.#freshness.isCatchingUp(nowMs),
+      mayBeBehind: () => this.keyCommands.mayBeBehind,
+      makesDifferences: () => this.#areDifferencesOfUse(),
+      toMachineTime: (wallMs) => this.time.onMachine(wallMs),
+      followTime: (aheadMs, now) => this.#agreement.restored(aheadMs, now),
+      willChange: (record, delta) => this.#outgoing.packer.willChange(record, delta),
+      changed: (record, stamp, delta) => {
+        this.backing?.wrote(record, delta);
+        this.#outgoing.changed(record, stamp);
+      },
+      movedTogether: (source, target) => this.#outgoing.changedTogether(source, target),
+      packed: (block) => this.store.journal.sent(block),
+      givenUp: (record) => {
+        this.barrier.givenUp(latestOf(record));
+        this.backing?.unsent(this.#now);
+      },
       written: (id) => this.fetcher.askAnew(id),
+      evicted: (id) => this.fetcher.askAnew(id),
       arrived: (session, delta, now) => this.sessions.arrived(session, delta, now),
-    });
-    this.restoration = new Restoration(this, codec, this.#clock, this.#intake.hooks);
-    this.#donor = new Donor(this.store, codec, outbox, counters);
-    this.#puller = new Puller(prng, outbox, counters, {
+      lost: (peer) => this.#antiEntropy.suspect(peer, this.#now.monotonicMs),
       received: (peer, blocks) =>
         this.#intake.takeTransfer(peer, blocks, this.fetcher.bringer(peer), this.#now),
       ended: (transfer, completed) => {
@@ -154,66 +221,11 @@ export class Replica {
         this.#antiEntropy.ended(transfer, completed);
         if (!completed || transfer.skipped > 0) this.#refill.failed(transfer.peer);
       },
-    });
-    // Anti-entropy finds what repair misses. Refill, join and fetches also use transfers.
-    this.#antiEntropy = new AntiEntropy(this.store, this.#puller, this.#outgoing, outbox, counters);
-    const onLost = (peer: Peer) => this.#antiEntropy.suspect(peer, this.#now.monotonicMs);
-    this.#gaps = new Gaps(this.peers, outbox, counters, onLost);
-    this.#baseMisses = new BaseMisses(this.store, this.#puller, counters, onLost);
-    this.#refill = new Refill(this.store, this.#puller, counters);
-    this.join = new Join(this, this.#puller, outbox, prng);
-    this.fetcher = new Fetcher(this.store, prng, outbox, counters);
-    this.store.onEvicted = (id) => this.fetcher.askAnew(id);
-    this.#departure = new Departure(boot, outbox, options.handoverMs);
-    this.#confirmations = new Confirmations(options.boot, this.peers, outbox, counters);
-    this.#sweep = new Sweep(this.store, this.restoration, this.peers, this.#gaps);
-    this.#agreement = new TimeAgreement(this, this.#clock, this.#heartbeats, outbox);
-    this.consistency = this.#makeConsistency();
-    this.messages = new Messages(this.peers, this.consistency.barrier, outbox, counters);
-    this.backing = this.#makeBacking(codec);
-    // Last, since it passes frames to all other parts.
-    this.#dispatch = this.#makeDispatch();
-  }
-
-  #makeConsistency(): Consistency {
-    const parts = {
-      boot: this.#options.boot,
-      nodesMin: this.#options.nodesMin ?? 1,
-      peers: this.peers,
-      evidence: this.evidence,
-      store: this.store,
-      puller: this.#puller,
-      stream: this.#outgoing,
-      clock: this.#clock,
-      phase: () => this.phase,
-      heartbeat: () => this.#heartbeat(false),
+      onNotice: (peer, text) => {
+        if (this.backing === undefined) this.counters.backing.foreignNotices += 1;
+        else this.backing.receive(peer, text, this.#now);
+      },
     };
-    return new Consistency(parts, this.#group, this.counters);
-  }
-
-  #makeBacking(codec: DeltaCodec): Backing | undefined {
-    const { backingStore } = this.#options;
-    const { store, counters, peers, discovery, join, messages } = this;
-    const parts = {
-      ...{ store, counters, peers, discovery, join, messages, codec },
-      clock: this.#clock,
-      hooks: this.#intake.hooks,
-      stream: this.#outgoing,
-      isFresh: () => this.consistency.isFresh,
-    };
-    const backing = backingStore && new Backing(parts, backingStore);
-    store.backing = backing;
-    this.#intake.backing = backing;
-    messages.onNotice = (peer, text) => {
-      if (backing === undefined) counters.backing.foreignNotices += 1;
-      else backing.receive(peer, text, this.#now);
-    };
-    return backing;
-  }
-
-  #changed(record: StoredRecord, stamp: Stamp, delta: SessionDelta | undefined): void {
-    this.backing?.wrote(record, delta);
-    this.#outgoing.changed(record, stamp);
   }
 
   #makeDispatch(): Dispatch {
@@ -221,7 +233,9 @@ export class Replica {
       {
         peers: this.peers,
         boot: this.#options.boot,
-        consistency: this.consistency,
+        barrier: this.barrier,
+        freshness: this.#freshness,
+        leases: this.leases,
         messages: this.messages,
         membership: this.#membership,
         group: this.#group,
@@ -233,7 +247,6 @@ export class Replica {
         antiEntropy: this.#antiEntropy,
         refill: this.#refill,
         fetcher: this.fetcher,
-        confirmations: this.#confirmations,
         phase: () => this.phase,
         isSearching: () => this.join.isSearching,
         hasBegunJoin: () => this.join.hasBegun,
@@ -247,15 +260,7 @@ export class Replica {
 
   start(now: Now): void {
     this.#now = now;
-    this.#donor.isEarly = () => this.restoration.isOpen;
-    this.#donor.isCatchingUp = (nowMs) => this.consistency.freshness.isCatchingUp(nowMs);
-    this.fetcher.onAskedAgain = (peer, nowMs) => this.consistency.freshness.question(peer, nowMs);
     this.store.journal.hasStream = true;
-    this.#outgoing.onPacked = (block) => this.store.journal.sent(block);
-    this.#outgoing.onGivenUp = (record) => {
-      this.#confirmations.givenUp(record);
-      this.backing?.unsent(this.#now);
-    };
     this.backing?.start(now);
     this.join.start(now);
   }
@@ -308,7 +313,10 @@ export class Replica {
     this.counters.consistency.pauses += 1;
     this.#agreement.resumed(now);
     this.backing?.resumed(pausedMs, now);
-    this.consistency.resumed(pausedMs, now.monotonicMs);
+    this.barrier.resumed(now.monotonicMs);
+    this.#freshness.resumed(pausedMs, now.monotonicMs);
+    this.reads.resumed(now.monotonicMs);
+    this.leases.resumed(pausedMs, now.monotonicMs);
   }
 
   /** Takes in one datagram. `source`: the address of its sender's unicast socket. */
@@ -324,33 +332,6 @@ export class Replica {
     if (peer.trusted) this.#now = this.#agreement.heard(peer, now);
   }
 
-  /** Call it right after a write. Returns a ticket for `Outbox.confirmed`, if not too many wait. */
-  confirm(id: string, ack: AckRequest, now: Now): number | undefined {
-    const { lastChanged } = this.#outgoing;
-    const record = lastChanged?.id === id ? lastChanged : this.store.peek(id);
-    return this.#confirmations.wait(record, ack, this.#outgoing.sequenceTaken, now.monotonicMs);
-  }
-
-  /** Whether a command can be answered now, from a state with `write`. If not, `fetch` it first. */
-  knows(id: string, write?: Stamp): boolean {
-    if (this.store.needsFetch(id) || this.join.isDoubtful || !this.evidence.hasMinimum)
-      return false;
-    // The search comes last: this node is nearly always ready, and knows as much as its peers.
-    const mayBeElsewhere = this.join.phase !== "ready" || this.peers.mayKnowMore;
-    if (mayBeElsewhere && !this.store.has(id) && !this.fetcher.isAbsent(id)) return false;
-    if (write === undefined) return true;
-    const record = this.store.peek(id);
-    if (write.tag === tagOf(this.#options.boot) && record?.gaveUp !== true) return true;
-    return record !== undefined && showsWrite(record, write);
-  }
-
-  /** Returns a ticket for `Outbox.fetched`; undefined: too many wait, or nodes are too few. */
-  fetch(id: string, write: Stamp | undefined, now: Now): number | undefined {
-    if (this.evidence.hasMinimum) return this.fetcher.start(id, write, now.monotonicMs);
-    this.counters.membership.belowMinimum += 1;
-    return undefined;
-  }
-
   /** Sends what is pending, and does what is due. */
   tick(asked: Now): void {
     const now = this.#agreement.tick(asked);
@@ -359,28 +340,23 @@ export class Replica {
     this.#sweep.tick(now);
     this.#group.tick(this.peers, monotonicMs);
     this.#rateControl.tick(this.peers.up(), monotonicMs);
-    this.#outgoing.packer.makesDifferences = this.#areDifferencesOfUse();
     this.backing?.share(this.#outgoing.pending, now);
-    const { confirmFrom } = this.consistency.barrier;
-    const hasSent = this.#outgoing.flush(monotonicMs, confirmFrom);
+    const hasSent = this.#outgoing.flush(monotonicMs, this.barrier.confirmFrom);
     this.store.journal.flush();
     // The barrier finds the loss of what it waits for by itself.
-    if (hasSent && confirmFrom === undefined) this.#heartbeats.dataSent(monotonicMs);
-    this.#confirmations.sent(this.#outgoing.sequenceTaken, monotonicMs);
-    this.#confirmations.tick(monotonicMs);
+    if (hasSent && !this.barrier.awaitsAll) this.#heartbeats.dataSent(monotonicMs);
     this.#membership.tick(monotonicMs);
     this.#gaps.tick(monotonicMs);
     this.#puller.tick(monotonicMs);
     this.#baseMisses.tick(monotonicMs);
     this.join.tick(this.peers, monotonicMs);
     this.backing?.tick(now);
-    this.messages.setTime(monotonicMs);
-    this.consistency.tick(monotonicMs);
+    this.#freshness.tick(monotonicMs);
+    this.barrier.tick(monotonicMs);
+    this.leases.tick(monotonicMs);
+    this.reads.tick(monotonicMs);
     this.messages.tick(monotonicMs);
-    if (!this.evidence.hasMinimum) this.fetcher.failAll();
-    this.fetcher.isDoubtful = this.join.isDoubtful;
-    this.fetcher.tick(this.peers, this.join.phase === "joining", monotonicMs);
-    this.#antiEntropy.isRejoining = this.join.isComparing;
+    this.fetcher.tick(monotonicMs);
     if (this.#compares) this.#antiEntropy.tick(this.peers, monotonicMs);
     this.#beat(monotonicMs);
     this.#departure.tick(
@@ -405,8 +381,10 @@ export class Replica {
       this.join.dueMs,
       this.#departure.dueMs,
       this.fetcher.dueMs,
-      this.#confirmations.dueMs,
-      this.consistency.dueMs,
+      this.barrier.dueMs,
+      this.#freshness.dueMs,
+      this.leases.dueMs,
+      this.reads.dueMs,
       this.messages.dueMs,
       this.backing?.dueMs ?? Number.POSITIVE_INFINITY,
       this.#compares ? this.#antiEntropy.dueMs(this.peers) : Number.POSITIVE_INFINITY,
@@ -482,7 +460,7 @@ export class Replica {
       donor: this.#donor,
       puller: this.#puller,
       baseMisses: this.#baseMisses,
-      confirmations: this.#confirmations,
+      barrier: this.barrier,
       fetcher: this.fetcher,
       messages: this.messages,
     });

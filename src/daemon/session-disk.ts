@@ -242,7 +242,7 @@ export class SessionDisk {
         driver.wake();
       });
     };
-    if (driver.replica.phase === "joining") restoration.onSpareWanted = use;
+    if (driver.replica.phase === "joining") restoration.offerSpare(use);
     else use(false);
   }
 
@@ -267,10 +267,7 @@ export class SessionDisk {
   #bring(content: Uint8Array, wallMs: number): void {
     const { driver } = this.#options;
     const { store, restoration } = driver.replica;
-    const { append } = store.journal;
-    store.journal.append = undefined;
-    restoration.bring(content, wallMs, driver.now());
-    store.journal.append = append;
+    store.journal.without(() => restoration.bring(content, wallMs, driver.now()));
   }
 
   #begin(isSound: boolean): void {

@@ -3,11 +3,11 @@ import { isBackingChannel } from "../core/backing/notice.ts";
 import type { KeyLease } from "../core/consistency/leases.ts";
 import type { KeyService, Lease, SessionService } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
-import { withBacking } from "./backing-service.ts";
+import { backingService } from "./backing-service.ts";
 import type { StoryTeller } from "./session-story.ts";
 
 /** What runs the replica: the driver, or a node of the simulator. */
-export type ServiceHost = Pick<Driver, "replica" | "now" | "wake" | "fetch" | "confirm">;
+export type ServiceHost = Pick<Driver, "replica" | "now" | "wake">;
 type Clock = Pick<BatchClock, "beginBatch" | "now">;
 
 /**
@@ -49,11 +49,11 @@ export function sessionService(
     return outcome;
   };
   const told = wakingAfterReturns(driver);
-  const service: SessionService = {
+  const host = { replica, now: () => clock.now(), wake: () => driver.wake() };
+  return {
     ...about,
     ...consistencyService(driver, clock),
     knowsAll: () => replica.state !== "joining",
-    confirm: (id, ack, done) => driver.confirm(id, ack, done),
     prefetch: (sought) => {
       clock.beginBatch();
       replica.store.prefetch(sought);
@@ -75,16 +75,13 @@ export function sessionService(
       if (isBackingChannel(channel)) done?.();
       else written(replica.messages.publish(channel, text, clock.now().monotonicMs, done));
     },
-    subscribe: (listener) => {
-      replica.messages.listener = listener;
-    },
+    subscribe: (listener) => replica.messages.subscribe(listener),
     why: (id, done) => void teller.tell(id).then((story) => done({ ...story })),
     list: (query) => replica.sessions.list(query, clock.now()),
     count: () => replica.store.live.size,
     keys: keyService(driver, clock),
+    ...(replica.backing && { backing: backingService(replica.backing, host) }),
   };
-  const host = { replica, now: () => clock.now(), wake: () => driver.wake() };
-  return replica.backing === undefined ? service : withBacking(service, replica.backing, host);
 }
 
 /** Passes on the result of a read, and wakes the driver if that has something to tell peers. */
@@ -103,7 +100,7 @@ export function keyService(
   clock: Pick<Clock, "now">,
 ): KeyService {
   const { replica } = driver;
-  const { keyCommands, store } = replica;
+  const { keyCommands, store, backing } = replica;
   const told = wakingAfterReturns(driver);
   return {
     nowMs: () => keyCommands.machineMs(clock.now()),
@@ -125,7 +122,14 @@ export function keyService(
       return ids;
     },
     count: (prefix) => store.live.countWith(prefix),
-    isEvicted: (id) => store.hasStub(id),
+    isEvicted: (id) => {
+      if (backing === undefined) return store.hasStub(id);
+      if (backing.isUsable(id)) return false;
+      backing.load(id, false, () => {});
+      driver.wake();
+      return true;
+    },
+    isCache: backing !== undefined,
     hasOldMembers: () => keyCommands.hasOldMembers,
     mayBeBehind: () => replica.state !== "ready" || keyCommands.mayBeBehind,
   };
@@ -134,15 +138,9 @@ export function keyService(
 function consistencyService(
   driver: ServiceHost,
   clock: Clock,
-): Pick<SessionService, "knows" | "mayCreate" | "fetch" | "saves" | "replicate" | "lease"> {
-  const { replica } = driver;
-  const { consistency } = replica;
+): Pick<SessionService, "check" | "resolve" | "saves" | "mark" | "replicate" | "lease"> {
+  const { reads, barrier, leases, sessions } = driver.replica;
   const nowMs = () => clock.now().monotonicMs;
-  const isFresh = () => {
-    // Reading the clock finds a pause.
-    clock.now();
-    return consistency.isFresh;
-  };
   const timed = (lease: KeyLease): Lease => ({
     isValid: () => {
       // The write is stamped with this time, so a pause before it cannot make it beat later ones.
@@ -154,38 +152,23 @@ function consistencyService(
       driver.wake();
     },
   });
-  // The peer that has not answered may have been replaced meanwhile, and the doubt with it.
-  const fetch: SessionService["fetch"] = (id, write, done) =>
-    driver.fetch(id, write, (isKnown) => done(isKnown || replica.knows(id, write)));
-  const read: SessionService["fetch"] = (id, write, done) => {
-    consistency.reads.read(id, (isRead) => {
-      if (isRead && !replica.knows(id, write)) fetch(id, write, done);
-      else done(isRead);
-    });
-    driver.wake();
-  };
   return {
-    knows: (id, write) => isFresh() && replica.knows(id, write),
-    mayCreate: (id) => isFresh() && replica.state !== "joining" && !replica.store.needsFetch(id),
-    fetch: (id, write, done) => {
-      if (!consistency.isFresh) return read(id, write, done);
-      // A joining node may meet its first peer only now.
-      fetch(id, write, (isKnown) => {
-        if (isKnown && !consistency.isFresh) read(id, write, done);
-        else done(isKnown);
-      });
+    check: (id, need) => {
+      // Reading the clock finds a pause.
+      clock.now();
+      return reads.check(id, need);
     },
-    saves: () => replica.sessions.saves,
-    replicate: (timeoutMs, done) => {
-      consistency.barrier.wait(timeoutMs, nowMs(), done);
+    resolve: (ids, need, done) => {
+      if (reads.resolve(ids, need, nowMs(), done)) driver.wake();
+    },
+    saves: () => sessions.saves,
+    mark: () => barrier.mark,
+    replicate: (ack, done, since) => {
       driver.wake();
+      return barrier.wait(ack, nowMs(), done, since);
     },
     lease: (ids, done) => {
-      if (!replica.evidence.hasMinimum) {
-        replica.counters.membership.belowMinimum += 1;
-        return done(undefined);
-      }
-      consistency.leases.acquire(ids, nowMs(), (lease) => done(lease && timed(lease)));
+      leases.acquire(ids, nowMs(), (lease) => done(lease && timed(lease)));
       driver.wake();
     },
   };

@@ -1,6 +1,6 @@
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
-import type { Holding } from "../core/fetch/census.ts";
 import type { PeerName } from "../core/outbox.ts";
+import type { Holding } from "../core/reads/census.ts";
 import type { Observer } from "../core/store/change.ts";
 import { deadlinesOf, expiresAtMs, isVisible } from "../core/store/lifetime.ts";
 import type { Driver } from "../net/driver.ts";
@@ -58,10 +58,10 @@ export class StoryTeller {
     this.#startedMs = driver.now().wallMs;
     this.met(self);
     const { store } = driver.replica;
-    store.observer = (id, change, state) => {
+    store.observe((id, change, state) => {
       if (change === "expired" && state) this.expired.note(state, driver.now().wallMs);
       this.#observer?.(id, change, state);
-    };
+    });
   }
 
   observe(observer: Observer | undefined): void {

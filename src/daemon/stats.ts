@@ -82,7 +82,7 @@ export function collectStats(sources: StatsSources): Record<string, unknown> {
     },
     naks: counters("naks"),
     confirmations: counters("confirmations"),
-    consistency: { ...counters("consistency"), isBehind: !replica.consistency.isFresh },
+    consistency: { ...counters("consistency"), isBehind: !replica.reads.isFresh },
     leases: { ...counters("leases"), coordinator: coordinatorOf(sources) },
     messages: counters("messages"),
     stream: counters("stream"),
@@ -135,7 +135,7 @@ function describeBacking({ driver: { replica }, link }: StatsSources, now: Now):
 
 /** The name of the node that grants leases; undefined: no node is ready. */
 function coordinatorOf({ driver: { replica }, node }: StatsSources): string | undefined {
-  const boot = replica.consistency.leases.coordinator;
+  const boot = replica.leases.coordinator;
   return boot && (replica.peers.get(boot)?.name ?? node);
 }
 

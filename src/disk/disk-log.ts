@@ -99,7 +99,7 @@ export class DiskLog {
     this.#number = this.files.lastNumber + 1;
     this.#isBegun = false;
     this.#isCollecting = true;
-    this.#options.store.journal.append = this.#note;
+    this.#options.store.journal.attach(this.#note);
   }
 
   /** What was on disk has been taken back. `isSound`: it need not be written anew. */

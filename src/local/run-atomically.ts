@@ -1,32 +1,28 @@
-import { fetchAll } from "./fetch-then-run.ts";
+import type { Doubt } from "../core/reads/doubts.ts";
 import type { Lease, SessionService } from "./service.ts";
 import type { Connection } from "./socket/connection.ts";
 
 /**
- * Takes a lease on the sessions, fetches those that this node cannot answer for, and calls `run`
- * where a reply may be written. `run` executes its command at once, and releases the lease. It gets
- * undefined if there is no lease, or if peers could not tell.
+ * Takes a lease on the sessions, resolves the doubts about them, and calls `run` where a reply may
+ * be written. `run` executes its command at once and releases the lease, or gets why it cannot.
  */
 export function runAtomically(
   service: SessionService,
   connection: Connection,
   ids: readonly string[],
-  run: (lease: Lease | undefined) => void,
+  run: (lease: Lease | Doubt | "no_lease") => void,
 ): void {
-  const finish = (lease: Lease | undefined, isKnown: boolean) => {
-    // A client that does not read, or is gone, must not keep the lease from others.
-    const isUsable = isKnown && connection.canReply && lease?.isValid() === true;
-    if (!isUsable) lease?.release(() => {});
-    connection.reply(() => {
-      if (isUsable) run(lease);
-      else if (isKnown) runAtomically(service, connection, ids, run);
-      else run(undefined);
-    });
-  };
   connection.defer();
   service.lease(ids, (lease) => {
-    const unknown = lease === undefined ? [] : ids.filter((id) => !service.knows(id));
-    if (unknown.length === 0) finish(lease, lease !== undefined);
-    else fetchAll(service, unknown, undefined, (isKnown) => finish(lease, isKnown));
+    if (lease === undefined) return connection.reply(() => run("no_lease"));
+    service.resolve(ids, "read", (failure) => {
+      // A client that does not read, or is gone, must not keep the lease from others.
+      const isUsable = failure === undefined && connection.canReply && lease.isValid();
+      if (!isUsable) lease.release(() => {});
+      connection.reply(() => {
+        if (failure !== undefined || isUsable) run(failure ?? lease);
+        else runAtomically(service, connection, ids, run);
+      });
+    });
   });
 }

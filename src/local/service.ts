@@ -1,6 +1,6 @@
 import type { ScanOutcome, ScanPage, ScanQuery } from "../core/backing/scans.ts";
 import type {
-  AckRequest,
+  Ack,
   DestroyedAll,
   Ending,
   Lifetime,
@@ -12,47 +12,32 @@ import type {
   WriteOutcome,
 } from "../core/commands/commands.ts";
 import type { Edit, Held } from "../core/commands/key-commands.ts";
+import type { Mark } from "../core/consistency/write-barrier.ts";
 import type { MessageListener } from "../core/messages/incoming-messages.ts";
+import type { Doubt, Need, Resolved } from "../core/reads/doubts.ts";
 import type { Observer } from "../core/store/change.ts";
 import type { Value } from "../session/record.ts";
 import type { Stamp } from "../session/stamp.ts";
 import type { KeyNames, StatePiece } from "./protocol/reply-codec.ts";
 
 /**
- * The commands that the local socket offers. The `daemon` room implements them with the replica. No
+ * The commands that the local socket offers. The `daemon` folder implements them with the replica. No
  * call waits for the network.
  */
 export interface SessionService {
   hello(): HelloReply;
-  /**
-   * Whether commands on this session can be answered truthfully now, from a state that includes
-   * `write` if that is given. A sidecar that has just started does not know all sessions yet, and a
-   * write on another node may not have arrived. In these cases call `fetch` first.
-   */
-  knows(id: string, write?: Stamp): boolean;
-  /**
-   * Whether a session can be created under this id without asking peers whether they have one. Ids
-   * are random, so a login does not wait for that. It does while this node joins, or if it knows of
-   * such a session.
-   */
-  mayCreate(id: string): boolean;
+  /** Returns why memory may not answer for this session, or undefined if it may. See `Reads`. */
+  check(id: string, need?: Need): Doubt | undefined;
+  /** Asks peers and the backing store until memory may answer. Calls back at once or later. */
+  resolve(ids: readonly string[], need: Need, done: Resolved): void;
   /** Whether requests about all sessions can be answered truthfully now. */
   knowsAll(): boolean;
-  /** Calls back later. False: nobody could tell. */
-  fetch(id: string, write: Stamp | undefined, done: (known: boolean) => void): void;
-  /**
-   * Call it directly after a write to this session. It calls back later with the number of peers
-   * that have applied the write: as soon as there are as many as asked for, or when the time is
-   * over. False: too many writes wait, and there will be no call.
-   */
-  confirm(id: string, ack: AckRequest, done: (peers: number) => void): boolean;
   /** Grows with each write that is more than a touch. */
   saves(): number;
-  /**
-   * Calls back, at once or later, when every peer in reach has all writes so far. It never fails.
-   * `timeoutMs` bounds only the wait for this node's own backlog.
-   */
-  replicate(timeoutMs: number, done: (peers: number) => void): void;
+  /** Marks the writes of this turn for a later `replicate`. */
+  mark(): Mark;
+  /** Waits for peers, and calls back with how many hold the writes; see `WriteBarrier.wait`. */
+  replicate(ack: Ack, done: (holders: number) => void, since?: Mark): boolean;
   /** Calls back at once or later; undefined: no lease came in time. See `runAtomically`. */
   lease(ids: readonly string[], done: (lease: Lease | undefined) => void): void;
   /**
@@ -131,8 +116,6 @@ export interface BackingService {
   isReachable(): boolean;
   /** Whether memory has all that the backing store has of this id. */
   isValid(id: string): boolean;
-  /** Whether not even an outage would let this node answer for the id from memory. */
-  lacks(id: string): boolean;
   /** Whether the backlog has no room for a write. Removals have more. */
   refuses(isRemoval: boolean): boolean;
   /** Whether this is the one node that looks for garbage in the backing store. */
@@ -162,7 +145,7 @@ export interface KeyService {
   /** Whether there may be such a record, which this node has evicted. */
   isEvicted(id: string): boolean;
   /** Whether there is a backing store, so that this is true of every id that was not read. */
-  readonly isCache?: true;
+  readonly isCache: boolean;
   hasOldMembers(): boolean;
   mayBeBehind(): boolean;
 }

@@ -1,7 +1,6 @@
 import type { Now } from "../base/now.ts";
 import type { OperatorError } from "../base/operator-error.ts";
 import { Prng } from "../base/prng.ts";
-import type { AckRequest } from "../core/commands/commands.ts";
 import type { Linger } from "../core/lifecycle/handover.ts";
 import type { Via } from "../core/membership/reachability.ts";
 import type { Address, CoreEvent, Outbox } from "../core/outbox.ts";
@@ -9,7 +8,7 @@ import type { ReplicaOptions } from "../core/replica.ts";
 import { Replica } from "../core/replica.ts";
 import { type BootId, type Frame, Tag } from "../protocol/frames.ts";
 import { limits } from "../protocol/limits.ts";
-import { type Stamp, stampTimeOf } from "../session/stamp.ts";
+import { stampTimeOf } from "../session/stamp.ts";
 import { DatagramCodec } from "../wire/datagram-codec.ts";
 import { deltaCodec } from "../wire/delta-codec.ts";
 import type { ClusterIdentity, Keyring } from "../wire/keyring.ts";
@@ -60,8 +59,6 @@ export class Driver implements Outbox {
   readonly #gate: Gate;
   readonly #onEvent: (event: CoreEvent) => void;
   readonly #onCloned: () => void;
-  readonly #fetching = new Map<number, (known: boolean) => void>();
-  readonly #confirming = new Map<number, (peers: number) => void>();
   readonly #pauses = new PauseDetector();
   #uplink: Uplink | undefined;
   #turn: NodeJS.Immediate | undefined;
@@ -197,38 +194,6 @@ export class Driver implements Outbox {
   unicast(address: Address, frames: readonly Frame[]): void {
     this.#uplink?.unicast(address, this.#encode(frames));
     this.#sent();
-  }
-
-  /** Calls back later: either the session has been fetched, or nobody could tell. */
-  fetch(id: string, write: Stamp | undefined, done: (known: boolean) => void): void {
-    const ticket = this.replica.fetch(id, write, this.now());
-    if (ticket === undefined) setImmediate(done, false);
-    else this.#fetching.set(ticket, done);
-    this.wake();
-  }
-
-  fetched(ticket: number, known: boolean): void {
-    const done = this.#fetching.get(ticket);
-    this.#fetching.delete(ticket);
-    done?.(known);
-  }
-
-  /**
-   * Call it in the same turn as the write. It calls back later with the number of peers that have
-   * applied the write. False: too many writes wait already, and there will be no call.
-   */
-  confirm(id: string, ack: AckRequest, done: (peers: number) => void): boolean {
-    const ticket = this.replica.confirm(id, ack, this.now());
-    if (ticket === undefined) return false;
-    this.#confirming.set(ticket, done);
-    this.wake();
-    return true;
-  }
-
-  confirmed(ticket: number, peers: number): void {
-    const done = this.#confirming.get(ticket);
-    this.#confirming.delete(ticket);
-    done?.(peers);
   }
 
   notify(event: CoreEvent): void {

@@ -420,15 +420,13 @@ export const limits = {
   barrierRetrySlowMs: 75,
   /** How often a peer is told that it is left out. */
   leftOutRemindMs: 100,
-  /** How long a peer without the feature `consistency` stays left out. */
-  legacyLeftOutMs: 10_000,
   /** A node that stood still for this long may have been left out. It looks that often. */
   pauseMsMin: 150,
   pauseLookMs: 50,
   /** How often a node asks a peer whether it is awaited, and how soon one in reach answers. */
   questionRetryMs: 20,
   reachMs: 250,
-  /** A peer whose answer took the first time counts as slow for the second; see `OwnProgress`. */
+  /** A peer whose answer took the first time counts as slow for the second; see `Inquiry`. */
   slowAnswerMs: 60,
   slowForMs: 2_000,
   patienceMsMax: 500,
@@ -639,6 +637,8 @@ export const limits = {
   redisBurstBytesMax: 49_152,
   /** How often WAIT counts again while it has too few peers. */
   redisWaitRetryMs: 50,
+  /** WAIT counts the peers that hold the writes of a connection within this time. */
+  redisWaitSpanMs: 5_000,
   /**
    * Calls and passes of loops in the code of Lua's virtual machine, for one script. The node does
    * nothing else meanwhile, so these take about as long as its peers wait for it.

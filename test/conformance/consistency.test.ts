@@ -6,7 +6,7 @@ import expressSession from "express-session";
 import { SessioncastStore } from "../../src/adapters/express.ts";
 import { SessioncastError } from "../../src/client/connect.ts";
 import { stampText } from "../../src/client/stamp-text.ts";
-import type { Stamp } from "../../src/session/stamp.ts";
+import type { Need } from "../../src/core/reads/doubts.ts";
 import { CookieJar, type Visited } from "../support/cookie-jar.ts";
 import { clockOf, openShop, type Shop } from "../support/framework-shop.ts";
 import { type Framework, frameworks, listen } from "../support/framework-sites.ts";
@@ -28,11 +28,12 @@ async function open(t: TestContext, framework: Framework): Promise<WatchedShop> 
   const seen: (string | undefined)[] = [];
   const { service } = shop;
   // A write that was named shows here; it is known at once, or never.
-  service.knows = (_id: string, write?: Stamp) => {
-    if (write !== undefined) seen.push(stampText(write));
-    return write === undefined || !isBehind;
+  service.check = (_id: string, need?: Need) => {
+    if (typeof need !== "object") return undefined;
+    seen.push(stampText(need));
+    return isBehind ? "write_missing" : undefined;
   };
-  service.fetch = (_id, _write, done) => done(false);
+  service.resolve = (_ids, _need, done) => done("write_missing");
   return {
     ...shop,
     named: () => seen.splice(0),

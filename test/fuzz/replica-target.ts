@@ -116,8 +116,8 @@ class Script {
       () => replica.sessions.rotate(id, idOf(second), now),
       () => replica.sessions.list({ prefix: "", owner: undefined, limit: 5, cursor: "" }, now),
       () => replica.sessions.destroyAll("owner", undefined, now),
-      () => replica.fetch(id, undefined, now),
-      () => replica.confirm(id, { peers: 1, timeoutMs: 100 }, now),
+      () => replica.reads.resolve([id], "linked", now.monotonicMs, () => {}),
+      () => replica.barrier.wait({ peers: 1, timeoutMs: 100 }, now.monotonicMs, () => {}),
       () => replica.sessions.get(id, now),
     ];
     commands[verb % commands.length]?.();

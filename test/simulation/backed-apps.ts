@@ -135,7 +135,7 @@ export class BackedApps {
       const values = this.#valuesOf(names);
       this.#write(session, request, values, (to) => to.create(session.id, values, lifetime));
     };
-    request.plain(session.id, command, true);
+    request.plain(session.id, command, "create");
   }
 
   #change(session: Session, node: SimNode): void {
@@ -245,7 +245,7 @@ export class BackedApps {
   /** `onlyCached`: those that the node answers from memory, where a stale one would be. */
   #readAll(node: SimNode, onlyCached: boolean): void {
     const { service } = node.life as Life;
-    for (const session of this.#sessions.filter(({ id }) => !onlyCached || service.knows(id))) {
+    for (const session of this.#sessions.filter(({ id }) => !onlyCached || !service.check(id))) {
       let reply: Reply | undefined;
       const untilMs = this.#shell.nowMs + settleMs;
       this.#read(session, node, (given) => {

@@ -126,7 +126,7 @@ export class CheckedClient {
 
   /** At once, or when the session has been fetched; never if nobody could tell. */
   #whenHere(node: SimNode, id: string, act: () => void): void {
-    if (node.life?.service.knows(id) === false) this.#fetch(node, id, act);
+    if (node.life?.service.check(id) !== undefined) this.#fetch(node, id, act);
     else act();
   }
 
@@ -137,9 +137,9 @@ export class CheckedClient {
     life.stores?.checkEvicted(this.#shell.nowMs, now.wallMs);
     const elsewhere = this.#elsewhere(node, life, id);
     // A node that is behind reads from some peers, and answers as a node does that need not ask.
-    const isAsked = !life.replica.knows(id);
-    life.service.fetch(id, undefined, (known) => {
-      if (!known || !node.serving) return;
+    const isAsked = life.service.check(id) !== "behind";
+    life.service.resolve([id], "read", (failure) => {
+      if (failure !== undefined || !node.serving) return;
       if (isAsked) this.#checkAbsent(node, id, elsewhere);
       act();
     });
@@ -192,7 +192,7 @@ export class CheckedClient {
     for (const [holder, before, record] of holders) {
       const isSeen = life.replica.peers.get(before.boot)?.state === "up";
       if (holder.life !== before || !isSeen) continue;
-      const isSilent = life.replica.peers.get(before.boot)?.own.isSilent === true;
+      const isSilent = life.replica.peers.get(before.boot)?.inquiry.isSilent === true;
       if (isSilent && !this.#shell.reach.answers(holder, node, this.#shell.nowMs)) continue;
       if (before.replica.store.peek(id) !== record) continue;
       const { must } = before.stores?.visibility(id, wallMs + 2 * limits.expirySlotMs) ?? {};

@@ -135,7 +135,7 @@ test("a node whose name fails is not ready, and has the sessions once it resolve
   pods.publish();
   const next = pods.launch();
   pods.advance(35_000);
-  assert.equal(next.replica.knows("s0"), false);
+  assert.notEqual(next.replica.reads.check("s0"), undefined);
   assert.match(warnings(next), /^join_stalled: .*service cannot be resolved/);
   pods.publish(pods.node(0));
   assert(pods.advanceUntil(() => pods.ready, 2_000));
@@ -260,7 +260,11 @@ test("both sides of a partition, and new nodes, name the other side until it lea
   pods.cutOff(2);
   pods.advance(3_500);
   assert.match(warnings(pods.node(2)), /^members_unreachable: node-[01] .*, node-[01] /);
-  assert(pods.live.every(({ replica }) => replica.state === "ready" && replica.knows("none")));
+  assert(
+    pods.live.every(
+      ({ replica }) => replica.state === "ready" && replica.reads.check("none") === undefined,
+    ),
+  );
   const near = [pods.node(0), pods.node(1), pods.launch()];
   for (const ms of [1_000, 100_000]) {
     pods.advance(ms);
@@ -328,10 +332,9 @@ test("below the minimum a node is not ready and answers for no session", () => {
   const cut = pods.node(2);
   const states = pods.live.map(({ replica }) => replica.state);
   assert.deepEqual(states, ["ready", "ready", "joining"]);
-  assert.deepEqual([cut.replica.knows("s0"), cut.replica.knows("none")], [false, false]);
-  assert.equal(cut.replica.fetch("none", undefined, cut.now), undefined);
+  for (const id of ["s0", "none"]) assert.equal(cut.resolve(id)(), "below_minimum");
   assert.match(warnings(cut), /nodes_too_few: .* 1 of at least 2 nodes/);
   pods.advance(60_000);
   pods.linked = () => true;
-  assert(pods.advanceUntil(() => cut.replica.knows("s0"), 2_000));
+  assert(pods.advanceUntil(() => cut.replica.reads.check("s0") === undefined, 2_000));
 });

@@ -70,7 +70,7 @@ export class JoinWatch {
    */
   #isAskedFor(node: SimNode, id: string): boolean {
     const { life } = node;
-    if (life === undefined || life.replica.knows(id)) return false;
+    if (life === undefined || (life.service.check(id) ?? "behind") === "behind") return false;
     const isHeld = life.stores?.known(id) !== undefined;
     return (!isHeld && node.tiny) || this.#wasEvicted(node, id);
   }

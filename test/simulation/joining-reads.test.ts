@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { limits } from "../../src/protocol/limits.ts";
-import { VirtualCluster, type VirtualNode } from "../support/virtual-cluster.ts";
+import { VirtualCluster } from "../support/virtual-cluster.ts";
 
 /** What clients of a node are told while it does not have the whole state yet. */
 
@@ -31,79 +31,72 @@ function joining(sizes: Readonly<Record<string, number>> = {}) {
   return { cluster, one, late };
 }
 
-function fetch(cluster: VirtualCluster, node: VirtualNode, id: string): number {
-  const ticket = node.replica.fetch(id, undefined, cluster.now);
-  assert(ticket !== undefined);
-  node.wake();
-  return ticket;
-}
-
 test("a session that has not arrived yet is fetched long before the state is complete", () => {
   const { cluster, late } = joining();
   const missing = Array.from({ length: 5_000 }, (_, number) => `session-${number}`).filter(
-    (id) => !late.replica.knows(id),
+    (id) => late.replica.reads.check(id) !== undefined,
   );
   assert.equal(missing.length > 100, true);
-  const tickets = missing.slice(0, 100).map((id) => fetch(cluster, late, id));
+  const outcomes = missing.slice(0, 100).map((id) => late.resolve(id));
   cluster.advance(30);
   assert.equal(late.replica.phase, "joining");
-  assert.deepEqual(new Set(tickets.map((ticket) => late.fetches.get(ticket))), new Set([true]));
+  assert.deepEqual(new Set(outcomes.map((outcome) => outcome())), new Set(["known"]));
   for (const id of missing.slice(0, 100)) assert(late.replica.sessions.get(id, cluster.now), id);
 });
 
 test("a session too large for a datagram is fetched with its leaf, and the join goes on", () => {
   const { cluster, late } = joining({ large: 50_000 });
-  assert.equal(late.replica.knows("large"), false);
-  const ticket = fetch(cluster, late, "large");
-  assert(cluster.advanceUntil(() => late.fetches.has(ticket), 2_000));
-  assert.equal(late.fetches.get(ticket), true);
+  assert.notEqual(late.replica.reads.check("large"), undefined);
+  const outcome = late.resolve("large");
+  assert(cluster.advanceUntil(() => outcome() !== undefined, 2_000));
+  assert.equal(outcome(), "known");
   assert(late.replica.sessions.get("large", cluster.now));
   assert(cluster.advanceUntil(() => cluster.ready && cluster.converged, 20_000));
 });
 
 test("that there is no such session is said by a complete node, at once", () => {
   const { cluster, late } = joining();
-  const ticket = fetch(cluster, late, "nobody's");
+  const outcome = late.resolve("nobody's");
   cluster.advance(30);
   assert.equal(late.replica.phase, "joining");
-  assert.equal(late.fetches.get(ticket), true);
+  assert.equal(outcome(), "known");
   assert.equal(late.replica.sessions.get("nobody's", cluster.now), undefined);
 });
 
 test("that there is no such session is believed for a moment only", () => {
   const { cluster, late } = joining();
-  fetch(cluster, late, "nobody's");
+  late.resolve("nobody's");
   cluster.advance(30);
-  assert.equal(late.replica.knows("nobody's"), true);
+  assert.equal(late.replica.reads.check("nobody's"), undefined);
   cluster.linked = () => false;
   cluster.advance(limits.absenceMs);
   assert.equal(late.replica.phase, "joining");
-  assert.equal(late.replica.knows("nobody's"), false);
+  assert.notEqual(late.replica.reads.check("nobody's"), undefined);
 });
 
 test("when nobody answers, nothing is claimed, and the wait is bounded", () => {
   const { cluster, late } = joining();
   cluster.linked = () => false;
-  const ticket = fetch(cluster, late, "nobody's");
-  assert(cluster.advanceUntil(() => late.fetches.has(ticket), 1_000));
-  assert.equal(late.fetches.get(ticket), false);
+  const outcome = late.resolve("nobody's");
+  assert(cluster.advanceUntil(() => outcome() !== undefined, 1_000));
+  assert.equal(outcome(), "joining");
 });
 
 test("many clients that wait for one session make one question", () => {
   const { cluster, late } = joining();
   const before = late.replica.counters.reconcile.fetches;
-  const tickets = Array.from({ length: 50 }, () => fetch(cluster, late, "nobody's"));
+  const outcomes = Array.from({ length: 50 }, () => late.resolve("nobody's"));
   cluster.advance(30);
   assert.equal(late.replica.counters.reconcile.fetches - before, 1);
-  for (const ticket of tickets) assert.equal(late.fetches.get(ticket), true);
+  for (const outcome of outcomes) assert.equal(outcome(), "known");
 });
 
 test("a node without peers knows that there is nothing once it starts alone", () => {
   const cluster = new VirtualCluster({ seed: 4, nodes: 1 });
   cluster.startAll();
   const node = cluster.node(0);
-  const ticket = fetch(cluster, node, "nobody's");
-  assert(cluster.advanceUntil(() => node.fetches.has(ticket), 2_000));
-  assert.equal(node.fetches.get(ticket), true);
-  assert.equal(node.replica.knows("anything"), true);
+  const outcome = node.resolve("nobody's");
+  assert(cluster.advanceUntil(() => outcome() !== undefined, 2_000));
+  assert.equal(outcome(), "known");
+  assert.equal(node.replica.reads.check("anything"), undefined);
 });

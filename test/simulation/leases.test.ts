@@ -52,7 +52,7 @@ test("a node does not count for two coordinators while it changes over", () => {
   };
   busy();
   cluster.mend(oldest, third);
-  cluster.until(() => third.life?.replica.consistency.leases.coordinator === oldest.life?.boot);
+  cluster.until(() => third.life?.replica.leases.coordinator === oldest.life?.boot);
   cluster.until(() => oldest.life?.replica.state === "ready");
   cluster.pass(100);
   assert.equal(race(cluster, [oldest, second]).length, 1);
@@ -61,8 +61,7 @@ test("a node does not count for two coordinators while it changes over", () => {
 test("the oldest node takes over at once when a partition heals", () => {
   const { cluster, oldest, second, third } = withoutOldest();
   cluster.network.blocked.clear();
-  const follows = ({ life }: SimNode) =>
-    life?.replica.consistency.leases.coordinator === oldest.life?.boot;
+  const follows = ({ life }: SimNode) => life?.replica.leases.coordinator === oldest.life?.boot;
   // Each command renews the consent that the third node has given to the second.
   while (![second, third].every(follows) || oldest.life?.replica.state !== "ready") {
     cluster.increment(second, "other");
@@ -83,3 +82,17 @@ test("a coordinator that grants nothing asks for no consent", () => {
   const { reply, ms } = cluster.increment(cluster.node(1), "count");
   assert.deepEqual([reply, ms < 2], ["done", true]);
 });
+
+for (const nodesMin of [1, 2]) {
+  test(`nodes that reach only the coordinator see each other's counts, with a minimum of ${nodesMin}`, () => {
+    const cluster = new CalmCluster(3, {}, nodesMin);
+    const [one, other] = [cluster.node(1), cluster.node(2)];
+    other.crash();
+    cluster.pass(limits.isolatedDownAfterMs);
+    cluster.cut(one, other);
+    other.start();
+    cluster.pass(3 * limits.cautionMs);
+    const found = [one, other, one, other].map((node) => cluster.increment(node, "count").value);
+    assert.deepEqual(found, [undefined, "1", "2", "3"]);
+  });
+}

@@ -66,7 +66,7 @@ function shownAfter({ moves, allOff, jumpMs = 0 }: Restart): string[][] {
     simulation.at(atMs, () => {
       for (const node of simulation.nodes) {
         for (const id of Object.keys(idleMs))
-          if (node.life?.replica.knows(id)) client.get(node, id);
+          if (node.running && node.life?.service.check(id) === undefined) client.get(node, id);
       }
     });
   }

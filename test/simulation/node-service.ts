@@ -25,18 +25,6 @@ export function nodeService(
         node.wake();
       });
     },
-    fetch: (id, write, done) => {
-      const ticket = replica.fetch(id, write, host.now());
-      if (ticket === undefined) later(() => done(false));
-      else node.fetching.set(ticket, done);
-      host.wake();
-    },
-    confirm: (id, ack, done) => {
-      const ticket = replica.confirm(id, ack, host.now());
-      if (ticket !== undefined) node.confirming.set(ticket, done);
-      host.wake();
-      return ticket !== undefined;
-    },
   };
   const teller = { observe: notSimulated, tell: notSimulated };
   const about = {

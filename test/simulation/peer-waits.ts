@@ -1,5 +1,5 @@
 import type { Prng } from "../../src/base/prng.ts";
-import { limits } from "../../src/protocol/limits.ts";
+import { ackOfAll } from "../../src/core/consistency/write-barrier.ts";
 import type { SessionDelta } from "../../src/session/record.ts";
 import type { Stamp } from "../../src/session/stamp.ts";
 import { between, prngFor } from "./chance.ts";
@@ -67,7 +67,7 @@ export class PeerWaits {
   checkAnswered(reader: SimNode, id: string): void {
     const write = this.#answered.get(id);
     if (write === undefined || !reader.serving || reader.paused || !reader.correct) return;
-    if (reader.life?.service.knows(id) !== true) return;
+    if (reader.life?.service.check(id) !== undefined) return;
     const { nowMs, reach, tally } = this.#shell;
     const isRight = write.isAt(reader);
     tally[isRight ? "reads" : "readsExcused"] += 1;
@@ -88,19 +88,18 @@ export class PeerWaits {
   #read(reader: SimNode, id: string): void {
     const { life } = reader;
     if (life === undefined) return;
-    const { replica } = life;
-    const now = reader.now;
-    if (!replica.knows(id)) replica.fetch(id, undefined, now);
-    else if (replica.phase === "joining") life.fetches?.claimedAbsent(id, this.#shell.nowMs);
+    const { service, replica, fetches } = life;
+    if (service.check(id) !== undefined) service.resolve([id], "read", () => {});
+    else if (replica.phase === "joining") fetches?.claimedAbsent(id, this.#shell.nowMs);
   }
 
   #replicate(written: Written): void {
     const { writer, id, atMs } = written;
     const { life } = writer;
-    // The promise needs room for all sessions on every node.
-    if (writer.foreign || this.#shell.options.node.tiny !== null) return;
-    life?.service.replicate(limits.confirmMsMax, () => {
-      if (!writer.serving) return;
+    life?.service.replicate(ackOfAll, (count) => {
+      this.#checkHolders(written, count);
+      // The promise needs room for all sessions on every node.
+      if (!writer.serving || writer.foreign || this.#shell.options.node.tiny !== null) return;
       const isAt = (node: SimNode) => this.#holds(node, written);
       this.#answered.set(id, { writer, writtenMs: atMs, isAt });
       this.#shell.at(this.#shell.nowMs, () => {
@@ -110,22 +109,22 @@ export class PeerWaits {
   }
 
   #confirm(written: Written): void {
-    const { writer, id } = written;
+    const { writer } = written;
     const ack = {
       peers: 1 + this.#prng.below(Math.max(1, this.#shell.nodes.length - 1)),
       timeoutMs: Math.round(between(this.#prng, 20, 3_000)),
     };
-    const now = writer.now;
-    const ticket = writer.life?.replica.confirm(id, ack, now);
-    hold(ticket !== undefined, "few-writes-wait", () => `${writer.label} takes no more`);
-    if (ticket === undefined) return;
-    writer.confirming.set(ticket, (count) => {
-      const holders = this.#shell.nodes.filter(
-        (node) => node !== writer && this.#has(node, written),
-      );
-      const fact = () => `${count} are said to have ${id}, and ${holders.length} can`;
-      hold(count <= holders.length, "confirmed-is-held", fact);
-    });
+    const waits = writer.life?.service.replicate(ack, (count) =>
+      this.#checkHolders(written, count),
+    );
+    hold(waits === true, "few-writes-wait", () => `${writer.label} takes no more`);
+  }
+
+  #checkHolders(written: Written, count: number): void {
+    const { writer, id } = written;
+    const holders = this.#shell.nodes.filter((node) => node !== writer && this.#has(node, written));
+    const fact = () => `${count} are said to have ${id}, and ${holders.length} can`;
+    hold(count <= holders.length, "confirmed-is-held", fact);
   }
 
   #readElsewhere(written: Written, write: Stamp): void {
@@ -134,23 +133,12 @@ export class PeerWaits {
       (node) => node !== written.writer && node.serving && !node.foreign,
     );
     const reader = this.#prng.pick(others);
-    const replica = reader?.life?.replica;
-    if (reader === undefined || replica === undefined) return;
-    const check = () => {
+    reader?.life?.service.resolve([written.id], write, (failure) => {
+      if (failure !== undefined || !reader.serving) return;
       const fact = () => `${reader.label} claims to include a write to ${written.id}`;
       const includes = this.#has(reader, written) || this.#isNowhere(reader, written);
       hold(includes, "read-includes-the-write", fact);
-    };
-    if (replica.knows(written.id, write)) {
-      check();
-      return;
-    }
-    const ticket = replica.fetch(written.id, write, reader.now);
-    if (ticket === undefined) return;
-    reader.fetching.set(ticket, (known) => {
-      if (known) check();
     });
-    reader.wake();
   }
 
   /**

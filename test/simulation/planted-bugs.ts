@@ -143,8 +143,8 @@ const dataModel: readonly PlantedBug[] = [
   {
     name: "stamps of all nodes bear one tag",
     file: "core/replica.js",
-    find: "tag: tagOf(boot)",
-    replace: "tag: name.length",
+    find: "[tagOf(boot), ",
+    replace: "[name.length, ",
     why: "two writes get one stamp, and each replica keeps the one it had first",
   },
   {
@@ -246,8 +246,8 @@ const lifetimes: readonly PlantedBug[] = [
   {
     name: "an eviction is replicated as a destroy",
     file: "core/store/store.js",
-    find: "this.onEvicted(record.id);",
-    replace: `this.onEvicted(record.id);
+    find: "this.#hooks.evicted(record.id);",
+    replace: `this.#hooks.evicted(record.id);
         const stamp = { time: record.newest.time + 1, tag: record.newest.tag };
         const life = { stamp, alive: false, absoluteDeadlineMs: 0 };
         const end = { id: record.id, life, floor: stamp, attributes: [], expiry: undefined };
@@ -454,8 +454,8 @@ const joining: readonly PlantedBug[] = [
   },
   {
     name: "requests for one session are not bounded",
-    file: "core/fetch/fetcher.js",
-    find: "fetch.tickets.length >= limits.fetchWaitersMax",
+    file: "core/reads/fetcher.js",
+    find: "fetch.waiters.length >= limits.fetchWaitersMax",
     replace: "false",
     why: "who reads one id fills the memory of a joining node",
   },
@@ -468,7 +468,7 @@ const joining: readonly PlantedBug[] = [
   },
   {
     name: "fetches are not limited",
-    file: "core/fetch/fetcher.js",
+    file: "core/reads/fetcher.js",
     find: "this.#rateLimit.tryTake(nowMs)",
     replace: "true",
     why: "who reads unknown ids floods the network",
@@ -505,17 +505,24 @@ const restarts: readonly PlantedBug[] = [
 const promises: readonly PlantedBug[] = [
   {
     name: "a peer confirms what has not arrived",
-    file: "core/membership/peer.js",
-    find: "return this.incoming.covers(first, last) && this.reassembly.isWhole(first, last);",
-    replace: "return true;",
+    file: "core/reads/peer-sync.js",
+    find: "const last = this.#incoming.contiguous;",
+    replace: "const last = Math.max(0, this.#incoming.highest);",
     why: "a client is told that its write is safe when it is not",
   },
   {
     name: "a peer confirms what it gave up",
     file: "core/stream/incoming-stream.js",
-    find: "if (first <= this.#spoiledUpTo || last > this.#highest)",
-    replace: "if (last > this.#highest)",
+    find: "Math.max(this.#baseline, this.#spoiledUpTo + 1)",
+    replace: "this.#baseline",
     why: "a client is told that its write is safe when it is not",
+  },
+  {
+    name: "a peer counts for every write that it has confirmed",
+    file: "core/consistency/peer-progress.js",
+    find: "first >= this.#heldFrom && ",
+    replace: "",
+    why: "a peer that has evicted the session is said to hold the write",
   },
   {
     name: "a later write is taken for an earlier one",
@@ -526,7 +533,7 @@ const promises: readonly PlantedBug[] = [
   },
   {
     name: "any peer's answer settles a read that asks for a write",
-    file: "core/fetch/fetcher.js",
+    file: "core/reads/fetcher.js",
     find: "const isEnough = fetch.write === undefined || (kept && wrote(peer, fetch.write));",
     replace: "const isEnough = true;",
     why: "a read that asks for a write is answered without it",
@@ -662,7 +669,7 @@ const stubs: readonly PlantedBug[] = [
   },
   {
     name: "one peer that has not settles a stub",
-    file: "core/fetch/fetcher.js",
+    file: "core/reads/fetcher.js",
     find: "up.every((peer) => without.has(peer))",
     replace: "up.some((peer) => without.has(peer))",
     why: "a session is denied that another peer has",
@@ -861,9 +868,9 @@ const discovery: readonly PlantedBug[] = [
   },
   {
     name: "discovery: a node below the minimum answers",
-    file: "core/replica.js",
-    find: " || !this.evidence.hasMinimum",
-    replace: "",
+    file: "core/reads/reads.js",
+    find: "if (!evidence.hasMinimum)",
+    replace: "if (false)",
     why: "the smaller side of a partition denies sessions",
     test: "discovery",
   },
@@ -890,8 +897,8 @@ const oneStore: readonly PlantedBug[] = [
   {
     name: "one store: a dead peer is awaited again and again",
     file: "core/consistency/write-barrier.js",
-    find: 'if (progress.confirmed < last) {\n                progress.state = "left_out";',
-    replace: 'if (progress.confirmed < last) {\n                progress.state = "awaited";',
+    find: 'progress.state = "left_out";',
+    replace: 'progress.state = "awaited";',
     why: "it delays every write",
     seeds: "consistency",
   },
@@ -913,7 +920,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a node that is behind answers from memory",
-    file: "core/consistency/freshness.js",
+    file: "core/reads/freshness.js",
     find: "this.sources = isUnsure ? undefined : ahead;",
     replace: "this.sources = isUnsure ? undefined : [];",
     why: "it misses the writes that were answered without it",
@@ -921,7 +928,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a joining node serves before it has met the members",
-    file: "core/consistency/freshness.js",
+    file: "core/reads/freshness.js",
     find: "isJoining && this.#isMeeting(nowMs)",
     replace: "false",
     why: "they miss its first writes",
@@ -930,15 +937,15 @@ const oneStore: readonly PlantedBug[] = [
   {
     name: "one store: a node that is behind is a donor",
     file: "core/reconcile/donor.js",
-    find: 'phase === "joining" && this.isCatchingUp(nowMs)',
+    find: 'phase === "joining" && this.#hooks.isCatchingUp(nowMs)',
     replace: "false",
     why: "the node that joins from it misses answered writes",
     test: "one-store",
   },
   {
     name: "one store: a dead peer is asked for each new session",
-    file: "core/fetch/fetcher.js",
-    find: "hasWitness && peer.own.isSilent",
+    file: "core/reads/fetcher.js",
+    find: "hasWitness && peer.inquiry.isSilent",
     replace: "false",
     why: "logins fail until it is found to be down",
     test: "one-store",
@@ -952,11 +959,34 @@ const oneStore: readonly PlantedBug[] = [
     seeds: "consistency",
   },
   {
+    name: "one store: a consent counts for ever",
+    file: "core/consistency/coordinator.js",
+    find: "nowMs < follower.consentMs + limits.consentMs",
+    replace: "follower.hasConsented",
+    why: "two coordinators that do not see each other count on the same node",
+    test: "leases",
+  },
+  {
+    name: "one store: a node consents to two coordinators",
+    file: "core/consistency/lease-holder.js",
+    find: " && !this.#isPromisedElsewhere(from, rivals, nowMs)",
+    replace: "",
+    why: "both give out the same lock while the node changes over",
+    test: "leases",
+  },
+  {
+    name: "one store: holders that have never met trust their memory",
+    file: "core/consistency/leases.js",
+    find: "const isPartial = !isEverywhere || this.#parts.discovery.unmet().length > 0;",
+    replace: "const isPartial = !isEverywhere;",
+    why: "the node that does not know of the other counts from the old value",
+    test: "leases",
+  },
+  {
     name: "one store: a lease goes back before its write is confirmed",
     file: "core/consistency/leases.js",
-    find: "const release = (nowMs, done) => this.#barrier.wait(limits.leaseMs, nowMs, (peers, extent) => {",
-    replace:
-      'const release = (nowMs, done) => ((answer) => answer(this.#parts.nodesMin, "all"))((peers, extent) => {',
+    find: "this.#parts.barrier.wait(",
+    replace: "((...all) => all.at(-1)(this.#parts.nodesMin, true, nowMs))(",
     why: "the next holder counts from the old value",
     seeds: "consistency",
   },
@@ -978,7 +1008,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: after a pause only the former members are asked",
-    file: "core/consistency/freshness.js",
+    file: "core/reads/freshness.js",
     find: "this.#absentMs = nowMs;",
     replace: ";",
     why: "the writes of a node that has started meanwhile are missed",

@@ -1,8 +1,9 @@
-import { fetchThenRun } from "../../src/local/fetch-then-run.ts";
+import { ackOfAll } from "../../src/core/consistency/write-barrier.ts";
+import type { Need, Resolved } from "../../src/core/reads/doubts.ts";
+import { resolveThenRun } from "../../src/local/resolve-then-run.ts";
 import { runAtomically } from "../../src/local/run-atomically.ts";
 import type { SessionService } from "../../src/local/service.ts";
 import type { Connection } from "../../src/local/socket/connection.ts";
-import { limits } from "../../src/protocol/limits.ts";
 import type { Life, SimNode } from "./sim-node.ts";
 
 /** `refused`: nothing was done. `uncertain`: the connection was closed. */
@@ -47,30 +48,23 @@ export class Request {
     shell.at(shell.nowMs + lookMs, look);
   }
 
-  /**
-   * Runs a plain command. The reply to one that writes waits for all peers. A login does not depend
-   * on a backing store.
-   */
-  plain(id: string, command: () => void, isLogin = false): void {
+  /** Runs a plain command. The reply to one that writes waits for all peers. */
+  plain(id: string, command: () => void, need: Need = "read"): void {
     const service = this.#service;
-    const run = (isKnown: boolean) => {
-      const mayGoOn = isLogin && service.backing?.lacks(id) === true && service.knowsAll();
-      if (!isKnown && !mayGoOn) return this.#reply("refused");
+    const run: Resolved = (failure) => {
+      if (failure !== undefined) return this.#reply("refused");
       const saves = service.saves();
       command();
       if (service.saves() === saves) this.#reply("done");
-      else service.replicate(limits.confirmMsMax, () => this.#reply("done"));
+      else service.replicate(ackOfAll, () => this.#reply("done"));
     };
-    this.#whenRead(() => {
-      if ((isLogin && service.mayCreate(id)) || service.knows(id)) run(true);
-      else fetchThenRun(service, this.#connection, [id], undefined, run);
-    });
+    this.#whenRead(() => resolveThenRun(service, this.#connection, [id], need, run));
   }
 
   conditional(ids: readonly string[], command: () => void): void {
     this.#whenRead(() =>
       runAtomically(this.#service, this.#connection, ids, (lease) => {
-        if (lease === undefined) return this.#reply("refused");
+        if (typeof lease === "string") return this.#reply("refused");
         command();
         lease.release((isCertain) => this.#reply(isCertain ? "done" : "uncertain"));
       }),

@@ -78,15 +78,14 @@ test("a session that ended meanwhile is not shown, not even for a moment", () =>
   back.start();
   takeBack(back, kept);
   cluster.advance(1);
-  const tickets = ["s-1", "s-2"].map((id) => {
-    assert.equal(back.replica.knows(id), false, "a peer has to say so");
-    return back.replica.fetch(id, undefined, back.now) as number;
+  const outcomes = ["s-1", "s-2"].map((id) => {
+    assert.notEqual(back.replica.reads.check(id), undefined, "a peer has to say so");
+    return back.resolve(id);
   });
-  back.wake();
-  assert(cluster.advanceUntil(() => back.fetches.size === 2, 2_000));
+  assert(cluster.advanceUntil(() => outcomes.every((outcome) => outcome()), 2_000));
   assert.deepEqual(
-    tickets.map((ticket) => back.fetches.get(ticket)),
-    [true, true],
+    outcomes.map((outcome) => outcome()),
+    ["known", "known"],
   );
   assert.equal(back.replica.sessions.get("s-1", back.now), undefined);
   assert(back.replica.sessions.get("s-2", back.now) !== undefined);

@@ -369,8 +369,6 @@ export class SimNode implements Outbox {
     const { nowMs, trace } = this.#world;
     trace.note(nowMs, "leave", this.index, 0);
     this.#end = "leaving";
-    this.fetching.clear();
-    this.confirming.clear();
     replica.leave(this.now);
   }
 
@@ -387,8 +385,6 @@ export class SimNode implements Outbox {
     this.disk?.stop();
     this.#life = undefined;
     this.#end = undefined;
-    this.fetching.clear();
-    this.confirming.clear();
     this.#timerAtMs = Number.POSITIVE_INFINITY;
     this.inbox.clear();
   }
@@ -461,22 +457,6 @@ export class SimNode implements Outbox {
     const to = this.#world.nodeAt(address);
     if (to !== undefined) network.unicast(to, packet);
     else network.misdirected(Number(address.split(":")[1]), packet);
-  }
-
-  /** Clients of the simulation that wait for peers, by ticket. */
-  readonly fetching = new Map<number, (known: boolean) => void>();
-  readonly confirming = new Map<number, (peers: number) => void>();
-
-  fetched(ticket: number, known: boolean): void {
-    const done = this.fetching.get(ticket);
-    this.fetching.delete(ticket);
-    done?.(known);
-  }
-
-  confirmed(ticket: number, peers: number): void {
-    const done = this.confirming.get(ticket);
-    this.confirming.delete(ticket);
-    done?.(peers);
   }
 
   notify(event: CoreEvent): void {
@@ -574,7 +554,7 @@ export class SimNode implements Outbox {
     );
     const sendsCopies = this.#isUnicast || life.replica.counters.paths.copiesGranted > 0;
     if (life.streams?.isProbe(life.replica.counters.consistency.probes) === false) {
-      const isAwaited = life.replica.consistency.barrier.confirmFrom !== undefined;
+      const isAwaited = life.replica.barrier.confirmFrom !== undefined;
       life.streams.sent(frames, nowMs, sendsCopies ? to : "", isAwaited);
     }
     life.pace.sent(frames, bytes.length, fanOut, monotonicMs);

@@ -34,13 +34,9 @@ function apart() {
 
 /** What a client is told: whether there is such a session; undefined: that nobody can tell. */
 function ask(cluster: VirtualCluster, node: VirtualNode, id: string): boolean | undefined {
-  if (!node.replica.knows(id)) {
-    const ticket = node.replica.fetch(id, undefined, cluster.now);
-    assert(ticket !== undefined);
-    node.wake();
-    assert(cluster.advanceUntil(() => node.fetches.has(ticket), 2_000));
-    if (node.fetches.get(ticket) === false) return undefined;
-  }
+  const outcome = node.resolve(id);
+  assert(cluster.advanceUntil(() => outcome() !== undefined, 2_000));
+  if (outcome() !== "known") return undefined;
   return node.replica.sessions.get(id, cluster.now) !== undefined;
 }
 
@@ -51,7 +47,7 @@ test("nodes that were apart do not deny each other's sessions while they compare
   assert.equal(ask(cluster, first, "nobody's"), false);
   assert(cluster.advanceUntil(() => cluster.converged, 20_000));
   cluster.advance(1_000);
-  assert.equal(first.replica.knows("anything"), true);
+  assert.equal(first.replica.reads.check("anything"), undefined);
 });
 
 test("what can be asked of nobody is not denied", () => {
@@ -68,7 +64,10 @@ test("comparing comes to an end though clients write all the time", () => {
       node.replica.sessions.create(`busy-${count++}`, written, lifetime, cluster.now);
       node.wake();
     }
-    return first.replica.knows("anything") && other.replica.knows("anything");
+    return (
+      first.replica.reads.check("anything") === undefined &&
+      other.replica.reads.check("anything") === undefined
+    );
   };
   assert(cluster.advanceUntil(isSettled, 60_000));
   assert.equal(first.replica.store.has(id), true);
@@ -96,7 +95,7 @@ test("a node that doubts its peers for a moment has compared soon, however busy 
     peer.nextRoundMs = cluster.nowMs + limits.roundEveryMsMax;
     peer.doubt();
   }
-  assert.equal(replica.knows("anything"), false);
+  assert.equal(replica.reads.check("anything"), "maybe_elsewhere");
   busy(5_000);
-  assert.equal(replica.knows("anything"), true);
+  assert.equal(replica.reads.check("anything"), undefined);
 });

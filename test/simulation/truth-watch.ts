@@ -25,7 +25,8 @@ interface TruthShell {
 export function checkDenied({ nodes, waits }: TruthShell, node: SimNode, id: string): void {
   waits.checkAnswered(node, id);
   const { life } = node;
-  if (life?.replica.phase !== "ready" || node.foreign || !life.replica.knows(id)) return;
+  if (life?.replica.phase !== "ready" || node.foreign || life.replica.reads.check(id) !== undefined)
+    return;
   // It has ended here, as far as this node knows.
   if (life.replica.store.has(id)) return;
   for (const other of nodes) {

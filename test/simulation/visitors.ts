@@ -19,7 +19,7 @@ const lifetime = { idleMs: undefined, absoluteMs: undefined };
 export class Visitors {
   readonly #prng: Prng;
   readonly #all: Visitor[] = [];
-  readonly #waiting = new Map<Visitor, { pod: VirtualNode; ticket: number | undefined }>();
+  readonly #waiting = new Map<Visitor, { pod: VirtualNode; outcome(): string | undefined }>();
 
   constructor(prng: Prng) {
     this.#prng = prng;
@@ -32,10 +32,10 @@ export class Visitors {
 
   /** Ends the requests whose fetch has ended, and sends one more to one of these pods. */
   step(pods: readonly VirtualNode[], nowMs: number): void {
-    for (const [visitor, { pod, ticket }] of this.#waiting) {
-      const isKnown = ticket !== undefined && pod.running && pod.fetches.get(ticket);
-      if (isKnown === undefined) continue;
-      hold(isKnown, "no-request-fails", () => `${pod.address} cannot tell of ${visitor.id}`);
+    for (const [visitor, { pod, outcome }] of this.#waiting) {
+      if (pod.running && outcome() === undefined) continue;
+      const fact = () => `${pod.address} cannot tell of ${visitor.id}: ${outcome()}`;
+      hold(pod.running && outcome() === "known", "no-request-fails", fact);
       this.#waiting.delete(visitor);
       this.#serve(visitor, pod, nowMs);
     }
@@ -67,14 +67,8 @@ export class Visitors {
 
   #request(visitor: Visitor, pod: VirtualNode, nowMs: number): void {
     if (nowMs < visitor.nextMs || this.#waiting.has(visitor)) return;
-    if (pod.replica.knows(visitor.id)) this.#serve(visitor, pod, nowMs);
-    else {
-      this.#waiting.set(visitor, {
-        pod,
-        ticket: pod.replica.fetch(visitor.id, undefined, pod.now),
-      });
-      pod.wake();
-    }
+    if (pod.replica.reads.check(visitor.id) === undefined) this.#serve(visitor, pod, nowMs);
+    else this.#waiting.set(visitor, { pod, outcome: pod.resolve(visitor.id) });
   }
 
   #serve(visitor: Visitor, pod: VirtualNode, nowMs: number): void {

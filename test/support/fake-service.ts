@@ -1,5 +1,5 @@
 import type {
-  AckRequest,
+  Ack,
   DestroyedAll,
   Lifetime,
   ListPage,
@@ -9,6 +9,8 @@ import type {
   SessionView,
   WriteOutcome,
 } from "../../src/core/commands/commands.ts";
+import type { Mark } from "../../src/core/consistency/write-barrier.ts";
+import type { Doubt, Need, Resolved } from "../../src/core/reads/doubts.ts";
 import type { Change, Observer } from "../../src/core/store/change.ts";
 import type { KeyNames, StatePiece } from "../../src/local/protocol/reply-codec.ts";
 import type { HelloReply, Lease, SessionService, StateReport } from "../../src/local/service.ts";
@@ -52,28 +54,32 @@ export class FakeService implements SessionService {
   /** Sessions that have to be fetched first; a test lets them through or not. */
   readonly unknown = new Map<string, (known: boolean) => void>();
 
-  knows(id: string): boolean {
-    return !this.unknown.has(id);
-  }
-
-  mayCreate(id: string): boolean {
-    return this.knows(id);
+  check(id: string): Doubt | undefined {
+    return this.unknown.has(id) ? "joining" : undefined;
   }
 
   knowsAll(): boolean {
     return this.state !== "joining";
   }
 
-  fetch(id: string, _write: Stamp | undefined, done: (known: boolean) => void): void {
-    this.unknown.set(id, done);
+  resolve(ids: readonly string[], _need: Need, done: Resolved): void {
+    const open = new Set(ids.filter((id) => this.unknown.has(id)));
+    let failure: Doubt | undefined;
+    if (open.size === 0) done();
+    for (const id of open) {
+      this.unknown.set(id, (isKnown) => {
+        if (!isKnown) failure = "joining";
+        if (open.delete(id) && open.size === 0) done(failure);
+      });
+    }
   }
 
   saves(): number {
     return this.#writes;
   }
 
-  replicate(_timeoutMs: number, done: (peers: number) => void): void {
-    done(0);
+  mark(): Mark {
+    return { first: 1, time: 0, atMs: 0 };
   }
 
   lease(_ids: readonly string[], done: (lease: Lease | undefined) => void): void {
@@ -84,9 +90,10 @@ export class FakeService implements SessionService {
   readonly confirming: ((peers: number) => void)[] = [];
   confirmationsMax = 4;
 
-  confirm(_id: string, _ack: AckRequest, done: (peers: number) => void): boolean {
-    if (this.confirming.length >= this.confirmationsMax) return false;
-    this.confirming.push(done);
+  replicate({ peers }: Ack, done: (holders: number) => void): boolean {
+    if (peers === "all") done(0);
+    else if (this.confirming.length < this.confirmationsMax) this.confirming.push(done);
+    else return false;
     return true;
   }
 

@@ -1,7 +1,10 @@
+import { strict as assert } from "node:assert";
 import type { Now } from "../../src/base/now.ts";
 import { Prng } from "../../src/base/prng.ts";
+import type { Ack } from "../../src/core/commands/commands.ts";
 import type { Via } from "../../src/core/membership/reachability.ts";
 import type { Address } from "../../src/core/outbox.ts";
+import type { Need, Resolved } from "../../src/core/reads/doubts.ts";
 import type { ReplicaOptions } from "../../src/core/replica.ts";
 import { Replica } from "../../src/core/replica.ts";
 import { type BootId, type Frame, type Heartbeat, Tag } from "../../src/protocol/frames.ts";
@@ -20,6 +23,10 @@ export const peerAddress = "peer:1";
 export class LoneReplica {
   readonly outbox = new RecordingOutbox();
   readonly replica: Replica;
+  /** For each `resolve` that has ended, whether memory may answer now. */
+  readonly resolved: boolean[] = [];
+  /** For each `replicate` that has ended, how many peers hold the write. */
+  readonly holders: number[] = [];
   nowMs = 0;
   /** By how much its own clock is ahead, and the peer's. */
   aheadMs = 0;
@@ -60,6 +67,17 @@ export class LoneReplica {
 
   get #rightMs(): number {
     return startWallMs + this.nowMs;
+  }
+
+  /** A client asks for a session of which memory cannot tell. */
+  resolve(id: string, need: Need = "read"): void {
+    const done: Resolved = (failure) => this.resolved.push(failure === undefined);
+    assert(this.replica.reads.resolve([id], need, this.nowMs, done), "others are asked");
+  }
+
+  /** A client waits for peers to have its write. Returns false if too many do. */
+  replicate(ack: Ack): boolean {
+    return this.replica.barrier.wait(ack, this.nowMs, (holders) => this.holders.push(holders));
   }
 
   tick(): void {

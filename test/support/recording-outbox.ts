@@ -14,11 +14,6 @@ export class RecordingOutbox implements GroupOutbox {
   readonly sent: Sent[] = [];
   readonly events: CoreEvent[] = [];
   rejoins = 0;
-  /** Fetches that ended, in order. */
-  readonly fetches: { readonly ticket: number; readonly known: boolean }[] = [];
-
-  /** Writes whose wait for peers ended, in order. */
-  readonly confirmations: { readonly ticket: number; readonly peers: number }[] = [];
 
   /** What the network has not taken, as the test says. */
   backlogBytes = 0;
@@ -46,14 +41,6 @@ export class RecordingOutbox implements GroupOutbox {
       return frame;
     });
     this.sent.push({ to, frames: kept });
-  }
-
-  fetched(ticket: number, known: boolean): void {
-    this.fetches.push({ ticket, known });
-  }
-
-  confirmed(ticket: number, peers: number): void {
-    this.confirmations.push({ ticket, peers });
   }
 
   notify(event: CoreEvent): void {

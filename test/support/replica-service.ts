@@ -27,17 +27,21 @@ export class ReplicaService {
     return {
       hello: () => ({ version: "0", node: "self", cluster: "c", state: replica.phase }),
       stats: () => ({ ...replica.counters, buffers: replica.buffers }),
-      knows: (id, write) => replica.knows(id, write),
-      mayCreate: (id) => replica.phase !== "joining" && !replica.store.needsFetch(id),
+      check: (id, need) => replica.reads.check(id, need),
       knowsAll: () => replica.phase !== "joining",
-      fetch: (_id, _write, done) => this.#waiting.push(() => done(false)),
-      confirm: (id, ack, done) => {
-        const ticket = replica.confirm(id, ack, lone.now);
-        if (ticket !== undefined) this.#waiting.push(() => done(0));
-        return ticket !== undefined;
+      resolve: (ids, need, done) => {
+        const doubt = ids.map((id) => replica.reads.check(id, need)).find(Boolean);
+        if (doubt === undefined) done();
+        else this.#waiting.push(() => done(doubt));
       },
       saves: () => replica.sessions.saves,
-      replicate: (_timeoutMs, done) => done(0),
+      mark: () => replica.barrier.mark,
+      replicate: (ack, done) => {
+        if (ack.peers === "all") done(0);
+        else if (!replica.barrier.wait(ack, lone.nowMs, () => {})) return false;
+        else this.#waiting.push(() => done(0));
+        return true;
+      },
       lease: (_ids, done) => done({ isValid: () => true, release: (then) => then(true, 0) }),
       prefetch: (sought) => replica.store.prefetch(sought),
       get: (id) => replica.sessions.get(id, lone.now),
@@ -50,9 +54,7 @@ export class ReplicaService {
       destroy: (id, ending) => replica.sessions.destroy(id, lone.now, ending),
       rotate: (id, newId) => replica.sessions.rotate(id, newId, lone.now),
       destroyAll: (owner, except) => replica.sessions.destroyAll(owner, except, lone.now),
-      observe: (observer) => {
-        replica.store.observer = observer;
-      },
+      observe: (observer) => replica.store.observe(observer),
       publish: (channel, text, done) => replica.messages.publish(channel, text, lone.nowMs, done),
       subscribe: () => {},
       list: (query) => replica.sessions.list(query, lone.now),

@@ -30,6 +30,7 @@ export function storeWith(options: Partial<StoreOptions> = {}): Store {
     },
     deltaCodec,
     new Counters(),
+    { evicted: () => {}, backing: () => undefined },
   );
 }
 

@@ -5,6 +5,7 @@ import type { BackingRequest } from "../../src/core/backing/backing-store.ts";
 import type { Linger } from "../../src/core/lifecycle/handover.ts";
 import type { Via } from "../../src/core/membership/reachability.ts";
 import type { Address, CoreEvent, Outbox } from "../../src/core/outbox.ts";
+import type { Doubt } from "../../src/core/reads/doubts.ts";
 import type { ReplicaOptions } from "../../src/core/replica.ts";
 import { Replica } from "../../src/core/replica.ts";
 import { Gate } from "../../src/net/gate.ts";
@@ -161,10 +162,6 @@ export class VirtualCluster {
 export class VirtualNode implements Outbox {
   readonly index: number;
   readonly events: CoreEvent[] = [];
-  /** Fetches that ended, by ticket. */
-  readonly fetches = new Map<number, boolean>();
-  /** Writes whose wait for peers ended: how many have it, by ticket. */
-  readonly confirmations = new Map<number, number>();
   readonly #cluster: VirtualCluster;
   /** By how much its machine's clock is ahead of the right time. */
   machineAheadMs = 0;
@@ -215,6 +212,16 @@ export class VirtualNode implements Outbox {
   get now(): Now {
     const { monotonicMs, wallMs } = this.#cluster.now;
     return this.replica.time.at(monotonicMs - this.#sleptMs, wallMs + this.machineAheadMs);
+  }
+
+  /** A client asks for a session. The returned function tells the outcome once there is one. */
+  resolve(id: string): () => Doubt | "known" | undefined {
+    let outcome: Doubt | "known" | undefined;
+    const waits = this.replica.reads.resolve([id], "read", this.now.monotonicMs, (failure) => {
+      outcome = failure ?? "known";
+    });
+    if (waits) this.wake();
+    return () => outcome;
   }
 
   /** The host is suspended from now on: its monotonic clock stands still, and nothing arrives. */
@@ -359,14 +366,6 @@ export class VirtualNode implements Outbox {
     const to = Number(address.split(":")[1]);
     if (this.#cluster.node(to).address !== address) return;
     this.#cluster.transmit(this.index, to, bytes, "unicast");
-  }
-
-  fetched(ticket: number, known: boolean): void {
-    this.fetches.set(ticket, known);
-  }
-
-  confirmed(ticket: number, peers: number): void {
-    this.confirmations.set(ticket, peers);
   }
 
   notify(event: CoreEvent): void {

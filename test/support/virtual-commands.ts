@@ -1,4 +1,5 @@
 import { strict as assert } from "node:assert";
+import type { Ack } from "../../src/core/commands/commands.ts";
 import type { KeyLease } from "../../src/core/consistency/leases.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { type ClusterOptions, VirtualCluster, type VirtualNode } from "./virtual-cluster.ts";
@@ -26,9 +27,9 @@ export function commandCluster(options: Partial<ClusterOptions> = {}) {
     replica.sessions.set(id, [{ name: "v", value }], { idleMs: 0, absoluteMs: 0 }, now);
   const held = ({ replica, now }: VirtualNode, id: string) =>
     replica.sessions.get(id, now)?.attributes[0]?.value;
-  const replicate = (node: VirtualNode) =>
+  const replicate = (node: VirtualNode, peers: Ack["peers"] = "all") =>
     run<number>(node, (done) =>
-      node.replica.consistency.barrier.wait(500, node.now.monotonicMs, done),
+      node.replica.barrier.wait({ peers, timeoutMs: 500 }, node.now.monotonicMs, done),
     );
   return {
     cluster,
@@ -42,13 +43,15 @@ export function commandCluster(options: Partial<ClusterOptions> = {}) {
       return replicate(node);
     },
     read(node: VirtualNode, id: string) {
-      const { isFresh, reads } = node.replica.consistency;
-      if (isFresh) return held(node, id);
-      return run(node, (done) => reads.read(id, (isRead) => done(isRead && held(node, id)))).result;
+      const read = (done: (value: string | false | undefined) => void) =>
+        node.replica.reads.resolve([id], "read", node.now.monotonicMs, (failure) =>
+          done(failure === undefined && held(node, id)),
+        );
+      return run(node, read).result;
     },
     lease: (node: VirtualNode, ...ids: string[]) =>
       run<KeyLease | undefined>(node, (done) =>
-        node.replica.consistency.leases.acquire(ids, node.now.monotonicMs, done),
+        node.replica.leases.acquire(ids, node.now.monotonicMs, done),
       ),
     release: (node: VirtualNode, lease: KeyLease | undefined) =>
       run<boolean>(node, (done) => lease?.release(node.now.monotonicMs, done)).result,

@@ -23,7 +23,6 @@ export function virtualRedis(
   cluster.startAll();
   cluster.advance(3_000 + limits.cautionMs);
   assert(cluster.ready);
-  const fetches = new Set<() => void>();
 
   function serve(node: VirtualNode) {
     const { replica } = node;
@@ -39,23 +38,11 @@ export function virtualRedis(
         node.wake();
       });
     };
-    const fetch: Parameters<typeof sessionService>[0]["fetch"] = (id, write, done) => {
-      const ticket = replica.fetch(id, write, now());
-      if (ticket === undefined) return done(false);
-      const poll = () => {
-        const isKnown = node.fetches.get(ticket);
-        if (isKnown !== undefined && fetches.delete(poll)) done(isKnown);
-      };
-      fetches.add(poll);
-      wake();
-    };
     const about = new FakeService();
     const service = sessionService(
-      { replica, now, wake, fetch, confirm: () => false },
+      { replica, now, wake },
       {
-        observe: (observer) => {
-          replica.store.observer = observer;
-        },
+        observe: (observer) => replica.store.observe(observer),
         tell: assert.fail,
       },
       {
@@ -84,7 +71,6 @@ export function virtualRedis(
         if (reply !== undefined) return reply;
         await turn();
         cluster.advance(0.25);
-        for (const poll of [...fetches]) poll();
       }
       assert.fail(`no reply to ${command[0]}`);
     };

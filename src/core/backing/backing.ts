@@ -107,15 +107,16 @@ export class Backing implements StoreBacking, Stewardship {
     this.#requests.answered(reply, now);
   }
 
-  /** Whether a command can be answered from memory. If not, `load` its session first. */
-  knows(id: string): boolean {
+  /** Whether memory has all that the backing store has of this id. */
+  isValid(id: string): boolean {
     return this.#validity.isValid(id) && !this.#reads.isReading(id);
   }
 
   /** Calls back at once or later; false: nobody can tell. `anew`: even what is valid is read. */
-  load(id: string, anew: boolean, done: (isKnown: boolean) => void): void {
-    if (!anew && this.knows(id)) done(true);
-    else this.#reads.read(id, anew, (isValid) => done(isValid || this.#makeDo(id)));
+  load(id: string, anew: boolean, done: (isLoaded: boolean, nowMs: number) => void): void {
+    const end = (isValid: boolean) => done(isValid || this.#makeDo(id), this.#now.monotonicMs);
+    if (!anew && this.isValid(id)) end(true);
+    else this.#reads.read(id, anew, end);
   }
 
   /** Whether the memory may be served for want of anything better. */

@@ -70,7 +70,7 @@ export class PeerBacklog {
     if (!this.#isInReach) return;
     this.#gapTime = Math.max(this.#gapTime, time);
     this.#isJudged = false;
-    this.#askFirst();
+    this.#peer.sync.holdsUnsaved();
   }
 
   written(id: string, nowMs: number): void {
@@ -102,7 +102,7 @@ export class PeerBacklog {
     }
     if (savedTime >= this.#gapTime) this.#gapTime = 0;
     const isWhole = !this.hasGap && this.#lossesNow() === this.#losses;
-    if (isWhole && peer.incoming.contiguous >= stored) peer.sync.reached();
+    if (isWhole && peer.incoming.contiguous >= stored) peer.sync.converged();
   }
 
   /** `countsLosses`: false while a join is still to bring all that was sent before. */
@@ -120,7 +120,7 @@ export class PeerBacklog {
     else if (!wasInReach && countsLosses && (peer.phase !== "joining" || incoming.highest > 0)) {
       this.mayHoldMissed(takenOverTime(now));
     }
-    if (this.hasGap) this.#askFirst();
+    if (this.hasGap) sync.holdsUnsaved();
     this.#losses = this.#lossesNow();
     this.#contiguous = incoming.contiguous;
   }
@@ -149,19 +149,9 @@ export class PeerBacklog {
     this.#isJudged = false;
   }
 
-  /** Reads ask the peer, even if none of its writes has waited for confirmations. */
-  #askFirst(): void {
-    const { sync, own } = this.#peer;
-    own.isSynchronous = true;
-    if (sync.hasGap) return;
-    sync.lost();
-    this.#losses += 1;
-  }
-
   #leave(): void {
-    const { own, incoming, state } = this.#peer;
-    const isBehind = !own.isAwaited || own.pausedMs > 0 || this.#contiguous < incoming.highest;
-    const isMissed = this.hasGap || (isBehind && own.isSynchronous);
+    const { sync, incoming, state } = this.#peer;
+    const isMissed = this.hasGap || sync.mayHaveLeftWrites(this.#contiguous < incoming.highest);
     if (isMissed) this.#node.invalidate();
     if (isMissed || state !== "left") this.#node.lose(isMissed);
     this.#closeGap();

@@ -48,9 +48,9 @@ export interface WriteOutcome {
   readonly refusal: Refusal | undefined;
 }
 
-/** A write waits until so many peers have applied it, or until its time is over. */
-export interface AckRequest {
-  readonly peers: number;
+/** The peers that a write waits for. With "all", `timeoutMs` bounds only this node's backlog. */
+export interface Ack {
+  readonly peers: number | "all";
   readonly timeoutMs: number;
 }
 

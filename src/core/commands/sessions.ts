@@ -51,6 +51,19 @@ export interface SessionsOptions {
 const onlyUsed: WriteOutcome = { applied: true, stamp: undefined, refusal: undefined };
 const nothingWritten: WriteOutcome = { applied: false, stamp: undefined, refusal: undefined };
 
+export interface SessionHooks {
+  /** A write is about to be merged into this record. */
+  willChange(record: StoredRecord, delta: SessionDelta): void;
+  /** A write is to be sent to the peers. */
+  changed(record: StoredRecord, stamp: Stamp, delta?: SessionDelta): void;
+  /** One write has changed both records, and no peer must learn of one without the other. */
+  movedTogether(source: StoredRecord, target: StoredRecord): void;
+  /** Converts a time to the machine's clock, which may differ from the cluster's, for clients. */
+  toMachineTime(wallMs: number): number;
+  /** Whether a member may have writes that this node lacks for more than a moment. */
+  mayBeBehind(): boolean;
+}
+
 /**
  * Executes the commands of this node's clients. Each write takes one stamp, is merged into the
  * store like a delta from a peer, and is then due to be sent. No command waits for anything.
@@ -62,11 +75,7 @@ export class Sessions {
   readonly #store: Store;
   readonly #clock: HybridClock;
   readonly #counters: Counters;
-  readonly #willChange: (record: StoredRecord, delta: SessionDelta) => void;
-  readonly #changed: (record: StoredRecord, stamp: Stamp, delta?: SessionDelta) => void;
-  readonly #movedTogether: (source: StoredRecord, target: StoredRecord) => void;
-  readonly #toMachineTime: (wallMs: number) => number;
-  readonly #mayBeBehind: () => boolean;
+  readonly #hooks: SessionHooks;
   /** Destroys of sessions that have not arrived yet. */
   readonly #pendingDestroys: PendingDestroys;
 
@@ -75,30 +84,13 @@ export class Sessions {
     store: Store,
     clock: HybridClock,
     counters: Counters,
-    hooks: {
-      /** A write is about to be merged into this record. */
-      willChange(record: StoredRecord, delta: SessionDelta): void;
-      /** A write is to be sent to the peers. */
-      changed(record: StoredRecord, stamp: Stamp, delta?: SessionDelta): void;
-      /** One write has changed both records, and no peer must learn of one without the other. */
-      movedTogether(source: StoredRecord, target: StoredRecord): void;
-      /**
-       * Converts a time to the machine's clock, which may differ from the cluster's, for clients.
-       */
-      toMachineTime(wallMs: number): number;
-      /** Whether a member may have writes that this node lacks for more than a moment. */
-      mayBeBehind(): boolean;
-    },
+    hooks: SessionHooks,
   ) {
     this.#options = options;
     this.#store = store;
     this.#clock = clock;
     this.#counters = counters;
-    this.#willChange = hooks.willChange;
-    this.#changed = hooks.changed;
-    this.#movedTogether = hooks.movedTogether;
-    this.#toMachineTime = hooks.toMachineTime;
-    this.#mayBeBehind = hooks.mayBeBehind;
+    this.#hooks = hooks;
     this.#pendingDestroys = new PendingDestroys(options.tag, counters);
   }
 
@@ -108,7 +100,9 @@ export class Sessions {
     return {
       attributes: record.attributes,
       stamp: record.newest,
-      expiresAtMs: this.#toMachineTime(expiresAtMs(deadlinesOf(record), record.ownDeadlineMs)),
+      expiresAtMs: this.#hooks.toMachineTime(
+        expiresAtMs(deadlinesOf(record), record.ownDeadlineMs),
+      ),
     };
   }
 
@@ -127,7 +121,7 @@ export class Sessions {
       found = this.#store.open(id) ?? found;
     }
     const { record, ownDeadlineMs } = found;
-    return { record, expiresAtMs: this.#toMachineTime(expiresAtMs(record, ownDeadlineMs)) };
+    return { record, expiresAtMs: this.#hooks.toMachineTime(expiresAtMs(record, ownDeadlineMs)) };
   }
 
   /**
@@ -212,7 +206,7 @@ export class Sessions {
     const after = sizeAfter(record, attributes);
     const refusal = refusalOf(id, after);
     if (refusal !== undefined) return refused(refusal);
-    const floor = shedRemovals(record, attributes, stamp.tag, wallMs, this.#mayBeBehind);
+    const floor = shedRemovals(record, attributes, stamp.tag, wallMs, this.#hooks.mayBeBehind);
     if (floor === undefined && after.removals > limits.recentRemovalsMax) {
       // The marks are too recent for that. A replace sheds them, and beats concurrent writes.
       const kept = overlay(record.attributes, attributes).filter(isKept);
@@ -255,7 +249,7 @@ export class Sessions {
       held.life.stamp.time > stampTimeOf(wallMs - limits.underWayMs)
     ) {
       this.saves += 1;
-      if (held.life.stamp.tag !== this.#options.tag) this.#changed(held, held.life.stamp);
+      if (held.life.stamp.tag !== this.#options.tag) this.#hooks.changed(held, held.life.stamp);
     }
     const isKnown = held === undefined ? this.#store.hasStub(id) : held.place !== "tombstones";
     if (!isKnown) return nothingWritten;
@@ -298,7 +292,7 @@ export class Sessions {
     this.write(tombstone(id, stamp), wallMs, stamp, record);
     const outcome = this.write(moved, wallMs, stamp);
     const target = this.#store.peek(newId);
-    if (target !== undefined) this.#movedTogether(record, target);
+    if (target !== undefined) this.#hooks.movedTogether(record, target);
     return outcome;
   }
 
@@ -343,7 +337,9 @@ export class Sessions {
       last = id;
       const record = this.#store.peek(id);
       if (record === undefined || !isVisible(record, wallMs)) continue;
-      const endMs = this.#toMachineTime(expiresAtMs(deadlinesOf(record), record.ownDeadlineMs));
+      const endMs = this.#hooks.toMachineTime(
+        expiresAtMs(deadlinesOf(record), record.ownDeadlineMs),
+      );
       sessions.push({ id, expiresAtMs: endMs });
     }
     return { sessions, cursor: "" };
@@ -424,7 +420,7 @@ export class Sessions {
   write(delta: SessionDelta, wallMs: number, stamp: Stamp, held?: StoredRecord): WriteOutcome {
     if (delta.life?.alive === true) this.#pendingDestroys.forget(delta.id);
     if (!isUse(delta)) this.saves += 1;
-    if (held !== undefined) this.#willChange(held, delta);
+    if (held !== undefined) this.#hooks.willChange(held, delta);
     const applied = this.#store.apply(delta, wallMs, held, true);
     // A session that ends the moment it starts is not worth keeping.
     if (applied === undefined) return { applied: true, stamp, refusal: undefined };
@@ -433,7 +429,7 @@ export class Sessions {
       record.queuedTime = stampTimeOf(wallMs);
       record.written = delta.attributes;
     }
-    this.#changed(record, stamp, delta);
+    this.#hooks.changed(record, stamp, delta);
     return { applied: true, stamp, refusal: undefined };
   }
 

@@ -10,16 +10,18 @@ import {
 } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
+import type { Discovery } from "../membership/discovery.ts";
+import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
+import type { Freshness } from "../reads/freshness.ts";
+import { ReadRepair } from "../reads/read-repair.ts";
 import type { Puller } from "../reconcile/puller.ts";
 import type { Store } from "../store/store.ts";
 import { Coordinator } from "./coordinator.ts";
 import { type View, viewOf } from "./election.ts";
-import type { Freshness } from "./freshness.ts";
 import { type HeldLease, LeaseHolder } from "./lease-holder.ts";
-import { ReadRepair } from "./read-repair.ts";
 import type { WriteBarrier } from "./write-barrier.ts";
 
 /** The right to run one conditional command, which no other node has for the same keys. */
@@ -29,12 +31,16 @@ export interface KeyLease {
   release(nowMs: number, done: (isCertain: boolean, peers: number) => void): void;
 }
 
-export interface LeaseParts {
+interface LeaseParts {
   readonly boot: BootId;
   readonly nodesMin: number;
   readonly peers: PeerTable;
   readonly store: Store;
   readonly puller: Puller;
+  readonly evidence: Evidence;
+  readonly discovery: Discovery;
+  readonly barrier: WriteBarrier;
+  readonly freshness: Freshness;
   phase(): Phase;
   heartbeat(): Heartbeat;
 }
@@ -51,10 +57,8 @@ export interface LeaseParts {
  */
 export class Leases {
   readonly #parts: LeaseParts;
-  readonly #barrier: WriteBarrier;
-  readonly #freshness: Freshness;
   readonly #outbox: Outbox;
-  readonly #counters: Counters["leases"];
+  readonly #counters: Counters;
   readonly #holder: LeaseHolder;
   readonly #coordinator: Coordinator;
   readonly #cautiousReads: ReadRepair;
@@ -65,22 +69,15 @@ export class Leases {
   /** When the last read began that `nodesMin` nodes have answered, this one included. */
   #quorumMs: number;
 
-  constructor(
-    parts: LeaseParts,
-    { barrier, freshness }: { barrier: WriteBarrier; freshness: Freshness },
-    outbox: Outbox,
-    counters: Counters,
-  ) {
+  constructor(parts: LeaseParts, outbox: Outbox, counters: Counters) {
     this.#parts = parts;
     this.#quorumMs = parts.nodesMin > 1 ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
-    this.#barrier = barrier;
-    this.#freshness = freshness;
     this.#outbox = outbox;
-    this.#counters = counters.leases;
+    this.#counters = counters;
     const send = (to: BootId, frame: LeaseFrame) => this.#send(to, frame);
     this.#holder = new LeaseHolder(send, counters);
     this.#coordinator = new Coordinator(parts, send, counters);
-    this.#cautiousReads = new ReadRepair(parts, freshness, counters);
+    this.#cautiousReads = new ReadRepair(parts, parts.freshness, counters);
   }
 
   get coordinator(): BootId | undefined {
@@ -99,7 +96,12 @@ export class Leases {
 
   /** Takes a lease on at least one key. Calls back at once or later; undefined: there is none. */
   acquire(ids: readonly string[], nowMs: number, done: (lease?: KeyLease) => void): void {
-    const { peers, store, phase } = this.#parts;
+    const { peers, store, evidence, phase } = this.#parts;
+    if (!evidence.hasMinimum) {
+      this.#counters.membership.belowMinimum += 1;
+      done();
+      return;
+    }
     if (peers.isEmpty && phase() !== "joining") {
       done(this.#lend(undefined));
       return;
@@ -108,8 +110,7 @@ export class Leases {
     this.#holder.acquire(slots.length > limits.leaseSlotsMax ? [] : slots, nowMs, (held) => {
       const hasQuorum = Math.max(nowMs, this.#nowMs) < this.#quorumMs + limits.leaseMs / 2;
       if (held === undefined) done();
-      else if (held.isCautious || !hasQuorum || phase() === "joining")
-        this.#readFirst(ids, held, done);
+      else if (held.isCautious || !hasQuorum || this.#isApart) this.#readFirst(ids, held, done);
       else done(this.#lend(held));
     });
   }
@@ -125,12 +126,8 @@ export class Leases {
     this.#coordinator.resign();
   }
 
-  /** Call it first in a tick: confirmations are judged by this time. */
-  setTime(nowMs: number): void {
-    this.#nowMs = nowMs;
-  }
-
   tick(nowMs: number): void {
+    this.#nowMs = nowMs;
     const { boot, phase, peers } = this.#parts;
     this.#view = viewOf(boot, phase(), peers, nowMs);
     this.#holder.follow(this.#view.coordinator);
@@ -142,8 +139,13 @@ export class Leases {
     if (!this.#cautiousReads.isIdle) this.#cautiousReads.tick(this.#sources, nowMs);
   }
 
+  /** Whether there may be a member whose writes do not wait for this node, nor its own for that. */
+  get #isApart(): boolean {
+    return this.#parts.phase() === "joining" || this.#parts.discovery.unmet().length > 0;
+  }
+
   get #sources(): Peer[] {
-    return this.#freshness.inReach().filter((peer) => this.#view.peers.includes(peer));
+    return this.#parts.freshness.inReach().filter((peer) => this.#view.peers.includes(peer));
   }
 
   #readFirst(ids: readonly string[], held: HeldLease, done: (lease?: KeyLease) => void): void {
@@ -166,12 +168,14 @@ export class Leases {
   #lend(held: HeldLease | undefined): KeyLease {
     const isValid = (nowMs: number) =>
       held === undefined || nowMs < Math.min(held.validUntilMs, this.#quorumMs + limits.leaseMs);
+    // A lease has run out before its writes are given up for waiting in the backlog.
+    const ack = { peers: "all", timeoutMs: limits.leaseMs } as const;
     const release: KeyLease["release"] = (nowMs, done) =>
-      this.#barrier.wait(limits.leaseMs, nowMs, (peers, extent) => {
-        const isSpread = extent !== "unsent" && peers + 1 >= this.#parts.nodesMin;
-        const isCertain = isSpread && isValid(this.#nowMs);
-        if (!isCertain) this.#counters.uncertain += 1;
-        if (held !== undefined) this.#holder.release(held, extent !== "all", this.#nowMs);
+      this.#parts.barrier.wait(ack, nowMs, (peers, isEverywhere, thenMs) => {
+        const isCertain = peers + 1 >= this.#parts.nodesMin && isValid(thenMs);
+        if (!isCertain) this.#counters.leases.uncertain += 1;
+        const isPartial = !isEverywhere || this.#parts.discovery.unmet().length > 0;
+        if (held !== undefined) this.#holder.release(held, isPartial, thenMs);
         done(isCertain, peers);
       });
     return { isValid, release };

@@ -14,6 +14,19 @@ export class PeerProgress {
   inquiredMs = Number.NEGATIVE_INFINITY;
   /** The smoothed time that its confirmations take. */
   #roundTripMs = 0;
+  /** The latest run of numbers of which it holds every write. */
+  #heldFrom = 1;
+  #heldTo = 0;
+
+  claimed(first: number, last: number): void {
+    if (last < this.#heldTo) return;
+    this.#heldFrom = first <= this.#heldTo + 1 ? Math.min(this.#heldFrom, first) : first;
+    this.#heldTo = last;
+  }
+
+  holds(first: number, last: number): boolean {
+    return first >= this.#heldFrom && last <= this.#heldTo;
+  }
 
   /** A sample may include a repair, so it counts only up to the present timeout. */
   measured(sampleMs: number): void {
@@ -40,60 +53,4 @@ export class PeerProgress {
   get #timeoutMs(): number {
     return Math.max(limits.barrierRetryMsMin, 3 * this.#roundTripMs);
   }
-}
-
-/** How far this node has to come in a peer's stream; see `Freshness`. */
-export class OwnProgress {
-  /** Whether the peer's writes wait for this node. */
-  isAwaited = true;
-  /** Whether any write of the peer has waited for confirmations. */
-  isSynchronous = false;
-  /** Answers from memory need the stream up to this number. */
-  required = 0;
-  /** These are from the peer's latest COMMIT, with the counter of its datagram. */
-  settled = -1;
-  echoMs = 0;
-  toldAt = 0;
-  /** The peer waits for a receipt up to this number, and has got one up to that. */
-  wanted = 0;
-  receipted = 0;
-  /** The nonce of the open question to the peer, or 0, and since when it is open. */
-  nonce = 0;
-  openedMs = 0;
-  askedMs = Number.NEGATIVE_INFINITY;
-  /** When the peer has last answered, and how long that took. */
-  answeredMs = Number.NEGATIVE_INFINITY;
-  answerMs = 0;
-  /** The length of a pause of this node after which the peer has not answered yet, or 0. */
-  pausedMs = 0;
-  /** Since when the peer is out of reach, or Infinity. */
-  unreachedMs = Number.POSITIVE_INFINITY;
-
-  /**
-   * The least time after which anything is worth repeating to the peer; 0 unless it has just been
-   * slow. Otherwise the slowest node would get the most datagrams, and never catch up.
-   */
-  patienceMs(nowMs: number): number {
-    const isSlow =
-      this.answerMs >= limits.slowAnswerMs && nowMs < this.answeredMs + limits.slowForMs;
-    return isSlow ? Math.min(2 * this.answerMs, limits.patienceMsMax) : 0;
-  }
-
-  /** How long after the last question the next one is due. */
-  get retryMs(): number {
-    const { askedMs } = this;
-    const patienceMs = this.patienceMs(askedMs);
-    if (this.nonce !== 0) return backOffMs(Math.max(askedMs - this.openedMs, 2 * patienceMs));
-    return Math.max(limits.questionRetryMs, 2 * patienceMs);
-  }
-
-  /** Whether the peer has been asked for too long in vain. */
-  get isSilent(): boolean {
-    return this.nonce !== 0 && this.askedMs >= this.openedMs + limits.reachMs;
-  }
-}
-
-/** The pause before a question is repeated that has been in vain for this long. */
-export function backOffMs(vainMs: number): number {
-  return Math.min(Math.max(vainMs / 2, limits.questionRetryMs), limits.reachMs);
 }

@@ -1,26 +1,40 @@
+import { backOffMs } from "../../base/back-off.ts";
 import { Feature } from "../../protocol/features.ts";
 import { type Commit, type Confirmed, type Receipt, Tag } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
+import type { Ack } from "../commands/commands.ts";
 import type { Counters } from "../counters.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
-import type { OutgoingStream } from "../stream/outgoing-stream.ts";
+import { confirmOf, type OutgoingStream } from "../stream/outgoing-stream.ts";
 
-/** `partial`: a peer was left out. `unsent`: the writes are still in this node's backlog. */
-export type Replicated = (peers: number, extent: "all" | "partial" | "unsent") => void;
+export const ackOfAll: Ack = { peers: "all", timeoutMs: limits.confirmMsMax };
 
-/** The writes of one turn, and all before them. */
+/** `holders`: the peers that hold the writes. `isEverywhere`: every ready peer knows of them. */
+export type Replicated = (holders: number, isEverywhere: boolean, nowMs: number) => void;
+
+/** The beginning of a turn: later writes have this sequence number or more, and a later stamp. */
+export interface Mark {
+  readonly first: number;
+  readonly time: number;
+  readonly atMs: number;
+}
+
+/** The writes from a mark up to the end of one turn. */
 interface Barrier {
+  readonly ack: Ack;
+  readonly since: Mark;
   /** The latest stamp time of the writes. */
   time: number;
-  /** Their sequence numbers. The last is Infinity until all are packed. */
+  /** The sequence numbers of that turn. The last is Infinity until all are packed. */
   readonly first: number;
   last: number;
   sentMs: number;
-  readonly timeoutMs: number;
   readonly giveUpMs: number;
+  /** Undefined: one of the writes may have been evicted before it was sent. */
+  holders: Set<Peer> | undefined;
   readonly waiters: Replicated[];
 }
 
@@ -33,16 +47,28 @@ interface Barrier {
  * A peer that does not confirm in time is left out, like a replica that falls out of Kafka's
  * in-sync set. It is told so a little earlier, to stop it answering from memory before any write
  * is answered without it. It is awaited again once it has caught up and answers promptly.
+ *
+ * A peer that confirms a write may have given it up, or have only a stub of its session. It then
+ * knows that, and asks before it answers. So it releases the write, but is no holder. Holders may be
+ * too few, never too many. A write can also wait for a number of holders, which leaves nobody out.
  */
 export class WriteBarrier {
   readonly #peers: PeerTable;
   readonly #stream: OutgoingStream;
   readonly #clock: HybridClock;
   readonly #outbox: Outbox;
-  readonly #counters: Counters["consistency"];
+  readonly #counters: Counters;
   #thisTurn: Barrier | undefined;
   #unsent: Barrier[] = [];
+  /** The barriers that wait for all peers, the oldest first, and those that wait for a number. */
   readonly #sent: Barrier[] = [];
+  #counting: Barrier[] = [];
+  #countingWaiters = 0;
+  #askDueMs = 0;
+  #tries = 0;
+  #mark: Mark = { first: 1, time: 0, atMs: 0 };
+  /** The latest stamp time of a write that the stream has given up. */
+  #givenUpTime = 0;
   /** Writes were answered up to this number. */
   #committed = 0;
   #dueMs = Number.POSITIVE_INFINITY;
@@ -56,27 +82,47 @@ export class WriteBarrier {
     this.#stream = parts.stream;
     this.#clock = parts.clock;
     this.#outbox = outbox;
-    this.#counters = counters.consistency;
+    this.#counters = counters;
   }
 
-  /** Waits for all writes so far. `timeoutMs` bounds their time in this node's backlog. */
-  wait(timeoutMs: number, nowMs: number, done: Replicated): void {
-    this.#counters.writes += 1;
-    if (this.#thisTurn?.timeoutMs !== timeoutMs) {
-      const first = this.#stream.sequence + 1;
-      const last = Number.POSITIVE_INFINITY;
-      const giveUpMs = nowMs + timeoutMs;
-      this.#thisTurn = { time: 0, first, last, sentMs: 0, timeoutMs, giveUpMs, waiters: [] };
-      this.#unsent.push(this.#thisTurn);
+  /**
+   * Waits for all writes so far, and counts the peers that hold those since the mark. Calls back at
+   * once or later. Returns false, and never calls back, if too many wait for a number of peers.
+   */
+  wait(ack: Ack, nowMs: number, done: Replicated, since: Mark = this.#mark): boolean {
+    const { consistency, confirmations } = this.#counters;
+    if (ack.peers === "all") consistency.writes += 1;
+    else if (this.#countingWaiters < limits.confirmationsMax) {
+      this.#countingWaiters += 1;
+      confirmations.asked += 1;
+    } else {
+      confirmations.refused += 1;
+      return false;
     }
-    this.#thisTurn.time = this.#clock.time;
-    if (this.#peers.isEmpty) done(0, "all");
-    else this.#thisTurn.waiters.push(done);
+    const barrier = this.#barrierFor(ack, since, nowMs);
+    barrier.time = this.#clock.time;
+    if (ack.peers === "all" && this.#peers.isEmpty) done(0, true, nowMs);
+    else barrier.waiters.push(done);
+    return true;
+  }
+
+  get mark(): Mark {
+    return this.#mark;
+  }
+
+  /** How many writes wait for a number of peers. */
+  get countingWaiters(): number {
+    return this.#countingWaiters;
   }
 
   /** The first number that the next flush is to ask about; undefined: nobody waits for it. */
   get confirmFrom(): number | undefined {
     return this.#unsent.length === 0 ? undefined : this.#settled + 1;
+  }
+
+  /** Whether the loss of what the next flush sends would be noticed for every peer. */
+  get awaitsAll(): boolean {
+    return this.#unsent.some(({ ack }) => ack.peers === "all");
   }
 
   get dueMs(): number {
@@ -88,9 +134,15 @@ export class WriteBarrier {
     for (const barrier of this.#sent) barrier.sentMs = nowMs;
   }
 
-  onReceipt(peer: Peer, { last, nonce, echoMs }: Receipt, nowMs: number): void {
+  /** A record was evicted, and its writes up to this stamp time will never be sent. */
+  givenUp(time: number): void {
+    this.#givenUpTime = Math.max(this.#givenUpTime, time);
+  }
+
+  onReceipt(peer: Peer, { first, last, nonce, echoMs }: Receipt, nowMs: number): void {
     const { progress } = peer;
     this.#advance(peer, last, nowMs);
+    this.holds(peer, first, last);
     if (nonce === 0) return;
     const isPrompt = echoMs > 0 && nowMs < echoMs + limits.barrierWarnMs;
     if (progress.state === "left_out" && isPrompt) progress.state = "awaited";
@@ -98,24 +150,32 @@ export class WriteBarrier {
     this.#outbox.unicast(peer.address, [this.#commitFor(peer, nonce, nowMs)]);
   }
 
-  /**
-   * Takes the answer of a peer without the feature. Such a peer never confirms a write to a session
-   * that it has evicted, so it stays out for long after a timeout. Returns whether it is news.
-   */
+  /** A peer answers so until it knows the features of this node. Returns whether that is news. */
   onConfirmed(peer: Peer, { first, last }: Confirmed, nowMs: number): boolean {
-    const { progress } = peer;
-    const isNews = last > progress.confirmed && last <= this.#stream.sequence;
-    if (!isNews || first > Math.max(this.#settled, progress.confirmed) + 1) return false;
-    this.#advance(peer, last, nowMs);
-    if (nowMs >= progress.timedOutMs + limits.legacyLeftOutMs) progress.state = "awaited";
+    const { confirmed } = peer.progress;
+    if (last <= confirmed || last > this.#stream.sequence) return false;
+    if (first <= Math.max(this.#settled, confirmed) + 1) this.#advance(peer, last, nowMs);
+    this.holds(peer, first, last);
     return true;
+  }
+
+  /** The peer holds the writes of these numbers, by default of all that were sent. */
+  holds(peer: Peer, first = 0, last = this.#stream.sequence): void {
+    peer.progress.claimed(first, Math.min(last, this.#stream.sequence));
+    for (const barrier of this.#sent) noteHolder(barrier, peer);
+    for (const barrier of this.#counting) noteHolder(barrier, peer);
   }
 
   /** Call it after each flush. */
   tick(nowMs: number): void {
+    const { time } = this.#clock;
+    this.#mark = { first: this.#stream.sequence + 1, time, atMs: nowMs };
+    // The clock may have been set back.
+    this.#givenUpTime = Math.min(this.#givenUpTime, time);
     this.#thisTurn = undefined;
     this.#dueMs = Number.POSITIVE_INFINITY;
     if (this.#unsent.length > 0) this.#noteSent(nowMs);
+    if (this.#counting.length > 0) this.#count(nowMs);
     if (this.#committed === 0 && this.#sent.length === 0) return;
     let confirmed = Number.POSITIVE_INFINITY;
     for (const peer of this.#peers.all()) {
@@ -125,7 +185,7 @@ export class WriteBarrier {
     }
     for (let next = this.#sent[0]; next && next.last <= confirmed; next = this.#sent[0]) {
       this.#sent.shift();
-      this.#commit(next);
+      this.#commit(next, nowMs);
     }
   }
 
@@ -135,23 +195,76 @@ export class WriteBarrier {
     return oldest === undefined ? this.#stream.sequence : oldest.first - 1;
   }
 
+  #barrierFor(ack: Ack, since: Mark, nowMs: number): Barrier {
+    const open = this.#thisTurn;
+    const isSame = open?.ack.peers === ack.peers && open.ack.timeoutMs === ack.timeoutMs;
+    if (isSame && open.since === since) return open;
+    const [first, last] = [this.#stream.sequence + 1, Number.POSITIVE_INFINITY];
+    const giveUpMs = nowMs + ack.timeoutMs;
+    const holders = new Set<Peer>();
+    this.#thisTurn = {
+      ack,
+      since,
+      time: 0,
+      first,
+      last,
+      sentMs: 0,
+      giveUpMs,
+      holders,
+      waiters: [],
+    };
+    this.#unsent.push(this.#thisTurn);
+    return this.#thisTurn;
+  }
+
   #noteSent(nowMs: number): void {
     const stream = this.#stream;
     const unsentTime = stream.oldestDirty ?? Number.POSITIVE_INFINITY;
     const late: Barrier[] = [];
+    let last = 0;
     this.#unsent = this.#unsent.filter((barrier) => {
       if (barrier.time < unsentTime) barrier.last = Math.min(barrier.last, stream.sequenceTaken);
-      barrier.sentMs = nowMs;
-      if (barrier.last <= stream.sequence) this.#sent.push(barrier);
-      else if (nowMs >= barrier.giveUpMs) late.push(barrier);
+      if (this.#givenUpTime > barrier.since.time) barrier.holders = undefined;
+      if (barrier.last <= stream.sequence) {
+        last = Math.max(last, barrier.last);
+        this.#beginWait(barrier, nowMs);
+      } else if (nowMs >= barrier.giveUpMs) late.push(barrier);
       else return true;
       return false;
     });
-    stream.askToConfirm(this.#settled + 1, this.#sent.at(-1)?.last ?? 0);
-    for (const done of late.flatMap(({ waiters }) => waiters)) {
-      this.#counters.unconfirmed += 1;
-      done(0, "unsent");
+    stream.askToConfirm(this.#settled + 1, last);
+    for (const barrier of late) this.#answer(barrier, false, nowMs);
+  }
+
+  #beginWait(barrier: Barrier, nowMs: number): void {
+    barrier.sentMs = nowMs;
+    for (const peer of this.#peers.all()) noteHolder(barrier, peer);
+    if (barrier.ack.peers === "all") this.#sent.push(barrier);
+    else if (this.#counting.push(barrier) === 1 || this.#tries > 0) {
+      this.#askDueMs = nowMs + limits.confirmRetryMs;
+      this.#tries = 0;
     }
+  }
+
+  /** Ends the waits for a number of peers that are over, and asks the group again for the others. */
+  #count(nowMs: number): void {
+    const isOver = (barrier: Barrier) =>
+      nowMs >= barrier.giveUpMs || !barrier.holders || !lacksHolders(barrier);
+    const over = this.#counting.filter(isOver);
+    if (over.length > 0) this.#counting = this.#counting.filter((barrier) => !isOver(barrier));
+    for (const barrier of over) this.#answer(barrier, false, nowMs);
+    const newest = this.#counting.at(-1);
+    if (newest === undefined) return;
+    if (nowMs >= this.#askDueMs) {
+      this.#tries += 1;
+      this.#askDueMs =
+        nowMs + backOffMs(limits.confirmRetryMs, this.#tries, limits.confirmRetryMsMax);
+      this.#outbox.multicast([confirmOf(newest.first, newest.last)]);
+    }
+    this.#dueMs = this.#counting.reduce(
+      (ms, { giveUpMs }) => Math.min(ms, giveUpMs),
+      this.#askDueMs,
+    );
   }
 
   #oldestOwedBy({ progress }: Peer): Barrier | undefined {
@@ -177,7 +290,7 @@ export class WriteBarrier {
     const timeoutMs = owed.sentMs + limits.barrierMsMax;
     if (nowMs >= timeoutMs && progress.state === "warned") {
       progress.timedOut(nowMs);
-      this.#counters.peersLeftOut += 1;
+      this.#counters.consistency.peersLeftOut += 1;
       return;
     }
     const warnMs = owed.sentMs + limits.barrierWarnMs;
@@ -188,7 +301,7 @@ export class WriteBarrier {
     if (nowMs >= askDueMs()) {
       if (nowMs >= warnMs) progress.state = "warned";
       this.#ask(peer, nowMs);
-      this.#counters.probes += 1;
+      this.#counters.consistency.probes += 1;
       this.#stream.probe(peer, owed.first, owed.last, nowMs);
     }
     this.#dueMs = Math.min(this.#dueMs, askDueMs(), timeoutMs > nowMs ? timeoutMs : askDueMs());
@@ -206,7 +319,7 @@ export class WriteBarrier {
     const { progress } = peer;
     progress.askedMs = nowMs;
     progress.tries += 1;
-    if (progress.state === "awaited" || !peer.supports(Feature.consistency)) return;
+    if (progress.state === "awaited") return;
     this.#outbox.unicast(peer.address, [this.#commitFor(peer, 0, nowMs)]);
   }
 
@@ -231,22 +344,45 @@ export class WriteBarrier {
     return settled;
   }
 
-  #commit({ last, waiters }: Barrier): void {
-    this.#committed = Math.max(this.#committed, last);
-    let peers = 0;
-    let isPartial = false;
+  #commit(barrier: Barrier, nowMs: number): void {
+    this.#committed = Math.max(this.#committed, barrier.last);
+    let isEverywhere = true;
     for (const { state, phase, progress } of this.#peers.all()) {
-      if (progress.confirmed < last) {
-        progress.state = "left_out";
-        isPartial ||= state === "up" && phase === "ready";
-      } else if (state === "up") peers += 1;
+      if (progress.confirmed >= barrier.last) continue;
+      progress.state = "left_out";
+      if (state === "up" && phase === "ready") isEverywhere = false;
     }
-    if (isPartial) this.#counters.unconfirmed += waiters.length;
-    for (const done of waiters) done(peers, isPartial ? "partial" : "all");
+    this.#answer(barrier, isEverywhere, nowMs);
+  }
+
+  #answer(barrier: Barrier, isEverywhere: boolean, nowMs: number): void {
+    const { ack, waiters } = barrier;
+    if (ack.peers !== "all") {
+      this.#countingWaiters -= waiters.length;
+      if (lacksHolders(barrier)) this.#counters.confirmations.tooFew += waiters.length;
+    } else if (!isEverywhere) this.#counters.consistency.unconfirmed += waiters.length;
+    const holders = countHolders(barrier);
+    for (const done of waiters) done(holders, isEverywhere, nowMs);
   }
 }
 
 /** A peer that has not announced its features may not have verified this node, and cannot confirm. */
-export function isAwaited({ state, features, progress }: Peer): boolean {
-  return state === "up" && features !== undefined && progress.state !== "left_out";
+export function isAwaited(peer: Peer): boolean {
+  const { state, progress } = peer;
+  return state === "up" && peer.supports(Feature.consistency) && progress.state !== "left_out";
+}
+
+function noteHolder({ since, last, holders }: Barrier, peer: Peer): void {
+  if (peer.progress.holds(since.first, last)) holders?.add(peer);
+}
+
+/** A peer that has left or restarted has forgotten the writes. */
+function countHolders({ holders }: Barrier): number {
+  let count = 0;
+  for (const { state } of holders ?? []) if (state === "up") count += 1;
+  return count;
+}
+
+function lacksHolders(barrier: Barrier): boolean {
+  return barrier.ack.peers !== "all" && countHolders(barrier) < barrier.ack.peers;
 }

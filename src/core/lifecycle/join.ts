@@ -317,11 +317,8 @@ export class Join {
 
   /** An old state is worth having only where nobody else has any. */
   #waitsForRestoration(reason: ReadyReason): boolean {
-    const restoration = this.#restoration;
-    const { onSpareWanted } = restoration;
-    restoration.onSpareWanted = undefined;
-    onSpareWanted?.(reason !== "in_sync" && this.#store.backing === undefined);
-    return restoration.isOpen;
+    this.#restoration.decideOnSpare(reason !== "in_sync" && this.#store.backing === undefined);
+    return this.#restoration.isOpen;
   }
 
   /**
@@ -351,7 +348,7 @@ export class Join {
     this.#parts.clear();
     this.#donors.clear();
     this.#evidence.conclude(reason === "in_sync");
-    if (this.#givers.size === 1) for (const peer of this.#givers) peer.sync.reached();
+    if (this.#givers.size === 1) for (const peer of this.#givers) peer.sync.converged();
     this.#givers.clear();
     this.#outbox.notify({ event: "ready", reason, sessions: this.#store.live.size });
   }

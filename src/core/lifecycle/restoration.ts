@@ -8,6 +8,15 @@ import { type IntakeHooks, latestTime } from "../intake.ts";
 import type { Store } from "../store/store.ts";
 import type { ClusterTime, Written } from "../time/cluster-time.ts";
 
+interface Parts extends Pick<IntakeHooks, "arrived"> {
+  readonly store: Store;
+  readonly codec: DeltaCodec;
+  readonly clock: HybridClock;
+  readonly time: ClusterTime;
+  /** The sessions that come back follow a time that is so far ahead of ours. */
+  followTime(aheadMs: number, now: Now): void;
+}
+
 /**
  * Takes back the state that this node had before it was started. It is merged like that of a peer,
  * in any order. But each delta is merged as of the time at which it was written: what has expired
@@ -18,30 +27,26 @@ import type { ClusterTime, Written } from "../time/cluster-time.ts";
  * answers for none of them without asking a peer.
  */
 export class Restoration {
-  readonly #store: Store;
-  readonly #codec: DeltaCodec;
-  readonly #clock: HybridClock;
-  readonly #time: ClusterTime;
-  readonly #arrived: IntakeHooks["arrived"];
+  readonly #parts: Parts;
   #isOpen = false;
   #untilMs = 0;
   #deltas = 0;
-  /** Set by whoever holds a state too old to be taken back where others have a newer one. */
-  onSpareWanted: ((isWanted: boolean) => void) | undefined;
-  /** The sessions that come back follow a time that is so far ahead of ours. */
-  onTime: (aheadMs: number, now: Now) => void = () => {};
+  #useSpare: ((isWanted: boolean) => void) | undefined;
 
-  constructor(
-    { store, time }: { readonly store: Store; readonly time: ClusterTime },
-    codec: DeltaCodec,
-    clock: HybridClock,
-    { arrived }: IntakeHooks,
-  ) {
-    this.#store = store;
-    this.#codec = codec;
-    this.#clock = clock;
-    this.#time = time;
-    this.#arrived = arrived;
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** The disk has a state that is too old to be taken back where others have a newer one. */
+  offerSpare(use: (isWanted: boolean) => void): void {
+    this.#useSpare = use;
+  }
+
+  /** The join has found out whether an old state is better than none. */
+  decideOnSpare(isWanted: boolean): void {
+    const use = this.#useSpare;
+    this.#useSpare = undefined;
+    use?.(isWanted);
   }
 
   /** This node is not ready before `end`, and goes on with the time that it has. */
@@ -54,7 +59,7 @@ export class Restoration {
    * have written since the start moves with it, so it comes before `take`.
    */
   goOn(last: Written, now: Now): void {
-    this.onTime(this.#time.since(last, now) - now.wallMs, now);
+    this.#parts.followTime(this.#parts.time.since(last, now) - now.wallMs, now);
   }
 
   end(): void {
@@ -77,20 +82,18 @@ export class Restoration {
 
   /** Merges a block that was written at this time. False: it is no valid block. */
   take(block: Uint8Array, writtenMs: number, now: Now): boolean {
-    const deltas = this.#codec.open(block);
+    const deltas = this.#parts.codec.open(block);
     if (deltas === undefined) return false;
     // The end of a file may have been damaged, so that `goOn` was told of an earlier time.
-    if (now.wallMs < writtenMs) this.#time.move(writtenMs - now.wallMs);
+    if (now.wallMs < writtenMs) this.#parts.time.move(writtenMs - now.wallMs);
     const wallMs = Math.max(now.wallMs, writtenMs);
     this.#untilMs = Math.max(this.#untilMs, writtenMs);
-    this.#store.prefetch(deltas);
-    const { journal } = this.#store;
-    const { append } = journal;
+    this.#parts.store.prefetch(deltas);
     for (const delta of deltas) {
-      journal.append = undefined;
-      const isNews = this.#merge(delta, writtenMs, wallMs, true);
-      journal.append = append;
-      if (isNews) this.#arrived(delta, delta, { monotonicMs: now.monotonicMs, wallMs });
+      const isNews = this.#parts.store.journal.without(() =>
+        this.#merge(delta, writtenMs, wallMs, true),
+      );
+      if (isNews) this.#parts.arrived(delta, delta, { monotonicMs: now.monotonicMs, wallMs });
     }
     this.#deltas += deltas.length;
     return true;
@@ -102,12 +105,12 @@ export class Restoration {
    * one.
    */
   bring(block: Uint8Array, writtenMs: number, now: Now): number | undefined {
-    const deltas = this.#codec.open(block);
+    const deltas = this.#parts.codec.open(block);
     const aheadMs = writtenMs - now.wallMs;
     for (const written of deltas ?? []) {
       const delta = aheadMs > limits.timeApartMs ? restampDelta(written, -aheadMs) : written;
       const atMs = Math.min(writtenMs, now.wallMs);
-      if (this.#merge(delta, atMs, now.wallMs, false)) this.#arrived(delta, delta, now);
+      if (this.#merge(delta, atMs, now.wallMs, false)) this.#parts.arrived(delta, delta, now);
     }
     return deltas?.length;
   }
@@ -117,9 +120,9 @@ export class Restoration {
    * a new session. Otherwise one that has no room is known by a stub, as if it had been evicted.
    */
   #merge(delta: SessionDelta, writtenMs: number, wallMs: number, mayEvict: boolean): boolean {
-    const store = this.#store;
+    const store = this.#parts.store;
     // Its stamps are no later than what peers accepted then.
-    if (!this.#clock.observe(latestTime(delta), wallMs)) return false;
+    if (!this.#parts.clock.observe(latestTime(delta), wallMs)) return false;
     if (mayEvict || store.has(delta.id) || store.hasRoomFor(delta)) {
       if (delta.life !== undefined || !store.hasStub(delta.id)) {
         const applied = store.apply(delta, writtenMs);

@@ -44,14 +44,6 @@ export class Group implements GroupOutbox {
     this.#outbox.notify(event);
   }
 
-  confirmed(ticket: number, peers: number): void {
-    this.#outbox.confirmed(ticket, peers);
-  }
-
-  fetched(ticket: number, known: boolean): void {
-    this.#outbox.fetched(ticket, known);
-  }
-
   rejoin(): void {
     this.#outbox.rejoin();
   }

@@ -87,7 +87,7 @@ export class PathProbing {
    */
   #check(peer: Peer, tries: number, nowMs: number): void {
     const { path } = peer;
-    path.dueMs = nowMs + Math.max(limits.pathTryMs, peer.own.patienceMs(nowMs)) * 2 ** tries;
+    path.dueMs = nowMs + Math.max(limits.pathTryMs, peer.inquiry.patienceMs(nowMs)) * 2 ** tries;
     path.tries = tries + 1;
     if (tries === 0) this.#forget(peer);
     for (const bytes of sizes) {

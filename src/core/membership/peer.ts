@@ -4,10 +4,11 @@ import { Feature } from "../../protocol/features.ts";
 import type { BootId, Phase } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
-import { OwnProgress, PeerProgress } from "../consistency/peer-progress.ts";
+import { PeerProgress } from "../consistency/peer-progress.ts";
 import { IncomingMessages } from "../messages/incoming-messages.ts";
 import type { Address, PeerName } from "../outbox.ts";
-import { SyncState } from "../reconcile/sync-state.ts";
+import { Inquiry } from "../reads/inquiry.ts";
+import { PeerSync } from "../reads/peer-sync.ts";
 import { VainPulls } from "../reconcile/vain-pulls.ts";
 import { Feedback } from "../stream/feedback.ts";
 import { IncomingStream } from "../stream/incoming-stream.ts";
@@ -81,7 +82,7 @@ export class Peer {
   /** How long its configuration keeps tombstones. */
   tombstoneRetentionMs = 0;
   digest: Hash64 = { high: 0, low: 0 };
-  readonly sync = new SyncState();
+  readonly sync: PeerSync;
   /** Since when its digest has differed from ours; Infinity: they are equal. */
   mismatchSinceMs = Number.POSITIVE_INFINITY;
   /** When its digest was last equal to ours. */
@@ -119,7 +120,7 @@ export class Peer {
   /** How well it receives this node's stream. */
   readonly feedback = new Feedback();
   readonly progress = new PeerProgress();
-  readonly own = new OwnProgress();
+  readonly inquiry = new Inquiry();
   readonly incoming: IncomingStream;
   readonly reassembly = new Reassembly();
   readonly messages = new IncomingMessages();
@@ -132,6 +133,7 @@ export class Peer {
     this.enteredMs = nowMs;
     this.lastHeardMs = nowMs;
     this.incoming = new IncomingStream(prng);
+    this.sync = new PeerSync(this.incoming);
   }
 
   /**
@@ -156,14 +158,9 @@ export class Peer {
       : this.features !== undefined;
   }
 
-  /**
-   * Whether its writes wait for this node, and all that it sent before this node heard of it has
-   * reached the others. A join that begins then misses no confirmed write.
-   */
+  /** A join that begins once this holds misses no confirmed write of the peer. */
   get isEnrolled(): boolean {
-    const { isAwaited, settled } = this.own;
-    const isSettled = settled >= 0 && settled >= this.incoming.baseline - 1;
-    return (isAwaited && isSettled) || !this.supports(Feature.consistency);
+    return this.sync.isEnrolled || !this.supports(Feature.consistency);
   }
 
   /** Of its stream from this number on, nothing was given up or refused. */
@@ -173,7 +170,7 @@ export class Peer {
 
   /** Either side may lack what the other has, so they should compare soon. */
   doubt(): void {
-    this.sync.doubted();
+    this.sync.separated();
     this.compareSoon();
   }
 
@@ -192,11 +189,6 @@ export class Peer {
     if (this.mismatchSinceMs !== Number.POSITIVE_INFINITY) {
       this.mismatchSinceMs = Number.NEGATIVE_INFINITY;
     }
-  }
-
-  /** Whether this node has applied all of these numbers of the peer's stream. */
-  hasApplied(first: number, last: number): boolean {
-    return this.incoming.covers(first, last) && this.reassembly.isWhole(first, last);
   }
 
   /** Whether part of its stream is missing, or was given up and has not been reported yet. */

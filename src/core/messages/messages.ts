@@ -2,7 +2,7 @@ import { Feature } from "../../protocol/features.ts";
 import { type Publish, type Published, Tag } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import { isBackingChannel } from "../backing/notice.ts";
-import { isAwaited, type WriteBarrier } from "../consistency/write-barrier.ts";
+import { ackOfAll, isAwaited, type WriteBarrier } from "../consistency/write-barrier.ts";
 import type { Counters } from "../counters.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
@@ -26,10 +26,8 @@ interface Waiter {
  * writes before it.
  */
 export class Messages {
-  /** It is called within `Replica.receive`. */
-  listener: MessageListener = () => {};
-  /** Gets the messages that nodes send to each other in place of `listener`. */
-  onNotice: (peer: Peer, text: Uint8Array) => void = () => {};
+  /** Gets the messages that nodes send to each other, which no client sees. */
+  readonly #onNotice: (peer: Peer, text: Uint8Array) => void;
   readonly #peers: PeerTable;
   readonly #barrier: WriteBarrier;
   readonly #outbox: Outbox;
@@ -42,13 +40,27 @@ export class Messages {
   #end = 0;
   /** The stream may leave up to this offset. The rest waits at the barrier. */
   #released = 0;
-  #nowMs = 0;
+  #subscriber: MessageListener | undefined;
 
-  constructor(peers: PeerTable, barrier: WriteBarrier, outbox: Outbox, counters: Counters) {
-    this.#peers = peers;
-    this.#barrier = barrier;
+  constructor(
+    parts: {
+      peers: PeerTable;
+      barrier: WriteBarrier;
+      onNotice(peer: Peer, text: Uint8Array): void;
+    },
+    outbox: Outbox,
+    counters: Counters,
+  ) {
+    this.#peers = parts.peers;
+    this.#barrier = parts.barrier;
+    this.#onNotice = parts.onNotice;
     this.#outbox = outbox;
     this.#counters = counters.messages;
+  }
+
+  /** The listener gets the messages of peers from now on, within `Replica.receive`. */
+  subscribe(listener: MessageListener): void {
+    this.#subscriber = listener;
   }
 
   /**
@@ -56,7 +68,6 @@ export class Messages {
    * the peers have it or were too slow. Without `done` the message does not wait for writes.
    */
   publish(channel: Uint8Array, text: Uint8Array, nowMs: number, done?: () => void): void {
-    this.#nowMs = nowMs;
     const isOfClient = !isBackingChannel(channel);
     if (isOfClient) this.#counters.published += 1;
     for (const peer of this.#peers.up()) {
@@ -71,9 +82,9 @@ export class Messages {
     const { end } = this.#append(encodeMessage(channel, text), isOfClient, nowMs);
     if (done === undefined) this.#released = end;
     else {
-      this.#barrier.wait(limits.confirmMsMax, nowMs, () => {
+      this.#barrier.wait(ackOfAll, nowMs, (_holders, _isEverywhere, thenMs) => {
         this.#released = Math.max(this.#released, end);
-        this.#waiters.push({ end, untilMs: this.#nowMs + limits.barrierMsMax, done });
+        this.#waiters.push({ end, untilMs: thenMs + limits.barrierMsMax, done });
       });
     }
   }
@@ -83,9 +94,9 @@ export class Messages {
       this.#outgoing.get(peer)?.onAck(frame.next, this.#released, nowMs);
     } else {
       const listener: MessageListener = (channel, text) => {
-        if (isBackingChannel(channel)) return this.onNotice(peer, text);
+        if (isBackingChannel(channel)) return this.#onNotice(peer, text);
         this.#counters.received += 1;
-        this.listener(channel, text);
+        this.#subscriber?.(channel, text);
       };
       peer.messages.take(frame, listener, this.#counters);
       this.#toAcknowledge.add(peer);
@@ -107,11 +118,6 @@ export class Messages {
     let dueMs = this.#waiters[0]?.untilMs ?? Number.POSITIVE_INFINITY;
     for (const outgoing of this.#outgoing.values()) dueMs = Math.min(dueMs, outgoing.dueMs);
     return dueMs;
-  }
-
-  /** Call it before the barrier's tick, whose callbacks need the time. */
-  setTime(nowMs: number): void {
-    this.#nowMs = nowMs;
   }
 
   tick(nowMs: number): void {

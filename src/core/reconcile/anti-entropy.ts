@@ -19,6 +19,13 @@ import type { IncomingTransfer } from "./incoming-transfer.ts";
 import { digestOfLeaf, framesOfLeaves, rangesAhead } from "./leaf-digest.ts";
 import type { Puller } from "./puller.ts";
 
+interface Parts {
+  readonly store: Store;
+  readonly puller: Puller;
+  readonly stream: OutgoingStream;
+  readonly join: { readonly isComparing: boolean };
+}
+
 /** A part of the trie that differs between two nodes, and which of them has anything in it. */
 interface Difference {
   readonly range: TrieRange;
@@ -46,25 +53,19 @@ export class AntiEntropy {
   readonly #store: Store;
   readonly #puller: Puller;
   readonly #stream: OutgoingStream;
+  readonly #join: Parts["join"];
   readonly #outbox: Outbox;
   readonly #counters: Counters;
   #nextRoundMs = 0;
   #everyMs: number = limits.roundEveryMs;
   #patienceMs: number = limits.mismatchMs;
   #hurries = false;
-  /** This node has most of the state from its disk, so whole leaves would bring little news. */
-  isRejoining = false;
 
-  constructor(
-    store: Store,
-    puller: Puller,
-    stream: OutgoingStream,
-    outbox: Outbox,
-    counters: Counters,
-  ) {
-    this.#store = store;
-    this.#puller = puller;
-    this.#stream = stream;
+  constructor(parts: Parts, outbox: Outbox, counters: Counters) {
+    this.#store = parts.store;
+    this.#puller = parts.puller;
+    this.#stream = parts.stream;
+    this.#join = parts.join;
     this.#outbox = outbox;
     this.#counters = counters;
   }
@@ -77,7 +78,7 @@ export class AntiEntropy {
     const equal = this.#isEqual(peer);
     if (equal) {
       peer.equalMs = nowMs;
-      peer.sync.reached();
+      peer.sync.converged();
       peer.mismatchSinceMs = Number.POSITIVE_INFINITY;
       peer.roundPauseMs = limits.roundEveryMs;
       peer.vainPulls.clear();
@@ -93,7 +94,7 @@ export class AntiEntropy {
    */
   meet(peer: Peer): void {
     const hasNothing = peer.phase === "joining" && peer.count === 0;
-    if (hasNothing || this.#isEqual(peer)) peer.sync.reached();
+    if (hasNothing || this.#isEqual(peer)) peer.sync.converged();
     else peer.doubt();
   }
 
@@ -144,7 +145,7 @@ export class AntiEntropy {
 
   #compareAll(peer: Peer, nowMs: number): void {
     this.#counters.reconcile.rounds += 1;
-    peer.sync.beginRound();
+    peer.sync.roundBegun();
     // Datagrams to it may have been too large for the path.
     peer.path.doubt(nowMs);
     this.#sendDigests(peer, 0, [{ prefix: 0, children: this.#store.trie.children(0, 0) }]);
@@ -178,7 +179,7 @@ export class AntiEntropy {
 
   onDigest(peer: Peer, digest: Digest, nowMs: number): void {
     this.#counters.reconcile.digestsReceived += 1;
-    if (digest.level > 0) peer.sync.answered();
+    if (digest.level > 0) peer.sync.roundAnswered();
     const isBehind = this.#isBehind(nowMs);
     const isLeaving = peer.phase === "leaving";
     const isPutOff = digest.level === 0 && isBehind && !isLeaving;
@@ -320,7 +321,10 @@ export class AntiEntropy {
       peer.leavesToldSinceMs = nowMs;
       peer.leavesTold = 0;
     }
-    const most = this.isRejoining ? limits.leavesToldRejoiningMax : limits.leavesToldPerRoundMax;
+    // A node that has most of the state from its disk would find little news in whole leaves.
+    const most = this.#join.isComparing
+      ? limits.leavesToldRejoiningMax
+      : limits.leavesToldPerRoundMax;
     return peer.leavesTold < most;
   }
 

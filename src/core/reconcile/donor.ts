@@ -13,6 +13,13 @@ import type { Store } from "../store/store.ts";
 import { endOfTransfer } from "./incoming-transfer.ts";
 import { OutgoingTransfer } from "./outgoing-transfer.ts";
 
+export interface DonorHooks {
+  /** Whoever asks while this node reads its disk would take a part of that for all. */
+  isEarly(): boolean;
+  /** A joining node would miss the answered writes that this one still lacks. */
+  isCatchingUp(nowMs: number): boolean;
+}
+
 /**
  * Serves transfers to peers: a bounded number at once, each as fast as its receiver grants credit.
  */
@@ -23,12 +30,16 @@ export class Donor {
   readonly #outbox: Outbox;
   readonly #counters: Counters;
   readonly #transfers = new Map<string, OutgoingTransfer>();
-  /** Whoever asks while this node reads its disk would take a part of that for all. */
-  isEarly: () => boolean = () => false;
-  /** A joining node would miss the answered writes that this one still lacks. */
-  isCatchingUp: (nowMs: number) => boolean = () => false;
+  readonly #hooks: DonorHooks;
 
-  constructor(store: Store, codec: DeltaCodec, outbox: Outbox, counters: Counters) {
+  constructor(
+    store: Store,
+    codec: DeltaCodec,
+    outbox: Outbox,
+    counters: Counters,
+    hooks: DonorHooks,
+  ) {
+    this.#hooks = hooks;
     this.#store = store;
     this.#codec = codec;
     this.#packer = codec.packer();
@@ -48,7 +59,7 @@ export class Donor {
         this.#transfers.size >= limits.transfersKeptMax;
       // A node that reads single records asks several peers, and does not rely on one.
       const isRead = want.ranges.every(({ level }) => level > leafLevel);
-      if (this.isEarly() || isFull || (!isRead && this.#wouldMislead(peer, nowMs))) {
+      if (this.#hooks.isEarly() || isFull || (!isRead && this.#wouldMislead(peer, nowMs))) {
         this.#counters.reconcile.transfersRefused += 1;
         this.#outbox.unicast(peer.address, [endOfTransfer(want.transfer)]);
         return;
@@ -99,7 +110,7 @@ export class Donor {
   }
 
   #wouldMislead({ phase }: Peer, nowMs: number): boolean {
-    return phase === "joining" && this.isCatchingUp(nowMs);
+    return phase === "joining" && this.#hooks.isCatchingUp(nowMs);
   }
 
   #open(peer: Peer, want: Want, { monotonicMs, wallMs }: Now): OutgoingTransfer {

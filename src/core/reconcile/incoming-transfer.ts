@@ -66,7 +66,7 @@ export class IncomingTransfer {
   }
 
   #retryMs(nowMs: number): number {
-    return Math.max(limits.transferCreditMs, this.peer.own.patienceMs(nowMs));
+    return Math.max(limits.transferCreditMs, this.peer.inquiry.patienceMs(nowMs));
   }
 
   /** Whether enough chunks have come for a credit. By time a credit is due at `dueMs`. */

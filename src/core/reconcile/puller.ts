@@ -137,7 +137,7 @@ export class Puller {
       transfer.skewed += taken.skewed;
     }
     // A slow donor has clients of its own to serve, so a join gives it credit only by the timer.
-    const isSpared = this.#joins.has(transfer) && peer.own.patienceMs(nowMs) > 0;
+    const isSpared = this.#joins.has(transfer) && peer.inquiry.patienceMs(nowMs) > 0;
     if (progress.state === "done") this.#end(transfer, true, nowMs);
     else if (transfer.creditDue && !isSpared) {
       this.#outbox.unicast(peer.address, [transfer.credit(nowMs, this.#window)]);
@@ -163,7 +163,7 @@ export class Puller {
         const credit = transfer.credit(nowMs, this.#window);
         if (transfer.started) this.#outbox.unicast(transfer.peer.address, [credit]);
         else {
-          if (transfer.peer.own.patienceMs(nowMs) === 0) transfer.peer.path.doubt(nowMs);
+          if (transfer.peer.inquiry.patienceMs(nowMs) === 0) transfer.peer.path.doubt(nowMs);
           this.#want(transfer);
         }
       }

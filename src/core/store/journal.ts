@@ -2,6 +2,9 @@ import type { Block } from "../../protocol/delta-codec.ts";
 import type { SessionDelta } from "../../session/record.ts";
 import { measureBytes } from "./stored-record.ts";
 
+/** It must copy what it gets. */
+type Append = (change: SessionDelta | Block) => void;
+
 /**
  * Passes the changes of a store on to the disk. A change is packed once, by the stream of the node
  * that made it, and the journals of all nodes get that block.
@@ -12,8 +15,7 @@ import { measureBytes } from "./stored-record.ts";
  * saves. Nor does it wait for the pace of the stream. In these cases it gets single deltas.
  */
 export class Journal {
-  /** Must copy what it gets. Undefined: nothing is kept on disk. */
-  append: ((change: SessionDelta | Block) => void) | undefined;
+  #append: Append | undefined;
   /** Clients may write before the network is open, and no turn ends then. */
   hasStream = false;
   /** The writes of clients in this turn, in their order, and how many of them were appended. */
@@ -23,12 +25,26 @@ export class Journal {
   #arriving: readonly SessionDelta[] = [];
   #merged = 0;
 
+  /** A disk takes the changes from now on. Without one they cost nothing. */
+  attach(append: Append): void {
+    this.#append = append;
+  }
+
+  /** Merges what the disk has already. */
+  without<T>(merge: () => T): T {
+    const append = this.#append;
+    this.#append = undefined;
+    const result = merge();
+    this.#append = append;
+    return result;
+  }
+
   /** The delta has changed a record. `isWrite`: a client made it, and the stream will pack it. */
   changed(delta: SessionDelta, isWrite: boolean): void {
-    if (this.append === undefined) return;
+    if (this.#append === undefined) return;
     if (isWrite && this.hasStream) this.#writes.push(delta);
     else if (delta === this.#arriving[this.#merged]) this.#merged += 1;
-    else this.append(delta);
+    else this.#append(delta);
   }
 
   /** Calls `merge` for each delta of a peer's block. */
@@ -38,8 +54,8 @@ export class Journal {
     this.#merged = 0;
     deltas.forEach(merge);
     this.#arriving = [];
-    if (this.#merged === deltas.length) this.append?.(block);
-    else for (const delta of deltas.slice(0, this.#merged)) this.append?.(delta);
+    if (this.#merged === deltas.length) this.#append?.(block);
+    else for (const delta of deltas.slice(0, this.#merged)) this.#append?.(delta);
   }
 
   /** The stream has packed this block, without differences. */
@@ -51,7 +67,7 @@ export class Journal {
     if (!deltas.every((delta, index) => isSame(delta, writes[from + index]))) return;
     this.#appendUpTo(from);
     this.#appended += deltas.length;
-    this.append?.(block);
+    this.#append?.(block);
   }
 
   /** Appends the writes that no block has brought. The end of each turn calls for it. */
@@ -68,7 +84,7 @@ export class Journal {
   }
 
   #appendUpTo(end: number): void {
-    while (this.#appended < end) this.append?.(this.#writes[this.#appended++] as SessionDelta);
+    while (this.#appended < end) this.#append?.(this.#writes[this.#appended++] as SessionDelta);
   }
 }
 

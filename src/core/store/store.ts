@@ -65,6 +65,13 @@ export interface StoreBacking {
   readonly unstored: number;
 }
 
+export interface StoreHooks {
+  /** A record was evicted, and at most a stub of it is left. */
+  evicted(id: string): void;
+  /** Undefined: the store is no cache. */
+  backing(): StoreBacking | undefined;
+}
+
 /**
  * All sessions that this node knows. Live ones are bounded by memory and by count; see
  * `StoreCapacity`. Destroyed ones stay as tombstones with bounds of their own:
@@ -79,15 +86,14 @@ export class Store {
   readonly records: Records;
   readonly #capacity: StoreCapacity;
   readonly #expiryQueue: ExpiryQueue;
-  /** Undefined: nobody observes changes, and they cost nothing. */
-  observer: Observer | undefined;
   readonly journal = new Journal();
-  /** A record was evicted, and only a stub of it is left. */
-  onEvicted: (id: string) => void = () => {};
-  backing: StoreBacking | undefined;
+  readonly #hooks: StoreHooks;
+  /** Undefined: nobody observes changes, and they cost nothing. */
+  #observer: Observer | undefined;
   #isLoading = false;
 
-  constructor(options: StoreOptions, codec: DeltaCodec, counters: Counters) {
+  constructor(options: StoreOptions, codec: DeltaCodec, counters: Counters, hooks: StoreHooks) {
+    this.#hooks = hooks;
     this.#counters = counters;
     this.records = new Records(codec, options.hashKey);
     const { sessions, tombstones } = this.records;
@@ -100,6 +106,15 @@ export class Store {
       isPinned: (record) => this.backing?.isPinned(record) === true,
       dropTombstone: () => this.#dropTombstone(),
     });
+  }
+
+  get backing(): StoreBacking | undefined {
+    return this.#hooks.backing();
+  }
+
+  /** The observer is told of all changes from now on. */
+  observe(observer: Observer | undefined): void {
+    this.#observer = observer;
   }
 
   /** How long a destroyed session is remembered. */
@@ -227,12 +242,12 @@ export class Store {
     // A record that comes back from a peer existed all the time, unless it has ended meanwhile.
     const isDestroyed = hasLife(record) && !record.life.alive;
     const change = wasStub ? isDestroyed && "destroyed" : changeOf(record, merged, life);
-    if (this.#isLoading && life.stamp.time === 0) this.observer?.(record.id, "touched");
+    if (this.#isLoading && life.stamp.time === 0) this.#observer?.(record.id, "touched");
     else if (change === "destroyed") {
       const ended = new StoredRecord(record.id, record.idHash);
       Object.assign(ended, { life, floor, expiry, attributes: before ?? [] });
-      this.observer?.(record.id, change, ended);
-    } else if (change) this.observer?.(record.id, change, record);
+      this.#observer?.(record.id, change, ended);
+    } else if (change) this.#observer?.(record.id, change, record);
     this.#capacity.put(record);
     this.records.tidy();
     return { record, changed };
@@ -314,7 +329,7 @@ export class Store {
       this.records.packSession(record);
       this.#expiryQueue.schedule(record.row, this.#expiryQueue.forgetAtMs(record), wallMs);
     }
-    this.observer?.(record.id, "touched");
+    this.#observer?.(record.id, "touched");
   }
 
   /** Whether there is room for a whole record without evicting one that matters as much. */
@@ -387,7 +402,7 @@ export class Store {
     const endMs = latestEndMs(delta);
     const endSlot = endMs === undefined ? stub.endSlot : laterSlot(stub.endSlot, slotOf(endMs));
     this.stubs.put({ ...stub, fingerprint: unknownFingerprint, endSlot });
-    this.observer?.(delta.id, isUse(delta) ? "touched" : "changed");
+    this.#observer?.(delta.id, isUse(delta) ? "touched" : "changed");
   }
 
   /** Whether this node has ever evicted a session, which may live elsewhere. */
@@ -450,7 +465,7 @@ export class Store {
   #forget(record: StoredRecord): void {
     if (record.life.alive) {
       this.#counters.store.expired += 1;
-      this.observer?.(record.id, "expired", record);
+      this.#observer?.(record.id, "expired", record);
     }
     this.#unlink(record);
   }
@@ -459,8 +474,8 @@ export class Store {
     const { store, backing } = this.#counters;
     if (!wasProtected && this.backing === undefined) store.evictedOneVisit += 1;
     (this.backing === undefined ? store : backing).evicted += 1;
-    this.observer?.(record.id, "evicted");
-    this.onEvicted(record.id);
+    this.#observer?.(record.id, "evicted");
+    this.#hooks.evicted(record.id);
     this.#leaveStub(record);
   }
 

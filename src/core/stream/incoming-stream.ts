@@ -147,21 +147,6 @@ export class IncomingStream {
     this.#spoiledUpTo = Math.max(this.#spoiledUpTo, sequence);
   }
 
-  /** Whether all numbers of the range have arrived. False may be a mistake, true never is. */
-  covers(first: number, last: number): boolean {
-    if (first < this.#baseline || this.#baseline < 0) return false;
-    if (first <= this.#spoiledUpTo || last > this.#highest) return false;
-    if (last >= this.withheldFrom) return false;
-    if (last - first < this.#missing.size) {
-      for (let sequence = first; sequence <= last; sequence++) {
-        if (this.#missing.has(sequence)) return false;
-      }
-      return true;
-    }
-    for (const sequence of this.#missing) if (sequence >= first && sequence <= last) return false;
-    return true;
-  }
-
   /**
    * The numbers to ask for now: at most as many as one NAK can name, while the rest stays due.
    * Numbers that were asked for too often are given up.

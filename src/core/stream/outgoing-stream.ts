@@ -49,6 +49,19 @@ export interface RecordKeeper {
   endTurn(): void;
 }
 
+/** The node whose stream it is. */
+export interface Sender {
+  readonly boot: BootId;
+  readonly tag: number;
+  readonly keeper: RecordKeeper;
+  /** Whether all peers can use differences at present. */
+  makesDifferences(): boolean;
+  /** A block without differences is about to be sent. It is valid during the call. */
+  packed(block: Block): void;
+  /** A record was evicted, and its unsent changes will never be sent. */
+  givenUp(record: StoredRecord): void;
+}
+
 /** A peer that asks for repairs. */
 export interface Requester {
   readonly address: Address;
@@ -73,9 +86,7 @@ export interface Requester {
  * moment. A repair that the rate does not allow is not queued, since the receiver asks again.
  */
 export class OutgoingStream {
-  readonly #boot: BootId;
-  readonly #tag: number;
-  readonly #keeper: RecordKeeper;
+  readonly #self: Sender;
   readonly packer: StreamPacker;
   /** The unicast repairs that still linger, by number and address, the oldest first. */
   readonly #repairedMs = new Map<string, number>();
@@ -85,7 +96,6 @@ export class OutgoingStream {
   readonly #ring = new RepairRing();
   readonly #dirty = new DirtyQueue();
   readonly #groups = new Map<StoredRecord, Set<StoredRecord>>();
-  #lastChanged: StoredRecord | undefined;
   #train: Train | undefined;
   #sequence = 0;
   /** No later number has differences. */
@@ -96,22 +106,16 @@ export class OutgoingStream {
   #resumeMs = Number.NEGATIVE_INFINITY;
   /** Since when something has been left over after each flush; Infinity: nothing is. */
   #behindSinceMs = Number.POSITIVE_INFINITY;
-  /** A record was evicted, and its unsent changes will never be sent. */
-  onGivenUp: (record: StoredRecord) => void = () => {};
-  /** A block without differences is about to be sent. It is valid during the call. */
-  onPacked: (block: Block) => void = () => {};
 
   constructor(
-    self: { readonly boot: BootId; readonly tag: number; readonly keeper: RecordKeeper },
+    self: Sender,
     codec: DeltaCodec,
     pacer: Pacer,
     outbox: GroupOutbox,
     counters: Counters,
   ) {
-    this.#boot = self.boot;
-    this.#tag = self.tag;
-    this.#keeper = self.keeper;
-    this.packer = new StreamPacker(self.tag, codec, counters);
+    this.#self = self;
+    this.packer = new StreamPacker(self, codec, counters);
     this.#pacer = pacer;
     this.#outbox = outbox;
     this.#counters = counters;
@@ -119,17 +123,11 @@ export class OutgoingStream {
 
   /** A local write with this stamp is to be sent. */
   changed(record: StoredRecord, stamp: Stamp): void {
-    this.#lastChanged = record;
     const { dirtySince } = record;
     record.dirtySince = Math.min(dirtySince ?? stamp.time, stamp.time);
     if (dirtySince !== undefined) return;
-    this.#keeper.hold(record);
+    this.#self.keeper.hold(record);
     if (this.#dirty.push(record)) this.#dirty.sweep((waiting) => this.#isWanted(waiting));
-  }
-
-  /** The record that changed last, which the store may not have kept. */
-  get lastChanged(): StoredRecord | undefined {
-    return this.#lastChanged;
   }
 
   /** Both records are sent in one block, if one can hold them. */
@@ -209,7 +207,7 @@ export class OutgoingStream {
       }
       this.#sendNext(nowMs);
     }
-    this.#keeper.endTurn();
+    this.#self.keeper.endTurn();
     if (!this.pending) this.#behindSinceMs = Number.POSITIVE_INFINITY;
     else if (nowMs < this.#behindSinceMs) this.#behindSinceMs = nowMs;
     return this.#sequence > before;
@@ -278,7 +276,7 @@ export class OutgoingStream {
     const block = this.packer.show();
     const train = trainOf(block.bytes, datagramBytes);
     if (hasDifferences) this.#differencesUpTo = this.#sequence + train.count;
-    else this.onPacked(block);
+    else this.#self.packed(block);
     return train;
   }
 
@@ -300,7 +298,7 @@ export class OutgoingStream {
     if (!record.hasContent) return !this.#isWanted(record);
     // A peer that confirms a replaced change must have what has replaced it.
     const isAwaited = this.#confirmFrom !== undefined;
-    const delta = record.since({ time: record.dirtySince ?? 0, tag: this.#tag }, isAwaited);
+    const delta = record.since({ time: record.dirtySince ?? 0, tag: this.#self.tag }, isAwaited);
     // If it is empty, a peer's later write has replaced the change.
     if (!isEmpty(delta)) {
       if (!this.packer.add(record, delta, bytesMax)) return false;
@@ -313,7 +311,7 @@ export class OutgoingStream {
   #clean(record: StoredRecord): void {
     record.dirtySince = undefined;
     this.packer.forget(record);
-    this.#keeper.release(record);
+    this.#self.keeper.release(record);
   }
 
   /**
@@ -327,14 +325,14 @@ export class OutgoingStream {
     this.#groups.get(record)?.delete(record);
     this.#groups.delete(record);
     this.#counters.stream.evictedUnsent += 1;
-    this.onGivenUp(record);
+    this.#self.givenUp(record);
     return false;
   }
 
   /** Answers a peer that misses part of the stream. */
   repair(nak: Nak, requester: Requester, nowMs: number): void {
     this.#counters.naks.received += 1;
-    if (nak.boot !== this.#boot) {
+    if (nak.boot !== this.#self.boot) {
       this.#counters.naks.foreignBoot += 1;
       return;
     }
@@ -439,7 +437,7 @@ function trainOf(block: Uint8Array, datagramBytes: number): Train {
   return { block, count, pieceBytes, index: 0 };
 }
 
-function confirmOf(first: number, last: number): Confirm {
+export function confirmOf(first: number, last: number): Confirm {
   return { tag: Tag.confirm, first: Math.min(first, last), last };
 }
 

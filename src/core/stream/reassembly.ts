@@ -47,15 +47,6 @@ export class Reassembly {
     }
   }
 
-  /** Whether no block with a number in the range is incomplete or was dropped. */
-  isWhole(first: number, last: number): boolean {
-    if (first <= this.#droppedUpTo) return false;
-    for (const [start, { pieces }] of this.#partials) {
-      if (start <= last && start + pieces.length > first) return false;
-    }
-    return true;
-  }
-
   get droppedUpTo(): number {
     return this.#droppedUpTo;
   }

@@ -24,8 +24,7 @@ interface Base {
  * base is correct, and a delta without one goes whole.
  */
 export class StreamPacker {
-  /** Whether all peers can use differences at present. */
-  makesDifferences = false;
+  readonly #makesDifferences: () => boolean;
   readonly #tag: number;
   readonly #packer: DeltaPacker;
   readonly #codec: DifferenceCodec;
@@ -35,8 +34,13 @@ export class StreamPacker {
   #bases = new Map<string, Base>();
   #baseBytes = 0;
 
-  constructor(tag: number, codec: DeltaCodec, counters: Counters) {
-    this.#tag = tag;
+  constructor(
+    self: { readonly tag: number; makesDifferences(): boolean },
+    codec: DeltaCodec,
+    counters: Counters,
+  ) {
+    this.#tag = self.tag;
+    this.#makesDifferences = self.makesDifferences;
     this.#packer = codec.packer();
     this.#codec = codec.differences;
     this.#table = codec.differences.table();
@@ -58,8 +62,8 @@ export class StreamPacker {
 
   /** Call it before a write of this node is merged into the record. It keeps the old values. */
   willChange(record: StoredRecord, { attributes, floor }: SessionDelta): void {
-    const newBytes = this.makesDifferences ? bytesOf(attributes) : 0;
-    if (newBytes < limits.differenceBytesMin) return;
+    const newBytes = bytesOf(attributes);
+    if (newBytes < limits.differenceBytesMin || !this.#makesDifferences()) return;
     const earlier = this.#bases.get(record.id);
     if (earlier?.isAll === true) return;
     const held = record.inPlace();
@@ -129,7 +133,7 @@ export class StreamPacker {
   /** Returns the bytes that it saves; 0: the attributes have to go whole. */
   #addDifference(record: StoredRecord, { attributes }: SessionDelta): number {
     const base = this.#baseBytes === 0 ? undefined : this.#bases.get(record.id);
-    if (base === undefined || !this.makesDifferences) return 0;
+    if (base === undefined || !this.#makesDifferences()) return 0;
     // A script goes through its base in one direction, so both lists need the same order.
     const old = base.isAll ? base.attributes : inOrderOf(namesOf(attributes), base.attributes);
     if (old.length === 0) return 0;

@@ -58,9 +58,11 @@ export class TimeAgreement {
     this.#clock = clock;
     this.#heartbeats = heartbeats;
     this.#outbox = outbox;
-    self.restoration.onTime = (aheadMs, now) => {
-      if (Math.abs(aheadMs) > limits.timeApartMs) this.#follow({ aheadMs, members: [] }, now);
-    };
+  }
+
+  /** The sessions from the disk follow a time that is so far ahead of ours. */
+  restored(aheadMs: number, now: Now): void {
+    if (Math.abs(aheadMs) > limits.timeApartMs) this.#follow({ aheadMs, members: [] }, now);
   }
 
   /**
@@ -97,7 +99,7 @@ export class TimeAgreement {
       if (clock.isApart) return;
       clock.apartSinceMs = now.monotonicMs;
       // The peer may write what this node does not take in.
-      peer.sync.doubted();
+      peer.sync.separated();
       return;
     }
     // Nobody sends again what was refused until now.

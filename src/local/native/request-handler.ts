@@ -1,7 +1,7 @@
 import { unreachable } from "../../base/assert.ts";
-import type { AckRequest, ListPage, WriteOutcome } from "../../core/commands/commands.ts";
+import type { Ack, ListPage, WriteOutcome } from "../../core/commands/commands.ts";
+import { type Doubt, doubts, type Need } from "../../core/reads/doubts.ts";
 import { limits } from "../../protocol/limits.ts";
-import { fetchThenRun } from "../fetch-then-run.ts";
 import { consistencyFeature, type RefusalReason, Verb } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import {
@@ -31,6 +31,7 @@ import type {
   ServiceRequest,
   WriteRequest,
 } from "../protocol/requests.ts";
+import { refusalOf, resolveThenRun } from "../resolve-then-run.ts";
 import { runAtomically } from "../run-atomically.ts";
 import type { BackingService, Lease, ScanFailure, SessionService } from "../service.ts";
 import type { Connection } from "../socket/connection.ts";
@@ -90,8 +91,8 @@ export class RequestHandler {
     }
     if (!("id" in request)) this.#handle(request, caller);
     else if (!isPlain(request) || "atomic" in request) this.#handleAtomically(request, caller);
-    else if (this.#knows(request)) this.#handle(request, caller);
-    else this.#fetchThenHandle(request, caller);
+    else if (this.#hasDoubt(request)) this.#resolveThenHandle(request, caller);
+    else this.#handle(request, caller);
   }
 
   #handleAtomically(request: Extract<ServiceRequest, Addressed>, caller: Caller): void {
@@ -99,10 +100,10 @@ export class RequestHandler {
     caller.waitingBytes += bytes;
     runAtomically(this.#service, caller.connection, [request.id], (lease) => {
       caller.waitingBytes -= bytes;
-      if (lease !== undefined) this.#runLeased(request, lease, caller);
-      else if (this.#service.backing?.isReachable() === false) {
-        this.refuse(request.requestId, "backingUnavailable");
-      } else this.refuse(request.requestId, "leaseMissing");
+      if (typeof lease !== "string") this.#runLeased(request, lease, caller);
+      else if (lease === "no_lease") this.refuse(request.requestId, "leaseMissing");
+      else if (lease === "cache_stale") this.#refuseFor(request.requestId, lease);
+      else this.refuse(request.requestId, "leaseMissing", `nothing was done: ${doubts[lease]}`);
     });
   }
 
@@ -122,29 +123,25 @@ export class RequestHandler {
     });
   }
 
-  #fetchThenHandle(request: GetRequest | WriteRequest, caller: Caller): void {
-    const write = request.verb === Verb.get ? request.atLeast : undefined;
+  #hasDoubt(request: GetRequest | WriteRequest): boolean {
+    if (this.#service.check(request.id, needOf(request)) !== undefined) return true;
+    return request.verb === Verb.rotate && this.#service.check(request.newId) !== undefined;
+  }
+
+  #resolveThenHandle(request: GetRequest | WriteRequest, caller: Caller): void {
+    const need = needOf(request);
     const ids = request.verb === Verb.rotate ? [request.id, request.newId] : [request.id];
-    fetchThenRun(this.#service, caller.connection, ids, write, (isKnown) => {
-      const { backing } = this.#service;
-      const isLacking = !isKnown && ids.some((id) => backing?.lacks(id));
-      // Ids are random, so a login does not depend on the backing store.
-      const isWhole = request.verb === Verb.create || request.verb === Verb.set;
-      const isLogin = isLacking && isWhole && this.#service.knowsAll();
-      if (isKnown || isLogin) this.#handle(request, caller);
-      else if (isLacking) this.refuse(request.requestId, "backingUnavailable");
-      else this.refuse(request.requestId, write === undefined ? "stillJoining" : "writeNotHere");
+    resolveThenRun(this.#service, caller.connection, ids, need, (failure) => {
+      if (failure === undefined) this.#handle(request, caller);
+      // A client that has named a write may go on without it, and knows that by the error's code.
+      else if (typeof need === "string" || failure === "cache_stale") {
+        this.#refuseFor(request.requestId, failure);
+      } else this.refuse(request.requestId, "writeNotHere", doubts[failure]);
     });
   }
 
-  /** Whether the request can be answered without asking peers. */
-  #knows(request: GetRequest | WriteRequest): boolean {
-    const service = this.#service;
-    if (request.verb === Verb.get) return service.knows(request.id, request.atLeast);
-    if (request.verb === Verb.create && service.mayCreate(request.id)) return true;
-    return (
-      service.knows(request.id) && (request.verb !== Verb.rotate || service.knows(request.newId))
-    );
+  #refuseFor(requestId: number, doubt: Doubt): void {
+    this.refuse(requestId, refusalOf(doubt), `the sidecar cannot tell: ${doubts[doubt]}`);
   }
 
   #handle(request: ServiceRequest, caller: Caller): void {
@@ -286,7 +283,7 @@ export class RequestHandler {
     };
     const isFirst = before === noneDestroyed;
     const write = () => encodeDestroyAllReply(this.#writer, requestId, sum);
-    const finish = ack === undefined ? write : () => this.#replicate(ack.timeoutMs, caller, write);
+    const finish = ack === undefined ? write : () => this.#replicate(requestId, ack, caller, write);
     if (outcome.more) {
       if (isFirst) connection.defer();
       setImmediate(() => this.#destroyAll(request, caller, sum));
@@ -372,30 +369,27 @@ export class RequestHandler {
     const { requestId, ack } = request;
     if (outcome.refusal !== undefined) this.refuse(requestId, reasonOf[outcome.refusal]);
     else if (ack === undefined) encodeWriteReply(this.#writer, requestId, outcome);
-    else if (ack.peers === "all") {
-      // Even a request that wrote nothing waits: the write that made it needless may be on its way.
-      this.#replicate(ack.timeoutMs, caller, (peers) => {
-        encodeWriteReply(this.#writer, requestId, outcome, peers);
-      });
-    } else if (outcome.stamp === undefined) encodeWriteReply(this.#writer, requestId, outcome, 0);
-    else this.#confirm(request, ack, outcome, caller);
+    else {
+      const write = (holders: number) =>
+        encodeWriteReply(this.#writer, requestId, outcome, holders);
+      // Even a request that wrote nothing waits for all: what made it needless may be on its way.
+      if (outcome.stamp === undefined && ack.peers !== "all") write(0);
+      else this.#replicate(requestId, ack, caller, write);
+    }
   }
 
-  /** Writes a reply when every peer in reach has all writes so far. */
-  #replicate(timeoutMs: number, caller: Caller, write: (peers: number) => void): void {
+  /** Writes a reply when the peers have the writes so far. */
+  #replicate(requestId: number, ack: Ack, caller: Caller, write: (holders: number) => void): void {
     const answer = defer(caller, 0);
-    this.#service.replicate(timeoutMs, (peers) => answer(() => write(peers)));
+    const waits = this.#service.replicate(ack, (holders) => answer(() => write(holders)));
+    if (!waits) answer(() => this.refuse(requestId, "acksTooMany"));
   }
+}
 
-  #confirm(request: WriteRequest, ack: AckRequest, outcome: WriteOutcome, caller: Caller): void {
-    const { requestId } = request;
-    const id = request.verb === Verb.rotate ? request.newId : request.id;
-    const waits = this.#service.confirm(id, ack, (peers) => {
-      caller.connection.reply(() => encodeWriteReply(this.#writer, requestId, outcome, peers));
-    });
-    if (waits) caller.connection.defer();
-    else this.refuse(requestId, "acksTooMany");
-  }
+function needOf(request: GetRequest | WriteRequest): Need {
+  if (request.verb === Verb.get) return request.atLeast ?? "read";
+  if (request.verb === Verb.create) return "create";
+  return request.verb === Verb.set ? "save" : "read";
 }
 
 function runWrite(service: SessionService, request: WriteRequest): WriteOutcome {

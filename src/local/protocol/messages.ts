@@ -120,10 +120,8 @@ export const refusals = {
   sessionExists: [ErrorCode.conflict, "a session of this id is alive"],
   sessionChanged: [ErrorCode.conflict, "another write came first: the stamp is not the latest"],
   acksTooMany: [ErrorCode.unavailable, "the write is stored, but too many wait for their peers"],
-  stillJoining: [
-    ErrorCode.unavailable,
-    "the sidecar cannot tell yet: peers that may have the session have not answered",
-  ],
+  stillJoining: [ErrorCode.unavailable, "the sidecar cannot tell yet: it is not ready"],
+  peersSilent: [ErrorCode.unavailable, "the sidecar cannot tell: its peers have not answered"],
   writeNotHere: [ErrorCode.behind, "the write asked for has not arrived at this node in time"],
   keysRefused: [ErrorCode.keys, "the key file cannot be used; the keys are as they were"],
   stateRefused: [ErrorCode.conflict, "this state cannot be taken over"],

@@ -1,8 +1,8 @@
-import type { Lifetime, ListQuery } from "../../core/commands/commands.ts";
+import type { Ack, Lifetime, ListQuery } from "../../core/commands/commands.ts";
 import type { Stamp } from "../../session/stamp.ts";
 import { Option, Verb } from "./messages.ts";
 import type { MsgpackWriter } from "./msgpack-writer.ts";
-import type { Ack, ImportRequest, IncrementRequest, LockRequest, PlainVerb } from "./requests.ts";
+import type { ImportRequest, IncrementRequest, LockRequest, PlainVerb } from "./requests.ts";
 import { localVersions, type Versions } from "./versions.ts";
 
 /** An attribute as a client sends it. Only clients interpret its bytes. */

@@ -1,4 +1,4 @@
-import type { AckRequest, Lifetime, ListQuery, NamedValue } from "../../core/commands/commands.ts";
+import type { Ack, Lifetime, ListQuery, NamedValue } from "../../core/commands/commands.ts";
 import type { Value } from "../../session/record.ts";
 import type { Stamp } from "../../session/stamp.ts";
 import type { RefusalReason, Verb } from "./messages.ts";
@@ -16,9 +16,6 @@ export interface Addressed {
   readonly requestId: number;
   readonly id: string;
 }
-
-/** The peers that a reply waits for. With "all", `timeoutMs` bounds only this node's backlog. */
-export type Ack = AckRequest | { readonly peers: "all"; readonly timeoutMs: number };
 
 interface Write extends Addressed {
   /** The reply waits until peers have applied the write. */

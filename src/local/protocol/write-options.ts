@@ -1,10 +1,11 @@
+import type { Ack } from "../../core/commands/commands.ts";
 import { limits } from "../../protocol/limits.ts";
 import { ownerName, type Value } from "../../session/record.ts";
 import type { Stamp } from "../../session/stamp.ts";
 import { Option, type RefusalReason, Verb } from "./messages.ts";
 import type { MsgpackReader } from "./msgpack-reader.ts";
 import { bad, isOwner, isStamp, isWithin } from "./request-rules.ts";
-import type { Ack, BadRequest, DestroyAllRequest, WriteRequest } from "./requests.ts";
+import type { BadRequest, DestroyAllRequest, WriteRequest } from "./requests.ts";
 
 /** The options at the end of a write; see `Option`. */
 interface WriteOptions {

@@ -1,3 +1,4 @@
+import type { Mark } from "../../core/consistency/write-barrier.ts";
 import type { Connection } from "../socket/connection.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Subscriber } from "./channels.ts";
@@ -30,6 +31,8 @@ export interface ClientState extends Subscriber {
   database: number;
   isResp3: boolean;
   transaction: Transaction | undefined;
+  /** The writes that WAIT is about. The first write after a WAIT begins them anew. */
+  writes: { readonly since: Mark; wasAwaited: boolean } | undefined;
   /** By the id of the key. */
   readonly watched: Map<string, Watch>;
   readonly readSet: ReadSet;

@@ -1,5 +1,7 @@
+import { ackOfAll } from "../../core/consistency/write-barrier.ts";
+import { type Doubt, doubts } from "../../core/reads/doubts.ts";
 import { limits } from "../../protocol/limits.ts";
-import { fetchThenRun } from "../fetch-then-run.ts";
+import { refusalOf, resolveThenRun } from "../resolve-then-run.ts";
 import { runAtomically } from "../run-atomically.ts";
 import type { SessionService } from "../service.ts";
 import type { Arguments } from "./arguments.ts";
@@ -12,7 +14,6 @@ import type { Databases } from "./databases.ts";
 import { flushesId, keyOfBytes } from "./key-ids.ts";
 import { ScriptCache } from "./lua/script-cache.ts";
 import { fetchingPages, PageMissing } from "./pages.ts";
-import type { Refusal } from "./refusals.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import { ScanCursors } from "./scan-cursors.ts";
 import { isRefusedWrite, isWholeSave, loadingFlushes, storedListings } from "./stored-keys.ts";
@@ -72,7 +73,7 @@ export class CommandRunner {
     }
     const call = this.#call(command, args, client, false);
     if (command.isAboutAll && this.#listsStored(call)) return;
-    if (!this.#needsLease(call) && call.ids.some(this.#isUnknown)) this.#fetchThenRun(call);
+    if (!this.#needsLease(call) && call.ids.some(this.#hasDoubt)) this.#resolveThenRun(call);
     else this.#start(call, noPages);
   }
 
@@ -80,23 +81,19 @@ export class CommandRunner {
     return !this.#isLocal && ids.length > 0 && isConditional(command, args);
   }
 
-  #fetchThenRun(call: Call): void {
+  #resolveThenRun(call: Call): void {
     const { client, ids } = call;
     client.isBlocked = true;
-    fetchThenRun(this.#service, client.connection, ids, undefined, (isKnown) =>
-      this.#resume(call, isKnown, noPages),
+    const need = isWholeSave(call) ? "save" : "read";
+    resolveThenRun(this.#service, client.connection, ids, need, (failure) =>
+      this.#resume(call, failure, noPages),
     );
   }
 
-  #resume(call: Call, isKnown: boolean, fetched: readonly string[]): void {
+  #resume(call: Call, failure: Doubt | undefined, fetched: readonly string[]): void {
     call.client.isBlocked = false;
-    const service = this.#service;
-    const isLacking = !isKnown && service.backing !== undefined && service.knowsAll();
-    // A login does not depend on the backing store.
-    const isLogin =
-      isLacking && call.ids.some((id) => service.backing?.lacks(id)) && isWholeSave(call);
-    if (isKnown || isLogin) this.#start(call, fetched);
-    else this.#refuseLate(call, isLacking ? "backingUnavailable" : "stillJoining");
+    if (failure === undefined) this.#start(call, fetched);
+    else this.#refuseLate(call, failure);
   }
 
   /** Runs a command that lists keys on the backing store. False: it is none, or there is none. */
@@ -112,11 +109,10 @@ export class CommandRunner {
         write();
       });
     client.isBlocked = true;
-    connection.defer();
-    this.#service.fetch(flushesId, undefined, (isKnown) => {
-      if (!isKnown) return finish(() => this.#reply.refuse("backingUnavailable"));
+    resolveThenRun(this.#service, connection, [flushesId], "read", (failure) => {
+      if (failure !== undefined) return this.#resume(call, failure, noPages);
       connection.defer();
-      connection.reply(() => list(call, backing, finish));
+      list(call, backing, finish);
     });
     return true;
   }
@@ -130,9 +126,20 @@ export class CommandRunner {
     const saves = this.#service.saves();
     const missing = this.#run(call);
     if (missing !== undefined) this.#fetchPage(call, missing, fetched);
-    else if (!this.#isLocal && this.#service.saves() !== saves) {
-      this.#service.replicate(limits.confirmMsMax, call.client.connection.holdReplies());
+    else if (this.#noteWrites(call.client, saves) && !this.#isLocal) {
+      this.#service.replicate(ackOfAll, call.client.connection.holdReplies());
     }
+  }
+
+  /** Returns whether the client has written since the service had so many saves. WAIT needs to know. */
+  #noteWrites(client: ClientState, saves: number): boolean {
+    if (this.#service.saves() === saves) return false;
+    const mark = this.#service.mark();
+    const { since, wasAwaited } = client.writes ?? { since: mark, wasAwaited: true };
+    // Peers that joined after a write are not known to hold it, so old writes must not count for ever.
+    const isOld = mark.atMs > since.atMs + limits.redisWaitSpanMs;
+    if (wasAwaited || isOld) client.writes = { since: mark, wasAwaited: false };
+    return true;
   }
 
   #runAtomically(call: Call, fetched: readonly string[]): void {
@@ -141,12 +148,10 @@ export class CommandRunner {
     client.isBlocked = true;
     runAtomically(this.#service, connection, call.ids, (lease) => {
       client.isBlocked = false;
-      if (lease === undefined) {
-        const isDown = this.#service.backing?.isReachable() === false;
-        const reason = isDown ? "backingUnavailable" : "leaseMissing";
-        return this.#refuseLate(call, this.#service.knowsAll() ? reason : "stillJoining");
-      }
+      if (typeof lease === "string") return this.#refuseLate(call, lease);
+      const saves = this.#service.saves();
       const missing = this.#run(call);
+      this.#noteWrites(client, saves);
       if (missing !== undefined) {
         lease.release(() => {});
         return this.#fetchPage(call, missing, fetched);
@@ -165,16 +170,22 @@ export class CommandRunner {
     const { connection } = call.client;
     call.client.isBlocked = true;
     connection.defer();
-    this.#service.fetch(id, undefined, (isKnown) =>
-      connection.reply(() => this.#resume(call, isKnown, [...fetched, id])),
+    this.#service.resolve([id], "linked", (failure) =>
+      connection.reply(() => this.#resume(call, failure, [...fetched, id])),
     );
   }
 
-  #refuseLate({ command, client }: Call, reason: Refusal): void {
+  #refuseLate({ command, client }: Call, failure: Doubt | "no_lease"): void {
     // Whatever became of EXEC, its client believes that the transaction has ended.
     client.transaction = undefined;
     if (command.name === "exec") client.watched.clear();
-    this.#reply.refuse(reason);
+    if (failure === "no_lease") {
+      this.#reply.refuse(this.#service.knowsAll() ? "leaseMissing" : "stillJoining");
+      return;
+    }
+    const refusal = refusalOf(failure);
+    const start = refusal === "stillJoining" ? "LOADING" : "TRYAGAIN nothing was done:";
+    this.#reply.refuse(refusal, `${start} ${doubts[failure]}`);
   }
 
   #call(command: Command, args: Arguments, client: ClientState, isQueued: boolean): Call {
@@ -221,7 +232,7 @@ export class CommandRunner {
   #runAtOnce(call: Call): void {
     const missing = this.#run(call);
     if (missing === undefined) return;
-    this.#service.fetch(missing, undefined, () => {});
+    this.#service.resolve([missing], "linked", () => {});
     this.#reply.refuse("pageMissing");
   }
 
@@ -257,8 +268,7 @@ export class CommandRunner {
     return [...ids];
   }
 
-  /** Whether this node cannot answer for a key by itself. */
-  readonly #isUnknown = (key: string): boolean => !this.#service.knows(key);
+  readonly #hasDoubt = (id: string): boolean => this.#service.check(id) !== undefined;
 
   #queue(transaction: Transaction, args: Arguments): void {
     const { queue } = transaction;

@@ -78,7 +78,7 @@ export class GarbageCollector {
     const cursor = this.#storedCursor;
     if (cursor === undefined || !backing?.isSweeper() || !backing.isReachable()) return;
     if (!backing.isValid(flushesId)) {
-      this.#service.fetch(flushesId, undefined, () => {});
+      this.#service.resolve([flushesId], "read", () => {});
       return;
     }
     this.#storedCursor = undefined;
@@ -94,8 +94,8 @@ export class GarbageCollector {
   #sweep(stored: Held): void {
     const { id, newest } = stored.record;
     const load = (wanted: string, then: (held: Held | undefined) => void) =>
-      this.#service.fetch(wanted, undefined, (isKnown) => {
-        if (isKnown) then(this.#keys.lookUp(wanted, false));
+      this.#service.resolve([wanted], "read", (failure) => {
+        if (failure === undefined) then(this.#keys.lookUp(wanted, false));
       });
     const discardIf = (isGarbage: (held: Held) => boolean) =>
       load(id, (held) => held?.isVisible && isGarbage(held) && this.#keys.discard(held, "expiry"));

@@ -10,10 +10,10 @@
  */
 import { randomBytes } from "node:crypto";
 import type { Held } from "../../core/commands/key-commands.ts";
+import type { Resolved } from "../../core/reads/doubts.ts";
 import type { StoredRecord } from "../../core/store/stored-record.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Value } from "../../session/record.ts";
-import { fetchAll } from "../fetch-then-run.ts";
 import type { KeyService, SessionService } from "../service.ts";
 import { chainMark, pagePrefix, reservedPrefix, treePrefix } from "./key-ids.ts";
 import { holdsItems, isMarked, type Kind, kindOf } from "./record-layout.ts";
@@ -123,36 +123,38 @@ export function hasItems(keys: KeyService, top: Held, kind: Kind): boolean {
   return false;
 }
 
-/** The same service, but a fetch also brings the pages that this node cannot answer for. */
+/** The same service, but it also resolves the doubts about all pages below a doubted record. */
 export function fetchingPages(service: SessionService): SessionService {
   const { keys } = service;
-  const descend = (fetched: string[], wanted: string[], done: (isKnown: boolean) => void) => {
+  const descend = (fetched: string[], wanted: string[], done: Resolved) => {
     for (let id = fetched.pop(); id !== undefined; id = fetched.pop()) {
       const held = keys.lookUp(id, true);
       for (const child of held?.isVisible ? childrenOf(keys, held) : []) {
-        const isHere = service.knows(child) && keys.lookUp(child, false) !== undefined;
-        (isHere ? fetched : wanted).push(child);
+        (service.check(child, "linked") === undefined ? fetched : wanted).push(child);
       }
     }
     const batch = wanted.splice(0, limits.readRepairBatchMax);
-    if (batch.length === 0) return done(true);
-    fetchAll(service, batch, undefined, (areKnown) =>
-      areKnown ? descend(batch, wanted, done) : done(false),
+    if (batch.length === 0) return done();
+    service.resolve(batch, "linked", (failure) =>
+      failure ? done(failure) : descend(batch, wanted, done),
     );
   };
-  const chainLength = (id: string) => {
+  const chainLength = (sum: number, id: string) => {
     const held = keys.isCache ? keys.lookUp(id, false) : undefined;
-    return held?.isVisible ? chainOf(keys, held).length : 0;
+    return sum + (held?.isVisible ? chainOf(keys, held).length : 0);
   };
-  const fetchPages = (id: string, done: (isKnown: boolean) => void) => {
-    const before = chainLength(id);
-    descend([id], [], (isKnown) =>
-      isKnown && chainLength(id) > before ? fetchPages(id, done) : done(isKnown),
+  const fetchPages = (ids: readonly string[], done: Resolved) => {
+    const before = ids.reduce(chainLength, 0);
+    descend([...ids], [], (failure) =>
+      !failure && ids.reduce(chainLength, 0) > before ? fetchPages(ids, done) : done(failure),
     );
   };
   return {
     ...service,
-    fetch: (id, write, done) =>
-      service.fetch(id, write, (isKnown) => (isKnown ? fetchPages(id, done) : done(false))),
+    resolve: (ids, need, done) => {
+      const tops = need === "linked" ? ids : ids.filter((id) => service.check(id, need));
+      if (tops.length === 0) return done();
+      service.resolve(ids, need, (failure) => (failure ? done(failure) : fetchPages(tops, done)));
+    },
   };
 }

@@ -43,6 +43,7 @@ export class RedisProtocol implements Protocol, ClientState {
   database = 0;
   isResp3 = false;
   transaction: Transaction | undefined;
+  writes: ClientState["writes"];
   readonly watched = new Map<string, Watch>();
   readonly readSet: ReadSet;
   readonly channels = new Set<string>();

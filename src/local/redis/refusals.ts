@@ -41,6 +41,7 @@ export const refusals = {
   cursorUnknown: "ERR this scan is too old; start again with cursor 0",
   keysTooMany: `ERR there are more than ${limits.redisKeysMax} keys; use SCAN`,
   stillJoining: "LOADING this node does not have all sessions yet",
+  peersSilent: "TRYAGAIN nothing was done: peers have not answered",
   backingUnavailable: "TRYAGAIN nothing was done: the backing store has not answered",
   backlogFull: "OOM nothing was written: too many changes wait for the backing store",
   leaseMissing: "TRYAGAIN nothing was done: the coordinator or too many nodes are out of reach",

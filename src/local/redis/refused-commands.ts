@@ -23,7 +23,7 @@ type Ordinary =
 /** These end the connection, or come with a state of the node that `doctor` shows anyway. */
 type Noticed =
   | ("protocolError" | "clientsTooMany" | "stillJoining" | "leaseMissing")
-  | ("backingUnavailable" | "backlogFull")
+  | ("backingUnavailable" | "backlogFull" | "peersSilent")
   | ("passwordLate" | "unauthenticatedTooMany" | "unauthenticatedTooLong" | "http");
 
 /**

@@ -56,15 +56,14 @@ export function loadingFlushes(
       isDue = backing.isReachable() && !backing.isValid(flushesId);
       service.prefetch(sought);
     },
-    knows: (id, write) => !isDue && service.knows(id, write),
-    fetch: (id, write, done) => {
-      if (!isDue) return service.fetch(id, write, done);
-      service.fetch(flushesId, undefined, (isKnown) => {
-        if (!isKnown && backing.isReachable()) return done(false);
+    check: (id, need) => (isDue ? "cache_stale" : service.check(id, need)),
+    resolve: (ids, need, done) => {
+      if (!isDue) return service.resolve(ids, need, done);
+      service.resolve([flushesId], "read", (failure) => {
+        if (failure !== undefined && backing.isReachable()) return done(failure);
         isDue = false;
         refresh();
-        if (id === flushesId) done(true);
-        else service.fetch(id, write, done);
+        service.resolve(ids, need, done);
       });
     },
   };

@@ -34,14 +34,14 @@ function withPart(): LoneReplica {
 }
 
 function asked(lone: LoneReplica): number {
-  assert.notEqual(lone.replica.fetch("s", undefined, lone.now), undefined);
+  lone.resolve("s");
   lone.tick();
   return onlyOf(lone.outbox.framesOf(Tag.fetch)).nonce;
 }
 
 function ended(lone: LoneReplica): boolean | undefined {
   lone.tick();
-  return lone.outbox.fetches[0]?.known;
+  return lone.resolved[0];
 }
 
 /** What a peer that asks for it is told. */
@@ -53,13 +53,13 @@ function answerOf(lone: LoneReplica): number | undefined {
 
 test("an update without its create is no answer: the session is asked for, and then whole", () => {
   const lone = withPart();
-  assert.equal(lone.replica.knows("s"), false);
-  assert.equal(lone.replica.knows("never heard of"), true);
+  assert.notEqual(lone.replica.reads.check("s"), undefined);
+  assert.equal(lone.replica.reads.check("never heard of"), undefined);
   const nonce = asked(lone);
   const block = blockOf([created("s", lone.peerTime - 1)]);
   lone.receive({ tag: Tag.found, nonce, kept: true, block });
   assert.equal(ended(lone), true);
-  assert.equal(lone.replica.knows("s"), true);
+  assert.equal(lone.replica.reads.check("s"), undefined);
   const names = lone.replica.sessions.get("s", lone.now)?.attributes.map(({ name }) => name);
   assert.deepEqual(names?.toSorted(), ["a", "b"]);
 });
@@ -69,7 +69,7 @@ test("the create may also come by itself", () => {
   asked(lone);
   lone.receiveDeltas(1, created("s", lone.peerTime - 1));
   assert.equal(ended(lone), true);
-  assert.equal(lone.replica.knows("s"), true);
+  assert.equal(lone.replica.reads.check("s"), undefined);
 });
 
 test("a node that joined with a part of what its donor had evicted does not deny it", () => {
@@ -87,7 +87,7 @@ test("a node that joined with a part of what its donor had evicted does not deny
   lone.tick();
   assert.equal(lone.replica.phase, "ready");
   assert.equal(lone.replica.store.hasStub("s"), false);
-  assert.equal(lone.replica.knows("s"), false);
+  assert.notEqual(lone.replica.reads.check("s"), undefined);
   assert.equal(lone.replica.sessions.get("s", lone.now), undefined);
 });
 
@@ -96,7 +96,7 @@ test("what no peer can complete is gone, and is not asked for again", () => {
   const root = { ...lone.replica.store.trie.root };
   lone.receive({ tag: Tag.absent, nonce: asked(lone) });
   assert.equal(ended(lone), true);
-  assert.equal(lone.replica.knows("s"), true);
+  assert.equal(lone.replica.reads.check("s"), undefined);
   assert.equal(lone.replica.sessions.get("s", lone.now), undefined);
   assert.equal(lone.replica.store.isIncomplete, false);
   assert.equal(lone.replica.store.has("s"), true, "it has its time, and counts in the digest");
@@ -108,9 +108,9 @@ test("what was gone and is written to again is asked for again", () => {
   lone.receive({ tag: Tag.evicted, nonce: asked(lone) });
   assert.equal(ended(lone), true);
   lone.receiveDeltas(3, patched(lone.peerTime));
-  assert.equal(lone.replica.knows("s"), true, "that is no news");
+  assert.equal(lone.replica.reads.check("s"), undefined, "that is no news");
   lone.receiveDeltas(4, patched(lone.peerTime + 1));
-  assert.equal(lone.replica.knows("s"), false);
+  assert.notEqual(lone.replica.reads.check("s"), undefined);
 });
 
 test("a part ends with its time, and with it what is asked for", () => {
@@ -121,17 +121,17 @@ test("a part ends with its time, and with it what is asked for", () => {
   assert.equal(lone.replica.store.isIncomplete, false);
   // After so long without a turn it first hears whether the peer has anything new.
   lone.receive(peerHeartbeat());
-  assert.equal(lone.replica.knows("s"), true);
+  assert.equal(lone.replica.reads.check("s"), undefined);
 });
 
 test("a node that sees nobody does not claim that a session of which it has a part is gone", () => {
   const lone = withPart();
   lone.pass(limits.downAfterMs + 1_000);
   assert.equal(lone.replica.peers.get(peerBoot)?.state, "down");
-  assert.notEqual(lone.replica.fetch("s", undefined, lone.now), undefined);
+  lone.resolve("s");
   lone.pass(limits.fetchMsMax);
   assert.equal(ended(lone), false);
-  assert.equal(lone.replica.knows("s"), false);
+  assert.notEqual(lone.replica.reads.check("s"), undefined);
 });
 
 test("what peers denied before the session was written to does not count", () => {
@@ -139,7 +139,7 @@ test("what peers denied before the session was written to does not count", () =>
   const other = "00000000bbbb000000000003";
   const name = "other";
   lone.receiveFrom(other, "other:1", "unicast", peerHeartbeat({ name }));
-  assert.notEqual(lone.replica.fetch("s", undefined, lone.now), undefined);
+  lone.resolve("s");
   lone.outbox.takeSent();
   lone.tick();
   const { nonce } = lone.outbox.framesOf(Tag.fetch)[0] ?? {};

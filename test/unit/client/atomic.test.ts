@@ -140,14 +140,17 @@ test("an atomic call outlasts the timeout of the client", async (t) => {
 test("requests pass writes that wait for peers, until too many wait", async (t) => {
   const { client, service } = await faked(t);
   const waiting: ((peers: number) => void)[] = [];
-  service.replicate = (_timeoutMs, done) => void waiting.push(done);
+  service.replicate = (_ack, done) => waiting.push(done) > 0;
   const first = client.create("s", { a: 1 }, { ack: "all" });
   assert.deepEqual((await client.get("s"))?.attributes, { a: 1 });
   const countMax = limits.localWaitingBytesMax / limits.localWaitingBytes + 1;
   const more = Array.from({ length: countMax + 99 }, () => client.touch("s", { ack: "all" }));
   await eventually(() => waiting.length >= countMax, "the limit is reached");
   assert.equal(waiting.length, countMax);
-  service.replicate = (_timeoutMs, done) => done(2);
+  service.replicate = (_ack, done) => {
+    done(2);
+    return true;
+  };
   for (const done of waiting) done(2);
   const results = await Promise.all([first, ...more]);
   assert(results.every(({ confirmations }) => confirmations === 2));

@@ -17,7 +17,7 @@ const page = readFileSync(join(root, "src/client/README.md"), "utf8");
 
 test("the examples on the page run, one after the other", async (t) => {
   const { path, service } = await serveFake(t);
-  service.confirm = (_id, _ack, done) => {
+  service.replicate = (_ack, done) => {
     setImmediate(done, 1);
     return true;
   };

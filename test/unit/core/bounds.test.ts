@@ -30,7 +30,10 @@ test("a donor sends one window at most, whatever a credit claims to have", () =>
   const outbox = new RecordingOutbox();
   const store = storeWith();
   for (let n = 0; n < 5_000; n++) store.apply(created(`s${n}`, time, "v".repeat(200)), 0);
-  const donor = new Donor(store, deltaCodec, outbox, new Counters());
+  const donor = new Donor(store, deltaCodec, outbox, new Counters(), {
+    isEarly: () => false,
+    isCatchingUp: () => false,
+  });
   const peer = new Peer("e".repeat(24), "p:1", 0, new Prng(1));
   const want = { tag: Tag.want, transfer: 1, ranges: [{ level: 0, prefix: 0 }] };
   donor.onWant(peer, want, { monotonicMs: 0, wallMs: 0 });

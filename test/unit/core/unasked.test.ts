@@ -127,7 +127,7 @@ test("a peer confirms a write as long as its client waits", () => {
   const lone = withReadyPeer();
   const { replica } = lone;
   replica.sessions.create("s", [], { idleMs: undefined, absoluteMs: undefined }, lone.now);
-  replica.confirm("s", { peers: 1, timeoutMs: 100 }, lone.now);
+  lone.replicate({ peers: 1, timeoutMs: 100 });
   lone.tick();
   const { first, last } = onlyOf(lone.outbox.framesOf(Tag.confirm));
   const confirmed = { tag: Tag.confirmed, boot: ownBoot, first, last };
@@ -165,7 +165,7 @@ test("answers to a fetch count until it ends", () => {
 function fetching(): { lone: LoneReplica; nonce: number } {
   const lone = new LoneReplica();
   lone.receive(peerHeartbeat());
-  lone.replica.fetch("s", undefined, lone.now);
+  lone.resolve("s");
   lone.tick();
   const [fetch] = lone.outbox.framesOf(Tag.fetch);
   assert(fetch !== undefined);

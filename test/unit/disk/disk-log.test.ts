@@ -30,10 +30,9 @@ class Start {
     const options = { store: this.store, codec: deltaCodec, flushMs, newSealer, wake: () => {} };
     this.log = new DiskLog(options);
     this.log.open(disk.list());
-    const { append } = this.store.journal;
-    this.store.journal.append = undefined;
-    for (const delta of this.restored()) this.store.apply(delta, startMs);
-    this.store.journal.append = append;
+    this.store.journal.without(() => {
+      for (const delta of this.restored()) this.store.apply(delta, startMs);
+    });
     if (isBegun) this.log.begin(true);
   }
 

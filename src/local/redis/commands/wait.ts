@@ -1,7 +1,7 @@
 import { limits } from "../../../protocol/limits.ts";
 import type { Command } from "../command.ts";
 
-/** Blocks until so many peers have all earlier writes, or until the timeout, where 0 is none. */
+/** Blocks until so many peers hold the writes of the client, or until the timeout, where 0 is none. */
 export const waitCommand: Command = {
   name: "wait",
   arity: 3,
@@ -11,20 +11,22 @@ export const waitCommand: Command = {
     if (timeoutMs < 0) return reply.refuse("notTimeout", "ERR timeout is negative");
     // A transaction cannot block, and no peer has its writes yet.
     if (isQueued) return reply.integer(0);
-    const { connection } = client;
+    const { connection, writes } = client;
     const endMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : performance.now() + timeoutMs;
-    const ask = () =>
-      service.replicate(limits.confirmMsDefault, (peers) => {
-        const leftMs = endMs - performance.now();
-        if (peers < wanted && leftMs > 0 && !connection.isInputOver) {
-          setTimeout(ask, Math.min(leftMs, limits.redisWaitRetryMs)).unref();
-          return;
-        }
-        connection.reply(() => {
-          client.isBlocked = false;
-          reply.integer(peers);
-        });
+    const ack = { peers: "all", timeoutMs: limits.confirmMsDefault } as const;
+    const ask = () => service.replicate(ack, counted, writes?.since);
+    const counted = (holders: number) => {
+      const leftMs = endMs - performance.now();
+      if (holders < wanted && leftMs > 0 && !connection.isInputOver) {
+        setTimeout(ask, Math.min(leftMs, limits.redisWaitRetryMs)).unref();
+        return;
+      }
+      connection.reply(() => {
+        client.isBlocked = false;
+        reply.integer(holders);
       });
+    };
+    if (writes !== undefined) writes.wasAwaited = true;
     client.isBlocked = true;
     connection.defer();
     ask();

@@ -461,9 +461,9 @@ test("a node that has just started does not miss what its peer has yet to save",
   cluster.linked = () => false;
   cluster.node(1).start();
   const { service } = serve(cluster.node(1));
-  service.fetch("a", undefined, () => {});
+  service.resolve(["a"], "read", () => {});
   cluster.advance(10);
-  assert(!service.knows("a"));
+  assert.notEqual(service.check("a"), undefined);
   cluster.linked = () => true;
   assert(cluster.advanceUntil(() => cluster.ready, 5_000));
   assert.equal(service.get("a")?.attributes[0]?.value, "new");

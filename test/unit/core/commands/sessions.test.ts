@@ -630,7 +630,7 @@ test("a patch that changes nothing has no stamp, so that none is asked for that 
 test("an observer is told what became of a session, and of nothing else", () => {
   const node = new Node(1, 2);
   const told: string[] = [];
-  node.store.observer = (id, change) => told.push(`${change} ${id}`);
+  node.store.observe((id, change) => told.push(`${change} ${id}`));
   node.create("s", { a: "1" }, { idleMs: 10, absoluteMs: undefined });
   node.patch("s", { a: "2" });
   node.touch("s", 20);
@@ -652,7 +652,7 @@ test("a use that comes with a whole record is told as a use", () => {
   const told: string[] = [];
   node.create("s", { a: "1" });
   node.sendTo(peer, "s");
-  peer.store.observer = (id, change) => told.push(`${change} ${id}`);
+  peer.store.observe((id, change) => told.push(`${change} ${id}`));
   node.touch("s", 20_000);
   node.sendTo(peer, "s");
   node.sendTo(peer, "s");

@@ -37,7 +37,7 @@ test("slow peers stay left out until they are quick again", () => {
   cluster.faults.delayMs = 0.1;
   cluster.advance(1_000);
   assert.equal(save(nodes[0], "s", "3").result, 2);
-  assert(nodes[1].replica.consistency.isFresh);
+  assert(nodes[1].replica.reads.isFresh);
 });
 
 test("a peer knows that it is left out before a write is answered without it", () => {
@@ -59,7 +59,7 @@ for (const pausedMs of [300, 10_000]) {
       if (fate === "is dead") nodes[0].kill();
       cluster.advance(awakeMs - cluster.nowMs + 0.001);
       assert.equal(read(nodes[2], "s"), large);
-      assert(cluster.advanceUntil(() => nodes[2].replica.consistency.isFresh, 10_000));
+      assert(cluster.advanceUntil(() => nodes[2].replica.reads.isFresh, 10_000));
     });
   }
 }

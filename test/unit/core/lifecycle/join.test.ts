@@ -225,7 +225,7 @@ test("a node that hears sessions of a peer that it cannot reach is not ready", (
   const lone = unanswered(limits.joinStalledMs + 1_000, { count: 5 });
   assert.equal(lone.replica.phase, "joining");
   assert.equal(lone.replica.join.stalledOn.length, 1);
-  assert.equal(lone.replica.knows("s"), false);
+  assert.notEqual(lone.replica.reads.check("s"), undefined);
   lone.pass(limits.freshMs);
   assert.equal(lone.replica.phase, "ready", "nobody is heard any more");
 });

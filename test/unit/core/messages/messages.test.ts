@@ -20,10 +20,10 @@ function messageCluster(options: Partial<ClusterOptions> = {}) {
   const { cluster, nodes } = site;
   const listen = (node: VirtualNode) => {
     const heard: string[] = [];
-    node.replica.messages.listener = (name, text) => {
+    node.replica.messages.subscribe((name, text) => {
       assert.deepEqual(Buffer.from(name), channel);
       heard.push(Buffer.from(text).toString());
-    };
+    });
     return heard;
   };
   const start = (text: string, done = () => {}) =>
@@ -84,7 +84,7 @@ test("the largest message passes a path that has become narrow", () => {
 test("a message does not overtake the write before it", () => {
   const { cluster, nodes, write, held, publish } = messageCluster();
   const seen: unknown[] = [];
-  nodes[1].replica.messages.listener = () => seen.push(held(nodes[1], "s"));
+  nodes[1].replica.messages.subscribe(() => seen.push(held(nodes[1], "s")));
   cluster.multicasts = () => false;
   write(nodes[0], "s", "1");
   publish("look at s");

@@ -6,7 +6,7 @@ test("an empty node denies no session while a peer has yet to read its disk", ()
   const lone = new LoneReplica();
   lone.settle();
   lone.receive(peerHeartbeat({ phase: "joining", count: 1 }));
-  assert(!lone.replica.knows("on-that-disk"));
+  assert(lone.replica.reads.check("on-that-disk") !== undefined);
   lone.receive(peerHeartbeat({ phase: "joining", count: 0 }));
-  assert(lone.replica.knows("on-that-disk"));
+  assert(lone.replica.reads.check("on-that-disk") === undefined);
 });

@@ -24,7 +24,10 @@ class Link {
   readonly pullerOutbox = new RecordingOutbox();
   readonly counters = new Counters();
   readonly store = storeWith();
-  readonly donor = new Donor(this.store, deltaCodec, this.donorOutbox, this.counters);
+  readonly donor = new Donor(this.store, deltaCodec, this.donorOutbox, this.counters, {
+    isEarly: () => false,
+    isCatchingUp: () => false,
+  });
   /** The donor as the puller sees it, and the other way round. */
   readonly donorPeer = peerUp("d".repeat(24), "donor:1");
   readonly pullerPeer = peerUp("e".repeat(24), "puller:1");

@@ -16,12 +16,12 @@ function journaling() {
   const lone = withReadyPeer();
   const noted: (string | Buffer)[] = [];
   const values: (string | undefined)[] = [];
-  lone.replica.store.journal.append = (change) => {
+  lone.replica.store.journal.attach((change) => {
     const isBlock = "deltas" in change;
     noted.push(isBlock ? Buffer.from(change.bytes) : change.id);
     const deltas = deltaCodec.decode(isBlock ? change.bytes : blockOf([change])) ?? [];
     values.push(...deltas.flatMap(({ attributes }) => attributes.map(({ value }) => value)));
-  };
+  });
   const save = (id: string, value = id) =>
     lone.replica.sessions.set(id, [{ name: "a", value }], lifetime, lone.now);
   const sent = () => lone.outbox.framesOf(Tag.delta).map(({ block }) => block);

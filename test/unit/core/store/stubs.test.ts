@@ -36,22 +36,22 @@ function withStub(): LoneReplica {
 }
 
 function asked(lone: LoneReplica): number {
-  assert.notEqual(lone.replica.fetch("old", undefined, lone.now), undefined);
+  lone.resolve("old");
   lone.tick();
   return onlyOf(lone.outbox.framesOf(Tag.fetch)).nonce;
 }
 
 function ended(lone: LoneReplica): boolean | undefined {
   lone.tick();
-  return lone.outbox.fetches[0]?.known;
+  return lone.resolved[0];
 }
 
 const rootOf = ({ replica }: LoneReplica) => ({ ...replica.store.trie.root });
 
 test("what is evicted is not known to be absent, and counts in the digest", () => {
   const lone = withStub();
-  assert.equal(lone.replica.knows("old"), false);
-  assert.equal(lone.replica.knows("never heard of"), true);
+  assert.notEqual(lone.replica.reads.check("old"), undefined);
+  assert.equal(lone.replica.reads.check("never heard of"), undefined);
   const roomy = new LoneReplica();
   roomy.settle();
   roomy.receiveDeltas(1, ...["old", "a", "b"].map((id) => created(id, lone.peerTime)));
@@ -61,7 +61,7 @@ test("what is evicted is not known to be absent, and counts in the digest", () =
 test("what peers do with a session that has no room here is told all the same", () => {
   const lone = withStub();
   const told: string[] = [];
-  lone.replica.store.observer = (id, change) => told.push(`${id} ${change}`);
+  lone.replica.store.observe((id, change) => told.push(`${id} ${change}`));
   const stamp = { time: lone.peerTime + 1, tag: 2 };
   const patch = { id: "old", life: undefined, floor: undefined, expiry: undefined };
   lone.receiveDeltas(3, { ...patch, attributes: [{ name: "a", stamp, value: "w" }] });
@@ -106,7 +106,7 @@ test("a session that is fetched is there again, and another had to go", () => {
   assert.equal(ended(lone), true);
   assert.notEqual(lone.replica.sessions.get("old", lone.now), undefined);
   assert.deepEqual(
-    ["a", "b"].map((id) => lone.replica.knows(id)),
+    ["a", "b"].map((id) => lone.replica.reads.check(id) === undefined),
     [false, true],
   );
   assert.deepEqual(rootOf(lone), before);
@@ -116,7 +116,7 @@ test("all peers that are up together say that a session is gone, and then it is"
   const lone = withStub();
   lone.receive({ tag: Tag.evicted, nonce: asked(lone) });
   assert.equal(ended(lone), true);
-  assert.equal(lone.replica.knows("old"), true);
+  assert.equal(lone.replica.reads.check("old"), undefined);
   assert.equal(lone.replica.sessions.get("old", lone.now), undefined);
   assert.equal(lone.replica.store.stubs.size, 0);
 });
@@ -127,7 +127,7 @@ test("who lacked a session before it came may have it since, though it found no 
   for (const { values, ...room } of [large, many]) {
     const lone = withReadyPeer(room);
     const stamp = { time: lone.peerTime, tag: tagOf(peerBoot) };
-    assert.notEqual(lone.replica.fetch("old", stamp, lone.now), undefined);
+    lone.resolve("old", stamp);
     lone.tick();
     const { nonce } = onlyOf(lone.outbox.framesOf(Tag.fetch));
     lone.receive({ tag: Tag.evicted, nonce });
@@ -152,8 +152,8 @@ test("peers in doubt that all lack a session settle it, though one may have had 
   const lone = withReadyPeer();
   lone.receive(peerHeartbeat({ digest: { high: 1, low: 1 }, count: 1 }));
   lone.replica.peers.get(peerBoot)?.doubt();
-  assert.equal(lone.replica.knows("nobody's"), false);
-  assert.notEqual(lone.replica.fetch("nobody's", undefined, lone.now), undefined);
+  assert.notEqual(lone.replica.reads.check("nobody's"), undefined);
+  lone.resolve("nobody's");
   lone.tick();
   const { nonce } = onlyOf(lone.outbox.framesOf(Tag.fetch));
   lone.receive({ tag: Tag.evicted, nonce });
@@ -164,7 +164,7 @@ test("a node that sees nobody does not claim that a session is gone", () => {
   const lone = withStub();
   lone.pass(limits.downAfterMs + 1_000);
   assert.equal(lone.replica.peers.get(peerBoot)?.state, "down");
-  assert.notEqual(lone.replica.fetch("old", undefined, lone.now), undefined);
+  lone.resolve("old");
   lone.pass(limits.fetchMsMax);
   assert.equal(ended(lone), false);
   assert.equal(lone.replica.store.stubs.size, 1);
@@ -176,9 +176,9 @@ test("one without peers knows that a session it evicted is gone", () => {
   for (const id of ["old", "new"]) {
     lone.replica.sessions.create(id, [], { idleMs: undefined, absoluteMs: undefined }, lone.now);
   }
-  assert.notEqual(lone.replica.fetch("old", undefined, lone.now), undefined);
+  lone.resolve("old");
   assert.equal(ended(lone), true);
-  assert.equal(lone.replica.knows("old"), true);
+  assert.equal(lone.replica.reads.check("old"), undefined);
 });
 
 test("what is too large for this node is not said to be absent", () => {
@@ -231,7 +231,7 @@ test("a destroy of a session of which there is a stub leaves a tombstone", () =>
   const stamp = { time: lone.peerTime + 1, tag: 2 };
   const life = { stamp, alive: false, absoluteDeadlineMs: 0 };
   lone.receiveDeltas(3, { id: "old", life, floor: stamp, attributes: [], expiry: undefined });
-  assert.equal(lone.replica.knows("old"), true);
+  assert.equal(lone.replica.reads.check("old"), undefined);
   assert.equal(lone.replica.store.find("old")?.place, "tombstones");
   assert.equal(lone.replica.store.stubs.size, 0);
 });
@@ -245,11 +245,11 @@ test("a peer that knows the same, but does not hold it all, has not confirmed a 
     lone.settle();
     lone.receive(peerHeartbeat());
     lone.replica.sessions.create("s", [], { idleMs: undefined, absoluteMs: undefined }, lone.now);
-    const ticket = lone.replica.confirm("s", { peers: 1, timeoutMs: 5_000 }, lone.now);
-    assert.notEqual(ticket, undefined);
+    lone.replicate({ peers: 1, timeoutMs: 5_000 });
     lone.tick();
     lone.receive(peerHeartbeat({ digest: rootOf(lone), stubs }));
-    assert.equal(lone.outbox.confirmations[0]?.peers, confirmed);
+    lone.tick();
+    assert.equal(lone.holders[0], confirmed);
   }
 });
 
@@ -265,7 +265,7 @@ test("stubs of a transfer are taken over, but not of what is held or over", () =
   const bytes = framed({ kind: "stubs", bytes: packStubs(stubs) });
   lone.receive({ tag: Tag.chunk, transfer, index: 0, last: true, bytes });
   assert.deepEqual(
-    ["over", "new"].map((id) => lone.replica.knows(id)),
+    ["over", "new"].map((id) => lone.replica.reads.check(id) === undefined),
     [true, false],
   );
   assert.notEqual(lone.replica.sessions.get("a", lone.now), undefined);
@@ -297,21 +297,21 @@ function joiningWithOlder(): LoneReplica {
   lone.tick();
   lone.outbox.takeSent();
   assert.equal(lone.replica.phase, "ready");
-  assert.equal(lone.replica.knows("same"), true);
+  assert.equal(lone.replica.reads.check("same"), undefined);
   return lone;
 }
 
 test("who joins with an older state than a donor evicted asks all before it shows that", () => {
   const lone = joiningWithOlder();
-  assert.equal(lone.replica.knows("old"), false);
+  assert.notEqual(lone.replica.reads.check("old"), undefined);
   // A further write does not bring what is missing.
   const attributes = [{ name: "b", stamp: { time: lone.peerTime + 2, tag: 2 }, value: "latest" }];
   const patch = { life: undefined, floor: undefined, expiry: undefined, attributes };
   lone.receiveDeltas(2, { id: "old", ...patch });
-  assert.equal(lone.replica.knows("old"), false);
+  assert.notEqual(lone.replica.reads.check("old"), undefined);
   lone.receive({ tag: Tag.evicted, nonce: asked(lone) });
   assert.equal(ended(lone), true);
-  assert.equal(lone.replica.knows("old"), true);
+  assert.equal(lone.replica.reads.check("old"), undefined);
   assert.equal(lone.replica.sessions.get("old", lone.now)?.attributes.length, 2);
 });
 
@@ -320,7 +320,7 @@ test("a peer that has the later state gives it, and nobody is asked again", () =
   const block = blockOf([created("old", lone.peerTime + 1, "later")]);
   lone.receive({ tag: Tag.found, nonce: asked(lone), kept: true, block });
   assert.equal(ended(lone), true);
-  assert.equal(lone.replica.knows("old"), true);
+  assert.equal(lone.replica.reads.check("old"), undefined);
   assert.equal(lone.replica.sessions.get("old", lone.now)?.attributes[0]?.value, "later");
 });
 

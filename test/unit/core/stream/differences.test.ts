@@ -66,7 +66,7 @@ test("a peer without the base keeps its value, and confirms when it has the whol
   cluster.nowMs += 1;
   // The second node's save is still unsent, so its copy differs from the base of the next.
   const seen = new Set<string | undefined>();
-  second.replica.store.observer = () => void seen.add(held(second, "cart"));
+  second.replica.store.observe(() => void seen.add(held(second, "cart")));
   const { result, ms } = save(first, "cart", page(2));
   assert.deepEqual([result, countersOf(second).baseMisses], [2, 1]);
   assert(ms < limits.barrierRetryMsMin);
@@ -92,7 +92,7 @@ test("a peer that cannot get the whole value is left out, and gets it by anti-en
   const { result } = save(first, "cart", page(2));
   assert(result < 2 && held(second, "cart") === page(1));
   cluster.advance(10);
-  assert(!second.replica.consistency.isFresh);
+  assert(!second.replica.reads.isFresh);
   cluster.advance(limits.transferSilenceMs + limits.baseMissMsMax);
   assert.equal(countersOf(second).baseMissesLost, 1);
   first.unicast = unicast;

@@ -13,6 +13,7 @@ import { writeFrame } from "../../../../src/wire/frame-codec.ts";
 import { knownPath } from "../../../support/known-path.ts";
 import { onlyOf, RecordingOutbox } from "../../../support/recording-outbox.ts";
 import { storeWith } from "../../../support/store-model.ts";
+import { streamSender } from "../../../support/stream-sender.ts";
 
 const boot = "0".repeat(24);
 const tag = 7;
@@ -32,7 +33,7 @@ class Sender {
   constructor(rateMax = 1e12) {
     this.pacer = new Pacer(rateMax);
     this.stream = new OutgoingStream(
-      { boot, tag, keeper: this.store.records },
+      streamSender(boot, tag, this.store),
       deltaCodec,
       this.pacer,
       this.outbox,

@@ -13,6 +13,7 @@ import { knownPath } from "../../../support/known-path.ts";
 import { LoneReplica, peerBoot, peerHeartbeat } from "../../../support/lone-replica.ts";
 import { onlyOf, RecordingOutbox } from "../../../support/recording-outbox.ts";
 import { storeWith } from "../../../support/store-model.ts";
+import { streamSender } from "../../../support/stream-sender.ts";
 
 const boot = "0".repeat(24);
 const tag = 7;
@@ -31,7 +32,7 @@ class Paced {
 
   constructor(rateMax: number) {
     this.pacer = new Pacer(rateMax);
-    const self = { boot, tag, keeper: this.store.records };
+    const self = streamSender(boot, tag, this.store);
     this.stream = new OutgoingStream(self, deltaCodec, this.pacer, this.outbox, this.counters);
   }
 
@@ -326,7 +327,7 @@ test("a write that waits for the rate is asked about after it has left", () => {
   const values = [{ name: "a", value: "v".repeat(100_000) }];
   lone.replica.sessions.create("first", values, byDefault, lone.now);
   lone.replica.sessions.create("second", values, byDefault, lone.now);
-  const ticket = lone.replica.confirm("second", { peers: 1, timeoutMs: 5_000 }, lone.now);
+  lone.replicate({ peers: 1, timeoutMs: 5_000 });
   lone.pass(500);
   assert.deepEqual(lone.outbox.framesOf(Tag.confirm), []);
   lone.pass(2_000);
@@ -340,7 +341,8 @@ test("a write that waits for the rate is asked about after it has left", () => {
     first: 1,
     last: asked.last,
   });
-  assert.deepEqual(lone.outbox.confirmations, [{ ticket, peers: 1 }]);
+  lone.tick();
+  assert.deepEqual(lone.holders, [1]);
   assert.notEqual(peerBoot, boot);
 });
 

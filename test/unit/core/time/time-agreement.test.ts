@@ -216,7 +216,7 @@ test("a host that has just woken up does not deny sessions that it slept through
   create(awake, "new");
   nodes.advance(1_700);
   assert.equal(has(slept, "new"), false, "it is not there yet");
-  assert.equal(slept.replica.knows("new"), false, "and has to be asked for");
+  assert.notEqual(slept.replica.reads.check("new"), undefined, "and has to be asked for");
   nodes.advance(5_000);
   assert(has(slept, "new"));
 });

@@ -151,7 +151,7 @@ test("what concerns all sessions is refused until all are known", async (t) => {
   const written = t.mock.method(process.stderr, "write", () => true);
   reportError(error);
   written.mock.restore();
-  assert.match(String(written.mock.calls[0]?.arguments[0]), /have not answered\. Try again/);
+  assert.match(String(written.mock.calls[0]?.arguments[0]), /is not ready\. Try again/);
   const store = new SessioncastStore({ client });
   for (const ask of ["all", "length", "clear"] as const) {
     const failure = await new Promise((resolve) => store[ask](resolve));

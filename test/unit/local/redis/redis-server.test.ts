@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { test } from "node:test";
+import { doubts, type Resolved } from "../../../../src/core/reads/doubts.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
 import { RedisClient } from "../../../support/redis-client.ts";
 import { encodeCommand, type RedisReply, ReplyReader } from "../../../support/redis-replies.ts";
@@ -97,23 +98,29 @@ test("keys that were looked up ahead, and then not sought, change no later comma
   assert.equal(await client.ask("DBSIZE"), `:${keys.length}`);
 });
 
-test("a command whose session peers are asked for keeps its place", async (t) => {
-  const { server, waits } = await serveRedis(t);
-  const { service } = waits;
-  const known = service.knows;
-  Object.assign(service, { knows: (id: string) => id !== "elsewhere" && known(id) });
-  const { server: slow } = await serveRedis(t, { service });
-  assert.notEqual(slow.path, server.path);
-  const client = await connected(t, slow.path);
-  for (const command of [["PING"], ["GET", "elsewhere"], ["ECHO", "after"]]) {
-    client.write(encodeCommand(command));
-  }
-  assert.equal(await client.next(), "+PONG");
-  await eventually(async () => waits.waits === 1, "peers are asked");
-  waits.endWaits();
-  assert.equal(await client.next(), "-LOADING this node does not have all sessions yet");
-  assert.equal(await client.next(), "after");
-});
+for (const [doubt, reply, counter] of [
+  ["joining", "-LOADING this node does not have all sessions yet", "stillJoining"],
+  ["below_minimum", "-LOADING this node reaches fewer nodes than gossip.nodesMin", "stillJoining"],
+  ["behind", `-TRYAGAIN nothing was done: ${doubts.behind}`, "peersSilent"],
+  ["evicted", `-TRYAGAIN nothing was done: ${doubts.evicted}`, "peersSilent"],
+] as const) {
+  test(`a command that waits keeps its place, and is told of the doubt "${doubt}"`, async (t) => {
+    const { service } = (await serveRedis(t)).waits;
+    const waiting: Resolved[] = [];
+    service.check = (id) => (id === "elsewhere" ? doubt : undefined);
+    service.resolve = (_ids, _need, done) => void waiting.push(done);
+    const { server } = await serveRedis(t, { service });
+    const client = await connected(t, server.path);
+    for (const command of [["PING"], ["GET", "elsewhere"], ["ECHO", "after"]]) {
+      client.write(encodeCommand(command));
+    }
+    assert.equal(await client.next(), "+PONG");
+    await eventually(async () => waiting.length === 1, "peers are asked");
+    waiting[0]?.(doubt);
+    assert.deepEqual([await client.next(), await client.next()], [reply, "after"]);
+    assert.equal(server.counters.refusals[counter], 1);
+  });
+}
 
 test("a transaction runs as one, or not at all", async (t) => {
   const { server } = await serveRedis(t);

@@ -48,15 +48,16 @@ async function serve(t: TestContext, protocol: Protocol, bounds = {}) {
   const lone = new LoneReplica();
   lone.settle();
   const unknown = new Set<string>();
-  const fetches: ((known: boolean) => void)[] = [];
+  const fetches: (() => void)[] = [];
   const reasons: unknown[] = [];
   const server = await protocol.start({
     path: socketPathFor(t),
     access: ownerAndGroup,
     service: {
       ...new ReplicaService(lone).service,
-      knows: (id) => !unknown.has(id),
-      fetch: (_id, _write, done) => fetches.push(done),
+      check: (id) => (unknown.has(id) ? "joining" : undefined),
+      resolve: (ids, _need, done) =>
+        ids.some((id) => unknown.has(id)) ? fetches.push(done) : done(),
     },
     log: (_, { reason }) => reasons.push(reason),
     backlogBytesMax: 100_000,
@@ -117,7 +118,7 @@ function earlyClosing(protocol: Protocol): void {
     client.destroy();
     // By the end of another client the server has seen the end of this one.
     await readToEnd(await open());
-    fetches[0]?.(true);
+    fetches[0]?.();
     await until(() => server.clients === 0);
     assert.equal(has("login"), false);
   });
@@ -129,7 +130,7 @@ function earlyClosing(protocol: Protocol): void {
     await Promise.race([replies, until(() => fetches.length === 1)]);
     await readToEnd(await open());
     unknown.clear();
-    fetches[0]?.(true);
+    fetches[0]?.();
     assert.deepEqual(await replies, ["large", "large", "large", "login"]);
   });
 }

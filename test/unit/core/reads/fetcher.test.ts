@@ -19,7 +19,7 @@ const peerTag = tagOf(peerBoot);
 const nothing = { life: undefined, floor: undefined, expiry: undefined };
 
 function fetch(lone: LoneReplica, write: { time: number; tag: number }): Fetch {
-  assert.notEqual(lone.replica.fetch("s", write, lone.now), undefined);
+  lone.resolve("s", write);
   lone.tick();
   return onlyOf(lone.outbox.framesOf(Tag.fetch));
 }
@@ -32,7 +32,7 @@ function wholeTransfer(lone: LoneReplica) {
 
 function ended(lone: LoneReplica): boolean | undefined {
   lone.tick();
-  return lone.outbox.fetches[0]?.known;
+  return lone.resolved[0];
 }
 
 test("an id that looks like another question is a question of its own", () => {
@@ -41,18 +41,18 @@ test("an id that looks like another question is a question of its own", () => {
   fetch(lone, write);
   lone.outbox.takeSent();
   const other = `s ${write.time} ${write.tag}`;
-  assert.notEqual(lone.replica.fetch(other, undefined, lone.now), undefined);
+  lone.resolve(other, "linked");
   assert.equal(lone.replica.buffers.fetches, 2);
 });
 
 test("a state includes a write whose stamp it shows", () => {
   const lone = withReadyPeer();
   const write = { time: lone.peerTime, tag: 2 };
-  assert.equal(lone.replica.knows("s"), true, "it is ready");
-  assert.equal(lone.replica.knows("s", write), false);
+  assert.equal(lone.replica.reads.check("s"), undefined, "it is ready");
+  assert.notEqual(lone.replica.reads.check("s", write), undefined);
   lone.receiveDeltas(1, created("s", write.time));
-  assert.equal(lone.replica.knows("s", write), true);
-  assert.equal(lone.replica.knows("s", { ...write, tag: 3 }), false);
+  assert.equal(lone.replica.reads.check("s", write), undefined);
+  assert.notEqual(lone.replica.reads.check("s", { ...write, tag: 3 }), undefined);
 });
 
 test("a later write of the same node does not show that an earlier one has arrived", () => {
@@ -61,7 +61,7 @@ test("a later write of the same node does not show that an earlier one has arriv
   const stamp = { time: lone.peerTime + 1, tag: 2 };
   const attributes = [{ name: "a", stamp, value: "later" }];
   lone.receiveDeltas(2, { ...nothing, id: "s", attributes });
-  assert.equal(lone.replica.knows("s", early), false);
+  assert.notEqual(lone.replica.reads.check("s", early), undefined);
 });
 
 test("a destroy includes all writes before it", () => {
@@ -69,13 +69,13 @@ test("a destroy includes all writes before it", () => {
   const stamp = { time: lone.peerTime + 5, tag: 2 };
   const life = { stamp, alive: false, absoluteDeadlineMs: 0 };
   lone.receiveDeltas(1, { id: "s", life, floor: stamp, attributes: [], expiry: undefined });
-  assert.equal(lone.replica.knows("s", { time: lone.peerTime, tag: 7 }), true);
+  assert.equal(lone.replica.reads.check("s", { time: lone.peerTime, tag: 7 }), undefined);
 });
 
 test("own writes are there", () => {
   const lone = withReadyPeer();
   const own = { time: lone.peerTime, tag: tagOf("00000000aaaa000000000001") };
-  assert.equal(lone.replica.knows("s", own), true);
+  assert.equal(lone.replica.reads.check("s", own), undefined);
 });
 
 test("the answer of the writer settles it, even when the write no longer shows", () => {
@@ -158,15 +158,12 @@ test("a transfer that began before a write was asked for does not answer for it"
   lone.receive({ ...tooLarge, nonce: late.nonce });
   lone.receive({ ...last, transfer: before.transfer });
   lone.tick();
-  assert.equal(lone.outbox.fetches.length, 1);
+  assert.equal(lone.resolved.length, 1);
   const after = onlyOf(lone.outbox.framesOf(Tag.want));
   assert.notEqual(after.transfer, before.transfer);
   lone.receive({ ...last, transfer: after.transfer });
   lone.tick();
-  assert.deepEqual(
-    lone.outbox.fetches.map(({ known }) => known),
-    [true, true],
-  );
+  assert.deepEqual(lone.resolved, [true, true]);
 });
 
 test("questions get rarer: a client that asks for nonsense cannot make a flood of them", () => {
@@ -188,8 +185,8 @@ function joiningWithPeer(): LoneReplica {
 
 /** A client reads the id: whether the network was asked. The peer says that it has not. */
 function readAbsent(lone: LoneReplica, id: string): boolean {
-  if (lone.replica.knows(id)) return false;
-  assert.notEqual(lone.replica.fetch(id, undefined, lone.now), undefined);
+  if (lone.replica.reads.check(id) === undefined) return false;
+  lone.resolve(id);
   lone.tick();
   const asked = lone.outbox.framesOf(Tag.fetch).filter((frame) => frame.id === id);
   lone.receive({ tag: Tag.absent, nonce: onlyOf(asked).nonce });
@@ -212,7 +209,7 @@ test("what a joining node denies is forgotten as soon as it hears of it", () => 
   const lone = joiningWithPeer();
   readAbsent(lone, "s");
   lone.receiveDeltas(1, created("s", lone.peerTime));
-  assert.equal(lone.replica.knows("s"), true);
+  assert.equal(lone.replica.reads.check("s"), undefined);
   assert.notEqual(lone.replica.sessions.get("s", lone.now), undefined);
 });
 
@@ -222,7 +219,7 @@ test("what a ready node with far less than another has not is not taken for abse
   const heartbeat = peerHeartbeat({ name: "small", count: 5, phase: "ready" });
   lone.receiveFrom(small, address, "unicast", heartbeat);
   lone.outbox.takeSent();
-  assert.notEqual(lone.replica.fetch("s", undefined, lone.now), undefined);
+  lone.resolve("s");
   lone.tick();
   const [first, second] = lone.outbox.takeSent().filter(({ frames: [f] }) => f?.tag === Tag.fetch);
   assert(first && second);
@@ -230,7 +227,7 @@ test("what a ready node with far less than another has not is not taken for abse
   const { nonce } = first.frames[0] as Fetch;
   lone.receiveFrom(small, address, "unicast", { tag: Tag.absent, nonce });
   assert.equal(ended(lone), undefined);
-  assert.equal(lone.replica.knows("s"), false);
+  assert.notEqual(lone.replica.reads.check("s"), undefined);
   lone.receive({ tag: Tag.absent, nonce });
   assert.equal(ended(lone), true);
 });
@@ -239,7 +236,7 @@ test("what another joining node has not is not taken for absent", () => {
   const lone = joiningWithPeer();
   lone.receive(peerHeartbeat({ count: 10, phase: "joining" }));
   readAbsent(lone, "nobody");
-  assert.equal(lone.replica.knows("nobody"), false);
+  assert.notEqual(lone.replica.reads.check("nobody"), undefined);
 });
 
 test("a ready node asks a joining one only for what that has from its disk", () => {
@@ -250,7 +247,7 @@ test("a ready node asks a joining one only for what that has from its disk", () 
     const lone = new LoneReplica();
     lone.settle();
     lone.receive(peerHeartbeat({ digest: { high: 1, low: 1 }, count, phase: "joining" }));
-    assert.equal(lone.replica.knows("s"), !isAsked);
+    assert.equal(lone.replica.reads.check("s") === undefined, !isAsked);
   }
 });
 
@@ -261,7 +258,7 @@ test("so many absences are remembered and no more, and none once it is ready", (
     readAbsent(lone, `nobody-${id}`);
   }
   assert.equal(lone.replica.buffers.absences, limits.absencesMax);
-  assert.equal(lone.replica.knows("nobody-0"), false);
+  assert.notEqual(lone.replica.reads.check("nobody-0"), undefined);
   lone.receive({ tag: Tag.leave });
   lone.pass(limits.joinAloneMs);
   assert.equal(lone.replica.phase, "ready");
@@ -270,10 +267,11 @@ test("so many absences are remembered and no more, and none once it is ready", (
 
 test("beyond so many questions a second a client is refused at once, and then no more", () => {
   const lone = joiningWithPeer();
-  const ask = (id: number) => lone.replica.fetch(`nobody-${id}`, undefined, lone.now);
+  const ask = (id: number) =>
+    lone.replica.reads.resolve([`nobody-${id}`], "read", lone.nowMs, () => {});
   let asked = 0;
   for (let id = 0; id < 2 * limits.fetchAsksPerSecondMax; id++) {
-    if (ask(id) === undefined) break;
+    if (!ask(id)) break;
     asked += 1;
     lone.tick();
     for (const { nonce } of lone.outbox.framesOf(Tag.fetch))
@@ -284,5 +282,5 @@ test("beyond so many questions a second a client is refused at once, and then no
   const { fetchesRefused, fetchesThrottled } = lone.replica.counters.reconcile;
   assert.deepEqual([fetchesRefused, fetchesThrottled], [1, 1]);
   lone.nowMs += 1;
-  assert.notEqual(ask(-1), undefined, "a few more every millisecond");
+  assert(ask(-1), "a few more every millisecond");
 });

@@ -1,3 +1,4 @@
+/** Writes that wait for a number of peers, and how peers are counted. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { type Confirm, type Frame, Tag } from "../../../../src/protocol/frames.ts";
@@ -14,6 +15,9 @@ import {
   withReadyPeer,
 } from "../../../support/lone-replica.ts";
 import { onlyOf } from "../../../support/recording-outbox.ts";
+import type { VirtualNode } from "../../../support/virtual-cluster.ts";
+import { commandCluster } from "../../../support/virtual-commands.ts";
+import { virtualRedis } from "../../../support/virtual-redis.ts";
 
 const value = [{ name: "a", value: "v" }];
 const byDefault = { idleMs: undefined, absoluteMs: undefined };
@@ -21,12 +25,15 @@ const byDefault = { idleMs: undefined, absoluteMs: undefined };
 const boot = "00000000aaaa000000000001";
 const ack = { peers: 1, timeoutMs: 1_000 };
 
-function writeAndWait(lone: LoneReplica, asked = ack): number {
+function writeAndWait(lone: LoneReplica, asked = ack): void {
   lone.replica.sessions.create("s", value, byDefault, lone.now);
-  const ticket = lone.replica.confirm("s", asked, lone.now);
-  assert(ticket !== undefined);
+  assert(lone.replicate(asked));
   lone.tick();
-  return ticket;
+}
+
+function holders(lone: LoneReplica): number[] {
+  lone.tick();
+  return lone.holders;
 }
 
 function question(lone: LoneReplica): Confirm {
@@ -35,13 +42,13 @@ function question(lone: LoneReplica): Confirm {
 
 test("after the flush the group is asked for what it sent, and the answer ends the wait", () => {
   const lone = withReadyPeer();
-  const ticket = writeAndWait(lone);
+  writeAndWait(lone);
   const { first, last } = question(lone);
   const sent = onlyOf(lone.outbox.framesOf(Tag.delta)).sequence;
   assert.deepEqual([first, last], [sent, sent]);
-  assert.deepEqual(lone.outbox.confirmations, []);
+  assert.deepEqual(holders(lone), []);
   lone.receive({ tag: Tag.confirmed, boot, first, last });
-  assert.deepEqual(lone.outbox.confirmations, [{ ticket, peers: 1 }]);
+  assert.deepEqual(holders(lone), [1]);
   lone.outbox.takeSent();
   lone.pass(300);
   assert.deepEqual(lone.outbox.framesOf(Tag.confirm), [], "nobody waits any more");
@@ -60,13 +67,13 @@ function crowded(options: { countMax?: number; bytesMax?: number }): LoneReplica
 
 test("a write that is evicted before it was sent, and given up, is confirmed by nobody", () => {
   const lone = crowded({ countMax: 10_000 });
-  const ticket = writeAndWait(lone);
+  writeAndWait(lone);
   for (let number = 0; number < limits.dirtyRecordsMin; number++) {
     lone.replica.sessions.create(`s${number}`, value, byDefault, lone.now);
   }
   assert(lone.replica.counters.stream.evictedUnsent > 0);
   lone.tick();
-  assert.deepEqual(lone.outbox.confirmations, [{ ticket, peers: 0 }]);
+  assert.deepEqual(holders(lone), [0]);
 });
 
 test("a write that has no room here is confirmed once it has left, and not before", () => {
@@ -74,7 +81,7 @@ test("a write that has no room here is confirmed once it has left, and not befor
   const large = [{ name: "a", value: "v".repeat(900_000) }];
   lone.replica.sessions.create("large", large, byDefault, lone.now);
   assert.equal(lone.replica.sessions.get("large", lone.now), undefined);
-  assert.notEqual(lone.replica.confirm("large", ack, lone.now), undefined);
+  assert(lone.replicate(ack));
   lone.tick();
   assert.equal(lone.replica.pending, true);
   assert.deepEqual(lone.outbox.framesOf(Tag.confirm), []);
@@ -86,7 +93,8 @@ test("the answer to another question does not count", () => {
   const { first, last } = question(lone);
   lone.receive({ tag: Tag.confirmed, boot, first: first + 1, last: last + 1 });
   lone.receive({ tag: Tag.confirmed, boot, first: 1, last: last + 1 });
-  assert.deepEqual(lone.outbox.confirmations, []);
+  lone.receive({ tag: Tag.receipt, boot, first: first + 1, last, nonce: 0, echoMs: 0 });
+  assert.deepEqual(holders(lone), []);
 });
 
 test("an answer to a former start of this node does not count", () => {
@@ -94,51 +102,51 @@ test("an answer to a former start of this node does not count", () => {
   writeAndWait(lone);
   const { first, last } = question(lone);
   lone.receive({ tag: Tag.confirmed, boot: "00000000aaaa000000000000", first, last });
-  assert.deepEqual(lone.outbox.confirmations, []);
+  assert.deepEqual(holders(lone), []);
 });
 
 test("the question is repeated with growing pauses, and the end says how many have it", () => {
   const lone = withReadyPeer();
-  const ticket = writeAndWait(lone, { peers: 2, timeoutMs: 500 });
+  writeAndWait(lone, { peers: 2, timeoutMs: 500 });
   const { first, last } = question(lone);
   lone.receive({ tag: Tag.confirmed, boot, first, last });
   lone.pass(499);
   assert.equal(lone.outbox.framesOf(Tag.confirm).length, 7);
-  assert.deepEqual(lone.outbox.confirmations, []);
+  assert.deepEqual(holders(lone), []);
   lone.receive(peerHeartbeat({ sequence: 0 }));
   lone.pass(1);
-  assert.deepEqual(lone.outbox.confirmations, [{ ticket, peers: 1 }]);
+  assert.deepEqual(holders(lone), [1]);
   assert.equal(lone.replica.counters.confirmations.tooFew, 1);
 });
 
 test("a peer that has left does not count", () => {
   const lone = withReadyPeer();
-  const ticket = writeAndWait(lone, { peers: 2, timeoutMs: 500 });
+  writeAndWait(lone, { peers: 2, timeoutMs: 500 });
   lone.receive({ tag: Tag.confirmed, boot, ...rangeOf(question(lone)) });
   lone.receive({ tag: Tag.leave });
   lone.pass(500);
-  assert.deepEqual(lone.outbox.confirmations, [{ ticket, peers: 0 }]);
+  assert.deepEqual(holders(lone), [0]);
 });
 
 test("a peer whose digest equals ours has the write, however it came there", () => {
   const lone = withReadyPeer();
-  const ticket = writeAndWait(lone);
+  writeAndWait(lone);
   lone.receive(peerHeartbeat({ digest: { high: 1, low: 2 } }));
-  assert.deepEqual(lone.outbox.confirmations, []);
+  assert.deepEqual(holders(lone), []);
   lone.receive(peerHeartbeat({ digest: lone.replica.store.trie.root }));
-  assert.deepEqual(lone.outbox.confirmations, [{ ticket, peers: 1 }]);
+  assert.deepEqual(holders(lone), [1]);
 });
 
 test("so many may wait and no more", () => {
   const lone = withReadyPeer();
   for (let count = 0; count < limits.confirmationsMax; count++) {
-    assert.notEqual(lone.replica.confirm("s", ack, lone.now), undefined);
+    assert(lone.replicate(ack));
   }
-  assert.equal(lone.replica.confirm("s", ack, lone.now), undefined);
+  assert.equal(lone.replicate(ack), false);
   assert.equal(lone.replica.counters.confirmations.refused, 1);
   lone.pass(ack.timeoutMs);
-  assert.equal(lone.outbox.confirmations.length, limits.confirmationsMax);
-  assert.notEqual(lone.replica.confirm("s", ack, lone.now), undefined);
+  assert.equal(holders(lone).length, limits.confirmationsMax);
+  assert(lone.replicate(ack));
 });
 
 function rangeOf({ first, last }: Confirm) {
@@ -172,7 +180,6 @@ test("what has arrived is confirmed, what has not or was never heard of is not",
   assert.equal(confirms(lone, 11, 12), false, "12 is not there yet");
   lone.receiveDeltas(13, created("c", lone.peerTime));
   assert.equal(confirms(lone, 11, 13), false, "12 is missing");
-  assert.equal(confirms(lone, 13, 13), true);
   lone.receiveDeltas(12, created("b", lone.peerTime));
   assert.equal(confirms(lone, 11, 13), true);
 });
@@ -208,7 +215,7 @@ test("a block in pieces is confirmed when it is whole, and not when it was dropp
     bytes: block.subarray(index * fragmentBytesMax, (index + 1) * fragmentBytesMax),
   });
   for (let index = 0; index < count - 1; index++) lone.receive(piece(11, index));
-  assert.equal(confirms(lone, 11, 11), false, "the first piece is there, its block is not");
+  assert.equal(confirms(lone, 11, 10 + count), false, "the last piece is missing");
   lone.receive(piece(11, count - 1));
   assert.equal(confirms(lone, 11, 10 + count), true);
   const next = 11 + count;
@@ -216,4 +223,72 @@ test("a block in pieces is confirmed when it is whole, and not when it was dropp
   lone.pass(2 * limits.reassemblyMs);
   assert.equal(lone.replica.counters.stream.reassembliesDropped, 1);
   assert.equal(confirms(lone, next, next), false);
+});
+
+/** The two peers of the first node have evicted its session "s". */
+const withEvicted = { each: [{}, { countMax: 2 }, { countMax: 2 }] };
+
+function evict(write: (id: string) => unknown, nodes: readonly VirtualNode[]): void {
+  for (const id of ["s", "a", "b", "c"]) write(id);
+  assert(nodes.slice(1).every(({ replica }) => replica.store.hasStub("s")));
+}
+
+for (const peers of ["all", 2] as const) {
+  test(`peers that have evicted a session do not count for a write that waits for ${peers}`, () => {
+    const { nodes, save, write, replicate } = commandCluster(withEvicted);
+    evict((id) => save(nodes[0], id, "old"), nodes);
+    write(nodes[0], "s", "new");
+    assert.equal(replicate(nodes[0], peers).result, 0);
+    write(nodes[0], "new session", "any");
+    assert.equal(replicate(nodes[0], peers).result, 2);
+  });
+}
+
+test("nor do they count for the minimum of nodes", () => {
+  const options = { ...withEvicted, replica: { nodesMin: 2 } };
+  const { nodes, save, write, lease, release } = commandCluster(options);
+  evict((id) => save(nodes[0], id, "old"), nodes);
+  const { result } = lease(nodes[0], "s");
+  write(nodes[0], "s", "new");
+  assert.equal(release(nodes[0], result), false);
+});
+
+test("nor for WAIT, until the client has written something that they hold", async (t) => {
+  const { one, cluster } = virtualRedis(t, {}, { nodes: 3, ...withEvicted });
+  for (const key of ["s", "a", "b", "c"]) await one("SET", key, "old");
+  assert.equal(await one("WAIT", 2, 0), ":2");
+  assert(cluster.node(1).replica.store.hasStub("s"));
+  await one("SET", "s", "new");
+  await one("SET", "other", "any");
+  assert.deepEqual([await one("WAIT", 0, 0), await one("WAIT", 0, 0)], [":0", ":0"]);
+  await one("SET", "next", "any");
+  assert.equal(await one("WAIT", 2, 0), ":2");
+});
+
+test("WAIT counts a peer that has joined after old writes of its connection", async (t) => {
+  const { one, cluster } = virtualRedis(t, {}, { replica: { countMax: 2 } });
+  for (const key of ["a", "b", "c"]) await one("SET", key, "old");
+  cluster.add().start();
+  cluster.advance(2 * limits.redisWaitSpanMs);
+  await one("SET", "new", "any");
+  assert.equal(await one("WAIT", 0, 0), ":2");
+});
+
+test("a write that waits for one peer is not delayed by another, and leaves nobody out", () => {
+  const { cluster, nodes, write, replicate } = commandCluster();
+  cluster.linked = (from, to) => from !== 2 && to !== 2;
+  write(nodes[0], "s", "1");
+  const { result, ms } = replicate(nodes[0], 1);
+  assert.deepEqual([result, ms < 1], [1, true]);
+  write(nodes[0], "s", "2");
+  assert.equal(replicate(nodes[0], 2).result, 1);
+  assert.equal(nodes[0].replica.counters.consistency.peersLeftOut, 0);
+});
+
+test("a write that is over when it arrives counts as held", () => {
+  const { cluster, nodes, replicate } = commandCluster({ faults: { delayMs: 5 } });
+  cluster.advance(limits.expirySlotMs - (cluster.now.wallMs % limits.expirySlotMs) - 2);
+  nodes[0].replica.sessions.create("brief", value, { idleMs: 0, absoluteMs: 1 }, nodes[0].now);
+  assert.equal(replicate(nodes[0]).result, 2);
+  assert.equal(nodes[1].replica.counters.stream.lateDeltas, 1);
 });

@@ -5,7 +5,7 @@ import type { Peer } from "../membership/peer.ts";
 import type { Puller } from "../reconcile/puller.ts";
 import type { Store } from "../store/store.ts";
 import type { Freshness } from "./freshness.ts";
-import { backOffMs } from "./peer-progress.ts";
+import { questionPauseMs } from "./inquiry.ts";
 
 interface Read {
   readonly range: TrieRange;
@@ -84,8 +84,9 @@ export class ReadRepair {
   }
 
   #ask(peer: Peer, { reads, beganMs, retryMs, givers }: Batch, nowMs: number): void {
-    const quietSinceMs = Math.max(beganMs, peer.own.askedMs);
-    if (nowMs >= quietSinceMs + backOffMs(nowMs - beganMs)) this.#freshness.question(peer, nowMs);
+    const quietSinceMs = Math.max(beganMs, peer.inquiry.askedMs);
+    if (nowMs >= quietSinceMs + questionPauseMs(nowMs - beganMs))
+      this.#freshness.question(peer, nowMs);
     if (nowMs < (retryMs.get(peer) ?? nowMs)) return;
     retryMs.set(peer, Number.POSITIVE_INFINITY);
     const ranges = new Map(reads.map(({ range }) => [range.prefix, range]));

@@ -5,6 +5,8 @@ import { limits } from "../../protocol/limits.ts";
 import { showsWrite } from "../../session/record.ts";
 import { type Stamp, tagOf } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
+import type { Join } from "../lifecycle/join.ts";
+import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
@@ -13,7 +15,16 @@ import type { IncomingTransfer } from "../reconcile/incoming-transfer.ts";
 import { leafLevel } from "../store/digest-trie.ts";
 import type { Store } from "../store/store.ts";
 import { Census } from "./census.ts";
+import type { Freshness } from "./freshness.ts";
 import { NegativeCache } from "./negative-cache.ts";
+
+interface Parts {
+  readonly store: Store;
+  readonly peers: PeerTable;
+  readonly join: Join;
+  readonly evidence: Evidence;
+  readonly freshness: Freshness;
+}
 
 interface Fetch {
   /** The nonce that answers carry. */
@@ -22,7 +33,7 @@ interface Fetch {
   /** The write that the state must include; undefined: any state will do. */
   readonly write: Stamp | undefined;
   readonly key: string;
-  readonly tickets: number[];
+  readonly waiters: ((isKnown: boolean) => void)[];
   readonly openedMs: number;
   readonly giveUpMs: number;
   askDueMs: number;
@@ -59,7 +70,9 @@ interface Fetch {
  * for a moment.
  */
 export class Fetcher {
+  readonly #parts: Parts;
   readonly #store: Store;
+  readonly #peers: PeerTable;
   readonly #prng: Prng;
   readonly #outbox: Outbox;
   readonly #counters: Counters;
@@ -73,17 +86,11 @@ export class Fetcher {
   readonly #negativeCache = new NegativeCache();
   /** Asks in the same way, for operators. */
   readonly census: Census;
-  /**
-   * Whether what this node holds is from before a restart, so that a peer has to confirm it.
-   */
-  isDoubtful = false;
-  /** A peer is asked again, and may be out of reach. */
-  onAskedAgain: (peer: Peer, nowMs: number) => void = () => {};
-  #ticket = 0;
-  #isJoining = true;
 
-  constructor(store: Store, prng: Prng, outbox: Outbox, counters: Counters) {
-    this.#store = store;
+  constructor(parts: Parts, prng: Prng, outbox: Outbox, counters: Counters) {
+    this.#parts = parts;
+    this.#store = parts.store;
+    this.#peers = parts.peers;
     this.#prng = prng;
     this.#outbox = outbox;
     this.#counters = counters;
@@ -95,20 +102,15 @@ export class Fetcher {
     return this.#negativeCache.has(id);
   }
 
-  /**
-   * Returns a ticket, which comes back through `Outbox.fetched`; undefined: too many are under way.
-   */
-  start(id: string, write: Stamp | undefined, nowMs: number): number | undefined {
+  /** Calls back with whether memory may answer now: later, or at once if too many wait. */
+  start(id: string, write: Stamp | undefined, nowMs: number, done: Fetch["waiters"][0]): void {
     // The id comes last: it may be any text, and there it cannot look like another question.
     const key = `${write?.time ?? 0} ${write?.tag ?? 0} ${id}`;
     const fetch = this.#byKey.get(key) ?? this.#open(key, id, write, nowMs);
-    if (fetch === undefined || fetch.tickets.length >= limits.fetchWaitersMax) {
+    if (fetch === undefined || fetch.waiters.length >= limits.fetchWaitersMax) {
       this.#counters.reconcile.fetchesRefused += 1;
-      return undefined;
-    }
-    this.#ticket += 1;
-    fetch.tickets.push(this.#ticket);
-    return this.#ticket;
+      done(false);
+    } else fetch.waiters.push(done);
   }
 
   /**
@@ -154,12 +156,16 @@ export class Fetcher {
   }
 
   /** The peer has no such session. That settles it if the peer must know, as a full donor does. */
-  onAbsent(peers: PeerTable, peer: Peer, fetch: Fetch, nowMs: number): void {
+  onAbsent(peer: Peer, fetch: Fetch, nowMs: number): void {
     this.onEvicted(peer, fetch);
     if (this.#store.needsFetch(fetch.id)) return;
     if (fetch.write !== undefined) {
       if (wrote(peer, fetch.write)) this.#end(fetch, true);
-    } else if (this.#isJoining && peer.phase === "ready" && isAmong(donorsAmong(peers), peer)) {
+    } else if (
+      this.#isJoining &&
+      peer.phase === "ready" &&
+      isAmong(donorsAmong(this.#peers), peer)
+    ) {
       this.#negativeCache.note(fetch.id, nowMs);
       this.#end(fetch, true);
     }
@@ -178,10 +184,12 @@ export class Fetcher {
    * joined, and know nothing of the session itself. If a ready peer has answered, those out of reach
    * do not count, or each new session would fail until a dead peer is found to be down.
    */
-  #isNowhere(peers: PeerTable, { id, write, without }: Fetch): boolean {
+  #isNowhere({ id, write, without }: Fetch): boolean {
     if (this.#isJoining || write !== undefined || this.#store.needsFetch(id)) return false;
     const hasWitness = [...without].some(({ phase }) => phase === "ready");
-    return [...peers.up()].every((peer) => without.has(peer) || (hasWitness && peer.own.isSilent));
+    return [...this.#peers.up()].every(
+      (peer) => without.has(peer) || (hasWitness && peer.inquiry.isSilent),
+    );
   }
 
   /** Whether the session is held, and not only a part of it. */
@@ -222,30 +230,26 @@ export class Fetcher {
     };
   }
 
-  tick(peers: PeerTable, isJoining: boolean, nowMs: number): void {
-    this.#isJoining = isJoining;
-    if (!isJoining && !peers.mayKnowMore) this.#negativeCache.clear();
+  tick(nowMs: number): void {
+    const isJoining = this.#isJoining;
+    if (!isJoining && !this.#peers.mayKnowMore) this.#negativeCache.clear();
     else this.#negativeCache.tick(nowMs);
     for (const fetch of this.#byKey.values()) {
       if (this.#isHere(fetch.id)) fetch.without.clear();
-      if (this.#isSettled(fetch)) this.#end(fetch, true);
-      else if (!isJoining && this.#isGone(peers, fetch)) {
+      if (!this.#parts.evidence.hasMinimum) this.#end(fetch, false);
+      else if (this.#isSettled(fetch)) this.#end(fetch, true);
+      else if (!isJoining && this.#isGone(fetch)) {
         this.#store.nobodyHas(fetch.id);
         this.#end(fetch, true, true);
-      } else if (this.#isNowhere(peers, fetch)) this.#end(fetch, true);
+      } else if (this.#isNowhere(fetch)) this.#end(fetch, true);
       else if (nowMs >= fetch.giveUpMs) this.#end(fetch, false);
       else if (nowMs >= fetch.askDueMs) {
         fetch.askDueMs = Math.min(nowMs + limits.fetchRetryMs * 2 ** fetch.tries, fetch.giveUpMs);
         fetch.tries += 1;
         // The first question was paid for when the fetch was opened.
-        if (fetch.tries === 1 || this.#isAllowed(nowMs)) this.#ask(peers, fetch, nowMs);
+        if (fetch.tries === 1 || this.#isAllowed(nowMs)) this.#ask(fetch, nowMs);
       }
     }
-  }
-
-  /** Ends all fetches without an answer, since the peers that are left cannot give one. */
-  failAll(): void {
-    for (const fetch of this.#byKey.values()) this.#end(fetch, false);
   }
 
   get dueMs(): number {
@@ -261,12 +265,16 @@ export class Fetcher {
   /** The number of requests that wait for fetches. */
   get waiters(): number {
     let count = 0;
-    for (const { tickets } of this.#byKey.values()) count += tickets.length;
+    for (const { waiters } of this.#byKey.values()) count += waiters.length;
     return count;
   }
 
   get absent(): number {
     return this.#negativeCache.size;
+  }
+
+  get #isJoining(): boolean {
+    return this.#parts.join.phase === "joining";
   }
 
   #open(key: string, id: string, write: Stamp | undefined, nowMs: number): Fetch | undefined {
@@ -278,7 +286,7 @@ export class Fetcher {
       id,
       write,
       key,
-      tickets: [],
+      waiters: [],
       openedMs: nowMs,
       giveUpMs,
       askDueMs: nowMs,
@@ -299,7 +307,7 @@ export class Fetcher {
   }
 
   #isSettled(fetch: Fetch): boolean {
-    if (fetch.write === undefined) return this.#isHere(fetch.id) && !this.isDoubtful;
+    if (fetch.write === undefined) return this.#isHere(fetch.id) && !this.#parts.join.isDoubtful;
     const held = this.#store.peek(fetch.id);
     return held !== undefined && showsWrite(held, fetch.write);
   }
@@ -315,9 +323,9 @@ export class Fetcher {
    * Whether there was such a session and no peer that is up has it. A node that is cut off from all
    * others cannot tell. What became of a write only its writer can tell, which may not be up.
    */
-  #isGone(peers: PeerTable, fetch: Fetch): boolean {
+  #isGone(fetch: Fetch): boolean {
     if (!this.#store.needsFetch(fetch.id)) return false;
-    const all = [...peers.all()];
+    const all = [...this.#peers.all()];
     const up = all.filter(({ state }) => state === "up");
     const { write, without } = fetch;
     if (write !== undefined && !up.some((peer) => wrote(peer, write))) return false;
@@ -326,15 +334,15 @@ export class Fetcher {
   }
 
   /** Asks two peers at a time, drawn anew for each try: one may be dead, and one may be joining. */
-  #ask(peers: PeerTable, fetch: Fetch, nowMs: number): void {
+  #ask(fetch: Fetch, nowMs: number): void {
     const { nonce, id, write } = fetch;
-    const up = [...peers.all()].filter(({ state }) => state === "up");
+    const up = [...this.#peers.all()].filter(({ state }) => state === "up");
     const asked = new Set<Peer>();
     // The node that wrote it knows best.
     for (const peer of up) if (write !== undefined && wrote(peer, write)) asked.add(peer);
     const count = this.#store.needsFetch(id) || !this.#isJoining ? 2 ** fetch.tries : 2;
     let more = 0;
-    for (const peer of this.#candidates(up, donorsAmong(peers), fetch)) {
+    for (const peer of this.#candidates(up, donorsAmong(this.#peers), fetch)) {
       if (asked.size >= count) break;
       // One token covers two peers; each two more cost as much again.
       if (more > 0 && more % 2 === 0 && !this.#isAllowed(nowMs)) break;
@@ -343,7 +351,8 @@ export class Fetcher {
     }
     for (const peer of asked) {
       this.#outbox.unicast(peer.address, [{ tag: Tag.fetch, nonce, id }]);
-      if (fetch.tries > 1) this.onAskedAgain(peer, nowMs);
+      // The peer may be out of reach.
+      if (fetch.tries > 1) this.#parts.freshness.question(peer, nowMs);
     }
   }
 
@@ -377,10 +386,10 @@ export class Fetcher {
     this.#byNonce.delete(fetch.nonce);
     this.#byKey.delete(fetch.key);
     if (!known) this.#counters.reconcile.fetchesFailed += 1;
-    for (const ticket of fetch.tickets) {
+    for (const done of fetch.waiters) {
       // The command of one client may have evicted the session before the turn of the next.
       const isHere = isGone || !this.#store.needsFetch(fetch.id);
-      this.#outbox.fetched(ticket, known && isHere);
+      done(known && isHere);
     }
   }
 }

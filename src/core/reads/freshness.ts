@@ -1,12 +1,5 @@
 import { announcement, Feature } from "../../protocol/features.ts";
-import {
-  type Commit,
-  type Confirm,
-  type Frame,
-  type Heartbeat,
-  type Phase,
-  Tag,
-} from "../../protocol/frames.ts";
+import { type Commit, type Frame, type Heartbeat, type Phase, Tag } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Evidence } from "../membership/evidence.ts";
@@ -14,7 +7,7 @@ import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
 
-export interface FreshnessParts {
+interface FreshnessParts {
   readonly peers: PeerTable;
   readonly evidence: Pick<Evidence, "introducedMs">;
   phase(): Phase;
@@ -65,11 +58,9 @@ export class Freshness {
     if (pausedMs >= limits.meetingMs) this.#absentMs = nowMs;
     this.sources = undefined;
     for (const peer of this.inReach()) {
-      const { own } = peer;
-      own.pausedMs += pausedMs;
+      peer.sync.paused(pausedMs);
       // An answer that has waited in the socket is from before the pause.
-      own.nonce = 0;
-      this.question(peer, nowMs);
+      this.#askAnew(peer, nowMs);
     }
   }
 
@@ -82,48 +73,23 @@ export class Freshness {
   }
 
   /** Asks the peer how this node stands, and so finds out whether it is in reach. */
-  question({ own }: Peer, nowMs: number): void {
-    if (own.nonce !== 0) return;
-    this.#nonce = (this.#nonce % 0xffff_ffff) + 1;
-    own.nonce = this.#nonce;
-    own.openedMs = nowMs;
-    own.askedMs = Number.NEGATIVE_INFINITY;
-    this.dueMs = nowMs;
+  question(peer: Peer, nowMs: number): void {
+    if (peer.inquiry.nonce === 0) this.#askAnew(peer, nowMs);
   }
 
   inReach(): Peer[] {
     return [...this.#peers.up()].filter(
-      (peer) => takesPart(peer) && peer.own.unreachedMs === Number.POSITIVE_INFINITY,
+      (peer) => takesPart(peer) && peer.inquiry.unreachedMs === Number.POSITIVE_INFINITY,
     );
   }
 
-  onConfirm({ own, incoming }: Peer, { last }: Confirm, nowMs: number): void {
-    incoming.announce(last, nowMs);
-    own.isSynchronous = true;
-    own.wanted = Math.max(own.wanted, last);
-    // The question comes again if the receipt was lost.
-    own.receipted = Math.min(own.receipted, last - 1);
-  }
-
   onCommit(peer: Peer, commit: Commit, nowMs: number): void {
-    const { own, incoming, replay } = peer;
-    if (replay.taken < own.toldAt || !sharesTime(peer)) return;
-    own.toldAt = replay.taken;
-    own.isAwaited = commit.isAwaited;
-    own.isSynchronous ||= commit.committed > 0;
-    own.settled = commit.settled;
-    own.echoMs = commit.sentMs;
-    // After a long pause even writes that waited for nobody are too old to be missed.
-    const isLong = own.pausedMs >= limits.ownPauseMsMin;
-    own.required = Math.max(own.required, commit.committed, isLong ? commit.settled : 0);
-    incoming.announce(own.required, nowMs);
-    if (commit.nonce !== own.nonce || commit.nonce === 0) return;
+    const { sync, inquiry, replay } = peer;
+    const isAnswer = commit.nonce !== 0 && commit.nonce === inquiry.nonce;
+    if (!sharesTime(peer) || !sync.committed(commit, replay.taken, isAnswer, nowMs)) return;
+    if (!isAnswer) return;
     this.#answeredMs = nowMs;
-    own.answeredMs = nowMs;
-    own.answerMs = own.unreachedMs <= nowMs ? 0 : nowMs - own.openedMs;
-    own.nonce = 0;
-    own.pausedMs = 0;
-    own.unreachedMs = Number.POSITIVE_INFINITY;
+    inquiry.answered(nowMs);
   }
 
   tick(nowMs: number): void {
@@ -133,15 +99,15 @@ export class Freshness {
     let isUnsure = isJoining && this.#isMeeting(nowMs);
     let needsStandIn = false;
     for (const peer of this.#peers.all()) {
-      const { own } = peer;
+      const { sync, inquiry } = peer;
       if (takesPart(peer)) this.#talk(peer, nowMs);
-      else if (this.#awaitsTimeOf(peer, nowMs)) own.openedMs = nowMs;
-      else own.unreachedMs = Math.min(own.unreachedMs, nowMs);
-      if (own.unreachedMs <= nowMs) {
-        const mayBeAhead = own.isSynchronous && (own.pausedMs > 0 || isAhead(peer));
-        needsStandIn ||= mayBeAhead && nowMs < own.unreachedMs + limits.cautionMs;
-      } else if (own.pausedMs > 0) isUnsure = true;
-      else if (isAhead(peer) || (isJoining && own.isSynchronous)) ahead.push(peer);
+      else if (this.#awaitsTimeOf(peer, nowMs)) inquiry.postpone(nowMs);
+      else inquiry.giveUp(nowMs);
+      if (inquiry.unreachedMs <= nowMs) {
+        const isRecent = nowMs < inquiry.unreachedMs + limits.cautionMs;
+        needsStandIn ||= isRecent && sync.mayHaveLeftWrites(sync.isAhead);
+      } else if (sync.isUnsure) isUnsure = true;
+      else if (sync.isAhead || (isJoining && sync.isSynchronous)) ahead.push(peer);
     }
     const newcomers = this.#newcomers(nowMs);
     isUnsure ||= nowMs < this.#absentMs + limits.meetingMs && newcomers.some(isUnmet);
@@ -156,23 +122,19 @@ export class Freshness {
     this.sources = isUnsure ? undefined : ahead;
   }
 
-  /**
-   * When a peer that has not answered is out of reach. While it is heard, this node may be the slow
-   * one, and find the answer behind megabytes of older datagrams. After a pause those may be from
-   * any peer, until the first answer has come through.
-   */
-  #outOfReachMs(peer: Peer): number {
-    const { openedMs } = peer.own;
-    const senders = this.#answeredMs >= this.#resumedMs ? [peer] : [...this.#peers.up()];
-    const heardMs = Math.max(openedMs, ...senders.map(({ lastHeardMs }) => lastHeardMs));
-    return Math.min(heardMs + limits.reachMs, openedMs + limits.reachHeardMs);
+  #askAnew({ inquiry }: Peer, nowMs: number): void {
+    this.#nonce = (this.#nonce % 0xffff_ffff) + 1;
+    inquiry.open(this.#nonce, nowMs);
+    this.dueMs = nowMs;
   }
 
-  #askDueMs(peer: Peer): number {
-    const { own } = peer;
-    if (own.unreachedMs < Number.POSITIVE_INFINITY) return own.askedMs + own.retryMs;
-    if (own.nonce !== 0) return Math.min(own.askedMs + own.retryMs, this.#outOfReachMs(peer));
-    return peer.isEnrolled ? Number.POSITIVE_INFINITY : own.askedMs + own.retryMs;
+  /**
+   * While a peer is heard, this node may be the slow one, and find the answer behind megabytes of
+   * older datagrams. After a pause those may be from any peer, until the first answer has come.
+   */
+  #heardMs(peer: Peer): number {
+    if (this.#answeredMs >= this.#resumedMs) return peer.lastHeardMs;
+    return Math.max(...[...this.#peers.up()].map(({ lastHeardMs }) => lastHeardMs));
   }
 
   /** The peers that this node has heard since a long pause, and had not verified before. */
@@ -189,39 +151,29 @@ export class Freshness {
   }
 
   /** The time of a suspended machine has stood still, and follows that of its peers soon. */
-  #awaitsTimeOf({ state, own }: Peer, nowMs: number): boolean {
-    return state === "up" && own.pausedMs > 0 && nowMs < this.#resumedMs + limits.timeStubbornMs;
+  #awaitsTimeOf({ state, sync }: Peer, nowMs: number): boolean {
+    return state === "up" && sync.isUnsure && nowMs < this.#resumedMs + limits.timeStubbornMs;
   }
 
   /** Sends the peer a receipt if one is owed, or if a question is due. */
   #talk(peer: Peer, nowMs: number): void {
-    const { own, incoming } = peer;
+    const { sync, inquiry, boot } = peer;
     const { dueMs } = this;
-    const isAsking = nowMs >= this.#askDueMs(peer);
+    const heardMs = this.#heardMs(peer);
+    const isAsking = nowMs >= inquiry.dueMs(heardMs, sync.isEnrolled);
     if (isAsking) {
-      if (own.nonce === 0) this.question(peer, nowMs);
-      else if (nowMs >= this.#outOfReachMs(peer)) {
-        own.unreachedMs = Math.min(own.unreachedMs, nowMs);
-      }
-      own.askedMs = nowMs;
+      this.question(peer, nowMs);
+      inquiry.asked(heardMs, nowMs);
     }
-    this.dueMs = Math.min(dueMs, this.#askDueMs(peer));
-    if (!isAsking && own.receipted >= own.wanted) return;
-    const last = incoming.contiguous;
-    if (!isAsking && last <= own.receipted) return;
-    if (own.receipted < own.wanted) this.#counters.confirmations.given += 1;
-    own.receipted = last;
-    const receipt = {
-      tag: Tag.receipt,
-      boot: peer.boot,
-      first: peer.heldFrom,
-      last,
-      nonce: isAsking ? own.nonce : 0,
-      echoMs: last >= own.required ? own.echoMs : 0,
-    };
+    this.dueMs = Math.min(dueMs, inquiry.dueMs(heardMs, sync.isEnrolled));
+    if (sync.isReceiptOwed) this.#counters.confirmations.given += 1;
+    else if (!isAsking) return;
+    const { last, echoMs } = sync.takeReceipt();
+    const nonce = isAsking ? inquiry.nonce : 0;
+    const receipt = { tag: Tag.receipt, boot, first: peer.heldFrom, last, nonce, echoMs };
     const frames: Frame[] = isAsking ? [announcement(), receipt] : [receipt];
     // A peer that has taken this node for dead verifies it again only after a heartbeat.
-    if (isAsking && own.pausedMs > 0) frames.unshift(this.#self.heartbeat());
+    if (isAsking && sync.isUnsure) frames.unshift(this.#self.heartbeat());
     this.#outbox.unicast(peer.address, frames);
   }
 }
@@ -235,10 +187,6 @@ function takesPart(peer: Peer): boolean {
   return peer.state === "up" && sharesTime(peer) && peer.supports(Feature.consistency);
 }
 
-function isUnmet({ state, replaced, own }: Peer): boolean {
-  return state !== "left" && !replaced && own.settled < 0;
-}
-
-function isAhead({ own, incoming, sync }: Peer): boolean {
-  return !own.isAwaited || incoming.contiguous < own.required || (own.isSynchronous && sync.hasGap);
+function isUnmet({ state, replaced, sync }: Peer): boolean {
+  return state !== "left" && !replaced && !sync.isMet;
 }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../../../src/base/prng.ts";
-import { Census } from "../../../../src/core/fetch/census.ts";
 import { Peer } from "../../../../src/core/membership/peer.ts";
+import { Census } from "../../../../src/core/reads/census.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
 import { RecordingOutbox } from "../../../support/recording-outbox.ts";

@@ -1,0 +1,37 @@
+import type { Stamp } from "../../session/stamp.ts";
+
+/**
+ * What a command needs to know of a record. A stamp stands for a read that includes that write.
+ * - `create` has a random id, so a peer that merely may know more sessions is not asked.
+ * - `create` and `save` replace the whole record, so they go on while the backing store is down.
+ * - `linked` is a record that another one refers to, so peers are asked if it is not here.
+ */
+export type Need = "read" | "create" | "save" | "linked" | Stamp;
+
+/**
+ * The reasons for which memory may not answer, each with what a client is told if it stays. The
+ * comments say who is asked, and what removes the doubt.
+ */
+export const doubts = {
+  /** Nobody is asked. */
+  below_minimum: "this node reaches fewer nodes than gossip.nodesMin",
+  /** Up to three peers that may have answered writes which this node lacks. All have to answer. */
+  behind: "this node may have missed writes, and its peers have not answered in time",
+  /** Ready peers, until one has answered for the id. */
+  restored: "this node has yet to compare the sessions of its disk with its peers",
+  /** All peers, in waves, until one has the record or none does. */
+  evicted: "this node does not hold all of the session, and no peer has given it in time",
+  /** Ready peers, until one has the record, or a complete one says that there is none. */
+  joining: "this node does not have all sessions yet",
+  /** All peers, until one has the record or none does. */
+  maybe_elsewhere: "peers that may have the session have not answered in time",
+  /** The writer first, until the write shows or the writer has answered. */
+  write_missing: "the write asked for has not arrived at this node in time",
+  /** The backing store. While it is down, a copy will do that lacks no known write. */
+  cache_stale: "the backing store has not answered",
+} as const;
+
+export type Doubt = keyof typeof doubts;
+
+/** Gets the doubt that could not be removed, or nothing if memory may answer now. */
+export type Resolved = (failure?: Doubt) => void;

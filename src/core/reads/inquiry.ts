@@ -1,0 +1,92 @@
+import { limits } from "../../protocol/limits.ts";
+
+/**
+ * This node's question to one peer whether it is still awaited; see `Freshness`. The answers also
+ * show whether the peer is in reach, and whether it is slow.
+ */
+export class Inquiry {
+  #nonce = 0;
+  #openedMs = 0;
+  #askedMs = Number.NEGATIVE_INFINITY;
+  /** When the peer has last answered, and how long that took. */
+  #answeredMs = Number.NEGATIVE_INFINITY;
+  #answerMs = 0;
+  #unreachedMs = Number.POSITIVE_INFINITY;
+
+  /** The nonce of the open question, or 0. */
+  get nonce(): number {
+    return this.#nonce;
+  }
+
+  get askedMs(): number {
+    return this.#askedMs;
+  }
+
+  /** Since when the peer is out of reach, or Infinity. */
+  get unreachedMs(): number {
+    return this.#unreachedMs;
+  }
+
+  /** Whether the peer has been asked for too long in vain. */
+  get isSilent(): boolean {
+    return this.#nonce !== 0 && this.#askedMs >= this.#openedMs + limits.reachMs;
+  }
+
+  /**
+   * The least time after which anything is worth repeating to the peer; 0 unless it has just been
+   * slow. Otherwise the slowest node would get the most datagrams, and never catch up.
+   */
+  patienceMs(nowMs: number): number {
+    const isSlow =
+      this.#answerMs >= limits.slowAnswerMs && nowMs < this.#answeredMs + limits.slowForMs;
+    return isSlow ? Math.min(2 * this.#answerMs, limits.patienceMsMax) : 0;
+  }
+
+  /** When to ask next. `heardMs`: the last sign that an answer may still be on its way. */
+  dueMs(heardMs: number, isEnrolled: boolean): number {
+    const isReached = this.#unreachedMs === Number.POSITIVE_INFINITY;
+    if (this.#nonce === 0 && isReached && isEnrolled) return Number.POSITIVE_INFINITY;
+    const askedMs = this.#askedMs;
+    const slowMs = 2 * this.patienceMs(askedMs);
+    if (this.#nonce === 0) return askedMs + Math.max(limits.questionRetryMs, slowMs);
+    const retryMs = askedMs + questionPauseMs(Math.max(askedMs - this.#openedMs, slowMs));
+    return isReached ? Math.min(retryMs, this.#outOfReachMs(heardMs)) : retryMs;
+  }
+
+  open(nonce: number, nowMs: number): void {
+    this.#nonce = nonce;
+    this.#openedMs = nowMs;
+    this.#askedMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** The peer cannot be asked yet, and that is not its fault. */
+  postpone(nowMs: number): void {
+    this.#openedMs = nowMs;
+  }
+
+  asked(heardMs: number, nowMs: number): void {
+    if (nowMs >= this.#outOfReachMs(heardMs)) this.giveUp(nowMs);
+    this.#askedMs = nowMs;
+  }
+
+  giveUp(nowMs: number): void {
+    this.#unreachedMs = Math.min(this.#unreachedMs, nowMs);
+  }
+
+  answered(nowMs: number): void {
+    this.#answeredMs = nowMs;
+    this.#answerMs = this.#unreachedMs <= nowMs ? 0 : nowMs - this.#openedMs;
+    this.#nonce = 0;
+    this.#unreachedMs = Number.POSITIVE_INFINITY;
+  }
+
+  #outOfReachMs(heardMs: number): number {
+    const quietMs = Math.max(this.#openedMs, heardMs) + limits.reachMs;
+    return Math.min(quietMs, this.#openedMs + limits.reachHeardMs);
+  }
+}
+
+/** The pause before a question is repeated that has been in vain for this long. */
+export function questionPauseMs(vainMs: number): number {
+  return Math.min(Math.max(vainMs / 2, limits.questionRetryMs), limits.reachMs);
+}

@@ -1,0 +1,161 @@
+import { showsWrite } from "../../session/record.ts";
+import type { Backing } from "../backing/backing.ts";
+import type { Counters } from "../counters.ts";
+import type { Join } from "../lifecycle/join.ts";
+import type { Evidence } from "../membership/evidence.ts";
+import type { PeerTable } from "../membership/peer-table.ts";
+import type { Puller } from "../reconcile/puller.ts";
+import type { Store } from "../store/store.ts";
+import type { Doubt, Need, Resolved } from "./doubts.ts";
+import type { Fetcher } from "./fetcher.ts";
+import type { Freshness } from "./freshness.ts";
+import { ReadRepair } from "./read-repair.ts";
+
+interface Parts {
+  /** The tag in this node's stamps. */
+  readonly tag: number;
+  readonly store: Store;
+  readonly peers: PeerTable;
+  readonly evidence: Evidence;
+  readonly join: Join;
+  readonly puller: Puller;
+  readonly freshness: Freshness;
+  readonly fetcher: Fetcher;
+  readonly backing: Backing | undefined;
+  readonly counters: Counters;
+}
+
+/**
+ * Decides whether memory may answer a command, and asks peers and the backing store if it may not.
+ * Every command passes `check`. Only one with a doubt goes on to `resolve`.
+ */
+export class Reads {
+  readonly #parts: Parts;
+  readonly #repair: ReadRepair;
+  #nowMs = 0;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    this.#repair = new ReadRepair(parts, parts.freshness, parts.counters);
+  }
+
+  /** Returns the first doubt, or undefined if memory may answer. It allocates nothing. */
+  check(id: string, need: Need = "read"): Doubt | undefined {
+    const { backing, counters } = this.#parts;
+    const doubt = this.#doubtOfPeers(id, need);
+    if (doubt !== undefined || backing === undefined) return doubt;
+    if (!backing.isValid(id)) return "cache_stale";
+    counters.backing.hits += 1;
+    return undefined;
+  }
+
+  /** Works through the doubts about these records, and calls back once. Returns whether later. */
+  resolve(ids: readonly string[], need: Need, nowMs: number, done: Resolved): boolean {
+    this.#nowMs = nowMs;
+    const doubted = ids.filter((id) => this.check(id, need) !== undefined);
+    let open = doubted.length;
+    let failure: Doubt | undefined;
+    if (open === 0) done();
+    const ended: Resolved = (doubt) => {
+      // A login may go on if only the backing store has failed, so any other failure counts first.
+      if (failure === undefined || failure === "cache_stale") failure = doubt ?? failure;
+      open -= 1;
+      if (open === 0) done(this.#verdict(ids, need, failure));
+    };
+    const { backing } = this.#parts;
+    for (const id of doubted) {
+      if (backing === undefined) this.#askPeers(id, need, ended);
+      else this.#askAll(backing, id, need, ended);
+    }
+    return open > 0;
+  }
+
+  /** Whether this node has all answered writes. No command may overtake one that waits for them. */
+  get isFresh(): boolean {
+    return this.#parts.freshness.sources?.length === 0 && this.#repair.isIdle;
+  }
+
+  get dueMs(): number {
+    return this.#repair.dueMs;
+  }
+
+  resumed(nowMs: number): void {
+    this.#repair.resumed(nowMs);
+  }
+
+  tick(nowMs: number): void {
+    this.#nowMs = nowMs;
+    this.#repair.tick(this.#parts.freshness.sources, nowMs);
+  }
+
+  #doubtOfPeers(id: string, need: Need): Doubt | undefined {
+    return this.#doubtOfRecord(id, need) ?? (this.isFresh ? undefined : "behind");
+  }
+
+  /** The doubts that a fetch removes. */
+  #doubtOfRecord(id: string, need: Need): Doubt | undefined {
+    const { store, peers, evidence, join, fetcher, backing, tag } = this.#parts;
+    if (!evidence.hasMinimum) return "below_minimum";
+    if (join.isDoubtful) return "restored";
+    if (store.needsFetch(id)) return "evicted";
+    if (need === "linked" && backing === undefined && !store.has(id)) return "evicted";
+    // The search comes last: this node is nearly always ready, and knows as much as its peers.
+    const isJoining = join.phase !== "ready";
+    const mayBeElsewhere = isJoining || (need !== "create" && peers.mayKnowMore);
+    if (mayBeElsewhere && !store.has(id) && !fetcher.isAbsent(id)) {
+      return isJoining ? "joining" : "maybe_elsewhere";
+    }
+    if (typeof need === "string") return undefined;
+    const record = store.peek(id);
+    const isOwn = need.tag === tag && record?.gaveUp !== true;
+    return isOwn || (record !== undefined && showsWrite(record, need))
+      ? undefined
+      : "write_missing";
+  }
+
+  /** The backing store is asked before the peers, and again after them. */
+  #askAll(backing: Backing, id: string, need: Need, done: Resolved): void {
+    const { join, store, counters } = this.#parts;
+    if (!backing.isValid(id)) counters.backing.misses += 1;
+    const load = (anew: boolean, then: () => void) =>
+      backing.load(id, anew, (isLoaded, nowMs) => {
+        this.#nowMs = Math.max(this.#nowMs, nowMs);
+        if (isLoaded) then();
+        else done("cache_stale");
+      });
+    // A peer may have saved a write and evicted it before it was asked.
+    const askPeers = () =>
+      this.#askPeers(id, need, (failure) => (failure ? done(failure) : load(true, done)));
+    // A joining node lacks the backlog of its peers, and would not ask them for what it holds.
+    if (join.phase === "joining" && !store.has(id)) askPeers();
+    else load(false, () => (this.#doubtOfPeers(id, need) ? askPeers() : done()));
+  }
+
+  #askPeers(id: string, need: Need, done: Resolved): void {
+    const repair = () =>
+      this.#repair.read(id, (isRead) => (isRead ? this.#fetch(id, need, done) : done("behind")));
+    if (!this.isFresh) repair();
+    // A joining node may meet its first peer only during the fetch.
+    else this.#fetch(id, need, (failure) => (failure || this.isFresh ? done(failure) : repair()));
+  }
+
+  #fetch(id: string, need: Need, done: Resolved): void {
+    const doubt = this.#doubtOfRecord(id, need);
+    if (doubt === "below_minimum") this.#parts.counters.membership.belowMinimum += 1;
+    // A peer that does not answer may be replaced meanwhile, and the doubt with it.
+    const ended = (isKnown: boolean) => done(isKnown ? undefined : this.#doubtOfRecord(id, need));
+    const write = typeof need === "string" ? undefined : need;
+    if (doubt === undefined || doubt === "below_minimum") done(doubt);
+    else this.#parts.fetcher.start(id, write, this.#nowMs, ended);
+  }
+
+  #verdict(ids: readonly string[], need: Need, failure: Doubt | undefined): Doubt | undefined {
+    const { backing, join, evidence } = this.#parts;
+    // The cache may have evicted one record while another was read.
+    const hasLeft = backing !== undefined && !ids.every((id) => backing.isUsable(id));
+    const doubt = failure ?? (hasLeft ? "cache_stale" : undefined);
+    if (doubt !== undefined && !evidence.hasMinimum) return "below_minimum";
+    const isLogin = (need === "create" || need === "save") && join.phase !== "joining";
+    return doubt === "cache_stale" && isLogin ? undefined : doubt;
+  }
+}

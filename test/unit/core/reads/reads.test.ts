@@ -1,0 +1,76 @@
+/** Which doubt a node has, whom it asks, and what it reports if they are silent. Time is virtual. */
+import { strict as assert } from "node:assert";
+import { test } from "node:test";
+import { Tag } from "../../../../src/protocol/frames.ts";
+import { limits } from "../../../../src/protocol/limits.ts";
+import {
+  created,
+  LoneReplica,
+  peerBoot,
+  peerHeartbeat,
+  withReadyPeer,
+} from "../../../support/lone-replica.ts";
+import { commandCluster } from "../../../support/virtual-commands.ts";
+import { virtualRedis } from "../../../support/virtual-redis.ts";
+
+test("each state of a node has its own doubt", () => {
+  assert.equal(new LoneReplica().replica.reads.check("s"), "joining");
+  assert.equal(new LoneReplica({ nodesMin: 2 }).replica.reads.check("s"), "below_minimum");
+  const restoring = new LoneReplica();
+  restoring.replica.restoration.begin();
+  assert.equal(restoring.replica.reads.check("s"), "restored");
+
+  const lone = withReadyPeer({ countMax: 1 });
+  const { reads, peers } = lone.replica;
+  assert.equal(reads.check("s"), undefined);
+  assert.equal(reads.check("s", { time: lone.peerTime, tag: 2 }), "write_missing");
+  lone.receiveDeltas(1, created("old", lone.peerTime), created("new", lone.peerTime));
+  assert.deepEqual([reads.check("old"), reads.check("new")], ["evicted", undefined]);
+  peers.get(peerBoot)?.doubt();
+  assert.deepEqual([reads.check("s"), reads.check("new")], ["maybe_elsewhere", undefined]);
+  lone.replica.resumed(limits.pauseMsMin, lone.now);
+  assert.equal(reads.check("new"), "behind");
+});
+
+test("a create does not ask a peer that merely may know more, and a whole save does", () => {
+  const lone = withReadyPeer();
+  lone.receive(peerHeartbeat({ count: 1, digest: { high: 1, low: 1 } }));
+  lone.replica.peers.get(peerBoot)?.doubt();
+  const { reads } = lone.replica;
+  assert.deepEqual(
+    [reads.check("s", "create"), reads.check("s", "save")],
+    [undefined, "maybe_elsewhere"],
+  );
+});
+
+test("peers are asked for a linked record that is not here", () => {
+  const lone = withReadyPeer();
+  lone.resolve("page", "linked");
+  lone.tick();
+  assert.equal(lone.outbox.framesOf(Tag.fetch).length, 1);
+});
+
+test("a command does not overtake one that waits for peers", () => {
+  const { cluster, nodes, save } = commandCluster();
+  const [writer, , reader] = nodes;
+  save(writer, "s", "1");
+  cluster.faults.delayMs = 20;
+  reader.replica.resumed(limits.pauseMsMin, reader.now);
+  const order: string[] = [];
+  for (let sent = 0; order.length < sent || sent < 10; cluster.advance(5)) {
+    if (sent === 10) continue;
+    const name = `${sent++}`;
+    reader.replica.reads.resolve(["s"], "read", reader.now.monotonicMs, () => order.push(name));
+    reader.wake();
+  }
+  assert.equal(order.join(""), "0123456789");
+});
+
+test("a ready node whose peer is silent tells a client of Redis to try again, and why", async (t) => {
+  const { cluster, one } = virtualRedis(t);
+  for (const peer of cluster.node(0).replica.peers.all()) peer.doubt();
+  cluster.node(1).kill();
+  const reply =
+    "-TRYAGAIN nothing was done: peers that may have the session have not answered in time";
+  assert.equal(await one("GET", "unknown"), reply);
+});
