@@ -1,4 +1,5 @@
 /** Names and seals the records of the backing store; see FORMAT.md. */
+
 import {
   createCipheriv,
   createDecipheriv,
@@ -7,6 +8,7 @@ import {
   type KeyObject,
   randomBytes,
 } from "node:crypto";
+import { BoundedMap } from "../base/bounded-map.ts";
 import { limits } from "../protocol/limits.ts";
 import type { Value } from "../session/record.ts";
 import { derive, keyBytes } from "../wire/keyring.ts";
@@ -95,7 +97,7 @@ export class RecordOpener {
   /** The secrets of all keys that are known, by their fingerprints. */
   readonly keys = new Map<number, Buffer>();
   /** By fingerprint and salt, the oldest first. */
-  readonly #salted = new Map<string, KeyObject>();
+  readonly #salted = new BoundedMap<string, KeyObject>(limits.bridgeSaltsMax);
 
   /** `foreign`: it is of a later format, or its key is not known. This never throws. */
   open(name: string, value: Buffer): Buffer | "foreign" | "damaged" {
@@ -121,9 +123,6 @@ export class RecordOpener {
     if (key === undefined) return secret;
     secret = saltedKey(key, value);
     this.#salted.set(name, secret);
-    if (this.#salted.size > limits.bridgeSaltsMax) {
-      this.#salted.delete(this.#salted.keys().next().value as string);
-    }
     return secret;
   }
 }

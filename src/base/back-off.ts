@@ -1,4 +1,4 @@
-/** Exponential back-off: returns the pause after so many tries in vain, of which 0 is the first. */
-export function backOffMs(firstMs: number, tries: number, mostMs: number): number {
+/** Exponential back-off: returns `firstMs` doubled once for each try, up to `mostMs`. */
+export function backOffMs(firstMs: number, tries: number, mostMs = Number.MAX_VALUE): number {
   return Math.min(firstMs * 2 ** tries, mostMs);
 }

@@ -1,4 +1,5 @@
 import { connect, type Socket } from "node:net";
+import { backOffMs } from "../base/back-off.ts";
 import { showValue } from "../base/shown-text.ts";
 import { expandPath, pathFault } from "../files/typed-path.ts";
 import { FrameSplitter } from "../local/protocol/framing.ts";
@@ -369,11 +370,8 @@ export class Connection {
   #fail(link: Link, error: () => SessioncastError): void {
     if (this.#link !== link) return;
     this.#drop(error);
-    this.#failures += 1;
-    const delayMs = Math.min(
-      limits.clientReconnectMsMax,
-      limits.clientReconnectMsMin * 2 ** Math.min(this.#failures - 1, 16),
-    );
+    const { clientReconnectMsMin, clientReconnectMsMax } = limits;
+    const delayMs = backOffMs(clientReconnectMsMin, this.#failures++, clientReconnectMsMax);
     // Half to all of it, so that the apps of a host do not all come back at the same moment.
     const jitteredMs = delayMs * (0.5 + Math.random() / 2);
     this.#reconnectTimer = setTimeout(() => this.#open(), jitteredMs);

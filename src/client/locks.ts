@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
+import { backOffMs } from "../base/back-off.ts";
 import { ErrorCode, Verb } from "../local/protocol/messages.ts";
 import type { LockRequest } from "../local/protocol/requests.ts";
 import { limits } from "../protocol/limits.ts";
@@ -36,8 +37,8 @@ export async function acquireLock(
   for (let tries = 0; !(await lock.acquire()); tries++) {
     const leftMs = giveUpMs - performance.now();
     if (leftMs <= 0) return undefined;
-    const backoffMs = Math.min(limits.lockRetryMsMin * 2 ** tries, limits.lockRetryMsMax);
-    await pause(Math.min(leftMs, backoffMs * (0.5 + Math.random() / 2)));
+    const pauseMs = backOffMs(limits.lockRetryMsMin, tries, limits.lockRetryMsMax);
+    await pause(Math.min(leftMs, pauseMs * (0.5 + Math.random() / 2)));
   }
   return lock;
 }

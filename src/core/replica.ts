@@ -1,7 +1,6 @@
 import { type Now, wholeMs } from "../base/now.ts";
 import type { Prng } from "../base/prng.ts";
 import type { DeltaCodec } from "../protocol/delta-codec.ts";
-import { Feature } from "../protocol/features.ts";
 import { type BootId, type Datagram, type Heartbeat, type Phase, Tag } from "../protocol/frames.ts";
 import { limits } from "../protocol/limits.ts";
 import { HybridClock } from "../session/hybrid-clock.ts";
@@ -313,6 +312,8 @@ export class Replica {
     this.counters.consistency.pauses += 1;
     this.#agreement.resumed(now);
     this.backing?.resumed(pausedMs, now);
+    this.#membership.failureDetector.resumed(pausedMs, now.monotonicMs);
+    this.join.resumed(pausedMs, now.monotonicMs);
     this.barrier.resumed(now.monotonicMs);
     this.#freshness.resumed(pausedMs, now.monotonicMs);
     this.reads.resumed(now.monotonicMs);
@@ -421,17 +422,12 @@ export class Replica {
     return phase === "ready" && !this.evidence.hasMinimum ? "joining" : phase;
   }
 
-  /**
-   * Whoever may hear the stream has to understand differences. A joining peer lacks most bases, and
-   * a node that joins or leaves may not be able to give whole records in their place.
-   */
+  /** A joining peer lacks most bases, and a node that joins or leaves may not give whole records. */
   #areDifferencesOfUse(): boolean {
     if (this.#options.differences === false || this.phase !== "ready") return false;
     for (const peer of this.peers.all()) {
       const isThere = peer.trusted || (peer.state === "unproven" && !peer.replaced);
       if (isThere && peer.phase === "joining") return false;
-      if (peer.supports(Feature.differences)) continue;
-      if (isThere || this.discovery.isMember(peer)) return false;
     }
     return true;
   }

@@ -130,7 +130,6 @@ export function keyService(
       return true;
     },
     isCache: backing !== undefined,
-    hasOldMembers: () => keyCommands.hasOldMembers,
     mayBeBehind: () => replica.state !== "ready" || keyCommands.mayBeBehind,
   };
 }

@@ -1,4 +1,6 @@
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
+import { backOffMs } from "../base/back-off.ts";
+import { BoundedMap } from "../base/bounded-map.ts";
 import type { PeerName } from "../core/outbox.ts";
 import type { Holding } from "../core/reads/census.ts";
 import type { Observer } from "../core/store/change.ts";
@@ -48,7 +50,7 @@ export class StoryTeller {
   readonly #node: string;
   readonly #startedMs: number;
   /** The names of nodes by the tags of their starts, which their stamps carry. */
-  readonly #writers = new Map<number, string>();
+  readonly #writers = new BoundedMap<number, string>(limits.writersKnownMax);
   /** Whoever else observes the store. */
   #observer: Observer | undefined;
 
@@ -70,10 +72,6 @@ export class StoryTeller {
 
   met({ name, boot }: Pick<PeerName, "name" | "boot">): void {
     this.#writers.set(tagOf(boot), name);
-    const [oldest] = this.#writers.keys();
-    if (this.#writers.size > limits.writersKnownMax && oldest !== undefined) {
-      this.#writers.delete(oldest);
-    }
   }
 
   async tell(id: string): Promise<SessionStory> {
@@ -109,10 +107,10 @@ export class StoryTeller {
   async #askAll(id: string, here: Holding): Promise<SessionStory["nodes"]> {
     const { peers, fetcher, discovery } = this.#driver.replica;
     const question = fetcher.census.open(id);
-    let pauseMs: number = limits.fetchRetryMs;
-    while (question && fetcher.census.ask(question, peers.up()) && pauseMs < limits.fetchMsMax) {
+    for (let tries = 0; question && fetcher.census.ask(question, peers.up()); tries++) {
+      const pauseMs = backOffMs(limits.fetchRetryMs, tries);
+      if (pauseMs >= limits.fetchMsMax) break;
       await delay(pauseMs);
-      pauseMs *= 2;
     }
     if (question !== undefined) fetcher.census.close(question);
     const nodes: Record<Holding | "silent", string[]> = {

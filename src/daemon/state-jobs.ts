@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import { BoundedMap } from "../base/bounded-map.ts";
 import { saltBytes } from "../disk/block-head.ts";
 import { BlockScanner, type ScannedBlock } from "../disk/block-scanner.ts";
 import { BlockOpener, BlockSealer } from "../disk/block-seal.ts";
@@ -40,8 +41,8 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
   readonly #driver: Driver;
   readonly #cluster: string;
   readonly #keys: NodeKeys | undefined;
-  readonly #exports = new Map<number, ExportJob>();
-  readonly #imports = new Map<number, ImportJob>();
+  readonly #exports = new BoundedMap<number, ExportJob>(limits.stateJobsMax);
+  readonly #imports = new BoundedMap<number, ImportJob>(limits.stateJobsMax);
   #lastJob = 0;
 
   constructor(driver: Driver, cluster: string, keys: NodeKeys | undefined) {
@@ -92,10 +93,7 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
   };
 
   #begin<T>(jobs: Map<number, T>, job: T): number {
-    this.#lastJob += 1;
-    jobs.set(this.#lastJob, job);
-    const [oldest] = jobs.keys();
-    if (jobs.size > limits.stateJobsMax && oldest !== undefined) jobs.delete(oldest);
+    jobs.set(++this.#lastJob, job);
     return this.#lastJob;
   }
 

@@ -1,3 +1,4 @@
+import { backOffMs } from "../base/back-off.ts";
 import type { Now } from "../base/now.ts";
 import type { Store } from "../core/store/store.ts";
 import type { Block, DeltaCodec } from "../protocol/delta-codec.ts";
@@ -81,7 +82,7 @@ export class DiskLog {
   #journalLead = 0;
   #fault: DiskFault | undefined;
   #retryAtMs = Number.NEGATIVE_INFINITY;
-  #retryPauseMs: number = limits.diskRetryMs;
+  #retries = 0;
   #signDueMs = Number.POSITIVE_INFINITY;
   #nowMs = 0;
 
@@ -285,7 +286,7 @@ export class DiskLog {
     this.#snapshot = undefined;
     if (!this.isComplete) return;
     this.#fault = undefined;
-    this.#retryPauseMs = limits.diskRetryMs;
+    this.#retries = 0;
   }
 
   #failed(work: Exclude<DiskWork, { kind: "remove" }>, code: string): void {
@@ -316,8 +317,8 @@ export class DiskLog {
   #pauseAfter(code: string): void {
     this.#giveUpSnapshot();
     this.#fault = { code, sinceMs: this.#fault?.sinceMs ?? this.#nowMs };
-    this.#retryAtMs = this.#nowMs + this.#retryPauseMs;
-    this.#retryPauseMs = Math.min(this.#retryPauseMs * 2, limits.diskRetryMsMax);
+    this.#retryAtMs =
+      this.#nowMs + backOffMs(limits.diskRetryMs, this.#retries++, limits.diskRetryMsMax);
   }
 }
 

@@ -146,7 +146,6 @@ export interface KeyService {
   isEvicted(id: string): boolean;
   /** Whether there is a backing store, so that this is true of every id that was not read. */
   readonly isCache: boolean;
-  hasOldMembers(): boolean;
   mayBeBehind(): boolean;
 }
 

@@ -1,3 +1,4 @@
+import { BoundedMap } from "../base/bounded-map.ts";
 import { hostOf } from "../base/host-of.ts";
 import type { Prng } from "../base/prng.ts";
 import { TokenBucket } from "../base/token-bucket.ts";
@@ -28,7 +29,7 @@ interface Term {
 export class Probation {
   readonly #prng: Prng;
   /** The terms in the order in which they began. */
-  readonly #terms = new Map<string, Term>();
+  readonly #terms = new BoundedMap<string, Term>(limits.probationsMax);
   readonly #glimpses = new TokenBucket(
     limits.probationGlimpsesPerSecond / 1_000,
     limits.probationGlimpsesPerSecond,
@@ -59,11 +60,6 @@ export class Probation {
     const name = nameOf(boot, source);
     const term = this.#terms.get(name);
     if (term !== undefined && nowMs < term.restedMs) return;
-    this.#terms.delete(name);
-    if (this.#terms.size >= limits.probationsMax) {
-      const [oldest] = this.#terms.keys();
-      if (oldest !== undefined) this.#terms.delete(oldest);
-    }
     const endMs = nowMs + limits.probationMs;
     const restedMs = endMs + limits.probationRestMs * (0.5 + this.#prng.fraction());
     this.#terms.set(name, { endMs, restedMs, glimpseMs: endMs });

@@ -660,8 +660,6 @@ export const limits = {
   redisKeysMax: 100_000,
   redisCursorsMax: 1_024,
   redisKeyBytesMax: 16_384,
-  /** How many pages a set may take in the form that the first releases read. */
-  redisPagesMax: 256,
   /** A page of a large collection takes no new item once it has so many, or so many bytes. */
   redisPageItemsMax: 32,
   redisPageBytesMax: 32_768,

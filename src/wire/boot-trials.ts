@@ -1,3 +1,4 @@
+import { BoundedMap } from "../base/bounded-map.ts";
 import { hostOf } from "../base/host-of.ts";
 import { TokenBucket } from "../base/token-bucket.ts";
 import { limits } from "../protocol/limits.ts";
@@ -18,7 +19,7 @@ interface Failed {
 export class BootTrials {
   readonly #all = new TokenBucket(limits.bootTrialsPerMs, limits.bootTrialsBurst);
   /** Hosts with a failed trial, the latest last. */
-  readonly #failed = new Map<string, Failed>();
+  readonly #failed = new BoundedMap<string, Failed>(limits.failedHostsMax);
 
   get failedHosts(): number {
     return this.#failed.size;
@@ -37,11 +38,6 @@ export class BootTrials {
     const bucket =
       this.#failed.get(host)?.bucket ??
       new TokenBucket(limits.failedHostTrialsPerMs, limits.bootTrialsBurst);
-    this.#failed.delete(host);
-    if (this.#failed.size >= limits.failedHostsMax) {
-      const [oldest] = this.#failed.keys();
-      if (oldest !== undefined) this.#failed.delete(oldest);
-    }
     this.#failed.set(host, { endsMs: nowMs + limits.failedHostMs, bucket });
   }
 }

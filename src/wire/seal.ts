@@ -1,4 +1,5 @@
 import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from "node:crypto";
+import { BoundedMap } from "../base/bounded-map.ts";
 import type { BootId } from "../protocol/frames.ts";
 import { limits } from "../protocol/limits.ts";
 import { BootTrials } from "./boot-trials.ts";
@@ -32,7 +33,7 @@ export class Seal {
    * a boot has several. With one for each boot, a recording under the old key would displace the
    * one in use.
    */
-  readonly #known = new Map<string, SubKey>();
+  readonly #known = new BoundedMap<string, SubKey>(limits.subKeysMax);
   readonly #trials = new BootTrials();
   #ring: Keyring;
   #own: SubKey;
@@ -128,10 +129,6 @@ export class Seal {
    */
   #remember(name: string, subKey: SubKey, nowMs: number): void {
     subKey.placedMs = nowMs;
-    if (!this.#known.delete(name) && this.#known.size >= limits.subKeysMax) {
-      const [oldest] = this.#known.keys();
-      if (oldest !== undefined) this.#known.delete(oldest);
-    }
     this.#known.set(name, subKey);
   }
 }

@@ -1,3 +1,4 @@
+import { BoundedMap } from "../../base/bounded-map.ts";
 import type { Now } from "../../base/now.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { SessionDelta } from "../../session/record.ts";
@@ -21,7 +22,7 @@ export class Validity {
   readonly #store: Store;
   /** The times of validation: of sessions by their rows, and of tombstones and misses by their ids. */
   #ofRows = new Float64Array(1_024);
-  readonly #ofOthers = new Map<string, number>();
+  readonly #ofOthers = new BoundedMap<string, number>(limits.backingMissesMax);
   /** What was validated up to the first time is stale, and up to the second only usable. */
   #staleMs = 0;
   #dueMs = 0;
@@ -82,15 +83,8 @@ export class Validity {
   validate(id: string, atMs: number): void {
     const row = this.#rowOf(id);
     const latestMs = Math.max(atMs, (row > 0 ? this.#ofRows[row] : this.#ofOthers.get(id)) ?? 0);
-    if (row > 0) {
-      this.#setRow(row, latestMs);
-      return;
-    }
-    this.#ofOthers.delete(id);
-    this.#ofOthers.set(id, latestMs);
-    if (this.#ofOthers.size > limits.backingMissesMax) {
-      this.#ofOthers.delete(this.#ofOthers.keys().next().value as string);
-    }
+    if (row > 0) this.#setRow(row, latestMs);
+    else this.#ofOthers.set(id, latestMs);
   }
 
   /** A peer that can vouch for it has given the whole record. */

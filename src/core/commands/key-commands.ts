@@ -1,5 +1,4 @@
 import type { Now } from "../../base/now.ts";
-import { Feature } from "../../protocol/features.ts";
 import { limits } from "../../protocol/limits.ts";
 import { type Expiry, hasLife, type SessionState, type Value } from "../../session/record.ts";
 import { type Stamp, stampWallMs } from "../../session/stamp.ts";
@@ -68,15 +67,6 @@ export class KeyCommands {
     this.#discovery = parts.discovery;
     this.#time = parts.time;
     this.#absoluteMs = absoluteMs;
-  }
-
-  /** Whether a member runs a release that has one database only. */
-  get hasOldMembers(): boolean {
-    for (const peer of this.#peers.all()) {
-      const isOld = peer.features !== undefined && !peer.supports(Feature.consistency);
-      if (isOld && (peer.state === "up" || this.#discovery.isMember(peer))) return true;
-    }
-    return false;
   }
 
   /** Whether a member may have writes that this node lacks for more than a moment. */

@@ -1,3 +1,4 @@
+import { BoundedMap } from "../../base/bounded-map.ts";
 import type { Now } from "../../base/now.ts";
 import { limits } from "../../protocol/limits.ts";
 import {
@@ -43,8 +44,8 @@ interface OwnerEnd {
 export class PendingDestroys {
   readonly #tag: number;
   readonly #counters: Counters;
-  readonly #ofSessions = new Map<string, number>();
-  readonly #ofOwners = new Map<Value, OwnerEnd>();
+  readonly #ofSessions = new BoundedMap<string, number>(limits.earlyEndsMax);
+  readonly #ofOwners = new BoundedMap<Value, OwnerEnd>(limits.earlyEndsMax);
 
   /** `tag`: the tag of this node's stamps. */
   constructor(tag: number, counters: Counters) {
@@ -84,12 +85,9 @@ export class PendingDestroys {
   }
 
   #note<T>(ends: Map<string, T>, key: string, end: T): void {
-    ends.delete(key);
+    if (ends.size >= limits.earlyEndsMax && !ends.has(key))
+      this.#counters.store.earlyEndsDropped += 1;
     ends.set(key, end);
-    const [oldest] = ends.keys();
-    if (ends.size <= limits.earlyEndsMax || oldest === undefined) return;
-    ends.delete(oldest);
-    this.#counters.store.earlyEndsDropped += 1;
   }
 }
 

@@ -1,3 +1,4 @@
+import { backOffMs } from "../../base/back-off.ts";
 import {
   type Acquire,
   type BootId,
@@ -227,5 +228,5 @@ export class Coordinator {
 }
 
 export function leaseRetryMs(tries: number): number {
-  return Math.min(limits.leaseRetryMs * 2 ** tries, limits.leaseRetryMsMax);
+  return backOffMs(limits.leaseRetryMs, tries, limits.leaseRetryMsMax);
 }

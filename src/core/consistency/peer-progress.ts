@@ -1,3 +1,4 @@
+import { backOffMs } from "../../base/back-off.ts";
 import { limits } from "../../protocol/limits.ts";
 
 /** How far a peer has come in this node's stream; see `WriteBarrier`. */
@@ -43,11 +44,10 @@ export class PeerProgress {
 
   /** How long to wait for an answer before it is asked again. */
   get retryMs(): number {
-    const backOffMs = this.#timeoutMs * 2 ** this.tries;
-    if (this.state === "left_out") return Math.min(backOffMs, limits.leftOutRemindMs);
-    const slowMs =
-      this.state === "warned" ? 0 : Math.min(this.#timeoutMs, limits.barrierRetrySlowMs);
-    return Math.min(backOffMs, Math.max(limits.barrierRetryMsMax, slowMs));
+    const { state, tries } = this;
+    if (state === "left_out") return backOffMs(this.#timeoutMs, tries, limits.leftOutRemindMs);
+    const slowMs = state === "warned" ? 0 : Math.min(this.#timeoutMs, limits.barrierRetrySlowMs);
+    return backOffMs(this.#timeoutMs, tries, Math.max(limits.barrierRetryMsMax, slowMs));
   }
 
   get #timeoutMs(): number {

@@ -1,3 +1,4 @@
+import { backOffMs } from "../../base/back-off.ts";
 import type { Now } from "../../base/now.ts";
 import type { Prng } from "../../base/prng.ts";
 import { rangesOf } from "../../protocol/datagram-room.ts";
@@ -55,7 +56,6 @@ export class Join {
   #phase: Phase = "joining";
   #startedMs = 0;
   #startedWallMs = 0;
-  #tickedMs = 0;
   /** When the join last made progress: when it started, or when a transfer completed. */
   #advancedMs = 0;
   #helloCount = 0;
@@ -94,7 +94,6 @@ export class Join {
   start({ monotonicMs, wallMs }: Now): void {
     this.#evidence.start(monotonicMs);
     this.#startedMs = monotonicMs;
-    this.#tickedMs = monotonicMs;
     this.#startedWallMs = wallMs;
     this.#advancedMs = monotonicMs;
     this.#verdictDueMs = monotonicMs;
@@ -163,15 +162,16 @@ export class Join {
     this.#helloMs = nowMs;
   }
 
+  /** A process that was suspended asks anew who is there, and what they have. */
+  resumed(pausedMs: number, nowMs: number): void {
+    if (pausedMs < limits.ownPauseMsMin) return;
+    this.#startedMs = nowMs;
+    this.#helloCount = 0;
+  }
+
   tick(peers: PeerTable, nowMs: number): void {
     if (this.#shortfall?.isOver(nowMs)) this.#shortfall = undefined;
     if (this.#phase !== "joining") return;
-    // A process that was suspended asks anew who is there, and what they have.
-    if (nowMs >= this.#tickedMs + limits.ownPauseMsMin) {
-      this.#startedMs = nowMs;
-      this.#helloCount = 0;
-    }
-    this.#tickedMs = nowMs;
     const donors = donorsAmong(peers);
     const parts = donors.length === 0 ? partsAmong(peers) : [];
     for (const donor of donors) this.#donors.add(donor);
@@ -222,9 +222,13 @@ export class Join {
     const { peer } = transfer;
     if (isDone) this.#advancedMs = nowMs;
     if (isDone) this.#givers.add(peer);
-    const pauseMs = limits.transferPauseMs * 2 ** peer.donorFailures;
+    const pauseMs = backOffMs(
+      limits.transferPauseMs,
+      peer.donorFailures,
+      limits.transferPauseMsMax,
+    );
     peer.donorFailures = isDone ? 0 : peer.donorFailures + 1;
-    if (!isDone) peer.donorPauseUntilMs = nowMs + Math.min(pauseMs, limits.transferPauseMsMax);
+    if (!isDone) peer.donorPauseUntilMs = nowMs + pauseMs;
     return true;
   }
 

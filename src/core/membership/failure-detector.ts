@@ -32,7 +32,6 @@ export class FailureDetector {
   readonly #outbox: Outbox;
   readonly #counters: Counters;
   readonly #heartbeat: () => Heartbeat;
-  #tickedMs = Number.POSITIVE_INFINITY;
   #refutedMs = Number.NEGATIVE_INFINITY;
   /** Since when this node has heard nobody; Infinity: it hears somebody. */
   #isolatedMs = Number.POSITIVE_INFINITY;
@@ -135,7 +134,6 @@ export class FailureDetector {
   }
 
   tick(nowMs: number): void {
-    this.#excuse(nowMs);
     if (nowMs < this.#dueMs) return;
     this.#dueMs = Number.POSITIVE_INFINITY;
     this.#judgeSelf(nowMs);
@@ -166,9 +164,7 @@ export class FailureDetector {
    * Forgives silence after this process was suspended (by a signal, with its machine, or by garbage
    * collection): what came meanwhile may still lie unread.
    */
-  #excuse(nowMs: number): void {
-    const pausedMs = nowMs - this.#tickedMs;
-    this.#tickedMs = nowMs;
+  resumed(pausedMs: number, nowMs: number): void {
     if (pausedMs < limits.ownPauseMsMin) return;
     this.#counters.membership.ownPauses += 1;
     this.#forgive(pausedMs, nowMs);

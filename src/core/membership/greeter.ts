@@ -1,3 +1,4 @@
+import { backOffMs } from "../../base/back-off.ts";
 import { type Heartbeat, Tag } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
@@ -8,7 +9,7 @@ import type { Reachability } from "./reachability.ts";
 
 interface Seed {
   dueMs: number;
-  pauseMs: number;
+  tries: number;
 }
 
 /**
@@ -39,7 +40,7 @@ export class Greeter {
     for (const address of addresses) {
       if (seeds.size >= limits.seedsMax) break;
       const known = this.#seeds.get(address);
-      seeds.set(address, known ?? { dueMs: nowMs, pauseMs: limits.seedGreetMs });
+      seeds.set(address, known ?? { dueMs: nowMs, tries: 0 });
     }
     this.#seeds = seeds;
     this.#scheduleSeeds();
@@ -49,7 +50,7 @@ export class Greeter {
   hurry(peers: PeerTable, nowMs: number): void {
     for (const seed of this.#seeds.values()) {
       seed.dueMs = nowMs;
-      seed.pauseMs = limits.seedGreetMs;
+      seed.tries = 0;
     }
     this.#scheduleSeeds();
     for (const { reachability } of peers.all()) {
@@ -76,8 +77,8 @@ export class Greeter {
           this.#outbox.multicast([{ tag: Tag.suspect, boot: peer.boot }]);
         }
       } else if (reachability.greetPauseMs > 0) continue;
-      reachability.greetPauseMs = Math.max(limits.greetMs, reachability.greetPauseMs * 2);
-      reachability.greetPauseMs = Math.min(limits.greetMsMax, reachability.greetPauseMs);
+      const doubledMs = backOffMs(reachability.greetPauseMs, 1, limits.greetMsMax);
+      reachability.greetPauseMs = Math.max(limits.greetMs, doubledMs);
       reachability.greetDueMs = nowMs + reachability.greetPauseMs;
     }
   }
@@ -110,8 +111,7 @@ export class Greeter {
     for (const [address, seed] of this.#seeds) {
       if (nowMs < seed.dueMs) continue;
       if (!isKnown(peers, address)) this.#greet(address);
-      seed.dueMs = nowMs + seed.pauseMs;
-      seed.pauseMs = Math.min(limits.seedGreetMsMax, seed.pauseMs * 2);
+      seed.dueMs = nowMs + backOffMs(limits.seedGreetMs, seed.tries++, limits.seedGreetMsMax);
     }
     this.#scheduleSeeds();
   }

@@ -1,5 +1,4 @@
 import type { BootId } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
 
 /** This boot id comes before all others, so a list that follows it begins at its start. */
 export const listStart: BootId = "0".repeat(24);
@@ -8,7 +7,7 @@ export const listStart: BootId = "0".repeat(24);
 export class ListRequest {
   readonly upSinceMs: number;
   dueMs: number;
-  retryMs: number = limits.membersRetryMs;
+  tries = 0;
   /** The nonce of the open question, or undefined if none is open. */
   nonce: number | undefined;
   /** The last member that the pages so far have named. */

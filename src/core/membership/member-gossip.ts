@@ -1,3 +1,4 @@
+import { backOffMs } from "../../base/back-off.ts";
 import type { Prng } from "../../base/prng.ts";
 import { membersThatFit } from "../../protocol/datagram-room.ts";
 import { Feature } from "../../protocol/features.ts";
@@ -69,7 +70,7 @@ export class MemberGossip {
     if (nonce !== request.nonce) return false;
     this.#counters.membership.listsReceived += 1;
     request.nonce = undefined;
-    request.retryMs = limits.membersRetryMs;
+    request.tries = 0;
     request.isSearching = isSearching;
     const local = members.map((member) => onLinkOf(peer, member));
     this.#discovery.learn(peer, local, nowMs);
@@ -90,8 +91,8 @@ export class MemberGossip {
 
   #ask({ address, listRequest: request }: Peer, nowMs: number): void {
     request.nonce ??= this.#prng.uint32();
-    request.dueMs = nowMs + request.retryMs;
-    request.retryMs = Math.min(request.retryMs * 2, limits.membersAgainMs);
+    request.dueMs =
+      nowMs + backOffMs(limits.membersRetryMs, request.tries++, limits.membersAgainMs);
     const { nonce, after } = request;
     this.#outbox.unicast(address, [{ tag: Tag.askMembers, nonce, after }]);
   }

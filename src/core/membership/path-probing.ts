@@ -1,3 +1,4 @@
+import { backOffMs } from "../../base/back-off.ts";
 import type { Prng } from "../../base/prng.ts";
 import { announcement } from "../../protocol/features.ts";
 import { Tag } from "../../protocol/frames.ts";
@@ -87,7 +88,8 @@ export class PathProbing {
    */
   #check(peer: Peer, tries: number, nowMs: number): void {
     const { path } = peer;
-    path.dueMs = nowMs + Math.max(limits.pathTryMs, peer.inquiry.patienceMs(nowMs)) * 2 ** tries;
+    const firstMs = Math.max(limits.pathTryMs, peer.inquiry.patienceMs(nowMs));
+    path.dueMs = nowMs + backOffMs(firstMs, tries);
     path.tries = tries + 1;
     if (tries === 0) this.#forget(peer);
     for (const bytes of sizes) {
@@ -101,7 +103,7 @@ export class PathProbing {
   /** Probes whether a narrow path has widened to the usual size. No answer changes nothing. */
   #tryMore(peer: Peer, nowMs: number): void {
     const { path } = peer;
-    path.raisePauseMs = Math.min(path.raisePauseMs * 2, limits.pathRaiseMs);
+    path.raisePauseMs = backOffMs(path.raisePauseMs, 1, limits.pathRaiseMs);
     path.dueMs = nowMs + path.raisePauseMs;
     this.#forget(peer);
     for (const bytes of sizes) {

@@ -1,3 +1,4 @@
+import { backOffMs } from "../../base/back-off.ts";
 import type { Prng } from "../../base/prng.ts";
 import { type BootId, type Heartbeat, Tag } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -190,8 +191,7 @@ export class PeerTable {
    */
   #wantProof(peer: Peer, nowMs: number): void {
     peer.unansweredSinceMs = Math.min(peer.unansweredSinceMs, nowMs);
-    peer.proofsLeft = limits.proofsPerHeartbeat;
-    peer.provePauseMs = limits.proveEveryMs;
+    peer.proveTries = 0;
     const dueMs = Math.max(nowMs, peer.proveAskedMs + limits.proveEveryMs);
     peer.proveDueMs = Math.min(peer.proveDueMs, dueMs);
     this.#schedule(peer);
@@ -244,9 +244,9 @@ export class PeerTable {
     }
     peer.proveAskedMs = nowMs;
     peer.proveAskedAt = peer.source;
-    peer.proofsLeft -= 1;
-    peer.provePauseMs *= 2;
-    peer.proveDueMs = peer.proofsLeft > 0 ? nowMs + peer.provePauseMs : Number.POSITIVE_INFINITY;
+    const againMs = nowMs + backOffMs(limits.proveEveryMs, ++peer.proveTries);
+    peer.proveDueMs =
+      peer.proveTries < limits.proofsPerHeartbeat ? againMs : Number.POSITIVE_INFINITY;
     this.#counters.membership.proofsAsked += 1;
     this.#outbox.unicast(peer.source, [{ tag: Tag.ping, nonce: peer.challenge }]);
   }

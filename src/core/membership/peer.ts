@@ -41,15 +41,11 @@ export class Peer {
   /** The nonce that it must answer to come up, and when that was drawn. */
   challenge = 0;
   challengeMs = Number.NEGATIVE_INFINITY;
-  /**
-   * When it is due to be pinged for a proof, when and where it last was, and how often it still may
-   * be.
-   */
+  /** When it is due to be pinged for a proof, when and where it last was, and how often in a row. */
   proveDueMs = Number.POSITIVE_INFINITY;
   proveAskedMs = Number.NEGATIVE_INFINITY;
   proveAskedAt: Address = "";
-  provePauseMs: number = limits.proveEveryMs;
-  proofsLeft = 0;
+  proveTries = 0;
   /**
    * Since when it sends heartbeats but does not answer pings; Infinity: it does answer, or is
    * silent.

@@ -21,9 +21,8 @@ interface Waiter {
  * Brings published messages to the peers that are up: each at most once, and in the order in which
  * they were published here. They are no state, so nothing but their own retries repairs them.
  *
- * They go by unicast, since one unknown frame in the stream of deltas would make older nodes refuse
- * its datagram. A message often says "look at this key", so it leaves only when the peers have the
- * writes before it.
+ * They need an order, which the stream of deltas does not have. A message often says "look at this
+ * key", so it leaves only when the peers have the writes before it.
  */
 export class Messages {
   /** Gets the messages that nodes send to each other, which no client sees. */
@@ -127,7 +126,7 @@ export class Messages {
     if (this.#toAcknowledge.size > 0) this.#toAcknowledge.clear();
     let isIdle = true;
     for (const [peer, outgoing] of this.#outgoing) {
-      const isGone = peer.state !== "up" || lacksFeature(peer);
+      const isGone = peer.state !== "up";
       outgoing.giveUp(({ publishedMs }) => isGone || nowMs >= publishedMs + limits.messageMsMax);
       if (isGone) this.#outgoing.delete(peer);
       else if (peer.supports(Feature.messages)) outgoing.send(this.#released, this.#outbox, nowMs);
@@ -161,9 +160,4 @@ export class Messages {
     const answered = this.#waiters.splice(0, waiting < 0 ? this.#waiters.length : waiting);
     for (const { done } of answered) done();
   }
-}
-
-/** A peer that has not announced its features yet may have this one. */
-function lacksFeature(peer: Peer): boolean {
-  return peer.features !== undefined && !peer.supports(Feature.messages);
 }

@@ -1,3 +1,4 @@
+import { backOffMs } from "../../base/back-off.ts";
 import { publishBytesOf } from "../../protocol/datagram-room.ts";
 import { Tag } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -99,7 +100,7 @@ export class OutgoingMessages {
       this.#sent += bytes.length;
     }
     if (this.#sent === this.acknowledged) return;
-    const pauseMs = Math.min(limits.messageRetryMs * 2 ** this.#retries, limits.messageRetryMsMax);
+    const pauseMs = backOffMs(limits.messageRetryMs, this.#retries, limits.messageRetryMsMax);
     this.#retryMs = Math.min(this.#retryMs, nowMs + pauseMs);
   }
 

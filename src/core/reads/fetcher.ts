@@ -1,3 +1,4 @@
+import { backOffMs } from "../../base/back-off.ts";
 import type { Prng } from "../../base/prng.ts";
 import { TokenBucket } from "../../base/token-bucket.ts";
 import { Tag, type TrieRange } from "../../protocol/frames.ts";
@@ -244,7 +245,10 @@ export class Fetcher {
       } else if (this.#isNowhere(fetch)) this.#end(fetch, true);
       else if (nowMs >= fetch.giveUpMs) this.#end(fetch, false);
       else if (nowMs >= fetch.askDueMs) {
-        fetch.askDueMs = Math.min(nowMs + limits.fetchRetryMs * 2 ** fetch.tries, fetch.giveUpMs);
+        fetch.askDueMs = Math.min(
+          nowMs + backOffMs(limits.fetchRetryMs, fetch.tries),
+          fetch.giveUpMs,
+        );
         fetch.tries += 1;
         // The first question was paid for when the fetch was opened.
         if (fetch.tries === 1 || this.#isAllowed(nowMs)) this.#ask(fetch, nowMs);

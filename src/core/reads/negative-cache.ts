@@ -1,3 +1,4 @@
+import { BoundedMap } from "../../base/bounded-map.ts";
 import { limits } from "../../protocol/limits.ts";
 
 /**
@@ -6,15 +7,10 @@ import { limits } from "../../protocol/limits.ts";
  */
 export class NegativeCache {
   /** When each id is forgotten, the earliest first. */
-  readonly #untilMs = new Map<string, number>();
+  readonly #untilMs = new BoundedMap<string, number>(limits.absencesMax);
 
   note(id: string, nowMs: number): void {
-    this.#untilMs.delete(id);
     this.#untilMs.set(id, nowMs + limits.absenceMs);
-    const [oldest] = this.#untilMs.keys();
-    if (this.#untilMs.size > limits.absencesMax && oldest !== undefined) {
-      this.#untilMs.delete(oldest);
-    }
   }
 
   has(id: string): boolean {

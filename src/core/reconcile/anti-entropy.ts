@@ -1,3 +1,4 @@
+import { backOffMs } from "../../base/back-off.ts";
 import { digestNodesOf, rangesOf } from "../../protocol/datagram-room.ts";
 import {
   type Digest,
@@ -287,7 +288,7 @@ export class AntiEntropy {
     const { peer, changes } = transfer;
     if (!completed) peer.sync.tookOld();
     peer.roundPauseMs =
-      changes > 0 ? limits.roundEveryMs : Math.min(peer.roundPauseMs * 2, limits.roundEveryMsMax);
+      changes > 0 ? limits.roundEveryMs : backOffMs(peer.roundPauseMs, 1, limits.roundEveryMsMax);
   }
 
   /** The peer whose round has been due for longest. */

@@ -1,3 +1,4 @@
+import { BoundedMap } from "../../base/bounded-map.ts";
 import type { TrieRange } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
@@ -21,7 +22,7 @@ interface Pull {
  */
 export class VainPulls {
   /** The requests by level and prefix, the latest last. */
-  readonly #pulls = new Map<number, Pull>();
+  readonly #pulls = new BoundedMap<number, Pull>(limits.vainPullsMax);
   #foundMs = Number.NEGATIVE_INFINITY;
 
   /** A round has found that the peer has these parts, and that they differ. */
@@ -41,12 +42,7 @@ export class VainPulls {
       nowMs < last.askedMs + limits.vainPullGapMs;
     if (isSame && nowMs < last.askedMs + limits.roundEveryMs) return;
     const { sinceMs, times } = isSame ? last : { sinceMs: nowMs, times: 0 };
-    this.#pulls.delete(name);
     this.#pulls.set(name, { own, sinceMs, askedMs: nowMs, times: times + 1 });
-    if (this.#pulls.size > limits.vainPullsMax) {
-      const [oldest] = this.#pulls.keys();
-      if (oldest !== undefined) this.#pulls.delete(oldest);
-    }
     if (times + 1 >= limits.vainPullTimes && nowMs >= sinceMs + limits.vainPullMs) {
       this.#foundMs = nowMs;
     }

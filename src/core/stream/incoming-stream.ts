@@ -1,3 +1,4 @@
+import { backOffMs } from "../../base/back-off.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { SequenceRange } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -233,7 +234,7 @@ export class IncomingStream {
   }
 
   #retryMs(tries: number): number {
-    const waitMs = Math.min(limits.nakRetryMs * 2 ** tries, limits.nakRetryMsMax);
+    const waitMs = backOffMs(limits.nakRetryMs, tries, limits.nakRetryMsMax);
     return waitMs + this.#prng.fraction() * limits.nakJitterMs;
   }
 

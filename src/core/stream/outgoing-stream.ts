@@ -1,6 +1,5 @@
 import { blockBytesOf, fragmentBytesOf } from "../../protocol/datagram-room.ts";
 import type { Block, DeltaCodec } from "../../protocol/delta-codec.ts";
-import { Feature } from "../../protocol/features.ts";
 import {
   type BootId,
   type Confirm,
@@ -67,8 +66,6 @@ export interface Requester {
   readonly address: Address;
   readonly feedback: Feedback;
   readonly path: Path;
-  /** Undefined: it has not announced them yet. */
-  readonly features?: number | undefined;
 }
 
 /**
@@ -98,8 +95,6 @@ export class OutgoingStream {
   readonly #groups = new Map<StoredRecord, Set<StoredRecord>>();
   #train: Train | undefined;
   #sequence = 0;
-  /** No later number has differences. */
-  #differencesUpTo = 0;
   #confirmFrom: number | undefined;
   /** The group was asked to confirm the numbers up to this one. */
   #askedUpTo = 0;
@@ -222,7 +217,7 @@ export class OutgoingStream {
   /** Asks one peer again, and repeats the last of the numbers for it. */
   probe(requester: Requester, first: number, last: number, nowMs: number): void {
     const { address, path, feedback } = requester;
-    const frame = this.#canRead(requester, last) ? this.#ring.get(last)?.frame : undefined;
+    const frame = this.#ring.get(last)?.frame;
     const bytes = frame === undefined ? 0 : datagramBytesOf(frame);
     const isAllowed =
       bytes <= path.datagramBytes && this.#pacer.mayRepair(feedback.isOutlier, nowMs);
@@ -274,10 +269,8 @@ export class OutgoingStream {
     if (this.packer.count === 0) return undefined;
     const { hasDifferences } = this.packer;
     const block = this.packer.show();
-    const train = trainOf(block.bytes, datagramBytes);
-    if (hasDifferences) this.#differencesUpTo = this.#sequence + train.count;
-    else this.#self.packed(block);
-    return train;
+    if (!hasDifferences) this.#self.packed(block);
+    return trainOf(block.bytes, datagramBytes);
   }
 
   /**
@@ -364,17 +357,11 @@ export class OutgoingStream {
     this.#outbox.unicast(address, [{ tag: Tag.nakMiss, oldest }]);
   }
 
-  #canRead({ features = 0 }: Requester, sequence: number): boolean {
-    return sequence > this.#differencesUpTo || (features & Feature.differences) !== 0;
-  }
-
-  /** False: the ring no longer holds the number, or the peer or the path to it cannot take it. */
+  /** False: the ring no longer holds the number, or the path to the peer cannot take it. */
   #repairOne(sequence: number, requester: Requester, nowMs: number): boolean {
     const { address, feedback, path } = requester;
     const sent = this.#ring.get(sequence);
     if (sent === undefined) return false;
-    // A peer that has yet to announce its features asks again.
-    if (!this.#canRead(requester, sequence)) return requester.features === undefined;
     const sinceMs = nowMs - sent.repairedAtMs;
     const isShared = sent.requester !== address && sinceMs < limits.repairSharedMs;
     const key = `${sequence} ${address}`;

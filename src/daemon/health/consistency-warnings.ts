@@ -28,8 +28,8 @@ export class ConsistencyWarnings {
     }
     if (this.#messages.lasts(messages.givenUp, nowMs)) {
       const text =
-        `${messages.givenUp} times a peer may have missed a published message: finish the update ` +
-        "if one runs an older release, or look for a node that is slow or loses datagrams";
+        `${messages.givenUp} times a peer may have missed a published message: look for a node ` +
+        "that is slow or loses datagrams";
       warnings.push({ code: "messages_lost", text });
     }
     const failures = leases.refused + leases.timedOut + leases.uncertain;
@@ -57,11 +57,11 @@ function unconfirmedWrites({ counters, peers }: Node, nowMs: number): Warning {
   return { code: "writes_unconfirmed", text, about };
 }
 
-function outdatedPeers({ counters, peers }: Node): Warning[] {
+function outdatedPeers({ peers }: Node): Warning[] {
   const about = [...peers.up()].flatMap((peer) =>
     peer.features === undefined || peer.supports(Feature.consistency) ? [] : [peer.name],
   );
-  if (about.length === 0 || counters.leases.acquired === 0) return [];
-  const text = `locks and counters do not hold against the older release on ${about.join(", ")}: finish the update`;
+  if (about.length === 0) return [];
+  const text = `release 0.1.0 on ${about.join(", ")} misses writes and locks of this node: update it to 0.2.0`;
   return [{ code: "peer_without_leases", text, about }];
 }

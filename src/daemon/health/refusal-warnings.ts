@@ -16,7 +16,6 @@ const remedies: Readonly<Record<Cause, string>> = {
     "for a limit that stats --all names under redis.refusals: ask for less, or keep that part " +
     "of the app on Redis",
   evicted: "since a part of a large key was evicted: raise sessions.bytesMax, and delete the key",
-  update: "since nodes of release 0.1.0 have one database only: finish the update",
   lua: `since ${refusals.scriptUnknown.replace("ERR this", "a")}`,
   script:
     "since a script uses a key that is not in KEYS, or too much time or memory: change the " +

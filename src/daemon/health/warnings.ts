@@ -1,3 +1,4 @@
+import { backOffMs } from "../../base/back-off.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Log } from "../log.ts";
 import { compareWarnings, type WarningCode } from "./warning-codes.ts";
@@ -63,12 +64,13 @@ export class Warnings {
   #appear({ code, text, about = [""] }: Warning, nowMs: number): void {
     let known = this.#known.get(code);
     if (known === undefined || known.isOver) {
-      const patienceMs = known === undefined ? limits.warningOverMs : known.patienceMs * 2;
       known = {
         sinceMs: nowMs,
         told: new Set(),
         goneMs: Number.POSITIVE_INFINITY,
-        patienceMs: Math.min(patienceMs, limits.warningOverMsMax),
+        patienceMs: known
+          ? backOffMs(known.patienceMs, 1, limits.warningOverMsMax)
+          : limits.warningOverMs,
         isOver: false,
       };
       this.#known.set(code, known);

@@ -5,10 +5,9 @@ import { hashId } from "../../session/fingerprint.ts";
 import { type Attribute, type Value, valueBytesOf } from "../../session/record.ts";
 import { compareStamps, stampTimeOf } from "../../session/stamp.ts";
 import type { KeyService } from "../service.ts";
-import { isShortText, reservedPrefix, treePrefix } from "./key-ids.ts";
+import { reservedPrefix, treePrefix } from "./key-ids.ts";
 import type { Keyspace } from "./keyspace.ts";
 import {
-  chainId,
   chainOf,
   childOf,
   depthMax,
@@ -266,11 +265,9 @@ export class Collection {
 
   #roomFor(name: string, bytes: number): Page {
     const nowMs = this.#keys.nowMs();
-    const isRoomy = (page: Page) =>
-      page.load(nowMs).count < limits.attributesPerSessionMax && this.#fits(page, bytes);
-    if (isRoomy(this.#top)) return this.#top;
-    const chained = this.#mayChain ? this.#roomInChain(isRoomy) : undefined;
-    if (chained !== undefined) return chained;
+    const top = this.#top;
+    if (top.load(nowMs).count < limits.attributesPerSessionMax && this.#fits(top, bytes))
+      return top;
     const tree = this.#trees[0] ?? this.#plant();
     const path = this.#path(tree, name);
     const roomy = path.find((page) => {
@@ -284,23 +281,6 @@ export class Collection {
     const digit = digitsOf(tree, name).charAt(path.length - 1);
     last.set(linkTo(digit), emptyText);
     return this.#add(childOf(last.id, digit));
-  }
-
-  /** Members of the first releases would not find what is in a tree. */
-  get #mayChain(): boolean {
-    return this.#kind !== "hash" && this.#keyspace.isReadByOldMembers(this.#slot);
-  }
-
-  #roomInChain(isRoomy: (page: Page) => boolean): Page | undefined {
-    const roomy = this.#chain.map((id) => this.#page(id)).find(isRoomy);
-    const index = this.#chain.length + 1;
-    const id = chainId(this.#slot.id, index);
-    const mayGrow = index < limits.redisPagesMax && isShortText(id, limits.sessionIdBytesMax);
-    if (roomy !== undefined || !mayGrow || this.#kind === "hash") return roomy;
-    this.#chain.push(id);
-    const page = this.#add(id);
-    page.set(kindNames[this.#kind], emptyText);
-    return page;
   }
 
   #plant(): string {

@@ -10,7 +10,6 @@ import { databaseCount, flushesId } from "./key-ids.ts";
 import { Keyspace } from "./keyspace.ts";
 import { LogoutRules } from "./logout-rules.ts";
 import type { SharedReads } from "./read-set.ts";
-import type { Refusal } from "./refusals.ts";
 
 export interface DatabaseOptions {
   readonly service: SessionService;
@@ -58,13 +57,11 @@ export class Databases {
   }
 
   /** `database` undefined: all of them. */
-  flush(database: number | undefined, client: string): Refusal | undefined {
-    const { service, isShared, log } = this.#options;
-    if (service.keys.hasOldMembers()) return "flushWithOldMembers";
+  flush(database: number | undefined, client: string): void {
+    const { isShared, log } = this.#options;
     this.#flushes.flush(database === undefined || isShared ? numbers : [database]);
     this.garbage.flushed();
     log?.("redis_flushed", { database: database ?? "all", client });
-    return undefined;
   }
 
   readonly #onChange = (id: string, change: Change, state?: StoredRecord): void => {

@@ -86,7 +86,7 @@ export class Keyspace {
     const own = this.#slot(key, idOf(this.database, key), isUse);
     if (own.kind !== undefined || own.id === key || !isPlain(key)) return own;
     const plain = this.#slot(key, key, false);
-    if (!plain.held?.isVisible) return this.keys.hasOldMembers() ? plain : own;
+    if (!plain.held?.isVisible) return own;
     return plain.kind === undefined || isMarked(plain.held.record)
       ? own
       : this.#slot(key, key, isUse);
@@ -177,21 +177,14 @@ export class Keyspace {
 
   /**
    * Items were removed. A collection without any stays as a record for a while, since a tombstone
-   * would also end an item that another node is adding. Old members would take it for a string.
+   * would also end an item that another node is adding.
    */
   mayBeEmpty(key: string): void {
     const slot = this.locate(key);
     if (slot.kind === undefined || this.exists(slot)) return;
-    if (this.isReadByOldMembers(slot)) this.#destroy(slot);
-    else {
-      // A logout rule would take a tombstone for a logout.
-      const isRuled = slot.kind === "hash" && this.#parts.rules.ruleOf(key) !== "off";
-      this.#parts.garbage.emptied(slot.id, isRuled ? "expiry" : "tombstone");
-    }
-  }
-
-  isReadByOldMembers({ key, id }: Slot): boolean {
-    return id === key && this.keys.hasOldMembers();
+    // A logout rule would take a tombstone for a logout.
+    const isRuled = slot.kind === "hash" && this.#parts.rules.ruleOf(key) !== "off";
+    this.#parts.garbage.emptied(slot.id, isRuled ? "expiry" : "tombstone");
   }
 
   /** `expiresAtMs`: in milliseconds since 1970; 0: never. */
@@ -254,8 +247,7 @@ export class Keyspace {
   /** Adds what tells the database or the key of a record that is begun or replaced. */
   #withMark({ key, id }: Slot, attributes: Change[]): Change[] {
     if (id === key) {
-      const isOwn = this.database === 0 && !this.#parts.isShared && !this.keys.hasOldMembers();
-      if (isOwn) attributes.push(databaseMark);
+      if (this.database === 0 && !this.#parts.isShared) attributes.push(databaseMark);
     } else if (parseId(id)?.key === undefined) {
       attributes.push({ name: keyName, value: storedValue(bytesOfKey(key)) });
     }

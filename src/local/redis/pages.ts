@@ -79,7 +79,7 @@ export function pagesPrefixOf(treeId: string): string {
   return `${pagePrefix}${treeId.slice(treePrefix.length)}/`;
 }
 
-export function chainId(id: string, index: number): string {
+function chainId(id: string, index: number): string {
   return `${id}${chainMark}${index}`;
 }
 

@@ -1,4 +1,5 @@
 import { limits } from "../../protocol/limits.ts";
+import { wordsOf } from "./command-names.ts";
 
 /**
  * Why a command is refused, and what the client is told. Most texts are Redis' own, since clients
@@ -35,7 +36,6 @@ export const refusals = {
   keyUndeclared: "ERR the script uses a key that it has not declared; pass every key in KEYS",
   keyInvalid: `ERR a key has ${limits.redisKeyBytesMax} bytes at most`,
   pageMissing: "ERR a part of this key was evicted; try again, or delete the key",
-  flushWithOldMembers: "ERR nodes of release 0.1.0 have one database only; update them first",
   tooLarge: `ERR a value with its name and header has ${limits.sessionBytesMax} bytes at most`,
   messageTooLarge: `ERR a message with its channel has ${limits.messageBytesMax} bytes at most`,
   cursorUnknown: "ERR this scan is too old; start again with cursor 0",
@@ -65,7 +65,9 @@ export const refusals = {
 } as const;
 
 /** Nothing is refused for these reasons, but programs may read their counters. */
-const retired = ["membersTooMany", "keyChanged", "fieldInvalid", "fieldsTooMany", "memberTooLong"];
+const retired = wordsOf(
+  "membersTooMany keyChanged fieldInvalid fieldsTooMany memberTooLong flushWithOldMembers",
+);
 
 export type Refusal = keyof typeof refusals;
 export type RefusalCounters = Record<Refusal, number>;

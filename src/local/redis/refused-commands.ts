@@ -3,15 +3,7 @@ import { loggedNameOf } from "./command-names.ts";
 import type { Refusal } from "./refusals.ts";
 
 /** Why a command that may work with Redis was refused here. Each cause has its own remedy. */
-export type Cause =
-  | "unsupported"
-  | "options"
-  | "limit"
-  | "evicted"
-  | "update"
-  | "lua"
-  | "script"
-  | "password";
+export type Cause = "unsupported" | "options" | "limit" | "evicted" | "lua" | "script" | "password";
 
 /** Answers that Redis gives, too. */
 type Ordinary =
@@ -43,7 +35,6 @@ const causes: Partial<Record<Refusal, Cause>> = {
   queueTooLong: "limit",
   cursorUnknown: "limit",
   pageMissing: "evicted",
-  flushWithOldMembers: "update",
   scriptUnknown: "lua",
   keyUndeclared: "script",
   scriptTooLong: "script",

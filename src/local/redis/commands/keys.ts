@@ -123,7 +123,8 @@ function flush(isAll: boolean): Run {
     const { args, client, databases, reply } = call;
     const isValid = args.count === 1 || (args.count === 2 && /^A?SYNC$/.test(args.word(1)));
     if (!isValid) return reply.refuse("syntax");
-    replyOk(call, databases.flush(isAll ? undefined : client.database, client.name));
+    databases.flush(isAll ? undefined : client.database, client.name);
+    reply.ok();
   };
 }
 

@@ -7,7 +7,6 @@ import {
   encodeMessage,
   IncomingMessages,
 } from "../../../../src/core/messages/incoming-messages.ts";
-import { Feature } from "../../../../src/protocol/features.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
 import type { ClusterOptions, VirtualNode } from "../../../support/virtual-cluster.ts";
@@ -134,15 +133,6 @@ test("a node that leaves first sends its last messages", () => {
   cluster.linked = () => true;
   assert(cluster.advanceUntil(() => !nodes[0].running, 10_000));
   assert.deepEqual([heard[1]?.length, heard[2]?.length], [1, 1]);
-});
-
-test("a peer without the feature is sent no message, and delays none", () => {
-  const { nodes, publish, heard, counters } = messageCluster();
-  for (const peer of nodes[0].replica.peers.up()) {
-    if (peer.address === nodes[2].address) peer.features = Feature.members;
-  }
-  assert(publish("a") < 1);
-  assert.deepEqual([heard, counters.datagramsSent, counters.givenUp], [[[], ["a"], []], 1, 1]);
 });
 
 test("a receiver drops a message that was given up or is too long, and reads the next", () => {

@@ -1,11 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Feature } from "../../../../src/protocol/features.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
-import { deltaCodec } from "../../../../src/wire/delta-codec.ts";
 import { noise } from "../../../support/edited-values.ts";
-import { peerBoot, peerHeartbeat, withReadyPeer } from "../../../support/lone-replica.ts";
+import { peerHeartbeat, withReadyPeer } from "../../../support/lone-replica.ts";
 import type { ClusterOptions, VirtualNode } from "../../../support/virtual-cluster.ts";
 import { commandCluster } from "../../../support/virtual-commands.ts";
 
@@ -130,37 +128,14 @@ test("values go whole if they have nothing in common, or if the operator says so
   assert.equal(held(nodes[2], "cart"), noise(2, 8_192));
 });
 
-function withPeer(features: number) {
+test("values go whole while a peer joins", () => {
   const lone = withReadyPeer();
-  const peer = lone.replica.peers.get(peerBoot) ?? assert.fail();
-  peer.features = features;
   const save = (number: number) => {
-    lone.tick();
     lone.replica.sessions.set("cart", [{ name: "v", value: page(number) }], lifetime, lone.now);
     lone.tick();
     return lone.replica.counters.stream.differencesSent;
   };
-  save(0);
-  return { lone, peer, save };
-}
-
-test("values go whole while a peer lacks the feature, or joins", () => {
-  assert.equal(withPeer(0).save(1), 0);
-  const { lone, save } = withPeer(Feature.differences);
-  assert.equal(save(1), 1);
+  assert.deepEqual([save(0), save(1)], [0, 1]);
   lone.receive(peerHeartbeat({ phase: "joining" }));
   assert.equal(save(2), 1);
-});
-
-test("a difference is not repeated for a peer without the feature, which could not read it", () => {
-  const { lone, peer, save } = withPeer(Feature.differences);
-  lone.outbox.takeSent();
-  save(1);
-  const frames = () => lone.outbox.takeSent().flatMap((sent) => sent.frames);
-  const sent = frames().find((frame) => frame.tag === Tag.delta) ?? assert.fail();
-  assert.equal(deltaCodec.decode(sent.block), undefined);
-  peer.features = 0;
-  const ranges = [{ first: sent.sequence, count: 1 }];
-  lone.receive({ tag: Tag.nak, boot: "00000000aaaa000000000001", ranges });
-  assert.deepEqual(frames(), [{ tag: Tag.nakMiss, oldest: sent.sequence + 1 }]);
 });
