@@ -1,8 +1,8 @@
 /** The process of the bridge. A sidecar starts it, and it ends when that sidecar has gone. */
 import { setTimeout as pause } from "node:timers/promises";
-import { limits } from "../protocol/limits.ts";
 import { Bridge } from "./bridge.ts";
 import type { FromBridge, ToBridge } from "./bridge-messages.ts";
+import { limits } from "./limits.ts";
 
 let bridge: Bridge | undefined;
 

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { Cluster, Redis, type RedisOptions } from "ioredis";
-import { limits } from "../protocol/limits.ts";
 import type { EngineAddress, Host } from "./engine-address.ts";
+import { limits } from "./limits.ts";
 
 export interface EngineOptions extends EngineAddress {
   readonly password: string | undefined;

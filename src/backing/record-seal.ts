@@ -9,9 +9,9 @@ import {
   randomBytes,
 } from "node:crypto";
 import { BoundedMap } from "../base/bounded-map.ts";
-import { limits } from "../protocol/limits.ts";
 import type { Value } from "../session/record.ts";
 import { derive, keyBytes } from "../wire/keyring.ts";
+import { limits } from "./limits.ts";
 
 export const formatVersion = 1;
 

@@ -1,7 +1,6 @@
 import type { BackingReply, BackingRequest, Save, Scan } from "../core/backing/backing-store.ts";
 import { mergeStored, stateOf } from "../core/backing/merge-stored.ts";
 import { forgetAtMs } from "../core/store/lifetime.ts";
-import { limits } from "../protocol/limits.ts";
 import {
   findAttribute,
   ownerName,
@@ -13,6 +12,7 @@ import {
 import { deltaCodec } from "../wire/delta-codec.ts";
 import type { Engine, Swap } from "./engine.ts";
 import type { KeyChain } from "./key-chain.ts";
+import { limits } from "./limits.ts";
 import { headBytes, type KeyNames } from "./record-seal.ts";
 
 type Reply = Omit<BackingReply, "ticket">;

@@ -30,10 +30,11 @@ import {
   type WriteExtras,
 } from "../local/protocol/request-encoder.ts";
 import type { LockRequest } from "../local/protocol/requests.ts";
-import { limits } from "../protocol/limits.ts";
+import { limits as protocolLimits } from "../protocol/limits.ts";
 import { requestAtomically } from "./atomic-request.ts";
 import { Connection, type Encode } from "./connection.ts";
 import { malformedReply } from "./errors.ts";
+import { limits } from "./limits.ts";
 import { acquireLock, type Lock, runLocked } from "./locks.ts";
 import { NearCache, type NearCacheStats } from "./near-cache.ts";
 import {
@@ -409,7 +410,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     const write: Encode = (writer, requestId) => encode(writer, requestId, this.#fitted(request));
     if (atomic) return requestAtomically(this.#connection, write, decode);
     // However short the timeout is, a write must not fail because a peer has died.
-    const neededMs = ack?.peers === "all" ? ack.timeoutMs + 2 * limits.barrierMsMax : 0;
+    const neededMs = ack?.peers === "all" ? ack.timeoutMs + 2 * protocolLimits.barrierMsMax : 0;
     return this.#connection.request(write, decode, Math.max(0, neededMs - this.#timeoutMs));
   }
 

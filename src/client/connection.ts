@@ -3,6 +3,7 @@ import { backOffMs } from "../base/back-off.ts";
 import { showValue } from "../base/shown-text.ts";
 import { expandPath, pathFault } from "../files/typed-path.ts";
 import { FrameSplitter } from "../local/protocol/framing.ts";
+import { limits as frameLimits } from "../local/protocol/limits.ts";
 import { consistencyFeature } from "../local/protocol/messages.ts";
 import { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
@@ -10,7 +11,7 @@ import { decodeReplyHead, decodeReportReply } from "../local/protocol/reply-code
 import { encodeHello, encodeTrack } from "../local/protocol/request-encoder.ts";
 import { commonVersion, localVersions, versionMismatch } from "../local/protocol/versions.ts";
 import { clientSocketPath } from "../local/socket/socket-path.ts";
-import { limits } from "../protocol/limits.ts";
+import { limits as protocolLimits } from "../protocol/limits.ts";
 import {
   errorOfReply,
   invalid,
@@ -19,6 +20,7 @@ import {
   timedOut,
   unavailable,
 } from "./errors.ts";
+import { limits } from "./limits.ts";
 import { helloRequestId, PendingRequests, trackRequestId } from "./pending-requests.ts";
 import { unpackReport } from "./values.ts";
 
@@ -127,12 +129,12 @@ export class Connection {
       const requestId = this.#pending.add(decode, resolve, reject, extraMs);
       const start = this.#writer.position;
       encode(this.#writer, requestId);
-      if (this.#writer.position - start > limits.localFrameBytesMax) {
+      if (this.#writer.position - start > frameLimits.localFrameBytesMax) {
         this.#writer.truncate(start);
         this.#pending.take(requestId);
         throw new SessioncastError(
           "SESSIONCAST_TOO_LARGE",
-          `a request has at most ${limits.localFrameBytesMax} bytes`,
+          `a request has at most ${frameLimits.localFrameBytesMax} bytes`,
         );
       }
       if (!this.isReady) this.#early.push(() => encode(this.#writer, requestId));
@@ -209,7 +211,7 @@ export class Connection {
     const noAnswer = () => unavailable(`no sidecar answers at ${path}`);
     const timer = setTimeout(() => this.#fail(link, noAnswer), this.#options.timeoutMs);
     timer.unref();
-    const splitter = new FrameSplitter(limits.localFrameBytesMax);
+    const splitter = new FrameSplitter(frameLimits.localFrameBytesMax);
     const socket = this.#connect(path);
     const link: Link = {
       socket,
@@ -330,7 +332,7 @@ export class Connection {
     const link = this.#link;
     if (link?.stage !== "ready" || link.readMs > sentMs) return;
     if (link.unansweredMs < link.readMs) link.unansweredMs = sentMs;
-    if (performance.now() - link.unansweredMs <= limits.fetchMsMax) return;
+    if (performance.now() - link.unansweredMs <= protocolLimits.fetchMsMax) return;
     this.#fail(link, () => timedOut(this.#options.timeoutMs));
   }
 

@@ -1,6 +1,6 @@
 import { LRUCache } from "lru-cache";
+import { limits } from "../local/protocol/limits.ts";
 import { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
-import { limits } from "../protocol/limits.ts";
 import { checkNames, countOption, type Size, sizeOption } from "./option-values.ts";
 import { decodeSession, type Session } from "./session.ts";
 

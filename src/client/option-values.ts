@@ -2,8 +2,9 @@ import { bareText } from "../base/bare-text.ts";
 import { parseDuration } from "../base/duration.ts";
 import { nameDistance, nearestName } from "../base/nearest-name.ts";
 import { parseSize } from "../base/size.ts";
-import { limits } from "../protocol/limits.ts";
+import { limits as protocolLimits } from "../protocol/limits.ts";
 import { invalid, type SessioncastError } from "./errors.ts";
+import { limits } from "./limits.ts";
 
 /**
  * Options as people type them, of the client and of the frameworks' stores. What was never of use
@@ -30,7 +31,7 @@ export interface Bounds {
   readonly max: number;
 }
 
-const anyDuration: Bounds = { min: 0, max: limits.durationMsMax };
+const anyDuration: Bounds = { min: 0, max: protocolLimits.durationMsMax };
 const shownCharactersMax = 40;
 
 /** What other libraries call what is ours under another name. */

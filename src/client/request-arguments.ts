@@ -1,3 +1,4 @@
+import { limits as frameLimits } from "../local/protocol/limits.ts";
 import { Verb } from "../local/protocol/messages.ts";
 import type {
   encodeDestroyAll,
@@ -111,11 +112,11 @@ export function incrementRequest(
 
 export function listRequest(options: ListOptions): Parameters<typeof encodeList>[2] {
   checkNames("list()", options, listNames);
-  const { prefix = "", owner, limit = limits.listPageMax, cursor = "" } = options;
+  const { prefix = "", owner, limit = frameLimits.listPageMax, cursor = "" } = options;
   requireText("prefix", prefix);
   requireText("cursor", cursor);
   requireOwner(owner);
-  const bounds = { min: 1, max: limits.listPageMax };
+  const bounds = { min: 1, max: frameLimits.listPageMax };
   return { prefix, owner, limit: countOption("limit", limit, bounds), cursor };
 }
 

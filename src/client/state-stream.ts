@@ -1,9 +1,9 @@
 import type { StatePiece } from "../local/protocol/reply-codec.ts";
 import { decodeExportReply } from "../local/protocol/reply-codec.ts";
 import { encodeExport, encodeImport } from "../local/protocol/request-encoder.ts";
-import { limits } from "../protocol/limits.ts";
 import { decodeReport } from "./client.ts";
 import { Connection } from "./connection.ts";
+import { limits } from "./limits.ts";
 
 /** What a sidecar says of a file that it merges. */
 export interface Imported {

@@ -1,6 +1,6 @@
 import { createHash, randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import { limits } from "../protocol/limits.ts";
+import { limits } from "./limits.ts";
 import { checkNames, type Duration, durationOption } from "./option-values.ts";
 import type {
   AckOptions,

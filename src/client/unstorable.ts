@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { limits } from "../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 /**
  * Says what in a value could not come back as it was; undefined: all of it can. A packer would

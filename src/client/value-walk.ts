@@ -1,4 +1,4 @@
-import { limits } from "../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 /** Octets that follow a tag from 0xc0 to 0xdf and belong to it; 255: they need a closer look. */
 const bodyBytes: readonly number[] = [

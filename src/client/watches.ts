@@ -3,9 +3,9 @@ import { EventKind } from "../local/protocol/messages.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { decodeBooleanReply, decodeNilReply } from "../local/protocol/reply-codec.ts";
 import { encodeUnwatch, encodeWatch } from "../local/protocol/request-encoder.ts";
-import { limits } from "../protocol/limits.ts";
 import type { Connection } from "./connection.ts";
 import { SessioncastError } from "./errors.ts";
+import { limits } from "./limits.ts";
 
 /**
  * What became of a session, by a client of whatever node. `missed`: there was more than could be

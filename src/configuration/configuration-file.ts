@@ -5,7 +5,6 @@ import { showKey, showValue } from "../base/shown-text.ts";
 import { readText } from "../files/text-file.ts";
 import { requirePath } from "../files/typed-path.ts";
 import { remedyOfDenied } from "../keys/key-file-access.ts";
-import { limits } from "../protocol/limits.ts";
 import {
   type ConfigurationKey,
   configurationKeys,
@@ -13,6 +12,7 @@ import {
 } from "./configuration-schema.ts";
 import { type Candidate, type Candidates, fileVariable } from "./configuration-sources.ts";
 import { type JsonFault, positionOf, scanJson } from "./json-scan.ts";
+import { limits } from "./limits.ts";
 import { otherFormat, plainJson } from "./plain-json.ts";
 
 /** Reads the configuration file. `typed` is its path as the user gave it. */

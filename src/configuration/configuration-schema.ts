@@ -1,7 +1,11 @@
 import { readEngineAddress } from "../backing/engine-address.ts";
+import { limits as lifecycleLimits } from "../core/lifecycle/limits.ts";
 import type { GossipMode } from "../core/membership/group.ts";
+import { limits as membershipLimits } from "../core/membership/limits.ts";
+import { limits as streamLimits } from "../core/stream/limits.ts";
 import { readHostPort } from "../net/address.ts";
-import { limits } from "../protocol/limits.ts";
+import { limits as protocolLimits } from "../protocol/limits.ts";
+import { limits } from "./limits.ts";
 import { loopbackAddress } from "./loopback-address.ts";
 import { isIpv4Address, isIpv6Address, isMulticastAddress } from "./numeric-address.ts";
 import {
@@ -156,20 +160,20 @@ export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationVa
   "local.lingerMs": duration({
     default: limits.lingerMsDefault,
     min: 0,
-    max: limits.durationMsMax,
+    max: protocolLimits.durationMsMax,
   }),
   "gossip.mode": choice({ default: "multicast", choices: gossipModes }),
   "gossip.peers": list({
-    allowed: `at most ${limits.seedsMax} of "host", "host:port", "[IPv6 address]:port"`,
-    max: limits.seedsMax,
+    allowed: `at most ${membershipLimits.seedsMax} of "host", "host:port", "[IPv6 address]:port"`,
+    max: membershipLimits.seedsMax,
     accept: (peer) => readHostPort(peer, 1) !== undefined,
   }),
-  "gossip.nodesExpected": integer({ default: 0, min: 0, max: limits.peersMax + 1 }),
-  "gossip.nodesMin": integer({ default: 1, min: 0, max: limits.peersMax + 1 }),
+  "gossip.nodesExpected": integer({ default: 0, min: 0, max: protocolLimits.peersMax + 1 }),
+  "gossip.nodesMin": integer({ default: 1, min: 0, max: protocolLimits.peersMax + 1 }),
   "gossip.discoveryMs": duration({
-    default: limits.discoveryMsDefault,
+    default: membershipLimits.discoveryMsDefault,
     min: 0,
-    max: limits.durationMsMax,
+    max: protocolLimits.durationMsMax,
   }),
   "gossip.group": text({
     default: "239.255.83.67",
@@ -185,15 +189,15 @@ export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationVa
   "gossip.ttl": integer({ default: 1, min: 0, max: 255 }),
   "gossip.receiveBufferBytes": size({ default: 4_194_304, min: 8_192, max: 1_073_741_824 }),
   "gossip.rateBytesPerSecondMax": size({
-    default: limits.rateBytesPerSecondDefault,
-    min: limits.rateBytesPerSecondMin,
+    default: streamLimits.rateBytesPerSecondDefault,
+    min: streamLimits.rateBytesPerSecondMin,
     max: 1_099_511_627_776,
   }),
   "gossip.differences": flag({ default: true }),
   "gossip.handoverMs": duration({
-    default: limits.handoverMsDefault,
+    default: lifecycleLimits.handoverMsDefault,
     min: 0,
-    max: limits.durationMsMax,
+    max: protocolLimits.durationMsMax,
   }),
   "gossip.keyFile": path({ emptyMeans: "no key", bytesMax: pathBytesMax }),
   "gossip.insecurePlaintext": flag({ default: false }),
@@ -201,21 +205,21 @@ export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationVa
   "sessions.bytesMax": size({
     default: 268_435_456,
     // A session of the largest size must fit beside the one that replaces it.
-    min: 2 * limits.sessionBytesMax,
+    min: 2 * protocolLimits.sessionBytesMax,
     max: 1_099_511_627_776,
   }),
   "sessions.countMax": integer({ default: entriesMax, min: 1, max: entriesMax }),
-  "sessions.idleMs": duration({ default: 1_800_000, min: 0, max: limits.durationMsMax }),
-  "sessions.absoluteMs": duration({ default: 0, min: 0, max: limits.durationMsMax }),
+  "sessions.idleMs": duration({ default: 1_800_000, min: 0, max: protocolLimits.durationMsMax }),
+  "sessions.absoluteMs": duration({ default: 0, min: 0, max: protocolLimits.durationMsMax }),
   "sessions.tombstoneRetentionMs": duration({
     default: 86_400_000,
-    min: limits.tombstoneRetentionMsMin,
-    max: limits.durationMsMax,
+    min: protocolLimits.tombstoneRetentionMsMin,
+    max: protocolLimits.durationMsMax,
   }),
   "sessions.tombstonesMax": integer({ default: 1_000_000, min: 1, max: entriesMax }),
   "sessions.stubsMax": integer({ default: 4_000_000, min: 1, max: entriesMax }),
   "sessions.directory": path({ emptyMeans: "none", bytesMax: directoryPathBytesMax }),
-  "sessions.flushMs": duration({ default: 1_000, min: 10, max: limits.durationMsMax }),
+  "sessions.flushMs": duration({ default: 1_000, min: 10, max: protocolLimits.durationMsMax }),
   "backing.url": text({
     default: "",
     allowed:
@@ -237,7 +241,7 @@ export function isConfigurationKey(key: string): key is ConfigurationKey {
 
 /** Names have only characters that need no escaping in logs, file names and metric labels. */
 export function isName(candidate: string): boolean {
-  return /^[A-Za-z0-9._-]+$/.test(candidate) && candidate.length <= limits.nodeNameBytesMax;
+  return /^[A-Za-z0-9._-]+$/.test(candidate) && candidate.length <= protocolLimits.nodeNameBytesMax;
 }
 
 function name(options: {
@@ -247,7 +251,7 @@ function name(options: {
   const empty = options.emptyMeans === undefined ? "" : ` (empty: ${options.emptyMeans})`;
   return text({
     default: options.default,
-    allowed: `1 to ${limits.nodeNameBytesMax} letters, digits, dots, dashes or underscores${empty}`,
+    allowed: `1 to ${protocolLimits.nodeNameBytesMax} letters, digits, dots, dashes or underscores${empty}`,
     accept: (given) => isName(given) || (given === "" && options.emptyMeans !== undefined),
   });
 }

@@ -1,10 +1,11 @@
 import type { Now } from "../base/now.ts";
 import type { DeltaCodec } from "../protocol/delta-codec.ts";
 import type { Difference } from "../protocol/difference-codec.ts";
-import { limits } from "../protocol/limits.ts";
+import { limits as protocolLimits } from "../protocol/limits.ts";
 import type { HybridClock } from "../session/hybrid-clock.ts";
 import type { SessionDelta } from "../session/record.ts";
 import { compareStamps, type Stamp, stampTimeOf, stampWallMs } from "../session/stamp.ts";
+import { limits } from "./backing/limits.ts";
 import type { Arrived } from "./commands/pending-destroys.ts";
 import type { Counters } from "./counters.ts";
 import type { Peer } from "./membership/peer.ts";
@@ -179,7 +180,7 @@ export class Intake {
       else if (outcome === "skipped" || outcome === "skewed") skipped += 1;
       if (outcome === "skewed") skewed += 1;
     };
-    const oldTime = stampTimeOf(now.wallMs - limits.underWayMs);
+    const oldTime = stampTimeOf(now.wallMs - protocolLimits.underWayMs);
     const isJoining = this.#hooks.isJoining();
     for (const { kind, bytes } of blocks) {
       if (kind === "stubs") {

@@ -2,7 +2,7 @@ import { type Now, wholeMs } from "../base/now.ts";
 import type { Prng } from "../base/prng.ts";
 import type { DeltaCodec } from "../protocol/delta-codec.ts";
 import { type BootId, type Datagram, type Heartbeat, type Phase, Tag } from "../protocol/frames.ts";
-import { limits } from "../protocol/limits.ts";
+import { limits as protocolLimits } from "../protocol/limits.ts";
 import { HybridClock } from "../session/hybrid-clock.ts";
 import { tagOf } from "../session/stamp.ts";
 import { Backing } from "./backing/backing.ts";
@@ -20,6 +20,7 @@ import { Join } from "./lifecycle/join.ts";
 import { Restoration } from "./lifecycle/restoration.ts";
 import { type GossipMode, Group } from "./membership/group.ts";
 import { HeartbeatSchedule } from "./membership/heartbeat-schedule.ts";
+import { limits } from "./membership/limits.ts";
 import { Membership, type MembershipOptions } from "./membership/membership.ts";
 import type { Peer } from "./membership/peer.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
@@ -37,6 +38,7 @@ import { bufferReport, pacingReport } from "./replica-report.ts";
 import { latestOf, Store, type StoreHooks, type StoreOptions } from "./store/store.ts";
 import { BaseMisses } from "./stream/base-misses.ts";
 import { Gaps } from "./stream/gaps.ts";
+import { limits as streamLimits } from "./stream/limits.ts";
 import { OutgoingStream, type Sender } from "./stream/outgoing-stream.ts";
 import { Pacer } from "./stream/pacer.ts";
 import { RateControl } from "./stream/rate-control.ts";
@@ -88,7 +90,7 @@ export class Replica {
   keys: readonly number[] = [];
   readonly time = new ClusterTime();
   readonly #options: ReplicaOptions;
-  readonly #clock = new HybridClock(limits.clockDriftMsMax);
+  readonly #clock = new HybridClock(protocolLimits.clockDriftMsMax);
   readonly #membership: Membership;
   readonly #gaps: Gaps;
   readonly #baseMisses: BaseMisses;
@@ -137,7 +139,9 @@ export class Replica {
     const { peers, evidence, discovery } = this.#membership;
     // Sending: writes leave as numbered deltas, as fast as the pacer allows.
     this.#heartbeats = new HeartbeatSchedule(prng);
-    this.#pacer = new Pacer(options.rateBytesPerSecondMax ?? limits.rateBytesPerSecondDefault);
+    this.#pacer = new Pacer(
+      options.rateBytesPerSecondMax ?? streamLimits.rateBytesPerSecondDefault,
+    );
     this.#rateControl = new RateControl(this.#pacer, counters);
     const stream = new OutgoingStream(self, codec, this.#pacer, outbox, counters);
     this.#outgoing = stream;

@@ -1,6 +1,6 @@
 import type { Now } from "../base/now.ts";
-import { limits } from "../protocol/limits.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
+import { limits } from "./store/limits.ts";
 import type { Store } from "./store/store.ts";
 
 /**

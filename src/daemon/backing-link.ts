@@ -5,12 +5,13 @@ import { createRequire } from "node:module";
 import type { BridgeSettings, BridgeStatus, FromBridge } from "../backing/bridge-messages.ts";
 import type { EngineOptions } from "../backing/engine.ts";
 import { readEngineAddress } from "../backing/engine-address.ts";
+import { limits as bridgeLimits } from "../backing/limits.ts";
 import { OperatorError } from "../base/operator-error.ts";
 import type { Configuration } from "../configuration/configuration.ts";
 import type { BackingRequest, BackingStore } from "../core/backing/backing-store.ts";
 import { readEnginePassword } from "../keys/password-file.ts";
 import type { Driver } from "../net/driver.ts";
-import { limits } from "../protocol/limits.ts";
+import { limits } from "./limits.ts";
 import type { Log } from "./log.ts";
 import type { NodeKeys } from "./node-keys.ts";
 
@@ -55,7 +56,7 @@ export class BackingLink implements BackingStore {
       execArgv: [`--max-semi-space-size=${limits.bridgeSemiSpaceMiB}`],
     });
     this.#child = child;
-    this.#timer = setTimeout(() => this.#checkSilence(child), limits.bridgeSilentMsMax);
+    this.#timer = setTimeout(() => this.#checkSilence(child), bridgeLimits.bridgeSilentMsMax);
     child.on("message", (message: FromBridge) => this.#receive(message));
     // Any error ends in `close`, also that of a process that could not be started.
     child.on("error", () => child.kill("SIGKILL"));
@@ -118,7 +119,7 @@ export class BackingLink implements BackingStore {
     const error = `the bridge has ended (${how})`;
     const none = { storeId: 0, evictsBy: undefined, residentBytes: 0 };
     this.#receive({ kind: "status", ...none, error, unreadable });
-    this.#timer = setTimeout(() => this.#fork(), limits.bridgeRestartMs);
+    this.#timer = setTimeout(() => this.#fork(), bridgeLimits.bridgeRestartMs);
   }
 }
 

@@ -1,12 +1,12 @@
 import type { Now } from "../base/now.ts";
 import type { Backing } from "../core/backing/backing.ts";
+import { limits } from "../core/backing/limits.ts";
 import type { ScanOutcome } from "../core/backing/scans.ts";
 import type { Held } from "../core/commands/key-commands.ts";
 import { deadlinesOf, expiresAtMs, isVisible } from "../core/store/lifetime.ts";
 import { StoredRecord } from "../core/store/stored-record.ts";
 import type { BackingService } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
-import { limits } from "../protocol/limits.ts";
 
 type Host = Pick<Driver, "replica" | "wake"> & { now(): Now };
 

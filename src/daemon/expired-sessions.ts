@@ -1,8 +1,8 @@
-import { limits } from "../protocol/limits.ts";
 import { hashId } from "../session/fingerprint.ts";
 import { isFixed, type SessionState } from "../session/record.ts";
 import type { Stamp } from "../session/stamp.ts";
 import { stampWallMs } from "../session/stamp.ts";
+import { limits } from "./limits.ts";
 
 /** What is remembered of a session that has expired. */
 export interface Expired {

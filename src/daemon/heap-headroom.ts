@@ -1,5 +1,5 @@
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
-import { limits } from "../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 /**
  * Lets the heap grow by `heapHeadroomBytes` between two full collections.

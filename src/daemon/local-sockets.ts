@@ -5,6 +5,7 @@ import { readPortAddress } from "../configuration/loopback-address.ts";
 import { readPasswordFile } from "../keys/password-file.ts";
 import { type LocalServer, type ServerOptions, startServer } from "../local/native/server.ts";
 import { statsVerbs } from "../local/protocol/messages.ts";
+import { limits as redisLimits } from "../local/redis/limits.ts";
 import {
   type RedisPortOptions,
   type RedisServer,
@@ -12,10 +13,11 @@ import {
 } from "../local/redis/redis-server.ts";
 import type { SessionService } from "../local/service.ts";
 import { observedBySeveral } from "../local/shared-observer.ts";
+import { limits as socketLimits } from "../local/socket/limits.ts";
 import { daemonSocketPath } from "../local/socket/socket-path.ts";
-import { limits } from "../protocol/limits.ts";
 import { RefusalWarnings } from "./health/refusal-warnings.ts";
 import type { Warning, Warnings } from "./health/warnings.ts";
+import { limits } from "./limits.ts";
 import type { Log } from "./log.ts";
 
 /** The servers that are open: for apps, for monitoring, and for clients of Redis. */
@@ -67,15 +69,15 @@ async function open(
   // Apps and clients of Redis share what there is.
   const sharers = hasRedis ? 2 : 1;
   const allFiles = openFilesMax() - limits.filesReserved;
-  const unauthenticatedMax = Math.min(limits.redisUnauthenticatedMax, Math.ceil(allFiles / 4));
+  const unauthenticatedMax = Math.min(redisLimits.redisUnauthenticatedMax, Math.ceil(allFiles / 4));
   const files = Math.floor((allFiles - (port === undefined ? 0 : unauthenticatedMax)) / sharers);
   const forApps = {
     ...common,
     busyPollMicros: local.busyPollMicros,
-    clientsMax: Math.max(1, Math.min(limits.localClientsMax, files)),
-    heldBytesMax: limits.localHeldBytesMax / sharers,
+    clientsMax: Math.max(1, Math.min(socketLimits.localClientsMax, files)),
+    heldBytesMax: socketLimits.localHeldBytesMax / sharers,
     // One client has to be paused before it holds all that there is, or it would be dropped.
-    backlogBytesMax: limits.localBacklogBytesMax / sharers,
+    backlogBytesMax: socketLimits.localBacklogBytesMax / sharers,
   };
   const apps = await startServer({
     ...forApps,
@@ -94,7 +96,7 @@ async function open(
       verbs: statsVerbs,
       counters: apps.counters,
       clientsMax: limits.localStatsClientsMax,
-      heldBytesMax: limits.localStatsHeldBytesMax,
+      heldBytesMax: socketLimits.localStatsHeldBytesMax,
       requestsPerTurnMax: limits.localStatsPerTurnMax,
     });
   }
@@ -160,7 +162,7 @@ function clientWarnings({ apps, redis }: LocalSockets): Warning[] {
   if (full === undefined) return [];
   const text =
     `${full.clients} clients are connected, and others are refused: let apps share connections` +
-    (full.clientsMax === limits.localClientsMax
+    (full.clientsMax === socketLimits.localClientsMax
       ? ""
       : `, or this process open more than ${openFilesMax()} files (LimitNOFILE=, ulimit -n)`);
   return [{ code: "clients_too_many", text }];

@@ -1,5 +1,5 @@
-import { limits } from "../protocol/limits.ts";
 import type { Warning } from "./health/warnings.ts";
+import { limits } from "./limits.ts";
 
 export interface LogOutputOptions {
   /** As writeSync does: returns how many octets were taken, and throws when none can be. */

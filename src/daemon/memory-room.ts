@@ -2,8 +2,9 @@ import { freemem, totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import type { Configuration } from "../configuration/configuration.ts";
 import type { StoreMemory } from "../core/store/capacity.ts";
-import { limits } from "../protocol/limits.ts";
+import { limits as nativeLimits } from "../local/native/limits.ts";
 import type { Warning } from "./health/warnings.ts";
+import { limits } from "./limits.ts";
 
 /** What this process may have at most. */
 export interface ProcessMemory {
@@ -63,7 +64,7 @@ export function memoryRoom(
   return {
     storeBytes: Math.min(limits.storeBytesMax, Math.max(limits.storeBytesMin, storeBytes)),
     stubsMax: stubsRoom,
-    trackedMax: Math.min(limits.trackedMax, Math.max(limits.trackedMaxMin, tracked)),
+    trackedMax: Math.min(nativeLimits.trackedMax, Math.max(limits.trackedMaxMin, tracked)),
     hasHeadroom: heap >= limits.heapBytesMin,
   };
 }

@@ -10,13 +10,13 @@ import { Directory } from "../disk/directory.ts";
 import { DiskKeeper } from "../disk/disk-keeper.ts";
 import { DiskLog } from "../disk/disk-log.ts";
 import { lacksRanges, withoutOutdated } from "../disk/file-names.ts";
+import { limits } from "../disk/limits.ts";
 import { MemberFile } from "../disk/member-file.ts";
 import { type FileReport, lastBlocks, readFiles } from "../disk/restore.ts";
 import { defaultKeyFile } from "../keys/key-file.ts";
 import type { SocketAccess } from "../local/socket/socket-access.ts";
 import { holdSocketLock, type SocketLock } from "../local/socket/socket-lock.ts";
 import type { Driver } from "../net/driver.ts";
-import { limits } from "../protocol/limits.ts";
 import { deltaCodec } from "../wire/delta-codec.ts";
 import {
   type ClusterIdentity,

@@ -3,13 +3,15 @@ import { backOffMs } from "../base/back-off.ts";
 import { BoundedMap } from "../base/bounded-map.ts";
 import type { PeerName } from "../core/outbox.ts";
 import type { Holding } from "../core/reads/census.ts";
+import { limits as readsLimits } from "../core/reads/limits.ts";
 import type { Observer } from "../core/store/change.ts";
 import { deadlinesOf, expiresAtMs, isVisible } from "../core/store/lifetime.ts";
 import type { Driver } from "../net/driver.ts";
-import { limits } from "../protocol/limits.ts";
+import { limits as protocolLimits } from "../protocol/limits.ts";
 import type { SessionState } from "../session/record.ts";
 import { compareStamps, type Stamp, stampWallMs, tagOf } from "../session/stamp.ts";
 import { ExpiredSessions } from "./expired-sessions.ts";
+import { limits } from "./limits.ts";
 
 /** When something was done, and on which node; that is unknown after a restart of this node. */
 export interface Mark {
@@ -108,8 +110,8 @@ export class StoryTeller {
     const { peers, fetcher, discovery } = this.#driver.replica;
     const question = fetcher.census.open(id);
     for (let tries = 0; question && fetcher.census.ask(question, peers.up()); tries++) {
-      const pauseMs = backOffMs(limits.fetchRetryMs, tries);
-      if (pauseMs >= limits.fetchMsMax) break;
+      const pauseMs = backOffMs(readsLimits.fetchRetryMs, tries);
+      if (pauseMs >= protocolLimits.fetchMsMax) break;
       await delay(pauseMs);
     }
     if (question !== undefined) fetcher.census.close(question);

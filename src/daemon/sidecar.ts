@@ -8,7 +8,6 @@ import { Driver, type DriverOptions } from "../net/driver.ts";
 import type { ChosenInterface } from "../net/interface-choice.ts";
 import { systemLookup } from "../net/seed-resolver.ts";
 import type { BootId } from "../protocol/frames.ts";
-import { limits } from "../protocol/limits.ts";
 import { clusterIdentity, type KeyMaterial, Keyring } from "../wire/keyring.ts";
 import { BackingLink } from "./backing-link.ts";
 import { newBootId } from "./boot-id.ts";
@@ -17,6 +16,7 @@ import { watchEventLoop } from "./event-loop-delay.ts";
 import { watchConditions } from "./health/conditions.ts";
 import { type Condition, type Warning, Warnings } from "./health/warnings.ts";
 import { keepHeapHeadroom } from "./heap-headroom.ts";
+import { limits } from "./limits.ts";
 import {
   closeLocalSockets,
   type LocalSocketPaths,

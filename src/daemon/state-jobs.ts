@@ -8,9 +8,9 @@ import { showFingerprint } from "../keys/key-file-text.ts";
 import type { StatePiece } from "../local/protocol/reply-codec.ts";
 import type { SessionService, StateReport } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
-import { limits } from "../protocol/limits.ts";
 import { deltaCodec } from "../wire/delta-codec.ts";
 import { clusterIdentity, Keyring } from "../wire/keyring.ts";
+import { limits } from "./limits.ts";
 import type { NodeKeys } from "./node-keys.ts";
 
 interface ExportJob {

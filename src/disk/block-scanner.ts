@@ -1,5 +1,5 @@
 import type { Written } from "../core/time/cluster-time.ts";
-import { limits } from "../protocol/limits.ts";
+import { limits as protocolLimits } from "../protocol/limits.ts";
 import {
   type BlockHead,
   blockStep,
@@ -9,6 +9,7 @@ import {
   tagBytes,
 } from "./block-head.ts";
 import type { BlockOpener } from "./block-seal.ts";
+import { limits } from "./limits.ts";
 
 export interface ScannedBlock extends Written {
   /** Packed deltas, as in a datagram; see PROTOCOL.md. */
@@ -94,7 +95,7 @@ export class BlockScanner {
         this.#skip(blockStep, head === "newer" ? "newerBytes" : "damagedBytes");
         continue;
       }
-      if (head.length > limits.transferBlockBytesMax) {
+      if (head.length > protocolLimits.transferBlockBytesMax) {
         this.#skip(blockStep, "damagedBytes");
         continue;
       }

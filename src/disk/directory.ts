@@ -1,8 +1,8 @@
 import { type FileHandle, open, readdir, rename, stat, unlink } from "node:fs/promises";
 import { join } from "node:path";
-import { limits } from "../protocol/limits.ts";
 import type { DiskWork } from "./disk-log.ts";
 import { readFileName } from "./file-names.ts";
+import { limits } from "./limits.ts";
 
 /** The only place that touches the files. Whatever fails rejects with the error of the system. */
 export class Directory {

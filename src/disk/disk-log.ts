@@ -2,11 +2,11 @@ import { backOffMs } from "../base/back-off.ts";
 import type { Now } from "../base/now.ts";
 import type { Store } from "../core/store/store.ts";
 import type { Block, DeltaCodec } from "../protocol/delta-codec.ts";
-import { limits } from "../protocol/limits.ts";
 import type { SessionDelta } from "../session/record.ts";
 import type { BlockSealer } from "./block-seal.ts";
 import { journalName } from "./file-names.ts";
 import { FileSet } from "./file-set.ts";
+import { limits } from "./limits.ts";
 import { PendingDeltas } from "./pending-deltas.ts";
 import { Snapshot } from "./snapshot.ts";
 

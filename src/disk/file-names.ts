@@ -1,4 +1,4 @@
-import { limits } from "../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 /**
  * The files of a directory: journals and snapshots, numbered together. A snapshot holds one range

@@ -1,6 +1,6 @@
 import type { Block, DeltaCodec, DeltaPacker } from "../protocol/delta-codec.ts";
-import { limits } from "../protocol/limits.ts";
 import type { SessionDelta } from "../session/record.ts";
+import { limits } from "./limits.ts";
 
 /** Changes that are not on disk yet, packed at once, since a record goes on to change. */
 export class PendingDeltas {

@@ -1,10 +1,10 @@
 import { setImmediate as turn } from "node:timers/promises";
-import { limits } from "../protocol/limits.ts";
 import { blockStep } from "./block-head.ts";
 import { BlockScanner, type ScanFaults, type ScannedBlock } from "./block-scanner.ts";
 import type { BlockOpener } from "./block-seal.ts";
 import type { Directory } from "./directory.ts";
 import { inReadingOrder } from "./file-names.ts";
+import { limits } from "./limits.ts";
 
 /** What came of reading a file. */
 export interface FileReport {

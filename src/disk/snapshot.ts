@@ -1,8 +1,8 @@
 import type { Store } from "../core/store/store.ts";
 import type { DeltaCodec } from "../protocol/delta-codec.ts";
-import { limits } from "../protocol/limits.ts";
 import type { BlockSealer } from "./block-seal.ts";
 import { snapshotName } from "./file-names.ts";
+import { limits } from "./limits.ts";
 import { walkState } from "./state-walk.ts";
 
 /**

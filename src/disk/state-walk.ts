@@ -1,8 +1,8 @@
 import { leafCount } from "../core/store/digest-trie.ts";
 import type { Store } from "../core/store/store.ts";
 import type { DeltaPacker } from "../protocol/delta-codec.ts";
-import { limits } from "../protocol/limits.ts";
 import { wholeDelta } from "../session/record.ts";
+import { limits } from "./limits.ts";
 
 const everything = { level: 0, prefix: 0 };
 

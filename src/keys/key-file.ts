@@ -22,7 +22,6 @@ import { shellWord } from "../base/shell-word.ts";
 import { isTrusted, makeWithMode } from "../files/permissions.ts";
 import { syncDirectory } from "../files/sync-directory.ts";
 import { readText } from "../files/text-file.ts";
-import { limits } from "../protocol/limits.ts";
 import {
   isCredential,
   isInSecretVolume,
@@ -32,6 +31,7 @@ import {
 } from "./key-file-access.ts";
 import { type Edited, newKeyFile } from "./key-file-edit.ts";
 import { type KeyFileContent, parseKeyFile } from "./key-file-text.ts";
+import { limits } from "./limits.ts";
 
 const ownMode = 0o600;
 const ownDirectoryMode = 0o700;

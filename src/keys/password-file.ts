@@ -2,8 +2,8 @@ import { closeSync, constants, fstatSync, openSync, realpathSync } from "node:fs
 import { OperatorError } from "../base/operator-error.ts";
 import { shellWord } from "../base/shell-word.ts";
 import { readText } from "../files/text-file.ts";
-import { limits } from "../protocol/limits.ts";
 import { isInSecretVolume, remedyOfDenied } from "./key-file-access.ts";
+import { limits } from "./limits.ts";
 
 const othersMask = process.platform === "win32" ? 0 : 0o007;
 

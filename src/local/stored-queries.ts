@@ -1,7 +1,8 @@
 /** Answers questions about all sessions on a node with a backing store. */
+
+import { limits } from "../core/backing/limits.ts";
 import type { ListPage, ListQuery } from "../core/commands/commands.ts";
 import type { Held } from "../core/commands/key-commands.ts";
-import { limits } from "../protocol/limits.ts";
 import { ownerName } from "../session/record.ts";
 import type { BackingService, ScanFailure, StoredPage, StoredQuery } from "./service.ts";
 

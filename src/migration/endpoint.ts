@@ -1,6 +1,6 @@
 import type { Redis } from "ioredis";
 import { OperatorError } from "../base/operator-error.ts";
-import { limits } from "../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 export interface Address {
   /** A URL such as `rediss://user@host:6379`, or the path of a Unix socket. */

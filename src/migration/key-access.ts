@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import type { Redis } from "ioredis";
-import { limits } from "../protocol/limits.ts";
 import { type Endpoint, reasonOf } from "./endpoint.ts";
+import { limits } from "./limits.ts";
 import type { Version } from "./three-way.ts";
 
 /** How the kinds of collections are read and written. */

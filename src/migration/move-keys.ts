@@ -4,9 +4,10 @@
  */
 import { createHash } from "node:crypto";
 import type { Redis } from "ioredis";
-import { limits } from "../protocol/limits.ts";
+import { limits as protocolLimits } from "../protocol/limits.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { type Change, type Command, Conflict, KeyAccess, LeftOut } from "./key-access.ts";
+import { limits } from "./limits.ts";
 import { merge, type Outcome, type Version } from "./three-way.ts";
 
 const notesDatabase = 15;
@@ -216,7 +217,8 @@ class Notes {
   }
 
   #nameOf(key: Buffer): Buffer {
-    if (this.#prefix.length + key.length > limits.redisKeyBytesMax) throw new LeftOut("too long");
+    if (this.#prefix.length + key.length > protocolLimits.redisKeyBytesMax)
+      throw new LeftOut("too long");
     return Buffer.concat([this.#prefix, key]);
   }
 }

@@ -1,4 +1,4 @@
-import { limits } from "../protocol/limits.ts";
+import { limits } from "./limits.ts";
 import { type Fields, numberOf, recordOf } from "./report-fields.ts";
 
 /** What the charts show: each has a number every few seconds, and null where none was known. */

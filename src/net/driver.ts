@@ -7,7 +7,7 @@ import type { Address, CoreEvent, Outbox } from "../core/outbox.ts";
 import type { ReplicaOptions } from "../core/replica.ts";
 import { Replica } from "../core/replica.ts";
 import { type BootId, type Frame, Tag } from "../protocol/frames.ts";
-import { limits } from "../protocol/limits.ts";
+import { limits as protocolLimits } from "../protocol/limits.ts";
 import { stampTimeOf } from "../session/stamp.ts";
 import { DatagramCodec } from "../wire/datagram-codec.ts";
 import { deltaCodec } from "../wire/delta-codec.ts";
@@ -15,6 +15,7 @@ import type { ClusterIdentity, Keyring } from "../wire/keyring.ts";
 import { parseAddress } from "./address.ts";
 import { FloodShield } from "./flood-shield.ts";
 import { Gate, type GateReject } from "./gate.ts";
+import { limits } from "./limits.ts";
 import { PauseDetector } from "./pause-detector.ts";
 import { SeedResolver, type SeedResolverOptions } from "./seed-resolver.ts";
 import type { Transport } from "./udp-transport.ts";
@@ -184,7 +185,7 @@ export class Driver implements Outbox {
   }
 
   get datagramBytesMax(): number {
-    return this.#uplink?.datagramBytesMax ?? limits.datagramBytesUsual;
+    return this.#uplink?.datagramBytesMax ?? protocolLimits.datagramBytesUsual;
   }
 
   get backlogBytes(): number {

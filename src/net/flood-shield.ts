@@ -1,4 +1,4 @@
-import { limits } from "../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 /** The transport, as the shield uses it. */
 export interface Narrowable {

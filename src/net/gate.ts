@@ -4,10 +4,10 @@ import { TokenBucket } from "../base/token-bucket.ts";
 import type { Via } from "../core/membership/reachability.ts";
 import type { Address } from "../core/outbox.ts";
 import type { BootId, Datagram } from "../protocol/frames.ts";
-import { limits } from "../protocol/limits.ts";
 import type { DatagramCodec, Reject } from "../wire/datagram-codec.ts";
 import type { Header } from "../wire/header.ts";
 import { tailOf } from "../wire/sent-tails.ts";
+import { limits } from "./limits.ts";
 import { Probation } from "./probation.ts";
 
 /** The replica, as the gate uses it. */

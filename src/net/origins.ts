@@ -1,8 +1,8 @@
 import { hostOf } from "../base/host-of.ts";
 import type { Address } from "../core/outbox.ts";
-import { limits } from "../protocol/limits.ts";
 import { isIpv6, parseAddress } from "./address.ts";
 import { type ChosenInterface, type Interfaces, isLoopback } from "./interface-choice.ts";
+import { limits } from "./limits.ts";
 
 /**
  * Decides with which hosts a node exchanges datagrams. Linux hands a socket that is bound to the

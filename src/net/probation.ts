@@ -4,7 +4,8 @@ import type { Prng } from "../base/prng.ts";
 import { TokenBucket } from "../base/token-bucket.ts";
 import type { Address } from "../core/outbox.ts";
 import type { BootId } from "../protocol/frames.ts";
-import { limits } from "../protocol/limits.ts";
+import { limits as protocolLimits } from "../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 interface Term {
   readonly endMs: number;
@@ -60,8 +61,8 @@ export class Probation {
     const name = nameOf(boot, source);
     const term = this.#terms.get(name);
     if (term !== undefined && nowMs < term.restedMs) return;
-    const endMs = nowMs + limits.probationMs;
-    const restedMs = endMs + limits.probationRestMs * (0.5 + this.#prng.fraction());
+    const endMs = nowMs + protocolLimits.probationMs;
+    const restedMs = endMs + protocolLimits.probationRestMs * (0.5 + this.#prng.fraction());
     this.#terms.set(name, { endMs, restedMs, glimpseMs: endMs });
   }
 }

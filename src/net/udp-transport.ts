@@ -3,12 +3,12 @@ import { OperatorError } from "../base/operator-error.ts";
 import type { GossipMode } from "../core/membership/group.ts";
 import type { Via } from "../core/membership/reachability.ts";
 import type { Address } from "../core/outbox.ts";
-import { limits } from "../protocol/limits.ts";
 import { formatAddress, isIpv6, parseAddress, portMax, sourceOf } from "./address.ts";
 import type { Narrowable } from "./flood-shield.ts";
 import { GroupMembership } from "./group-membership.ts";
 import type { ChosenInterface } from "./interface-choice.ts";
 import { datagramBytesOf } from "./interface-size.ts";
+import { limits } from "./limits.ts";
 
 export interface TransportOptions {
   readonly mode: GossipMode;

@@ -2,9 +2,10 @@ import { readFileSync } from "node:fs";
 import { OperatorError } from "../base/operator-error.ts";
 import type { Via } from "../core/membership/reachability.ts";
 import type { Address } from "../core/outbox.ts";
-import { limits } from "../protocol/limits.ts";
+import { limits as protocolLimits } from "../protocol/limits.ts";
 import { parseAddress } from "./address.ts";
 import type { ChosenInterface, Interfaces } from "./interface-choice.ts";
+import { limits } from "./limits.ts";
 import { linkOf, Origins } from "./origins.ts";
 import {
   canHavePort,
@@ -76,7 +77,7 @@ export class Uplink implements Transport {
   }
 
   get datagramBytesMax(): number {
-    return this.#transport?.datagramBytesMax ?? limits.datagramBytesUsual;
+    return this.#transport?.datagramBytesMax ?? protocolLimits.datagramBytesUsual;
   }
 
   get queuedBytes(): number {

@@ -1,7 +1,7 @@
 import { BoundedMap } from "../base/bounded-map.ts";
 import { hostOf } from "../base/host-of.ts";
 import { TokenBucket } from "../base/token-bucket.ts";
-import { limits } from "../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 interface Failed {
   /** When the host is forgotten. */

@@ -1,10 +1,11 @@
 import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from "node:crypto";
 import { BoundedMap } from "../base/bounded-map.ts";
 import type { BootId } from "../protocol/frames.ts";
-import { limits } from "../protocol/limits.ts";
+import { limits as protocolLimits } from "../protocol/limits.ts";
 import { BootTrials } from "./boot-trials.ts";
 import type { Header } from "./header.ts";
 import { derive, type Key, type Keyring, keyBytes, markOf } from "./keyring.ts";
+import { limits } from "./limits.ts";
 
 const algorithm = "aes-256-gcm";
 const counterOffset = 20;
@@ -68,10 +69,12 @@ export class Seal {
 
   /** Seals a datagram in place. Its header is complete, and its last bytes are free for the tag. */
   seal(datagram: Buffer): void {
-    const end = datagram.length - limits.sealBytes;
+    const end = datagram.length - protocolLimits.sealBytes;
     const cipher = createCipheriv(algorithm, this.#own.secret, this.#nonceOf(datagram));
-    cipher.setAAD(datagram.subarray(0, limits.headerBytes));
-    cipher.update(datagram.subarray(limits.headerBytes, end)).copy(datagram, limits.headerBytes);
+    cipher.setAAD(datagram.subarray(0, protocolLimits.headerBytes));
+    cipher
+      .update(datagram.subarray(protocolLimits.headerBytes, end))
+      .copy(datagram, protocolLimits.headerBytes);
     cipher.final();
     cipher.getAuthTag().copy(datagram, end);
   }
@@ -104,11 +107,11 @@ export class Seal {
   }
 
   #open(datagram: Buffer, { secret }: SubKey): Buffer | undefined {
-    const end = datagram.length - limits.sealBytes;
+    const end = datagram.length - protocolLimits.sealBytes;
     const decipher = createDecipheriv(algorithm, secret, this.#nonceOf(datagram), gcmOptions);
-    decipher.setAAD(datagram.subarray(0, limits.headerBytes));
+    decipher.setAAD(datagram.subarray(0, protocolLimits.headerBytes));
     decipher.setAuthTag(datagram.subarray(end));
-    const plain = decipher.update(datagram.subarray(limits.headerBytes, end));
+    const plain = decipher.update(datagram.subarray(protocolLimits.headerBytes, end));
     return isAuthentic(decipher) ? plain : undefined;
   }
 
@@ -141,7 +144,7 @@ interface SubKey {
   placedMs: number;
 }
 
-const gcmOptions = { authTagLength: limits.sealBytes };
+const gcmOptions = { authTagLength: protocolLimits.sealBytes };
 
 /**
  * Whether the tag is right. A flood of forgeries must not pay for stack traces that nobody reads.

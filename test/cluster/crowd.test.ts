@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { connect } from "../../src/client/connect.ts";
 import { Verb } from "../../src/local/protocol/messages.ts";
-import { limits } from "../../src/protocol/limits.ts";
+import { limits } from "../support/limits.ts";
 import { frameOf, helloFrame } from "../support/raw-client.ts";
 import { eventually, ProcessCluster } from "../support/sidecar-process.ts";
 

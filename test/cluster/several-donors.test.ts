@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { limits } from "../../src/protocol/limits.ts";
+import { limits } from "../support/limits.ts";
 import { eventually, ProcessCluster } from "../support/sidecar-process.ts";
 
 const sessionCount = 20_000;

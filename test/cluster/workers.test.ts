@@ -6,7 +6,7 @@ import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
 import { Verb } from "../../src/local/protocol/messages.ts";
-import { limits } from "../../src/protocol/limits.ts";
+import { limits } from "../support/limits.ts";
 import { frameOf, helloFrame } from "../support/raw-client.ts";
 import { eventually, ProcessCluster } from "../support/sidecar-process.ts";
 

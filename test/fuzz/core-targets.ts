@@ -9,8 +9,8 @@ import { packStubs, readStubs } from "../../src/core/reconcile/stub-block.ts";
 import type { Stub } from "../../src/core/store/stubs.ts";
 import { Reassembly } from "../../src/core/stream/reassembly.ts";
 import { Tag } from "../../src/protocol/frames.ts";
-import { limits } from "../../src/protocol/limits.ts";
 import { ByteReader } from "../../src/wire/byte-reader.ts";
+import { limits } from "../support/limits.ts";
 import { type Features, type FuzzTarget, sized } from "./target.ts";
 
 const stubs: readonly Stub[] = [0, 1, 0x7fff_ffff].map((number) => ({

@@ -28,8 +28,8 @@ import {
   encodeWhy,
 } from "../../src/local/protocol/request-encoder.ts";
 import type { BadRequest, Request } from "../../src/local/protocol/requests.ts";
-import { limits } from "../../src/protocol/limits.ts";
 import { ownerName } from "../../src/session/record.ts";
+import { limits } from "../support/limits.ts";
 import { type FuzzTarget, sized } from "./target.ts";
 
 type Write = (writer: MsgpackWriter) => void;

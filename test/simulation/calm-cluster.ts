@@ -1,5 +1,5 @@
 import { strict as assert } from "node:assert";
-import { limits } from "../../src/protocol/limits.ts";
+import { limits } from "../support/limits.ts";
 import { calmOptions, type NetworkOptions } from "./options.ts";
 import { type Reply, Request } from "./request.ts";
 import type { SimNode } from "./sim-node.ts";

@@ -1,6 +1,6 @@
 import type { Prng } from "../../src/base/prng.ts";
 import type { Address } from "../../src/core/outbox.ts";
-import { limits } from "../../src/protocol/limits.ts";
+import { limits } from "../support/limits.ts";
 import { VirtualCluster, type VirtualNode } from "../support/virtual-cluster.ts";
 import { between, integer, oneOf, prngFor } from "./chance.ts";
 import { hold } from "./violation.ts";

@@ -6,7 +6,7 @@ import type { ReplicaOptions } from "../../src/core/replica.ts";
 import { discoveryWarnings } from "../../src/daemon/health/discovery-warnings.ts";
 import { announcement } from "../../src/protocol/features.ts";
 import { Tag } from "../../src/protocol/frames.ts";
-import { limits } from "../../src/protocol/limits.ts";
+import { limits } from "../support/limits.ts";
 import { peerHeartbeat, withReadyPeer } from "../support/lone-replica.ts";
 import { VirtualCluster, type VirtualNode } from "../support/virtual-cluster.ts";
 

@@ -1,5 +1,5 @@
 import { type Frame, Tag } from "../../src/protocol/frames.ts";
-import { limits } from "../../src/protocol/limits.ts";
+import { limits } from "../support/limits.ts";
 import { hold } from "./violation.ts";
 
 /** Two peers are asked at a time, and who wrote what is asked for besides. */

@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { limits } from "../../src/protocol/limits.ts";
+import { limits } from "../support/limits.ts";
 import { VirtualCluster, type VirtualNode } from "../support/virtual-cluster.ts";
 
 /** Situations that once went wrong, each as small as it gets. */

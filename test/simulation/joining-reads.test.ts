@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { limits } from "../../src/protocol/limits.ts";
+import { limits } from "../support/limits.ts";
 import { VirtualCluster } from "../support/virtual-cluster.ts";
 
 /** What clients of a node are told while it does not have the whole state yet. */

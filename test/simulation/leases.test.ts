@@ -1,7 +1,7 @@
 /** With a majority as the minimum of nodes, two coordinators never both grant. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { limits } from "../../src/protocol/limits.ts";
+import { limits } from "../support/limits.ts";
 import { CalmCluster } from "./calm-cluster.ts";
 import type { SimNode } from "./sim-node.ts";
 

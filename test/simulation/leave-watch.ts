@@ -1,7 +1,7 @@
 import type { Peer } from "../../src/core/membership/peer.ts";
 import type { CoreEvent } from "../../src/core/outbox.ts";
-import { limits } from "../../src/protocol/limits.ts";
 import { stampWallMs, tagOf } from "../../src/session/stamp.ts";
+import { limits } from "../support/limits.ts";
 import { CheckedClient, type ClientShell } from "./checked-client.ts";
 import type { Issued } from "./issued.ts";
 import { type Cell, expiryKey, isOver, type ModelSession } from "./model.ts";

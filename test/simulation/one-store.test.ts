@@ -1,7 +1,7 @@
 /** Rare cases in which a cluster has to act as one store, through the service of the sockets. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { limits } from "../../src/protocol/limits.ts";
+import { limits } from "../support/limits.ts";
 import { CalmCluster } from "./calm-cluster.ts";
 
 function threeNodes() {

@@ -1,6 +1,6 @@
 import type { Replica } from "../../src/core/replica.ts";
 import { type Frame, Tag } from "../../src/protocol/frames.ts";
-import { limits } from "../../src/protocol/limits.ts";
+import { limits } from "../support/limits.ts";
 import { hold } from "./violation.ts";
 
 /** What the core may take ahead of what was saved up: a datagram of each kind, with its copies. */

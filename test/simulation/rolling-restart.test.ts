@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { limits } from "../../src/protocol/limits.ts";
+import { limits } from "../support/limits.ts";
 import { VirtualCluster, type VirtualNode } from "../support/virtual-cluster.ts";
 
 /** Nodes that stop and start in the orders in which operators have them do that. */

@@ -1,6 +1,6 @@
+import { useLimits } from "../support/limits.ts";
 import { drawOptions, type SimulationOptions, type Wishes } from "./options.ts";
 import { Simulation, type Statistics } from "./simulation.ts";
-import { useLimits } from "./small-limits.ts";
 import { Trace } from "./trace.ts";
 import { type FailureKind, Violation } from "./violation.ts";
 

@@ -1,8 +1,8 @@
 import type { Prng } from "../../src/base/prng.ts";
 import type { Address, CoreEvent } from "../../src/core/outbox.ts";
 import type { BootId } from "../../src/protocol/frames.ts";
-import { limits } from "../../src/protocol/limits.ts";
 import { EventQueue } from "../support/event-queue.ts";
+import { limits, useLimits } from "../support/limits.ts";
 import { Apps } from "./apps.ts";
 import { BackedApps } from "./backed-apps.ts";
 import { checkBounds, checkClock, NameWatch } from "./bounds.ts";
@@ -20,7 +20,6 @@ import { PeerWaits } from "./peer-waits.ts";
 import { checkReach } from "./reach.ts";
 import { SimBacking } from "./sim-backing.ts";
 import { SimNode, type World } from "./sim-node.ts";
-import { useLimits } from "./small-limits.ts";
 import type { StreamWatch } from "./stream-watch.ts";
 import { Tally } from "./tally.ts";
 import type { Trace } from "./trace.ts";

@@ -1,5 +1,5 @@
 import { type Frame, type SequenceRange, Tag } from "../../src/protocol/frames.ts";
-import { limits } from "../../src/protocol/limits.ts";
+import { limits } from "../support/limits.ts";
 import { hold } from "./violation.ts";
 
 /** What one start of a node knows of another's stream, as far as it went over the network. */

@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { limits } from "../../src/protocol/limits.ts";
+import { limits } from "../support/limits.ts";
 import { VirtualCluster, type VirtualNode } from "../support/virtual-cluster.ts";
 
 /** What clients are told by nodes that are ready and have just come together. */

@@ -1,6 +1,6 @@
 import type { Replica } from "../../src/core/replica.ts";
 import type { Gate } from "../../src/net/gate.ts";
-import { limits } from "../../src/protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 /** As a node is configured. */
 export interface Capacity {

@@ -1,7 +1,6 @@
 import type { BackingReply, BackingRequest } from "../../src/core/backing/backing-store.ts";
 import { mergeStored, stateOf } from "../../src/core/backing/merge-stored.ts";
 import { forgetAtMs } from "../../src/core/store/lifetime.ts";
-import { limits } from "../../src/protocol/limits.ts";
 import {
   findAttribute,
   ownerName,
@@ -9,6 +8,7 @@ import {
   wholeDelta,
 } from "../../src/session/record.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
+import { limits } from "./limits.ts";
 
 /** A backing store in a map. Whoever carries its requests decides when, and how often. */
 export class MemoryBacking {

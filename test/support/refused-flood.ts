@@ -3,7 +3,6 @@ import type { Via } from "../../src/core/membership/reachability.ts";
 import type { Address } from "../../src/core/outbox.ts";
 import type { GateReject } from "../../src/net/gate.ts";
 import { type BootId, type Frame, Tag } from "../../src/protocol/frames.ts";
-import { limits } from "../../src/protocol/limits.ts";
 import { ByteWriter } from "../../src/wire/byte-writer.ts";
 import { writeFrame } from "../../src/wire/frame-codec.ts";
 import { type Header, writeHeader } from "../../src/wire/header.ts";
@@ -11,6 +10,7 @@ import { HeaderCheck } from "../../src/wire/header-check.ts";
 import { clusterIdentity, Keyring, markOf } from "../../src/wire/keyring.ts";
 import { Seal } from "../../src/wire/seal.ts";
 import { GuardedReplica, keysOf, ownBoot, Sender } from "./guarded-replica.ts";
+import { limits } from "./limits.ts";
 import { blockOf, created, peerHeartbeat } from "./lone-replica.ts";
 
 /** One a millisecond of them, so this is a flood of 50 000 a second. */

@@ -1,7 +1,7 @@
 import { AssertionError } from "node:assert";
 import { connect, type Socket } from "node:net";
 import type { TestContext } from "node:test";
-import { limits } from "../../src/protocol/limits.ts";
+import { limits } from "./limits.ts";
 import type { RedisSite } from "./redis-site.ts";
 import type { SidecarProcess } from "./sidecar-process.ts";
 

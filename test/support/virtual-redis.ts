@@ -4,9 +4,9 @@ import type { TestContext } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { sessionService } from "../../src/daemon/session-service.ts";
 import { RedisServer, type RedisServerOptions } from "../../src/local/redis/redis-server.ts";
-import { limits } from "../../src/protocol/limits.ts";
 import { FakeService } from "./fake-service.ts";
 import { FakeSocket } from "./fake-socket.ts";
+import { limits } from "./limits.ts";
 import { encodeCommand, type RedisReply, ReplyReader } from "./redis-replies.ts";
 import { type ClusterOptions, VirtualCluster, type VirtualNode } from "./virtual-cluster.ts";
 

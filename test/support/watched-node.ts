@@ -1,6 +1,6 @@
 import { type Condition, Warnings } from "../../src/daemon/health/warnings.ts";
 import { createLog } from "../../src/daemon/log.ts";
-import { limits } from "../../src/protocol/limits.ts";
+import { limits } from "./limits.ts";
 import type { VirtualCluster } from "./virtual-cluster.ts";
 
 /** Looks for warnings on virtual time, as often as a sidecar does, and keeps what the log hears. */

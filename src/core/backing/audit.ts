@@ -1,7 +1,7 @@
-import { limits } from "../../protocol/limits.ts";
 import { leafCount } from "../store/digest-trie.ts";
 import type { Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
+import { limits } from "./limits.ts";
 
 /**
  * Why the whole memory is compared with the backing store:

@@ -1,5 +1,5 @@
 import type { Now } from "../../base/now.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { copyOf, type SessionDelta } from "../../session/record.ts";
 import { stampTimeOf } from "../../session/stamp.ts";
 import type { Join } from "../lifecycle/join.ts";
@@ -13,6 +13,7 @@ import { Audit } from "./audit.ts";
 import type { BackingReply, BackingStore } from "./backing-store.ts";
 import { Backlog } from "./backlog.ts";
 import { Cache, type CacheParts } from "./cache.ts";
+import { limits } from "./limits.ts";
 import { backingChannel, decodeNotice, encodeNotice, type Notice } from "./notice.ts";
 import { PeerBacklog, type Stewardship, takenOverTime } from "./peer-backlog.ts";
 import { ReadThrough } from "./read-through.ts";
@@ -251,7 +252,7 @@ export class Backing implements StoreBacking, Stewardship {
   resumed(pausedMs: number, now: Now): void {
     this.#now = now;
     if (pausedMs >= limits.backingAwayMs) this.invalidate();
-    if (pausedMs >= limits.ownPauseMsMin) this.lose(pausedMs >= limits.backingAwayMs);
+    if (pausedMs >= protocolLimits.ownPauseMsMin) this.lose(pausedMs >= limits.backingAwayMs);
   }
 
   receive(peer: Peer, text: Uint8Array, now: Now): void {

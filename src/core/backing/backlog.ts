@@ -1,7 +1,7 @@
-import { limits } from "../../protocol/limits.ts";
 import { type SessionDelta, type SessionState, wholeDelta } from "../../session/record.ts";
 import type { Spilled } from "../store/store.ts";
 import { measureBytes, type StoredRecord } from "../store/stored-record.ts";
+import { limits } from "./limits.ts";
 import { mergeStored } from "./merge-stored.ts";
 
 const none: readonly Spilled[] = [];

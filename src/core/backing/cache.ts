@@ -1,6 +1,6 @@
 import type { Now } from "../../base/now.ts";
 import type { DeltaCodec, DeltaPacker } from "../../protocol/delta-codec.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
 import { type SessionDelta, wholeDelta } from "../../session/record.ts";
 import { stampsPerMs, stampTimeOf } from "../../session/stamp.ts";
@@ -9,6 +9,7 @@ import { type IntakeHooks, latestTime } from "../intake.ts";
 import type { Store } from "../store/store.ts";
 import type { Audit } from "./audit.ts";
 import type { Backlog } from "./backlog.ts";
+import { limits } from "./limits.ts";
 import { hasEndedBefore, mergeStored, stateOf } from "./merge-stored.ts";
 import type { Copies } from "./notice.ts";
 import type { Mark, Validity } from "./validity.ts";
@@ -78,7 +79,7 @@ export class Cache {
    */
   takeCopies({ time, block }: Copies, mayValidate: boolean, now: Now): void {
     const { store, codec, counters } = this.#parts;
-    const sinceTime = time - limits.underWayMs * stampsPerMs;
+    const sinceTime = time - protocolLimits.underWayMs * stampsPerMs;
     const records = codec.open(block);
     if (records === undefined) counters.stream.badBlocks += 1;
     for (const record of records ?? []) {

@@ -1,8 +1,8 @@
 import type { Now } from "../../base/now.ts";
-import { limits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Store } from "../store/store.ts";
 import type { Cache } from "./cache.ts";
+import { limits } from "./limits.ts";
 import { type Answer, hasFailed, type Requests } from "./requests.ts";
 import type { Mark, Validity } from "./validity.ts";
 

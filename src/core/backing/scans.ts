@@ -1,9 +1,9 @@
 import type { Now } from "../../base/now.ts";
-import { limits } from "../../protocol/limits.ts";
 import type { SessionState, Value } from "../../session/record.ts";
 import type { Audit } from "./audit.ts";
 import type { Backlog } from "./backlog.ts";
 import type { Cache } from "./cache.ts";
+import { limits } from "./limits.ts";
 import { stateOf } from "./merge-stored.ts";
 import { hasFailed, type Requests } from "./requests.ts";
 import type { WriteBehind } from "./write-behind.ts";

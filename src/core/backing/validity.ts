@@ -1,11 +1,11 @@
 import { BoundedMap } from "../../base/bounded-map.ts";
 import type { Now } from "../../base/now.ts";
-import { limits } from "../../protocol/limits.ts";
 import type { SessionDelta } from "../../session/record.ts";
 import { stampWallMs } from "../../session/stamp.ts";
 import { leafCount } from "../store/digest-trie.ts";
 import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
+import { limits } from "./limits.ts";
 
 /** This is enough to tell an event from an invalidation at the same reading of the clock. */
 const justAfterMs = 0.001;

@@ -1,6 +1,5 @@
 import type { Now } from "../../base/now.ts";
 import type { DeltaCodec, DeltaPacker } from "../../protocol/delta-codec.ts";
-import { limits } from "../../protocol/limits.ts";
 import { wholeDelta } from "../../session/record.ts";
 import { stampTimeOf } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
@@ -8,6 +7,7 @@ import type { Store } from "../store/store.ts";
 import type { Audit } from "./audit.ts";
 import type { Backlog } from "./backlog.ts";
 import type { Cache } from "./cache.ts";
+import { limits } from "./limits.ts";
 import { type Answer, hasFailed, type Requests } from "./requests.ts";
 import type { Mark, Validity } from "./validity.ts";
 

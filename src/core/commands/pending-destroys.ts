@@ -1,6 +1,6 @@
 import { BoundedMap } from "../../base/bounded-map.ts";
 import type { Now } from "../../base/now.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import {
   type Attribute,
   type Life,
@@ -11,6 +11,7 @@ import {
 import { stampWallMs } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import { mayChangeOwner } from "../store/change.ts";
+import { limits } from "./limits.ts";
 
 /** A session as it is here now: a record, or a whole delta for which there was no room. */
 export interface Arrived {
@@ -54,7 +55,11 @@ export class PendingDestroys {
   }
 
   endSession(id: string, isConfirmed: boolean, { monotonicMs }: Now): void {
-    this.#note(this.#ofSessions, id, monotonicMs + (isConfirmed ? -1 : 1) * limits.clockDriftMsMax);
+    this.#note(
+      this.#ofSessions,
+      id,
+      monotonicMs + (isConfirmed ? -1 : 1) * protocolLimits.clockDriftMsMax,
+    );
   }
 
   endOwner(owner: Value, except: string | undefined, { monotonicMs }: Now): void {

@@ -1,5 +1,5 @@
 import type { Now } from "../../base/now.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
 import {
   type Attribute,
@@ -36,6 +36,7 @@ import type {
   SessionView,
   WriteOutcome,
 } from "./commands.ts";
+import { limits } from "./limits.ts";
 import { type Arrived, PendingDestroys } from "./pending-destroys.ts";
 import { isKept, names, refusalOf, sizeAfter, sizeOf } from "./session-size.ts";
 import { shedRemovals } from "./shed-removals.ts";
@@ -139,7 +140,8 @@ export class Sessions {
     const { tag } = this.#options;
     const ageMs = wallMs - stampWallMs(begun.time);
     if (ageMs < limits.returnToldAfterMs) {
-      if (!readsBack || begun.tag !== tag || ageMs >= limits.oneVisitMs) this.#store.protect(id);
+      if (!readsBack || begun.tag !== tag || ageMs >= protocolLimits.oneVisitMs)
+        this.#store.protect(id);
       return;
     }
     // Peers protect what was read from a backing store by its copy, which spares that store a write.
@@ -246,7 +248,7 @@ export class Sessions {
     // The earlier destroy may still be on its way, and this client must not be answered before it.
     if (
       held?.place === "tombstones" &&
-      held.life.stamp.time > stampTimeOf(wallMs - limits.underWayMs)
+      held.life.stamp.time > stampTimeOf(wallMs - protocolLimits.underWayMs)
     ) {
       this.saves += 1;
       if (held.life.stamp.tag !== this.#options.tag) this.#hooks.changed(held, held.life.stamp);

@@ -1,7 +1,7 @@
-import { limits } from "../../protocol/limits.ts";
 import type { Attribute } from "../../session/record.ts";
 import { compareStamps, type Stamp, stampTimeOf } from "../../session/stamp.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
+import { limits } from "./limits.ts";
 import { isKept, names } from "./session-size.ts";
 
 /** No write that is stamped before this time is still on its way among nodes in reach. */

@@ -9,11 +9,12 @@ import {
   Tag,
   withdrawalTerm,
 } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { View } from "./election.ts";
 import { LeaseTable } from "./lease-table.ts";
+import { limits } from "./limits.ts";
 
 interface Follower {
   hasConsented: boolean;
@@ -82,7 +83,7 @@ export class Coordinator {
     follower.heardMs = nowMs;
     if (isGiven && follower.claimedMs <= nowMs) {
       follower.consentMs = follower.claimedMs;
-      follower.askDueMs = follower.consentMs + limits.consentMs / 2;
+      follower.askDueMs = follower.consentMs + protocolLimits.consentMs / 2;
       follower.tries = 0;
     }
     follower.claimedMs = Number.POSITIVE_INFINITY;
@@ -112,7 +113,7 @@ export class Coordinator {
       }
       const entry = known ?? table.add(from, wanted);
       entry.askedMs = Math.max(entry.askedMs, acquire.sentMs);
-      entry.expiresMs = nowMs + limits.leaseMs;
+      entry.expiresMs = nowMs + protocolLimits.leaseMs;
       entry.grantDueMs = nowMs;
     }
   }
@@ -167,7 +168,7 @@ export class Coordinator {
     };
     term.followers.set(boot, follower);
     this.#claim(term, boot, follower, nowMs);
-    return follower.hasConsented || nowMs >= follower.heardMs + limits.leaseMs;
+    return follower.hasConsented || nowMs >= follower.heardMs + protocolLimits.leaseMs;
   }
 
   /** Whether `nodesMin` nodes have consented lately. Renews the consents that are getting old. */
@@ -176,7 +177,7 @@ export class Coordinator {
     let count = 0;
     for (const [boot, follower] of term.followers) {
       this.#claim(term, boot, follower, nowMs);
-      if (nowMs < follower.consentMs + limits.consentMs) count += 1;
+      if (nowMs < follower.consentMs + protocolLimits.consentMs) count += 1;
     }
     return count >= this.#nodesMin;
   }
@@ -216,14 +217,14 @@ export class Coordinator {
     const isCautious = nowMs < this.#cautiousUntilMs;
     for (const [holder, all] of due) {
       while (all.length > 0) {
-        const leases = all.splice(0, limits.leasesPerFrameMax);
+        const leases = all.splice(0, protocolLimits.leasesPerFrameMax);
         this.#send(holder, { tag: Tag.grant, boot: holder, term, isCautious, leases });
       }
     }
   }
 
   #beCautious(nowMs: number): void {
-    this.#cautiousUntilMs = nowMs + limits.cautionMs;
+    this.#cautiousUntilMs = nowMs + protocolLimits.cautionMs;
   }
 }
 

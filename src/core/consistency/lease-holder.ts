@@ -8,9 +8,10 @@ import {
   type WantedLease,
   withdrawalTerm,
 } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import { leaseRetryMs } from "./coordinator.ts";
+import { limits } from "./limits.ts";
 
 /** A lease that this node wants or holds. */
 export interface HeldLease extends WantedLease {
@@ -74,7 +75,7 @@ export class LeaseHolder {
 
   /** `isPartial`: some member may lack what was written under the lease. */
   release(lease: HeldLease, isPartial: boolean, nowMs: number): void {
-    if (isPartial) this.#partialUntilMs = nowMs + limits.leaseMs;
+    if (isPartial) this.#partialUntilMs = nowMs + protocolLimits.leaseMs;
     lease.users -= 1;
     if (lease.users === 0) this.#drop(lease);
   }
@@ -104,7 +105,11 @@ export class LeaseHolder {
       if (this.#wanted.size > 0) this.dueMs = nowMs;
     }
     const isGiven = isFree && term === this.#term;
-    if (isGiven) this.#promise = { to: from, untilMs: nowMs + limits.consentMs + limits.leaseMs };
+    if (isGiven)
+      this.#promise = {
+        to: from,
+        untilMs: nowMs + protocolLimits.consentMs + protocolLimits.leaseMs,
+      };
     this.#send(from, { tag: Tag.consent, term, isGiven });
   }
 
@@ -119,11 +124,11 @@ export class LeaseHolder {
       const lease = this.#wanted.get(ticket);
       if (lease === undefined && !this.#held.has(ticket)) this.#giveBack(ticket);
       // A grant with too little time left is renewed by the next request.
-      if (lease === undefined || nowMs >= askedMs + limits.leaseMs / 2) continue;
+      if (lease === undefined || nowMs >= askedMs + protocolLimits.leaseMs / 2) continue;
       this.#wanted.delete(ticket);
       this.#held.set(ticket, lease);
       this.#counters.acquired += 1;
-      lease.validUntilMs = Math.min(askedMs, nowMs) + limits.leaseMs;
+      lease.validUntilMs = Math.min(askedMs, nowMs) + protocolLimits.leaseMs;
       lease.sharedUntilMs = nowMs + limits.leaseSharedMs;
       lease.isCautious = isCautious;
       lease.users = lease.waiters.length;
@@ -165,7 +170,7 @@ export class LeaseHolder {
       slots,
       key,
       waiters: [],
-      giveUpMs: nowMs + limits.leaseWaitMsMax,
+      giveUpMs: nowMs + protocolLimits.leaseWaitMsMax,
       askDueMs: nowMs,
       tries: 0,
       users: 0,
@@ -193,8 +198,8 @@ export class LeaseHolder {
 
   /** Sends as many requests and releases as fit the smallest datagram. */
   #sendSome(due: WantedLease[], nowMs: number): void {
-    let room: number = limits.leaseSlotsMax;
-    const fitting = due.slice(0, limits.leasesPerFrameMax).filter(({ slots }) => {
+    let room: number = protocolLimits.leaseSlotsMax;
+    const fitting = due.slice(0, protocolLimits.leasesPerFrameMax).filter(({ slots }) => {
       room -= slots.length;
       return room >= 0;
     });
@@ -204,7 +209,7 @@ export class LeaseHolder {
       sentMs: Math.floor(nowMs),
       isPartial: nowMs < this.#partialUntilMs,
       wanted: due.splice(0, fitting.length),
-      released: this.#released.splice(0, limits.leasesPerFrameMax),
+      released: this.#released.splice(0, protocolLimits.leasesPerFrameMax),
     };
     if (this.#coordinator !== undefined) this.#send(this.#coordinator, acquire);
   }

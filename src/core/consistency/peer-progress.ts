@@ -1,5 +1,5 @@
 import { backOffMs } from "../../base/back-off.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 /** How far a peer has come in this node's stream; see `WriteBarrier`. */
 export class PeerProgress {

@@ -1,16 +1,18 @@
 import { backOffMs } from "../../base/back-off.ts";
 import { Feature } from "../../protocol/features.ts";
 import { type Commit, type Confirmed, type Receipt, Tag } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
 import type { Ack } from "../commands/commands.ts";
 import type { Counters } from "../counters.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
+import { limits as readsLimits } from "../reads/limits.ts";
 import { confirmOf, type OutgoingStream } from "../stream/outgoing-stream.ts";
+import { limits } from "./limits.ts";
 
-export const ackOfAll: Ack = { peers: "all", timeoutMs: limits.confirmMsMax };
+export const ackOfAll: Ack = { peers: "all", timeoutMs: protocolLimits.confirmMsMax };
 
 /** `holders`: the peers that hold the writes. `isEverywhere`: every ready peer knows of them. */
 export type Replicated = (holders: number, isEverywhere: boolean, nowMs: number) => void;
@@ -144,7 +146,7 @@ export class WriteBarrier {
     this.#advance(peer, last, nowMs);
     this.holds(peer, first, last);
     if (nonce === 0) return;
-    const isPrompt = echoMs > 0 && nowMs < echoMs + limits.barrierWarnMs;
+    const isPrompt = echoMs > 0 && nowMs < echoMs + protocolLimits.barrierWarnMs;
     if (progress.state === "left_out" && isPrompt) progress.state = "awaited";
     progress.inquiredMs = progress.state === "left_out" ? nowMs : Number.NEGATIVE_INFINITY;
     this.#outbox.unicast(peer.address, [this.#commitFor(peer, nonce, nowMs)]);
@@ -287,13 +289,13 @@ export class WriteBarrier {
     const { progress } = peer;
     const owed = this.#oldestOwedBy(peer);
     if (owed === undefined) return;
-    const timeoutMs = owed.sentMs + limits.barrierMsMax;
+    const timeoutMs = owed.sentMs + protocolLimits.barrierMsMax;
     if (nowMs >= timeoutMs && progress.state === "warned") {
       progress.timedOut(nowMs);
       this.#counters.consistency.peersLeftOut += 1;
       return;
     }
-    const warnMs = owed.sentMs + limits.barrierWarnMs;
+    const warnMs = owed.sentMs + protocolLimits.barrierWarnMs;
     const askDueMs = () => {
       const retryMs = Math.max(owed.sentMs, progress.askedMs) + progress.retryMs;
       return progress.state === "warned" ? retryMs : Math.min(retryMs, warnMs);
@@ -310,7 +312,7 @@ export class WriteBarrier {
   #remind(peer: Peer, nowMs: number): void {
     const { progress } = peer;
     const dueMs = () =>
-      Math.max(progress.askedMs + progress.retryMs, progress.inquiredMs + limits.slowForMs);
+      Math.max(progress.askedMs + progress.retryMs, progress.inquiredMs + readsLimits.slowForMs);
     if (nowMs >= dueMs()) this.#ask(peer, nowMs);
     this.#dueMs = Math.min(this.#dueMs, dueMs());
   }

@@ -1,9 +1,9 @@
 import { type BootId, type Phase, Tag } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
 import type { Store } from "../store/store.ts";
 import { Handover, type Linger } from "./handover.ts";
+import { limits } from "./limits.ts";
 
 /**
  * How a node leaves. First it hands over the sessions that only it holds, and goes on serving its

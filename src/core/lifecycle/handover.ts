@@ -1,9 +1,11 @@
 import type { BootId } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
+import { limits as reconcileLimits } from "../reconcile/limits.ts";
 import type { Store } from "../store/store.ts";
+import { limits } from "./limits.ts";
 
 /** How a node lingers after a supervisor has told it to stop. */
 export interface Linger {
@@ -115,7 +117,7 @@ export class Handover {
    * waiting would change nothing.
    */
   #mayBecomeSuccessor(peer: Peer, nowMs: number): boolean {
-    if (!peer.wasUp) return nowMs < peer.enteredMs + limits.probationMs;
+    if (!peer.wasUp) return nowMs < peer.enteredMs + protocolLimits.probationMs;
     if (peer.state !== "up") return nowMs < peer.lastHeardMs + limits.successorMs;
     if (peer.phase !== "ready") return true;
     const known = this.#progress.get(peer);
@@ -143,7 +145,7 @@ function isSuccessor(peer: Peer, store: Store, nowMs: number): boolean {
   // A peer that has confirmed the stream, and has no gap in any, has the whole backlog.
   if (peer.isBacked) return isThere && peer.isSound && peer.progress.state === "awaited";
   if (sync.mayLack) return false;
-  return isThere && count >= (store.recordCount * limits.donorSharePercent) / 100;
+  return isThere && count >= (store.recordCount * reconcileLimits.donorSharePercent) / 100;
 }
 
 function isLeaving({ state, phase }: Peer): boolean {

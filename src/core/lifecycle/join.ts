@@ -3,15 +3,17 @@ import type { Now } from "../../base/now.ts";
 import type { Prng } from "../../base/prng.ts";
 import { rangesOf } from "../../protocol/datagram-room.ts";
 import type { Phase } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox, ReadyReason } from "../outbox.ts";
 import { apartAmong, donorsAmong, partsAmong, unreachableAmong } from "../reconcile/donors.ts";
 import type { IncomingTransfer } from "../reconcile/incoming-transfer.ts";
+import { limits as reconcileLimits } from "../reconcile/limits.ts";
 import type { Puller } from "../reconcile/puller.ts";
 import type { Store } from "../store/store.ts";
+import { limits } from "./limits.ts";
 import { joinRangeCount, RangeQueue } from "./range-queue.ts";
 import type { Restoration } from "./restoration.ts";
 import { Shortfall } from "./shortfall.ts";
@@ -164,7 +166,7 @@ export class Join {
 
   /** A process that was suspended asks anew who is there, and what they have. */
   resumed(pausedMs: number, nowMs: number): void {
-    if (pausedMs < limits.ownPauseMsMin) return;
+    if (pausedMs < protocolLimits.ownPauseMsMin) return;
     this.#startedMs = nowMs;
     this.#helloCount = 0;
   }
@@ -243,7 +245,7 @@ export class Join {
   }
 
   get #nextHelloMs(): number {
-    const offsetMs = limits.helloMs[this.#helloCount];
+    const offsetMs = protocolLimits.helloMs[this.#helloCount];
     if (offsetMs !== undefined) return this.#startedMs + offsetMs;
     // The answers have the digests of the others.
     return this.#isComparing ? this.#helloMs + limits.leaveHelloMs : Number.POSITIVE_INFINITY;
@@ -366,7 +368,7 @@ export class Join {
     const [fullest] = gone.sort((left, right) => right.count - left.count);
     if (fullest === undefined) return undefined;
     const held = this.#store.recordCount + this.#store.stubs.size;
-    const share = reason === "in_sync" ? limits.donorSharePercent / 100 : 1;
+    const share = reason === "in_sync" ? reconcileLimits.donorSharePercent / 100 : 1;
     return held < Math.floor(fullest.count * share)
       ? new Shortfall(fullest, held, nowMs)
       : undefined;

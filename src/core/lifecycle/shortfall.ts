@@ -1,4 +1,4 @@
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "../membership/limits.ts";
 import type { Peer } from "../membership/peer.ts";
 
 /**

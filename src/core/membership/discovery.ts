@@ -1,10 +1,11 @@
 import { Feature } from "../../protocol/features.ts";
 import type { BootId, Member } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Address } from "../outbox.ts";
 import type { FailureDetector } from "./failure-detector.ts";
 import type { Greeter } from "./greeter.ts";
+import { limits } from "./limits.ts";
 import type { Peer } from "./peer.ts";
 import type { PeerTable } from "./peer-table.ts";
 import type { Seeds } from "./seeds.ts";
@@ -84,7 +85,7 @@ export class Discovery {
     const strangers = members.filter((member) => this.#isStranger(member));
     for (const member of strangers) {
       const known = this.#rumours.get(member.boot);
-      if (known === undefined && this.#rumours.size >= limits.peersMax) {
+      if (known === undefined && this.#rumours.size >= protocolLimits.peersMax) {
         this.#counters.membership.rumoursDropped += 1;
       } else if (!known?.member.isReachable || member.isReachable || known.source === source) {
         const times = { firstMs: known?.firstMs ?? nowMs, lastMs: nowMs };
@@ -134,7 +135,7 @@ export class Discovery {
   /** The members that this node does not reach, including those that only its peers have met. */
   unreachable(): Member[] {
     const rumoured = [...this.#rumours.values()].flatMap(({ member, firstMs, lastMs }) =>
-      !member.isReachable || lastMs >= firstMs + limits.downAfterMs ? [member] : [],
+      !member.isReachable || lastMs >= firstMs + protocolLimits.downAfterMs ? [member] : [],
     );
     const met = this.#members().filter(({ isReachable }) => !isReachable);
     return [...new Map([...met, ...rumoured].map((member) => [member.name, member])).values()];

@@ -1,6 +1,6 @@
-import { limits } from "../../protocol/limits.ts";
 import type { Address } from "../outbox.ts";
 import type { Discovery } from "./discovery.ts";
+import { limits } from "./limits.ts";
 import type { PeerTable } from "./peer-table.ts";
 
 export interface EvidenceOptions {

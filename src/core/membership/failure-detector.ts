@@ -7,9 +7,10 @@ import {
   Tag,
   type Vouch,
 } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Outbox } from "../outbox.ts";
+import { limits } from "./limits.ts";
 import type { Peer } from "./peer.ts";
 import type { PeerTable } from "./peer-table.ts";
 
@@ -86,7 +87,7 @@ export class FailureDetector {
    * this node is overloaded. Without a pause each one would cause another, for ever.
    */
   askTime({ address, clock, state }: Peer, nowMs: number): void {
-    if (state !== "up" || nowMs < clock.pingedMs + limits.pingAfterMs) return;
+    if (state !== "up" || nowMs < clock.pingedMs + protocolLimits.pingAfterMs) return;
     clock.pingedMs = nowMs;
     this.#counters.membership.pingsSent += 1;
     const nonce = clock.ask(() => this.#prng.uint53(), nowMs);
@@ -113,7 +114,7 @@ export class FailureDetector {
     const target = this.#peers.get(boot);
     if (peer.state !== "up" || target?.state !== "up") {
       this.#counters.membership.requestsRefused += 1;
-    } else if (nowMs < target.lastHeardMs + limits.pingAfterMs) {
+    } else if (nowMs < target.lastHeardMs + protocolLimits.pingAfterMs) {
       this.#vouch(peer.boot, boot, nonce);
     } else if (target.suspicion.askers.size < limits.vouchAskersMax) {
       target.suspicion.askers.set(peer.boot, nonce);
@@ -165,7 +166,7 @@ export class FailureDetector {
    * collection): what came meanwhile may still lie unread.
    */
   resumed(pausedMs: number, nowMs: number): void {
-    if (pausedMs < limits.ownPauseMsMin) return;
+    if (pausedMs < protocolLimits.ownPauseMsMin) return;
     this.#counters.membership.ownPauses += 1;
     this.#forgive(pausedMs, nowMs);
   }
@@ -200,7 +201,7 @@ export class FailureDetector {
   }
 
   #verdictMs({ lastHeardMs, suspicion }: Peer): number {
-    const patienceMs = this.isolated ? limits.isolatedDownAfterMs : limits.downAfterMs;
+    const patienceMs = this.isolated ? limits.isolatedDownAfterMs : protocolLimits.downAfterMs;
     const vouchedMs = suspicion.vouchedMs > lastHeardMs ? suspicion.vouchedMs : lastHeardMs;
     return Math.max(lastHeardMs + patienceMs, vouchedMs + limits.vouchForMs);
   }
@@ -228,7 +229,9 @@ export class FailureDetector {
   #vouchersFor(peer: Peer, nowMs: number): Peer[] {
     const others = [...this.#peers.all()].filter(
       (other) =>
-        other !== peer && other.state === "up" && nowMs < other.lastHeardMs + limits.pingAfterMs,
+        other !== peer &&
+        other.state === "up" &&
+        nowMs < other.lastHeardMs + protocolLimits.pingAfterMs,
     );
     const first = this.#prng.below(others.length);
     return [...others.slice(first), ...others.slice(0, first)].slice(0, limits.vouchersMax);
@@ -255,7 +258,10 @@ function nextMs(peer: Peer): number {
 
 function pingDueMs({ lastHeardMs, suspicion }: Peer): number {
   if (suspicion.pingAtOnce) return Number.NEGATIVE_INFINITY;
-  return Math.max(lastHeardMs + limits.pingAfterMs, suspicion.pingedMs + limits.pingEveryMs);
+  return Math.max(
+    lastHeardMs + protocolLimits.pingAfterMs,
+    suspicion.pingedMs + limits.pingEveryMs,
+  );
 }
 
 function suspectDueMs({ lastHeardMs, suspicion }: Peer): number {

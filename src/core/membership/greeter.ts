@@ -1,8 +1,8 @@
 import { backOffMs } from "../../base/back-off.ts";
 import { type Heartbeat, Tag } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Address, Outbox } from "../outbox.ts";
+import { limits } from "./limits.ts";
 import type { Peer } from "./peer.ts";
 import type { PeerTable } from "./peer-table.ts";
 import type { Reachability } from "./reachability.ts";

@@ -1,7 +1,8 @@
 import { type Copies, type Frame, Tag } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Address, CoreEvent, GroupOutbox, Outbox } from "../outbox.ts";
+import { limits } from "./limits.ts";
 import type { Peer } from "./peer.ts";
 import type { PeerTable } from "./peer-table.ts";
 
@@ -23,7 +24,7 @@ export class Group implements GroupOutbox {
   readonly #outbox: Outbox;
   readonly #counters: Counters;
   #copies: readonly Address[] = [];
-  #datagramBytes: number = limits.datagramBytesUsual;
+  #datagramBytes: number = protocolLimits.datagramBytesUsual;
 
   constructor(mode: GossipMode, outbox: Outbox, counters: Counters) {
     this.#mode = mode;
@@ -91,6 +92,6 @@ export class Group implements GroupOutbox {
     }
     this.#copies = copies;
     const isAlone = datagramBytes === Number.POSITIVE_INFINITY;
-    this.#datagramBytes = isAlone ? limits.datagramBytesUsual : datagramBytes;
+    this.#datagramBytes = isAlone ? protocolLimits.datagramBytesUsual : datagramBytes;
   }
 }

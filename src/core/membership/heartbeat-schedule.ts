@@ -1,5 +1,6 @@
 import type { Prng } from "../../base/prng.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 /**
  * Schedules heartbeats: twice a second, and after data at growing intervals. A receiver notices the
@@ -19,7 +20,7 @@ export class HeartbeatSchedule {
   /** Data was sent: the intervals start at the shortest again. */
   dataSent(nowMs: number): void {
     this.#rung = 0;
-    this.#ladderMs = nowMs + (limits.heartbeatLadderMs[0] ?? limits.heartbeatMs);
+    this.#ladderMs = nowMs + (limits.heartbeatLadderMs[0] ?? protocolLimits.heartbeatMs);
   }
 
   get dueMs(): number {
@@ -28,7 +29,7 @@ export class HeartbeatSchedule {
 
   sent(nowMs: number): void {
     // A tenth of jitter keeps the nodes of a cluster from beating in step.
-    this.#regularMs = nowMs + limits.heartbeatMs * (0.9 + 0.2 * this.#prng.fraction());
+    this.#regularMs = nowMs + protocolLimits.heartbeatMs * (0.9 + 0.2 * this.#prng.fraction());
     if (nowMs < this.#ladderMs) return;
     this.#rung += 1;
     const stepMs = limits.heartbeatLadderMs[this.#rung];

@@ -1,7 +1,8 @@
 import { Tag } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Outbox } from "../outbox.ts";
+import { limits } from "./limits.ts";
 import type { Peer } from "./peer.ts";
 import type { PeerTable } from "./peer-table.ts";
 import type { PathFault, Via } from "./reachability.ts";
@@ -38,7 +39,7 @@ export class MulticastMonitor {
   #note(peer: Peer, via: Via, nowMs: number): void {
     const { reachability } = peer;
     // After an absence monitoring begins anew: the peer's next multicast is on its way.
-    if (nowMs >= reachability.heardMs + limits.downAfterMs) {
+    if (nowMs >= reachability.heardMs + protocolLimits.downAfterMs) {
       reachability.silentSinceMs = nowMs;
       reachability.unicastMs = Number.NEGATIVE_INFINITY;
       reachability.greeted = false;
@@ -112,6 +113,6 @@ export class MulticastMonitor {
 function dueMsOf({ reachability }: Peer): number {
   if (reachability.fault !== undefined) return reachability.askDueMs;
   // A peer that is silent altogether is not judged: its unicast has to show that it lives.
-  const lives = reachability.unicastMs >= reachability.silentSinceMs + limits.heartbeatMs;
+  const lives = reachability.unicastMs >= reachability.silentSinceMs + protocolLimits.heartbeatMs;
   return lives ? reachability.silentSinceMs + limits.deafAfterMs : Number.POSITIVE_INFINITY;
 }

@@ -2,21 +2,22 @@ import { backOffMs } from "../../base/back-off.ts";
 import type { Prng } from "../../base/prng.ts";
 import { announcement } from "../../protocol/features.ts";
 import { Tag } from "../../protocol/frames.ts";
-import { framesBytesOf, limits } from "../../protocol/limits.ts";
+import { framesBytesOf, limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Outbox } from "../outbox.ts";
+import { limits } from "./limits.ts";
 import type { Peer } from "./peer.ts";
 import type { PeerTable } from "./peer-table.ts";
 
 /** Nearly every path passes the usual size, and every path should pass the smallest. */
 const sizes = [
-  limits.datagramBytesMin,
-  limits.datagramBytesNarrow,
-  limits.datagramBytesUsual,
-  limits.datagramBytesMax,
+  protocolLimits.datagramBytesMin,
+  protocolLimits.datagramBytesNarrow,
+  protocolLimits.datagramBytesUsual,
+  protocolLimits.datagramBytesMax,
 ];
 /** The bytes of a probe beside its padding: a ping, and the fields of a chunk. */
-const probeFixedBytes = limits.frameHeaderBytes + 8 + limits.frameHeaderBytes + 9;
+const probeFixedBytes = protocolLimits.frameHeaderBytes + 8 + protocolLimits.frameHeaderBytes + 9;
 
 /**
  * Measures how large a datagram reaches each peer, without help from the routers in between (RFC
@@ -52,7 +53,7 @@ export class PathProbing {
     const { datagramBytesMax } = this.#outbox;
     if (isRaised || bytes === datagramBytesMax) this.#settle(peer, nowMs);
     // A path that has widened to the usual size may pass even more.
-    if (isRaised && bytes === limits.datagramBytesUsual && bytes < datagramBytesMax) {
+    if (isRaised && bytes === protocolLimits.datagramBytesUsual && bytes < datagramBytesMax) {
       path.doubt(nowMs);
     }
     return true;
@@ -95,7 +96,7 @@ export class PathProbing {
     for (const bytes of sizes) {
       const isFirst =
         bytes === this.#outbox.datagramBytesMax ||
-        (bytes === limits.datagramBytesUsual && !path.isKnown);
+        (bytes === protocolLimits.datagramBytesUsual && !path.isKnown);
       if (tries > 0 || isFirst) this.#probe(peer, bytes);
     }
   }
@@ -107,7 +108,7 @@ export class PathProbing {
     path.dueMs = nowMs + path.raisePauseMs;
     this.#forget(peer);
     for (const bytes of sizes) {
-      const isMore = bytes > path.datagramBytes && bytes <= limits.datagramBytesUsual;
+      const isMore = bytes > path.datagramBytes && bytes <= protocolLimits.datagramBytesUsual;
       if (isMore) this.#probe(peer, bytes);
     }
   }
@@ -129,7 +130,7 @@ export class PathProbing {
     path.tries = undefined;
     path.isKnown = true;
     path.datagramBytes = path.answeredBytes;
-    const isWide = path.datagramBytes >= limits.datagramBytesUsual;
+    const isWide = path.datagramBytes >= protocolLimits.datagramBytesUsual;
     // The first new probe comes soon, since a peer too busy to answer looks like one behind a
     // narrow path.
     if (isWide) path.raisePauseMs = limits.pathRestMs;

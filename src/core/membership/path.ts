@@ -1,9 +1,10 @@
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 /** The size of datagrams that reaches one peer, as far as it is known; see `PathProbing`. */
 export class Path {
   /** This size passes. Until the first check is over, larger ones may pass as well. */
-  datagramBytes: number = limits.datagramBytesMin;
+  datagramBytes: number = protocolLimits.datagramBytesMin;
   isKnown = false;
   /** The sizes of probes that may still be answered, by nonce. */
   readonly probes = new Map<number, number>();
@@ -18,14 +19,14 @@ export class Path {
 
   /** Whether the path is known to pass less than the usual size. */
   get isNarrow(): boolean {
-    return this.isKnown && this.datagramBytes < limits.datagramBytesUsual;
+    return this.isKnown && this.datagramBytes < protocolLimits.datagramBytesUsual;
   }
 
   /**
    * Begins a check: a datagram of this size, or of the largest, may have been lost for its size.
    */
   doubt(nowMs: number, datagramBytes: number = this.datagramBytes): void {
-    if (this.tries !== undefined || datagramBytes <= limits.datagramBytesMin) return;
+    if (this.tries !== undefined || datagramBytes <= protocolLimits.datagramBytesMin) return;
     this.tries = 0;
     this.dueMs = Math.max(nowMs + limits.pathTryMs, this.checkedMs + limits.pathRestMs);
   }

@@ -1,9 +1,10 @@
 import { backOffMs } from "../../base/back-off.ts";
 import type { Prng } from "../../base/prng.ts";
 import { type BootId, type Heartbeat, Tag } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Address, Outbox } from "../outbox.ts";
+import { limits } from "./limits.ts";
 import { ListRequest } from "./list-request.ts";
 import { Path } from "./path.ts";
 import { Peer } from "./peer.ts";
@@ -126,7 +127,7 @@ export class PeerTable {
       this.#answered(peer, nonce, nowMs);
       return false;
     }
-    const isSoon = nowMs <= peer.proveAskedMs + limits.freshMs;
+    const isSoon = nowMs <= peer.proveAskedMs + protocolLimits.freshMs;
     const isThere = peer.source === peer.proveAskedAt;
     if (nonce !== peer.challenge || peer.name === "" || !isSoon || !isThere) {
       this.#counters.guard.badProofs += 1;
@@ -227,7 +228,7 @@ export class PeerTable {
   }
 
   #enter(boot: BootId, address: Address, nowMs: number): Peer | undefined {
-    if (this.#peers.size >= limits.peersMax && !this.#dropAbsent()) {
+    if (this.#peers.size >= protocolLimits.peersMax && !this.#dropAbsent()) {
       this.#counters.membership.tableFull += 1;
       return undefined;
     }
@@ -238,7 +239,7 @@ export class PeerTable {
 
   #askForProof(peer: Peer, nowMs: number): void {
     // An answer that was held back for long does not count, so the nonce is drawn anew.
-    if (nowMs >= peer.challengeMs + limits.freshMs) {
+    if (nowMs >= peer.challengeMs + protocolLimits.freshMs) {
       peer.challenge = this.#prng.uint53();
       peer.challengeMs = nowMs;
     }

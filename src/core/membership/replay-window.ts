@@ -1,6 +1,7 @@
 import type { Datagram } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { stampsPerMs } from "../../session/stamp.ts";
+import { limits } from "./limits.ts";
 import type { Via } from "./reachability.ts";
 
 /**
@@ -14,7 +15,7 @@ const wordBits = 32;
  * There is one word more than the window has, so that a word is cleared only when all its bits are
  * too old.
  */
-const wordCount = limits.replayWindow / wordBits + 1;
+const wordCount = protocolLimits.replayWindow / wordBits + 1;
 
 /**
  * Tells which datagrams of one boot have been received, by their counters. A multicast and its
@@ -66,7 +67,7 @@ export class ReplayWindow {
       this.#newestClock = clock;
       return "fresh";
     }
-    return clock + limits.freshMs * stampsPerMs < this.#newestClock ? "stale" : "fresh";
+    return clock + protocolLimits.freshMs * stampsPerMs < this.#newestClock ? "stale" : "fresh";
   }
 }
 
@@ -79,12 +80,12 @@ class Window {
 
   /** Whether the counter was added, or is too old to tell. */
   has(counter: number): boolean {
-    return counter <= this.#top - limits.replayWindow || this.holds(counter);
+    return counter <= this.#top - protocolLimits.replayWindow || this.holds(counter);
   }
 
   /** Whether the counter was added, for certain. */
   holds(counter: number): boolean {
-    if (counter > this.#top || counter <= this.#top - limits.replayWindow) return false;
+    if (counter > this.#top || counter <= this.#top - protocolLimits.replayWindow) return false;
     return ((this.#words[wordOf(counter)] ?? 0) & bitOf(counter)) !== 0;
   }
 

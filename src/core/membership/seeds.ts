@@ -1,5 +1,5 @@
-import { limits } from "../../protocol/limits.ts";
 import type { Address } from "../outbox.ts";
+import { limits } from "./limits.ts";
 
 interface Lookup {
   /** The last answer. A lookup that fails does not change it. */

@@ -1,6 +1,7 @@
 import type { Publish } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
+import { limits } from "./limits.ts";
 
 /** Takes a message of a peer. The bytes are the listener's to keep. */
 export type MessageListener = (channel: Uint8Array, text: Uint8Array) => void;
@@ -65,7 +66,8 @@ export class IncomingMessages {
       if (target !== this.#head) {
         this.#begin(this.#head);
         listener(target.subarray(0, channelBytes), target.subarray(channelBytes));
-      } else if (bodyBytes <= limits.messageBytesMax) this.#begin(new Uint8Array(bodyBytes));
+      } else if (bodyBytes <= protocolLimits.messageBytesMax)
+        this.#begin(new Uint8Array(bodyBytes));
       else {
         // Reading goes on at the next `first` beyond this place, which is where a message begins.
         this.#begin(undefined);

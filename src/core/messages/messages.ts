@@ -1,6 +1,6 @@
 import { Feature } from "../../protocol/features.ts";
 import { type Publish, type Published, Tag } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { isBackingChannel } from "../backing/notice.ts";
 import { ackOfAll, isAwaited, type WriteBarrier } from "../consistency/write-barrier.ts";
 import type { Counters } from "../counters.ts";
@@ -8,6 +8,7 @@ import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
 import { encodeMessage, type MessageListener } from "./incoming-messages.ts";
+import { limits } from "./limits.ts";
 import { type Message, OutgoingMessages } from "./outgoing-messages.ts";
 
 /** A publisher that waits until the peers have the stream up to `end`. */
@@ -83,7 +84,7 @@ export class Messages {
     else {
       this.#barrier.wait(ackOfAll, nowMs, (_holders, _isEverywhere, thenMs) => {
         this.#released = Math.max(this.#released, end);
-        this.#waiters.push({ end, untilMs: thenMs + limits.barrierMsMax, done });
+        this.#waiters.push({ end, untilMs: thenMs + protocolLimits.barrierMsMax, done });
       });
     }
   }

@@ -1,10 +1,11 @@
 import { backOffMs } from "../../base/back-off.ts";
 import { publishBytesOf } from "../../protocol/datagram-room.ts";
 import { Tag } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Outbox } from "../outbox.ts";
+import { limits } from "./limits.ts";
 
 /** A message in this node's stream. All peers share the list, which lives as long as one needs it. */
 export interface Message {
@@ -74,7 +75,8 @@ export class OutgoingMessages {
     this.#advance(next);
     this.#retries = 0;
     this.#retryMs = Number.POSITIVE_INFINITY;
-    if (nowMs < (this.#owed?.publishedMs ?? nowMs) + limits.barrierWarnMs) this.isLagging = false;
+    if (nowMs < (this.#owed?.publishedMs ?? nowMs) + protocolLimits.barrierWarnMs)
+      this.isLagging = false;
   }
 
   /** Sends the stream up to `end`, as far as the window allows. */

@@ -1,8 +1,8 @@
 import type { Prng } from "../../base/prng.ts";
 import { Tag } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Outbox } from "../outbox.ts";
+import { limits } from "./limits.ts";
 
 /**
  * What a node has of a session: the record, dead or alive; the knowledge that there is one, without

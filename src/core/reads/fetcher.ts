@@ -2,7 +2,7 @@ import { backOffMs } from "../../base/back-off.ts";
 import type { Prng } from "../../base/prng.ts";
 import { TokenBucket } from "../../base/token-bucket.ts";
 import { Tag, type TrieRange } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { showsWrite } from "../../session/record.ts";
 import { type Stamp, tagOf } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
@@ -17,6 +17,7 @@ import { leafLevel } from "../store/digest-trie.ts";
 import type { Store } from "../store/store.ts";
 import { Census } from "./census.ts";
 import type { Freshness } from "./freshness.ts";
+import { limits } from "./limits.ts";
 import { NegativeCache } from "./negative-cache.ts";
 
 interface Parts {
@@ -284,7 +285,7 @@ export class Fetcher {
   #open(key: string, id: string, write: Stamp | undefined, nowMs: number): Fetch | undefined {
     if (this.#byKey.size >= limits.fetchesMax || !this.#isAllowed(nowMs)) return undefined;
     this.#counters.reconcile.fetches += 1;
-    const giveUpMs = nowMs + limits.fetchMsMax;
+    const giveUpMs = nowMs + protocolLimits.fetchMsMax;
     const fetch: Fetch = {
       nonce: this.#prng.uint32(),
       id,

@@ -1,11 +1,12 @@
 import { announcement, Feature } from "../../protocol/features.ts";
 import { type Commit, type Frame, type Heartbeat, type Phase, Tag } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
+import { limits } from "./limits.ts";
 
 interface FreshnessParts {
   readonly peers: PeerTable;
@@ -69,7 +70,7 @@ export class Freshness {
    * a node that stays behind would keep others from ever getting ready.
    */
   isCatchingUp(nowMs: number): boolean {
-    return this.#behindMs <= nowMs && nowMs < this.#behindMs + limits.cautionMs;
+    return this.#behindMs <= nowMs && nowMs < this.#behindMs + protocolLimits.cautionMs;
   }
 
   /** Asks the peer how this node stands, and so finds out whether it is in reach. */
@@ -104,7 +105,7 @@ export class Freshness {
       else if (this.#awaitsTimeOf(peer, nowMs)) inquiry.postpone(nowMs);
       else inquiry.giveUp(nowMs);
       if (inquiry.unreachedMs <= nowMs) {
-        const isRecent = nowMs < inquiry.unreachedMs + limits.cautionMs;
+        const isRecent = nowMs < inquiry.unreachedMs + protocolLimits.cautionMs;
         needsStandIn ||= isRecent && sync.mayHaveLeftWrites(sync.isAhead);
       } else if (sync.isUnsure) isUnsure = true;
       else if (sync.isAhead || (isJoining && sync.isSynchronous)) ahead.push(peer);
@@ -140,7 +141,7 @@ export class Freshness {
   /** The peers that this node has heard since a long pause, and had not verified before. */
   #newcomers(nowMs: number): readonly Peer[] {
     const sinceMs = this.#absentMs;
-    if (nowMs >= sinceMs + limits.cautionMs) return [];
+    if (nowMs >= sinceMs + protocolLimits.cautionMs) return [];
     return [...this.#peers.all()].filter(({ state, lastHeardMs, listRequest }) =>
       state === "up" ? listRequest.upSinceMs >= sinceMs : lastHeardMs >= sinceMs,
     );
@@ -152,7 +153,9 @@ export class Freshness {
 
   /** The time of a suspended machine has stood still, and follows that of its peers soon. */
   #awaitsTimeOf({ state, sync }: Peer, nowMs: number): boolean {
-    return state === "up" && sync.isUnsure && nowMs < this.#resumedMs + limits.timeStubbornMs;
+    return (
+      state === "up" && sync.isUnsure && nowMs < this.#resumedMs + protocolLimits.timeStubbornMs
+    );
   }
 
   /** Sends the peer a receipt if one is owed, or if a question is due. */

@@ -1,4 +1,4 @@
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 /**
  * This node's question to one peer whether it is still awaited; see `Freshness`. The answers also

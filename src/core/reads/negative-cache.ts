@@ -1,5 +1,5 @@
 import { BoundedMap } from "../../base/bounded-map.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 /**
  * The ids of sessions that do not exist, as a complete node said a moment ago. A session that was

@@ -1,11 +1,12 @@
 import type { TrieRange } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Puller } from "../reconcile/puller.ts";
 import type { Store } from "../store/store.ts";
 import type { Freshness } from "./freshness.ts";
 import { questionPauseMs } from "./inquiry.ts";
+import { limits } from "./limits.ts";
 
 interface Read {
   readonly range: TrieRange;
@@ -66,7 +67,7 @@ export class ReadRepair {
     while (sources !== undefined && !this.isIdle) {
       const batch = this.#batch ?? this.#begin(sources.length > 0, nowMs);
       const owing = sources.filter((peer) => !batch.givers.has(peer));
-      if (owing.length > 0 && nowMs < batch.beganMs + limits.readRepairMsMax) {
+      if (owing.length > 0 && nowMs < batch.beganMs + protocolLimits.readRepairMsMax) {
         for (const peer of owing) this.#ask(peer, batch, nowMs);
         return;
       }

@@ -8,8 +8,8 @@ import {
   Tag,
   type TrieRange,
 } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
+import { limits as lifecycleLimits } from "../lifecycle/limits.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
@@ -18,6 +18,7 @@ import type { Store } from "../store/store.ts";
 import type { OutgoingStream } from "../stream/outgoing-stream.ts";
 import type { IncomingTransfer } from "./incoming-transfer.ts";
 import { digestOfLeaf, framesOfLeaves, rangesAhead } from "./leaf-digest.ts";
+import { limits } from "./limits.ts";
 import type { Puller } from "./puller.ts";
 
 interface Parts {
@@ -127,8 +128,8 @@ export class AntiEntropy {
    */
   hurry(peers: PeerTable): void {
     this.#hurries = true;
-    this.#patienceMs = limits.leaveMismatchMs;
-    this.#everyMs = limits.leaveHelloMs;
+    this.#patienceMs = lifecycleLimits.leaveMismatchMs;
+    this.#everyMs = lifecycleLimits.leaveHelloMs;
     this.#nextRoundMs = 0;
     for (const peer of peers.all()) peer.compareSoon();
   }

@@ -2,7 +2,7 @@ import type { Now } from "../../base/now.ts";
 import { foundBytesOf } from "../../protocol/datagram-room.ts";
 import type { DeltaCodec, DeltaPacker, RecordReader } from "../../protocol/delta-codec.ts";
 import { type Credit, type Fetch, Tag, type Want } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { hasLife, wholeDelta } from "../../session/record.ts";
 import { stampTimeOf } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
@@ -11,6 +11,7 @@ import type { Outbox } from "../outbox.ts";
 import { leafLevel } from "../store/digest-trie.ts";
 import type { Store } from "../store/store.ts";
 import { endOfTransfer } from "./incoming-transfer.ts";
+import { limits } from "./limits.ts";
 import { OutgoingTransfer } from "./outgoing-transfer.ts";
 
 export interface DonorHooks {
@@ -67,7 +68,7 @@ export class Donor {
       transfer = this.#open(peer, want, now);
       this.#transfers.set(key, transfer);
     }
-    const window = Math.min(limits.transferCreditEveryChunks, limits.transferWindowChunks);
+    const window = Math.min(limits.transferCreditEveryChunks, protocolLimits.transferWindowChunks);
     const first = { ...endOfTransfer(want.transfer), window };
     this.#serve(peer, transfer, first, nowMs);
   }
@@ -99,7 +100,7 @@ export class Donor {
     const fits = whole.length <= foundBytesOf(peer.path.datagramBytes);
     const block = fits ? whole : whole.subarray(0, 0);
     // Nobody will tell whether this datagram arrives, so the path is checked.
-    if (whole.length > foundBytesOf(limits.datagramBytesMin)) peer.path.doubt(nowMs);
+    if (whole.length > foundBytesOf(protocolLimits.datagramBytesMin)) peer.path.doubt(nowMs);
     const kept = held?.gaveUp === false;
     this.#outbox.unicast(peer.address, [{ tag: Tag.found, nonce, kept, block }]);
   }
@@ -115,7 +116,7 @@ export class Donor {
 
   #open(peer: Peer, want: Want, { monotonicMs, wallMs }: Now): OutgoingTransfer {
     this.#counters.reconcile.transfersOut += 1;
-    const oldTime = stampTimeOf(wallMs - limits.underWayMs);
+    const oldTime = stampTimeOf(wallMs - protocolLimits.underWayMs);
     const onRecord = ({ latestTime }: RecordReader) => {
       this.#counters.reconcile.recordsSent += 1;
       if (latestTime < oldTime) peer.sync.gaveOld();

@@ -1,6 +1,7 @@
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
+import { limits } from "./limits.ts";
 
 /**
  * Peers that can give the whole state, the fullest first. A peer with far fewer records than
@@ -30,8 +31,8 @@ export function unreachableAmong(peers: PeerTable, sinceWallMs: number, nowMs: n
       state === "unproven" &&
       !replaced &&
       count + stubs > 0 &&
-      nowMs < heartbeatMs + limits.freshMs &&
-      clock.toldMs > sinceWallMs - limits.clockDriftMsMax,
+      nowMs < heartbeatMs + protocolLimits.freshMs &&
+      clock.toldMs > sinceWallMs - protocolLimits.clockDriftMsMax,
   );
 }
 
@@ -39,7 +40,7 @@ export function unreachableAmong(peers: PeerTable, sinceWallMs: number, nowMs: n
  * Peers that have sessions and follow another time. If they can, one side soon follows the other's.
  */
 export function apartAmong(peers: PeerTable, nowMs: number): Peer[] {
-  const sinceMs = nowMs - 2 * limits.timeStubbornMs;
+  const sinceMs = nowMs - 2 * protocolLimits.timeStubbornMs;
   return holders(peers).filter(({ clock }) => clock.isApart && clock.apartSinceMs > sinceMs);
 }
 

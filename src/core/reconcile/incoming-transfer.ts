@@ -1,7 +1,8 @@
 import { type Chunk, type Credit, Tag, type TrieRange } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Peer } from "../membership/peer.ts";
 import { BlockAssembler, type TransferBlock } from "./block-assembler.ts";
+import { limits } from "./limits.ts";
 
 /**
  * `surplus`: the chunk came before, or was not credited. The blocks are views that are valid until
@@ -49,7 +50,7 @@ export class IncomingTransfer {
   }
 
   add(chunk: Chunk, nowMs: number): Progress {
-    const outside = chunk.index >= this.#next + limits.transferWindowChunks;
+    const outside = chunk.index >= this.#next + protocolLimits.transferWindowChunks;
     if (outside || chunk.index < this.#next || this.#waiting.has(chunk.index)) {
       return { state: "surplus" };
     }

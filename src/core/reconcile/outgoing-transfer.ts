@@ -1,13 +1,14 @@
 import { chunkBytesOf } from "../../protocol/datagram-room.ts";
 import type { DeltaPacker, RecordReader } from "../../protocol/delta-codec.ts";
 import { type Chunk, type Credit, Tag, type TrieRange } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { wholeDelta } from "../../session/record.ts";
 import type { Path } from "../membership/path.ts";
 import { isWithin, leavesOf } from "../store/digest-trie.ts";
 import type { Store } from "../store/store.ts";
 import type { Stub } from "../store/stubs.ts";
 import { framed } from "./block-assembler.ts";
+import { limits } from "./limits.ts";
 import { packStubs, stubsPerBlock } from "./stub-block.ts";
 
 interface SentChunk {
@@ -153,12 +154,12 @@ function* framedBlocks(
       const full: Uint8Array[] = [];
       for (const { idHash, state } of store.backing?.backlog.spilledOf(leaf) ?? []) {
         if (isWithin(range, idHash)) packer.add(wholeDelta(state), Number.POSITIVE_INFINITY);
-        if (packer.bytes >= limits.transferBlockBytes) full.push(records(packer));
+        if (packer.bytes >= protocolLimits.transferBlockBytes) full.push(records(packer));
       }
       for (const record of store.records.inPlace(leaf, range)) {
         packer.copy(record);
         source.onRecord(record);
-        if (packer.bytes >= limits.transferBlockBytes) full.push(records(packer));
+        if (packer.bytes >= protocolLimits.transferBlockBytes) full.push(records(packer));
       }
       yield* full;
       for (const stub of store.stubs.ofLeaf(leaf)) {

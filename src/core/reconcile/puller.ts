@@ -1,13 +1,14 @@
 import type { Prng } from "../../base/prng.ts";
 import { rangesOf } from "../../protocol/datagram-room.ts";
 import { type Chunk, Tag, type TrieRange } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Taken } from "../intake.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Outbox } from "../outbox.ts";
 import type { TransferBlock } from "./block-assembler.ts";
 import { endOfTransfer, IncomingTransfer } from "./incoming-transfer.ts";
+import { limits } from "./limits.ts";
 
 export interface PullerHooks {
   /** Merges blocks of this peer. Undefined: one is invalid, or the peer follows another time. */
@@ -178,8 +179,10 @@ export class Puller {
 
   /** All transfers share one window: what is on its way must fit the socket's buffer. */
   get #window(): number {
-    const share = Math.floor(limits.transferWindowChunks / Math.max(1, this.#transfers.size));
-    const least = Math.min(limits.transferCreditEveryChunks, limits.transferWindowChunks);
+    const share = Math.floor(
+      protocolLimits.transferWindowChunks / Math.max(1, this.#transfers.size),
+    );
+    const least = Math.min(limits.transferCreditEveryChunks, protocolLimits.transferWindowChunks);
     return Math.max(least, share);
   }
 

@@ -1,11 +1,11 @@
 import type { TrieRange } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
 import type { Counters } from "../counters.ts";
 import type { Peer } from "../membership/peer.ts";
 import { leafLevel } from "../store/digest-trie.ts";
 import type { Store } from "../store/store.ts";
 import { isUnknown } from "../store/stubs.ts";
+import { limits } from "./limits.ts";
 import type { Puller } from "./puller.ts";
 
 /** One pass over all stubs, with one peer. */

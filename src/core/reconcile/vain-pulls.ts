@@ -1,9 +1,9 @@
 import { BoundedMap } from "../../base/bounded-map.ts";
 import type { TrieRange } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
 import { isWithin, leavesOf, recordLevel } from "../store/digest-trie.ts";
 import type { Store } from "../store/store.ts";
+import { limits } from "./limits.ts";
 
 /** A part of the state that the peer was asked for. */
 interface Pull {

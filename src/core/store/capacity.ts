@@ -1,6 +1,6 @@
 import { assert } from "../../base/assert.ts";
-import { limits } from "../../protocol/limits.ts";
 import { hasLife } from "../../session/record.ts";
+import { limits } from "./limits.ts";
 import type { PackedSessions } from "./packed-sessions.ts";
 import { type StoredRecord, tombstoneBytesMax } from "./stored-record.ts";
 import type { Tombstones } from "./tombstones.ts";

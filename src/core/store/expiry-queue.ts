@@ -1,7 +1,7 @@
-import { limits } from "../../protocol/limits.ts";
 import type { SessionState } from "../../session/record.ts";
 import { ExpiryWheel, isPast } from "./expiry-wheel.ts";
 import { forgetAtMs, tombstoneEndMs } from "./lifetime.ts";
+import { limits } from "./limits.ts";
 import type { Records } from "./records.ts";
 import type { StoredRecord } from "./stored-record.ts";
 

@@ -1,8 +1,8 @@
 import type { Content, DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import type { TrieRange } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
 import type { Hash64, HashKey } from "../../session/fingerprint.ts";
 import { isMinorEnd } from "../../session/record.ts";
+import { limits } from "./limits.ts";
 import { PackedTombstones } from "./packed-tombstones.ts";
 import type { StoredRecord } from "./stored-record.ts";
 

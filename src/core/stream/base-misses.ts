@@ -1,10 +1,11 @@
-import { limits } from "../../protocol/limits.ts";
 import { compareStamps } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import type { BaseMiss } from "../intake.ts";
 import type { Peer } from "../membership/peer.ts";
+import { limits as readsLimits } from "../reads/limits.ts";
 import type { Puller } from "../reconcile/puller.ts";
 import type { Store } from "../store/store.ts";
+import { limits } from "./limits.ts";
 
 interface Miss extends BaseMiss {
   readonly sequence: number;
@@ -83,14 +84,14 @@ export class BaseMisses {
     const prefixes = new Set<number>();
     let count = 0;
     for (const { id } of queue.misses) {
-      if (prefixes.size === limits.readRepairBatchMax) break;
+      if (prefixes.size === readsLimits.readRepairBatchMax) break;
       prefixes.add(this.#store.records.hashOf(id).high >>> 0);
       count += 1;
     }
     const ranges = [...prefixes].map((prefix) => ({ level: 8, prefix }));
     queue.askMs = Number.POSITIVE_INFINITY;
     this.#puller.read(peer, ranges, nowMs, (isComplete) => {
-      queue.askMs = isComplete ? nowMs : nowMs + limits.questionRetryMs;
+      queue.askMs = isComplete ? nowMs : nowMs + readsLimits.questionRetryMs;
       if (!isComplete) return;
       for (const miss of queue.misses.slice(0, count)) this.#check(peer, miss);
       this.#keep(peer, queue, queue.misses.slice(count));

@@ -1,5 +1,5 @@
-import { limits } from "../../protocol/limits.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
+import { limits } from "./limits.ts";
 
 /**
  * The records with unsent changes, in the order in which they became dirty. Each is queued once,

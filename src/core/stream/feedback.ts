@@ -1,5 +1,5 @@
 import type { SequenceRange } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 /** A receiver's loss is a sign only if it exceeds its base by this share of the numbers... */
 const excessShareMin = 0.01;

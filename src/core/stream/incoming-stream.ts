@@ -1,8 +1,9 @@
 import { backOffMs } from "../../base/back-off.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { SequenceRange } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { AskQueue } from "./ask-queue.ts";
+import { limits } from "./limits.ts";
 
 /**
  * Tells which sequence numbers of one peer's stream have arrived. Deltas are applied as they come,
@@ -66,7 +67,10 @@ export class IncomingStream {
    */
   note(sequence: number): void {
     if (this.#notedHighest < 0) this.#notedFirst = sequence;
-    const first = Math.max(this.#notedHistory + 1, this.#notedHighest - limits.nakSequencesMax);
+    const first = Math.max(
+      this.#notedHistory + 1,
+      this.#notedHighest - protocolLimits.nakSequencesMax,
+    );
     if (sequence >= first) this.#notedFirst = Math.min(this.#notedFirst, sequence);
     this.#notedHighest = Math.max(this.#notedHighest, sequence);
   }
@@ -168,7 +172,7 @@ export class IncomingStream {
           if (tries === limits.nakTriesMax) {
             this.#giveUp(sequence);
           } else {
-            if (asked >= limits.nakSequencesMax || !extend(ranges, sequence)) {
+            if (asked >= protocolLimits.nakSequencesMax || !extend(ranges, sequence)) {
               // The rest waits: all repairs at once would overrun the buffer that has just
               // overflowed.
               this.#nextAskMs = nowMs + limits.nakPauseMs;

@@ -1,6 +1,6 @@
-import { limits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Feedback } from "./feedback.ts";
+import { limits } from "./limits.ts";
 
 /** A peer, as rate control sees it. */
 export interface Receiver {

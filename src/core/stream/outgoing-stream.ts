@@ -8,26 +8,32 @@ import {
   type Nak,
   Tag,
 } from "../../protocol/frames.ts";
-import { fragmentBytesMax, limits } from "../../protocol/limits.ts";
+import { fragmentBytesMax, limits as protocolLimits } from "../../protocol/limits.ts";
 import type { SessionDelta } from "../../session/record.ts";
 import type { Stamp } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import type { Path } from "../membership/path.ts";
 import type { Address, GroupOutbox } from "../outbox.ts";
+import { limits as reconcileLimits } from "../reconcile/limits.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import { DirtyQueue } from "./dirty-queue.ts";
 import type { Feedback } from "./feedback.ts";
+import { limits } from "./limits.ts";
 import type { Pacer } from "./pacer.ts";
 import { RepairRing } from "./repair-ring.ts";
 import { StreamPacker } from "./stream-packer.ts";
 
 /** The largest block that its fragments can hold. */
-const trainBytesMax = limits.fragmentsPerMessageMax * fragmentBytesMax;
+const trainBytesMax = protocolLimits.fragmentsPerMessageMax * fragmentBytesMax;
 /** The bytes of a datagram beside the block; a fragment has four more. */
 const overheadBytes =
-  limits.headerBytes + limits.preambleBytes + limits.sealBytes + limits.frameHeaderBytes + 6;
+  protocolLimits.headerBytes +
+  protocolLimits.preambleBytes +
+  protocolLimits.sealBytes +
+  protocolLimits.frameHeaderBytes +
+  6;
 
-const confirmBytes = limits.frameHeaderBytes + 12;
+const confirmBytes = protocolLimits.frameHeaderBytes + 12;
 
 /** A block that is being sent, in one datagram or in several. */
 interface Train {
@@ -188,7 +194,8 @@ export class OutgoingStream {
     const before = this.#sequence;
     const { fanOut, datagramBytes } = this.#outbox;
     // A larger datagram counts as several, since it takes as much of a receiver's buffer.
-    const share = Math.max(1, fanOut) * Math.max(1, datagramBytes / limits.datagramBytesUsual);
+    const share =
+      Math.max(1, fanOut) * Math.max(1, datagramBytes / protocolLimits.datagramBytesUsual);
     this.#resumeMs = Number.NEGATIVE_INFINITY;
     for (let slice = limits.sendSliceDatagramsMax; slice > 0 && this.pending; slice -= share) {
       if (this.#outbox.backlogBytes > limits.sendQueuePauseBytes) {
@@ -230,7 +237,7 @@ export class OutgoingStream {
 
   /** Whether this node has written more than it may send, for longer than repair would need. */
   isBehind(nowMs: number): boolean {
-    return nowMs >= this.#behindSinceMs + limits.mismatchMs;
+    return nowMs >= this.#behindSinceMs + reconcileLimits.mismatchMs;
   }
 
   #sendNext(nowMs: number): void {
@@ -418,7 +425,7 @@ function trainOf(block: Uint8Array, datagramBytes: number): Train {
     return { block, count: 1, pieceBytes: 0, index: 0 };
   // The number of fragments is limited. Those of a large block may be too large for a narrow
   // path; anti-entropy then brings the block to the peers behind it.
-  const leastBytes = Math.ceil(block.length / limits.fragmentsPerMessageMax);
+  const leastBytes = Math.ceil(block.length / protocolLimits.fragmentsPerMessageMax);
   const pieceBytes = Math.max(fragmentBytesOf(datagramBytes), leastBytes);
   const count = Math.ceil(block.length / pieceBytes);
   return { block, count, pieceBytes, index: 0 };

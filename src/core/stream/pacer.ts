@@ -1,5 +1,5 @@
 import { TokenBucket } from "../../base/token-bucket.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 /** The traffic since the last look, for `RateControl`. */
 export interface Sent {

@@ -1,6 +1,6 @@
-import { limits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import { Laggards, type Receiver } from "./laggards.ts";
+import { limits } from "./limits.ts";
 import type { Pacer, Sent } from "./pacer.ts";
 
 /** A cut goes down to what the worst receiver got, less a margin, but no deeper than `cutMin`. */

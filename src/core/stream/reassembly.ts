@@ -1,5 +1,5 @@
 import type { Fragment } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 interface Partial {
   readonly pieces: (Uint8Array | undefined)[];

@@ -1,6 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import { type DeltaFrame, type Fragment, Tag } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 const frameOverheadBytes = 100;
 
@@ -58,8 +59,9 @@ export class RepairRing {
   readonly #pages: Uint8Array[] = [];
   /** The end of a page stays free if the next frame does not fit there. */
   readonly #pagesMax =
-    Math.ceil(limits.repairRingBytesMax / (limits.repairRingPageBytes - limits.datagramBytesMax)) +
-    1;
+    Math.ceil(
+      limits.repairRingBytesMax / (limits.repairRingPageBytes - protocolLimits.datagramBytesMax),
+    ) + 1;
   #page = 0;
   /** The position of the first free byte in the page. */
   #offset = 0;
@@ -71,7 +73,7 @@ export class RepairRing {
   push(frame: DeltaFrame | Fragment): void {
     assert(frame.sequence === this.#next, "sequence numbers are consecutive");
     const content = frame.tag === Tag.delta ? frame.block : frame.bytes;
-    assert(content.length <= limits.datagramBytesMax, "a frame fits a datagram");
+    assert(content.length <= protocolLimits.datagramBytesMax, "a frame fits a datagram");
     this.#next += 1;
     this.#bytes += content.length + frameOverheadBytes;
     while (

@@ -1,11 +1,12 @@
 import type { Block, DeltaCodec, DeltaPacker } from "../../protocol/delta-codec.ts";
 import type { DifferenceCodec, DifferenceTable } from "../../protocol/difference-codec.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { type Attribute, copyOf, type SessionDelta, valueBytesOf } from "../../session/record.ts";
 import { names } from "../commands/session-size.ts";
 import type { Counters } from "../counters.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import { hasValue, inOrderOf, versionOf } from "./difference-base.ts";
+import { limits } from "./limits.ts";
 
 /** What the peers are taken to have of the attributes that unsent writes have replaced. */
 interface Base {
@@ -78,7 +79,7 @@ export class StreamPacker {
     const bytes = bytesOf(replaced) + replaced.length * limits.differenceAttributeBytes;
     const isFull =
       this.#baseBytes + bytes > limits.differenceBasesBytesMax ||
-      base.attributes.length + replaced.length > limits.attributesPerSessionMax;
+      base.attributes.length + replaced.length > protocolLimits.attributesPerSessionMax;
     if (replaced.length === 0 || isFull) return;
     for (const old of replaced) base.attributes.push(copyOf(old));
     base.bytes += bytes;
@@ -123,7 +124,7 @@ export class StreamPacker {
   /** Whether one value is so large and so different that no script could be short enough. */
   #isMostlyNew(written: readonly Attribute[], bytes: number, held: readonly Attribute[]): boolean {
     for (const { name, value = "" } of written) {
-      if (value.length <= bytes * limits.differenceShareMax) continue;
+      if (value.length <= bytes * protocolLimits.differenceShareMax) continue;
       const old = held.find((each) => each.name === name);
       return old !== undefined && !this.#codec.resembles(value, old);
     }

@@ -1,7 +1,8 @@
 import type { Now } from "../../base/now.ts";
 import type { Heartbeat } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { stampWallMs } from "../../session/stamp.ts";
+import { limits } from "./limits.ts";
 
 /**
  * The time that a peer follows, as its heartbeats tell. A heartbeat that was delayed makes the peer
@@ -41,7 +42,7 @@ export class PeerClock {
    * lain here while this process was suspended. A shorter delay may be that of a busy node.
    */
   isOutdated({ wallMs }: Heartbeat, monotonicMs: number): boolean {
-    return wallMs - monotonicMs + limits.downAfterMs < this.#offsetMs;
+    return wallMs - monotonicMs + protocolLimits.downAfterMs < this.#offsetMs;
   }
 
   /**
@@ -49,7 +50,7 @@ export class PeerClock {
    * may be that to the first.
    */
   ask(draw: () => number, monotonicMs: number): number {
-    const isOpen = this.#isAsked && monotonicMs < this.#askedMs + limits.freshMs;
+    const isOpen = this.#isAsked && monotonicMs < this.#askedMs + protocolLimits.freshMs;
     if (isOpen && this.#nonce !== undefined) return this.#nonce;
     this.#nonce = draw();
     this.#askedMs = monotonicMs;
@@ -79,14 +80,14 @@ export class PeerClock {
       this.#offsetMs = Math.min(latestMs, Math.max(offsetMs, this.#offsetMs));
       this.#lowerMs = Number.NEGATIVE_INFINITY;
     } else this.#late(offsetMs, monotonicMs);
-    this.isInDoubt = offsetMs < this.#offsetMs - limits.timeApartMs;
+    this.isInDoubt = offsetMs < this.#offsetMs - protocolLimits.timeApartMs;
   }
 
   #late(offsetMs: number, monotonicMs: number): void {
     if (this.#lowerMs === Number.NEGATIVE_INFINITY) this.#sinceMs = monotonicMs;
     this.#lowerMs = Math.max(this.#lowerMs, offsetMs);
     if (monotonicMs < this.#sinceMs + limits.timeDelayedMs) return;
-    const isLittle = this.#lowerMs >= this.#offsetMs - limits.timeApartMs;
+    const isLittle = this.#lowerMs >= this.#offsetMs - protocolLimits.timeApartMs;
     if (isLittle || !this.#answersWithTime) this.#offsetMs = this.#lowerMs;
     this.#lowerMs = Number.NEGATIVE_INFINITY;
   }
@@ -96,7 +97,7 @@ export class PeerClock {
    * So a heartbeat that tells a much earlier time is an old one.
    */
   unproven(clockTime: number, monotonicMs: number): void {
-    const leastMs = stampWallMs(clockTime) - limits.clockDriftMsMax - monotonicMs;
+    const leastMs = stampWallMs(clockTime) - protocolLimits.clockDriftMsMax - monotonicMs;
     this.#offsetMs = Math.max(this.#offsetMs, leastMs);
   }
 

@@ -1,6 +1,6 @@
 import type { Now } from "../../base/now.ts";
 import type { Phase } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
 import { stampTimeOf } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
@@ -13,6 +13,7 @@ import type { Outbox } from "../outbox.ts";
 import type { Store } from "../store/store.ts";
 import { type Camp, campsOf, middleOf, type Voter } from "./camps.ts";
 import { type ClusterTime, isPlausible } from "./cluster-time.ts";
+import { limits } from "./limits.ts";
 
 /**
  * Nodes move to another time by a multiple of this. So all nodes of a camp give the same new
@@ -62,7 +63,7 @@ export class TimeAgreement {
 
   /** The sessions from the disk follow a time that is so far ahead of ours. */
   restored(aheadMs: number, now: Now): void {
-    if (Math.abs(aheadMs) > limits.timeApartMs) this.#follow({ aheadMs, members: [] }, now);
+    if (Math.abs(aheadMs) > protocolLimits.timeApartMs) this.#follow({ aheadMs, members: [] }, now);
   }
 
   /**
@@ -80,7 +81,7 @@ export class TimeAgreement {
    */
   tick(now: Now): Now {
     if (now.monotonicMs < this.#dueMs) return now;
-    this.#dueMs = now.monotonicMs + limits.heartbeatMs / 2;
+    this.#dueMs = now.monotonicMs + protocolLimits.heartbeatMs / 2;
     for (const peer of this.#self.peers.up()) this.#compare(peer, now);
     this.#lookAtMachine();
     return this.#settle(now);
@@ -95,7 +96,7 @@ export class TimeAgreement {
     const { clock } = peer;
     const aheadMs = clock.aheadMs(now);
     if (aheadMs === undefined) return;
-    if (Math.abs(aheadMs) > limits.clockDriftMsMax) {
+    if (Math.abs(aheadMs) > protocolLimits.clockDriftMsMax) {
       if (clock.isApart) return;
       clock.apartSinceMs = now.monotonicMs;
       // The peer may write what this node does not take in.
@@ -109,7 +110,7 @@ export class TimeAgreement {
   }
 
   #lookAtMachine(): void {
-    const isWrong = Math.abs(this.#self.time.machineAheadMs) > limits.timeApartMs;
+    const isWrong = Math.abs(this.#self.time.machineAheadMs) > protocolLimits.timeApartMs;
     if (isWrong && !this.#machineIsWrong) this.#self.counters.clock.stepsRefused += 1;
     this.#machineIsWrong = isWrong;
   }
@@ -121,7 +122,7 @@ export class TimeAgreement {
     const camps = campsOf(voters);
     const [best] = camps;
     if (best === undefined) return now;
-    const isStray = Math.abs(best.aheadMs) > limits.timeApartMs;
+    const isStray = Math.abs(best.aheadMs) > protocolLimits.timeApartMs;
     const home = camps.find(({ members }) => members.some(({ clock }) => clock === undefined));
     // The other side may be unable to come over to our time. If it has as many nodes as ours, we go
     // over to its time after a while.
@@ -140,10 +141,10 @@ export class TimeAgreement {
   }
 
   #patienceMs({ joined }: Camp, isStray: boolean): number {
-    if (!isStray) return limits.timeStubbornMs;
+    if (!isStray) return protocolLimits.timeStubbornMs;
     if (this.#self.phase !== "joining") return limits.timeStrayMs;
     // Nodes that start together have heard of each other by the last hello.
-    return joined > 0 ? 0 : Math.max(...limits.helloMs);
+    return joined > 0 ? 0 : Math.max(...protocolLimits.helloMs);
   }
 
   #voters(now: Now): Voter[] {
@@ -155,7 +156,7 @@ export class TimeAgreement {
     for (const { clock, heartbeatMs, phase: theirs, count, stubs } of this.#self.peers.up()) {
       const aheadMs = clock.aheadMs(now);
       if (aheadMs === undefined || !isPlausible(now.wallMs + aheadMs)) continue;
-      if (now.monotonicMs > heartbeatMs + limits.freshMs) continue;
+      if (now.monotonicMs > heartbeatMs + protocolLimits.freshMs) continue;
       voters.push({ aheadMs, hasJoined: theirs !== "joining", records: count + stubs, clock });
     }
     return voters;
@@ -168,7 +169,9 @@ export class TimeAgreement {
   #correctionMs(voters: readonly Voter[]): number {
     const shown = voters.map(({ aheadMs, clock }) => {
       const { machineAheadMs } = clock ?? this.#self.time;
-      return aheadMs + (Math.abs(machineAheadMs) <= limits.timeApartMs ? machineAheadMs : 0);
+      return (
+        aheadMs + (Math.abs(machineAheadMs) <= protocolLimits.timeApartMs ? machineAheadMs : 0)
+      );
     });
     const middleMs = middleOf(shown);
     // The time that datagrams take would otherwise slow down all clocks, for ever.
@@ -184,7 +187,7 @@ export class TimeAgreement {
     const keptMs = this.#keptUntilMs(camp, byMs, moved.wallMs);
     // The last writes before a suspension may be stamped in the millisecond of waking, or ahead of it.
     const isJustBefore =
-      byMs > 0 && this.#suspendedTime <= stampTimeOf(keptMs + limits.clockDriftMsMax);
+      byMs > 0 && this.#suspendedTime <= stampTimeOf(keptMs + protocolLimits.clockDriftMsMax);
     const keptTime = Math.max(isJustBefore ? this.#suspendedTime : 0, stampTimeOf(keptMs));
     const correction = { keptTime, byMs };
     const { records, latestTime } = this.#self.store.restamp(correction, moved.wallMs);
@@ -211,14 +214,14 @@ export class TimeAgreement {
    */
   #keptUntilMs({ members }: Pick<Camp, "members">, byMs: number, wallMs: number): number {
     const sharedMs = Math.max(0, ...members.map(({ clock }) => clock?.sharedUntilMs ?? 0));
-    const isSmall = Math.abs(byMs) <= limits.clockDriftMsMax;
+    const isSmall = Math.abs(byMs) <= protocolLimits.clockDriftMsMax;
     // If this host has slept since, it knows when it woke up, which may have been for a write.
     // Otherwise our last writes may have reached them after their last heartbeat reached us.
     const wokeMs = this.#self.time.machineSetMs - 1;
-    const partedMs = wokeMs >= sharedMs ? wokeMs : sharedMs + 2 * limits.heartbeatMs;
+    const partedMs = wokeMs >= sharedMs ? wokeMs : sharedMs + 2 * protocolLimits.heartbeatMs;
     const { untilMs } = this.#self.restoration;
     const apartMs = Math.max(untilMs, sharedMs === 0 ? 0 : partedMs);
     const keptMs = isSmall ? Number.MAX_SAFE_INTEGER : apartMs;
-    return byMs < 0 ? Math.min(keptMs, wallMs + limits.clockDriftMsMax) : keptMs;
+    return byMs < 0 ? Math.min(keptMs, wallMs + protocolLimits.clockDriftMsMax) : keptMs;
   }
 }

@@ -1,7 +1,8 @@
 import { networkInterfaces } from "node:os";
 import type { Configuration } from "../../configuration/configuration.ts";
 import type { Driver } from "../../net/driver.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "../../net/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { BackingLink } from "../backing-link.ts";
 import { uplinkWarnings } from "../uplink.ts";
 import { BackingWarnings } from "./backing-warnings.ts";
@@ -89,7 +90,7 @@ export function floodWarnings({ shield }: Pick<Driver, "shield">, nowMs: number)
   if (nowMs < shield.refusedMs + 2 * limits.floodRetryMs) {
     const text =
       "the group is flooded, and the system refuses to hear its members only: let it take longer " +
-      `lists (sysctl -w net.ipv4.igmp_max_msf=${limits.peersMax}), and find who else sends there`;
+      `lists (sysctl -w net.ipv4.igmp_max_msf=${protocolLimits.peersMax}), and find who else sends there`;
     return [{ code: "group_limit_low", text }];
   }
   if (!shield.isFlooded) return [];

@@ -1,6 +1,6 @@
 import type { Replica } from "../../core/replica.ts";
 import { Feature } from "../../protocol/features.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "../limits.ts";
 import { Growth } from "./growth.ts";
 import type { Warning } from "./warnings.ts";
 

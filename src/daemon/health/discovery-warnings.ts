@@ -1,6 +1,6 @@
 import type { Doubts } from "../../core/membership/evidence.ts";
+import { limits } from "../../core/membership/limits.ts";
 import type { Replica } from "../../core/replica.ts";
-import { limits } from "../../protocol/limits.ts";
 import type { Warning } from "./warnings.ts";
 
 /** Warns of nodes that should be in reach and are not, and of what that has cost. */

@@ -1,4 +1,4 @@
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "../limits.ts";
 
 /** Detects a counter that grows steadily. Occasional increments do not count. */
 export class Growth {

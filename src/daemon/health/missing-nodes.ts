@@ -1,9 +1,9 @@
 import type { NetworkInterfaceInfo } from "node:os";
 import type { Configuration } from "../../configuration/configuration.ts";
+import { limits } from "../../core/membership/limits.ts";
 import type { Peer } from "../../core/membership/peer.ts";
 import { parseAddress } from "../../net/address.ts";
 import { type Interfaces, isLoopback } from "../../net/interface-choice.ts";
-import { limits } from "../../protocol/limits.ts";
 import type { Warning } from "./warnings.ts";
 
 /** What this node knows of itself and of the others. */

@@ -1,6 +1,6 @@
 import type { Now } from "../../base/now.ts";
 import type { Peer } from "../../core/membership/peer.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "../limits.ts";
 import { standingOf } from "./peer-standing.ts";
 import type { WarningCode } from "./warning-codes.ts";
 import type { Warning } from "./warnings.ts";

@@ -1,6 +1,6 @@
 import { refusals } from "../../local/redis/refusals.ts";
 import type { Cause, RefusedCommand } from "../../local/redis/refused-commands.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "../limits.ts";
 import type { Warning } from "./warnings.ts";
 
 type Refused = Readonly<RefusedCommand>;

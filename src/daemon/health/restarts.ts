@@ -1,6 +1,6 @@
 import type { Peer } from "../../core/membership/peer.ts";
 import type { BootId } from "../../protocol/frames.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "../limits.ts";
 import type { Warning } from "./warnings.ts";
 
 /** Detects nodes in a restart loop, by counting their boot ids that were up. */

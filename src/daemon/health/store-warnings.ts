@@ -1,6 +1,6 @@
 import type { Configuration } from "../../configuration/configuration.ts";
 import type { Replica } from "../../core/replica.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "../limits.ts";
 import type { Warning } from "./warnings.ts";
 
 /** Warns that the store is nearly full, as long as it has evicted no session. */

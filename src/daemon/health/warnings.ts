@@ -1,5 +1,5 @@
 import { backOffMs } from "../../base/back-off.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "../limits.ts";
 import type { Log } from "../log.ts";
 import { compareWarnings, type WarningCode } from "./warning-codes.ts";
 

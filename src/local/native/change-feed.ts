@@ -1,12 +1,13 @@
 import type { Change, Observer } from "../../core/store/change.ts";
-import { limits } from "../../protocol/limits.ts";
 import {
   encodeInvalidations,
   encodeWatchEvents,
   type WatchEvent,
 } from "../protocol/event-codec.ts";
+import { limits as frameLimits } from "../protocol/limits.ts";
 import { EventKind } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
+import { limits } from "./limits.ts";
 import type { ServerCounters } from "./server-counters.ts";
 
 const kindOf: Readonly<Record<Change, number | undefined>> = {
@@ -148,7 +149,7 @@ export class Subscription {
 
   /** False: the connection has too many watches already. */
   watch(requestId: number, prefix: string): boolean {
-    if (this.#watches.size >= limits.watchesPerClientMax) return false;
+    if (this.#watches.size >= frameLimits.watchesPerClientMax) return false;
     this.#watches.set(requestId, prefix);
     this.#feed.setWatching(this, true);
     return true;

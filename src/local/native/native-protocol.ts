@@ -1,12 +1,13 @@
 import type { NamedValue } from "../../core/commands/commands.ts";
-import { limits } from "../../protocol/limits.ts";
 import { nameOf, type RefusalReason, Verb } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import type { BadRequest, HelloRequest, Request } from "../protocol/requests.ts";
 import { commonVersion, type Versions, versionMismatch } from "../protocol/versions.ts";
 import type { Connection, LogFields, Protocol } from "../socket/connection.ts";
 import type { ClientRole } from "../socket/connections.ts";
+import { limits as socketLimits } from "../socket/limits.ts";
 import type { ChangeFeed, Subscription } from "./change-feed.ts";
+import { limits } from "./limits.ts";
 import type { Caller, RequestHandler } from "./request-handler.ts";
 import { RequestStream } from "./request-stream.ts";
 import type { ServerCounters } from "./server-counters.ts";
@@ -53,7 +54,7 @@ export class NativeProtocol implements Protocol, Caller {
   }
 
   get heldBytes(): number {
-    const eventBytes = this.subscription.waiting * limits.localEventBytes;
+    const eventBytes = this.subscription.waiting * socketLimits.localEventBytes;
     return this.input.heldBytes + this.waitingBytes + eventBytes;
   }
 
@@ -129,6 +130,6 @@ function costOf(request: Request | BadRequest): number {
 function costOfWrite(values: readonly NamedValue[], removals: number): number {
   let bytes = 0;
   for (const { value } of values) bytes += value.length;
-  const attributes = (values.length + removals) / limits.localAttributesPerRequest;
-  return 1 + Math.floor(attributes + bytes / limits.localBytesPerRequest);
+  const attributes = (values.length + removals) / socketLimits.localAttributesPerRequest;
+  return 1 + Math.floor(attributes + bytes / socketLimits.localBytesPerRequest);
 }

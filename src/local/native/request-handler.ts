@@ -1,7 +1,7 @@
 import { unreachable } from "../../base/assert.ts";
+import { limits as backingLimits } from "../../core/backing/limits.ts";
 import type { Ack, ListPage, WriteOutcome } from "../../core/commands/commands.ts";
 import { type Doubt, doubts, type Need } from "../../core/reads/doubts.ts";
-import { limits } from "../../protocol/limits.ts";
 import { consistencyFeature, type RefusalReason, Verb } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import {
@@ -38,6 +38,7 @@ import type { Connection } from "../socket/connection.ts";
 import { countStored, StoredLists, scanAll } from "../stored-queries.ts";
 import { increment, lock, reasonOf, take } from "./atomic-commands.ts";
 import type { Subscription } from "./change-feed.ts";
+import { limits } from "./limits.ts";
 import type { ServerCounters } from "./server-counters.ts";
 
 /** The client whose requests are handled. */
@@ -302,13 +303,13 @@ export class RequestHandler {
     };
     onLoaded();
     caller.connection.defer();
-    caller.waitingBytes += limits.backingBatchBytes;
+    caller.waitingBytes += backingLimits.backingBatchBytes;
     scanAll(
       backing,
       { owner, onLoaded },
       () => true,
       (last) => {
-        caller.waitingBytes -= limits.backingBatchBytes;
+        caller.waitingBytes -= backingLimits.backingBatchBytes;
         this.#destroyAll(request, caller, { count, stamp, complete: typeof last !== "string" });
       },
     );
@@ -336,7 +337,7 @@ export class RequestHandler {
     caller: Caller,
     write: (found: T) => void,
   ) {
-    const answer = defer(caller, limits.backingBatchBytes);
+    const answer = defer(caller, backingLimits.backingBatchBytes);
     return (found: T | ScanFailure): void =>
       answer(() => {
         if (typeof found !== "string") write(found);

@@ -1,8 +1,9 @@
-import { limits } from "../../protocol/limits.ts";
 import { FrameSplitter } from "../protocol/framing.ts";
+import { limits } from "../protocol/limits.ts";
 import { MsgpackReader } from "../protocol/msgpack-reader.ts";
 import { decodeRequest } from "../protocol/request-decoder.ts";
 import type { BadRequest, Request } from "../protocol/requests.ts";
+import { limits as socketLimits } from "../socket/limits.ts";
 
 type Requests = readonly (Request | BadRequest)[];
 
@@ -56,7 +57,7 @@ export class RequestStream {
     this.#taken = 0;
     const first = this.#decodeOne();
     if (first === undefined || this.#splitter.unread === 0) return first;
-    return this.#decodeBehind(first, Math.min(countMax, limits.localRequestsAheadMax));
+    return this.#decodeBehind(first, Math.min(countMax, socketLimits.localRequestsAheadMax));
   }
 
   #decodeBehind(first: Request | BadRequest, countMax: number): Request | BadRequest {

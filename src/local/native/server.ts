@@ -1,11 +1,12 @@
-import { limits } from "../../protocol/limits.ts";
 import type { Verb } from "../protocol/messages.ts";
 import { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import { localVersions, type Versions } from "../protocol/versions.ts";
 import type { SessionService } from "../service.ts";
 import type { Connection, Protocol } from "../socket/connection.ts";
+import { limits as socketLimits } from "../socket/limits.ts";
 import { type SocketOptions, SocketServer } from "../socket/socket-server.ts";
 import { ChangeFeed } from "./change-feed.ts";
+import { limits } from "./limits.ts";
 import { type NativeContext, NativeProtocol } from "./native-protocol.ts";
 import { RequestHandler } from "./request-handler.ts";
 import { createServerCounters, type ServerCounters } from "./server-counters.ts";
@@ -39,12 +40,12 @@ export class LocalServer extends SocketServer<ServerCounters> {
         (observer) => service.observe(observer),
         counters,
         options.trackedMax,
-        (events) => this.connections.grew(events * limits.localEventBytes),
+        (events) => this.connections.grew(events * socketLimits.localEventBytes),
       ),
       handler: new RequestHandler(service, writer, counters, options.verbs),
       versions: options.versions ?? localVersions,
       helloMsMax: options.helloMsMax ?? limits.localHelloMsMax,
-      shortStayMsMax: options.shortStayMsMax ?? limits.localShortStayMsMax,
+      shortStayMsMax: options.shortStayMsMax ?? socketLimits.localShortStayMsMax,
     };
   }
 

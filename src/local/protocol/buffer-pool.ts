@@ -2,7 +2,7 @@
  * Keeps large buffers for the next use. V8 starts a full garbage collection when enough of them were
  * allocated, so a new one for each batch of large replies would cause several a second.
  */
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 /** The spare buffers by their length, which is a power of two. */
 const spares = new Map<number, Buffer[]>();

@@ -1,4 +1,5 @@
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 /**
  * The vocabulary of the local protocol. A request is `[requestId, verb, ...arguments]`, its reply
@@ -84,19 +85,22 @@ export const refusals = {
   verbForbidden: [ErrorCode.forbidden, "not allowed on the stats socket"],
   idInvalid: [
     ErrorCode.invalid,
-    `a session id has 1 to ${limits.sessionIdBytesMax} bytes of UTF-8`,
+    `a session id has 1 to ${protocolLimits.sessionIdBytesMax} bytes of UTF-8`,
   ],
   nameInvalid: [
     ErrorCode.invalid,
-    `the name of an attribute has 1 to ${limits.attributeNameBytesMax} bytes of UTF-8`,
+    `the name of an attribute has 1 to ${protocolLimits.attributeNameBytesMax} bytes of UTF-8`,
   ],
   nameRepeated: [ErrorCode.invalid, "a request names an attribute twice"],
   numberInvalid: [ErrorCode.invalid, "a time is whole milliseconds from 0 up to ten years"],
-  ownerInvalid: [ErrorCode.invalid, `an owner has 1 to ${limits.ownerBytesMax} bytes of UTF-8`],
+  ownerInvalid: [
+    ErrorCode.invalid,
+    `an owner has 1 to ${protocolLimits.ownerBytesMax} bytes of UTF-8`,
+  ],
   optionInvalid: [ErrorCode.invalid, "unknown or repeated option for this write"],
   ackInvalid: [
     ErrorCode.invalid,
-    `an ack is a number of peers, 1 to ${limits.peersMax}, and 1 to ${limits.confirmMsMax} ms`,
+    `an ack is a number of peers, 1 to ${protocolLimits.peersMax}, and 1 to ${protocolLimits.confirmMsMax} ms`,
   ],
   stampInvalid: [ErrorCode.invalid, "a stamp is what an earlier write was answered with"],
   listInvalid: [
@@ -113,9 +117,12 @@ export const refusals = {
   ],
   attributesTooMany: [
     ErrorCode.tooLarge,
-    `a session has at most ${limits.attributesPerSessionMax} attributes`,
+    `a session has at most ${protocolLimits.attributesPerSessionMax} attributes`,
   ],
-  sessionTooLarge: [ErrorCode.tooLarge, `a session has at most ${limits.sessionBytesMax} bytes`],
+  sessionTooLarge: [
+    ErrorCode.tooLarge,
+    `a session has at most ${protocolLimits.sessionBytesMax} bytes`,
+  ],
   replyTooLarge: [ErrorCode.tooLarge, "the answer does not fit a frame"],
   sessionExists: [ErrorCode.conflict, "a session of this id is alive"],
   sessionChanged: [ErrorCode.conflict, "another write came first: the stamp is not the latest"],
@@ -132,7 +139,7 @@ export const refusals = {
   ],
   lockInvalid: [
     ErrorCode.invalid,
-    `a lock has a holder of 1 to ${limits.ownerBytesMax} bytes, and lasts 1 ms to ten years`,
+    `a lock has a holder of 1 to ${protocolLimits.ownerBytesMax} bytes, and lasts 1 ms to ten years`,
   ],
   leaseMissing: [
     ErrorCode.notDone,

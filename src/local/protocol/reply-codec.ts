@@ -5,9 +5,10 @@ import type {
   PackedView,
   WriteOutcome,
 } from "../../core/commands/commands.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Stamp } from "../../session/stamp.ts";
 import { frameHeaderBytes } from "./framing.ts";
+import { limits } from "./limits.ts";
 import { type RefusalReason, refusals, Status } from "./messages.ts";
 import type { MsgpackReader } from "./msgpack-reader.ts";
 import type { MsgpackWriter } from "./msgpack-writer.ts";
@@ -86,7 +87,7 @@ export function encodeGetReply(
 
 /** Whether there is a value that is a text, and can be an owner. */
 function isText(bytes: Uint8Array, at: number, length: number): boolean {
-  if (length < 0 || length > limits.ownerBytesMax) return false;
+  if (length < 0 || length > protocolLimits.ownerBytesMax) return false;
   return isUtf8(bytes.subarray(at, at + length));
 }
 

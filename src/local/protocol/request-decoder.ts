@@ -1,5 +1,6 @@
 import type { NamedValue } from "../../core/commands/commands.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
+import { limits } from "./limits.ts";
 import { type RefusalReason, Verb } from "./messages.ts";
 import type { MsgpackReader } from "./msgpack-reader.ts";
 import {
@@ -150,7 +151,7 @@ function decodeLock(
   const holder = reader.value();
   const ttlMs = reader.number();
   const isValid =
-    isWithin(holder.length, limits.ownerBytesMax) &&
+    isWithin(holder.length, protocolLimits.ownerBytesMax) &&
     isDuration(ttlMs) &&
     (ttlMs > 0 || verb === Verb.extendLock);
   return isValid ? { requestId, verb, id, holder, ttlMs } : bad(requestId, "lockInvalid");
@@ -217,7 +218,8 @@ function decodePatch(reader: MsgpackReader, requestId: number): WriteRequest | B
   const set = decodeAttributes(reader);
   if (typeof set === "string") return bad(requestId, set, reader);
   const count = reader.arrayHeader();
-  if (count > limits.attributesPerSessionMax) return bad(requestId, "attributesTooMany", reader);
+  if (count > protocolLimits.attributesPerSessionMax)
+    return bad(requestId, "attributesTooMany", reader);
   const unset: string[] = [];
   for (let index = 0; index < count && !reader.failed; index++) {
     unset.push(reader.text());
@@ -244,7 +246,7 @@ function decodeList(
   hasOwner: boolean,
 ): Request | BadRequest {
   const prefix = reader.text();
-  const prefixFits = reader.textBytes <= limits.sessionIdBytesMax;
+  const prefixFits = reader.textBytes <= protocolLimits.sessionIdBytesMax;
   const limit = reader.number();
   const limitFits = Number.isInteger(limit) && limit >= 1 && limit <= limits.listPageMax;
   const cursor = reader.text();
@@ -282,7 +284,7 @@ function decodeFeed(
 ): Request | BadRequest {
   if (verb === Verb.watch) {
     const prefix = reader.text();
-    const isShort = reader.textBytes <= limits.sessionIdBytesMax;
+    const isShort = reader.textBytes <= protocolLimits.sessionIdBytesMax;
     return isShort ? { requestId, verb, prefix } : bad(requestId, "watchInvalid", reader);
   }
   const number = reader.number();
@@ -295,7 +297,7 @@ function decodeFeed(
 
 function decodeAttributes(reader: MsgpackReader): NamedValue[] | RefusalReason {
   const count = reader.mapHeader();
-  if (count > limits.attributesPerSessionMax) return "attributesTooMany";
+  if (count > protocolLimits.attributesPerSessionMax) return "attributesTooMany";
   const attributes: NamedValue[] = [];
   for (let index = 0; index < count && !reader.failed; index++) {
     const name = reader.name();

@@ -1,12 +1,14 @@
 import type { Held } from "../../core/commands/key-commands.ts";
+import { limits as commandsLimits } from "../../core/commands/limits.ts";
 import { attributeBytes } from "../../core/store/stored-record.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { hashId } from "../../session/fingerprint.ts";
 import { type Attribute, type Value, valueBytesOf } from "../../session/record.ts";
 import { compareStamps, stampTimeOf } from "../../session/stamp.ts";
 import type { KeyService } from "../service.ts";
 import { reservedPrefix, treePrefix } from "./key-ids.ts";
 import type { Keyspace } from "./keyspace.ts";
+import { limits } from "./limits.ts";
 import {
   chainOf,
   childOf,
@@ -78,7 +80,7 @@ class Page {
   /** A removal counts until it can be shed, so that a busy collection spreads over pages. */
   load(nowMs: number): { count: number; bytes: number } {
     if (this.#load !== undefined) return this.#load;
-    const settledTime = stampTimeOf(nowMs - limits.redisTogetherMs);
+    const settledTime = stampTimeOf(nowMs - commandsLimits.redisTogetherMs);
     const load = { count: this.changes.size, bytes: 0 };
     for (const [name, value] of this.changes) load.bytes += bytesOf(name, value);
     const count = (attribute: Attribute | undefined, sign: 1 | -1) => {
@@ -170,7 +172,7 @@ export class Collection {
     if (holder !== undefined && value === undefined) return false;
     const packed = packItem(name, item, value ?? emptyText);
     const bytes = bytesOf(name, packed);
-    if (bytes > limits.sessionBytesMax) this.#refusal ??= "tooLarge";
+    if (bytes > protocolLimits.sessionBytesMax) this.#refusal ??= "tooLarge";
     for (const page of others) page.set(name, undefined);
     const grownBytes = bytes - bytesOf(name, holder?.get(name));
     const stays = holder !== undefined && (grownBytes <= 0 || this.#fits(holder, grownBytes));
@@ -260,13 +262,13 @@ export class Collection {
   }
 
   #fits(page: Page, bytes: number): boolean {
-    return page.load(this.#keys.nowMs()).bytes + bytes <= limits.sessionBytesMax;
+    return page.load(this.#keys.nowMs()).bytes + bytes <= protocolLimits.sessionBytesMax;
   }
 
   #roomFor(name: string, bytes: number): Page {
     const nowMs = this.#keys.nowMs();
     const top = this.#top;
-    if (top.load(nowMs).count < limits.attributesPerSessionMax && this.#fits(top, bytes))
+    if (top.load(nowMs).count < protocolLimits.attributesPerSessionMax && this.#fits(top, bytes))
       return top;
     const tree = this.#trees[0] ?? this.#plant();
     const path = this.#path(tree, name);

@@ -1,6 +1,5 @@
 import { ackOfAll } from "../../core/consistency/write-barrier.ts";
 import { type Doubt, doubts } from "../../core/reads/doubts.ts";
-import { limits } from "../../protocol/limits.ts";
 import { refusalOf, resolveThenRun } from "../resolve-then-run.ts";
 import { runAtomically } from "../run-atomically.ts";
 import type { SessionService } from "../service.ts";
@@ -12,6 +11,7 @@ import { findCommand } from "./command-table.ts";
 import { isConditional } from "./conditional-commands.ts";
 import type { Databases } from "./databases.ts";
 import { flushesId, keyOfBytes } from "./key-ids.ts";
+import { limits } from "./limits.ts";
 import { ScriptCache } from "./lua/script-cache.ts";
 import { fetchingPages, PageMissing } from "./pages.ts";
 import type { ReplyWriter } from "./reply-writer.ts";

@@ -1,7 +1,8 @@
 import { isAscii } from "node:buffer";
-import { limits } from "../../protocol/limits.ts";
+import { limits as socketLimits } from "../socket/limits.ts";
 import { Arguments } from "./arguments.ts";
 import { splitInline } from "./inline-command.ts";
+import { limits } from "./limits.ts";
 
 const noBytes = Buffer.alloc(0);
 /** Above this many digits a length is wrong, whatever it says. */
@@ -109,7 +110,7 @@ export class CommandStream {
     const first = this.#cutOne();
     if (first === undefined || this.unread === 0) return first;
     this.#ahead.push(first);
-    while (this.#ahead.length < Math.min(countMax, limits.localRequestsAheadMax)) {
+    while (this.#ahead.length < Math.min(countMax, socketLimits.localRequestsAheadMax)) {
       const command = this.#cutOne();
       if (command === undefined) break;
       this.#ahead.push(command);
@@ -143,7 +144,7 @@ export class CommandStream {
 
   #complete(command: Arguments): Arguments {
     this.#skippedBytes = 0;
-    this.#place = (this.#place + 1) % (limits.localRequestsAheadMax + 1);
+    this.#place = (this.#place + 1) % (socketLimits.localRequestsAheadMax + 1);
     this.#pool[this.#place] ??= new Arguments();
     return command;
   }

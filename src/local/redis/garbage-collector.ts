@@ -1,9 +1,10 @@
+import { limits as backingLimits } from "../../core/backing/limits.ts";
 import type { Held } from "../../core/commands/key-commands.ts";
-import { limits } from "../../protocol/limits.ts";
 import { stampWallMs } from "../../session/stamp.ts";
 import type { KeyService, SessionService } from "../service.ts";
 import type { Flushes } from "./flushes.ts";
 import { databaseCount, flushesId, isPlain, pagePrefix, parseId, treePrefix } from "./key-ids.ts";
+import { limits } from "./limits.ts";
 import { chainOf, hasItems, linksOf, ownerIdName, pagesPrefixOf } from "./pages.ts";
 import { isMarked, kindOf, stringName, valueIn } from "./record-layout.ts";
 import { rawOf } from "./stored-value.ts";
@@ -82,7 +83,7 @@ export class GarbageCollector {
       return;
     }
     this.#storedCursor = undefined;
-    backing.scan({ owner: undefined, cursor, count: limits.backingScanCount }, (page) => {
+    backing.scan({ owner: undefined, cursor, count: backingLimits.backingScanCount }, (page) => {
       if (typeof page === "string") this.#storedCursor = page === "unavailable" ? cursor : "";
       else {
         this.#storedCursor = page.cursor;

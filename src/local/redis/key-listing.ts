@@ -1,8 +1,9 @@
 /** Lists the keys of a database, in the order of their ids. */
-import { limits } from "../../protocol/limits.ts";
+import { limits as frameLimits } from "../protocol/limits.ts";
 import type { Glob } from "./glob.ts";
 import { bytesOfKey, isPlain, keyOfBytes, parseId, prefixesOf, reservedPrefix } from "./key-ids.ts";
 import type { Keyspace } from "./keyspace.ts";
+import { limits } from "./limits.ts";
 import { keyName, valueIn } from "./record-layout.ts";
 import { rawOf } from "./stored-value.ts";
 
@@ -49,7 +50,7 @@ export function allKeysLike(
   glob: Glob,
   countMax: number,
 ): string[] | undefined {
-  const query = { glob, type: undefined, count: limits.listPageMax };
+  const query = { glob, type: undefined, count: frameLimits.listPageMax };
   const all: string[] = [];
   let position = "";
   do {

@@ -1,8 +1,8 @@
 import { createHash, timingSafeEqual } from "node:crypto";
-import { limits } from "../../protocol/limits.ts";
 import type { Connection } from "../socket/connection.ts";
 import type { Connections } from "../socket/connections.ts";
 import type { Arguments } from "./arguments.ts";
+import { limits } from "./limits.ts";
 import type { Refusal, RefusalCounters } from "./refusals.ts";
 
 export interface LoginOptions {

@@ -11,8 +11,8 @@
 import { randomBytes } from "node:crypto";
 import type { Held } from "../../core/commands/key-commands.ts";
 import type { Resolved } from "../../core/reads/doubts.ts";
+import { limits } from "../../core/reads/limits.ts";
 import type { StoredRecord } from "../../core/store/stored-record.ts";
-import { limits } from "../../protocol/limits.ts";
 import type { Value } from "../../session/record.ts";
 import type { KeyService, SessionService } from "../service.ts";
 import { chainMark, pagePrefix, reservedPrefix, treePrefix } from "./key-ids.ts";

@@ -1,5 +1,5 @@
-import { limits } from "../../protocol/limits.ts";
 import type { SessionState } from "../../session/record.ts";
+import { limits } from "./limits.ts";
 import type { LogoutRules } from "./logout-rules.ts";
 
 const { redisMissesMax, redisReadSetMax } = limits;

@@ -1,6 +1,6 @@
-import { limits } from "../../protocol/limits.ts";
 import type { Connection, Protocol } from "../socket/connection.ts";
 import type { ClientRole, Connections } from "../socket/connections.ts";
+import { limits as socketLimits } from "../socket/limits.ts";
 import type { SocketCounters } from "../socket/socket-counters.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Channels } from "./channels.ts";
@@ -8,6 +8,7 @@ import type { ClientState, Transaction, Watch } from "./client-state.ts";
 import type { CommandRunner } from "./command-runner.ts";
 import { CommandStream } from "./command-stream.ts";
 import { endSubscriptions } from "./commands/connection.ts";
+import { limits } from "./limits.ts";
 import { isHttp, type Logins, needsNoPassword } from "./logins.ts";
 import { ReadSet, type SharedReads } from "./read-set.ts";
 import type { Refusal } from "./refusals.ts";
@@ -75,7 +76,7 @@ export class RedisProtocol implements Protocol, ClientState {
   }
 
   tell(pattern: string | undefined, channel: string, text: string): void {
-    const bytes = text.length + limits.localEventBytes;
+    const bytes = text.length + socketLimits.localEventBytes;
     this.#messages.push({ pattern, channel, text });
     this.#messageBytes += bytes;
     this.#context.connections.grew(bytes);
@@ -115,7 +116,7 @@ export class RedisProtocol implements Protocol, ClientState {
     if (this.isAuthenticated) this.#context.runner.run(args, this);
     else this.#runUnauthenticated(args);
     this.#command = this.isBlocked ? args : undefined;
-    return 1 + Math.floor(args.bytes / limits.localBytesPerRequest);
+    return 1 + Math.floor(args.bytes / socketLimits.localBytesPerRequest);
   }
 
   refuse(reason: Refusal, text?: string): void {

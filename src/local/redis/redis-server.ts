@@ -1,6 +1,5 @@
 import type { Socket } from "node:net";
 import { assert } from "../../base/assert.ts";
-import { limits } from "../../protocol/limits.ts";
 import type { Connection, Protocol } from "../socket/connection.ts";
 import { LoopbackPort, type PortAddress } from "../socket/loopback-port.ts";
 import { createSocketCounters, type SocketCounters } from "../socket/socket-counters.ts";
@@ -8,6 +7,7 @@ import { type SocketOptions, SocketServer } from "../socket/socket-server.ts";
 import { Channels } from "./channels.ts";
 import { CommandRunner } from "./command-runner.ts";
 import { type DatabaseOptions, Databases } from "./databases.ts";
+import { limits } from "./limits.ts";
 import { type LoginOptions, Logins } from "./logins.ts";
 import { type RedisContext, RedisProtocol } from "./redis-protocol.ts";
 import { createRefusalCounters, type RefusalCounters } from "./refusals.ts";

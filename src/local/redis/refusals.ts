@@ -1,5 +1,6 @@
-import { limits } from "../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { wordsOf } from "./command-names.ts";
+import { limits } from "./limits.ts";
 
 /**
  * Why a command is refused, and what the client is told. Most texts are Redis' own, since clients
@@ -34,10 +35,10 @@ export const refusals = {
     `memory or ${limits.scriptReplyBytesMax} for its reply, and its writes until then stay`,
   scriptFailed: "ERR the script has failed",
   keyUndeclared: "ERR the script uses a key that it has not declared; pass every key in KEYS",
-  keyInvalid: `ERR a key has ${limits.redisKeyBytesMax} bytes at most`,
+  keyInvalid: `ERR a key has ${protocolLimits.redisKeyBytesMax} bytes at most`,
   pageMissing: "ERR a part of this key was evicted; try again, or delete the key",
-  tooLarge: `ERR a value with its name and header has ${limits.sessionBytesMax} bytes at most`,
-  messageTooLarge: `ERR a message with its channel has ${limits.messageBytesMax} bytes at most`,
+  tooLarge: `ERR a value with its name and header has ${protocolLimits.sessionBytesMax} bytes at most`,
+  messageTooLarge: `ERR a message with its channel has ${protocolLimits.messageBytesMax} bytes at most`,
   cursorUnknown: "ERR this scan is too old; start again with cursor 0",
   keysTooMany: `ERR there are more than ${limits.redisKeysMax} keys; use SCAN`,
   stillJoining: "LOADING this node does not have all sessions yet",

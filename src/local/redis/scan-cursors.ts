@@ -1,4 +1,4 @@
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 /**
  * A scan goes on behind the last id that it has looked at, but clients of Redis expect a number as

@@ -1,6 +1,7 @@
 /** What differs for clients of Redis on a node with a backing store. */
+
+import { limits as backingLimits } from "../../core/backing/limits.ts";
 import type { Held } from "../../core/commands/key-commands.ts";
-import { limits } from "../../protocol/limits.ts";
 import type { BackingService, ScanFailure, SessionService } from "../service.ts";
 import { countStored, scanAll } from "../stored-queries.ts";
 import type { Arguments } from "./arguments.ts";
@@ -11,6 +12,7 @@ import { isConditional } from "./conditional-commands.ts";
 import { Glob } from "./glob.ts";
 import { flushesId } from "./key-ids.ts";
 import { type KeyQuery, listKeys } from "./key-listing.ts";
+import { limits } from "./limits.ts";
 
 const removals = wordsOf(
   "del unlink getdel delex delifeq hdel srem zrem zremrangebyscore zremrangebyrank flushdb flushall",
@@ -90,7 +92,7 @@ function scan(call: Call, backing: BackingService, finish: Finish): void {
     finish(() => query && reply.refuse("cursorUnknown"));
     return;
   }
-  const count = Math.max(query.count, limits.backingScanCount);
+  const count = Math.max(query.count, backingLimits.backingScanCount);
   backing.scan({ owner: undefined, cursor, count }, (page) =>
     finish(() => {
       if (typeof page === "string") return refuse(call, page);
@@ -107,7 +109,7 @@ function keysLike(call: Call, backing: BackingService, finish: Finish): void {
   let pages = 0;
   const isSmall = () =>
     keys.size <= limits.redisKeysMax &&
-    pages * limits.backingScanCount <= limits.backingKeysScannedMax;
+    pages * backingLimits.backingScanCount <= backingLimits.backingKeysScannedMax;
   const onPage = ({ records }: { records: readonly Held[] }) => {
     for (const key of keysAmong(call, records, query)) keys.add(key);
     pages += 1;

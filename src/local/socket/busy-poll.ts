@@ -1,5 +1,5 @@
 import { performance } from "node:perf_hooks";
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "./limits.ts";
 import type { SocketCounters } from "./socket-counters.ts";
 
 const { busyPollAfter, busyPollRequestsMax } = limits;

@@ -1,8 +1,8 @@
 import type { Socket } from "node:net";
-import { limits } from "../../protocol/limits.ts";
 import type { OutputBuffer } from "../protocol/output-buffer.ts";
 import type { BusyPoll } from "./busy-poll.ts";
 import type { ClientRole, Connections } from "./connections.ts";
+import { limits } from "./limits.ts";
 import type { ReplyBurst } from "./reply-burst.ts";
 import { ReplyGates } from "./reply-gates.ts";
 import type { SocketCounters } from "./socket-counters.ts";

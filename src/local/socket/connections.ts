@@ -1,4 +1,4 @@
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "./limits.ts";
 import type { SocketCounters } from "./socket-counters.ts";
 
 /** What a client has shown itself to be: an app uses sessions, a monitor has only read stats. */

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import { OperatorError } from "../../base/operator-error.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 export interface PortAddress {
   /** A numeric address of the loopback interface, or "localhost" for both usual ones. */

@@ -1,5 +1,5 @@
-import { limits } from "../../protocol/limits.ts";
 import type { OutputBuffer } from "../protocol/output-buffer.ts";
+import { limits } from "./limits.ts";
 
 /** A connection whose replies were taken from the buffer. */
 interface Replier {

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { isAbsolute, join, resolve, sep } from "node:path";
 import { OperatorError } from "../../base/operator-error.ts";
 import { isTrusted, makeWithMode } from "../../files/permissions.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "./limits.ts";
 import { isCode, type SocketAccess, unusable } from "./socket-access.ts";
 
 /**

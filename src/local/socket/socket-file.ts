@@ -4,7 +4,7 @@ import type { Server } from "node:net";
 import { basename, dirname, join, resolve } from "node:path";
 import { OperatorError } from "../../base/operator-error.ts";
 import { isTrusted, makeWithMode } from "../../files/permissions.ts";
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "./limits.ts";
 import { isCode, ownerAndGroup, type SocketAccess, unusable } from "./socket-access.ts";
 import { prepareDirectory } from "./socket-directory.ts";
 import { probeSocket } from "./socket-probe.ts";

@@ -1,10 +1,11 @@
 import { connect, type Socket } from "node:net";
-import { limits } from "../../protocol/limits.ts";
 import { FrameSplitter } from "../protocol/framing.ts";
+import { limits as frameLimits } from "../protocol/limits.ts";
 import { MsgpackReader } from "../protocol/msgpack-reader.ts";
 import { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import { decodeReplyHead, decodeReportReply } from "../protocol/reply-codec.ts";
 import { encodeHello } from "../protocol/request-encoder.ts";
+import { limits } from "./limits.ts";
 
 /** Whether a process listens on a socket file, and which one. */
 export type SocketUse =
@@ -58,7 +59,7 @@ function askWho(socket: Socket, answered: (report: ReadonlyMap<string, string>) 
   const writer = new MsgpackWriter(64);
   encodeHello(writer, 1);
   socket.write(writer.written());
-  const splitter = new FrameSplitter(limits.localFrameBytesMax);
+  const splitter = new FrameSplitter(frameLimits.localFrameBytesMax);
   socket.on("data", (chunk: Buffer) => {
     splitter.feed(chunk);
     if (splitter.next()) {

@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { readSync } from "node:fs";
 import type { Socket } from "node:net";
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "../protocol/limits.ts";
 
 /** Where Node keeps the option `onread` of a socket. */
 interface SocketInternals {

@@ -1,10 +1,10 @@
 import type { Socket } from "node:net";
 import type { OperatorError } from "../../base/operator-error.ts";
-import { limits } from "../../protocol/limits.ts";
 import type { OutputBuffer } from "../protocol/output-buffer.ts";
 import { BusyPoll } from "./busy-poll.ts";
 import { Connection, type ConnectionContext, type LogFields, type Protocol } from "./connection.ts";
 import { Connections } from "./connections.ts";
+import { limits } from "./limits.ts";
 import { Listener } from "./listener.ts";
 import { ReplyBurst } from "./reply-burst.ts";
 import { ownerAndGroup, type SocketAccess } from "./socket-access.ts";

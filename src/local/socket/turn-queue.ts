@@ -1,5 +1,5 @@
 import { performance } from "node:perf_hooks";
-import { limits } from "../../protocol/limits.ts";
+import { limits } from "./limits.ts";
 
 /** Runs a function once the event loop has come round, and tells the time. */
 export interface TurnLoop {

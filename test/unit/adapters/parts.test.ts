@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { framed } from "../../../src/core/reconcile/block-assembler.ts";
 import { packStubs } from "../../../src/core/reconcile/stub-block.ts";
 import { Tag } from "../../../src/protocol/frames.ts";
-import { limits } from "../../../src/protocol/limits.ts";
 import { hashId } from "../../../src/session/fingerprint.ts";
 import type { SessionDelta } from "../../../src/session/record.ts";
 import { hashKey } from "../../support/hash-key.ts";
+import { limits } from "../../support/limits.ts";
 import {
   blockOf,
   created,

@@ -6,7 +6,7 @@ import { type TestContext, test } from "node:test";
 import { SessionEngine } from "../../../src/adapters/session-engine.ts";
 import { type StoreOptions, storeOptionNames } from "../../../src/adapters/store-options.ts";
 import { createClient } from "../../../src/client/connect.ts";
-import { limits } from "../../../src/protocol/limits.ts";
+import { limits } from "../../support/limits.ts";
 import { warningsOf } from "../../support/warnings-of.ts";
 
 /** Whatever a program in JavaScript may give. */

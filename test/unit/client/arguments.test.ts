@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { connect, createClient } from "../../../src/client/connect.ts";
-import { limits } from "../../../src/protocol/limits.ts";
+import { limits } from "../../support/limits.ts";
 import { serveFake } from "../../support/local-server.ts";
 import { warningsOf } from "../../support/warnings-of.ts";
 

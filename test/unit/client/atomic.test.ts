@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { type ClientOptions, createClient } from "../../../src/client/connect.ts";
 import type { Lease } from "../../../src/local/service.ts";
-import { limits } from "../../../src/protocol/limits.ts";
+import { limits } from "../../support/limits.ts";
 import { serveFake, socketPathFor } from "../../support/local-server.ts";
 import { served } from "../../support/served-client.ts";
 import { eventually } from "../../support/sidecar-process.ts";

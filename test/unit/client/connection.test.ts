@@ -14,9 +14,9 @@ import {
 import { PendingRequests } from "../../../src/client/pending-requests.ts";
 import { startServer } from "../../../src/local/native/server.ts";
 import { localVersions, type Versions } from "../../../src/local/protocol/versions.ts";
-import { limits } from "../../../src/protocol/limits.ts";
 import { catchThrown } from "../../support/catch-thrown.ts";
 import { FakeService } from "../../support/fake-service.ts";
+import { limits } from "../../support/limits.ts";
 import { serveFake, socketPathFor } from "../../support/local-server.ts";
 import { frameOf, greetingFrame } from "../../support/raw-client.ts";
 

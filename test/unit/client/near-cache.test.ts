@@ -6,7 +6,7 @@ import {
   connect,
   SessioncastError,
 } from "../../../src/client/connect.ts";
-import { limits } from "../../../src/protocol/limits.ts";
+import { limits } from "../../support/limits.ts";
 import { serveFake } from "../../support/local-server.ts";
 import { until } from "../../support/until.ts";
 

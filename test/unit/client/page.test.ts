@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { Client } from "../../../src/client/connect.ts";
 import { clientOptionNames } from "../../../src/client/option-values.ts";
 import { ErrorCode } from "../../../src/local/protocol/messages.ts";
-import { limits } from "../../../src/protocol/limits.ts";
+import { limits } from "../../support/limits.ts";
 import { serveFake } from "../../support/local-server.ts";
 
 const root = fileURLToPath(new URL("../../../../", import.meta.url));

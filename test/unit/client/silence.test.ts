@@ -7,7 +7,7 @@ import { Unpackr } from "msgpackr";
 import { connect, createClient } from "../../../src/client/connect.ts";
 import { FrameSplitter } from "../../../src/local/protocol/framing.ts";
 import { Verb } from "../../../src/local/protocol/messages.ts";
-import { limits } from "../../../src/protocol/limits.ts";
+import { limits } from "../../support/limits.ts";
 import { socketPathFor } from "../../support/local-server.ts";
 import { frameOf, greetingFrame } from "../../support/raw-client.ts";
 import { until } from "../../support/until.ts";

@@ -4,7 +4,7 @@ import { Packr } from "msgpackr";
 import { SessioncastError } from "../../../src/client/errors.ts";
 import { isValue } from "../../../src/client/value-walk.ts";
 import { packAttributes, unpackReport, unpackValue } from "../../../src/client/values.ts";
-import { limits } from "../../../src/protocol/limits.ts";
+import { limits } from "../../support/limits.ts";
 
 function isInvalid(error: unknown): boolean {
   return error instanceof SessioncastError && error.code === "SESSIONCAST_INVALID";

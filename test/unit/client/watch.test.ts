@@ -10,8 +10,8 @@ import {
 } from "../../../src/client/connect.ts";
 import { startServer } from "../../../src/local/native/server.ts";
 import { EventKind } from "../../../src/local/protocol/messages.ts";
-import { limits } from "../../../src/protocol/limits.ts";
 import { catchThrown } from "../../support/catch-thrown.ts";
+import { limits } from "../../support/limits.ts";
 import { serveFake } from "../../support/local-server.ts";
 import { frameOf, RawClient } from "../../support/raw-client.ts";
 import { until } from "../../support/until.ts";

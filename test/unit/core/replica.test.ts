@@ -3,8 +3,9 @@ import { test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
 import { leafLevel } from "../../../src/core/store/digest-trie.ts";
 import { type Digest, type Frame, Tag } from "../../../src/protocol/frames.ts";
-import { fragmentBytesMax, limits } from "../../../src/protocol/limits.ts";
+import { fragmentBytesMax } from "../../../src/protocol/limits.ts";
 import { stampTimeOf, stampWallMs } from "../../../src/session/stamp.ts";
+import { limits } from "../../support/limits.ts";
 import {
   blockOf,
   created,

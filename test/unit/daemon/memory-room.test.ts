@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { schema } from "../../../src/configuration/configuration-schema.ts";
 import { memoryRoom, memoryWarnings } from "../../../src/daemon/memory-room.ts";
-import { limits } from "../../../src/protocol/limits.ts";
+import { limits } from "../../support/limits.ts";
 
 const mebi = 1_048_576;
 const defaults = {

@@ -5,8 +5,8 @@ import { loadConfiguration } from "../../../src/configuration/configuration.ts";
 import { closeLocalSockets, openLocalSockets } from "../../../src/daemon/local-sockets.ts";
 import { createLog } from "../../../src/daemon/log.ts";
 import { statsVerbs, Verb } from "../../../src/local/protocol/messages.ts";
-import { limits } from "../../../src/protocol/limits.ts";
 import { FakeService } from "../../support/fake-service.ts";
+import { limits } from "../../support/limits.ts";
 import { serveFake, socketPathFor } from "../../support/local-server.ts";
 import { frameOf, RawClient } from "../../support/raw-client.ts";
 

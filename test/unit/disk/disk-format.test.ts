@@ -6,9 +6,9 @@ import {
   snapshotName,
   withoutOutdated,
 } from "../../../src/disk/file-names.ts";
-import { limits } from "../../../src/protocol/limits.ts";
 import { clusterIdentity, Keyring } from "../../../src/wire/keyring.ts";
 import { diskCluster, scan, scannerOf, sealerOf } from "../../support/disk-blocks.ts";
+import { limits } from "../../support/limits.ts";
 import { testKey } from "../../support/test-keys.ts";
 
 const content = Buffer.from("sessions");

@@ -4,11 +4,11 @@ import { test } from "node:test";
 import type { Store } from "../../../src/core/store/store.ts";
 import { DiskLog } from "../../../src/disk/disk-log.ts";
 import { inReadingOrder } from "../../../src/disk/file-names.ts";
-import { limits } from "../../../src/protocol/limits.ts";
 import type { SessionDelta } from "../../../src/session/record.ts";
 import { stampTimeOf } from "../../../src/session/stamp.ts";
 import { deltaCodec } from "../../../src/wire/delta-codec.ts";
 import { deltasIn, scan, scannerOf, sealerOf } from "../../support/disk-blocks.ts";
+import { limits } from "../../support/limits.ts";
 import { MemoryDisk } from "../../support/memory-disk.ts";
 import { storeWith } from "../../support/store-model.ts";
 

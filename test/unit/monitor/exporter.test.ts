@@ -5,7 +5,7 @@ import { type TestContext, test } from "node:test";
 import { SessioncastError } from "../../../src/client/errors.ts";
 import { startExporter } from "../../../src/monitor/exporter.ts";
 import { History } from "../../../src/monitor/history.ts";
-import { limits } from "../../../src/protocol/limits.ts";
+import { limits } from "../../support/limits.ts";
 import { promtool, withoutPromtool } from "../../support/promtool.ts";
 
 /** An exporter of a sidecar that shows these `stats`; undefined: there is none. */

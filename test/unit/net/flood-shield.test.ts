@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { floodWarnings } from "../../../src/daemon/health/conditions.ts";
 import { FloodShield } from "../../../src/net/flood-shield.ts";
-import { limits } from "../../../src/protocol/limits.ts";
+import { limits } from "../../support/limits.ts";
 
 const members = new Set(["10.0.0.1", "10.0.0.2"]);
 

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
 import { Probation } from "../../../src/net/probation.ts";
 import { type BootId, Tag } from "../../../src/protocol/frames.ts";
-import { limits } from "../../../src/protocol/limits.ts";
 import { GuardedReplica, Sender } from "../../support/guarded-replica.ts";
+import { limits } from "../../support/limits.ts";
 import { peerHeartbeat } from "../../support/lone-replica.ts";
 
 const bootOf = (index: number): BootId => `00000000dddd${index.toString(16).padStart(12, "0")}`;

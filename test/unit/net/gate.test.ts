@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { protocolVersion, Tag } from "../../../src/protocol/frames.ts";
-import { limits } from "../../../src/protocol/limits.ts";
 import { Keyring } from "../../../src/wire/keyring.ts";
 import { GuardedReplica, keysOf, ownBoot, Sender } from "../../support/guarded-replica.ts";
+import { limits } from "../../support/limits.ts";
 import {
   blockOf,
   created,

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { limits } from "../../../src/protocol/limits.ts";
 import { checkGate, checkReplica } from "../../support/held.ts";
+import { limits } from "../../support/limits.ts";
 import { RefusedFlood, refusals } from "../../support/refused-flood.ts";
 
 /** Long enough for more boots, at two in a millisecond, than there is room for sub-keys. */

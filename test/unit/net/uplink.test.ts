@@ -7,7 +7,7 @@ import { OperatorError } from "../../../src/base/operator-error.ts";
 import type { Interfaces } from "../../../src/net/interface-choice.ts";
 import { followInterface } from "../../../src/net/interface-choice.ts";
 import { Uplink } from "../../../src/net/uplink.ts";
-import { limits } from "../../../src/protocol/limits.ts";
+import { limits } from "../../support/limits.ts";
 
 function on(address: string): Interfaces {
   const info: NetworkInterfaceInfo = {

@@ -1,4 +1,5 @@
-import { limits } from "../../../protocol/limits.ts";
+import { limits as commandsLimits } from "../../../core/commands/limits.ts";
+import { limits as frameLimits } from "../../protocol/limits.ts";
 import { Collection } from "../collection.ts";
 import {
   allKeys,
@@ -12,6 +13,7 @@ import {
 } from "../command.ts";
 import { Glob } from "../glob.ts";
 import { allKeysLike, estimateKeys, type KeyQuery, listKeys } from "../key-listing.ts";
+import { limits } from "../limits.ts";
 import { chainOf } from "../pages.ts";
 import { type Entry, isNative } from "../record-layout.ts";
 import type { Refusal } from "../refusals.ts";
@@ -83,7 +85,7 @@ export function readScan(
     if (count === undefined) return void reply.refuse("notInteger");
     if (word === "MATCH") scan.glob = new Glob(args.raw(index + 1));
     else if (word === "TYPE" && at === 1) scan.type = args.raw(index + 1).toLowerCase();
-    else if (count > 0) scan.count = Math.min(count, limits.listPageMax);
+    else if (count > 0) scan.count = Math.min(count, frameLimits.listPageMax);
     else return void reply.refuse("syntax");
   }
   return scan;
@@ -113,8 +115,10 @@ function keysLike(call: Call): void {
 }
 
 function size({ keyspace, reply, service }: Call): void {
-  const isSmall = service.count() <= limits.listScanMax;
-  const keys = isSmall ? allKeysLike(keyspace, new Glob("*"), limits.listScanMax) : undefined;
+  const isSmall = service.count() <= commandsLimits.listScanMax;
+  const keys = isSmall
+    ? allKeysLike(keyspace, new Glob("*"), commandsLimits.listScanMax)
+    : undefined;
   reply.integer(keys?.length ?? estimateKeys(keyspace));
 }
 

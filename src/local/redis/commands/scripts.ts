@@ -1,6 +1,6 @@
-import { limits } from "../../../protocol/limits.ts";
 import type { Arguments } from "../arguments.ts";
 import { type Call, type Command, oneKey } from "../command.ts";
+import { limits } from "../limits.ts";
 import { knownScripts, release } from "../lua/known-scripts.ts";
 import { translate } from "../lua/lua-5-1.ts";
 import { LuaEngine, type ScriptInput, shaOf } from "../lua/lua-engine.ts";

@@ -1,5 +1,6 @@
-import { limits } from "../../../protocol/limits.ts";
+import { limits as protocolLimits } from "../../../protocol/limits.ts";
 import type { Command } from "../command.ts";
+import { limits } from "../limits.ts";
 
 /** Blocks until so many peers hold the writes of the client, or until the timeout, where 0 is none. */
 export const waitCommand: Command = {
@@ -13,7 +14,7 @@ export const waitCommand: Command = {
     if (isQueued) return reply.integer(0);
     const { connection, writes } = client;
     const endMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : performance.now() + timeoutMs;
-    const ack = { peers: "all", timeoutMs: limits.confirmMsDefault } as const;
+    const ack = { peers: "all", timeoutMs: protocolLimits.confirmMsDefault } as const;
     const ask = () => service.replicate(ack, counted, writes?.since);
     const counted = (holders: number) => {
       const leftMs = endMs - performance.now();

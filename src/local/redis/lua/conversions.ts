@@ -1,5 +1,5 @@
 // Redis' rules for turning replies into values of Lua, and back.
-import { limits } from "../../../protocol/limits.ts";
+import { limits } from "../limits.ts";
 import { type LuaApi, type LuaVm, ScriptEnded, type State } from "./lua-vm.ts";
 import { errorReply, type Reply } from "./replies.ts";
 

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { limits } from "../../../protocol/limits.ts";
+import { limits } from "../limits.ts";
 import { luaType, pushReply, ReplyMaker, textOfNumber } from "./conversions.ts";
 import { environment } from "./environment.ts";
 import { translate } from "./lua-5-1.ts";

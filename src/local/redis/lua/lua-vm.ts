@@ -11,7 +11,7 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { limits } from "../../../protocol/limits.ts";
+import { limits } from "../limits.ts";
 import { adapterModule, type Body, editModule, f64ToI64, op } from "./wasm-edit.ts";
 
 /** The edits below fit the build in version 1.16.0, so no other is accepted. */

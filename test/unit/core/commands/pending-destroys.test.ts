@@ -1,9 +1,9 @@
 /** Logouts that are made on a node before the session has arrived there. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { limits } from "../../../../src/protocol/limits.ts";
 import { ownerName, type SessionDelta } from "../../../../src/session/record.ts";
 import { stampsPerMs } from "../../../../src/session/stamp.ts";
+import { limits } from "../../../support/limits.ts";
 import { created, type LoneReplica, withReadyPeer } from "../../../support/lone-replica.ts";
 import { VirtualCluster } from "../../../support/virtual-cluster.ts";
 

@@ -2,8 +2,9 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { type Confirm, type Frame, Tag } from "../../../../src/protocol/frames.ts";
-import { fragmentBytesMax, limits } from "../../../../src/protocol/limits.ts";
+import { fragmentBytesMax } from "../../../../src/protocol/limits.ts";
 import { stampTimeOf } from "../../../../src/session/stamp.ts";
+import { limits } from "../../../support/limits.ts";
 import {
   blockOf,
   created,

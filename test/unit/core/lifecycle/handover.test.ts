@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import type { Heartbeat } from "../../../../src/protocol/frames.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import { created, LoneReplica, peerHeartbeat } from "../../../support/lone-replica.ts";
 
 const sessions = 100;

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { framed } from "../../../../src/core/reconcile/block-assembler.ts";
 import { leavesOf } from "../../../../src/core/store/digest-trie.ts";
 import { type Heartbeat, Tag, type Want } from "../../../../src/protocol/frames.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
 import type { SessionDelta } from "../../../../src/session/record.ts";
 import { stampTimeOf } from "../../../../src/session/stamp.ts";
+import { limits } from "../../../support/limits.ts";
 import {
   blockOf,
   created,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Frame, Tag } from "../../../../src/protocol/frames.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import { bootAt, Neighbours } from "../../../support/neighbours.ts";
 import { onlyOf } from "../../../support/recording-outbox.ts";
 

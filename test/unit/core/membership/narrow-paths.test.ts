@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { narrowWarnings } from "../../../../src/daemon/health/peer-reachability.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import { VirtualCluster, type VirtualNode } from "../../../support/virtual-cluster.ts";
 
 /** Networks that pass no large datagrams, and tell nobody. */

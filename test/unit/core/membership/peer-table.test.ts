@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Peer } from "../../../../src/core/membership/peer.ts";
 import { type BootId, Tag } from "../../../../src/protocol/frames.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import { bootAt, heartbeatOf, Neighbours } from "../../../support/neighbours.ts";
 import { onlyOf } from "../../../support/recording-outbox.ts";
 

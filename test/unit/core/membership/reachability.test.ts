@@ -6,7 +6,7 @@ import { MulticastMonitor } from "../../../../src/core/membership/multicast-moni
 import { PeerTable } from "../../../../src/core/membership/peer-table.ts";
 import type { PathFault } from "../../../../src/core/membership/reachability.ts";
 import { type Frame, Tag } from "../../../../src/protocol/frames.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import {
   LoneReplica,
   peerAddress,

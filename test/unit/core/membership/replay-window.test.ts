@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { ReplayWindow } from "../../../../src/core/membership/replay-window.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
 import { stampsPerMs } from "../../../../src/session/stamp.ts";
+import { limits } from "../../../support/limits.ts";
 
 const { replayWindow, freshMs } = limits;
 const via = "multicast";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { narrowWarnings } from "../../../../src/daemon/health/peer-reachability.ts";
 import { datagramBytesOf } from "../../../../src/net/interface-size.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import { VirtualCluster } from "../../../support/virtual-cluster.ts";
 
 const { datagramBytesNarrow, datagramBytesUsual, datagramBytesMax } = limits;

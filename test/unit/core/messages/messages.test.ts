@@ -8,7 +8,7 @@ import {
   IncomingMessages,
 } from "../../../../src/core/messages/incoming-messages.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import type { ClusterOptions, VirtualNode } from "../../../support/virtual-cluster.ts";
 import { commandCluster } from "../../../support/virtual-commands.ts";
 

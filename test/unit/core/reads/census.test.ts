@@ -4,7 +4,7 @@ import { Prng } from "../../../../src/base/prng.ts";
 import { Peer } from "../../../../src/core/membership/peer.ts";
 import { Census } from "../../../../src/core/reads/census.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import { RecordingOutbox } from "../../../support/recording-outbox.ts";
 
 test("peers are asked until they have answered, and nothing is taken after the end", () => {

@@ -2,8 +2,8 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { framed } from "../../../../src/core/reconcile/block-assembler.ts";
 import { type Fetch, Tag } from "../../../../src/protocol/frames.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
 import { tagOf } from "../../../../src/session/stamp.ts";
+import { limits } from "../../../support/limits.ts";
 import {
   blockOf,
   created,

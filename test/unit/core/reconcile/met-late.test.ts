@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import { VirtualCluster } from "../../../support/virtual-cluster.ts";
 
 const byDefault = { idleMs: undefined, absoluteMs: undefined };

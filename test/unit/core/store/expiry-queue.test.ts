@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Tag } from "../../../../src/protocol/frames.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import { LoneReplica, peerHeartbeat } from "../../../support/lone-replica.ts";
 
 const { sweptPerTurnMax, expirySlotMs } = limits;

@@ -2,10 +2,10 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { Feature } from "../../../../src/protocol/features.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
 import { stampsPerMs } from "../../../../src/session/stamp.ts";
 import { deltaCodec } from "../../../../src/wire/delta-codec.ts";
 import { noise } from "../../../support/edited-values.ts";
+import { limits } from "../../../support/limits.ts";
 import { blockOf, created, peerBoot, withReadyPeer } from "../../../support/lone-replica.ts";
 
 const dayMs = 86_400_000;

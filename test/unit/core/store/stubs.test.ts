@@ -4,10 +4,10 @@ import { framed } from "../../../../src/core/reconcile/block-assembler.ts";
 import { packStubs, readStubs } from "../../../../src/core/reconcile/stub-block.ts";
 import { slotOf } from "../../../../src/core/store/expiry-wheel.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
 import { type Hash64, hashId } from "../../../../src/session/fingerprint.ts";
 import { tagOf } from "../../../../src/session/stamp.ts";
 import { hashKey } from "../../../support/hash-key.ts";
+import { limits } from "../../../support/limits.ts";
 import {
   blockOf,
   created,

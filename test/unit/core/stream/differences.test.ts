@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Tag } from "../../../../src/protocol/frames.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
 import { noise } from "../../../support/edited-values.ts";
+import { limits } from "../../../support/limits.ts";
 import { peerHeartbeat, withReadyPeer } from "../../../support/lone-replica.ts";
 import type { ClusterOptions, VirtualNode } from "../../../support/virtual-cluster.ts";
 import { commandCluster } from "../../../support/virtual-commands.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../../../src/base/prng.ts";
 import { IncomingStream } from "../../../../src/core/stream/incoming-stream.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 
 function started(baseline = 10): IncomingStream {
   const stream = new IncomingStream(new Prng(1));

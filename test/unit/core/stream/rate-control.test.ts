@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { limits } from "../../../../src/protocol/limits.ts";
 import { PacedSender } from "../../../support/bottleneck.ts";
+import { limits } from "../../../support/limits.ts";
 
 const mega = 1_000_000;
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Reassembly } from "../../../../src/core/stream/reassembly.ts";
 import { type Fragment, Tag } from "../../../../src/protocol/frames.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 
 /** Piece `index` of a block whose first piece has the number `first`. */
 function piece(first: number, index: number, count: number, bytes?: Uint8Array): Fragment {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RepairRing } from "../../../../src/core/stream/repair-ring.ts";
 import { type DeltaFrame, Tag } from "../../../../src/protocol/frames.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 
 const scratch = new Uint8Array(limits.datagramBytesMax);
 

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ClusterTime } from "../../../../src/core/time/cluster-time.ts";
 import { PeerClock } from "../../../../src/core/time/peer-clock.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
 import { stampEpochMs } from "../../../../src/session/stamp.ts";
+import { limits } from "../../../support/limits.ts";
 import { peerHeartbeat } from "../../../support/lone-replica.ts";
 
 const start = 1_800_000_000_000;

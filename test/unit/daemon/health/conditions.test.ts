@@ -4,7 +4,7 @@ import { Growth } from "../../../../src/daemon/health/growth.ts";
 import { Restarts } from "../../../../src/daemon/health/restarts.ts";
 import { fullnessWarnings, storeWarnings } from "../../../../src/daemon/health/store-warnings.ts";
 import { Strangers } from "../../../../src/daemon/health/strangers.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import { VirtualCluster } from "../../../support/virtual-cluster.ts";
 import { WatchedNode } from "../../../support/watched-node.ts";
 

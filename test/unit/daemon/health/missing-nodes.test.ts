@@ -4,7 +4,7 @@ import { Prng } from "../../../../src/base/prng.ts";
 import { Peer, type PeerState } from "../../../../src/core/membership/peer.ts";
 import { MissingNodes, type Surroundings } from "../../../../src/daemon/health/missing-nodes.ts";
 import type { Interfaces } from "../../../../src/net/interface-choice.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 
 function peer(name: string, state: PeerState = "up"): Peer {
   const made = new Peer("00".repeat(12), "10.0.0.1:1", 0, new Prng(1));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { GossipMode } from "../../../../src/core/membership/group.ts";
 import { peerWarnings } from "../../../../src/daemon/health/peer-warnings.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import { VirtualCluster } from "../../../support/virtual-cluster.ts";
 import { WatchedNode } from "../../../support/watched-node.ts";
 

@@ -4,8 +4,8 @@ import { type TestContext, test } from "node:test";
 import { RefusalWarnings } from "../../../../src/daemon/health/refusal-warnings.ts";
 import { Warnings } from "../../../../src/daemon/health/warnings.ts";
 import { createLog } from "../../../../src/daemon/log.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
 import { freeTcpPort } from "../../../support/free-port.ts";
+import { limits } from "../../../support/limits.ts";
 import { RedisClient } from "../../../support/redis-client.ts";
 import { serveRedis } from "../../../support/served-redis.ts";
 

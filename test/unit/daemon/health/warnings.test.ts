@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { severityOf } from "../../../../src/daemon/health/warning-codes.ts";
 import { type Warning, Warnings } from "../../../../src/daemon/health/warnings.ts";
 import { createLog } from "../../../../src/daemon/log.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 
 class Scene {
   readonly #lines: string[] = [];

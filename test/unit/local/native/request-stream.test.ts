@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RequestStream } from "../../../../src/local/native/request-stream.ts";
 import type { BadRequest, Request } from "../../../../src/local/protocol/requests.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import { frameOf } from "../../../support/raw-client.ts";
 
 const { localRequestsAheadMax: aheadMax } = limits;

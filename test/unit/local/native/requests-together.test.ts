@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startServer } from "../../../../src/local/native/server.ts";
 import { statsVerbs, Verb } from "../../../../src/local/protocol/messages.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import { serveFake, socketPathFor } from "../../../support/local-server.ts";
 import { LoneReplica } from "../../../support/lone-replica.ts";
 import { frameOf, helloFrame, RawClient } from "../../../support/raw-client.ts";

@@ -3,7 +3,7 @@ import { Socket } from "node:net";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { pack, unpack } from "msgpackr";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import { serveFake } from "../../../support/local-server.ts";
 import { frameOf, frameOfBytes, helloFrame, RawClient } from "../../../support/raw-client.ts";
 import { until } from "../../../support/until.ts";

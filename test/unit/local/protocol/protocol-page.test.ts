@@ -6,8 +6,8 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { connect } from "../../../../src/client/connect.ts";
 import { ErrorCode, Verb } from "../../../../src/local/protocol/messages.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
 import { haveConversation } from "../../../support/conversation.ts";
+import { limits } from "../../../support/limits.ts";
 import { serveFake } from "../../../support/local-server.ts";
 
 const root = fileURLToPath(new URL("../../../../../", import.meta.url));

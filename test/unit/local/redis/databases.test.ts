@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { kindNames, stringName } from "../../../../src/local/redis/record-layout.ts";
 import { storedValue } from "../../../../src/local/redis/stored-value.ts";
 import type { SessionService } from "../../../../src/local/service.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import { sortedItems, virtualRedis } from "../../../support/virtual-redis.ts";
 
 const forever = { idleMs: 0, absoluteMs: 0 };

@@ -4,7 +4,7 @@ import { type TestContext, test } from "node:test";
 import { shaOf } from "../../../../src/local/redis/lua/lua-engine.ts";
 import { ScriptCache } from "../../../../src/local/redis/lua/script-cache.ts";
 import { type Refusal, refusals } from "../../../../src/local/redis/refusals.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import { LoneReplica } from "../../../support/lone-replica.ts";
 import { RedisClient } from "../../../support/redis-client.ts";
 import { redisConnection } from "../../../support/redis-connection.ts";

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { doubts, type Resolved } from "../../../../src/core/reads/doubts.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import { RedisClient } from "../../../support/redis-client.ts";
 import { encodeCommand, type RedisReply, ReplyReader } from "../../../support/redis-replies.ts";
 import { serveRedis } from "../../../support/served-redis.ts";

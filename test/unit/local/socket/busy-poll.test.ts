@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createServerCounters } from "../../../../src/local/native/server-counters.ts";
 import { BusyPoll } from "../../../../src/local/socket/busy-poll.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import { serveFake } from "../../../support/local-server.ts";
 import { frameOf, RawClient } from "../../../support/raw-client.ts";
 import { until } from "../../../support/until.ts";

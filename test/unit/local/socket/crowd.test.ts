@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { ServerOptions } from "../../../../src/local/native/server.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { limits } from "../../../support/limits.ts";
 import { type ServedFake, serveFake } from "../../../support/local-server.ts";
 import { frameOf, RawClient } from "../../../support/raw-client.ts";
 import { until } from "../../../support/until.ts";

@@ -1,0 +1,17 @@
+export const limits = {
+  /** The backing store keeps a record this long beyond its end, for touches that are saved late. */
+  backingGraceMs: 600_000,
+  /** The engine is asked this often whether it is there, and each command may take this long. */
+  bridgeLookMs: 500,
+  bridgeCommandMsMax: 2_000,
+  bridgeConnectMsMax: 10_000,
+  /** A read gives up the keys of a cluster's silent node after this time, and returns the others. */
+  bridgeReadMsMax: 500,
+  /** A bridge that is silent for this long is killed, and one that has ended restarted after this. */
+  bridgeSilentMsMax: 10_000,
+  bridgeRestartMs: 500,
+  /** How often a save is tried whose record others change meanwhile. */
+  bridgeSwapTriesMax: 8,
+  /** The bridge keeps the keys of so many salts. */
+  bridgeSaltsMax: 4_096,
+} as const;

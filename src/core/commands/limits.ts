@@ -1,0 +1,15 @@
+export const limits = {
+  /** With more removal markers than this, the next write sheds those that are old enough... */
+  removalsPerSessionMax: 64,
+  /** ...and with more than this, all. */
+  recentRemovalsMax: 1_024,
+  /** A read tells peers that somebody has come back once the session is this old. */
+  returnToldAfterMs: 1_000,
+  /** How many destroys of sessions, and of owners, wait for an arrival; 100 bytes each. */
+  earlyEndsMax: 32_768,
+  /** Sessions of one owner that are ended in one turn. */
+  destroyAllPerTurnMax: 2_000,
+  /** Hashes and sets that are begun on several nodes within this time are one. */
+  redisTogetherMs: 10_000,
+  listScanMax: 20_000,
+} as const;

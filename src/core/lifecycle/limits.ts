@@ -1,0 +1,39 @@
+export const limits = {
+  /**
+   * A node does not start alone if datagrams of unknown boots were left unopened this recently...
+   */
+  throttledMs: 500,
+  /** ...but only this long after its start, so that a flood cannot keep it from being ready. */
+  throttledMsMax: 30_000,
+  /** A node that has heard of no sessions by then starts alone. */
+  joinAloneMs: 500,
+  /** How long a node with a state from disk compares digests before it pulls everything. */
+  joinCompareMsMax: 10_000,
+  /** How often the log reports a join that makes no progress though peers have sessions. */
+  joinStalledMs: 10_000,
+  /** About how many records a donor gives at a time, and are asked for again if it dies. */
+  joinTransferRecords: 4_096,
+  /** How often a leaving node asks its peers for their digests, and for how long at most. */
+  leaveHelloMs: 100,
+  leaveMsMax: 1_000,
+  /** If a digest still differs after this, a leaving node does not rely on repair alone. */
+  leaveMismatchMs: 250,
+  /** How long a leaving node first sends unsent writes, at most. */
+  leaveFlushMsMax: 5_000,
+  /** How often a node that is told to stop checks whether another node has everything... */
+  handoverLookMs: 100,
+  /** ...and when and how often the log says that it still waits. */
+  handoverQuietMs: 1_000,
+  handoverTellMs: 10_000,
+  /** A peer that left no longer ago than this may be starting again. */
+  successorMs: 5_000,
+  /** A ready peer whose record count has stood still for this long will not get more. */
+  successorStallsMs: 10_000,
+  /** Who was not heard for longer than heartbeats take may be gone. */
+  successorSilentMs: 600,
+  /** How long such a node waits at most, unless the configuration says otherwise. */
+  handoverMsDefault: 120_000,
+  /** When a donor that refused or failed is asked again, and the longest interval after that. */
+  transferPauseMs: 200,
+  transferPauseMsMax: 3_200,
+} as const;

@@ -1,0 +1,83 @@
+export const limits = {
+  /** How many datagrams' last bytes are kept per boot, to tell a replay from a second sender. */
+  tailsKept: 1_024,
+
+  // Membership.
+  heartbeatLadderMs: [4, 6, 20, 80, 240, 640] as readonly number[],
+  pingEveryMs: 300,
+  /** After this silence a peer is suspected, and others are asked about it this often... */
+  suspectAfterMs: 1_500,
+  suspectEveryMs: 400,
+  /** ...so many at a time. One that vouches keeps the peer up for this long. */
+  vouchersMax: 3,
+  vouchForMs: 2_000,
+  /** How many nodes may wait for one node's word on a peer. */
+  vouchAskersMax: 16,
+  /** How often a suspected node refutes that at most. */
+  refuteEveryMs: 100,
+  /** The least time between pings for proof to a peer that is not up... */
+  proveEveryMs: 50,
+  /** ...and how many of them, at doubling intervals, one heartbeat of the peer allows. */
+  proofsPerHeartbeat: 3,
+  /** If several peers are all silent, this node may be cut off, and waits longer. */
+  isolatedDownAfterMs: 10_000,
+  /** How long a peer stays in the table after it went down, and after it left. */
+  peerForgetMs: 3_600_000,
+  peerForgetLeftMs: 60_000,
+  /** The same for one that never proved that it lives, or was replaced by a newer boot. */
+  peerForgetUnprovenMs: 10_000,
+
+  // Reachability. Multicast is an optimisation: paths without it get copies by unicast.
+  /** A live peer whose multicast has been missing for this long is asked for copies... */
+  deafAfterMs: 4_000,
+  /** ...this often, each time for this long... */
+  copiesEveryMs: 3_000,
+  copiesLeaseMs: 10_000,
+  /** ...(no sender grants more at a time)... */
+  copiesLeaseMsMax: 60_000,
+  /** ...until its multicast has come without a gap for this long. */
+  copiesEndAfterMs: 10_000,
+  /** How often a node that gets no multicast at all joins the group anew. */
+  rejoinEveryMs: 30_000,
+  /** When peers that may not know this node are greeted, and the longest interval after that. */
+  greetMs: 250,
+  greetMsMax: 20_000,
+  /** The same for configured peers that are not up. These are greeted for ever. */
+  seedGreetMs: 60,
+  seedGreetMsMax: 1_000,
+  seedsMax: 1_024,
+
+  // Discovery: how nodes find the members of their cluster.
+  /** How often names are resolved: by a node that is alone, joins or stops... */
+  seedSearchMs: 1_000,
+  /** ...and otherwise. A newcomer whose own lookups fail must be found before its wait ends. */
+  seedResolveEveryMs: 5_000,
+  /** A node with configured peers starts alone no sooner, so that others can greet it twice. */
+  seedAloneMs: 2_500,
+  /** How long a node waits for members that may exist. DNS caches keep an answer for 30 s. */
+  discoveryMsDefault: 45_000,
+  /** How long a joining node waits for a member that it has just heard of. */
+  introductionMs: 2_000,
+  /** When an unanswered question for members is first repeated; the time doubles... */
+  membersRetryMs: 25,
+  /** ...up to this one, after which a peer that lists unmet members is also asked again. */
+  membersAgainMs: 1_000,
+  /** When a peer is asked again about an unmet member that it does not reach either. */
+  membersWatchMs: 15_000,
+  /** How often a node asks some peer for its members while nothing changes. */
+  membersEveryMs: 30_000,
+  /** An unmet member is forgotten when no list has named it this long after one was due. */
+  rumourGraceMs: 3_000,
+
+  // Paths: how large a datagram reaches each peer.
+  /** How long the first probe waits for an answer; each further try waits twice as long... */
+  pathTryMs: 50,
+  /** ...up to this many tries. */
+  pathTriesMax: 4,
+  /** How long after a check signs of loss lead to no new one. */
+  pathRestMs: 1_000,
+  /** The longest interval between probes of whether a narrow path has widened. */
+  pathRaiseMs: 60_000,
+  /** Fewer nodes than there should be are no restart any more after this time. */
+  nodeMissingMs: 60_000,
+} as const;

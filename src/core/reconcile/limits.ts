@@ -1,0 +1,39 @@
+export const limits = {
+  /** A peer with less than this share of what the fullest peer has is no donor. */
+  donorSharePercent: 90,
+  digestNodesPerRoundMax: 4_096,
+  /** How many leaves are listed to one peer record by record in `roundEveryMs`. */
+  leavesToldPerRoundMax: 4_096,
+  /** The same of a node that comes back with a state from its disk. */
+  leavesToldRejoiningMax: 16_384,
+  /** How many leaves with stubs are pulled at once when there is room for their records again. */
+  refillRangesMax: 4_096,
+  transferOutgoingMax: 8,
+  /** The same with the short ones, which were sent at once. */
+  transfersKeptMax: 128,
+  transferIncomingMax: 3,
+  transferSilenceMs: 2_000,
+  /** A chunk that was sent more recently than this is not sent again. */
+  transferLingerMs: 15,
+  /** How many ranges of the trie may wait for the transfer under way to end. */
+  rangesWaitingMax: 8_192,
+  transferCreditMs: 30,
+  transferCreditEveryChunks: 16,
+  /** How long root digests must differ before a round starts, so that repair comes first. */
+  mismatchMs: 1_500,
+  /** The same for a peer that this node, having joined, met after the peer's first writes. */
+  lateMismatchMs: 250,
+  roundEveryMs: 1_000,
+  /** The longest interval between rounds with a peer that change nothing. */
+  roundEveryMsMax: 60_000,
+  /** There is a warning if a part is asked for so often, over this time, and does not change... */
+  vainPullTimes: 4,
+  vainPullMs: 120_000,
+  /** ...and was last asked for within this time. */
+  vainPullGapMs: 150_000,
+  /** How many parts are remembered for each peer, and how many are taken of one frame. */
+  vainPullsMax: 256,
+  vainPullsPerFrame: 16,
+  /** How often a node with a backlog compares a sixteenth of the trie with each peer. */
+  sliceEveryMs: 2_000,
+} as const;

@@ -1,0 +1,11 @@
+export const limits = {
+  /** The share of the room that new sessions keep against those of returning users. */
+  probationShare: 0.1,
+  /** How long the retention of a peer that has gone still counts: it may just be restarting. */
+  retentionFallsAfterMs: 20_000,
+  /** How many leave it at a time, since a million sessions may end together. */
+  sweptPerTurnMax: 256,
+  /** An eviction passes over so many pinned sessions of each segment in turn, and so many in all. */
+  pinnedSkipsInRow: 16,
+  pinnedSkipsMax: 1_024,
+} as const;

@@ -1,0 +1,12 @@
+export const limits = {
+  /** A request that waits for peers is charged this, and its values. Above the sum a client pauses. */
+  localWaitingBytes: 256,
+  localWaitingBytesMax: 4_194_304,
+  /** How soon a new client must say hello. */
+  localHelloMsMax: 5_000,
+  /** The same of all clients together; each takes about a hundred bytes. */
+  trackedMax: 4_000_000,
+  /** Events that may wait for a client's next turn. Beyond that it is told that it missed some. */
+  eventsPerTurnMax: 65_536,
+  eventsPerFrameMax: 4_096,
+} as const;

@@ -1,0 +1,62 @@
+export const limits = {
+  /** An app that connects for each request has left when it has not done so for this long. */
+  lingerQuietMs: 1_000,
+  localClientsMax: 4_096,
+  /** Above this many bytes of unread replies, a client's requests are no longer read either. */
+  localBacklogBytesMax: 16_777_216,
+  /** A client that has something to read and takes nothing of it for this long is dropped. */
+  localBacklogMsMax: 10_000,
+  /**
+   * Requests, replies and events that wait, of all clients of a socket together. Above this the
+   * client that holds most is dropped. Together with those of the stats socket, this is the
+   * clients' part of the buffers in `memoryOutsideHeapBytes`.
+   */
+  localHeldBytesMax: 33_554_432,
+  localStatsHeldBytesMax: 4_194_304,
+  /** The bytes that a waiting event is charged, its id included. */
+  localEventBytes: 128,
+  /** The last places are kept for an operator's commands, which may have one for this long only. */
+  localPlacesReserved: 16,
+  localShortStayMsMax: 5_000,
+  /**
+   * Connections that may wait to be accepted, if the system (net.core.somaxconn) allows as many.
+   */
+  localBacklogMax: 4_096,
+  /** How long a refused connection stays open, so that its client can read why. */
+  localRefusalLingerMs: 1_000,
+  /** How long a server that closes waits for replies that wait for peers. */
+  localShutdownMs: 500,
+  /** The length of `sun_path` in Linux without its closing zero. */
+  localSocketPathBytesMax: 107,
+  /** Symbolic links on the way to a socket, as in Linux. */
+  localSocketLinksMax: 40,
+  /** A socket file's owner that has not said hello by then is frozen, but still its owner. */
+  localProbeMsMax: 500,
+  /** How long `health` waits. A failed liveness probe kills a sidecar that may only be busy. */
+  healthProbeMsMax: 4_000,
+  /** How often the server checks that its socket file is still there; if not, it is made again. */
+  localSocketLookMs: 1_000,
+  /**
+   * After this many small requests of one client, or fewer large ones, the others have their turn.
+   */
+  localRequestsPerTurnMax: 72,
+  /** This many bytes, or this many attributes, take as long as one small request. */
+  localBytesPerRequest: 2_048,
+  localAttributesPerRequest: 8,
+  /** After this time the event loop goes round, however many clients wait for a turn. */
+  localTurnsMs: 1,
+  /** After this many replies the first leave, so that the client need not wait for all. */
+  localRepliesPerWrite: 24,
+  /** With more unread bytes than this, nothing more is read from a client before its next turn. */
+  localUnreadBytesMax: 16_384,
+  /** After this many requests in quick succession, the sidecar stays awake for the next one... */
+  busyPollAfter: 16,
+  /** ...unless more than this many come at once. */
+  busyPollRequestsMax: 8,
+  /** How many requests are decoded ahead, so that their sessions are looked up together. */
+  localRequestsAheadMax: 24,
+  /** How many connections the kernel holds until the sidecar accepts them. */
+  localPortBacklog: 4_096,
+  /** With more replies than this, they leave before others are made, so that their memory does. */
+  redisBurstBytesMax: 49_152,
+} as const;

@@ -1,0 +1,37 @@
+export const limits = {
+  // Datagrams. 1372 + 8 (UDP) + 40 (IPv6) = 1420 bytes pass WireGuard, VXLAN and every cloud
+  // network unfragmented; with IP fragmentation one lost piece would lose the whole.
+  /** Meanwhile one datagram is opened in this time, and so many a second of all such boots. */
+  probationGlimpseMs: 100,
+  probationGlimpsesPerSecond: 100,
+  probationsMax: 4_096,
+  /** How many datagrams a second are opened only to see whether two processes share a boot id. */
+  twinOpensPerSecond: 100,
+  /** Above this many bytes waiting for the kernel, any datagram is dropped unsent. */
+  sendQueueBytesMax: 8_388_608,
+  /** If one turn handles more commands and datagrams than this, it sends in between. */
+  inputsPerTickMax: 512,
+  /** How many ports a sidecar tries if others of its host have the first ones. */
+  neighbourPortsMax: 16,
+  /** How often a node checks whether its interface has changed. */
+  interfaceLookMs: 1_000,
+  /** For how many hosts a node remembers whether they are on its network. */
+  originsKeptMax: 1_024,
+  /** How often the shell asks which names are due. */
+  seedLookMs: 100,
+
+  // Floods: a flooded group is heard from members only; see `FloodShield`.
+  /** More refused multicast datagrams than this within the window are a flood. */
+  floodRefusalsMax: 1_000,
+  floodWindowMs: 500,
+  /** How long only members are heard, before a test whether the flood goes on. */
+  floodNarrowMs: 10_000,
+  /** How often the list of members is updated. */
+  floodLookMs: 100,
+  /** When to try again after the system has refused the list. */
+  floodRetryMs: 60_000,
+  /** A flood is over if the group was not narrowed again for this long. */
+  floodOverMs: 5_000,
+  /** How often an idle node reads its clock, to notice a pause. */
+  pauseLookMs: 50,
+} as const;
