@@ -5,9 +5,7 @@ export const limits = {
   timerMsMax: 2_147_483_647,
   /** Requests that the client library holds while the sidecar does not take them. */
   clientBacklogBytesMax: 67_108_864,
-  /**
-   * After this many requests the client library writes, without waiting for the end of the turn.
-   */
+  /** After this many requests the client writes, without waiting for the end of the turn. */
   clientRequestsPerWrite: 16,
   /** The size of the client library's reads. */
   clientReadBytes: 65_536,

@@ -8,9 +8,7 @@ export interface ClientOptions {
   readonly socket?: string | undefined;
   /** How long a request may take before it rejects; 1000 by default. */
   readonly timeoutMs?: Duration | undefined;
-  /**
-   * Keeps copies of sessions in this process; what `get` returns is frozen then. None by default.
-   */
+  /** Keeps copies of sessions in this process, and freezes what `get` returns. Off by default. */
   readonly nearCache?: NearCacheOptions | undefined;
   /** Of the ids of tokens: apps that share a cluster take each other's tokens if it is the same. */
   readonly tokenPrefix?: string | undefined;

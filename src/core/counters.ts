@@ -169,9 +169,7 @@ export class Counters {
     probesSent: 0,
   };
   readonly clock = {
-    /**
-     * How often this node went over to the time of others, and the records that it restamped then.
-     */
+    /** How often this node adopted the time of others, and how many records it restamped then. */
     recoveries: 0,
     restamped: 0,
     /** How often the machine's clock began to show another time than the cluster's. */

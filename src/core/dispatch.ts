@@ -25,12 +25,12 @@ import type { Leases } from "./consistency/leases.ts";
 import type { WriteBarrier } from "./consistency/write-barrier.ts";
 import type { Counters } from "./counters.ts";
 import type { BaseMiss, Intake } from "./intake.ts";
+import type { Join } from "./lifecycle/join.ts";
 import type { Group } from "./membership/group.ts";
 import type { Membership } from "./membership/membership.ts";
 import type { Peer } from "./membership/peer.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
 import type { Messages } from "./messages/messages.ts";
-import type { Outbox } from "./outbox.ts";
 import type { Fetcher } from "./reads/fetcher.ts";
 import type { Freshness } from "./reads/freshness.ts";
 import type { AntiEntropy } from "./reconcile/anti-entropy.ts";
@@ -49,8 +49,9 @@ export interface FrameTakers {
   readonly messages: Messages;
   readonly peers: PeerTable;
   readonly membership: Membership;
-  readonly group: Group;
-  readonly outgoing: OutgoingStream;
+  readonly outbox: Group;
+  readonly counters: Counters;
+  readonly stream: OutgoingStream;
   readonly intake: Intake;
   readonly baseMisses: BaseMisses;
   readonly donor: Donor;
@@ -58,14 +59,11 @@ export interface FrameTakers {
   readonly antiEntropy: AntiEntropy;
   readonly refill: Refill;
   readonly fetcher: Fetcher;
+  readonly join: Join;
   /** This node's present phase. */
   phase(): Phase;
-  /** Whether its join has begun to pull, or is over. */
-  hasBegunJoin(): boolean;
   /** Whether it answers comparisons. */
   compares(): boolean;
-  /** Whether it is joining, and has signs of members that it has not met. */
-  isSearching(): boolean;
   /** This node's present heartbeat. */
   heartbeat(): Heartbeat;
 }
@@ -73,14 +71,10 @@ export interface FrameTakers {
 /** Passes each frame of a known peer to the part of the replica that handles it. */
 export class Dispatch {
   readonly #to: FrameTakers;
-  readonly #outbox: Outbox;
-  readonly #counters: Counters;
   #now: Now = { monotonicMs: 0, wallMs: 0 };
 
-  constructor(to: FrameTakers, outbox: Outbox, counters: Counters) {
+  constructor(to: FrameTakers) {
     this.#to = to;
-    this.#outbox = outbox;
-    this.#counters = counters;
   }
 
   take(peer: Peer, frame: Frame, now: Now): void {
@@ -100,10 +94,10 @@ export class Dispatch {
         this.#onData(peer, frame);
         return;
       case Tag.nak:
-        to.outgoing.repair(frame, peer, monotonicMs);
+        to.stream.repair(frame, peer, monotonicMs);
         return;
       case Tag.nakMiss:
-        this.#counters.naks.missesReceived += 1;
+        this.#to.counters.naks.missesReceived += 1;
         this.#count(peer.incoming.forget(frame.oldest));
         return;
       case Tag.digest:
@@ -177,8 +171,8 @@ export class Dispatch {
         break;
       default:
     }
-    if (peer.replaced) this.#counters.guard.replacedFrames += 1;
-    else this.#counters.guard.unprovenFrames += 1;
+    if (peer.replaced) this.#to.counters.guard.replacedFrames += 1;
+    else this.#to.counters.guard.unprovenFrames += 1;
   }
 
   #onMembership(peer: Peer, frame: MembershipFrame): void {
@@ -198,7 +192,7 @@ export class Dispatch {
         this.#onAck(peer, frame.nonce);
         return;
       case Tag.copies:
-        to.group.onCopies(peer, frame, monotonicMs);
+        to.outbox.onCopies(peer, frame, monotonicMs);
         return;
       case Tag.suspect:
         to.membership.failureDetector.onSuspect(peer, frame, monotonicMs);
@@ -210,7 +204,7 @@ export class Dispatch {
         this.#count(to.membership.failureDetector.onVouch(peer, frame, monotonicMs));
         return;
       case Tag.askMembers:
-        to.membership.gossip.onAsk(peer, frame, to.isSearching());
+        to.membership.gossip.onAsk(peer, frame, to.join.isSearching);
         return;
       case Tag.members:
         this.#count(to.membership.gossip.onMembers(peer, frame, monotonicMs));
@@ -227,7 +221,7 @@ export class Dispatch {
   #answerPing(peer: Peer, nonce: number): void {
     const ack = { tag: Tag.ack, nonce } as const;
     const frames = peer.trusted ? [ack, this.#to.heartbeat(), announcement()] : [ack];
-    this.#outbox.unicast(peer.source, frames);
+    this.#to.outbox.unicast(peer.source, frames);
   }
 
   #onAck(peer: Peer, nonce: number): void {
@@ -239,7 +233,7 @@ export class Dispatch {
     // the peer.
     const isLate = hasSent && this.#to.phase() !== "joining";
     if (isUp) this.#to.antiEntropy.meet(peer);
-    if (hasSent && this.#to.hasBegunJoin()) peer.sync.lost();
+    if (hasSent && this.#to.join.hasBegun) peer.sync.lost();
     if (isLate) this.#to.antiEntropy.metLate(peer, monotonicMs);
     if (isUp && (isLate || peer.helloWaits)) this.#answerHello(peer);
   }
@@ -254,24 +248,24 @@ export class Dispatch {
   }
 
   #introduce(peer: Peer, heartbeat: Heartbeat): boolean {
-    this.#counters.membership.heartbeatsReceived += 1;
+    this.#to.counters.membership.heartbeatsReceived += 1;
     const { monotonicMs } = this.#now;
     const isLatest = this.#to.peers.introduce(peer, heartbeat, monotonicMs);
     if (peer.clock.isInDoubt) this.#to.membership.failureDetector.askTime(peer, monotonicMs);
-    if (!isLatest) this.#counters.guard.oldHeartbeats += 1;
+    if (!isLatest) this.#to.counters.guard.oldHeartbeats += 1;
     return isLatest;
   }
 
   #answerHello(peer: Peer): void {
     peer.helloWaits = false;
-    this.#counters.membership.heartbeatsSent += 1;
-    this.#outbox.unicast(peer.address, [this.#to.heartbeat()]);
+    this.#to.counters.membership.heartbeatsSent += 1;
+    this.#to.outbox.unicast(peer.address, [this.#to.heartbeat()]);
   }
 
   #onData(peer: Peer, frame: DeltaFrame | Fragment): void {
     const { monotonicMs } = this.#now;
     if (!peer.incoming.accept(frame.sequence, monotonicMs)) {
-      this.#counters.stream.duplicates += 1;
+      this.#to.counters.stream.duplicates += 1;
       return;
     }
     const block = frame.tag === Tag.delta ? frame.block : peer.reassembly.add(frame, monotonicMs);
@@ -307,8 +301,8 @@ export class Dispatch {
     }
     const { first, last } = confirm;
     if (first < peer.heldFrom || last > peer.incoming.contiguous) return;
-    this.#counters.confirmations.given += 1;
-    this.#outbox.unicast(peer.address, [{ tag: Tag.confirmed, boot: peer.boot, first, last }]);
+    this.#to.counters.confirmations.given += 1;
+    this.#to.outbox.unicast(peer.address, [{ tag: Tag.confirmed, boot: peer.boot, first, last }]);
   }
 
   #onFound(peer: Peer, found: Found): void {
@@ -355,6 +349,6 @@ export class Dispatch {
 
   /** Counts an answer if nothing that is still asked had led to it. */
   #count(isAsked: boolean): void {
-    if (!isAsked) this.#counters.guard.unasked += 1;
+    if (!isAsked) this.#to.counters.guard.unasked += 1;
   }
 }

@@ -91,7 +91,10 @@ export class Replica {
   readonly time = new ClusterTime();
   readonly #options: ReplicaOptions;
   readonly #clock = new HybridClock(protocolLimits.clockDriftMsMax);
-  readonly #membership: Membership;
+  readonly membership: Membership;
+  readonly peers: PeerTable;
+  readonly discovery: Membership["discovery"];
+  readonly evidence: Membership["evidence"];
   readonly #gaps: Gaps;
   readonly #baseMisses: BaseMisses;
   /** The commands of clients. Ask `reads` first. */
@@ -126,7 +129,8 @@ export class Replica {
   constructor(options: ReplicaOptions, codec: DeltaCodec, shell: Outbox, prng: Prng) {
     this.#options = options;
     const { counters, time } = this;
-    const { boot, name, idleMsDefault, absoluteMsDefault, nodesMin = 1 } = options;
+    const { boot, name, idleMsDefault, absoluteMsDefault, nodesMin = 1, backingStore } = options;
+    const { rateBytesPerSecondMax = streamLimits.rateBytesPerSecondDefault } = options;
     const [tag, clock] = [tagOf(boot), this.#clock];
     // All parts below send through the group, which knows the paths to all peers.
     const outbox = new Group(this.mode, shell, counters);
@@ -135,13 +139,13 @@ export class Replica {
     const store = new Store(options, codec, counters, hooks);
     this.store = store;
     const self = { ...hooks, boot, name, tag, keeper: store.records };
-    this.#membership = new Membership(self, options, prng, outbox, counters);
-    const { peers, evidence, discovery } = this.#membership;
+    const membership = new Membership(self, options, prng, outbox, counters);
+    this.membership = membership;
+    const { peers, evidence, discovery } = membership;
+    [this.peers, this.evidence, this.discovery] = [peers, evidence, discovery];
     // Sending: writes leave as numbered deltas, as fast as the pacer allows.
     this.#heartbeats = new HeartbeatSchedule(prng);
-    this.#pacer = new Pacer(
-      options.rateBytesPerSecondMax ?? streamLimits.rateBytesPerSecondDefault,
-    );
+    this.#pacer = new Pacer(rateBytesPerSecondMax);
     this.#rateControl = new RateControl(this.#pacer, counters);
     const stream = new OutgoingStream(self, codec, this.#pacer, outbox, counters);
     this.#outgoing = stream;
@@ -149,42 +153,37 @@ export class Replica {
     const defaults = { tag, idleMsDefault, absoluteMsDefault };
     this.sessions = new Sessions(defaults, store, clock, counters, hooks);
     this.keyCommands = new KeyCommands(this, absoluteMsDefault);
+    const base = { ...self, store, peers, evidence, discovery, clock, time, codec, stream, hooks };
     this.#intake = new Intake(codec, store, clock, counters, hooks);
-    this.restoration = new Restoration({ ...hooks, store, codec, clock, time });
+    this.restoration = new Restoration(base);
     // Anti-entropy finds what repair misses. Refill, join and reads also use transfers.
     this.#donor = new Donor(store, codec, outbox, counters, hooks);
-    const puller = new Puller(prng, outbox, counters, hooks);
-    this.#puller = puller;
-    const join = new Join(this, puller, outbox, prng);
-    this.join = join;
-    const parts = { ...self, store, peers, evidence, clock, stream, puller, join, counters };
+    this.#puller = new Puller(prng, outbox, counters, hooks);
+    this.join = new Join(this, this.#puller, outbox, prng);
+    const parts = { ...base, outbox, counters, puller: this.#puller, join: this.join };
     this.#antiEntropy = new AntiEntropy(parts, outbox, counters);
     this.#gaps = new Gaps(peers, outbox, counters, hooks.lost);
-    this.#baseMisses = new BaseMisses(store, puller, counters, hooks.lost);
-    this.#refill = new Refill(store, puller, counters);
+    this.#baseMisses = new BaseMisses(store, this.#puller, counters, hooks.lost);
+    this.#refill = new Refill(store, this.#puller, counters);
     this.#departure = new Departure(boot, outbox, options.handoverMs);
     this.#sweep = new Sweep(store, this.restoration, peers, this.#gaps);
     this.#agreement = new TimeAgreement(this, clock, this.#heartbeats, outbox);
     // Writes wait at the barrier, so that reads can stay local.
-    const barrier = new WriteBarrier(parts, outbox, counters);
-    this.barrier = barrier;
-    const freshness = new Freshness(parts, outbox, counters);
-    this.#freshness = freshness;
-    this.leases = new Leases(
-      { ...parts, nodesMin, discovery, barrier, freshness },
-      outbox,
-      counters,
-    );
-    const messages = new Messages({ ...parts, barrier }, outbox, counters);
-    this.messages = messages;
-    const { backingStore } = options;
-    const cacheParts = { ...parts, discovery, messages, codec, hooks };
-    this.backing = backingStore && new Backing(cacheParts, backingStore);
-    const fetcher = new Fetcher({ ...parts, freshness }, prng, outbox, counters);
-    this.fetcher = fetcher;
-    this.reads = new Reads({ ...parts, freshness, fetcher, backing: this.backing });
+    this.barrier = new WriteBarrier(parts, outbox, counters);
+    this.#freshness = new Freshness(parts, outbox, counters);
+    const upper = { ...parts, nodesMin, barrier: this.barrier, freshness: this.#freshness };
+    this.leases = new Leases(upper, outbox, counters);
+    this.messages = new Messages(upper, outbox, counters);
+    this.fetcher = new Fetcher(upper, prng, outbox, counters);
+    const { leases, messages, fetcher } = this;
+    this.backing = backingStore && new Backing({ ...parts, messages }, backingStore);
+    this.reads = new Reads({ ...upper, fetcher, backing: this.backing });
     // Last, since it passes frames to all other parts.
-    this.#dispatch = this.#makeDispatch();
+    this.#dispatch = new Dispatch({
+      ...{ ...upper, membership, leases, messages, fetcher },
+      ...{ intake: this.#intake, baseMisses: this.#baseMisses, donor: this.#donor },
+      ...{ antiEntropy: this.#antiEntropy, refill: this.#refill, compares: () => this.#compares },
+    });
   }
 
   /** How parts reach those that are made after them. Each part's type says which it needs. */
@@ -231,36 +230,6 @@ export class Replica {
     };
   }
 
-  #makeDispatch(): Dispatch {
-    return new Dispatch(
-      {
-        peers: this.peers,
-        boot: this.#options.boot,
-        barrier: this.barrier,
-        freshness: this.#freshness,
-        leases: this.leases,
-        messages: this.messages,
-        membership: this.#membership,
-        group: this.#group,
-        outgoing: this.#outgoing,
-        intake: this.#intake,
-        baseMisses: this.#baseMisses,
-        donor: this.#donor,
-        puller: this.#puller,
-        antiEntropy: this.#antiEntropy,
-        refill: this.#refill,
-        fetcher: this.fetcher,
-        phase: () => this.phase,
-        isSearching: () => this.join.isSearching,
-        hasBegunJoin: () => this.join.hasBegun,
-        compares: () => this.#compares,
-        heartbeat: () => this.#heartbeat(false),
-      },
-      this.#group,
-      this.counters,
-    );
-  }
-
   start(now: Now): void {
     this.#now = now;
     this.store.journal.hasStream = true;
@@ -289,19 +258,6 @@ export class Replica {
     return this.#departure.hasLeft;
   }
 
-  /** Makes this node known to peers that its multicast may not reach. */
-  get greeter(): Membership["greeter"] {
-    return this.#membership.greeter;
-  }
-
-  get discovery(): Membership["discovery"] {
-    return this.#membership.discovery;
-  }
-
-  get evidence(): Membership["evidence"] {
-    return this.#membership.evidence;
-  }
-
   /** Returns the configured names to look up now. Each outcome goes to `discovery.resolved`. */
   takeLookups({ monotonicMs }: Now): string[] {
     const { discovery } = this;
@@ -316,7 +272,7 @@ export class Replica {
     this.counters.consistency.pauses += 1;
     this.#agreement.resumed(now);
     this.backing?.resumed(pausedMs, now);
-    this.#membership.failureDetector.resumed(pausedMs, now.monotonicMs);
+    this.membership.failureDetector.resumed(pausedMs, now.monotonicMs);
     this.join.resumed(pausedMs, now.monotonicMs);
     this.barrier.resumed(now.monotonicMs);
     this.#freshness.resumed(pausedMs, now.monotonicMs);
@@ -328,7 +284,7 @@ export class Replica {
   receive(datagram: Datagram, source: Address, now: Now, via: Via = "unicast"): void {
     if (datagram.boot === this.#options.boot) return;
     this.#now = now;
-    const peer = this.#membership.hear(datagram, source, via, now.monotonicMs);
+    const peer = this.membership.hear(datagram, source, via, now.monotonicMs);
     if (peer === undefined) return;
     if (peer.trusted) this.#intake.noteClock(peer, datagram.clock, now);
     else peer.clock.unproven(datagram.clock, now.monotonicMs);
@@ -350,7 +306,7 @@ export class Replica {
     this.store.journal.flush();
     // The barrier finds the loss of what it waits for by itself.
     if (hasSent && !this.barrier.awaitsAll) this.#heartbeats.dataSent(monotonicMs);
-    this.#membership.tick(monotonicMs);
+    this.membership.tick(monotonicMs);
     this.#gaps.tick(monotonicMs);
     this.#puller.tick(monotonicMs);
     this.#baseMisses.tick(monotonicMs);
@@ -379,7 +335,7 @@ export class Replica {
       this.#outgoing.dueMs,
       this.#sweep.dueMs,
       this.#heartbeats.dueMs,
-      this.#membership.dueMs,
+      this.membership.dueMs,
       this.#gaps.dueMs,
       this.#baseMisses.dueMs,
       this.#puller.dueMs,
@@ -394,10 +350,6 @@ export class Replica {
       this.backing?.dueMs ?? Number.POSITIVE_INFINITY,
       this.#compares ? this.#antiEntropy.dueMs(this.peers) : Number.POSITIVE_INFINITY,
     );
-  }
-
-  get peers(): PeerTable {
-    return this.#membership.peers;
   }
 
   get boot(): BootId {
@@ -439,11 +391,6 @@ export class Replica {
   /** A node that joins without a state of its own pulls everything, and compares nothing. */
   get #compares(): boolean {
     return this.phase !== "joining" || this.join.isComparing;
-  }
-
-  /** Whether several peers are all silent, so that this node's own network may be down. */
-  get isolated(): boolean {
-    return this.#membership.failureDetector.isolated;
   }
 
   pacing(wallMs: number): Record<string, number> {

@@ -6,9 +6,7 @@ import { Retention } from "./retention.ts";
 import type { Store } from "./store/store.ts";
 import type { Gaps } from "./stream/gaps.ts";
 
-/**
- * The work that is done once per slot of the expiry schedule, and so by all nodes at the same time.
- */
+/** The work that all nodes do at the same time, once in each slot of the expiry schedule. */
 export class Sweep {
   readonly #store: Store;
   readonly #restoration: Restoration;

@@ -48,9 +48,7 @@ export interface SessionService {
   get(id: string): SessionView | undefined;
   /** The same as it lies in the store, for replies. It is valid until the next call; see `Sessions.read`. */
   read(id: string, readsBack?: boolean): PackedView | undefined;
-  /**
-   * Starts a session. Refused with `exists` while one with this id is alive. A dead one is revived.
-   */
+  /** Starts a session, or revives a dead one. Refused with `exists` while one is alive. */
   create(id: string, attributes: readonly NamedValue[], lifetime: Lifetime): WriteOutcome;
   /**
    * Stores a whole session: replaces the attributes of a live one, or starts an unknown one. A

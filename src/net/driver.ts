@@ -24,9 +24,7 @@ import { Uplink, type UplinkOptions } from "./uplink.ts";
 export interface DriverOptions {
   readonly replica: Omit<ReplicaOptions, "hashKey" | "boot">;
   readonly boot: BootId;
-  /**
-   * The seed of all random numbers that the replica draws, nonces of proofs included. It is secret.
-   */
+  /** The secret seed of all random numbers that the replica draws, nonces of proofs included. */
   readonly seed: readonly [number, number, number];
   readonly cluster: ClusterIdentity;
   /** Undefined: datagrams are not sealed. */
@@ -236,7 +234,7 @@ export class Driver implements Outbox {
 
   /** Peers know this node at its former address, and names may resolve differently from here. */
   #onMoved(): void {
-    const { discovery, greeter, peers } = this.replica;
+    const { discovery, greeter, peers } = this.replica.membership;
     const { monotonicMs } = this.now();
     this.#lookUp(discovery.seeds.takeDue(0, monotonicMs));
     greeter.hurry(peers, monotonicMs);

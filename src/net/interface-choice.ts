@@ -123,9 +123,7 @@ function candidatesOf(interfaces: Interfaces, family: Family): Candidate[] {
   return candidates.sort((left, right) => rank(left) - rank(right));
 }
 
-/**
- * Whether the address is valid only on its link while another of the interface is valid further.
- */
+/** Whether the address is link-local, while the interface has another that is not. */
 function isSecondChoice(candidate: Candidate, all: readonly Candidate[]): boolean {
   if (!isLinkLocal(candidate.address)) return false;
   return all.some(({ name, address }) => name === candidate.name && !isLinkLocal(address));

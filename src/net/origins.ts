@@ -46,9 +46,7 @@ export class Origins {
     return this.#isOwn(parseAddress(address).host);
   }
 
-  /**
-   * Whether a multicast from this address came by the chosen interface, as far as that can be told.
-   */
+  /** Whether a multicast from this address seems to have come by the chosen interface. */
   hears(address: Address): boolean {
     const host = hostOf(address);
     let verdict = this.#verdicts.get(host);

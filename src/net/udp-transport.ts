@@ -23,33 +23,18 @@ export interface TransportOptions {
   readonly faultDropRate: number;
 }
 
-export interface TransportCounters {
-  sent: number;
-  received: number;
-  bytesSent: number;
-  bytesReceived: number;
-  /**
-   * Datagrams not sent, because too much waits for the kernel already. Repair brings them later.
-   */
-  queueDropped: number;
-  sendErrors: number;
+export class TransportCounters {
+  sent = 0;
+  received = 0;
+  bytesSent = 0;
+  bytesReceived = 0;
+  /** Datagrams that were not sent because the kernel's queue was full. Repair brings them. */
+  queueDropped = 0;
+  sendErrors = 0;
   /** The system's last error on sending. */
-  lastSendError?: string;
-  socketErrors: number;
-  faultDropped: number;
-}
-
-export function noTraffic(): TransportCounters {
-  return {
-    sent: 0,
-    received: 0,
-    bytesSent: 0,
-    bytesReceived: 0,
-    queueDropped: 0,
-    sendErrors: 0,
-    socketErrors: 0,
-    faultDropped: 0,
-  };
+  declare lastSendError?: string;
+  socketErrors = 0;
+  faultDropped = 0;
 }
 
 export interface Transport extends Narrowable {
@@ -83,7 +68,7 @@ export type Receive = (bytes: Buffer, source: Address | undefined, via: Via) => 
 export async function openTransport(
   options: TransportOptions,
   receive: Receive,
-  counters: TransportCounters = noTraffic(),
+  counters: TransportCounters = new TransportCounters(),
 ): Promise<Transport> {
   const unicast = await bindUnicast(options);
   const joined = options.mode === "unicast" ? undefined : await joinGroup(options, unicast);

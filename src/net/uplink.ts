@@ -9,10 +9,10 @@ import { limits } from "./limits.ts";
 import { linkOf, Origins } from "./origins.ts";
 import {
   canHavePort,
-  noTraffic,
   openTransport,
   type Receive,
   type Transport,
+  TransportCounters,
   type TransportOptions,
 } from "./udp-transport.ts";
 
@@ -33,7 +33,7 @@ export interface UplinkOptions extends TransportOptions {
  * an interface it sends nothing.
  */
 export class Uplink implements Transport {
-  readonly counters = noTraffic();
+  readonly counters = new TransportCounters();
   /** Why there is no network at present. */
   trouble: OperatorError | undefined;
   readonly #options: UplinkOptions;
@@ -84,9 +84,7 @@ export class Uplink implements Transport {
     return this.#transport?.queuedBytes ?? 0;
   }
 
-  /**
-   * Whether a datagram from this address came by this node's network, as far as that can be told.
-   */
+  /** Whether a datagram from this address seems to have come by this node's network. */
   isOurs(source: Address, via: Via): boolean {
     return via === "multicast" ? this.#origins.hears(source) : this.#origins.reaches(source);
   }

@@ -1,9 +1,7 @@
 import type { Member } from "./frames.ts";
 import { framesBytesOf, limits } from "./limits.ts";
 
-/**
- * How much of each kind of frame fits into a datagram of a given size. PROTOCOL.md has the layouts.
- */
+/** How much of each kind of frame fits a datagram of a given size; see PROTOCOL.md. */
 
 export function blockBytesOf(datagramBytes: number): number {
   return bodyBytesOf(datagramBytes) - 6;

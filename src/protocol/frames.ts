@@ -76,9 +76,7 @@ export interface Heartbeat {
   readonly stubs: number;
   /** Fingerprints of the sender's keys, the one that it seals with first; none: it has no key. */
   readonly keys: readonly number[];
-  /**
-   * How long the sender is configured to keep tombstones. The longest time counts for all nodes.
-   */
+  /** How long the sender is configured to keep tombstones. The longest counts for all nodes. */
   readonly tombstoneRetentionMs: number;
 }
 
@@ -528,9 +526,7 @@ export interface Datagram {
   readonly boot: BootId;
   /** 1 for the first datagram of its boot. */
   readonly counter: number;
-  /**
-   * The last four bytes of the datagram as it was sent. With a seal, no other content has the same.
-   */
+  /** The last four bytes of the datagram as sent. With a seal, they identify its content. */
   readonly tail: number;
   /** The sender's hybrid clock when it sent the datagram. */
   readonly clock: number;

@@ -7,9 +7,7 @@ import {
 } from "./record.ts";
 import { compareStamps, laterStamp, type Stamp, stampsPerMs, zeroStamp } from "./stamp.ts";
 
-/**
- * A prime, so that stamps spread. It is below half of the counter's values, which nodes use first.
- */
+/** A prime, so that stamps spread. It is in the lower half of the counter, which is used first. */
 const placesPerMs = 2_039;
 
 /** Which stamps a record keeps, and how wrong the clock was that issued the others. */
@@ -93,9 +91,7 @@ function moverOf(
   };
 }
 
-/**
- * The same, if some stamps would move before ones that stay: those follow the latter, one by one.
- */
+/** The same, if some stamps would move before ones that stay. They follow those, one by one. */
 function inOrder(state: SessionState, keptTime: number, byTime: number): (stamp: Stamp) => Stamp {
   const moving: Stamp[] = [];
   let last = zeroStamp;

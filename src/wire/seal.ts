@@ -56,9 +56,7 @@ export class Seal {
     return { subKeys: this.#known.size, failedHosts: this.#trials.failedHosts };
   }
 
-  /**
-   * Uses these keys from now on. The counter goes on, so a key that comes back repeats no nonce.
-   */
+  /** Uses these keys from now on. The counter goes on, so a returning key repeats no nonce. */
   rekey(ring: Keyring): void {
     this.#ring = ring;
     this.#own = this.#subKey(ring.use, Buffer.from(this.#boot, "hex"));
@@ -146,9 +144,7 @@ interface SubKey {
 
 const gcmOptions = { authTagLength: protocolLimits.sealBytes };
 
-/**
- * Whether the tag is right. A flood of forgeries must not pay for stack traces that nobody reads.
- */
+/** Whether the tag is right. A flood of forgeries must not pay for stack traces. */
 function isAuthentic(decipher: { final(): Buffer }): boolean {
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;

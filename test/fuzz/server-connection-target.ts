@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import { setImmediate as turn } from "node:timers/promises";
 import { Prng } from "../../src/base/prng.ts";
 import { LocalServer } from "../../src/local/native/server.ts";
-import { createServerCounters } from "../../src/local/native/server-counters.ts";
+import { ServerCounters } from "../../src/local/native/server-counters.ts";
 import { MsgpackReader } from "../../src/local/protocol/msgpack-reader.ts";
 import { decodeReplyHead, type ReplyHead } from "../../src/local/protocol/reply-codec.ts";
 import { FakeSocket } from "../support/fake-socket.ts";
@@ -38,7 +38,7 @@ function streamOf(input: Uint8Array): Uint8Array {
 class Scene {
   readonly pace: Pace;
   readonly socket: FakeSocket;
-  readonly counters = createServerCounters();
+  readonly counters = new ServerCounters();
   isRefused = false;
   readonly #lone = new LoneReplica({ countMax: 50 });
   readonly #waits: ReplicaService;

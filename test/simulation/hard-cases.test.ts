@@ -115,7 +115,8 @@ for (const mode of ["multicast", "unicast"] as const) {
     const [, ...movers] = cluster.nodes;
     for (const node of cluster.nodes) {
       const seeds = cluster.nodes.filter((other) => other !== node).map(({ address }) => address);
-      if (mode === "unicast") node.replica.greeter.setSeeds(seeds, cluster.now.monotonicMs);
+      if (mode === "unicast")
+        node.replica.membership.greeter.setSeeds(seeds, cluster.now.monotonicMs);
     }
     cluster.advance(2_000);
     for (const mover of mode === "multicast" ? movers : movers.slice(2)) mover.move();

@@ -71,9 +71,7 @@ export class PendingDestroys {
     this.#ofSessions.delete(id);
   }
 
-  /**
-   * Whether a client here has destroyed this session, which came with `delta`, before it arrived.
-   */
+  /** Whether a client here destroyed this session before it arrived with `delta`. */
   include(session: Arrived, delta: SessionDelta, now: Now): boolean {
     const { id, life } = session;
     if (life?.alive !== true) return false;
@@ -96,9 +94,7 @@ export class PendingDestroys {
   }
 }
 
-/**
- * The time that the wall clock would have shown at a monotonic time, had it been as right as now.
- */
+/** The wall-clock time of an earlier monotonic time, by the present setting of the clock. */
 function wallThen(atMs: number, { monotonicMs, wallMs }: Now): number {
   return wallMs - (monotonicMs - atMs);
 }

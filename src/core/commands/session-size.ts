@@ -5,9 +5,7 @@ import type { Refusal } from "./commands.ts";
 
 const blank = { name: "", value: "" };
 
-/**
- * The limited quantities of a session: its attributes, their bytes, and the marks of removed ones.
- */
+/** The limited quantities of a session: its attributes, their bytes, and its removal markers. */
 interface Size {
   attributes: number;
   bytes: number;

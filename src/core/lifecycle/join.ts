@@ -101,9 +101,7 @@ export class Join {
     this.#verdictDueMs = monotonicMs;
   }
 
-  /**
-   * Peers that have sessions and have given none for long, so that this node does not get ready.
-   */
+  /** Peers that have sessions and have given none for long, which keeps this node joining. */
   get stalledOn(): readonly Peer[] {
     return this.#stalledOn;
   }

@@ -1,7 +1,5 @@
 export const limits = {
-  /**
-   * A node does not start alone if datagrams of unknown boots were left unopened this recently...
-   */
+  /** A node does not start alone if it has left datagrams of unknown boots unopened so lately... */
   throttledMs: 500,
   /** ...but only this long after its start, so that a flood cannot keep it from being ready. */
   throttledMsMax: 30_000,

@@ -63,9 +63,7 @@ export class FailureDetector {
     return this.#isolatedMs < Number.POSITIVE_INFINITY;
   }
 
-  /**
-   * The peer sent something: it is no longer suspected, and the nodes that asked about it are told.
-   */
+  /** The peer has sent something. That ends its suspicion, and is told to those who asked. */
   heard(peer: Peer): void {
     const { boot, suspicion, state } = peer;
     this.#dueMs = Math.min(this.#dueMs, nextMs(peer));

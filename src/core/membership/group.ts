@@ -78,9 +78,7 @@ export class Group implements GroupOutbox {
     peer.reachability.copiesUntilMs = nowMs + Math.min(frame.leaseMs, limits.copiesLeaseMsMax);
   }
 
-  /**
-   * Computes who gets copies and what size passes the narrowest path, before a tick sends anything.
-   */
+  /** Computes who gets copies, and the size that passes all paths. Call it before sending. */
   tick(peers: PeerTable, nowMs: number): void {
     const all = this.#mode === "unicast";
     const copies: Address[] = [];

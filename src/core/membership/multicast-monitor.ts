@@ -98,9 +98,7 @@ export class MulticastMonitor {
     return nowMs < this.#multicastMs + limits.deafAfterMs ? "not_this_peer" : "stopped";
   }
 
-  /**
-   * Joins the group anew: a switch that forgot this port learns it from the new membership report.
-   */
+  /** Joins the group anew, so that a switch which forgot this port gets a membership report. */
   #rejoin(nowMs: number): void {
     if (nowMs < this.#rejoinDueMs) return;
     this.#rejoinDueMs = nowMs + limits.rejoinEveryMs;

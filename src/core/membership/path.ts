@@ -22,9 +22,7 @@ export class Path {
     return this.isKnown && this.datagramBytes < protocolLimits.datagramBytesUsual;
   }
 
-  /**
-   * Begins a check: a datagram of this size, or of the largest, may have been lost for its size.
-   */
+  /** Begins a check, since a datagram of this size (default: the largest) may not pass. */
   doubt(nowMs: number, datagramBytes: number = this.datagramBytes): void {
     if (this.tries !== undefined || datagramBytes <= protocolLimits.datagramBytesMin) return;
     this.tries = 0;

@@ -178,9 +178,7 @@ export class PeerTable {
     }
   }
 
-  /**
-   * No proof is to be requested and no peer forgotten earlier; even at this time there may be none.
-   */
+  /** No proof is requested and no peer forgotten earlier. Even then there may be nothing to do. */
   get dueMs(): number {
     return this.#dueMs;
   }
@@ -293,9 +291,7 @@ export class PeerTable {
     return restarted;
   }
 
-  /**
-   * Another node answers at this peer's address: its host is gone, and the address was reassigned.
-   */
+  /** Another node answers at this peer's address, so its host is gone. */
   #displace(peer: Peer): void {
     if (peer.state === "up") this.markDown(peer);
     peer.replaced = true;

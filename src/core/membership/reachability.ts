@@ -20,9 +20,7 @@ export class Reachability {
   greetsBack = false;
   /** How often it has greeted since it last answered a greeting, or was silent for long. */
   greetings = 0;
-  /**
-   * Since when its multicast is missing: since the last one, or since it came up if that was later.
-   */
+  /** When its last multicast came, or when it came up if that was later. */
   silentSinceMs = Number.NEGATIVE_INFINITY;
   /** Since when its multicast has come without a gap; Infinity: it does not come. */
   multicastSinceMs = Number.POSITIVE_INFINITY;

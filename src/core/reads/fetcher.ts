@@ -46,9 +46,7 @@ interface Fetch {
    * transfer with one of them may be under way.
    */
   readonly pulledFrom: Map<Peer, boolean>;
-  /**
-   * The peers whose transfer has brought the record since. Others may have evicted it meanwhile.
-   */
+  /** The peers whose transfer has brought the record since. Others may have evicted it. */
   readonly broughtBy: Set<Peer>;
   /** The peers that said they do not hold the session, at a time when this node did not either. */
   readonly without: Set<Peer>;

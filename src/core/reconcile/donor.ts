@@ -21,9 +21,7 @@ export interface DonorHooks {
   isCatchingUp(nowMs: number): boolean;
 }
 
-/**
- * Serves transfers to peers: a bounded number at once, each as fast as its receiver grants credit.
- */
+/** Serves a bounded number of transfers to peers, each as fast as its receiver grants credit. */
 export class Donor {
   readonly #store: Store;
   readonly #codec: DeltaCodec;

@@ -36,9 +36,7 @@ export function unreachableAmong(peers: PeerTable, sinceWallMs: number, nowMs: n
   );
 }
 
-/**
- * Peers that have sessions and follow another time. If they can, one side soon follows the other's.
- */
+/** Peers that have sessions and follow another time. One side soon adopts the other's. */
 export function apartAmong(peers: PeerTable, nowMs: number): Peer[] {
   const sinceMs = nowMs - 2 * protocolLimits.timeStubbornMs;
   return holders(peers).filter(({ clock }) => clock.isApart && clock.apartSinceMs > sinceMs);

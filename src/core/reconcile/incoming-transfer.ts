@@ -26,9 +26,7 @@ export class IncomingTransfer {
   readonly beganMs: number;
   /** Records of this transfer that changed something here. */
   changes = 0;
-  /**
-   * Records that were not merged, for lack of room or because their stamps are ahead (`skewed`).
-   */
+  /** Records that were not merged, for lack of room or for stamps that are ahead (`skewed`). */
   skipped = 0;
   skewed = 0;
   readonly #assembler = new BlockAssembler();

@@ -24,9 +24,7 @@ export class ExpiryWheel {
     this.#rows = rows;
   }
 
-  /**
-   * Schedules a session to come up at `atMs`, or earlier if it waits in an earlier slot. 0: never.
-   */
+  /** Schedules a session for `atMs` (0: never), unless it waits in an earlier slot. */
   schedule(row: number, atMs: number, wallMs: number): void {
     if (atMs === 0) return;
     // A session never goes into a slot that has come. The clock says which ones have, not the last

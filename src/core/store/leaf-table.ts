@@ -1,9 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import { leafCount } from "./digest-trie.ts";
 
-/**
- * The table has 1024 parts, chosen by the first ten bits of the hashed id. Each grows by itself.
- */
+/** The first ten bits of the hashed id choose one of 1024 parts, which grow separately. */
 const partBits = 10;
 const leavesPerPart = leafCount >>> partBits;
 

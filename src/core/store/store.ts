@@ -410,9 +410,7 @@ export class Store {
     return this.#counters.store.evicted > 0;
   }
 
-  /**
-   * Forgets records past their end, a bounded number at a time. Call it again while `isSweeping`.
-   */
+  /** Forgets a bounded number of records past their end. Call it again while `isSweeping`. */
   sweep(wallMs: number): void {
     this.stubs.sweep(currentSlot(wallMs));
     for (const record of this.#expiryQueue.past(wallMs)) this.#forget(record);

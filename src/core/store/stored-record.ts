@@ -45,9 +45,7 @@ export class StoredRecord implements SessionState, MergeTarget {
   removalsBefore = -1;
   /** The memory that is charged for the record while it is in `sessions`. */
   bytes = 0;
-  /**
-   * The idle deadline as moved by uses here that were not replicated; undefined: there were none.
-   */
+  /** The idle deadline as moved by local uses that were not replicated, if there were any. */
   ownDeadlineMs: number | undefined = undefined;
   /** Whether there was only a stub before, so that writes of this node itself may be missing. */
   gaveUp = false;

@@ -70,9 +70,7 @@ export class Stubs {
   readonly #trie: DigestTrie;
   readonly #max: number;
   readonly #counters: Counters["store"];
-  /**
-   * The row of a bucket's first stub, plus 1; 0: it has none. The array is made for the first stub.
-   */
+  /** The row of each bucket's first stub plus 1, or 0. It is allocated for the first stub. */
   #heads = new Int32Array(0);
   #columns = columnsFor(rowsMin);
   /** The first unused row, plus 1; the others follow through `next`. 0: all rows are used. */
@@ -311,9 +309,7 @@ export class Stubs {
     this.#bytes -= bytes;
   }
 
-  /**
-   * Drops the oldest stub. Until it would have ended, any id that is not held may be its session.
-   */
+  /** Drops the oldest stub. Until its end, any id that is not held may be its session. */
   #dropOldest(): void {
     const { end } = this.#columns;
     if (this.#oldest >= this.#rows) this.#oldest = 0;

@@ -3,9 +3,7 @@ import { limits } from "./limits.ts";
 
 /** A receiver's loss is a sign only if it exceeds its base by this share of the numbers... */
 const excessShareMin = 0.01;
-/**
- * ...and by this many standard deviations: with few numbers sent, chance alone makes large shares.
- */
+/** ...and by this many standard deviations, since chance makes large shares of few numbers. */
 const excessDeviations = 4;
 /** How fast the base falls when less is lost. */
 const baseDecay = 0.5;

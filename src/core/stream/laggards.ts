@@ -46,9 +46,7 @@ export class Laggards {
     });
   }
 
-  /**
-   * Serves a receiver again that has not lost much for a while, even if there was little to lose.
-   */
+  /** Serves a receiver again that has lost little for a while, even if little was sent. */
   takeBack(receivers: readonly Receiver[], nowMs: number): void {
     for (const { feedback } of receivers) {
       if (nowMs >= feedback.leftOutUntilMs) feedback.leftOut = false;

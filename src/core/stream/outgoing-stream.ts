@@ -158,9 +158,7 @@ export class OutgoingStream {
     return this.#sequence;
   }
 
-  /**
-   * The highest number that is taken: that of the last fragment of the block that is being sent.
-   */
+  /** The highest number that is taken, by the last fragment of the block that is being sent. */
   get sequenceTaken(): number {
     const train = this.#train;
     return this.#sequence + (train === undefined ? 0 : train.count - train.index);
@@ -280,9 +278,7 @@ export class OutgoingStream {
     return trainOf(block.bytes, datagramBytes);
   }
 
-  /**
-   * Packs a group of records. If one block cannot hold all, the rest follows in a block of its own.
-   */
+  /** Packs a group of records. What one block cannot hold follows in a block of its own. */
   #packTogether(group: Set<StoredRecord>): void {
     for (const record of group) {
       // A receiver that lacked a base would take one record without the other.

@@ -18,9 +18,7 @@ export interface Sent {
  * reverse.
  */
 const repairShare = 0.5;
-/**
- * The part of that for peers who alone lose much, so that one of them does not starve the others.
- */
+/** The part of that for peers who alone lose much, so that they do not starve the others. */
 const outlierShare = 0.1;
 
 /**

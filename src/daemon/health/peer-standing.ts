@@ -14,7 +14,7 @@ export function standingOf({ state, suspicion, lastHeardMs }: Peer): Standing {
 /** Warns of problems with the cluster's membership. */
 export function membershipWarnings(replica: Replica, ownName: string): Warning[] {
   const warnings: Warning[] = [];
-  if (replica.isolated && replica.discovery.unreachable().length > 0) {
+  if (replica.membership.failureDetector.isolated && replica.discovery.unreachable().length > 0) {
     const text = "no peer is heard: look at this node's own network";
     warnings.push({ code: "isolated", text });
   }

@@ -1,24 +1,13 @@
 import { type RefusalReason, refusals } from "../protocol/messages.ts";
-import { createSocketCounters, type SocketCounters } from "../socket/socket-counters.ts";
+import { SocketCounters } from "../socket/socket-counters.ts";
 
 /** The counters of the native socket. */
-export interface ServerCounters extends SocketCounters {
+export class ServerCounters extends SocketCounters {
   /** How often a watch had to be told that it had missed something. */
-  eventsMissed: number;
-  /**
-   * How often a client was told that all its copies are invalid, because there were too many to
-   * name.
-   */
-  copiesRevoked: number;
-  readonly refusals: Record<RefusalReason, number>;
-}
-
-export function createServerCounters(): ServerCounters {
-  const none = Object.fromEntries(Object.keys(refusals).map((reason) => [reason, 0]));
-  return {
-    ...createSocketCounters(),
-    eventsMissed: 0,
-    copiesRevoked: 0,
-    refusals: none as Record<RefusalReason, number>,
-  };
+  eventsMissed = 0;
+  /** How often a client was told that all its copies are invalid, since they were too many to name. */
+  copiesRevoked = 0;
+  readonly refusals = Object.fromEntries(
+    Object.keys(refusals).map((reason) => [reason, 0]),
+  ) as Record<RefusalReason, number>;
 }

@@ -9,7 +9,7 @@ import { ChangeFeed } from "./change-feed.ts";
 import { limits } from "./limits.ts";
 import { type NativeContext, NativeProtocol } from "./native-protocol.ts";
 import { RequestHandler } from "./request-handler.ts";
-import { createServerCounters, type ServerCounters } from "./server-counters.ts";
+import { ServerCounters } from "./server-counters.ts";
 
 export interface ServerOptions extends Omit<SocketOptions, "directClientsMax"> {
   readonly service: SessionService;
@@ -30,7 +30,7 @@ export class LocalServer extends SocketServer<ServerCounters> {
   readonly #context: NativeContext;
 
   constructor(options: ServerOptions) {
-    const { service, counters = createServerCounters() } = options;
+    const { service, counters = new ServerCounters() } = options;
     const writer = new MsgpackWriter();
     super(options, counters, writer);
     this.#context = {

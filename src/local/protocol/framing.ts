@@ -1,6 +1,4 @@
-/**
- * A frame of the local protocol is a length (four bytes, big-endian) and that many bytes of body.
- */
+/** A local frame is a length (four bytes, big-endian) and that many bytes of body. */
 export const frameHeaderBytes = 4;
 
 /** The first size of the memory for a body that arrives in pieces. It grows with what has come. */

@@ -123,9 +123,7 @@ export class MsgpackReader {
     }
   }
 
-  /**
-   * Reads a text. Bytes that are not UTF-8 fail, since they could not be written back as they were.
-   */
+  /** Reads a text. Bytes that are not UTF-8 fail, since they could not be written back. */
   text(): string {
     const bytes = this.#takeText();
     return bytes === 0 ? "" : this.#decode(this.#position - bytes, this.#position);

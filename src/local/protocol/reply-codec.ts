@@ -178,9 +178,7 @@ export function encodeNilReply(writer: MsgpackWriter, requestId: number): void {
   writer.endFrame(body);
 }
 
-/**
- * Encodes the reply to hello, stats and reloadKeys: a map in a `bin`, so that it can grow freely.
- */
+/** Encodes the reply to hello, stats and reloadKeys as a map in a `bin`, which can grow. */
 export function encodeReportReply(
   writer: MsgpackWriter,
   requestId: number,
@@ -328,9 +326,7 @@ function begin(writer: MsgpackWriter, requestId: number): number {
   return beginReply(writer, requestId, Status.done);
 }
 
-/**
- * Writes the start of a reply that is no refusal. Returns where the body starts, for `endFrame`.
- */
+/** Begins a reply that is no refusal. Returns where the body starts, for `endFrame`. */
 export function beginReply(writer: MsgpackWriter, requestId: number, status: number): number {
   const body = writer.beginFrame();
   writer.arrayHeader(3);

@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import { assert } from "../../base/assert.ts";
 import type { Connection, Protocol } from "../socket/connection.ts";
 import { LoopbackPort, type PortAddress } from "../socket/loopback-port.ts";
-import { createSocketCounters, type SocketCounters } from "../socket/socket-counters.ts";
+import { SocketCounters } from "../socket/socket-counters.ts";
 import { type SocketOptions, SocketServer } from "../socket/socket-server.ts";
 import { Channels } from "./channels.ts";
 import { CommandRunner } from "./command-runner.ts";
@@ -10,7 +10,7 @@ import { type DatabaseOptions, Databases } from "./databases.ts";
 import { limits } from "./limits.ts";
 import { type LoginOptions, Logins } from "./logins.ts";
 import { type RedisContext, RedisProtocol } from "./redis-protocol.ts";
-import { createRefusalCounters, type RefusalCounters } from "./refusals.ts";
+import { createRefusalCounters } from "./refusals.ts";
 import { RefusedCommands } from "./refused-commands.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 
@@ -21,10 +21,10 @@ export interface RedisServerOptions extends SocketOptions, Omit<DatabaseOptions,
   readonly port?: RedisPortOptions | undefined;
 }
 
-export interface RedisCounters extends SocketCounters {
+export class RedisCounters extends SocketCounters {
   /** Writes that were dropped since their session was destroyed before; see logout-rules.ts. */
-  lateWrites: number;
-  readonly refusals: RefusalCounters;
+  lateWrites = 0;
+  readonly refusals = createRefusalCounters();
 }
 
 /** The server for clients of Redis, on a Unix socket, a TCP port of loopback, or both. */
@@ -37,11 +37,7 @@ export class RedisServer extends SocketServer<RedisCounters> {
   #port: LoopbackPort | undefined;
 
   constructor(options: RedisServerOptions) {
-    const counters = {
-      ...createSocketCounters(),
-      lateWrites: 0,
-      refusals: createRefusalCounters(),
-    };
+    const counters = new RedisCounters();
     const refused = new RefusedCommands();
     const reply = new ReplyWriter(counters.refusals, (why, args) => refused.note(why, args));
     super({ directClientsMax: limits.redisDirectClientsMax, ...options }, counters, reply);

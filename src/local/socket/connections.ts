@@ -9,9 +9,7 @@ interface Holder {
   readonly role: ClientRole;
   /** Bytes held in memory for it: incomplete requests, and replies and events that wait. */
   readonly heldBytes: number;
-  /**
-   * When its client had last read everything, by a clock that is never set; Infinity: it has now.
-   */
+  /** When its client had last read everything, by the monotonic clock. Infinity: it has now. */
   readonly behindSinceMs: number;
   drop(reason: string): void;
   shutDown(): void;

@@ -18,9 +18,7 @@ export const limits = {
   /** The last places are kept for an operator's commands, which may have one for this long only. */
   localPlacesReserved: 16,
   localShortStayMsMax: 5_000,
-  /**
-   * Connections that may wait to be accepted, if the system (net.core.somaxconn) allows as many.
-   */
+  /** Connections that may wait to be accepted, if net.core.somaxconn allows as many. */
   localBacklogMax: 4_096,
   /** How long a refused connection stays open, so that its client can read why. */
   localRefusalLingerMs: 1_000,
@@ -36,9 +34,7 @@ export const limits = {
   healthProbeMsMax: 4_000,
   /** How often the server checks that its socket file is still there; if not, it is made again. */
   localSocketLookMs: 1_000,
-  /**
-   * After this many small requests of one client, or fewer large ones, the others have their turn.
-   */
+  /** After this many small requests of one client, or fewer large ones, others get a turn. */
   localRequestsPerTurnMax: 72,
   /** This many bytes, or this many attributes, take as long as one small request. */
   localBytesPerRequest: 2_048,

@@ -68,9 +68,7 @@ function askWho(socket: Socket, answered: (report: ReadonlyMap<string, string>) 
   });
 }
 
-/**
- * Reads a reply to hello. The owner may speak another protocol, so unreadable parts are left out.
- */
+/** Reads a reply to hello. The owner may speak another protocol, so it skips what it cannot. */
 export function readHello(frame: Buffer): Map<string, string> {
   const fields = new Map<string, string>();
   const reader = new MsgpackReader();

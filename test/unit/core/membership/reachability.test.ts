@@ -259,7 +259,7 @@ test("nodes that are deaf to each other meet by configured addresses", () => {
   cluster.startAll();
   cluster.advance(30_000);
   assert.deepEqual(seenBy(cluster.node(0)), []);
-  cluster.node(0).replica.greeter.setSeeds(["node:1"], cluster.now.monotonicMs);
+  cluster.node(0).replica.membership.greeter.setSeeds(["node:1"], cluster.now.monotonicMs);
   cluster.node(0).wake();
   cluster.advance(100);
   assert.deepEqual(cluster.nodes.map(seenBy), [["node-1"], ["node-0"]]);
@@ -270,7 +270,7 @@ function unicastCluster(nodes: number): VirtualCluster {
   cluster.startAll();
   const seeds = cluster.nodes.map(({ index }) => `node:${index}`);
   for (const node of cluster.nodes) {
-    node.replica.greeter.setSeeds(seeds, cluster.now.monotonicMs);
+    node.replica.membership.greeter.setSeeds(seeds, cluster.now.monotonicMs);
     node.wake();
   }
   return cluster;
@@ -308,7 +308,7 @@ test("a node without multicast gets copies of those that have it, and they of it
   assert(apart);
   // To its socket nothing comes by multicast, and from it nothing goes.
   cluster.multicasts = (_from, to) => to !== 0;
-  apart.replica.greeter.setSeeds(["node:1", "node:2"], cluster.now.monotonicMs);
+  apart.replica.membership.greeter.setSeeds(["node:1", "node:2"], cluster.now.monotonicMs);
   cluster.advance(60_000);
   for (const writer of cluster.nodes) {
     write(cluster, writer, `of-${writer.index}`);
@@ -324,13 +324,13 @@ test("configured peers that are up are not greeted; others are, ever more rarely
   const greeted = (frame: Frame) => frame.tag === Tag.heartbeat && frame.hello;
   const greetings = (to: string) =>
     lone.outbox.takeSent().filter((sent) => sent.to === to && sent.frames.some(greeted)).length;
-  lone.replica.greeter.setSeeds(["seed:1"], lone.now.monotonicMs);
+  lone.replica.membership.greeter.setSeeds(["seed:1"], lone.now.monotonicMs);
   lone.pass(limits.seedGreetMs);
   assert.equal(greetings("seed:1"), 2);
   lone.pass(60_000);
   const many = greetings("seed:1");
   assert.equal(many, 62, "one a second, after the first few");
-  lone.replica.greeter.setSeeds([peerAddress], lone.now.monotonicMs);
+  lone.replica.membership.greeter.setSeeds([peerAddress], lone.now.monotonicMs);
   lone.receive(peerHeartbeat({ hello: true }));
   lone.pass(1_000);
   assert.equal(greetings(peerAddress), 0);
@@ -409,10 +409,10 @@ test("a peer that is down for long and is heard by unicast is greeted soon", () 
 test("addresses that are no longer configured are not greeted", () => {
   const lone = new LoneReplica();
   lone.settle();
-  lone.replica.greeter.setSeeds(["seed:1", "seed:2"], lone.now.monotonicMs);
+  lone.replica.membership.greeter.setSeeds(["seed:1", "seed:2"], lone.now.monotonicMs);
   lone.pass(10);
   lone.outbox.takeSent();
-  lone.replica.greeter.setSeeds(["seed:2"], lone.now.monotonicMs);
+  lone.replica.membership.greeter.setSeeds(["seed:2"], lone.now.monotonicMs);
   lone.pass(30_000);
   const to = new Set(lone.outbox.takeSent().map((sent) => sent.to));
   assert.deepEqual([...to].sort(), ["seed:2", undefined]);

@@ -21,7 +21,8 @@ function started(nodes: number, index: number, linked = allWays, mode: GossipMod
   const addresses = cluster.nodes.map((_, at) => `node:${at}`);
   for (const [at, node] of cluster.nodes.entries()) {
     const others = addresses.filter((_, other) => other !== at);
-    if (mode === "unicast") node.replica.greeter.setSeeds(others, cluster.now.monotonicMs);
+    if (mode === "unicast")
+      node.replica.membership.greeter.setSeeds(others, cluster.now.monotonicMs);
   }
   const { replica } = cluster.node(index);
   const watched = new WatchedNode(cluster, () => peerWarnings(replica.peers.all(), cluster.now));

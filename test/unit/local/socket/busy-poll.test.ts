@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createServerCounters } from "../../../../src/local/native/server-counters.ts";
+import { ServerCounters } from "../../../../src/local/native/server-counters.ts";
 import { BusyPoll } from "../../../../src/local/socket/busy-poll.ts";
 import { limits } from "../../../support/limits.ts";
 import { serveFake } from "../../../support/local-server.ts";
@@ -15,7 +15,7 @@ const serviceMs = 0.003;
 
 /** An event loop in which nothing happens but what the poll defers, and its time. */
 class IdleLoop {
-  readonly counters = createServerCounters();
+  readonly counters = new ServerCounters();
   readonly poll: BusyPoll;
   nowMs = 1_000;
   #deferred: (() => void)[] = [];
