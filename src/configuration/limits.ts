@@ -1,6 +1,6 @@
 export const limits = {
   configurationFileBytesMax: 262_144,
-  /** How long it serves its apps after SIGTERM. With the leaving that follows, this fits 30 s. */
+  /** How long a node serves its apps after SIGTERM. With the leaving that follows, this fits 30 s. */
   lingerMsDefault: 20_000,
   redisLogoutRulesMax: 64,
 } as const;

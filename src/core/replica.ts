@@ -4,7 +4,7 @@ import type { DeltaCodec } from "../protocol/delta-codec.ts";
 import { type BootId, type Datagram, type Heartbeat, type Phase, Tag } from "../protocol/frames.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import { HybridClock } from "../session/hybrid-clock.ts";
-import { tagOf } from "../session/stamp.ts";
+import { stampWallMs, tagOf } from "../session/stamp.ts";
 import { Backing } from "./backing/backing.ts";
 import type { BackingStore } from "./backing/backing-store.ts";
 import { KeyCommands } from "./commands/key-commands.ts";
@@ -34,7 +34,6 @@ import { AntiEntropy } from "./reconcile/anti-entropy.ts";
 import { Donor, type DonorHooks } from "./reconcile/donor.ts";
 import { Puller, type PullerHooks } from "./reconcile/puller.ts";
 import { Refill } from "./reconcile/refill.ts";
-import { bufferReport, pacingReport } from "./replica-report.ts";
 import { latestOf, Store, type StoreHooks, type StoreOptions } from "./store/store.ts";
 import { BaseMisses } from "./stream/base-misses.ts";
 import { Gaps } from "./stream/gaps.ts";
@@ -393,24 +392,47 @@ export class Replica {
     return this.phase !== "joining" || this.join.isComparing;
   }
 
-  pacing(wallMs: number): Record<string, number> {
-    return pacingReport(this.#pacer, this.#outgoing, wallMs);
-  }
-
   get pending(): boolean {
     return this.#outgoing.pending;
   }
 
+  /** How fast deltas are sent, for `stats`. */
+  pacing(wallMs: number): Record<string, number> {
+    const { queuedTime, dirtyRecords } = this.#outgoing;
+    const lagMs = queuedTime === undefined ? 0 : Math.max(0, wallMs - stampWallMs(queuedTime));
+    return {
+      rateBytesPerSecond: Math.round(this.#pacer.rate),
+      rateBytesPerSecondMax: this.#pacer.rateMax,
+      /** How long deltas have waited for the rate limit, in all. */
+      limitedMs: Math.round(this.#pacer.limitedMs),
+      dirtyRecords,
+      /** How long the oldest unsent change has waited. */
+      lagMs: Math.round(lagMs),
+    };
+  }
+
+  /** The sizes of buffers, for `stats`: incomplete data of peers, and data of this node for peers. */
   get buffers(): Record<string, number> {
-    return bufferReport(this.peers, {
-      outgoing: this.#outgoing,
-      donor: this.#donor,
-      puller: this.#puller,
-      baseMisses: this.#baseMisses,
-      barrier: this.barrier,
-      fetcher: this.fetcher,
-      messages: this.messages,
-    });
+    const ofPeers = (sizeOf: (peer: Peer) => number) =>
+      [...this.peers.all()].reduce((sum, peer) => sum + sizeOf(peer), 0);
+    return {
+      missingSequences: ofPeers((peer) => peer.incoming.missingCount),
+      reassemblyBytes: ofPeers((peer) => peer.reassembly.bytes),
+      reassemblyMessages: ofPeers((peer) => peer.reassembly.messages),
+      repairRingBytes: this.#outgoing.ringBytes,
+      repairRingDatagrams: this.#outgoing.ringDatagrams,
+      differenceBaseBytes: this.#outgoing.packer.baseBytes,
+      baseMisses: this.#baseMisses.size,
+      outgoingTransfers: this.#donor.transferCount,
+      incomingTransfers: this.#puller.transferCount,
+      chunksAhead: this.#puller.chunksAhead,
+      rangesWaiting: this.#puller.rangesWaiting,
+      confirmations: this.barrier.countingWaiters,
+      fetches: this.fetcher.waiting,
+      fetchWaiters: this.fetcher.waiters,
+      absences: this.fetcher.absent,
+      messageBytes: this.messages.backlogBytes,
+    };
   }
 
   #beat(nowMs: number): void {

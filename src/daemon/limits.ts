@@ -32,7 +32,6 @@ export const limits = {
   /** ...and how many sessions it looks through at a time for the one that another became. */
   movedScanMax: 2_000,
 
-  // The local sockets and the client library.
   /** Open files that the process keeps for other purposes than clients of apps. */
   filesReserved: 64,
   /** Clients of the stats socket. They must not use up what apps need. */
@@ -72,7 +71,6 @@ export const limits = {
   /** How many exports and imports may be under way at once; the oldest ends. */
   stateJobsMax: 4,
 
-  // The backing store; see core/backing/ and backing/.
   /** The size of the bridge's young generation, which takes three times as much memory. */
   bridgeSemiSpaceMiB: 8,
   /** `doctor` warns of a change that has waited for this long. */

@@ -1,7 +1,5 @@
 export const limits = {
-  // Datagrams. 1372 + 8 (UDP) + 40 (IPv6) = 1420 bytes pass WireGuard, VXLAN and every cloud
-  // network unfragmented; with IP fragmentation one lost piece would lose the whole.
-  /** Meanwhile one datagram is opened in this time, and so many a second of all such boots. */
+  /** Of a boot that is ignored, one datagram is opened in this time; so many a second of all. */
   probationGlimpseMs: 100,
   probationGlimpsesPerSecond: 100,
   probationsMax: 4_096,

@@ -57,11 +57,11 @@ export const limits = {
   /** ...or by more than a quarter of the idle time, if that is less. */
   touchWindowIdleShare: 4,
 
-  // Stream: what a sender keeps for repair, and what a receiver asks for.
+  // The stream of deltas.
   nakRangesMax: 100,
   nakSequencesMax: 128,
   fragmentsPerMessageMax: 1_024,
-  /** A write also goes whole if its script would exceed this share of it. */
+  /** A write goes whole if its edit script would exceed this share of it. */
   differenceShareMax: 0.5,
 
   // Membership.
@@ -107,6 +107,7 @@ export const limits = {
   barrierMsMax: 200,
   /** A node that stood still for this long may have been left out. */
   pauseMsMin: 150,
+  /** How long a node that is behind waits for its peers. */
   readRepairMsMax: 3_000,
   /** The time that anti-entropy gets to spread a write that has reached only some nodes. */
   cautionMs: 5_000,
@@ -123,16 +124,12 @@ export const limits = {
   leasesPerFrameMax: 32,
   leaseSlotsMax: 96,
 
-  // Fetches of single sessions: while joining, and for reads that ask for a certain write.
+  /** How long a fetch of one session may take. */
   fetchMsMax: 700,
-
-  // The local sockets and the client library.
   /** A published message with its channel. */
   messageBytesMax: 4_194_304,
   redisKeyBytesMax: 16_384,
-
-  // The backing store; see core/backing/ and backing/.
-  /** The writes of a peer that has saved nothing for this long are taken over. */
+  /** The writes of a peer that has saved nothing to the backing store for this long are taken over. */
   backingTakeoverMs: 3_000,
 } as const;
 

@@ -53,8 +53,9 @@ function ask(t: TestContext, { origin, cookie }: Site, path: string) {
 /** Returns the whole response, having seen that none of it came while peers were silent. */
 async function heldResponse(t: TestContext, site: Site, path: string): Promise<string> {
   const waiting: ((peers: number) => void)[] = [];
-  const replicate = t.mock.method(site.service, "replicate", (_ms: number, done: () => void) => {
+  const replicate = t.mock.method(site.service, "replicate", (_ack: unknown, done: () => void) => {
     waiting.push(done);
+    return true;
   });
   const { socket, received } = ask(t, site, path);
   await eventually(() => waiting.length > 0, `${path} waits for peers`);

@@ -113,19 +113,18 @@ for (const { name, cluster, secret, key, fingerprint, boot, clock, frames, hex }
   });
 }
 
-test("the limits that the specification names have the values that it says", () => {
+test("the specification states every limit that nodes agree on, with its value", () => {
   const page = readFileSync(join(process.cwd(), "src", "protocol", "PROTOCOL.md"), "utf8");
   let compared = 0;
-  for (const [, names = "", values = ""] of page.matchAll(/\| (`[^|]+`) \| ([\d ,]+) (?=\|)/g)) {
+  for (const [, names = "", values = ""] of page.matchAll(/\| (`[^|]+`) \| ([\d ,.]+) (?=\|)/g)) {
     const named = [...names.matchAll(/`(\w+)`/g)].map(([, name = ""]) => name);
     const stated = values.split(/,/).map((value) => Number(value.replaceAll(" ", "")));
-    if (named.length !== stated.length) continue;
-    for (const [index, name] of named.entries()) {
-      assert.equal(Object.entries(limits).find(([key]) => key === name)?.[1], stated[index], name);
-      compared += 1;
-    }
+    if (!named.every((name) => name in limits)) continue;
+    const actual = named.flatMap((name) => limits[name as keyof typeof limits]);
+    assert.deepEqual(stated, actual, names);
+    compared += named.length;
   }
-  assert(compared > 45, `${compared} limits compared`);
+  assert.equal(compared, Object.keys(limits).length);
 });
 
 test("every kind of frame has a vector", () => {

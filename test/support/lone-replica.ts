@@ -84,6 +84,13 @@ export class LoneReplica {
     this.replica.tick(this.now);
   }
 
+  /** The process stands still, and then goes on as the driver makes it. */
+  pause(ms: number): void {
+    this.nowMs += ms;
+    this.replica.resumed(ms, this.now);
+    this.tick();
+  }
+
   /** Ticks when the replica asks for it, and no more, until so much time has passed. */
   pass(ms: number): void {
     const endMs = this.nowMs + ms;

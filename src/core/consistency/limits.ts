@@ -1,20 +1,16 @@
 export const limits = {
-  /** How many may wait at once. */
+  /** How many writes may wait for peers at once. */
   confirmationsMax: 8_192,
   confirmRetryMs: 10,
   confirmRetryMsMax: 160,
-
-  // Writes that wait for all peers; see `WriteBarrier` and `Freshness`.
-  /** The bounds of the time after which it is asked again. */
+  /** The bounds of the time after which a peer that has not confirmed is asked again. */
   barrierRetryMsMin: 2,
   barrierRetryMsMax: 16,
   /** The upper bound for a peer whose confirmations take longer than that. */
   barrierRetrySlowMs: 75,
   /** How often a peer is told that it is left out. */
   leftOutRemindMs: 100,
-
-  // Leases for conditional commands; see `Leases`.
-  /** For how long after its grant further commands may use a lease. */
+  /** For how long after a grant further commands may use its lease. */
   leaseSharedMs: 2,
   leaseRetryMs: 5,
   leaseRetryMsMax: 80,

@@ -29,7 +29,7 @@ export const limits = {
   successorStallsMs: 10_000,
   /** Who was not heard for longer than heartbeats take may be gone. */
   successorSilentMs: 600,
-  /** How long such a node waits at most, unless the configuration says otherwise. */
+  /** How long a node waits for a successor, unless the configuration says otherwise. */
   handoverMsDefault: 120_000,
   /** When a donor that refused or failed is asked again, and the longest interval after that. */
   transferPauseMs: 200,

@@ -1,8 +1,6 @@
 export const limits = {
   /** How many datagrams' last bytes are kept per boot, to tell a replay from a second sender. */
   tailsKept: 1_024,
-
-  // Membership.
   heartbeatLadderMs: [4, 6, 20, 80, 240, 640] as readonly number[],
   pingEveryMs: 300,
   /** After this silence a peer is suspected, and others are asked about it this often... */

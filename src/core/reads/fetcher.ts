@@ -54,12 +54,8 @@ interface Fetch {
 
 /**
  * Asks peers for single sessions for which this node cannot answer by itself. The client's command
- * waits meanwhile. If nobody can tell, the client gets an error and never "no session". Peers are
- * asked for
- * - any session that is not here, while this node joins or a peer may hold what it lacks, as after
- *   a partition: "no session" would log users out at every deploy;
- * - a session of which only a stub is here, or an update without its create;
- * - a session to which a client knows a write that has not arrived here.
+ * waits meanwhile. If nobody can tell, the client gets an error and never "no session", which
+ * would log users out at every deploy. `doubts.ts` lists the occasions.
  *
  * One question serves all clients that wait for a session. It ends when the session is found, or
  * when a complete node says that there is none. A question for a write ends with a state that
@@ -71,8 +67,6 @@ interface Fetch {
  */
 export class Fetcher {
   readonly #parts: Parts;
-  readonly #store: Store;
-  readonly #peers: PeerTable;
   readonly #prng: Prng;
   readonly #outbox: Outbox;
   readonly #counters: Counters;
@@ -89,8 +83,6 @@ export class Fetcher {
 
   constructor(parts: Parts, prng: Prng, outbox: Outbox, counters: Counters) {
     this.#parts = parts;
-    this.#store = parts.store;
-    this.#peers = parts.peers;
     this.#prng = prng;
     this.#outbox = outbox;
     this.#counters = counters;
@@ -134,7 +126,7 @@ export class Fetcher {
     if (fetch.pulledFrom.has(peer)) return undefined;
     fetch.pulledFrom.set(peer, kept);
     fetch.broughtBy.delete(peer);
-    return { level: leafLevel, prefix: this.#store.leafOf(fetch.id) };
+    return { level: leafLevel, prefix: this.#parts.store.leafOf(fetch.id) };
   }
 
   /** A transfer has ended, and what it brought has been merged. */
@@ -143,7 +135,7 @@ export class Fetcher {
     for (const fetch of this.#byKey.values()) {
       const kept = fetch.pulledFrom.get(peer);
       if (kept === undefined) continue;
-      const leaf = this.#store.leafOf(fetch.id);
+      const leaf = this.#parts.store.leafOf(fetch.id);
       const isAsked = ranges.some(({ level, prefix }) => level === leafLevel && prefix === leaf);
       // A transfer that began before may bring the state from before the write that is asked for.
       const isHere = isAsked && beganMs >= fetch.openedMs;
@@ -158,13 +150,13 @@ export class Fetcher {
   /** The peer has no such session. That settles it if the peer must know, as a full donor does. */
   onAbsent(peer: Peer, fetch: Fetch, nowMs: number): void {
     this.onEvicted(peer, fetch);
-    if (this.#store.needsFetch(fetch.id)) return;
+    if (this.#parts.store.needsFetch(fetch.id)) return;
     if (fetch.write !== undefined) {
       if (wrote(peer, fetch.write)) this.#end(fetch, true);
     } else if (
       this.#isJoining &&
       peer.phase === "ready" &&
-      isAmong(donorsAmong(this.#peers), peer)
+      isAmong(donorsAmong(this.#parts.peers), peer)
     ) {
       this.#negativeCache.note(fetch.id, nowMs);
       this.#end(fetch, true);
@@ -185,16 +177,16 @@ export class Fetcher {
    * do not count, or each new session would fail until a dead peer is found to be down.
    */
   #isNowhere({ id, write, without }: Fetch): boolean {
-    if (this.#isJoining || write !== undefined || this.#store.needsFetch(id)) return false;
+    if (this.#isJoining || write !== undefined || this.#parts.store.needsFetch(id)) return false;
     const hasWitness = [...without].some(({ phase }) => phase === "ready");
-    return [...this.#peers.up()].every(
+    return [...this.#parts.peers.up()].every(
       (peer) => without.has(peer) || (hasWitness && peer.inquiry.isSilent),
     );
   }
 
   /** Whether the session is held, and not only a part of it. */
   #isHere(id: string): boolean {
-    return this.#store.has(id) && !this.#store.needsFetch(id);
+    return this.#parts.store.has(id) && !this.#parts.store.needsFetch(id);
   }
 
   /**
@@ -232,14 +224,14 @@ export class Fetcher {
 
   tick(nowMs: number): void {
     const isJoining = this.#isJoining;
-    if (!isJoining && !this.#peers.mayKnowMore) this.#negativeCache.clear();
+    if (!isJoining && !this.#parts.peers.mayKnowMore) this.#negativeCache.clear();
     else this.#negativeCache.tick(nowMs);
     for (const fetch of this.#byKey.values()) {
       if (this.#isHere(fetch.id)) fetch.without.clear();
       if (!this.#parts.evidence.hasMinimum) this.#end(fetch, false);
       else if (this.#isSettled(fetch)) this.#end(fetch, true);
       else if (!isJoining && this.#isGone(fetch)) {
-        this.#store.nobodyHas(fetch.id);
+        this.#parts.store.nobodyHas(fetch.id);
         this.#end(fetch, true, true);
       } else if (this.#isNowhere(fetch)) this.#end(fetch, true);
       else if (nowMs >= fetch.giveUpMs) this.#end(fetch, false);
@@ -311,14 +303,14 @@ export class Fetcher {
 
   #isSettled(fetch: Fetch): boolean {
     if (fetch.write === undefined) return this.#isHere(fetch.id) && !this.#parts.join.isDoubtful;
-    const held = this.#store.peek(fetch.id);
+    const held = this.#parts.store.peek(fetch.id);
     return held !== undefined && showsWrite(held, fetch.write);
   }
 
   #answered(fetch: Fetch, peer: Peer, kept: boolean): void {
     const isEnough = fetch.write === undefined || (kept && wrote(peer, fetch.write));
     // The record may have been found, and be too large for this node.
-    if (this.#store.needsFetch(fetch.id)) return;
+    if (this.#parts.store.needsFetch(fetch.id)) return;
     if (isEnough || this.#isSettled(fetch)) this.#end(fetch, true);
   }
 
@@ -327,8 +319,8 @@ export class Fetcher {
    * others cannot tell. What became of a write only its writer can tell, which may not be up.
    */
   #isGone(fetch: Fetch): boolean {
-    if (!this.#store.needsFetch(fetch.id)) return false;
-    const all = [...this.#peers.all()];
+    if (!this.#parts.store.needsFetch(fetch.id)) return false;
+    const all = [...this.#parts.peers.all()];
     const up = all.filter(({ state }) => state === "up");
     const { write, without } = fetch;
     if (write !== undefined && !up.some((peer) => wrote(peer, write))) return false;
@@ -339,13 +331,13 @@ export class Fetcher {
   /** Asks two peers at a time, drawn anew for each try: one may be dead, and one may be joining. */
   #ask(fetch: Fetch, nowMs: number): void {
     const { nonce, id, write } = fetch;
-    const up = [...this.#peers.all()].filter(({ state }) => state === "up");
+    const up = [...this.#parts.peers.all()].filter(({ state }) => state === "up");
     const asked = new Set<Peer>();
     // The node that wrote it knows best.
     for (const peer of up) if (write !== undefined && wrote(peer, write)) asked.add(peer);
-    const count = this.#store.needsFetch(id) || !this.#isJoining ? 2 ** fetch.tries : 2;
+    const count = this.#parts.store.needsFetch(id) || !this.#isJoining ? 2 ** fetch.tries : 2;
     let more = 0;
-    for (const peer of this.#candidates(up, donorsAmong(this.#peers), fetch)) {
+    for (const peer of this.#candidates(up, donorsAmong(this.#parts.peers), fetch)) {
       if (asked.size >= count) break;
       // One token covers two peers; each two more cost as much again.
       if (more > 0 && more % 2 === 0 && !this.#isAllowed(nowMs)) break;
@@ -365,7 +357,7 @@ export class Fetcher {
    * first.
    */
   #candidates(up: readonly Peer[], donors: readonly Peer[], fetch: Fetch): Peer[] {
-    if (this.#store.needsFetch(fetch.id) || (!this.#isJoining && fetch.write === undefined)) {
+    if (this.#parts.store.needsFetch(fetch.id) || (!this.#isJoining && fetch.write === undefined)) {
       const open = up.filter((peer) => !fetch.without.has(peer));
       const [full, short] = [open.filter(hasAll), open.filter((peer) => !hasAll(peer))];
       return [...this.#anyFirst(full), ...this.#anyFirst(short)];
@@ -391,7 +383,7 @@ export class Fetcher {
     if (!known) this.#counters.reconcile.fetchesFailed += 1;
     for (const done of fetch.waiters) {
       // The command of one client may have evicted the session before the turn of the next.
-      const isHere = isGone || !this.#store.needsFetch(fetch.id);
+      const isHere = isGone || !this.#parts.store.needsFetch(fetch.id);
       done(known && isHere);
     }
   }

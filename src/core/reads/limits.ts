@@ -1,5 +1,4 @@
 export const limits = {
-  // Writes that wait for all peers; see `WriteBarrier` and `Freshness`.
   /** How often a node asks a peer whether it is awaited, and how soon one in reach answers. */
   questionRetryMs: 20,
   reachMs: 250,
@@ -11,11 +10,10 @@ export const limits = {
   reachHeardMs: 2_000,
   /** How long the clients of a joining node wait for a member that it has just heard of. */
   meetingMs: 500,
-  /** A node that is behind asks so many peers, for so many sessions at a time, for so long. */
+  /** A node that is behind asks so many peers, for so many sessions at a time. */
   readSourcesMax: 3,
   readRepairBatchMax: 96,
-
-  // Fetches of single sessions: while joining, and for reads that ask for a certain write.
+  /** How many sessions may be fetched at once. */
   fetchesMax: 1_024,
   /** How often a second peers are asked, two at a time. Beyond that clients are refused. */
   fetchAsksPerSecondMax: 4_096,

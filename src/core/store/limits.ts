@@ -3,7 +3,7 @@ export const limits = {
   probationShare: 0.1,
   /** How long the retention of a peer that has gone still counts: it may just be restarting. */
   retentionFallsAfterMs: 20_000,
-  /** How many leave it at a time, since a million sessions may end together. */
+  /** How many expired records are swept at a time, since a million sessions may end together. */
   sweptPerTurnMax: 256,
   /** An eviction passes over so many pinned sessions of each segment in turn, and so many in all. */
   pinnedSkipsInRow: 16,

@@ -8,8 +8,8 @@ import { limits } from "./limits.ts";
  * The time that a peer follows, as its heartbeats tell. A heartbeat that was delayed makes the peer
  * look late, never early, and a full buffer on the way may delay all of them alike. So the latest
  * time counts. An earlier one counts if it came with the answer to a ping, which was not under way
- * for longer than the answer took. If it is only a little earlier, or from a node of the last
- * release, which answers without its time, it counts when it is the latest for long.
+ * for longer than the answer took. If it is only a little earlier, or from a node that has never
+ * answered with its time, it counts when it is the latest for long.
  */
 export class PeerClock {
   /** Its time less our monotonic clock. */

@@ -4,7 +4,7 @@ export const limits = {
   localWaitingBytesMax: 4_194_304,
   /** How soon a new client must say hello. */
   localHelloMsMax: 5_000,
-  /** The same of all clients together; each takes about a hundred bytes. */
+  /** Sessions of which all clients together keep copies; each takes about a hundred bytes. */
   trackedMax: 4_000_000,
   /** Events that may wait for a client's next turn. Beyond that it is told that it missed some. */
   eventsPerTurnMax: 65_536,

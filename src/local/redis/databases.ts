@@ -1,3 +1,4 @@
+import { BoundedMap } from "../../base/bounded-map.ts";
 import type { Change } from "../../core/store/change.ts";
 import type { StoredRecord } from "../../core/store/stored-record.ts";
 import { stampTimeOf } from "../../session/stamp.ts";
@@ -8,6 +9,7 @@ import { GarbageCollector } from "./garbage-collector.ts";
 import { KeyEvents } from "./key-events.ts";
 import { databaseCount, flushesId } from "./key-ids.ts";
 import { Keyspace } from "./keyspace.ts";
+import { limits } from "./limits.ts";
 import { LogoutRules } from "./logout-rules.ts";
 import type { SharedReads } from "./read-set.ts";
 
@@ -44,7 +46,8 @@ export class Databases {
     this.#keyspaces = numbers.map((database) => new Keyspace(isShared ? 0 : database, parts));
     this.garbage = garbage;
     this.events = new KeyEvents(channels, flushes);
-    this.reads = { rules, misses: new Set(), sinceTime: stampTimeOf(service.keys.nowMs()) };
+    const misses = new BoundedMap<string, true>(limits.redisMissesMax);
+    this.reads = { rules, misses, sinceTime: stampTimeOf(service.keys.nowMs()) };
     service.observe(this.#onChange);
   }
 

@@ -4,7 +4,7 @@ export const limits = {
   redisArgumentsMax: 65_536,
   /** The longest command that is typed by hand. */
   redisInlineBytesMax: 65_536,
-  /** How many connections to that port may not have given the password yet, and what each may use. */
+  /** How many connections to the TCP port may not have given the password yet, and what each may use. */
   redisUnauthenticatedMax: 1_024,
   redisUnauthenticatedMsMax: 5_000,
   redisUnauthenticatedBytesMax: 4_096,

@@ -1,8 +1,7 @@
+import { BoundedMap } from "../../base/bounded-map.ts";
 import type { SessionState } from "../../session/record.ts";
 import { limits } from "./limits.ts";
 import type { LogoutRules } from "./logout-rules.ts";
-
-const { redisMissesMax, redisReadSetMax } = limits;
 
 /** When a session was begun, and when its content was last replaced. */
 interface Version {
@@ -14,7 +13,7 @@ interface Version {
 export interface SharedReads {
   readonly rules: LogoutRules;
   /** The keys of which any client was told that they are missing, since this stamp time. */
-  readonly misses: Set<string>;
+  readonly misses: BoundedMap<string, true>;
   readonly sinceTime: number;
 }
 
@@ -23,7 +22,7 @@ export interface SharedReads {
  * knows of a logout; see logout-rules.ts.
  */
 export class ReadSet {
-  readonly #own = new Map<string, Version | "missing">();
+  readonly #own = new BoundedMap<string, Version | "missing">(limits.redisReadSetMax);
   readonly #shared: SharedReads;
 
   constructor(shared: SharedReads) {
@@ -35,8 +34,7 @@ export class ReadSet {
     const { rules, misses } = this.#shared;
     if (!rules.isReused(key)) return;
     this.#note(key, "missing");
-    misses.delete(key);
-    trim(misses.add(key), redisMissesMax);
+    misses.set(key, true);
   }
 
   deleted(key: string): void {
@@ -83,12 +81,6 @@ export class ReadSet {
   }
 
   #note(key: string, told: Version | "missing"): void {
-    if (this.#shared.rules.ruleOf(key) !== "connection") return;
-    this.#own.delete(key);
-    trim(this.#own.set(key, told), redisReadSetMax);
+    if (this.#shared.rules.ruleOf(key) === "connection") this.#own.set(key, told);
   }
-}
-
-function trim(keys: Set<string> | Map<string, unknown>, sizeMax: number): void {
-  if (keys.size > sizeMax) keys.delete(keys.keys().next().value as string);
 }

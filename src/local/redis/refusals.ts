@@ -1,5 +1,4 @@
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import { wordsOf } from "./command-names.ts";
 import { limits } from "./limits.ts";
 
 /**
@@ -66,9 +65,10 @@ export const refusals = {
 } as const;
 
 /** Nothing is refused for these reasons, but programs may read their counters. */
-const retired = wordsOf(
-  "membersTooMany keyChanged fieldInvalid fieldsTooMany memberTooLong flushWithOldMembers",
-);
+const retired =
+  "membersTooMany keyChanged fieldInvalid fieldsTooMany memberTooLong flushWithOldMembers".split(
+    " ",
+  );
 
 export type Refusal = keyof typeof refusals;
 export type RefusalCounters = Record<Refusal, number>;

@@ -6,7 +6,7 @@ import {
   connect,
   SessioncastError,
 } from "../../../src/client/connect.ts";
-import { limits } from "../../support/limits.ts";
+import { limits, useLimits } from "../../support/limits.ts";
 import { serveFake } from "../../support/local-server.ts";
 import { until } from "../../support/until.ts";
 
@@ -161,9 +161,8 @@ test("what has no room is dropped, here and at the sidecar", async (t) => {
 
 test("what all clients keep copies of is bounded, and who goes without is told", async (t) => {
   const { client, other, server } = await served(t);
-  const real = limits.trackedMax;
-  Object.assign(limits, { trackedMax: 5 });
-  t.after(() => Object.assign(limits, { trackedMax: real }));
+  useLimits({ trackedMax: 5 });
+  t.after(() => useLimits({}));
   for (let number = 0; number < 10; number++) {
     await client.create(`s-${number}`, { a: number });
     await client.get(`s-${number}`);

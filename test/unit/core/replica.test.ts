@@ -445,6 +445,8 @@ test("a range that waits to be pulled is not asked for twice", () => {
   assert.equal(new Set(asked).size, 600);
 });
 
+const slowSender = { rateBytesPerSecondMax: limits.rateBytesPerSecondMin, differences: false };
+
 /** A node that gets so many writes for so many seconds, and a peer that differs all the time. */
 function overloaded(lone: LoneReplica, seconds: number, writesPerSecond: number) {
   const text = "v".repeat(1_000);
@@ -468,7 +470,7 @@ function overloaded(lone: LoneReplica, seconds: number, writesPerSecond: number)
 }
 
 test("a node that is behind with sending compares by sixteenths, and all once it is not", () => {
-  const lone = new LoneReplica({ rateBytesPerSecondMax: limits.rateBytesPerSecondMin });
+  const lone = new LoneReplica(slowSender);
   lone.settle();
   overloaded(lone, 3, 200);
   const before = { ...lone.replica.counters.reconcile };
@@ -489,7 +491,7 @@ test("a node that is behind with sending compares by sixteenths, and all once it
 });
 
 test("what still waits to be sent is no difference that a node which is behind tells of", () => {
-  const lone = new LoneReplica({ rateBytesPerSecondMax: limits.rateBytesPerSecondMin });
+  const lone = new LoneReplica(slowSender);
   lone.settle();
   lone.receiveDeltas(1, created("sent", lone.peerTime));
   overloaded(lone, 4, 200);
@@ -516,7 +518,7 @@ test("what still waits to be sent is no difference that a node which is behind t
 });
 
 test("a leaving peer is answered also by a node that is behind", () => {
-  const lone = new LoneReplica({ rateBytesPerSecondMax: limits.rateBytesPerSecondMin });
+  const lone = new LoneReplica(slowSender);
   lone.settle();
   overloaded(lone, 4, 200);
   const children = new Array<number>(32).fill(0);
@@ -782,8 +784,7 @@ test("a heartbeat that lay unread while the process was suspended says nothing o
   const peer = lone.replica.peers.get(peerBoot) ?? assert.fail();
   const digest = { ...lone.replica.store.trie.root };
   const unread = { ...peerHeartbeat({ sequence: 1, digest, count: 1 }), wallMs: lone.now.wallMs };
-  lone.nowMs += 10 * limits.heartbeatMs;
-  lone.tick();
+  lone.pause(10 * limits.heartbeatMs);
   lone.receive({ ...unread, wallMs: unread.wallMs + 1 });
   assert.deepEqual([peer.count, peer.sync.mayKnowMore], [2, true]);
   assert.equal(lone.replica.counters.guard.oldHeartbeats, 1);

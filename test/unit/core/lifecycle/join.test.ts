@@ -267,8 +267,7 @@ test("a node that was suspended while it joined asks anew before it starts alone
   const lone = new LoneReplica();
   lone.pass(limits.joinAloneMs - 10);
   lone.outbox.takeSent();
-  lone.nowMs += 60_000;
-  lone.tick();
+  lone.pause(60_000);
   assert.equal(lone.replica.phase, "joining");
   assert.equal(onlyOf(lone.outbox.framesOf(Tag.heartbeat)).hello, true);
   lone.pass(limits.joinAloneMs);

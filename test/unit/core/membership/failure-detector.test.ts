@@ -201,6 +201,7 @@ test("a node that was stopped itself blames nobody, and finds out who is there",
   node.failureDetector.tick(0);
   node.outbox.takeSent();
   const awakeMs = 60_000;
+  node.failureDetector.resumed(awakeMs, awakeMs);
   node.failureDetector.tick(awakeMs);
   assert.deepEqual(node.told, ["peer_up"]);
   assert.equal(node.outbox.framesOf(Tag.ping).length, 1, "pinged at once");

@@ -1,8 +1,8 @@
 /** Limits that depend on each other. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fragmentBytesMax } from "../../../src/protocol/limits.ts";
-import { limits } from "../../support/limits.ts";
+import { fragmentBytesMax } from "../../src/protocol/limits.ts";
+import { limits } from "../support/limits.ts";
 
 test("sizes and counts fit each other", () => {
   assert(
