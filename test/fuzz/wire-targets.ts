@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
 import { type Frame, Tag } from "../../src/protocol/frames.ts";
 import { framesBytesMax, limits } from "../../src/protocol/limits.ts";
 import { mergeHead } from "../../src/session/merge.ts";
@@ -14,6 +13,7 @@ import { HeaderCheck } from "../../src/wire/header-check.ts";
 import { clusterIdentity, Keyring } from "../../src/wire/keyring.ts";
 import { frameLists, plain } from "../support/frame-arbitraries.ts";
 import { readVectors } from "../support/golden-form.ts";
+import { fc } from "../support/seeded-fast-check.ts";
 import { deltas, everything, joinOf } from "../support/session-arbitraries.ts";
 import { breedSections } from "./sections.ts";
 import { type Breed, type FuzzTarget, sized } from "./target.ts";

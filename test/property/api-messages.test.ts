@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { pack } from "msgpackr";
 import {
   decodeInvalidations,
@@ -55,8 +54,8 @@ import {
 import { commonVersion, type Versions } from "../../src/local/protocol/versions.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { ownerName } from "../../src/session/record.ts";
-
 import { packedView } from "../support/packed-view.ts";
+import { fc } from "../support/seeded-fast-check.ts";
 
 const requestIds = fc.integer({ min: 1, max: 4_294_967_295 });
 const names = fc

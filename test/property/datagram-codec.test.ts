@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { type Frame, Tag } from "../../src/protocol/frames.ts";
 import { framesBytesMax, limits } from "../../src/protocol/limits.ts";
 import { ByteWriter } from "../../src/wire/byte-writer.ts";
@@ -8,6 +7,7 @@ import { DatagramCodec } from "../../src/wire/datagram-codec.ts";
 import { writeFrame } from "../../src/wire/frame-codec.ts";
 import { clusterIdentity } from "../../src/wire/keyring.ts";
 import { bootIds, damaged, damages, frameLists, plain } from "../support/frame-arbitraries.ts";
+import { fc } from "../support/seeded-fast-check.ts";
 
 const boot = "0123456789ab0123456789ab";
 const identity = clusterIdentity("property");

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { limits } from "../../src/protocol/limits.ts";
 import type { SessionDelta } from "../../src/session/record.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { damaged, damages } from "../support/frame-arbitraries.ts";
+import { fc } from "../support/seeded-fast-check.ts";
 import { deltas, everything } from "../support/session-arbitraries.ts";
 
 const delta = deltas(everything);

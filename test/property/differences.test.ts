@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { copyOf, type SessionDelta } from "../../src/session/record.ts";
 import { ByteWriter } from "../../src/wire/byte-writer.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { runScript, writeScript } from "../../src/wire/edit-script.ts";
 import { edited, edits, noise } from "../support/edited-values.ts";
 import { limits } from "../support/limits.ts";
+import { fc } from "../support/seeded-fast-check.ts";
 import {
   attributeLists,
   canonical,

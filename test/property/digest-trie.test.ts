@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { DigestTrie, leafCount, leafLevel, leavesOf } from "../../src/core/store/digest-trie.ts";
+import { fc } from "../support/seeded-fast-check.ts";
 
 const toggles = fc.array(
   fc.record({

@@ -1,13 +1,13 @@
 /** What is written to disk and read back is the same state, and damage costs what it has hit. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { blockStep } from "../../src/disk/block-head.ts";
 import { walkState } from "../../src/disk/state-walk.ts";
 import { ownerName } from "../../src/session/record.ts";
 import { stampTimeOf } from "../../src/session/stamp.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { deltasIn, scan, scannerOf, sealerOf } from "../support/disk-blocks.ts";
+import { fc } from "../support/seeded-fast-check.ts";
 import { type DeltaRanges, deltas } from "../support/session-arbitraries.ts";
 import { assertSound, storeWith } from "../support/store-model.ts";
 
@@ -46,7 +46,7 @@ test("a state that is written and read back has the same digest", () => {
       assert.equal(again.recordCount, store.recordCount);
       assertSound(again);
     }),
-    { seed: 25, numRuns: 150 },
+    { numRuns: 150 },
   );
 });
 
@@ -95,6 +95,6 @@ test("whatever is cut off, changed or put between, the other blocks are read", (
         if (content.length > 0) assert.equal(content.length, lengthOf.get(content[0] as number));
       }
     }),
-    { seed: 25, numRuns: 400 },
+    { numRuns: 400 },
   );
 });

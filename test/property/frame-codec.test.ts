@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { type Frame, Tag } from "../../src/protocol/frames.ts";
 import { fragmentBytesMax, framesBytesMax, limits } from "../../src/protocol/limits.ts";
 import { ByteReader } from "../../src/wire/byte-reader.ts";
@@ -8,6 +7,7 @@ import { ByteWriter } from "../../src/wire/byte-writer.ts";
 import { readFrames, writeFrame } from "../../src/wire/frame-codec.ts";
 import { damaged, damages, frameLists, plain } from "../support/frame-arbitraries.ts";
 import { heartbeatOf } from "../support/neighbours.ts";
+import { fc } from "../support/seeded-fast-check.ts";
 
 const runs = { numRuns: 300 };
 const lists = frameLists(3);

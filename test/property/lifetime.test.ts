@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { ExpiryWheel, isPast } from "../../src/core/store/expiry-wheel.ts";
 import {
   deadlinesOf,
@@ -13,6 +12,7 @@ import {
 import { RecordRows } from "../../src/core/store/record-rows.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { stampTimeOf, stampWallMs } from "../../src/session/stamp.ts";
+import { fc } from "../support/seeded-fast-check.ts";
 import { crowded, type DeltaRanges, deltas, joinOf } from "../support/session-arbitraries.ts";
 
 const startMs = 1_800_000_000_000;

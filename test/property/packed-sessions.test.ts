@@ -1,7 +1,6 @@
 /** Sessions packed outside the heap, against records in a Map. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { PackedSessions } from "../../src/core/store/packed-sessions.ts";
 import { StoredRecord } from "../../src/core/store/stored-record.ts";
 import { hashId } from "../../src/session/fingerprint.ts";
@@ -10,6 +9,7 @@ import { ownerName, type SessionDelta, wholeDelta } from "../../src/session/reco
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { hashKey } from "../support/hash-key.ts";
 import { asContent, packedBytes } from "../support/packed-view.ts";
+import { fc } from "../support/seeded-fast-check.ts";
 import { canonical, deltas, everything } from "../support/session-arbitraries.ts";
 
 function recordOf(id: string, sequence: readonly SessionDelta[]): StoredRecord {

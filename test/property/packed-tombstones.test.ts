@@ -1,7 +1,6 @@
 /** Tombstones outside the heap against records in a Map. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { PackedTombstones } from "../../src/core/store/packed-tombstones.ts";
 import { StoredRecord } from "../../src/core/store/stored-record.ts";
 import { hashId } from "../../src/session/fingerprint.ts";
@@ -11,6 +10,7 @@ import { stampsPerMs, stampTimeOf } from "../../src/session/stamp.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { hashKey } from "../support/hash-key.ts";
 import { asContent, packedBytes } from "../support/packed-view.ts";
+import { fc } from "../support/seeded-fast-check.ts";
 import { canonical, deltas, everything } from "../support/session-arbitraries.ts";
 
 function recordOf(id: string, sequence: readonly SessionDelta[]): StoredRecord {

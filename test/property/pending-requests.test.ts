@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { SessioncastError } from "../../src/client/errors.ts";
 import { PendingRequests } from "../../src/client/pending-requests.ts";
+import { fc } from "../support/seeded-fast-check.ts";
 
 const hour = 3_600_000;
 const never = () => assert.fail("nothing is decoded here");

@@ -1,7 +1,6 @@
 /** The merge of packed records against its definition, session/merge.ts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { hashId } from "../../src/session/fingerprint.ts";
 import { merge, mergeHead } from "../../src/session/merge.ts";
 import { emptyState, type SessionDelta } from "../../src/session/record.ts";
@@ -10,6 +9,7 @@ import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { Apart } from "../../src/wire/delta-layout.ts";
 import { hashKey } from "../support/hash-key.ts";
 import { packedBytes } from "../support/packed-view.ts";
+import { fc } from "../support/seeded-fast-check.ts";
 import { crowded, type DeltaRanges, deltas, everything } from "../support/session-arbitraries.ts";
 
 const id = "séssion";

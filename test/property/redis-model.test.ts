@@ -1,10 +1,10 @@
 /** A real Redis is the model: the same commands in the same order get the same replies. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import fc from "fast-check";
 import { RedisClient } from "../support/redis-client.ts";
 import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
 import type { RedisReply } from "../support/redis-replies.ts";
+import { fc } from "../support/seeded-fast-check.ts";
 import { serveRedis } from "../support/served-redis.ts";
 
 type Command = readonly string[];
@@ -124,7 +124,7 @@ for (const version of ["2", "3"]) {
           }
         },
       ),
-      { numRuns: 300, seed: 1 },
+      { numRuns: 300 },
     );
   });
 }

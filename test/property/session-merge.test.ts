@@ -1,10 +1,10 @@
 /** The laws of session state; their numbers are those of PROTOCOL.md, "State laws". */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { isVisible } from "../../src/core/store/lifetime.ts";
 import { deltaSince, type SessionDelta, wholeDelta } from "../../src/session/record.ts";
 import { compareStamps } from "../../src/session/stamp.ts";
+import { fc } from "../support/seeded-fast-check.ts";
 import {
   canonical,
   crowded,

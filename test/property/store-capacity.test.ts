@@ -1,7 +1,6 @@
 /** Where records are kept, against lru-cache and a Map, which did the same at a higher price. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { LRUCache } from "lru-cache";
 import { type CapacityBounds, StoreCapacity } from "../../src/core/store/capacity.ts";
 import { RecordRows } from "../../src/core/store/record-rows.ts";
@@ -12,6 +11,7 @@ import {
 } from "../../src/core/store/stored-record.ts";
 import { hashId } from "../../src/session/fingerprint.ts";
 import { hashKey } from "../support/hash-key.ts";
+import { fc } from "../support/seeded-fast-check.ts";
 
 const stamp = { time: 1, tag: 1 };
 

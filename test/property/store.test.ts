@@ -1,13 +1,13 @@
 /** The store against a plain map of sessions, and its bounds under whatever comes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { isVisible } from "../../src/core/store/lifetime.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import type { StoredRecord } from "../../src/core/store/stored-record.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { ownerName, type SessionDelta } from "../../src/session/record.ts";
 import { stampTimeOf } from "../../src/session/stamp.ts";
+import { fc } from "../support/seeded-fast-check.ts";
 import { type DeltaRanges, deltas } from "../support/session-arbitraries.ts";
 import { assertSound, recordsOf, StoreModel, storeWith } from "../support/store-model.ts";
 

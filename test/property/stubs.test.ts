@@ -1,10 +1,10 @@
 /** Stubs against a plain map, whatever is put and dropped in whatever order. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { Counters } from "../../src/core/counters.ts";
 import { DigestTrie } from "../../src/core/store/digest-trie.ts";
 import { type Stub, Stubs } from "../../src/core/store/stubs.ts";
+import { fc } from "../support/seeded-fast-check.ts";
 
 // Few ids, and fewer leaves: rows of one leaf are linked.
 const idHashes = fc.nat(39).map((number) => ({

@@ -1,5 +1,5 @@
-import fc from "fast-check";
 import { Prng } from "../../src/base/prng.ts";
+import { fc } from "./seeded-fast-check.ts";
 import { fields } from "./session-arbitraries.ts";
 
 /** A binary string that looks encrypted, or that has only so many different letters. */

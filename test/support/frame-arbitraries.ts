@@ -1,6 +1,6 @@
-import fc from "fast-check";
 import { type BootId, type Frame, type Phase, Tag } from "../../src/protocol/frames.ts";
 import { fragmentBytesMax, limits } from "../../src/protocol/limits.ts";
+import { fc } from "./seeded-fast-check.ts";
 import { fields, textOf } from "./session-arbitraries.ts";
 
 const u16 = fc.oneof(fc.nat(0xffff), fc.constantFrom(0, 0xffff));

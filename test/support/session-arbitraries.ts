@@ -1,4 +1,3 @@
-import fc from "fast-check";
 import { fingerprintOf, type Hash64, hashId } from "../../src/session/fingerprint.ts";
 import { merge } from "../../src/session/merge.ts";
 import {
@@ -12,6 +11,7 @@ import {
 } from "../../src/session/record.ts";
 import type { Stamp } from "../../src/session/stamp.ts";
 import { hashKey } from "./hash-key.ts";
+import { fc } from "./seeded-fast-check.ts";
 
 /** Ordinary objects: those that fast-check makes otherwise have no prototype. */
 export function fields<T extends object>(

@@ -5,6 +5,7 @@ import { importCircles, roomDoors } from "./door-rules.ts";
 import { oneFileOwnsTheTimers, pureRoomsStayPure } from "./purity-rules.ts";
 import type { SourceRule } from "./rule.ts";
 import { assertionsTellNoState } from "./secret-rules.ts";
+import { propertiesAreSeeded } from "./seed-rules.ts";
 import { filesAreNamedAfterTheirContent, noBarrels, nothingLeftBehind } from "./shape-rules.ts";
 
 /** In two parts, so that whoever searches for exclusive tests does not find this file. */
@@ -186,6 +187,19 @@ plant(
     ["src/core/replica.ts", "const text = `TODO ${" + "one} FIXME`; this.console.write();"],
     ["src/core/replica.ts", "const quote = /[\"'`/]/; // console.log is banned"],
     ["src/core/replica.ts", "const share = total / 2; const other = 'HACK' / 3;"],
+  ],
+);
+
+plant(
+  "fast-check without the fixed seed is noticed",
+  propertiesAreSeeded,
+  [
+    ["test/property/store.test.ts", 'import fc from "fast-check";'],
+    ["test/unit/store.test.ts", 'const { assert } = await import("fast-check");'],
+  ],
+  [
+    ["test/property/store.test.ts", 'import { fc } from "../support/seeded-fast-check.ts";'],
+    ["test/support/seeded-fast-check.ts", 'import fc from "fast-check";'],
   ],
 );
 

@@ -19,6 +19,7 @@ import {
 } from "./repository-rules.ts";
 import { report, type SourceRule, type Violation } from "./rule.ts";
 import { assertionsTellNoState } from "./secret-rules.ts";
+import { propertiesAreSeeded } from "./seed-rules.ts";
 import { filesAreNamedAfterTheirContent, noBarrels, nothingLeftBehind } from "./shape-rules.ts";
 import { exists, packedFiles, readText, repositoryFiles, sourceFiles } from "./tree.ts";
 
@@ -27,6 +28,7 @@ const sourceRules: readonly (readonly [string, SourceRule])[] = [
   ["pure rooms know no clock, chance, process or promise", pureRoomsStayPure],
   ["one file owns the timers of the network", oneFileOwnsTheTimers],
   ["assertions tell no state", assertionsTellNoState],
+  ["property tests have a fixed seed", propertiesAreSeeded],
   ["files are named after their content", filesAreNamedAfterTheirContent],
   ["no file only passes on the exports of others", noBarrels],
   ["nothing is left behind: exclusive tests, notes of unfinished work", nothingLeftBehind],

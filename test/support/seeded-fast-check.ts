@@ -1,0 +1,12 @@
+/**
+ * Tests take fast-check from here, so that every run tries the same inputs. PROPERTY_SEED names
+ * another seed. It has no SESSIONCAST_ prefix, because a sidecar refuses unknown variables with it.
+ */
+import assert from "node:assert/strict";
+import fc from "fast-check";
+
+const seed = Number(process.env.PROPERTY_SEED || 1);
+assert(Number.isSafeInteger(seed), "PROPERTY_SEED must be a whole number");
+fc.configureGlobal({ seed });
+
+export { fc };
