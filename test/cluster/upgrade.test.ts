@@ -8,6 +8,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { type Client, createClient } from "../../src/client/connect.ts";
 import { readVersion } from "../../src/daemon/version.ts";
 import { DiskSite } from "../support/disk-site.ts";
+import { expectInReach, isRefusal, judgeRounds, refusedOr } from "../support/judged-rounds.ts";
 import { buildRelease, withoutCommit } from "../support/old-release.ts";
 import { RedisClient } from "../support/redis-client.ts";
 import { RedisSite } from "../support/redis-site.ts";
@@ -17,7 +18,7 @@ import {
   freeUdpPort,
   type SidecarProcess,
 } from "../support/sidecar-process.ts";
-import { whileInReach } from "../support/stall-watch.ts";
+import { StallWatch } from "../support/stall-watch.ts";
 
 const previous = { commit: "7bb69f0", version: "0.1.0" };
 const skip = withoutCommit(previous.commit);
@@ -210,18 +211,21 @@ test("saves wait for a node of the previous release, and counters hold among the
   skip,
 }, async (context) => {
   const site = await RedisSite.sealed(3, { loss: 0.05, bins: [previousBin] });
-  context.after(() => site.close());
+  const stalls = new StallWatch(site);
+  context.after(() => {
+    stalls.close();
+    return site.close();
+  });
   const [old, one, two] = await Promise.all([site.connect(0), site.connect(1), site.connect(2)]);
-  await whileInReach(context, site, site.nodes, async () => {
-    for (let round = 0; round < 50; round++) {
-      await one.ask("SET", "sess:ada", `${round}`);
-      for (const reader of [old, two])
-        assert.equal(await reader.ask("GET", "sess:ada"), `${round}`);
-      const counts = await Promise.all(
-        [one, two].map((each) => each.ask("INCR", `count:${round}`)),
-      );
-      assert.deepEqual(counts.sort(), [":1", ":2"]);
+  await judgeRounds(context, 50, async (round) => {
+    await expectInReach(stalls, () => one.ask("SET", "sess:ada", `${round}`), "+OK", isRefusal);
+    const isStale = refusedOr(null, ...Array.from({ length: round }, (_, earlier) => `${earlier}`));
+    for (const reader of [old, two]) {
+      await expectInReach(stalls, () => reader.ask("GET", "sess:ada"), `${round}`, isStale);
     }
+    const count = async () =>
+      (await Promise.all([one, two].map((each) => each.ask("INCR", `count:${round}`)))).sort();
+    await expectInReach(stalls, count, [":1", ":2"], (both) => both.every(refusedOr(":1")));
   });
   const isWarned = async () =>
     (await site.nodes[1]?.stats())?.warningCodes.includes("peer_without_leases") === true;

@@ -20,7 +20,8 @@ type Ask = (kind: Request["kind"], key: string, value?: string) => Promise<strin
 interface App {
   readonly node: string;
   readonly history: Operation[];
-  answers: number;
+  /** What it was told since the last `recount`. */
+  answers: Operation[];
   connect(): Promise<Calls | undefined>;
   round(ask: Ask): Promise<void>;
 }
@@ -50,28 +51,29 @@ export class Workload {
     this.#start({
       node,
       connect,
-      answers: 0,
+      answers: [],
       history: this.conditional,
       round: (ask) => this.#contend(ask),
     });
     this.#start({
       node,
       connect,
-      answers: 0,
+      answers: [],
       history: this.plain,
       round: (ask) => this.#visit(ask),
     });
   }
 
-  /** How many answers the node has given to the app that has got the fewest. */
-  answersOf(node: string): number {
+  /** How many answers that count the node has given to the app that has got the fewest. */
+  answersOf(node: string, counts: (answer: Operation) => boolean): number {
     assert.ifError(this.#failure);
-    return Math.min(...this.#apps.filter((app) => app.node === node).map(({ answers }) => answers));
+    const apps = this.#apps.filter((app) => app.node === node);
+    return Math.min(...apps.map(({ answers }) => answers.filter(counts).length));
   }
 
   /** Counts answers from 0 again. */
   recount(): void {
-    for (const app of this.#apps) app.answers = 0;
+    for (const app of this.#apps) app.answers = [];
   }
 
   async stop(): Promise<void> {
@@ -97,9 +99,10 @@ export class Workload {
       const outcome = await calls.run({ key, kind, value });
       if (outcome === "refused") return undefined;
       const reply = outcome === "uncertain" ? undefined : { ...outcome, atMs: performance.now() };
-      history.push({ key, node, kind, value, callMs, reply });
+      const operation = { key, node, kind, value, callMs, reply };
+      history.push(operation);
       if (reply !== undefined) {
-        app.answers += 1;
+        app.answers.push(operation);
         return reply.value;
       }
       await calls.close();
