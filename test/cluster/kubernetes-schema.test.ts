@@ -5,9 +5,12 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, test } from "node:test";
+import { fileURLToPath } from "node:url";
 import { manifestText, resources } from "../support/kubernetes-manifest.ts";
 
-const validator = "kubernetes-validate==1.37.0";
+const requirements = fileURLToPath(
+  new URL("../../../test/cluster/kubernetes-schema/requirements.txt", import.meta.url),
+);
 /** The oldest version that the manifest supports, and the newest that the validator knows. */
 const versions = ["1.30", "1.37"];
 const directory = mkdtempSync(join(tmpdir(), "sessioncast-schema-"));
@@ -15,7 +18,7 @@ after(() => rmSync(directory, { recursive: true, force: true }));
 
 const isInstalled =
   spawnSync("python3", ["-m", "venv", directory]).status === 0 &&
-  spawnSync(join(directory, "bin/pip"), ["install", "--quiet", validator]).status === 0;
+  spawnSync(join(directory, "bin/pip"), ["install", "--no-deps", "-r", requirements]).status === 0;
 
 function validate(text: string, version: string) {
   const file = join(directory, "manifest.yaml");
@@ -26,7 +29,7 @@ function validate(text: string, version: string) {
 
 for (const version of versions) {
   describe(`the schema of Kubernetes ${version}`, () => {
-    const skip = !isInstalled && `${validator} cannot be installed here`;
+    const skip = !isInstalled && "kubernetes-validate cannot be installed here";
 
     test("accepts the manifest", { skip }, () => {
       const { status, stdout, stderr } = validate(manifestText, version);

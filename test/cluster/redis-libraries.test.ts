@@ -1,9 +1,9 @@
 /** Session libraries made for Redis, as their users set them up, on two sidecars. */
 import { strict as assert } from "node:assert";
-import { execFileSync } from "node:child_process";
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
+import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { RedisStore } from "connect-redis";
@@ -35,63 +35,62 @@ interface Subject {
 const scripts = fileURLToPath(new URL("../../../test/cluster/redis-libraries/", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "sessioncast-libraries-"));
 const python = join(directory, "bin", "python");
+const scs = join(directory, "scs");
 
-/** Undefined: the command has worked. */
+const failures = new Map<string, string | undefined>();
+
+/** Undefined: the command has worked. It runs once, since several libraries share their packages. */
 function failureOf(program: string, ...argv: readonly string[]): string | undefined {
-  try {
-    execFileSync(program, argv, { stdio: "pipe" });
-    return undefined;
-  } catch {
-    return `this does not work here: ${program} ${argv.join(" ")}`;
+  const line = [program, ...argv].join(" ");
+  if (!failures.has(line)) {
+    const { status } = spawnSync(program, argv, { stdio: "ignore" });
+    failures.set(line, status === 0 ? undefined : `this does not work here: ${line}`);
   }
+  return failures.get(line);
 }
 
 function script(name: string, program: string, ...more: readonly string[]): Subject["open"] {
   return (socket) => new LibraryProcess(program, [join(scripts, name), socket, ...more]);
 }
 
-/** Makes a folder from a script of a language that wants its packages beside it. */
-function folderOf(name: string, file: string): string {
-  const folder = join(directory, name);
-  mkdirSync(folder, { recursive: true });
-  copyFileSync(join(scripts, file), join(folder, basename(file)));
-  return folder;
-}
-
-function nodeStore(name: string, ...packages: readonly string[]): Subject {
-  const folder = () => folderOf(name, "node-stores.mjs");
-  const install = ["install", "--silent", "--no-audit", "--no-fund", "--prefix"];
-  return {
-    name: packages.join(" with "),
-    usesIdsAgain: false,
-    missing: () => failureOf("npm", ...install, folder(), ...packages),
-    open: (socket) =>
-      new LibraryProcess(process.execPath, [join(folder(), "node-stores.mjs"), socket, name]),
-  };
-}
-
-function springSession(name: string, isIndexed: "0" | "1"): Subject {
-  const folder = () => folderOf("spring", "spring/Sessions.java");
-  const fetch = ["-q", "-B", "dependency:copy-dependencies"];
+function nodeStore(name: string, store: string): Subject {
+  // The script wants its packages beside it, and they do not belong into the checkout.
+  const folder = join(directory, "node");
   return {
     name,
     usesIdsAgain: false,
     missing: () => {
-      const pom = join(scripts, "spring", "pom.xml");
-      const target = `-DoutputDirectory=${join(folder(), "lib")}`;
-      return failureOf("mvn", ...fetch, "-f", pom, target);
+      cpSync(join(scripts, "node"), folder, { recursive: true });
+      return failureOf("npm", "ci", "--no-audit", "--no-fund", "--prefix", folder);
     },
+    open: (socket) =>
+      new LibraryProcess(process.execPath, [join(folder, "node-stores.mjs"), socket, store]),
+  };
+}
+
+function springSession(name: string, isIndexed: "0" | "1"): Subject {
+  const [from, built] = [join(scripts, "spring"), join(directory, "spring")];
+  const fetch = ["-q", "-B", "dependency:copy-dependencies", `-DoutputDirectory=${built}`];
+  // These programs are too short to gain from the optimising compiler.
+  const quick = "-XX:TieredStopAtLevel=1";
+  const classes = ["-cp", `${built}:${built}/*`];
+  return {
+    name,
+    usesIdsAgain: false,
+    missing: () => failureOf("env", `MAVEN_OPTS=${quick} ${process.env.MAVEN_OPTS ?? ""}`, "mvn", ...fetch, "-f", `${from}/pom.xml`),
     open: (socket) => {
-      const classes = ["-cp", join(folder(), "lib", "*"), join(folder(), "Sessions.java")];
-      return new LibraryProcess("java", ["-XX:TieredStopAtLevel=1", ...classes, socket, isIndexed]);
+      const compile = [`-J${quick}`, "-proc:none", ...classes, "-d", built, `${from}/Sessions.java`];
+      assert.ifError(failureOf("javac", ...compile));
+      return new LibraryProcess("java", [quick, ...classes, "Sessions", socket, isIndexed]);
     },
   };
 }
 
-function pythonHas(...packages: readonly string[]): string | undefined {
+function withoutPythonPackages(): string | undefined {
+  const install = ["-m", "pip", "install", "--no-compile", "--no-deps", "--requirement"];
   return (
-    (existsSync(python) ? undefined : failureOf("python3", "-m", "venv", directory)) ??
-    failureOf(python, "-m", "pip", "install", "--quiet", "--no-compile", ...packages)
+    failureOf("python3", "-m", "venv", directory) ??
+    failureOf(python, ...install, join(scripts, "requirements.txt"))
   );
 }
 
@@ -154,13 +153,13 @@ const subjects: readonly Subject[] = [
   {
     name: "Django",
     usesIdsAgain: false,
-    missing: () => pythonHas("django", "redis"),
+    missing: withoutPythonPackages,
     open: script("django_sessions.py", python),
   },
   {
     name: "Flask-Session",
     usesIdsAgain: false,
-    missing: () => pythonHas("flask", "flask-session", "redis"),
+    missing: withoutPythonPackages,
     open: script("flask_sessions.py", python),
   },
   {
@@ -169,24 +168,19 @@ const subjects: readonly Subject[] = [
     missing: () => failureOf("ruby", "-e", "require 'rack/session/redis'"),
     open: script("redis_rack.rb", "ruby"),
   },
-  nodeStore("ioredis", "connect-redis@8", "ioredis"),
+  nodeStore("connect-redis@8 with ioredis", "ioredis"),
   nodeStore("koa-redis", "koa-redis"),
-  nodeStore("unstorage", "unstorage", "ioredis"),
-  nodeStore("keyv", "keyv", "@keyv/redis"),
+  nodeStore("unstorage with ioredis", "unstorage"),
+  nodeStore("keyv with @keyv/redis", "keyv"),
   {
     name: "scs with go-redis",
     usesIdsAgain: false,
     missing: () => {
-      const folder = folderOf("scs", "scs.go");
-      const go = (...argv: string[]) => failureOf("go", "-C", folder, ...argv);
-      // Without optimisation it is compiled sooner.
-      return (
-        go("mod", "init", "sessions") ??
-        go("mod", "tidy") ??
-        go("build", "-gcflags=all=-N -l -dwarf=false")
-      );
+      // Without optimisation and without C it is compiled sooner.
+      const flags = ["-buildvcs=false", "-gcflags=all=-N -l -dwarf=false", "-o", scs];
+      return failureOf("env", "CGO_ENABLED=0", "go", "-C", join(scripts, "scs"), "build", ...flags);
     },
-    open: (socket) => new LibraryProcess(join(directory, "scs", "sessions"), [socket]),
+    open: (socket) => new LibraryProcess(scs, [socket]),
   },
   springSession("Spring Session", "0"),
   { ...springSession("Spring Session, indexed", "1"), more: findAndListen },

@@ -83,8 +83,10 @@ test("a warning that the manual does not have is noticed", () => {
 });
 
 test("a registry in the lock and a package without a hash are noticed", () => {
-  const judge = (entry: object) =>
-    report(lockNamesNoRegistry(JSON.stringify({ packages: { "": {}, "node_modules/a": entry } })));
+  const judge = (entry: object) => {
+    const text = JSON.stringify({ packages: { "": {}, "node_modules/a": entry } });
+    return report(lockNamesNoRegistry({ path: "package-lock.json", text }));
+  };
   equal(judge({ version: "1.0.0", integrity: "sha512-x" }), "");
   match(
     judge({ integrity: "sha512-x", resolved: "https://registry.test/a.tgz" }),

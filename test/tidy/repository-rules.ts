@@ -101,13 +101,13 @@ export function warningsAreExplained(
 }
 
 /** A lock that names a registry would send every installation to the one that made the lock. */
-export function lockNamesNoRegistry(lockText: string): Violation[] {
-  const { packages } = JSON.parse(lockText) as Lock;
+export function lockNamesNoRegistry({ path, text }: SourceFile): Violation[] {
+  const { packages } = JSON.parse(text) as Lock;
   return Object.entries(packages).flatMap(([name, entry]) => {
     const facts: string[] = [];
     if (entry.resolved !== undefined) facts.push(`${name} is resolved to ${entry.resolved}`);
     if (name !== "" && entry.integrity === undefined) facts.push(`${name} has no integrity hash`);
-    return facts.map((fact) => ({ path: "package-lock.json", line: 1, fact }));
+    return facts.map((fact) => ({ path, line: 1, fact }));
   });
 }
 

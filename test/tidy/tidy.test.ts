@@ -80,8 +80,9 @@ test("the top level holds only what was agreed", () => {
   none(topLevelIsAgreed(repositoryFiles()));
 });
 
-test("the lock names no registry and has a hash for each package", () => {
-  none(lockNamesNoRegistry(readText("package-lock.json")));
+test("the locks name no registry and have a hash for each package", () => {
+  const locks = repositoryFiles().filter((path) => path.endsWith("package-lock.json"));
+  none(locks.flatMap((path) => lockNamesNoRegistry({ path, text: readText(path) })));
 });
 
 test("no file names a path of one machine", () => {

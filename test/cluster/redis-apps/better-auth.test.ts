@@ -1,6 +1,6 @@
 /** Better Auth in production, where its rate limit is on and counts with a Lua script. */
 import { strict as assert } from "node:assert";
-import { copyFileSync, writeFileSync } from "node:fs";
+import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CookieJar } from "../../support/cookie-jar.ts";
 import { freeTcpPort } from "../../support/free-port.ts";
@@ -8,9 +8,11 @@ import { build, built, sources } from "./app-builds.ts";
 import { appTest, type Server } from "./app-site.ts";
 
 const folder = join(built, "better-auth");
-const packages = ["better-auth@1.7.30", "@better-auth/redis-storage@1.7.5", "ioredis@5"];
-const prepare = () =>
-  build(["npm", "install", "--no-audit", "--no-fund", "--prefix", folder, ...packages]);
+
+function prepare(): string | undefined {
+  cpSync(join(sources, "better-auth"), folder, { recursive: true });
+  return build(["npm", "ci", "--no-audit", "--no-fund", "--prefix", folder]);
+}
 
 /** A browser at an address of its own, whose requests go to the servers in turn. */
 function browser(ports: readonly number[], host: number, jar = new CookieJar()) {
@@ -40,7 +42,6 @@ appTest("Better Auth", "socket", prepare, async (site) => {
     return `${ports[server.index]}=${file}`;
   });
   const app = join(folder, "app.mjs");
-  copyFileSync(join(sources, "better-auth/app.mjs"), app);
   const command = [process.execPath, app, ...argv];
   await site.start(site.servers[0] as Server, ports[1] as number, command, {
     NODE_ENV: "production",

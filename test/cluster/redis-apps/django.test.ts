@@ -7,12 +7,13 @@ import { type AppSite, appTest, type Server } from "./app-site.ts";
 import { inParallel, Visitor } from "./visitor.ts";
 
 const python = `${built}/python/bin/python`;
+const requirements = `${sources}/../redis-libraries/requirements.txt`;
 const manage = ["-B", `${sources}/django/shop.py`];
 
 const prepare = () =>
   build(
     ["python3", "-m", "venv", `${built}/python`],
-    [python, "-m", "pip", "install", "--quiet", "--no-compile", "django", "redis"],
+    [python, "-m", "pip", "install", "--quiet", "--no-compile", "--no-deps", "-r", requirements],
   );
 
 async function startApps(site: AppSite): Promise<number[]> {
