@@ -1,13 +1,12 @@
 /** The examples of the manual, run as a reader would, with the sidecar found by its variable. */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { CookieJar } from "../support/cookie-jar.ts";
+import { freeTcpPort } from "../support/free-port.ts";
 import { serveFake } from "../support/local-server.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
@@ -25,16 +24,6 @@ function writeExample(t: TestContext, code: string): string {
   const path = join(directory, "app.mjs");
   writeFileSync(path, code);
   return path;
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const address = server.address();
-  assert(typeof address === "object" && address !== null);
-  server.close();
-  await once(server, "close");
-  return address.port;
 }
 
 /** Until the app listens there is nobody to answer; if it has ended there will not be. */
@@ -55,7 +44,7 @@ for (const framework of ["express", "fastify", "koa"]) {
     const example = examples.find((code) => code.includes(name));
     assert(example !== undefined);
     const { path } = await serveFake(t);
-    const port = await freePort();
+    const port = await freeTcpPort();
     const environment = { SESSION_SECRET: "s".repeat(32), SESSIONCAST_SOCKET: path };
     const app = spawn(process.execPath, [writeExample(t, example.replace("3000", String(port)))], {
       env: { ...process.env, ...environment },

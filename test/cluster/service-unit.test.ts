@@ -10,7 +10,8 @@ import { type Client, connect } from "../../src/client/connect.ts";
 import { configurationKeys, schema } from "../../src/configuration/configuration-schema.ts";
 import { environmentName } from "../../src/configuration/configuration-sources.ts";
 import { memoryRoom } from "../../src/daemon/memory-room.ts";
-import { binPath, eventually, freeUdpPort } from "../support/sidecar-process.ts";
+import { freeUdpPort } from "../support/free-port.ts";
+import { binPath, eventually } from "../support/sidecar-process.ts";
 import { bytesOf, environmentOf, settingOf, settingsOf } from "../support/unit-file.ts";
 
 const unit = readFileSync(new URL("../../../config/sessioncast.service", import.meta.url), "utf8");

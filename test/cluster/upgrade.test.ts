@@ -8,16 +8,12 @@ import { setTimeout as pause } from "node:timers/promises";
 import { type Client, createClient } from "../../src/client/connect.ts";
 import { readVersion } from "../../src/daemon/version.ts";
 import { DiskSite } from "../support/disk-site.ts";
+import { freeUdpPort } from "../support/free-port.ts";
 import { expectInReach, isRefusal, judgeRounds, refusedOr } from "../support/judged-rounds.ts";
 import { buildRelease, withoutCommit } from "../support/old-release.ts";
 import { RedisClient } from "../support/redis-client.ts";
 import { RedisSite } from "../support/redis-site.ts";
-import {
-  binPath,
-  eventually,
-  freeUdpPort,
-  type SidecarProcess,
-} from "../support/sidecar-process.ts";
+import { binPath, eventually, type SidecarProcess } from "../support/sidecar-process.ts";
 import { StallWatch } from "../support/stall-watch.ts";
 
 const previous = { commit: "7bb69f0", version: "0.1.0" };

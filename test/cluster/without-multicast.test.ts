@@ -1,23 +1,8 @@
 import { strict as assert } from "node:assert";
-import { createSocket } from "node:dgram";
-import { once } from "node:events";
 import { networkInterfaces } from "node:os";
 import { test } from "node:test";
+import { freeUdpPort } from "../support/free-port.ts";
 import { eventually, ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
-
-/** Ports that are free at this moment on the given address, all different. */
-async function freePorts(host: string, count: number): Promise<number[]> {
-  const type = host.includes(":") ? "udp6" : "udp4";
-  const sockets = Array.from({ length: count }, () => createSocket(type));
-  const ports: number[] = [];
-  for (const socket of sockets) {
-    socket.bind(0, host);
-    await once(socket, "listening");
-    ports.push(socket.address().port);
-  }
-  for (const socket of sockets) socket.close();
-  return ports;
-}
 
 interface Place {
   /** As in `gossip.interface`, and as the address of the sockets is shown. */
@@ -25,20 +10,17 @@ interface Place {
   readonly shown: string;
   /** As hosts are named in `gossip.peers`, in turns. */
   readonly hosts: readonly string[];
-  /** Where to look for free ports. */
-  readonly host: string;
 }
 
 const loopback: Place = {
   setting: "loopback",
   shown: "127.0.0.1",
   hosts: ["127.0.0.1", "localhost"],
-  host: "127.0.0.1",
 };
-const loopbackIpv6: Place = { setting: "::1", shown: "[::1]", hosts: ["[0::1]"], host: "::1" };
+const loopbackIpv6: Place = { setting: "::1", shown: "[::1]", hosts: ["[0::1]"] };
 
 async function addNodes(cluster: ProcessCluster, place: Place): Promise<SidecarProcess[]> {
-  const ports = await freePorts(place.host, 3);
+  const ports = [await freeUdpPort(), await freeUdpPort(), await freeUdpPort()];
   const hostOf = (at: number) => place.hosts[at % place.hosts.length];
   const peers = ports.map((port, at) => `${hostOf(at)}:${port}`).join();
   return ports.map((port, at) =>

@@ -1,7 +1,8 @@
 import { join } from "node:path";
+import { freeUdpPort } from "./free-port.ts";
 import { RedisClient } from "./redis-client.ts";
 import type { RedisReply } from "./redis-replies.ts";
-import { eventually, freeUdpPort, ProcessCluster, type SidecarProcess } from "./sidecar-process.ts";
+import { eventually, ProcessCluster, type SidecarProcess } from "./sidecar-process.ts";
 
 type Settings = Readonly<Record<string, string>>;
 

@@ -1,7 +1,6 @@
 import { strict as assert } from "node:assert";
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,6 +9,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { type Client, connect } from "../../src/client/connect.ts";
 import { createKeyFile } from "../../src/keys/key-file.ts";
+import { freeUdpPort } from "./free-port.ts";
 
 export const binPath = fileURLToPath(new URL("../../../bin/sessioncast.js", import.meta.url));
 
@@ -258,13 +258,4 @@ export async function eventually(
     await pause(pauseMs);
   }
   throw new Error(`never: ${what}`, { cause: reason });
-}
-
-export async function freeUdpPort(): Promise<number> {
-  const socket = createSocket("udp4");
-  socket.bind(0, "127.0.0.1");
-  await once(socket, "listening");
-  const { port } = socket.address();
-  socket.close();
-  return port;
 }

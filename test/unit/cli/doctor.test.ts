@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { runCommand } from "../../support/command-line.ts";
+import { freeUdpPort } from "../../support/free-port.ts";
 import { serveFake } from "../../support/local-server.ts";
-import { freeUdpPort } from "../../support/sidecar-process.ts";
 
 function folder(t: TestContext): string {
   const path = mkdtempSync(join(tmpdir(), "sessioncast-doctor-"));

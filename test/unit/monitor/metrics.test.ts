@@ -10,8 +10,8 @@ import { createLog } from "../../../src/daemon/log.ts";
 import { startSidecar } from "../../../src/daemon/sidecar.ts";
 import { metricsOf } from "../../../src/monitor/metrics.ts";
 import { type Family, formatMetrics } from "../../../src/monitor/open-metrics.ts";
+import { freeUdpPort } from "../../support/free-port.ts";
 import { promtool, withoutPromtool } from "../../support/promtool.ts";
-import { freeUdpPort } from "../../support/sidecar-process.ts";
 
 const config = fileURLToPath(new URL("../../../../config/", import.meta.url));
 const skip = withoutPromtool();
