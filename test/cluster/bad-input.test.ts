@@ -1,9 +1,9 @@
 import { strict as assert } from "node:assert";
-import { randomBytes } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect as connectSocket } from "node:net";
 import { test } from "node:test";
+import { noiseBytes } from "../support/noise.ts";
 import { eventually, ProcessCluster } from "../support/sidecar-process.ts";
 
 test("clients that send rubbish harm nobody and are counted", async () => {
@@ -13,7 +13,7 @@ test("clients that send rubbish harm nobody and are counted", async () => {
     const client = await node.client();
     await client.create("kept", { user: "ada" });
     const gigabyte = Buffer.from([0x40, 0, 0, 0, 1, 2, 3]);
-    const random = Buffer.concat([Buffer.from([0, 0, 0, 60]), randomBytes(60)]);
+    const random = Buffer.concat([Buffer.from([0, 0, 0, 60]), noiseBytes(1, 60)]);
     for (const rubbish of [gigabyte, random]) await sendUntilClosed(node.socket, rubbish);
     await sendHalfFrame(node.socket);
     await eventually(async () => {
@@ -77,7 +77,7 @@ async function flood(groupPort: number, unicastAddress: string): Promise<void> {
   const send = (bytes: Buffer, to: { port: number; host: string }) =>
     new Promise<void>((resolve) => socket.send(bytes, to.port, to.host, () => resolve()));
   for (let count = 0; count < 500; count++) {
-    const bytes = randomBytes(1 + (count % 1_400));
+    const bytes = noiseBytes(count, 1 + (count % 1_400));
     // Every third looks like ours for the length of a header.
     if (count % 3 === 0) Buffer.from([0x53, 0x43, 1, 0, 0, 0]).copy(bytes);
     await send(bytes, { port: groupPort, host: "239.255.83.67" });

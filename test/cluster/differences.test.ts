@@ -1,12 +1,13 @@
 /** What whole saves of sessions cost on the network, with real sidecars. */
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { test } from "node:test";
+import { noiseBytes } from "../support/noise.ts";
 import { RedisSite } from "../support/redis-site.ts";
 import type { SidecarProcess } from "../support/sidecar-process.ts";
 
 const ids = Array.from({ length: 100 }, (_, index) => `sess:${index}`.padEnd(40, "x"));
-const secret = (bytes: number) => randomBytes(bytes * 0.75).toString("base64");
+let secrets = 0;
+const secret = (bytes: number) => noiseBytes(++secrets, bytes * 0.75).toString("base64");
 
 test("an 8 KiB save takes 400 bytes at most if little has changed, and no more than before if all has", async (context) => {
   const site = await RedisSite.sealed(2);

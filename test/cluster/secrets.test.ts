@@ -1,11 +1,11 @@
 import { strict as assert } from "node:assert";
 import { execFile, spawn } from "node:child_process";
-import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect as connectSocket } from "node:net";
 import { test } from "node:test";
 import { inspect } from "node:util";
+import { Prng } from "../../src/base/prng.ts";
 import { connect } from "../../src/client/connect.ts";
 import {
   binPath,
@@ -18,9 +18,10 @@ import {
 const letters = "ghijklmnopqrstuvwxyzGHIJKLMNOPQRSTUVWXYZ";
 /** More than the four characters that commands show of an id. */
 const pieceCharacters = 7;
+const prng = new Prng(1);
 
 function secret(): string {
-  return Array.from({ length: 32 }, () => letters.charAt(randomInt(letters.length))).join("");
+  return Array.from({ length: 32 }, () => letters.charAt(prng.below(letters.length))).join("");
 }
 
 function assertAbsent(secrets: readonly string[], text: string, where: string): void {

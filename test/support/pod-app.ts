@@ -2,11 +2,12 @@
  * The Express app of a pod: `pod-app.js SOCKET [TIMEOUT]`. Unlike shop-app.ts it has the store's
  * default consistency, so that it hides nothing that a sidecar lacks.
  */
-import { randomBytes, randomInt } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import express, { type NextFunction, type Request, type Response } from "express";
 import session from "express-session";
 import { SessioncastStore } from "../../src/adapters/express.ts";
+import { Prng } from "../../src/base/prng.ts";
+import { noiseBytes } from "./noise.ts";
 
 declare module "express-session" {
   interface SessionData {
@@ -18,6 +19,7 @@ declare module "express-session" {
 
 const [socketPath, timeout] = process.argv.slice(2);
 const store = new SessioncastStore(timeout ? { timeoutMs: Number(timeout) } : {});
+const prng = new Prng(1);
 const app = express();
 app.use(
   session({ store, secret: "a secret of this test", resave: false, saveUninitialized: false }),
@@ -28,7 +30,7 @@ app.post("/login/:user", async (request, response) => {
   await pause(Number(request.query.ms ?? 100));
   request.session.user = request.params.user;
   // These 2 to 8 kB need several datagrams.
-  request.session.profile = randomBytes(randomInt(1_500, 6_000)).toString("base64");
+  request.session.profile = noiseBytes(prng.uint32(), 1_500 + prng.below(4_500)).toString("base64");
   response.json({ user: request.session.user });
 });
 

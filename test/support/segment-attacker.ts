@@ -10,11 +10,12 @@
  * and counters to come; `recorded`: those datagrams as they are. It prints how many it has heard.
  * `--least`: it goes on beyond its time until it has sent so many.
  */
-import { randomBytes, randomInt } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { Prng } from "../../src/base/prng.ts";
+import { noiseBytes } from "./noise.ts";
 
 const { values } = parseArgs({
   options: {
@@ -31,6 +32,7 @@ const { values } = parseArgs({
 const port = Number(values.port);
 const recordedMax = 4_096;
 const batch = 64;
+const prng = new Prng(1);
 
 /** What is heard until the word comes; of very much, the latest. */
 async function listen(): Promise<Buffer[]> {
@@ -57,13 +59,15 @@ async function ammunition(): Promise<Buffer[]> {
   const heard = await listen();
   if (values.mode === "recorded") return heard;
   if (values.mode === "headers") return heard.map(forged);
-  return Array.from({ length: recordedMax }, () => randomBytes(randomInt(1, 1_372)));
+  return Array.from({ length: recordedMax }, (_, index) =>
+    noiseBytes(index, 1 + prng.below(1_371)),
+  );
 }
 
-function forged(bytes: Buffer): Buffer {
-  const content = randomBytes(Math.max(bytes.length, 64));
+function forged(bytes: Buffer, index: number): Buffer {
+  const content = noiseBytes(index, Math.max(bytes.length, 64));
   bytes.copy(content, 0, 0, 28);
-  content.writeUIntBE(content.readUIntBE(20, 6) + randomInt(1, 1_000_000), 20, 6);
+  content.writeUIntBE(content.readUIntBE(20, 6) + 1 + prng.below(1_000_000), 20, 6);
   return content;
 }
 
