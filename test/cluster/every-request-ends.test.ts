@@ -124,7 +124,7 @@ async function loads(t: TestContext, sidecar: SidecarProcess): Promise<Load[]> {
     createClient({ socket, ...options }),
   );
   const store = new SessioncastStore({ socket });
-  await clients[0]?.create("kept", {});
+  await (await sidecar.client()).create("kept", {});
   const kinds = [...clients.map(asksOf), asksOfStore(store)];
   const all = kinds.map((asks, index) => new Load(`load-${index}`, asks));
   t.after(() => {

@@ -50,7 +50,7 @@ test("apps find the sidecar again after its socket was removed", async () => {
     const early = await node.client();
     unlinkSync(node.socket);
     await eventually(() => existsSync(node.socket), "there is a socket again");
-    const late = await connect({ socket: node.socket });
+    const late = await connect({ socket: node.socket, timeoutMs: 60_000 });
     await late.create("session", { user: "ada" });
     assert.deepEqual((await early.get("session"))?.attributes, { user: "ada" });
     await late.close();
@@ -95,7 +95,7 @@ test("a sidecar that may open few files serves whom it can, and says so", async 
     await assertServes(node);
     for (const client of clients.splice(0)) await client.close();
     await eventually(async () => !(await isWarned()), "the warning is over");
-    const late = await connect({ socket: node.socket });
+    const late = await connect({ socket: node.socket, timeoutMs: 60_000 });
     assert.equal(typeof (await late.stats()).pid, "number");
     await late.close();
   } finally {

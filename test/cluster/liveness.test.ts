@@ -55,18 +55,24 @@ test("a node stopped for two seconds is not down, and blames nobody", async (t) 
   const [cluster, [one, two, three]] = await started(["one", "two", "three"]);
   t.after(() => cluster.close());
   assert(one && two && three);
-  let longestMs = 0;
-  for (let times = 0; times < 3; times++) {
+  const nodes = [one, two, three];
+  for (const node of nodes) await eventually(() => logged(node).length === 2, "its log is read");
+  // A stop that the machine has made much longer proves nothing, so another takes its place.
+  for (let times = 0, judged = 0; judged < 3; times++) {
+    assert(times < 20, "this machine cannot stop a process for just two seconds");
+    const before = nodes.map(logged);
     const stoppedMs = performance.now();
     two.signal("SIGSTOP");
     await pause(2_000);
     two.signal("SIGCONT");
-    longestMs = Math.max(longestMs, performance.now() - stoppedMs);
+    const isExact = performance.now() - stoppedMs <= 2_150;
     await (await one.client()).set(`s${times}`, { times });
     await cluster.converged(times + 1);
+    for (const node of nodes) await until(node, 2, "up");
+    if (!isExact) continue;
+    assert.deepEqual(nodes.map(logged), before);
+    judged += 1;
   }
-  if (longestMs > 2_150) t.skip(`this machine made ${Math.round(longestMs)} ms of two seconds`);
-  else for (const node of [one, two, three]) assert.deepEqual(logged(node), ["peer_up", "peer_up"]);
 });
 
 test("a frozen node is down, blames nobody when it thaws, and catches up", async (t) => {

@@ -455,7 +455,8 @@ test("a cluster goes over to unicast and back, node by node", { skip }, async (t
   // Each write arrives by itself, whoever has which mode.
   const [first, ...others] = running;
   assert(first);
-  const { confirmations } = await (await first.client()).create("last", {}, { ack: others.length });
+  const ack = { ack: others.length, ackTimeoutMs: 10_000 };
+  const { confirmations } = await (await first.client()).create("last", {}, ack);
   assert.equal(confirmations, others.length);
 });
 
@@ -481,10 +482,16 @@ test("what the kernel takes late leaves as it was sent", { skip: skipSlow }, asy
   const [host] = place.lab.hosts;
   assert(writer && reader && host);
   place.lab.throttle(host, "2mbit");
-  await createSessions(writer, 10_000);
-  await place.cluster.converged(10_000);
-  const { pacing } = await writer.stats();
-  assert((pacing.backlogPauses ?? 0) > 0, "the kernel was not always ready");
+  const client = await writer.client();
+  // Sessions are large, so that even a slow machine writes faster than the link sends.
+  const text = "x".repeat(1_000);
+  let written = 0;
+  await eventually(async () => {
+    const ids = Array.from({ length: 1_000 }, () => `load-${written++}`);
+    await Promise.all(ids.map((id) => client.create(id, { text })));
+    return written >= 2_000 && ((await writer.stats()).pacing.backlogPauses ?? 0) > 0;
+  }, "the kernel was not always ready");
+  await place.cluster.converged(written);
   const { rejected } = (await reader.stats()).datagrams;
   assert.deepEqual(rejected, {});
 });

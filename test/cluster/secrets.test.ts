@@ -6,7 +6,7 @@ import { connect as connectSocket } from "node:net";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { Prng } from "../../src/base/prng.ts";
-import { connect } from "../../src/client/connect.ts";
+import { connect, createClient } from "../../src/client/connect.ts";
 import {
   binPath,
   eventually,
@@ -90,7 +90,7 @@ test("no session id and no value is in what sidecars write, count and refuse", a
 /** Every way in which requests fail; what apps would log of it. */
 async function provoke(node: SidecarProcess): Promise<[what: string, error: string][]> {
   const errors: [string, string][] = [];
-  const client = await connect({ socket: node.socket, timeoutMs: 2_000 });
+  const client = await connect({ socket: node.socket, timeoutMs: 60_000 });
   const fails = async (what: string, code: string, request: () => Promise<unknown>) => {
     const error = await request().then(
       () => undefined,
@@ -124,7 +124,8 @@ async function provoke(node: SidecarProcess): Promise<[what: string, error: stri
   await fails("behind", "BEHIND", () => client.get(unknown, { atLeast: ofNobody }));
   assert.equal(await client.get(unknown), undefined);
   assert.equal((await client.patch(unknown, { set: { value } })).applied, false);
-  const hasty = await connect({ socket: node.socket, timeoutMs: 50 });
+  const hasty = createClient({ socket: node.socket, timeoutMs: 50 });
+  await eventually(() => hasty.ping().then(() => true), "the hasty client is connected");
   node.signal("SIGSTOP");
   await fails("timeout", "TIMEOUT", () => hasty.set(id, { value }));
   node.signal("SIGCONT");

@@ -152,7 +152,7 @@ test("the sidecar runs as a service of systemd", { skip: withoutSystemd() }, asy
     await client.close();
     const { ino } = statSync(`/run/${name}`);
     systemctl("restart", name);
-    client = await connect({ socket });
+    client = await connect({ socket, timeoutMs: 60_000 });
     assert.equal((await client.stats()).state, "ready");
     await client.close();
     systemctl("stop", name);

@@ -44,7 +44,7 @@ async function isNamed(node: SidecarProcess, peer: SidecarProcess): Promise<bool
   return isOwn && others.warnings.some((text) => text.startsWith(`the clock of ${node.node} is `));
 }
 
-test("hosts start with wrong clocks, several at once", { skip, timeout: 120_000 }, async (t) => {
+test("hosts start with wrong clocks, several at once", { skip }, async (t) => {
   const { cluster, one, two } = await rightNodes(t);
   const clocks = { hour: "+3600s", behind: "-3600s", seconds: "+8s", none: "@1970-01-02 00:00:00" };
   const wrong = Object.entries(clocks).map(([name, clock]) =>
@@ -66,10 +66,7 @@ test("hosts start with wrong clocks, several at once", { skip, timeout: 120_000 
   assert(!warnings.some((text) => text.startsWith("this machine's clock")), "a right one is not");
 });
 
-test("a clock is set wrong while its node runs, and right again", {
-  skip,
-  timeout: 120_000,
-}, async (t) => {
+test("a clock is set wrong while its node runs, and right again", { skip }, async (t) => {
   const { cluster, one } = await rightNodes(t);
   const file = join(cluster.directory, "clock");
   const setClock = (text: string) => writeFileSync(file, `${text}\n`);

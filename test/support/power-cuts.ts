@@ -74,7 +74,7 @@ export class PowerCuts {
 
   /** A client that changes its own sessions, and waits until all nodes have each change. */
   async #load(client: Client, index: number): Promise<void> {
-    const options = { ack: nodeCount - 1 };
+    const options = { ack: nodeCount - 1, ackTimeoutMs: 10_000 };
     while (!this.#isCut) {
       this.#written += 1;
       const value = this.#written;

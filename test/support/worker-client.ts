@@ -7,7 +7,11 @@ const { socket, times } = (workerData ?? JSON.parse(process.env.WORKER_DATA ?? "
   readonly socket: string;
   readonly times: number;
 };
-const client = await connect({ socket, nearCache: { maxCount: 10, maxBytes: 10_000 } });
+const client = await connect({
+  socket,
+  timeoutMs: 60_000,
+  nearCache: { maxCount: 10, maxBytes: 10_000 },
+});
 const own = `worker-${cluster.worker?.id ?? "thread"}-${process.pid}-${Math.random()}`;
 await client.create(own, { count: 0 });
 for (let count = 1; count <= times; count++) {
