@@ -93,6 +93,9 @@ for (const { mtu, datagramBytes } of paths) {
       eventually(() => writers.every((writer) => writer.writes >= writes), "much is written");
     await written(1_000);
     lab.narrow(behind, mtu);
+    // A node probes only after a loss, and small writes may pack into datagrams that still pass.
+    const text = "x".repeat(10_000);
+    await Promise.all(clients.map((client, at) => client.create(`full-${at}`, { text })));
     await eventually(async () => (await sizeTo(near, late)) === datagramBytes, "it is found out");
     await eventually(async () => (await sizeTo(late, near)) === datagramBytes, "there as well");
     await written(3_000);
