@@ -93,13 +93,14 @@ for (const { code, name, make, mend } of troubles) {
     const { one } = site;
     assert.deepEqual(await codesOf(one), []);
     await make(site);
+    // The log is awaited first, since each run of doctor costs a process.
+    await eventually(() => one.log.includes(` warn ${code} `), `the log tells of ${code}`);
     await eventually(async () => (await codesOf(one)).includes(code), `doctor tells of ${code}`);
     const { stdout } = await runCommand(["metrics", "--socket", one.socket]);
     assert.match(stdout, new RegExp(`^sessioncast_warning\\{code="${code}",.*\\} 1$`, "m"));
-    await eventually(() => one.log.includes(` warn ${code} `), `the log tells of ${code}`);
     await mend(site);
-    await eventually(async () => (await codesOf(one)).length === 0, "doctor finds nothing");
     await eventually(() => one.log.includes(` info ${code}_over `), "the log says that it is over");
+    await eventually(async () => (await codesOf(one)).length === 0, "doctor finds nothing");
   });
 }
 

@@ -77,9 +77,24 @@ function springSession(name: string, isIndexed: "0" | "1"): Subject {
   return {
     name,
     usesIdsAgain: false,
-    missing: () => failureOf("env", `MAVEN_OPTS=${quick} ${process.env.MAVEN_OPTS ?? ""}`, "mvn", ...fetch, "-f", `${from}/pom.xml`),
+    missing: () =>
+      failureOf(
+        "env",
+        `MAVEN_OPTS=${quick} ${process.env.MAVEN_OPTS ?? ""}`,
+        "mvn",
+        ...fetch,
+        "-f",
+        `${from}/pom.xml`,
+      ),
     open: (socket) => {
-      const compile = [`-J${quick}`, "-proc:none", ...classes, "-d", built, `${from}/Sessions.java`];
+      const compile = [
+        `-J${quick}`,
+        "-proc:none",
+        ...classes,
+        "-d",
+        built,
+        `${from}/Sessions.java`,
+      ];
       assert.ifError(failureOf("javac", ...compile));
       return new LibraryProcess("java", [quick, ...classes, "Sessions", socket, isIndexed]);
     },
