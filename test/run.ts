@@ -21,8 +21,8 @@ const quickRooms = ["tidy", "unit", "property", "conformance"];
 const slowRooms = ["fuzz", "simulation", "cluster"];
 const compiledFolder = dirname(fileURLToPath(import.meta.url));
 const sourceFolder = join(compiledFolder, "..", "..", "test");
-/** With more files at a time, the sidecars of a test could starve on two cores. */
-const concurrency = 2;
+/** So many files run at a time on two cores. Those of real clusters wait for half of their time. */
+const concurrency = { computing: 2, cluster: 3 };
 /** What Node 20 calls a test that the pattern leaves out; later versions do not mention it. */
 const leftOutByPattern = "test name does not match pattern";
 /** A file that has reported nothing for so long makes no progress, however slow the machine is. */
@@ -114,8 +114,7 @@ async function runFile(file: string, grep: string | undefined, events: PassThrou
 }
 
 /** Runs some files at a time; yields the events of one after the other, as they come. */
-async function* eventsOf(rooms: readonly string[], grep: string | undefined, tally: Tally) {
-  const files = rooms.flatMap(testFilesOf);
+async function* eventsOfFiles(files: readonly string[], atOnce: number, grep: string | undefined) {
   const queue = files.map((file) => ({ file, events: new PassThrough({ objectMode: true }) }));
   const waiting = queue.values();
   const work = async () => {
@@ -123,9 +122,21 @@ async function* eventsOf(rooms: readonly string[], grep: string | undefined, tal
       await runFile(file, grep, events);
     }
   };
-  const workers = Array.from({ length: concurrency }, work);
+  const workers = Array.from({ length: atOnce }, work);
   for (const { file, events } of queue) {
-    for await (const event of events as AsyncIterable<TestEvent>) {
+    for await (const event of events as AsyncIterable<TestEvent>) yield { file, event };
+  }
+  await Promise.all(workers);
+}
+
+/** Real clusters run last and by themselves, because work beside them would starve their nodes. */
+async function* eventsOf(rooms: readonly string[], grep: string | undefined, tally: Tally) {
+  const isCluster = (room: string) => room.startsWith("cluster");
+  for (const [some, atOnce] of [
+    [rooms.filter((room) => !isCluster(room)), concurrency.computing],
+    [rooms.filter(isCluster), concurrency.cluster],
+  ] as const) {
+    for await (const { file, event } of eventsOfFiles(some.flatMap(testFilesOf), atOnce, grep)) {
       count(tally, event, file);
       if (event.type === "test:diagnostic" && sum.test(event.data.message ?? "")) continue;
       // The reporter of later versions lists all failures at each of these; once will do.
@@ -133,7 +144,6 @@ async function* eventsOf(rooms: readonly string[], grep: string | undefined, tal
       yield event;
     }
   }
-  await Promise.all(workers);
   yield { type: "test:summary", data: {} };
 }
 
