@@ -19,7 +19,7 @@ type Settings = PodOptions & VisitorOptions & { readonly idleUsers: number };
 type Print = (line: string) => void;
 
 const fullLoad: Settings = { visitors: 10, thinkMs: 500, idleUsers: 300, probesInProcess: true };
-/** The quick form runs in CI, where a slow machine must not look like a lost session. */
+/** The quick form runs in .ci/long, where a slow machine must not look like a lost session. */
 const quickLoad: Settings = {
   visitors: 16,
   thinkMs: 2_000,
