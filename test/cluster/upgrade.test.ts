@@ -12,21 +12,31 @@ import { freeUdpPort } from "../support/free-port.ts";
 import { expectInReach, isRefusal, judgeRounds, refusedOr } from "../support/judged-rounds.ts";
 import { buildRelease, withoutCommit } from "../support/old-release.ts";
 import { RedisClient } from "../support/redis-client.ts";
+import type { RedisReply } from "../support/redis-replies.ts";
 import { RedisSite } from "../support/redis-site.ts";
 import { binPath, eventually, type SidecarProcess } from "../support/sidecar-process.ts";
 import { StallWatch } from "../support/stall-watch.ts";
 
-const previous = { commit: "7bb69f0", version: "0.1.0" };
-const skip = withoutCommit(previous.commit);
+const previous = { commit: "c0074d3", version: "0.2.0" };
+/** Its nodes do not share a cluster with these, but its clients and directories have to work. */
+const oldest = { commit: "7bb69f0" };
+const skip = withoutCommit(previous.commit) || withoutCommit(oldest.commit);
 /** A slow or small host raises these with any release. A join that never ends still fails. */
 const hostWarnings = new Set(["join_stalled", "memory_short", "receive_buffer_small"]);
-const buildDirectory = mkdtempSync(join(tmpdir(), "sessioncast-release-"));
+const previousDirectory = mkdtempSync(join(tmpdir(), "sessioncast-release-"));
+const oldestDirectory = mkdtempSync(join(tmpdir(), "sessioncast-release-"));
 let previousBin = "";
+let oldestBin = "";
 
 before(() => {
-  if (!skip) previousBin = buildRelease(previous.commit, buildDirectory);
+  if (skip) return;
+  previousBin = buildRelease(previous.commit, previousDirectory);
+  oldestBin = buildRelease(oldest.commit, oldestDirectory);
 });
-after(() => rmSync(buildDirectory, { recursive: true }));
+after(() => {
+  for (const directory of [previousDirectory, oldestDirectory])
+    rmSync(directory, { recursive: true });
+});
 
 /** Users behind a load balancer. Each logs in and updates a cart, and some log out. */
 class Users {
@@ -106,9 +116,7 @@ async function assertHealthy(node: SidecarProcess): Promise<void> {
   assert.equal(datagrams.rejected.bad_frame ?? 0, 0, `${node.node} (${version}) counts bad_frame`);
   const logged = node.log.match(/(?<=^\S+ (?:warn|error) )\w+/gm) ?? [];
   const raised = [...warningCodes, ...logged].filter((code) => !hostWarnings.has(code));
-  // On a slow host the previous release takes the greetings of any join from disk for a firewall.
-  const unexpected = raised.filter((code) => node.bin === binPath || code !== "peer_unreached");
-  assert.deepEqual(unexpected, [], node.log);
+  assert.deepEqual(raised, [], node.log);
 }
 
 async function allHaveMet(nodes: readonly SidecarProcess[]): Promise<void> {
@@ -119,28 +127,19 @@ async function allHaveMet(nodes: readonly SidecarProcess[]): Promise<void> {
   }, "each node sees the other two");
 }
 
-/** Nodes of this release must gossip with each other, and know which peers cannot. */
-async function upgradedNodesGossip(nodes: readonly SidecarProcess[]): Promise<void> {
-  const upgraded = nodes.filter(({ bin }) => bin === binPath);
-  for (const node of upgraded) {
-    const expected = upgraded.filter((other) => other !== node).map((other) => other.node);
-    await eventually(async () => {
-      const { peers, membership } = await node.stats();
-      const able = peers.filter(
-        ({ state, features }) => state === "up" && features?.includes("members"),
-      );
-      const names = able.map((peer) => peer.node).sort();
-      return names.join() === expected.join() && (membership.listsReceived ?? 0) >= names.length;
-    }, `${node.node} gossips with [${expected}]`);
+async function allGossip(nodes: readonly SidecarProcess[]): Promise<void> {
+  for (const node of nodes) {
+    const hasLists = async () => ((await node.stats()).membership.listsReceived ?? 0) >= 2;
+    await eventually(hasLists, `${node.node} has the member lists of the other two`);
   }
 }
 
-test("clients and sidecars of both releases work together", { skip }, async (context) => {
+test("clients and sidecars of 0.1.0 work with those of this release", { skip }, async (context) => {
   const site = await DiskSite.open();
   context.after(() => site.close());
   const [older, newer] = (await addNodes(site, "multicast")) as [SidecarProcess, SidecarProcess];
-  older.bin = previousBin;
-  await Promise.all([older.start(), newer.start()]);
+  older.bin = oldestBin;
+  await older.start();
   const warnings = context.mock.method(process, "emitWarning", () => {});
   const client = createClient({ socket: older.socket, timeoutMs: 60_000 });
   context.after(() => client.close());
@@ -160,7 +159,9 @@ test("clients and sidecars of both releases work together", { skip }, async (con
   await assert.rejects(client.increment("c", "n"), refusal);
   await assert.rejects(client.create("c", {}, { atomic: true }), refusal);
 
-  const library = await import(join(buildDirectory, "dist/src/client/connect.js"));
+  await older.kill("SIGKILL");
+  await newer.start();
+  const library = await import(join(oldestDirectory, "dist/src/client/connect.js"));
   const oldClient: Client = await library.connect({ socket: newer.socket, timeoutMs: 60_000 });
   context.after(() => oldClient.close());
   const { stamp } = await oldClient.create("t", { a: 1 }, { owner: "bob" });
@@ -192,7 +193,7 @@ for (const mode of ["unicast", "multicast"]) {
         // Under endless load, a join from disk can compare digests for ten seconds.
         await site.cluster.converged();
         await allHaveMet(nodes);
-        await upgradedNodesGossip(nodes);
+        await allGossip(nodes);
         await users.during(nodes, () => users.visited(20));
         await site.cluster.converged();
         for (const each of nodes) await assertHealthy(each);
@@ -203,32 +204,43 @@ for (const mode of ["unicast", "multicast"]) {
   });
 }
 
-test("saves wait for a node of the previous release, and counters hold among the newer", {
-  skip,
-}, async (context) => {
-  const site = await RedisSite.sealed(3, { loss: 0.05, bins: [previousBin] });
-  const stalls = new StallWatch(site);
-  context.after(() => {
-    stalls.close();
-    return site.close();
-  });
-  const [old, one, two] = await Promise.all([site.connect(0), site.connect(1), site.connect(2)]);
-  await judgeRounds(context, 50, async (round) => {
-    await expectInReach(stalls, () => one.ask("SET", "sess:ada", `${round}`), "+OK", isRefusal);
-    const isStale = refusedOr(null, ...Array.from({ length: round }, (_, earlier) => `${earlier}`));
-    for (const reader of [old, two]) {
-      await expectInReach(stalls, () => reader.ask("GET", "sess:ada"), `${round}`, isStale);
+for (const olderCount of [1, 2]) {
+  test(`saves, WAIT and counters hold with ${olderCount} of 3 nodes of the previous release`, {
+    skip,
+  }, async (context) => {
+    const bins = new Array<string>(olderCount).fill(previousBin);
+    const settings = { SESSIONCAST_GOSSIP_NODES_MIN: "2" };
+    const site = await RedisSite.sealed(3, { loss: 0.05, bins, settings });
+    const stalls = new StallWatch(site);
+    context.after(() => {
+      stalls.close();
+      return site.close();
+    });
+    const clients = await Promise.all([site.connect(0), site.connect(1), site.connect(2)]);
+    const pageOf = (round: number) => `${round};`.padEnd(4_096, "abcdefghijklmnopqrstuvwxyz");
+    await judgeRounds(context, 45, async (round) => {
+      const writer = clients[round % 3] as RedisClient;
+      const value = pageOf(round);
+      await expectInReach(stalls, () => writer.ask("SET", "sess:ada", value), "+OK", isRefusal);
+      const isStale = refusedOr(null, ...Array.from({ length: round }, (_, was) => pageOf(was)));
+      for (const reader of clients) {
+        await expectInReach(stalls, () => reader.ask("GET", "sess:ada"), value, isStale);
+      }
+      await expectInReach(stalls, () => writer.ask("WAIT", "2", "0"), ":2", isRefusal);
+      const count = async () =>
+        (await Promise.all(clients.map((each) => each.ask("INCR", `count:${round}`)))).sort();
+      const isApart = (all: RedisReply[]) => all.every(refusedOr(":1", ":2"));
+      await expectInReach(stalls, count, [":1", ":2", ":3"], isApart);
+    });
+    for (const node of site.nodes) {
+      const { stream, datagrams } = await node.stats();
+      assert((stream.differencesSent ?? 0) > 0, `${node.node} sends differences`);
+      assert.deepEqual([stream.badBlocks, datagrams.rejected.bad_frame ?? 0], [0, 0]);
     }
-    const count = async () =>
-      (await Promise.all([one, two].map((each) => each.ask("INCR", `count:${round}`)))).sort();
-    await expectInReach(stalls, count, [":1", ":2"], (both) => both.every(refusedOr(":1")));
   });
-  const isWarned = async () =>
-    (await site.nodes[1]?.stats())?.warningCodes.includes("peer_without_leases") === true;
-  await eventually(isWarned, "a newer node says that the older one takes no leases");
-});
+}
 
-test("keys of Redis are found through their database during and after an upgrade", {
+test("keys of Redis in the directories of 0.1.0 are found through their database", {
   skip,
 }, async (context) => {
   const site = await DiskSite.open();
@@ -260,71 +272,30 @@ test("keys of Redis are found through their database during and after an upgrade
     }
     assert.equal(await ask(node, 2, "SCARD", "index"), `:${400 * names.length}`);
   };
-  const upgrade = async (node: SidecarProcess) => {
-    assert.equal(await node.kill(), 0, node.log);
-    node.bin = binPath;
-    await node.start();
+  const restart = async (bin: string) => {
+    await site.cluster.converged();
+    for (const node of nodes) await node.kill();
+    for (const node of nodes) node.bin = bin;
+    await Promise.all(nodes.map((node) => node.start()));
   };
-  for (const node of nodes) node.bin = previousBin;
+  for (const node of nodes) node.bin = oldestBin;
   await Promise.all(nodes.map((node) => node.start()));
   await store(a, "old");
-
-  await upgrade(a);
-  await store(a, "mixed");
-  for (const node of nodes) await assertStored(node, "old", "mixed");
-  assert.match(String(await ask(a, 1, "FLUSHDB")), /^-ERR nodes of release 0.1.0/);
-
-  await upgrade(b);
+  await restart(binPath);
   await store(a, "new");
   assert.equal(await ask(b, 1, "GET", "sess:new"), null);
   assert.equal(await ask(b, 1, "FLUSHDB"), "+OK");
-  await site.cluster.converged();
-  for (const node of nodes) await node.kill();
-  await Promise.all(nodes.map((node) => node.start()));
-  await assertStored(b, "old", "mixed", "new");
+  await restart(binPath);
+  await assertStored(b, "old", "new");
   assert.equal(await ask(b, 1, "DBSIZE"), ":0");
 });
 
-for (const mode of ["multicast", "unicast"] as const) {
-  test(`values go whole while a node of the previous release is there, in ${mode} mode`, {
-    skip,
-  }, async (context) => {
-    const site = await RedisSite.sealed(3, { mode });
-    context.after(() => site.close());
-    const [writer, other, third] = site.nodes as [SidecarProcess, SidecarProcess, SidecarProcess];
-    const client = await site.connect(0);
-    let value = "";
-    let page = 0;
-    const save = async () => {
-      value = `page=${page++};`.padEnd(8_192, "abcdefghijklmnopqrstuvwxyz");
-      await client.ask("SET", "sess:ada", value);
-      return (await writer.stats()).stream.differencesSent ?? 0;
-    };
-    const savesDifferences = async () => {
-      const before = await save();
-      return (await save()) > before;
-    };
-    // Saves go on while the third node changes its release.
-    const restart = async (bin: string) => {
-      await third.kill();
-      third.bin = bin;
-      let isReady = false;
-      const started = third.start().finally(() => {
-        isReady = true;
-      });
-      await eventually(async () => (await save()) >= 0 && isReady, "the node starts");
-      await started;
-      await allHaveMet(site.nodes);
-    };
-    await eventually(savesDifferences, "differences are sent");
-    await restart(previousBin);
-    const { badBlocks } = (await third.stats()).stream;
-    assert(!(await savesDifferences()));
-    assert.deepEqual(await site.settled("GET", "sess:ada"), [value, value, value]);
-    assert.equal((await third.stats()).stream.badBlocks, badBlocks);
-    await restart(binPath);
-    await eventually(savesDifferences, "differences are sent again");
-    assert.deepEqual(await site.settled("GET", "sess:ada"), [value, value, value]);
-    assert.equal((await other.stats()).stream.badBlocks, 0);
-  });
-}
+test("a node says that a peer of 0.1.0 has to be updated", { skip }, async (context) => {
+  const site = await DiskSite.open();
+  context.after(() => site.close());
+  const [older, newer] = (await addNodes(site, "multicast")) as [SidecarProcess, SidecarProcess];
+  older.bin = oldestBin;
+  await Promise.all([older.start(), newer.start()]);
+  const isWarned = async () => (await newer.stats()).warningCodes.includes("peer_without_leases");
+  await eventually(isWarned, "the newer node warns");
+});
