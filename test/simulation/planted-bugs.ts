@@ -167,14 +167,14 @@ const clocks: readonly PlantedBug[] = [
   {
     name: "a node that starts keeps the time of its machine",
     file: "core/time/time-agreement.js",
-    find: "const isStray = Math.abs(best.aheadMs) > limits.timeApartMs;",
+    find: "const isStray = Math.abs(best.aheadMs) > protocolLimits.timeApartMs;",
     replace: "const isStray = false;",
     why: "who has another time holds nothing of what the others have, and says that it is ready",
   },
   {
     name: "peers of another time are believed",
     file: "core/time/time-agreement.js",
-    find: "if (Math.abs(aheadMs) > limits.clockDriftMsMax)",
+    find: "if (Math.abs(aheadMs) > protocolLimits.clockDriftMsMax)",
     replace: "if (false)",
     why: "what came from them moves once more when this node goes over to their time",
   },
@@ -282,7 +282,7 @@ const stream: readonly PlantedBug[] = [
   {
     name: "no heartbeats follow data",
     file: "core/membership/heartbeat-schedule.js",
-    find: "this.#ladderMs = nowMs + (limits.heartbeatLadderMs[0] ?? limits.heartbeatMs);",
+    find: "this.#ladderMs = nowMs + (limits.heartbeatLadderMs[0] ?? protocolLimits.heartbeatMs);",
     replace: "",
     why: "a lost last datagram is noticed a second late",
   },
@@ -608,7 +608,7 @@ const paths: readonly PlantedBug[] = [
   {
     name: "configured peers are greeted once",
     file: "core/membership/greeter.js",
-    find: "seed.dueMs = nowMs + seed.pauseMs;",
+    find: "seed.dueMs = nowMs + backOffMs(limits.seedGreetMs, seed.tries++, limits.seedGreetMsMax);",
     replace: "seed.dueMs = Number.POSITIVE_INFINITY;",
     why: "nodes that no multicast connects do not find each other again",
   },
@@ -905,8 +905,8 @@ const oneStore: readonly PlantedBug[] = [
   {
     name: "one store: writes wait long for a dead peer",
     file: "core/consistency/write-barrier.js",
-    find: "owed.sentMs + limits.barrierMsMax",
-    replace: "owed.sentMs + 2 * limits.barrierMsMax",
+    find: "owed.sentMs + protocolLimits.barrierMsMax",
+    replace: "owed.sentMs + 2 * protocolLimits.barrierMsMax",
     why: "requests take longer than the manual says",
     seeds: "consistency",
   },
@@ -961,7 +961,7 @@ const oneStore: readonly PlantedBug[] = [
   {
     name: "one store: a consent counts for ever",
     file: "core/consistency/coordinator.js",
-    find: "nowMs < follower.consentMs + limits.consentMs",
+    find: "nowMs < follower.consentMs + protocolLimits.consentMs",
     replace: "follower.hasConsented",
     why: "two coordinators that do not see each other count on the same node",
     test: "leases",

@@ -1,7 +1,5 @@
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
-import type { TestContext } from "node:test";
-import { limits } from "./limits.ts";
 import type { RedisSite } from "./redis-site.ts";
 import { eventually, type SidecarProcess } from "./sidecar-process.ts";
 
