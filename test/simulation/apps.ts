@@ -25,18 +25,18 @@ export class Apps {
   readonly #shell: AppsShell;
   readonly #options: AppOptions;
   readonly #prng: Prng;
-  readonly #endMs: number;
+  readonly #isOver: (atMs: number) => boolean;
   readonly #plain: PlainKeys;
   readonly #conditional: ConditionalKeys;
   readonly #open = new Set<Request>();
   operations = 0;
 
-  constructor(shell: AppsShell, options: AppOptions, endMs: number) {
+  constructor(shell: AppsShell, options: AppOptions, isOver: (atMs: number) => boolean) {
     const { seed } = shell.options;
     this.#shell = shell;
     this.#options = options;
     this.#prng = prngFor(seed, "apps");
-    this.#endMs = endMs;
+    this.#isOver = isOver;
     this.reach = shell.reach;
     this.tally = shell.tally;
     this.#plain = new PlainKeys(this, seed);
@@ -76,7 +76,10 @@ export class Apps {
 
   afterThinking(act: () => void): void {
     const atMs = this.nowMs + exponential(this.#prng, this.#options.thinkMs);
-    if (atMs < this.#endMs) this.#shell.at(atMs, act);
+    if (this.#isOver(atMs)) return;
+    this.#shell.at(atMs, () => {
+      if (!this.#isOver(atMs)) act();
+    });
   }
 
   /** A balancer needs a moment to notice that a node stands still. */

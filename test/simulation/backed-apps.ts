@@ -45,7 +45,12 @@ export class BackedApps {
   readonly #haveWarned = new WeakSet<Life>();
   readonly #writeOf = new WeakMap<Request, Write>();
 
-  constructor(shell: Shell, options: AppOptions, backing: SimBacking, endMs: number) {
+  constructor(
+    shell: Shell,
+    options: AppOptions,
+    backing: SimBacking,
+    isOver: (atMs: number) => boolean,
+  ) {
     this.#shell = shell;
     this.#options = options;
     this.#backing = backing;
@@ -53,8 +58,9 @@ export class BackedApps {
     this.#prng = prngFor(shell.options.seed, "apps");
     const again = () => {
       const atMs = shell.nowMs + exponential(this.#prng, options.thinkMs);
-      if (atMs >= endMs) return;
+      if (isOver(atMs)) return;
       shell.at(atMs, () => {
+        if (isOver(atMs)) return;
         this.#visit();
         again();
       });

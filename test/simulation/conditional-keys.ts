@@ -2,6 +2,7 @@ import type { Prng } from "../../src/base/prng.ts";
 import { hasLife } from "../../src/session/record.ts";
 import type { Apps } from "./apps.ts";
 import { oneOf, prngFor } from "./chance.ts";
+import { failoverMsMax } from "./faults.ts";
 import type { Answered } from "./in-reach.ts";
 import type { Reply, Request } from "./request.ts";
 import type { Life, SimNode } from "./sim-node.ts";
@@ -29,8 +30,7 @@ interface Key {
 
 /** Keys are replaced after so many commands, so that an excuse does not last for the whole run. */
 const stepsPerKey = 25;
-/** What the manual allows after a node has died or stalled, and what is "at once" under loss. */
-const failoverMsMax = 3_000;
+/** What is "at once" under loss. */
 const promptMsMax = 1_000;
 /** The manual lets a command fail only if no lease has come in this time. */
 const leaseWaitMs = 5_000;

@@ -18,6 +18,8 @@ export interface FaultShell {
 
 /** How often a supervisor looks whether a process that leaves has ended. */
 const supervisorMs = 50;
+/** What the manual allows after a node has died or stalled. */
+export const failoverMsMax = 3_000;
 
 /** Shorter than in the product, so that it has its effect while the run lasts. */
 const resolveMs = 10_000;
@@ -29,8 +31,9 @@ export class Faults {
   #healed = false;
   /** When a fault last began or ended. */
   changedMs = 0;
-  /** When a node last died or began to stand still. */
+  /** When a node last died or began to stand still, or another one woke during that failover. */
   lostMs = Number.NEGATIVE_INFINITY;
+  readonly #lossMs = new Map<SimNode, number>();
 
   constructor(shell: FaultShell) {
     this.#shell = shell;
@@ -208,7 +211,7 @@ export class Faults {
     if (!node.running) return;
     if (prng.chance(this.#shell.options.node.crash?.leave ?? 0) && !node.paused) node.leave();
     else {
-      this.lostMs = this.#shell.nowMs;
+      this.#lose(node);
       node.crash();
     }
     this.#later(forMs, () => this.#start(node));
@@ -254,8 +257,19 @@ export class Faults {
     const node = this.#anyNode(prng);
     if (!node.running) return;
     this.#shell.trace.note(this.#shell.nowMs, "pause", node.index, Math.round(forMs));
+    this.#lose(node);
+    const wakeMs = this.#shell.nowMs + Math.max(100, forMs);
+    node.inbox.pause(wakeMs);
+    this.#shell.at(wakeMs, () => {
+      for (const [other, lossMs] of this.#lossMs) {
+        if (other !== node && wakeMs < lossMs + failoverMsMax) this.lostMs = wakeMs;
+      }
+    });
+  }
+
+  #lose(node: SimNode): void {
     this.lostMs = this.#shell.nowMs;
-    node.inbox.pause(this.#shell.nowMs + Math.max(100, forMs));
+    this.#lossMs.set(node, this.lostMs);
   }
 
   #step(prng: Prng, forMs: number): void {

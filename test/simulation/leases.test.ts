@@ -1,6 +1,7 @@
-/** With a majority as the minimum of nodes, two coordinators never both grant. */
+/** Two coordinators never both grant, and commands wait no longer than the manual says. */
 import { strict as assert } from "node:assert";
-import { test } from "node:test";
+import { mock, test } from "node:test";
+import { Tag } from "../../src/protocol/frames.ts";
 import { limits } from "../support/limits.ts";
 import { CalmCluster } from "./calm-cluster.ts";
 import type { SimNode } from "./sim-node.ts";
@@ -96,3 +97,34 @@ for (const nodesMin of [1, 2]) {
     assert.deepEqual(found, [undefined, "1", "2", "3"]);
   });
 }
+
+test("a command that shares the wait for a lease has its own time", () => {
+  const cluster = new CalmCluster(3, {}, 2);
+  const node = cluster.node(2);
+  const receive = node.life?.replica.receive.bind(node.life.replica) ?? assert.fail();
+  // Grants are lost, while all other frames pass.
+  const grants = mock.method(node.life?.replica ?? assert.fail(), "receive", ((
+    datagram,
+    ...rest
+  ) => {
+    const frames = datagram.frames.filter(({ tag }) => tag !== Tag.grant);
+    receive({ ...datagram, frames }, ...rest);
+  }) satisfies typeof receive);
+  const first = cluster.send(node, "count", "conditional", () => "1");
+  cluster.pass(limits.leaseWaitMsMax - 100);
+  const second = cluster.send(node, "count", "conditional", () => "2");
+  assert.equal(cluster.answerOf(first).reply, "refused");
+  grants.mock.restore();
+  assert.equal(cluster.answerOf(second).reply, "done");
+});
+
+test("a node that wakes during a failover gives the coordinator its full time", () => {
+  const cluster = new CalmCluster(3);
+  const [oldest, second, third] = [cluster.node(0), cluster.node(1), cluster.node(2)];
+  const wakeMs = cluster.nowMs + 1_000;
+  third.inbox.pause(wakeMs);
+  cluster.pass(600);
+  oldest.crash();
+  assert.equal(cluster.increment(second, "count").reply, "done");
+  assert(cluster.nowMs > wakeMs + limits.leaseMs && cluster.nowMs < wakeMs + 3_000);
+});

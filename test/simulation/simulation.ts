@@ -154,18 +154,22 @@ export class Simulation implements World {
     }
     this.faults.heal();
     this.trace.note(this.nowMs, "healed", -1, 0);
+    // If no node was ready under the faults, the apps go on until an answer has been judged.
+    while (options.apps !== null && this.tally.reads === 0) {
+      hold(this.nowMs < endMs + 60_000, "something-is-judged", () => "no read was");
+      this.advance(this.nowMs + 100);
+    }
     if (options.profile === "unsealed") this.advance(this.nowMs + settleMs);
     else if (this.backing === undefined) this.#demandConvergence();
-    if (clients instanceof Workload) return;
-    clients.check();
-    hold(this.tally.reads > 0, "something-is-judged", () => "no read was");
+    if (!(clients instanceof Workload)) clients.check();
   }
 
   #makeClients(startMs: number, endMs: number): Workload | Apps | BackedApps {
     const { apps } = this.options;
     if (apps === null) return new Workload(this, startMs, endMs);
-    if (this.backing === undefined) return new Apps(this, apps, endMs);
-    this.#backedApps = new BackedApps(this, apps, this.backing, endMs);
+    const isOver = (atMs: number) => atMs >= endMs && this.tally.reads > 0;
+    if (this.backing === undefined) return new Apps(this, apps, isOver);
+    this.#backedApps = new BackedApps(this, apps, this.backing, isOver);
     return this.#backedApps;
   }
 

@@ -16,8 +16,8 @@ import { limits } from "./limits.ts";
 /** A lease that this node wants or holds. */
 export interface HeldLease extends WantedLease {
   readonly key: string;
-  readonly waiters: ((lease: HeldLease | undefined) => void)[];
-  readonly giveUpMs: number;
+  /** The commands that wait for it, the oldest first. */
+  readonly waiters: { readonly done: (lease?: HeldLease) => void; readonly giveUpMs: number }[];
   askDueMs: number;
   tries: number;
   /** The commands that have not given it back. */
@@ -61,12 +61,13 @@ export class LeaseHolder {
   acquire(slots: readonly number[], nowMs: number, done: (lease?: HeldLease) => void): void {
     const key = slots.join();
     const latest = this.#byKey.get(key);
+    const giveUpMs = nowMs + protocolLimits.leaseWaitMsMax;
     if (latest !== undefined && nowMs < latest.sharedUntilMs) {
       latest.users += 1;
       done(latest);
-    } else if (latest?.users === 0) latest.waiters.push(done);
+    } else if (latest?.users === 0) latest.waiters.push({ done, giveUpMs });
     else if (this.#wanted.size < limits.leasesWantedMax) {
-      this.#want(key, slots, nowMs).waiters.push(done);
+      this.#want(key, slots, nowMs).waiters.push({ done, giveUpMs });
     } else {
       this.#counters.refused += 1;
       done();
@@ -105,11 +106,8 @@ export class LeaseHolder {
       if (this.#wanted.size > 0) this.dueMs = nowMs;
     }
     const isGiven = isFree && term === this.#term;
-    if (isGiven)
-      this.#promise = {
-        to: from,
-        untilMs: nowMs + protocolLimits.consentMs + protocolLimits.leaseMs,
-      };
+    const untilMs = nowMs + protocolLimits.consentMs + protocolLimits.leaseMs;
+    if (isGiven) this.#promise = { to: from, untilMs };
     this.#send(from, { tag: Tag.consent, term, isGiven });
   }
 
@@ -132,7 +130,7 @@ export class LeaseHolder {
       lease.sharedUntilMs = nowMs + limits.leaseSharedMs;
       lease.isCautious = isCautious;
       lease.users = lease.waiters.length;
-      for (const done of lease.waiters.splice(0)) done(lease);
+      for (const { done } of lease.waiters.splice(0)) done(lease);
     }
   }
 
@@ -141,15 +139,16 @@ export class LeaseHolder {
     this.dueMs = Number.POSITIVE_INFINITY;
     const due: WantedLease[] = [];
     for (const lease of this.#wanted.values()) {
-      if (nowMs >= lease.giveUpMs) {
-        this.#drop(lease);
-        this.#counters.timedOut += lease.waiters.length;
-        for (const done of lease.waiters) done(undefined);
-      } else if (nowMs >= lease.askDueMs) {
+      const { waiters } = lease;
+      const late = waiters.splice(0, waiters.findLastIndex((each) => nowMs >= each.giveUpMs) + 1);
+      if (waiters.length === 0) this.#drop(lease);
+      else if (nowMs >= lease.askDueMs) {
         lease.askDueMs = nowMs + leaseRetryMs(lease.tries++);
         due.push(lease);
       }
       this.dueMs = Math.min(this.dueMs, lease.askDueMs);
+      this.#counters.timedOut += late.length;
+      for (const { done } of late) done();
     }
     while (due.length + this.#released.length > 0) this.#sendSome(due, nowMs);
   }
@@ -170,7 +169,6 @@ export class LeaseHolder {
       slots,
       key,
       waiters: [],
-      giveUpMs: nowMs + protocolLimits.leaseWaitMsMax,
       askDueMs: nowMs,
       tries: 0,
       users: 0,
