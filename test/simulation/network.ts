@@ -151,7 +151,7 @@ export class Network {
     this.#shell.at(this.#shell.nowMs, () => this.#shell.arrive(old.to, forged));
   }
 
-  /** It goes where this node was before it moved. */
+  /** One of the two nodes has a new address, which the other does not know yet. */
   misdirected(to: number, packet: Packet): void {
     this.#troubledMs.set(this.linkOf(packet.from, to), this.#shell.nowMs);
     this.#cut(this.linkOf(packet.from, to), this.#shell.nowMs);

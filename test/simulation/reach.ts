@@ -24,10 +24,13 @@ export function checkReach(shell: ReachShell, advance: (forMs: number) => void):
     client.create(node, idOf(node), [{ name: "last", value: "write" }], lifetime);
     node.wake();
   }
+  const writtenMs = shell.nowMs;
   advance(reachMsMax);
   // A node without room may have had to give it up again.
-  const holds = ({ life: { replica } }: { readonly life: Life }, id: string) =>
-    replica.store.has(id) || replica.store.hasStub(id);
+  const holds = ({ life: { replica, stores } }: { readonly life: Life }, id: string) =>
+    replica.store.has(id) ||
+    replica.store.hasStub(id) ||
+    stores?.evictedSince(id, writtenMs) !== undefined;
   for (const writer of nodes) {
     for (const node of nodes) {
       const fact = () => `${node.label} lacks what ${writer.label} wrote`;

@@ -510,8 +510,9 @@ export class SimNode implements Outbox {
       const boot = life.codec.bootOf(packet.bytes);
       if (life.replica.peers.get(boot)?.state === "up") this.#world.heardRecording(boot);
     }
-    // It has moved, and the node does not know yet.
-    if (passage === "strayed") network.lost(packet);
+    // The sender has moved, and this node does not know that yet.
+    if (passage === "strayed" && !packet.isRecording) network.misdirected(this.index, packet);
+    else if (passage === "strayed") network.lost(packet);
     if (options.profile === "unsealed") return;
     const fact = () => `${this.label} takes in what nobody sent`;
     hold(packet.intact || passage !== "taken", "only-the-authentic-is-taken", fact);
