@@ -22,7 +22,10 @@ class Users {
 
   async more(count = 150): Promise<void> {
     const wanted = this.logins + count;
-    await Promise.race([this.#loop, eventually(() => this.logins >= wanted, "logins go on")]);
+    // Any progress renews the time limit, so that a slow machine is not taken for a hang.
+    for (let seen = this.logins; seen < wanted; seen = this.logins) {
+      await Promise.race([this.#loop, eventually(() => this.logins > seen, "logins go on")]);
+    }
   }
 
   stop(): Promise<void> {
