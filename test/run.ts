@@ -16,6 +16,7 @@ import { spec } from "node:test/reporters";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { bundleSidecar } from "./support/sidecar-bundle.ts";
 
 const quickRooms = ["tidy", "unit", "property", "conformance"];
 const slowRooms = ["fuzz", "simulation", "cluster"];
@@ -132,11 +133,11 @@ async function* eventsOfFiles(files: readonly string[], atOnce: number, grep: st
 /** Real clusters run last and by themselves, because work beside them would starve their nodes. */
 async function* eventsOf(rooms: readonly string[], grep: string | undefined, tally: Tally) {
   const isCluster = (room: string) => room.startsWith("cluster");
-  for (const [some, atOnce] of [
-    [rooms.filter((room) => !isCluster(room)), concurrency.computing],
-    [rooms.filter(isCluster), concurrency.cluster],
-  ] as const) {
-    for await (const { file, event } of eventsOfFiles(some.flatMap(testFilesOf), atOnce, grep)) {
+  for (const kind of ["computing", "cluster"] as const) {
+    const some = rooms.filter((room) => isCluster(room) === (kind === "cluster"));
+    const files = some.flatMap(testFilesOf);
+    if (kind === "cluster" && files.length > 0) process.env.SIDECAR_BUNDLE = await bundleSidecar();
+    for await (const { file, event } of eventsOfFiles(files, concurrency[kind], grep)) {
       count(tally, event, file);
       if (event.type === "test:diagnostic" && sum.test(event.data.message ?? "")) continue;
       // The reporter of later versions lists all failures at each of these; once will do.

@@ -170,7 +170,9 @@ export class SidecarProcess {
 
   #spawn(): ChildProcess {
     const { name, port } = this.#cluster;
-    const [program = "", ...argv] = [...this.#prefix, process.execPath, this.bin, "start"];
+    // The runner has a bundle of this checkout's program, which starts sooner.
+    const bin = (this.bin === binPath && process.env.SIDECAR_BUNDLE) || this.bin;
+    const [program = "", ...argv] = [...this.#prefix, process.execPath, bin, "start"];
     const child = spawn(program, argv, {
       stdio: ["ignore", "pipe", "pipe"],
       env: {
