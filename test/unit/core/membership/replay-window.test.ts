@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { ReplayWindow } from "../../../../src/core/membership/replay-window.ts";
 import { stampsPerMs } from "../../../../src/session/stamp.ts";
 import { limits } from "../../../support/limits.ts";
+import { fc } from "../../../support/seeded-fast-check.ts";
 
 const { replayWindow, freshMs } = limits;
 const via = "multicast";
