@@ -79,7 +79,7 @@ export class Faults {
     for (const node of this.#shell.nodes) {
       // A wrong clock is no fault that has to end; but somebody may look after it just then.
       if (prng.chance(0.3)) node.setClock((clock) => clock.correct(this.#shell.nowMs));
-      node.inbox.resume();
+      node.resume();
       node.wake();
       // Somebody must be left, or the run would end with nothing to look at.
       if (node.serving && !node.ending) continue;

@@ -28,6 +28,8 @@ export class PlainKeys {
   readonly #visits: Visit[] = [];
   /** The last write on each node that has waited for a peer in vain. */
   readonly #delayed = new WeakMap<Life, { writtenMs: number; answeredMs: number }>();
+  /** For each node, the peers that have delayed a write when they were new. */
+  readonly #newcomers = new WeakMap<Life, Life[]>();
 
   constructor(apps: Apps, seed: number) {
     this.#apps = apps;
@@ -115,7 +117,14 @@ export class PlainKeys {
     const before = this.#delayed.get(life);
     if (before !== undefined && writtenMs < before.answeredMs) return;
     this.#delayed.set(life, { writtenMs, answeredMs: nowMs });
-    hold(faults.changedMs >= (before?.writtenMs ?? 0), "peers-delay-writes-once", fact);
+    const sinceMs = before?.writtenMs ?? 0;
+    if (faults.changedMs >= sinceMs) return;
+    // Each peer may delay a write once, so also one that has joined since.
+    const met = this.#newcomers.get(life) ?? [life];
+    const lives = this.#apps.nodes.flatMap((each) => each.life ?? []);
+    const newcomer = lives.find((each) => each.readyMs >= sinceMs && !met.includes(each));
+    hold(newcomer !== undefined, "peers-delay-writes-once", fact);
+    this.#newcomers.set(life, [...met, newcomer as Life]);
   }
 }
 

@@ -102,6 +102,8 @@ export class SimNode implements Outbox {
   #moves = 0;
   #timerAtMs = Number.POSITIVE_INFINITY;
   #rotated = false;
+  /** Requests that wait for the end of a pause. */
+  readonly #unread = new Set<() => void>();
   /** The members that its disk names. */
   #survivors: readonly string[] = [];
   /** Told to stop it first waits for somebody who has everything. */
@@ -200,8 +202,17 @@ export class SimNode implements Outbox {
   /** Runs this at once, or when a pause is over, unless the process has ended by then. */
   whenRunning(run: () => void, life = this.#life): void {
     if (this.#life !== life) return;
-    if (this.paused) this.#world.at(this.inbox.busyUntilMs, () => this.whenRunning(run, life));
-    else run();
+    const again = () => void (this.#unread.delete(again) && this.whenRunning(run, life));
+    if (this.paused) {
+      this.#unread.add(again);
+      this.#world.at(this.inbox.busyUntilMs, again);
+    } else run();
+  }
+
+  /** Ends a pause before its time. */
+  resume(): void {
+    this.inbox.resume();
+    for (const again of this.#unread) this.#world.at(this.#world.nowMs, again);
   }
 
   /** Whether the two go by one time, and know it: before, neither takes what the other writes. */
