@@ -19,7 +19,7 @@ import { parseArgs } from "node:util";
 import { bundleSidecar } from "./support/sidecar-bundle.ts";
 
 const quickRooms = ["tidy", "unit", "property", "conformance"];
-const slowRooms = ["fuzz", "simulation", "cluster"];
+const slowRooms = ["fuzz", "simulation", "cluster", "load"];
 const compiledFolder = dirname(fileURLToPath(import.meta.url));
 const sourceFolder = join(compiledFolder, "..", "..", "test");
 /** So many files run at a time on two cores. Those of real clusters wait for half of their time. */
@@ -132,7 +132,7 @@ async function* eventsOfFiles(files: readonly string[], atOnce: number, grep: st
 
 /** Real clusters run last and by themselves, because work beside them would starve their nodes. */
 async function* eventsOf(rooms: readonly string[], grep: string | undefined, tally: Tally) {
-  const isCluster = (room: string) => room.startsWith("cluster");
+  const isCluster = (room: string) => /^(?:cluster|load)/.test(room);
   for (const kind of ["computing", "cluster"] as const) {
     const some = rooms.filter((room) => isCluster(room) === (kind === "cluster"));
     const files = some.flatMap(testFilesOf);

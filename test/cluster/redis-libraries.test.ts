@@ -12,6 +12,7 @@ import { createClient } from "redis";
 import { LibraryProcess, type SessionLibrary } from "../support/library-process.ts";
 import { RedisSite } from "../support/redis-site.ts";
 import { eventually } from "../support/sidecar-process.ts";
+import { unlessWanted } from "./redis-apps/app-site.ts";
 
 interface Opened extends SessionLibrary {
   close(): unknown;
@@ -21,6 +22,8 @@ type Both = readonly [SessionLibrary, SessionLibrary];
 
 interface Subject {
   readonly name: string;
+  /** Compiling it takes too long for each run, so it is tested with the whole apps. */
+  readonly isCompiled?: true;
   /** Whether the library uses the id that a browser sends, though its session has ended. */
   readonly usesIdsAgain: boolean;
   /** A request holds a lock, so that no other one can save its session meanwhile. */
@@ -76,6 +79,7 @@ function springSession(name: string, isIndexed: "0" | "1"): Subject {
   const classes = ["-cp", `${built}:${built}/*`];
   return {
     name,
+    isCompiled: true,
     usesIdsAgain: false,
     missing: () =>
       failureOf(
@@ -189,6 +193,7 @@ const subjects: readonly Subject[] = [
   nodeStore("keyv with @keyv/redis", "keyv"),
   {
     name: "scs with go-redis",
+    isCompiled: true,
     usesIdsAgain: false,
     missing: () => {
       // Without optimisation and without C it is compiled sooner.
@@ -301,8 +306,8 @@ describe("session libraries made for Redis", () => {
     assert.deepEqual(named.sort(), subjects.map(({ name }) => name).sort());
   });
 
-  for (const { name, usesIdsAgain, locks, missing, open, more } of subjects) {
-    test(name, async (t) => {
+  for (const { name, isCompiled, usesIdsAgain, locks, missing, open, more } of subjects) {
+    test(name, { skip: isCompiled === true && unlessWanted }, async (t) => {
       const reason = missing();
       if (reason !== undefined) return t.skip(reason);
       const both = [await open(site.socketOf(0)), await open(site.socketOf(1))] as const;

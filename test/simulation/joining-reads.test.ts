@@ -78,7 +78,9 @@ test("when nobody answers, nothing is claimed, and the wait is bounded", () => {
   const { cluster, late } = joining();
   cluster.linked = () => false;
   const outcome = late.resolve("nobody's");
-  assert(cluster.advanceUntil(() => outcome() !== undefined, 1_000));
+  // The node first waits to learn whether it is awaited, and then for the session.
+  const boundMs = limits.meetingMs + limits.fetchMsMax + limits.questionRetryMs;
+  assert(cluster.advanceUntil(() => outcome() !== undefined, boundMs));
   assert.equal(outcome(), "joining");
 });
 

@@ -142,7 +142,7 @@ export class RequestHandler {
   }
 
   #refuseFor(requestId: number, doubt: Doubt): void {
-    this.refuse(requestId, refusalOf(doubt), `the sidecar cannot tell: ${doubts[doubt]}`);
+    this.refuse(requestId, refusalOf(doubt), `the sidecar cannot tell yet: ${doubts[doubt]}`);
   }
 
   #handle(request: ServiceRequest, caller: Caller): void {
