@@ -9,6 +9,7 @@
 import { spawn } from "node:child_process";
 import {
   cpSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -100,7 +101,10 @@ async function isCaught(bug: PlantedBug, runs: string): Promise<boolean> {
 }
 
 function fits(bug: PlantedBug): boolean {
-  const isFit = plant(readFileSync(join(dist, "src", bug.file), "utf8"), bug) !== undefined;
+  // A compiled file outlives its source, and a bug in it would change nothing.
+  const isThere = existsSync(join(dist, "..", "src", bug.file.replace(/js$/, "ts")));
+  const text = isThere ? readFileSync(join(dist, "src", bug.file), "utf8") : "";
+  const isFit = plant(text, bug) !== undefined;
   if (!isFit) print(`UNFIT     ${bug.name}: not exactly one place in ${bug.file}`);
   return isFit;
 }

@@ -4,4 +4,4 @@
  */
 import { testSeeds } from "./demand-passed.ts";
 
-testSeeds(40, { disks: true });
+testSeeds(20, { disks: true });

@@ -439,7 +439,7 @@ const joining: readonly PlantedBug[] = [
   },
   {
     name: "an absence is remembered for ever",
-    file: "core/fetch/negative-cache.js",
+    file: "core/reads/negative-cache.js",
     find: "if (nowMs < untilMs)",
     replace: "if (true)",
     why: "a joining node denies a session that was created meanwhile and lost on its way",
@@ -447,7 +447,7 @@ const joining: readonly PlantedBug[] = [
   },
   {
     name: "absences are not bounded",
-    file: "core/fetch/negative-cache.js",
+    file: "core/reads/negative-cache.js",
     find: "this.#untilMs.size > limits.absencesMax &&",
     replace: "false &&",
     why: "who reads unknown ids fills the memory of a joining node",
@@ -912,8 +912,8 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a node does not notice that it stood still",
-    file: "core/consistency/consistency.js",
-    find: "this.freshness.resumed(pausedMs, nowMs);",
+    file: "core/replica.js",
+    find: "this.#freshness.resumed(pausedMs, now.monotonicMs);",
     replace: "",
     why: "it answers with what it had before",
     seeds: "consistency",
