@@ -448,8 +448,8 @@ const joining: readonly PlantedBug[] = [
   {
     name: "absences are not bounded",
     file: "core/reads/negative-cache.js",
-    find: "this.#untilMs.size > limits.absencesMax &&",
-    replace: "false &&",
+    find: "new BoundedMap(limits.absencesMax)",
+    replace: "new BoundedMap(Infinity)",
     why: "who reads unknown ids fills the memory of a joining node",
   },
   {
