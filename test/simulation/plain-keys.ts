@@ -1,4 +1,5 @@
 import type { Prng } from "../../src/base/prng.ts";
+import { hasLife } from "../../src/session/record.ts";
 import type { Apps } from "./apps.ts";
 import { integer, prngFor } from "./chance.ts";
 import type { Answered } from "./in-reach.ts";
@@ -59,7 +60,7 @@ export class PlainKeys {
     const apps = this.#apps;
     let writtenMs: number | undefined;
     const request = apps.request(apps.anyNode(), (reply, sent) => {
-      if (reply === "refused") this.#checkRefusal(sent);
+      if (reply === "refused") this.#checkRefusal(sent, visit);
       // Nobody knows what became of it, so the session has no certain version any more.
       if (reply !== "done" || writtenMs === undefined) return this.addVisitor();
       const isAt = (node: SimNode) => heldVersion(node, visit) >= version;
@@ -80,7 +81,7 @@ export class PlainKeys {
   #read(visit: Visit, node: SimNode | undefined): void {
     const { answered } = visit;
     const request = this.#apps.request(node, (reply, sent) => {
-      if (reply === "refused") this.#checkRefusal(sent);
+      if (reply === "refused") this.#checkRefusal(sent, visit);
     });
     request?.plain(visit.id, () => this.#checkRead(visit, answered, request));
   }
@@ -103,9 +104,19 @@ export class PlainKeys {
     return isRight;
   }
 
-  #checkRefusal(request: Request): void {
+  #checkRefusal(request: Request, visit: Visit): void {
     const fact = () => `${request.node.label} refuses a request of ${request.sentMs} ms`;
-    hold(!this.#apps.mustServe(request), "no-request-fails", fact);
+    const isExcused = !this.#apps.mustServe(request) || this.#awaitsSilentPeer(request, visit);
+    hold(isExcused, "no-request-fails", fact);
+  }
+
+  /** Whether the node has a part of the session, and only a silent peer could have the rest. */
+  #awaitsSilentPeer({ node, life, sentMs }: Request, visit: Visit): boolean {
+    const { nodes, reach } = this.#apps;
+    const peers = nodes.filter((peer) => peer !== node);
+    const answering = peers.filter((peer) => reach.answers(peer, node, sentMs));
+    const isHeld = answering.some((peer) => heldVersion(peer, visit) > 0);
+    return life.replica.store.needsFetch(visit.id) && !isHeld && answering.length < peers.length;
   }
 
   #checkDelay({ node, life }: Request, writtenMs: number): void {
@@ -130,6 +141,7 @@ export class PlainKeys {
 
 function heldVersion({ life, now }: SimNode, { id, lastVersion }: Visit): number {
   const record = life?.replica.store.peek(id);
-  if (record?.life?.alive === false) return lastVersion + 1;
+  if (record === undefined || !hasLife(record)) return 0;
+  if (!record.life.alive) return lastVersion + 1;
   return Number(life?.replica.sessions.get(id, now)?.attributes[0]?.value ?? 0);
 }
