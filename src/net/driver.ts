@@ -123,6 +123,7 @@ export class Driver implements Outbox {
     const now = this.replica.time.at(performance.now(), machineMs);
     const pausedMs = this.#pauses.look(now.monotonicMs, machineMs);
     if (pausedMs > 0 && this.#uplink !== undefined) {
+      this.#gate.resumed();
       this.replica.resumed(pausedMs, now);
       this.wake();
     }

@@ -83,6 +83,11 @@ export class Gate {
     return { ...this.#codec.buffers, probations: this.#probation.size };
   }
 
+  /** The process stood still. */
+  resumed(): void {
+    this.#probation.resumed();
+  }
+
   /** `source`: undefined if nobody can be answered there. */
   take(bytes: Buffer, source: Address | undefined, via: Via, now: Now): Passage {
     if (source === undefined) return this.#refuse("portless");

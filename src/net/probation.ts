@@ -44,6 +44,11 @@ export class Probation {
     return this.#terms.size;
   }
 
+  /** A node that stood still has pinged nobody, so all boots get a new term. */
+  resumed(): void {
+    this.#terms.clear();
+  }
+
   /** Whether to open a datagram of an unproven boot from this address. */
   admits(boot: BootId, source: Address, nowMs: number): boolean {
     const term = this.#terms.get(nameOf(boot, source));

@@ -67,6 +67,25 @@ for (const fate of ["lives", "is dead", "is the only other node"]) {
   });
 }
 
+test("a node that stood still meets a newcomer that it had only just heard", () => {
+  const [cluster, third, paused, newcomer] = threeNodes();
+  cluster.save(paused, "cart", "old");
+  newcomer.crash();
+  newcomer.start();
+  cluster.until(() => paused.life?.replica.peers.get(newcomer.life?.boot ?? "") !== undefined);
+  const wakeMs = cluster.nowMs + limits.probationMs + 100;
+  paused.inbox.pause(wakeMs);
+  cluster.cut(paused, newcomer);
+  cluster.until(() => newcomer.life?.replica.phase === "ready");
+  cluster.save(newcomer, "cart", "new");
+  third.crash();
+  cluster.advance(wakeMs);
+  cluster.mend(paused, newcomer);
+  cluster.pass(limits.heartbeatMs);
+  assert.equal(paused.life?.gate.rejects.unanswered, undefined);
+  assert.equal(cluster.read(paused, "cart").value, "new");
+});
+
 test("a dead peer that may know more fails no new session", () => {
   const [cluster, first, , dead] = threeNodes();
   cluster.save(first, "cart", "any");

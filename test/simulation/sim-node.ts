@@ -195,7 +195,10 @@ export class SimNode implements Outbox {
   /** Reads the clock as the driver does for each input, and so finds a pause. */
   look(): Now {
     const pausedMs = this.inbox.takePause();
-    if (pausedMs >= limits.pauseMsMin) this.#life?.replica.resumed(pausedMs, this.now);
+    if (pausedMs >= limits.pauseMsMin) {
+      this.#life?.gate.resumed();
+      this.#life?.replica.resumed(pausedMs, this.now);
+    }
     return this.now;
   }
 
