@@ -88,6 +88,9 @@ export class Counters {
     /** Last datagrams that were sent again because their confirmation was overdue. */
     probes: 0,
     peersLeftOut: 0,
+    /** How often a peer was found far slower than the others, and the requests that measured peers. */
+    peersSlow: 0,
+    echoes: 0,
     /** How often this node stood still for so long that it may have been left out. */
     pauses: 0,
     /** Sessions that were asked of peers because this node may have missed a write. */

@@ -4,9 +4,9 @@ import { announcement, Feature } from "../protocol/features.ts";
 import {
   type Absent,
   type BootId,
+  type Commit,
   type Confirm,
   type Confirmed,
-  type ConsistencyFrame,
   type Credit,
   type DeltaFrame,
   type Evicted,
@@ -14,17 +14,20 @@ import {
   type Fragment,
   type Frame,
   type Heartbeat,
+  type LeaseFrame,
   type MembershipFrame,
   type Phase,
   type Publish,
   type Published,
   paddingTransfer,
+  type Receipt,
   Tag,
 } from "../protocol/frames.ts";
 import type { Leases } from "./consistency/leases.ts";
 import type { WriteBarrier } from "./consistency/write-barrier.ts";
 import type { Counters } from "./counters.ts";
 import type { BaseMiss, Intake } from "./intake.ts";
+import type { SlowPeers } from "./latency/slow-peers.ts";
 import type { Join } from "./lifecycle/join.ts";
 import type { Group } from "./membership/group.ts";
 import type { Membership } from "./membership/membership.ts";
@@ -43,6 +46,7 @@ import type { OutgoingStream } from "./stream/outgoing-stream.ts";
 /** The parts of a replica that handle frames. */
 export interface FrameTakers {
   readonly boot: BootId;
+  readonly slowPeers: SlowPeers;
   readonly barrier: WriteBarrier;
   readonly freshness: Freshness;
   readonly leases: Leases;
@@ -135,6 +139,12 @@ export class Dispatch {
       case Tag.published:
         this.#onMessages(peer, frame);
         return;
+      case Tag.echoRequest:
+      case Tag.echoReply:
+      case Tag.report:
+        to.slowPeers.receive(peer, frame, monotonicMs);
+        return;
+      case Tag.missed:
       case Tag.confirmed:
       case Tag.receipt:
       case Tag.commit:
@@ -187,6 +197,8 @@ export class Dispatch {
         return;
       case Tag.ping:
         this.#answerPing(peer, frame.nonce);
+        // A peer pings a node that it does not hear.
+        to.slowPeers.check(peer, monotonicMs);
         return;
       case Tag.ack:
         this.#onAck(peer, frame.nonce);
@@ -275,7 +287,7 @@ export class Dispatch {
     if (!intake.takeBlock(peer, block, this.#now, onMiss)) peer.incoming.spoil(frame.sequence);
   }
 
-  #onConsistency(peer: Peer, frame: ConsistencyFrame | Confirmed): void {
+  #onConsistency(peer: Peer, frame: Receipt | Commit | LeaseFrame | Confirmed): void {
     const { monotonicMs } = this.#now;
     const { boot, barrier, freshness, leases } = this.#to;
     // A late answer to a former boot of this node is about other numbers.

@@ -14,6 +14,7 @@ import { WriteBarrier } from "./consistency/write-barrier.ts";
 import { Counters } from "./counters.ts";
 import { Dispatch } from "./dispatch.ts";
 import { Intake, type IntakeHooks } from "./intake.ts";
+import { SlowPeers } from "./latency/slow-peers.ts";
 import { Departure } from "./lifecycle/departure.ts";
 import type { Linger } from "./lifecycle/handover.ts";
 import { Join } from "./lifecycle/join.ts";
@@ -111,6 +112,7 @@ export class Replica {
   readonly join: Join;
   readonly fetcher: Fetcher;
   readonly restoration: Restoration;
+  readonly slowPeers: SlowPeers;
   readonly barrier: WriteBarrier;
   readonly #freshness: Freshness;
   readonly leases: Leases;
@@ -168,9 +170,11 @@ export class Replica {
     this.#sweep = new Sweep(store, this.restoration, peers, this.#gaps);
     this.#agreement = new TimeAgreement(this, clock, this.#heartbeats, outbox);
     // Writes wait at the barrier, so that reads can stay local.
-    this.barrier = new WriteBarrier(parts, outbox, counters);
-    this.#freshness = new Freshness(parts, outbox, counters);
-    const upper = { ...parts, nodesMin, barrier: this.barrier, freshness: this.#freshness };
+    this.slowPeers = new SlowPeers({ boot, nodesMin, peers }, outbox, counters);
+    const timed = { ...parts, nodesMin, slowPeers: this.slowPeers };
+    this.barrier = new WriteBarrier(timed, outbox, counters);
+    this.#freshness = new Freshness(timed, outbox, counters);
+    const upper = { ...timed, barrier: this.barrier, freshness: this.#freshness };
     this.leases = new Leases(upper, outbox, counters);
     this.messages = new Messages(upper, outbox, counters);
     this.fetcher = new Fetcher(upper, prng, outbox, counters);
@@ -273,6 +277,7 @@ export class Replica {
     this.backing?.resumed(pausedMs, now);
     this.membership.failureDetector.resumed(pausedMs, now.monotonicMs);
     this.join.resumed(pausedMs, now.monotonicMs);
+    this.slowPeers.resumed();
     this.barrier.resumed(now.monotonicMs);
     this.#freshness.resumed(pausedMs, now.monotonicMs);
     this.reads.resumed(now.monotonicMs);
@@ -311,6 +316,7 @@ export class Replica {
     this.#baseMisses.tick(monotonicMs);
     this.join.tick(this.peers, monotonicMs);
     this.backing?.tick(now);
+    this.slowPeers.tick(monotonicMs);
     this.#freshness.tick(monotonicMs);
     this.barrier.tick(monotonicMs);
     this.leases.tick(monotonicMs);
@@ -341,6 +347,7 @@ export class Replica {
       this.join.dueMs,
       this.#departure.dueMs,
       this.fetcher.dueMs,
+      this.slowPeers.dueMs,
       this.barrier.dueMs,
       this.#freshness.dueMs,
       this.leases.dueMs,

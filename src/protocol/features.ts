@@ -14,10 +14,11 @@ export const Feature = {
   messages: 4,
   /** Blocks of the stream with differences in place of attributes. */
   differences: 8,
+  /** The frames from `echoRequest` to `missed`: nodes agree on who is slow. */
+  latency: 16,
 } as const;
 
-const ownFeatures: number =
-  Feature.members | Feature.consistency | Feature.messages | Feature.differences;
+const ownFeatures: number = Object.values<number>(Feature).reduce((all, bit) => all | bit);
 
 /**
  * A padding chunk, whose index announces the features of this node. Nodes without features ignore

@@ -40,6 +40,10 @@ export const Tag = {
   grant: 32,
   publish: 33,
   published: 34,
+  echoRequest: 35,
+  echoReply: 36,
+  report: 37,
+  missed: 38,
 } as const;
 
 export const protocolVersion = 2;
@@ -481,10 +485,32 @@ export interface Published {
   readonly next: number;
 }
 
-export type LeaseFrame = Claim | Consent | Acquire | Grant;
+/** Measures a round trip. The receiver of a request replies at once, with the same time. */
+export interface Echo {
+  readonly tag: typeof Tag.echoRequest | typeof Tag.echoReply;
+  /** The monotonic clock of the node that asks. */
+  readonly sentMs: number;
+}
 
-/** The frames of the feature `consistency`. */
-export type ConsistencyFrame = Receipt | Commit | LeaseFrame;
+/** "These are the peers that I have trouble with." A node repeats it while there are any. */
+export interface Report {
+  readonly tag: typeof Tag.report;
+  /** Its writes do not wait for these, because they are far slower than the others. */
+  readonly slow: readonly BootId[];
+  /** These are alive, but datagrams do not pass both ways. */
+  readonly cutOff: readonly BootId[];
+}
+
+/** "These members may lack what I wrote under a lease." It goes in one datagram with ACQUIRE. */
+export interface Missed {
+  readonly tag: typeof Tag.missed;
+  readonly boots: readonly BootId[];
+}
+
+export type LeaseFrame = Claim | Consent | Acquire | Grant | Missed;
+
+/** The frames of the features `consistency` and `latency`. */
+export type ConsistencyFrame = Receipt | Commit | LeaseFrame | Echo | Report;
 
 /** The frames that tell who is there and which paths work. */
 export type MembershipFrame =

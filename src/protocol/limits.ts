@@ -105,6 +105,8 @@ export const limits = {
   /** A peer that has not confirmed is warned after the first time, and left out after the second. */
   barrierWarnMs: 150,
   barrierMsMax: 200,
+  /** A node that is itself the slow one waits up to this long instead. A lease lasts longer. */
+  slowBarrierMsMax: 1_500,
   /** A node that stood still for this long may have been left out. */
   pauseMsMin: 150,
   /** How long a node that is behind waits for its peers. */
@@ -123,6 +125,12 @@ export const limits = {
   /** These fit the smallest datagram. A command with more slots takes a lease on all keys. */
   leasesPerFrameMax: 32,
   leaseSlotsMax: 96,
+  missedMax: 3,
+
+  // Slow nodes; see `SlowPeers` and `Reports`.
+  /** The boots in each list of a report, and for how long a report counts. */
+  reportedMax: 16,
+  reportMs: 2_500,
 
   /** How long a fetch of one session may take. */
   fetchMsMax: 700,

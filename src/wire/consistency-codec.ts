@@ -1,9 +1,20 @@
-import { type Acquire, type ConsistencyFrame, Tag } from "../protocol/frames.ts";
+import {
+  type Acquire,
+  type BootId,
+  type ConsistencyFrame,
+  type Frame,
+  Tag,
+} from "../protocol/frames.ts";
 import { limits } from "../protocol/limits.ts";
 import type { ByteReader } from "./byte-reader.ts";
 import type { ByteWriter } from "./byte-writer.ts";
 
-/** Writes the body of a frame of the feature `consistency`. PROTOCOL.md has the layouts. */
+export function isOfConsistency(frame: Frame): frame is ConsistencyFrame {
+  const { tag } = frame;
+  return (tag >= Tag.receipt && tag <= Tag.grant) || (tag >= Tag.echoRequest && tag <= Tag.missed);
+}
+
+/** Writes the body of a frame of `consistency` or `latency`. PROTOCOL.md has the layouts. */
 export function writeConsistency(writer: ByteWriter, frame: ConsistencyFrame): void {
   switch (frame.tag) {
     case Tag.receipt:
@@ -29,6 +40,17 @@ export function writeConsistency(writer: ByteWriter, frame: ConsistencyFrame): v
       return;
     case Tag.acquire:
       writeAcquire(writer, frame);
+      return;
+    case Tag.echoRequest:
+    case Tag.echoReply:
+      writer.u48(frame.sentMs);
+      return;
+    case Tag.report:
+      writeBoots(writer, frame.slow);
+      writeBoots(writer, frame.cutOff);
+      return;
+    case Tag.missed:
+      writeBoots(writer, frame.boots);
       return;
     default:
       writer.hex(frame.boot);
@@ -64,6 +86,15 @@ export function readConsistency(reader: ByteReader, tag: number): ConsistencyFra
       const leases = readList(reader, limits.leasesPerFrameMax, readLease);
       return { tag, boot, term, isCautious, leases };
     }
+    case Tag.echoRequest:
+    case Tag.echoReply:
+      return { tag, sentMs: reader.u48() };
+    case Tag.report: {
+      const slow = readBoots(reader, limits.reportedMax);
+      return { tag, slow, cutOff: readBoots(reader, limits.reportedMax) };
+    }
+    case Tag.missed:
+      return { tag, boots: readBoots(reader, limits.missedMax) };
     default:
       return undefined;
   }
@@ -92,6 +123,14 @@ function readAcquire(reader: ByteReader): Acquire {
     })),
     released: readList(reader, limits.leasesPerFrameMax, () => reader.u32()),
   };
+}
+
+function writeBoots(writer: ByteWriter, boots: readonly BootId[]): void {
+  writeList(writer, boots, (boot) => writer.hex(boot));
+}
+
+function readBoots(reader: ByteReader, countMax: number): BootId[] {
+  return readList(reader, countMax, () => reader.hex(12));
 }
 
 function writeList<T>(writer: ByteWriter, items: readonly T[], write: (item: T) => void): void {

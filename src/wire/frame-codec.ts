@@ -20,7 +20,7 @@ import {
 import { limits } from "../protocol/limits.ts";
 import type { ByteReader } from "./byte-reader.ts";
 import type { ByteWriter } from "./byte-writer.ts";
-import { readConsistency, writeConsistency } from "./consistency-codec.ts";
+import { isOfConsistency, readConsistency, writeConsistency } from "./consistency-codec.ts";
 import { readMembership, writeMembership } from "./membership-codec.ts";
 
 /**
@@ -116,16 +116,9 @@ function writeBody(writer: ByteWriter, frame: Frame): void {
     case Tag.published:
       writeMessages(writer, frame);
       return;
-    case Tag.receipt:
-    case Tag.commit:
-    case Tag.claim:
-    case Tag.consent:
-    case Tag.acquire:
-    case Tag.grant:
-      writeConsistency(writer, frame);
-      return;
     default:
-      writeMembership(writer, frame);
+      if (isOfConsistency(frame)) writeConsistency(writer, frame);
+      else writeMembership(writer, frame);
   }
 }
 

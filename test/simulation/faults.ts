@@ -211,7 +211,7 @@ export class Faults {
     if (!node.running) return;
     if (prng.chance(this.#shell.options.node.crash?.leave ?? 0) && !node.paused) node.leave();
     else {
-      this.#lose(node);
+      this.lose(node);
       node.crash();
     }
     this.#later(forMs, () => this.#start(node));
@@ -257,7 +257,7 @@ export class Faults {
     const node = this.#anyNode(prng);
     if (!node.running) return;
     this.#shell.trace.note(this.#shell.nowMs, "pause", node.index, Math.round(forMs));
-    this.#lose(node);
+    this.lose(node);
     const wakeMs = this.#shell.nowMs + Math.max(100, forMs);
     node.inbox.pause(wakeMs);
     this.#shell.at(wakeMs, () => {
@@ -267,7 +267,8 @@ export class Faults {
     });
   }
 
-  #lose(node: SimNode): void {
+  /** The node dies, or begins to stand still. */
+  lose(node: SimNode): void {
     this.lostMs = this.#shell.nowMs;
     this.#lossMs.set(node, this.lostMs);
   }

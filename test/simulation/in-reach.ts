@@ -45,6 +45,14 @@ export class InReach {
     return nodes.some((one) => nodes.some((other) => this.wereCut(one, other, atMs)));
   }
 
+  /** Whether the node has ever stood still, restarted or had a bad link. */
+  wasImpaired(node: SimNode): boolean {
+    const { nodes, network } = this.#shell;
+    const isBad = (other: SimNode) =>
+      this.wereCut(node, other, 0) || network.lossy.has(network.linkOf(node.index, other.index));
+    return node.inbox.troubledMs > 0 || node.hasRestarted || nodes.some(isBad);
+  }
+
   /** Whether a ready peer could answer a node's questions all the time from `atMs` on. */
   answers(peer: SimNode, node: SimNode, atMs: number): boolean {
     const isSteady = peer.serving && peer.inbox.troubledMs < atMs - meetMs;

@@ -6,6 +6,7 @@
  *     npm run sim -- --runs 1000 --deploys     deploys with new addresses and late DNS
  *     npm run sim -- --runs 1000 --consistency apps that take the cluster for one store
  *     npm run sim -- --runs 1000 --backing     small nodes in front of a faulty backing store
+ *     npm run sim -- --runs 1000 --slow any    one node is throttled, deaf, ..., or of the kind named
  *     npm run sim -- --figures                 what their writes cost with 3, 8 and 40 nodes
  *
  * `--nodes K` overrides the number of nodes; `--disks` gives each node a disk, and `--wide` jumbo
@@ -15,7 +16,7 @@
 import { parseArgs } from "node:util";
 import { Deploys, drawDeploy } from "./deploys.ts";
 import { figures } from "./figures.ts";
-import { drawOptions, type SimulationOptions } from "./options.ts";
+import { drawOptions, impairments, type SimulationOptions, type Wishes } from "./options.ts";
 import { failureOf, type Outcome, runSeed } from "./run.ts";
 import { type Tally, whyUnproven } from "./tally.ts";
 import { exitCodes } from "./violation.ts";
@@ -31,6 +32,7 @@ function parse() {
       wide: { type: "boolean", default: false },
       consistency: { type: "boolean", default: false },
       backing: { type: "boolean", default: false },
+      slow: { type: "string" },
       deploys: { type: "boolean", default: false },
       figures: { type: "boolean", default: false },
       trace: { type: "boolean", default: false },
@@ -46,6 +48,7 @@ function parse() {
     wide: values.wide,
     consistency: values.consistency,
     backing: values.backing,
+    slow: values.slow === undefined ? undefined : kindOf(values.slow),
     deploys: values.deploys,
     figures: values.figures,
     single: values.seed !== undefined,
@@ -59,6 +62,12 @@ function whole(text: string, name: string): number {
   const value = Number(text);
   if (!Number.isSafeInteger(value) || value < 1) throw new Error(`--${name}: not a number above 0`);
   return value;
+}
+
+function kindOf(text: string): Wishes["slow"] {
+  const kind = (["any", ...impairments] as const).find((each) => each === text);
+  if (kind === undefined) throw new Error(`--slow: neither any nor ${impairments.join(", ")}`);
+  return kind;
 }
 
 function print(line: string): void {

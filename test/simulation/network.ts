@@ -56,6 +56,8 @@ export class Network {
   readonly blocked = new Set<number>();
   /** Links that add this delay to each datagram. */
   readonly slow = new Map<number, number>();
+  /** Links that lose this share of datagrams. */
+  readonly lossy = new Map<number, number>();
   /** Links that pass unicast, but no multicast. */
   readonly deaf = new Set<number>();
   /** The largest datagram that all other links pass, its seal included. */
@@ -96,6 +98,7 @@ export class Network {
     this.healed = true;
     this.blocked.clear();
     this.slow.clear();
+    this.lossy.clear();
     this.#cloggedUntilMs.clear();
     this.#badLinks.clear();
   }
@@ -214,7 +217,7 @@ export class Network {
     }
     if (this.healed) return false;
     const { burst, loss } = this.#options;
-    if (this.#prng.chance(loss)) return true;
+    if (this.#prng.chance(this.lossy.get(link) ?? loss)) return true;
     if (burst === null) return false;
     const bad = this.#badLinks.has(link);
     if (this.#prng.chance(bad ? burst.leave : burst.enter)) {

@@ -166,6 +166,27 @@ export interface AppOptions {
   readonly nodesMin: number;
   readonly slow: Recurring | null;
   readonly rollEveryMs: number | null;
+  readonly impairment: Impairment | null;
+}
+
+export const impairments = [
+  "throttled",
+  "pausing",
+  "distant",
+  "lossy",
+  "crashing",
+  "deaf",
+  "mute",
+] as const;
+
+/** The one fault of a run in which the other nodes must not get slower; see slow-node.ts. */
+export interface Impairment {
+  readonly kind: (typeof impairments)[number];
+  readonly isCoordinator: boolean;
+  /** From 0 for the mildest form of its kind to 1 for the worst. */
+  readonly severity: number;
+  /** The measured requests on all other nodes. */
+  readonly requestsPerSecond: number;
 }
 
 /** A backing store and its faults. */
@@ -217,7 +238,14 @@ export interface Wishes {
   readonly consistency?: boolean | undefined;
   /** Nodes are small, and have a backing store. */
   readonly backing?: boolean | undefined;
+  /** One node is impaired in this way, or in any. */
+  readonly slow?: Impairment["kind"] | "any" | undefined;
 }
+
+/** When an impairment begins, the time that the manual gives the others, and how long they are judged. */
+export const impairedFromMs = 10_000;
+export const settlesMs = 5_000;
+export const judgedMs = 5_000;
 
 const yearMs = 31_557_600_000;
 /** As the configuration has it. */
@@ -226,7 +254,33 @@ export const retentionMsDefault = 86_400_000;
 export function drawOptions(seed: number, wishes: Wishes = {}): SimulationOptions {
   const options = drawCluster(seed, wishes);
   if (wishes.backing === true) return withBacking(withApps(options, wishes));
+  if (wishes.slow !== undefined) return withImpairment(withApps(options, wishes), wishes);
   return wishes.consistency === true ? withApps(options, wishes) : options;
+}
+
+/** A sound LAN on which only one node has a fault. */
+function withImpairment(options: SimulationOptions, wishes: Wishes): SimulationOptions {
+  const { seed, network } = options;
+  const prng = prngFor(seed, "impairment");
+  const nodes = wishes.nodes ?? oneOf(prng, [3, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 8]);
+  const drawn = impairments[seed % impairments.length] as Impairment["kind"];
+  const impairment = {
+    kind: impairments.find((kind) => kind === wishes.slow) ?? drawn,
+    isCoordinator: prng.chance(0.5),
+    severity: prng.fraction(),
+    requestsPerSecond: scaled(prng, 50, 100),
+  };
+  const nodesMin = prng.chance(0.4) ? Math.floor(nodes / 2) + 1 : 1;
+  const delays = { delayMs: network.delayMs, jitterMs: network.delayMs / 4 };
+  const apps = { ...(options.apps as AppOptions), visitors: 1, competitors: 1, thinkMs: 250 };
+  return {
+    ...options,
+    nodes,
+    chaosMs: impairedFromMs + settlesMs + judgedMs,
+    network: { ...gentleNetwork(seed), ...delays, loss: 0, sharedLoss: 0, reorder: null },
+    node: { ...undisturbed, startSpreadMs: 100 },
+    apps: { ...apps, nodesMin, slow: null, rollEveryMs: null, impairment },
+  };
 }
 
 /** Users make many times more sessions than a node has room for. */
@@ -315,6 +369,7 @@ function withApps(options: SimulationOptions, wishes: Wishes): SimulationOptions
       nodesMin: isMajority ? Math.floor(nodes / 2) + 1 : 1,
       slow: often("slow", 0.1, 6_000),
       rollEveryMs: maybe(seed, "roll", 0.3, (each) => scaled(each, 100, 3_000)),
+      impairment: null,
     },
     tombstoneRetentionMs: retentionMsDefault,
     limits: drawSlices(seed),
@@ -336,7 +391,7 @@ export function calmOptions(
     paths: { unicast: false, seeds: false },
     clocks: drawClocks(1, nodes, true),
     node: undisturbed,
-    apps: { ...idle, nodesMin, slow: null, rollEveryMs: null },
+    apps: { ...idle, nodesMin, slow: null, rollEveryMs: null, impairment: null },
     seal: null,
     limits: {},
   };

@@ -16,6 +16,8 @@ interface Visit {
 
 /** What the manual allows a dead or slow peer to cost. */
 const delayMsMax = 200;
+/** What it allows on a node that is the slow one. */
+const slowDelayMsMax = 1_500;
 /** Differences of times are rounded. */
 const roundingMs = 1e-6;
 
@@ -120,11 +122,14 @@ export class PlainKeys {
   }
 
   #checkDelay({ node, life }: Request, writtenMs: number): void {
-    const { nowMs, faults } = this.#apps;
+    const { nowMs, faults, reach } = this.#apps;
     const delayMs = nowMs - writtenMs;
     if (delayMs < delayMsMax - roundingMs || node.inbox.troubledMs >= writtenMs) return;
     const fact = () => `${node.label} answers a write of ${writtenMs} ms after ${delayMs} ms`;
-    hold(delayMs <= delayMsMax + roundingMs, "writes-wait-briefly", fact);
+    const isSlow = life.patientMs > writtenMs - slowDelayMsMax && reach.wasImpaired(node);
+    const mostMs = isSlow ? slowDelayMsMax : delayMsMax;
+    hold(delayMs <= mostMs + roundingMs, "writes-wait-briefly", fact);
+    if (isSlow) return;
     const before = this.#delayed.get(life);
     if (before !== undefined && writtenMs < before.answeredMs) return;
     this.#delayed.set(life, { writtenMs, answeredMs: nowMs });

@@ -74,6 +74,8 @@ export interface Life {
   readonly startedMs: number;
   /** Infinity while it joins. */
   readyMs: number;
+  /** When it last took itself for the slow node, whose writes wait longer. */
+  patientMs: number;
 }
 
 const roomy = { count: 1_000_000, bytes: 1 << 28, tombstones: 100_000, stubs: 100_000 };
@@ -133,6 +135,10 @@ export class SimNode implements Outbox {
 
   get label(): string {
     return `node ${this.index} (start ${this.#starts})`;
+  }
+
+  get hasRestarted(): boolean {
+    return this.#starts > 1;
   }
 
   get running(): boolean {
@@ -318,6 +324,7 @@ export class SimNode implements Outbox {
       ranges: watched ? new RangeWatch() : undefined,
       startedMs: nowMs,
       readyMs: Number.POSITIVE_INFINITY,
+      patientMs: Number.NEGATIVE_INFINITY,
     };
     trace.note(nowMs, "start", this.index, boot);
     this.#world.onStart(this);

@@ -20,6 +20,7 @@ import { PeerWaits } from "./peer-waits.ts";
 import { checkReach } from "./reach.ts";
 import { SimBacking } from "./sim-backing.ts";
 import { SimNode, type World } from "./sim-node.ts";
+import { SlowNode } from "./slow-node.ts";
 import type { StreamWatch } from "./stream-watch.ts";
 import { Tally } from "./tally.ts";
 import type { Trace } from "./trace.ts";
@@ -145,6 +146,7 @@ export class Simulation implements World {
     const startMs = options.profile === "gentle" ? 2_000 : this.nowMs;
     const endMs = startMs + options.chaosMs;
     const clients = this.#makeClients(startMs, endMs);
+    const slowNode = options.apps?.impairment && new SlowNode(this, options.apps.impairment);
     this.advance(endMs);
     this.statistics.operations = clients.operations;
     this.statistics.writes = this.ledger.writes;
@@ -162,6 +164,7 @@ export class Simulation implements World {
     if (options.profile === "unsealed") this.advance(this.nowMs + settleMs);
     else if (this.backing === undefined) this.#demandConvergence();
     if (!(clients instanceof Workload)) clients.check();
+    slowNode?.check();
   }
 
   #makeClients(startMs: number, endMs: number): Workload | Apps | BackedApps {
@@ -210,6 +213,7 @@ export class Simulation implements World {
     this.ledger.checkMoves(node);
     this.#backedApps?.afterTurn(node);
     const { life } = node;
+    if (life && life.replica.slowPeers.timeoutMs > limits.barrierMsMax) life.patientMs = this.nowMs;
     life?.pace.afterTurn(life.replica, node.now.monotonicMs);
     life?.guard?.check();
     life?.stores?.checkEvicted(this.nowMs, node.now.wallMs);
@@ -269,6 +273,7 @@ export class Simulation implements World {
     this.#demandEqual(healedMs + convergeMsMax);
     this.statistics.convergedMs = this.nowMs - healedMs;
     this.advance(Math.max(this.nowMs, healedMs + settleMs / 2) + settleMs);
+    this.#demandAllAwaited(healedMs + limits.holdMsMax + settleMs);
     let before = this.#standing();
     this.advance(this.nowMs + idleMs);
     const untilMs = this.nowMs + (idleWindowsMax - 1) * idleMs;
@@ -371,6 +376,17 @@ export class Simulation implements World {
   /** Whether no node is left that others cannot agree with. */
   get #restExpected(): boolean {
     return this.nodes.every((node) => !node.running || node.foreign || node.correct);
+  }
+
+  /** A peer that was found slow is measured until it is awaited again. */
+  #demandAllAwaited(untilMs: number): void {
+    const isWatchful = ({ life }: SimNode) =>
+      [...(life?.replica.peers.all() ?? [])].some(({ isSlow }) => isSlow);
+    while (this.nodes.some(isWatchful)) {
+      if (this.nowMs >= untilMs)
+        throw new Violation("slow-peers-return", "one has not", "liveness");
+      this.advance(this.nowMs + 1_000);
+    }
   }
 
   #demandEqual(untilMs: number): void {

@@ -1,3 +1,5 @@
+import type { Wishes } from "./options.ts";
+
 /** How many answers a judge has checked, and how many the limits of the manual have excused. */
 export class Tally {
   reads = 0;
@@ -22,16 +24,16 @@ interface Bounds {
 const bounds = {
   swarm: { readsMin: 5, commandsMin: 0, readsExcusedMax: 0.1, commandsExcusedMax: 0 },
   consistency: { readsMin: 200, commandsMin: 150, readsExcusedMax: 0.05, commandsExcusedMax: 0.25 },
+  // A deaf, mute or distant node is out of reach for half of its run.
+  slow: { readsMin: 100, commandsMin: 50, readsExcusedMax: 0.05, commandsExcusedMax: 0.5 },
   backing: { readsMin: 200, commandsMin: 100, readsExcusedMax: 0.05, commandsExcusedMax: 0 },
 } satisfies Record<string, Bounds>;
 
 /** Says why these runs prove too little. Returns undefined if they prove enough. */
-export function whyUnproven(
-  tallies: readonly Tally[],
-  wishes: { readonly consistency?: boolean | undefined; readonly backing?: boolean | undefined },
-): string | undefined {
+export function whyUnproven(tallies: readonly Tally[], wishes: Wishes): string | undefined {
   if (tallies.length < seedsPerVerdict) return undefined;
-  const bound = bounds[wishes.backing ? "backing" : wishes.consistency ? "consistency" : "swarm"];
+  const kind = (["backing", "slow", "consistency"] as const).find((name) => wishes[name]);
+  const bound = bounds[kind ?? "swarm"];
   const sum = (name: keyof Tally) => tallies.reduce((total, tally) => total + tally[name], 0);
   for (const name of ["reads", "commands"] as const) {
     const [judged, excused] = [sum(name), sum(`${name}Excused`)];

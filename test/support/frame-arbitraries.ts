@@ -197,6 +197,12 @@ export const frames: fc.Arbitrary<Frame> = fc.oneof(
     isCautious: fc.boolean(),
     leases: fc.array(fields({ ticket: u32, askedMs: u48 })),
   }),
+  fields({ tag: fc.constantFrom(Tag.echoRequest, Tag.echoReply), sentMs: u48 }),
+  fields({ tag: fc.constant(Tag.report), slow: fc.array(bootIds), cutOff: fc.array(bootIds) }),
+  fields({
+    tag: fc.constant(Tag.missed),
+    boots: fc.array(bootIds, { maxLength: limits.missedMax }),
+  }),
   fc
     .tuple(
       bootIds,

@@ -5,6 +5,7 @@ import { limits as configuration } from "../../src/configuration/limits.ts";
 import { limits as backing } from "../../src/core/backing/limits.ts";
 import { limits as commands } from "../../src/core/commands/limits.ts";
 import { limits as consistency } from "../../src/core/consistency/limits.ts";
+import { limits as latency } from "../../src/core/latency/limits.ts";
 import { limits as lifecycle } from "../../src/core/lifecycle/limits.ts";
 import { limits as membership } from "../../src/core/membership/limits.ts";
 import { limits as messages } from "../../src/core/messages/limits.ts";
@@ -33,6 +34,7 @@ export const limitsOfFolders = [
   backing,
   commands,
   consistency,
+  latency,
   lifecycle,
   membership,
   messages,

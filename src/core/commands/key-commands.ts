@@ -71,7 +71,8 @@ export class KeyCommands {
 
   /** Whether a member may have writes that this node lacks for more than a moment. */
   get mayBeBehind(): boolean {
-    return this.#peers.mayKnowMore || this.#discovery.unreachable().length > 0;
+    const mayKnowMore = [...this.#peers.up()].some(({ sync }) => sync.mayKnowMore);
+    return mayKnowMore || this.#discovery.unreachable().length > 0;
   }
 
   machineMs({ wallMs }: Now): number {

@@ -6,6 +6,7 @@ import {
   type Consent,
   type Grant,
   type GrantedLease,
+  type Missed,
   Tag,
   withdrawalTerm,
 } from "../../protocol/frames.ts";
@@ -26,6 +27,8 @@ interface Follower {
   consentMs: number;
   askDueMs: number;
   tries: number;
+  /** Until when it may lack a write that was made under a lease. */
+  missedUntilMs: number;
 }
 
 /** The time in which one node coordinates without a break. */
@@ -37,7 +40,7 @@ interface Term {
 }
 
 /**
- * Grants leases while this node is the oldest ready member. It inherits no state. Instead it grants
+ * Grants leases while this node is the coordinator of its view. It inherits no state. Instead it grants
  * nothing until each member has consented, which a member does once it sees the same coordinator
  * and uses no earlier lease. The leases of a member that is silent run out.
  *
@@ -46,7 +49,8 @@ interface Term {
  * both count on it. Consents are renewed only while leases are wanted.
  *
  * A holder gives its lease back when all have its write, so the next one can read from memory.
- * Where that is in doubt, grants are cautious for a while: their holders ask all peers first.
+ * Where that is in doubt, grants are cautious for a while: their holders ask all peers first. If
+ * it is known who has missed the write, only theirs are.
  */
 export class Coordinator {
   dueMs = Number.POSITIVE_INFINITY;
@@ -97,6 +101,13 @@ export class Coordinator {
       this.resign();
     }
     this.#send(from, { tag: Tag.consent, term: withdrawalTerm, isGiven: false });
+  }
+
+  onMissed({ boots }: Missed, nowMs: number): void {
+    for (const boot of boots) {
+      const follower = this.#term?.followers.get(boot);
+      if (follower !== undefined) follower.missedUntilMs = nowMs + protocolLimits.cautionMs;
+    }
   }
 
   onAcquire(from: BootId, acquire: Acquire, nowMs: number): void {
@@ -165,6 +176,7 @@ export class Coordinator {
       consentMs: Number.NEGATIVE_INFINITY,
       askDueMs: nowMs,
       tries: 0,
+      missedUntilMs: Number.NEGATIVE_INFINITY,
     };
     term.followers.set(boot, follower);
     this.#claim(term, boot, follower, nowMs);
@@ -202,7 +214,7 @@ export class Coordinator {
   }
 
   /** A grant is repeated until the lease comes back, which also repairs a lost release. */
-  #grant({ number: term, table }: Term, nowMs: number): void {
+  #grant({ number: term, table, followers }: Term, nowMs: number): void {
     const due = new Map<BootId, GrantedLease[]>();
     for (const entry of table.heads()) {
       if (nowMs >= entry.grantDueMs) {
@@ -214,8 +226,9 @@ export class Coordinator {
       }
       this.dueMs = Math.min(this.dueMs, entry.grantDueMs);
     }
-    const isCautious = nowMs < this.#cautiousUntilMs;
     for (const [holder, all] of due) {
+      const missedUntilMs = followers.get(holder)?.missedUntilMs ?? Number.POSITIVE_INFINITY;
+      const isCautious = nowMs < Math.max(this.#cautiousUntilMs, missedUntilMs);
       while (all.length > 0) {
         const leases = all.splice(0, protocolLimits.leasesPerFrameMax);
         this.#send(holder, { tag: Tag.grant, boot: holder, term, isCautious, leases });

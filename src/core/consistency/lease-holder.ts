@@ -13,6 +13,8 @@ import type { Counters } from "../counters.ts";
 import { leaseRetryMs } from "./coordinator.ts";
 import { limits } from "./limits.ts";
 
+type Send = (to: BootId, frame: Acquire | Claim | Consent, missed?: readonly BootId[]) => void;
+
 /** A lease that this node wants or holds. */
 export interface HeldLease extends WantedLease {
   readonly key: string;
@@ -37,7 +39,7 @@ export interface HeldLease extends WantedLease {
  */
 export class LeaseHolder {
   dueMs = Number.POSITIVE_INFINITY;
-  readonly #send: (to: BootId, frame: Acquire | Claim | Consent) => void;
+  readonly #send: Send;
   readonly #counters: Counters["leases"];
   readonly #wanted = new Map<number, HeldLease>();
   readonly #held = new Map<number, HeldLease>();
@@ -51,8 +53,10 @@ export class LeaseHolder {
   #promise: { readonly to: BootId; readonly untilMs: number } | undefined;
   #ticket = 0;
   #partialUntilMs = Number.NEGATIVE_INFINITY;
+  /** The members that may lack a recent write, each with until when the coordinator is told. */
+  readonly #missed = new Map<BootId, number>();
 
-  constructor(send: (to: BootId, frame: Acquire | Claim | Consent) => void, counters: Counters) {
+  constructor(send: Send, counters: Counters) {
     this.#send = send;
     this.#counters = counters.leases;
   }
@@ -74,9 +78,11 @@ export class LeaseHolder {
     }
   }
 
-  /** `isPartial`: some member may lack what was written under the lease. */
-  release(lease: HeldLease, isPartial: boolean, nowMs: number): void {
-    if (isPartial) this.#partialUntilMs = nowMs + protocolLimits.leaseMs;
+  /** `missed`: the members that may lack what was written under the lease. */
+  release(lease: HeldLease, missed: readonly BootId[] | "unknown", nowMs: number): void {
+    const untilMs = nowMs + protocolLimits.leaseMs;
+    if (missed === "unknown") this.#partialUntilMs = untilMs;
+    else for (const boot of missed) this.#missed.set(boot, untilMs);
     lease.users -= 1;
     if (lease.users === 0) this.#drop(lease);
   }
@@ -196,6 +202,9 @@ export class LeaseHolder {
 
   /** Sends as many requests and releases as fit the smallest datagram. */
   #sendSome(due: WantedLease[], nowMs: number): void {
+    for (const [boot, untilMs] of this.#missed) if (nowMs >= untilMs) this.#missed.delete(boot);
+    const isPartial = nowMs < this.#partialUntilMs || this.#missed.size > protocolLimits.missedMax;
+    const missed = isPartial ? [] : [...this.#missed.keys()];
     let room: number = protocolLimits.leaseSlotsMax;
     const fitting = due.slice(0, protocolLimits.leasesPerFrameMax).filter(({ slots }) => {
       room -= slots.length;
@@ -205,10 +214,10 @@ export class LeaseHolder {
       tag: Tag.acquire,
       term: this.#term,
       sentMs: Math.floor(nowMs),
-      isPartial: nowMs < this.#partialUntilMs,
+      isPartial,
       wanted: due.splice(0, fitting.length),
-      released: this.#released.splice(0, protocolLimits.leasesPerFrameMax),
+      released: this.#released.splice(0, limits.releasesPerFrameMax),
     };
-    if (this.#coordinator !== undefined) this.#send(this.#coordinator, acquire);
+    if (this.#coordinator !== undefined) this.#send(this.#coordinator, acquire, missed);
   }
 }

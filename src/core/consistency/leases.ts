@@ -1,5 +1,5 @@
 import { unreachable } from "../../base/assert.ts";
-import { announcement } from "../../protocol/features.ts";
+import { announcement, Feature } from "../../protocol/features.ts";
 import {
   type BootId,
   type Heartbeat,
@@ -10,6 +10,7 @@ import {
 } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
+import type { SlowPeers } from "../latency/slow-peers.ts";
 import type { Discovery } from "../membership/discovery.ts";
 import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
@@ -22,7 +23,7 @@ import type { Store } from "../store/store.ts";
 import { Coordinator } from "./coordinator.ts";
 import { type View, viewOf } from "./election.ts";
 import { type HeldLease, LeaseHolder } from "./lease-holder.ts";
-import type { WriteBarrier } from "./write-barrier.ts";
+import type { Replicated, WriteBarrier } from "./write-barrier.ts";
 
 /** The right to run one conditional command, which no other node has for the same keys. */
 export interface KeyLease {
@@ -35,6 +36,7 @@ interface LeaseParts {
   readonly boot: BootId;
   readonly nodesMin: number;
   readonly peers: PeerTable;
+  readonly slowPeers: SlowPeers;
   readonly store: Store;
   readonly puller: Puller;
   readonly evidence: Evidence;
@@ -74,7 +76,7 @@ export class Leases {
     this.#quorumMs = parts.nodesMin > 1 ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
     this.#outbox = outbox;
     this.#counters = counters;
-    const send = (to: BootId, frame: LeaseFrame) => this.#send(to, frame);
+    const send = this.#send.bind(this);
     this.#holder = new LeaseHolder(send, counters);
     this.#coordinator = new Coordinator(parts, send, counters);
     this.#cautiousReads = new ReadRepair(parts, parts.freshness, counters);
@@ -128,8 +130,7 @@ export class Leases {
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
-    const { boot, phase, peers } = this.#parts;
-    this.#view = viewOf(boot, phase(), peers, nowMs);
+    this.#view = viewOf(this.#parts, nowMs);
     this.#holder.follow(this.#view.coordinator);
     if (this.#inbox.length > 0) {
       for (const { from, frame } of this.#inbox.splice(0)) this.#take(from, frame);
@@ -144,8 +145,20 @@ export class Leases {
     return this.#parts.phase() === "joining" || this.#parts.discovery.unmet().length > 0;
   }
 
+  /**
+   * The peers that a cautious holder asks. Slow ones are spared, unless they are needed for the
+   * minimum, or may be the only ones with the last write of a node that has just fallen silent.
+   */
   get #sources(): Peer[] {
-    return this.#parts.freshness.inReach().filter((peer) => this.#view.peers.includes(peer));
+    const { freshness, peers, nodesMin } = this.#parts;
+    const all = freshness.inReach().filter((peer) => this.#view.peers.includes(peer));
+    const sound = all.filter(({ isSlow }) => !isSlow);
+    if (sound.length === all.length || sound.length + 1 < nodesMin) return all;
+    const sinceMs = this.#nowMs - limits.failoverMs - limits.cautionMs;
+    const isLost = (peer: Peer) =>
+      !all.includes(peer) && peer.phase === "ready" && peer.lastHeardMs > sinceMs;
+    const isOther = ({ penalty }: Peer) => !penalty.isSlow(this.#nowMs);
+    return [...peers.all()].some((peer) => isLost(peer) && isOther(peer)) ? all : sound;
   }
 
   #readFirst(ids: readonly string[], held: HeldLease, done: (lease?: KeyLease) => void): void {
@@ -158,7 +171,7 @@ export class Leases {
         open -= 1;
         if (open > 0) return;
         if (areFresh) this.#quorumMs = Math.max(this.#quorumMs, beganMs);
-        else this.#holder.release(held, false, this.#nowMs);
+        else this.#holder.release(held, [], this.#nowMs);
         done(areFresh ? this.#lend(held) : undefined);
       });
     }
@@ -168,27 +181,59 @@ export class Leases {
   #lend(held: HeldLease | undefined): KeyLease {
     const isValid = (nowMs: number) =>
       held === undefined || nowMs < Math.min(held.validUntilMs, this.#quorumMs + limits.leaseMs);
-    // A lease has run out before its writes are given up for waiting in the backlog.
-    const ack = { peers: "all", timeoutMs: limits.leaseMs } as const;
     const release: KeyLease["release"] = (nowMs, done) =>
-      this.#parts.barrier.wait(ack, nowMs, (peers, isEverywhere, thenMs) => {
+      this.#replicate(nowMs, (peers, isEverywhere, thenMs) => {
         const isCertain = peers + 1 >= this.#parts.nodesMin && isValid(thenMs);
         if (!isCertain) this.#counters.leases.uncertain += 1;
-        const isPartial = !isEverywhere || this.#parts.discovery.unmet().length > 0;
-        if (held !== undefined) this.#holder.release(held, isPartial, thenMs);
+        const isKnown =
+          (isEverywhere || isValid(thenMs)) && this.#parts.discovery.unmet().length === 0;
+        const missed = isEverywhere ? [] : this.#leftOut();
+        if (held !== undefined) this.#holder.release(held, isKnown ? missed : "unknown", thenMs);
         done(isCertain, peers);
       });
     return { isValid, release };
   }
 
-  #send(to: BootId, frame: LeaseFrame): void {
+  /** Waits for all peers, and then for a slow one if the minimum needs it after all. */
+  #replicate(nowMs: number, done: Replicated): void {
+    const { barrier, nodesMin, peers } = this.#parts;
+    const since = barrier.mark;
+    // A lease has run out before its writes are given up for waiting in the backlog.
+    barrier.wait(
+      { peers: "all", timeoutMs: limits.leaseMs },
+      nowMs,
+      (count, isEverywhere, thenMs) => {
+        const ack = { peers: nodesMin - 1, timeoutMs: limits.slowBarrierMsMax };
+        const mayGrow =
+          count < ack.peers && [...peers.up()].some(({ penalty }) => penalty.isSlow(thenMs));
+        const again: Replicated = (holders, _, atMs) => done(holders, isEverywhere, atMs);
+        if (!mayGrow || !barrier.wait(ack, thenMs, again, since)) done(count, isEverywhere, thenMs);
+      },
+    );
+  }
+
+  #leftOut(): BootId[] {
+    return [...this.#parts.peers.up()].flatMap(({ boot, progress }) =>
+      progress.state === "left_out" ? boot : [],
+    );
+  }
+
+  /** `missed` goes with an ACQUIRE. */
+  #send(to: BootId, frame: LeaseFrame, missed: readonly BootId[] = []): void {
     const { boot, peers, heartbeat } = this.#parts;
-    if (to === boot) this.#take(to, frame);
     const peer = peers.get(to);
+    let frames: LeaseFrame[] = [frame];
+    if (frame.tag === Tag.acquire && missed.length > 0) {
+      const isUnderstood = peer === undefined || peer.supports(Feature.latency);
+      frames = isUnderstood
+        ? [{ tag: Tag.missed, boots: missed }, frame]
+        : [{ ...frame, isPartial: true }];
+    }
+    if (to === boot) for (const each of frames) this.#take(to, each);
     if (peer?.state !== "up") return;
     // A member consents only once it knows that this node is ready.
-    const frames = frame.tag === Tag.claim ? [heartbeat(), announcement(), frame] : [frame];
-    this.#outbox.unicast(peer.address, frames);
+    const introduction = frame.tag === Tag.claim ? [heartbeat(), announcement()] : [];
+    this.#outbox.unicast(peer.address, [...introduction, ...frames]);
   }
 
   #take(from: BootId, frame: LeaseFrame): void {
@@ -201,6 +246,7 @@ export class Leases {
       else this.#coordinator.onConsent(from, frame, this.#nowMs);
     } else if (frame.tag === Tag.acquire) this.#coordinator.onAcquire(from, frame, this.#nowMs);
     else if (frame.tag === Tag.grant) this.#holder.onGrant(from, frame, this.#nowMs);
+    else if (frame.tag === Tag.missed) this.#coordinator.onMissed(frame, this.#nowMs);
     else unreachable(frame);
   }
 }

@@ -5,6 +5,8 @@ import { limits } from "./limits.ts";
 export class PeerProgress {
   /** `warned`: writes still wait for it, but it is told that they do not. */
   state: "awaited" | "warned" | "left_out" = "awaited";
+  /** When it was warned for being slow, and not for one late write; otherwise Infinity. */
+  dismissedMs = Number.POSITIVE_INFINITY;
   /** It has confirmed all numbers up to this one. */
   confirmed = 0;
   /** When it was last asked by unicast, and how often since it has last answered. */

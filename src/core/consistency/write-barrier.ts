@@ -5,6 +5,7 @@ import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
 import type { Ack } from "../commands/commands.ts";
 import type { Counters } from "../counters.ts";
+import type { SlowPeers } from "../latency/slow-peers.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
@@ -34,6 +35,8 @@ interface Barrier {
   readonly first: number;
   last: number;
   sentMs: number;
+  /** How long it waits for a peer. */
+  timeoutMs: number;
   readonly giveUpMs: number;
   /** Undefined: one of the writes may have been evicted before it was sent. */
   holders: Set<Peer> | undefined;
@@ -49,6 +52,7 @@ interface Barrier {
  * A peer that does not confirm in time is left out, like a replica that falls out of Kafka's
  * in-sync set. It is told so a little earlier, to stop it answering from memory before any write
  * is answered without it. It is awaited again once it has caught up and answers promptly.
+ * A peer that `SlowPeers` finds slow is left out in the same way, for as long as that lasts.
  *
  * A peer that confirms a write may have given it up, or have only a stub of its session. It then
  * knows that, and asks before it answers. So it releases the write, but is no holder. Holders may be
@@ -56,6 +60,7 @@ interface Barrier {
  */
 export class WriteBarrier {
   readonly #peers: PeerTable;
+  readonly #slowPeers: SlowPeers;
   readonly #stream: OutgoingStream;
   readonly #clock: HybridClock;
   readonly #outbox: Outbox;
@@ -76,11 +81,12 @@ export class WriteBarrier {
   #dueMs = Number.POSITIVE_INFINITY;
 
   constructor(
-    parts: { peers: PeerTable; stream: OutgoingStream; clock: HybridClock },
+    parts: { peers: PeerTable; slowPeers: SlowPeers; stream: OutgoingStream; clock: HybridClock },
     outbox: Outbox,
     counters: Counters,
   ) {
     this.#peers = parts.peers;
+    this.#slowPeers = parts.slowPeers;
     this.#stream = parts.stream;
     this.#clock = parts.clock;
     this.#outbox = outbox;
@@ -146,8 +152,8 @@ export class WriteBarrier {
     this.#advance(peer, last, nowMs);
     this.holds(peer, first, last);
     if (nonce === 0) return;
-    const isPrompt = echoMs > 0 && nowMs < echoMs + protocolLimits.barrierWarnMs;
-    if (progress.state === "left_out" && isPrompt) progress.state = "awaited";
+    const isPrompt = echoMs > 0 && nowMs < echoMs + warnAfterMs(this.#slowPeers.timeoutMs);
+    if (progress.state === "left_out" && isPrompt && !peer.isSlow) progress.state = "awaited";
     progress.inquiredMs = progress.state === "left_out" ? nowMs : Number.NEGATIVE_INFINITY;
     this.#outbox.unicast(peer.address, [this.#commitFor(peer, nonce, nowMs)]);
   }
@@ -181,6 +187,7 @@ export class WriteBarrier {
     if (this.#committed === 0 && this.#sent.length === 0) return;
     let confirmed = Number.POSITIVE_INFINITY;
     for (const peer of this.#peers.all()) {
+      if (isAwaited(peer)) this.#dismissIfSlow(peer, nowMs);
       if (isAwaited(peer)) this.#chase(peer, nowMs);
       if (isAwaited(peer)) confirmed = Math.min(confirmed, peer.progress.confirmed);
       else if (peer.state === "up" && peer.supports(Feature.consistency)) this.#remind(peer, nowMs);
@@ -211,6 +218,7 @@ export class WriteBarrier {
       first,
       last,
       sentMs: 0,
+      timeoutMs: 0,
       giveUpMs,
       holders,
       waiters: [],
@@ -240,7 +248,12 @@ export class WriteBarrier {
 
   #beginWait(barrier: Barrier, nowMs: number): void {
     barrier.sentMs = nowMs;
-    for (const peer of this.#peers.all()) noteHolder(barrier, peer);
+    barrier.timeoutMs = this.#slowPeers.timeoutMs;
+    for (const peer of this.#peers.all()) {
+      noteHolder(barrier, peer);
+      const isOwed = peer.state === "up" && peer.progress.confirmed < barrier.last;
+      if (isOwed) peer.roundTrips.sent(barrier.last, nowMs);
+    }
     if (barrier.ack.peers === "all") this.#sent.push(barrier);
     else if (this.#counting.push(barrier) === 1 || this.#tries > 0) {
       this.#askDueMs = nowMs + limits.confirmRetryMs;
@@ -278,10 +291,28 @@ export class WriteBarrier {
     const { progress } = peer;
     const owed = this.#oldestOwedBy(peer);
     progress.confirmed = Math.max(progress.confirmed, Math.min(last, this.#stream.sequence));
+    this.#slowPeers.confirmed(peer, progress.confirmed, nowMs);
     if (owed === undefined || owed.last > last || progress.state === "left_out") return;
     progress.measured(nowMs - owed.sentMs);
     progress.tries = 0;
-    progress.state = "awaited";
+    if (!peer.isSlow) progress.state = "awaited";
+  }
+
+  /** A slow peer is warned for the whole time in which it would notice a pause of its own. */
+  #dismissIfSlow(peer: Peer, nowMs: number): void {
+    const { progress } = peer;
+    if (progress.state === "awaited") progress.dismissedMs = Number.POSITIVE_INFINITY;
+    if (peer.isSlow && nowMs < progress.dismissedMs) {
+      progress.state = "warned";
+      progress.dismissedMs = nowMs;
+      progress.askedMs = Number.NEGATIVE_INFINITY;
+    }
+    const leaveOutMs = progress.dismissedMs + protocolLimits.barrierMsMax;
+    if (nowMs >= leaveOutMs) progress.state = "left_out";
+    else if (progress.dismissedMs <= nowMs) {
+      this.#remind(peer, nowMs);
+      this.#dueMs = Math.min(this.#dueMs, leaveOutMs);
+    }
   }
 
   /** Asks again, warns, and at last leaves out a peer whose confirmation is overdue. */
@@ -289,13 +320,13 @@ export class WriteBarrier {
     const { progress } = peer;
     const owed = this.#oldestOwedBy(peer);
     if (owed === undefined) return;
-    const timeoutMs = owed.sentMs + protocolLimits.barrierMsMax;
+    const timeoutMs = owed.sentMs + owed.timeoutMs;
     if (nowMs >= timeoutMs && progress.state === "warned") {
       progress.timedOut(nowMs);
       this.#counters.consistency.peersLeftOut += 1;
       return;
     }
-    const warnMs = owed.sentMs + protocolLimits.barrierWarnMs;
+    const warnMs = owed.sentMs + warnAfterMs(owed.timeoutMs);
     const askDueMs = () => {
       const retryMs = Math.max(owed.sentMs, progress.askedMs) + progress.retryMs;
       return progress.state === "warned" ? retryMs : Math.min(retryMs, warnMs);
@@ -305,6 +336,7 @@ export class WriteBarrier {
       this.#ask(peer, nowMs);
       this.#counters.consistency.probes += 1;
       this.#stream.probe(peer, owed.first, owed.last, nowMs);
+      this.#slowPeers.check(peer, nowMs);
     }
     this.#dueMs = Math.min(this.#dueMs, askDueMs(), timeoutMs > nowMs ? timeoutMs : askDueMs());
   }
@@ -372,6 +404,10 @@ export class WriteBarrier {
 export function isAwaited(peer: Peer): boolean {
   const { state, progress } = peer;
   return state === "up" && peer.supports(Feature.consistency) && progress.state !== "left_out";
+}
+
+function warnAfterMs(timeoutMs: number): number {
+  return (timeoutMs * protocolLimits.barrierWarnMs) / protocolLimits.barrierMsMax;
 }
 
 function noteHolder({ since, last, holders }: Barrier, peer: Peer): void {

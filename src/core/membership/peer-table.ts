@@ -3,6 +3,7 @@ import type { Prng } from "../../base/prng.ts";
 import { type BootId, type Heartbeat, Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
+import { RoundTrips } from "../latency/round-trips.ts";
 import type { Address, Outbox } from "../outbox.ts";
 import { limits } from "./limits.ts";
 import { ListRequest } from "./list-request.ts";
@@ -213,10 +214,10 @@ export class PeerTable {
     return this.#peers.size === 0;
   }
 
-  /** Whether a peer that is up may hold sessions that this node lacks. */
+  /** Whether a peer that is up, and worth waiting for, may hold sessions that this node lacks. */
   get mayKnowMore(): boolean {
-    for (const { state, sync } of this.#peers.values()) {
-      if (state === "up" && sync.mayKnowMore) return true;
+    for (const peer of this.#peers.values()) {
+      if (peer.state === "up" && peer.sync.mayKnowMore && !peer.isImpaired) return true;
     }
     return false;
   }
@@ -261,6 +262,8 @@ export class PeerTable {
     peer.unansweredSinceMs = Number.POSITIVE_INFINITY;
     peer.suspicion = new SuspicionState();
     peer.path = new Path();
+    peer.roundTrips = new RoundTrips();
+    peer.isCutOff = false;
     peer.listRequest = new ListRequest(nowMs);
     this.#outbox.notify({ event: restarted ? "peer_restarted" : "peer_up", peer: peer.who });
   }
@@ -284,6 +287,7 @@ export class PeerTable {
         continue;
       }
       restarted = true;
+      if (!other.replaced && other.phase !== "leaving") peer.penalty = other.penalty;
       other.replaced = true;
       this.#doubt(other, "down");
     }

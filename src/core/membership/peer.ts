@@ -4,6 +4,8 @@ import { Feature } from "../../protocol/features.ts";
 import type { BootId, Phase } from "../../protocol/frames.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
 import { PeerProgress } from "../consistency/peer-progress.ts";
+import { Penalty } from "../latency/penalty.ts";
+import { RoundTrips } from "../latency/round-trips.ts";
 import { IncomingMessages } from "../messages/incoming-messages.ts";
 import type { Address, PeerName } from "../outbox.ts";
 import { Inquiry } from "../reads/inquiry.ts";
@@ -115,6 +117,12 @@ export class Peer {
   readonly feedback = new Feedback();
   readonly progress = new PeerProgress();
   readonly inquiry = new Inquiry();
+  /** Replaced by a new one when the peer comes up. */
+  roundTrips = new RoundTrips();
+  penalty = new Penalty();
+  /** The findings of `SlowPeers`: it is far slower than the others, or alive without replying. */
+  isSlow = false;
+  isCutOff = false;
   readonly incoming: IncomingStream;
   readonly reassembly = new Reassembly();
   readonly messages = new IncomingMessages();
@@ -136,6 +144,11 @@ export class Peer {
    */
   get trusted(): boolean {
     return this.state === "up" || this.lingers;
+  }
+
+  /** Whether requests go on without it where they can. */
+  get isImpaired(): boolean {
+    return this.isSlow || this.isCutOff;
   }
 
   supports(feature: number): boolean {

@@ -173,14 +173,14 @@ export class Fetcher {
 
   /**
    * Whether all peers that are up have said that they do not hold the session. This node must have
-   * joined, and know nothing of the session itself. If a ready peer has answered, those out of reach
-   * do not count, or each new session would fail until a dead peer is found to be down.
+   * joined, and know nothing of the session itself. If a ready peer has answered, those that are slow or
+   * out of reach do not count, or each new session would fail until a dead peer is found to be down.
    */
   #isNowhere({ id, write, without }: Fetch): boolean {
     if (this.#isJoining || write !== undefined || this.#parts.store.needsFetch(id)) return false;
     const hasWitness = [...without].some(({ phase }) => phase === "ready");
     return [...this.#parts.peers.up()].every(
-      (peer) => without.has(peer) || (hasWitness && peer.inquiry.isSilent),
+      (peer) => without.has(peer) || (hasWitness && (peer.inquiry.isSilent || peer.isImpaired)),
     );
   }
 

@@ -1,7 +1,15 @@
 import { announcement, Feature } from "../../protocol/features.ts";
-import { type Commit, type Frame, type Heartbeat, type Phase, Tag } from "../../protocol/frames.ts";
+import {
+  type BootId,
+  type Commit,
+  type Frame,
+  type Heartbeat,
+  type Phase,
+  Tag,
+} from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
+import type { SlowPeers } from "../latency/slow-peers.ts";
 import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
@@ -10,6 +18,8 @@ import { limits } from "./limits.ts";
 
 interface FreshnessParts {
   readonly peers: PeerTable;
+  readonly boot: BootId;
+  readonly slowPeers: SlowPeers;
   readonly evidence: Pick<Evidence, "introducedMs">;
   phase(): Phase;
   heartbeat(): Heartbeat;
@@ -88,6 +98,7 @@ export class Freshness {
     const { sync, inquiry, replay } = peer;
     const isAnswer = commit.nonce !== 0 && commit.nonce === inquiry.nonce;
     if (!sharesTime(peer) || !sync.committed(commit, replay.taken, isAnswer, nowMs)) return;
+    if (!commit.isAwaited) this.#self.slowPeers.check(peer, nowMs);
     if (!isAnswer) return;
     this.#answeredMs = nowMs;
     inquiry.answered(nowMs);
@@ -104,9 +115,12 @@ export class Freshness {
       if (takesPart(peer)) this.#talk(peer, nowMs);
       else if (this.#awaitsTimeOf(peer, nowMs)) inquiry.postpone(nowMs);
       else inquiry.giveUp(nowMs);
+      if (peer.isCutOff) inquiry.giveUp(nowMs);
       if (inquiry.unreachedMs <= nowMs) {
         const isRecent = nowMs < inquiry.unreachedMs + protocolLimits.cautionMs;
-        needsStandIn ||= isRecent && sync.mayHaveLeftWrites(sync.isAhead);
+        // A peer that is still heard says what it has sent, although it cannot be asked.
+        const isHeard = peer.state === "up" && peer.lastHeardMs > inquiry.unreachedMs;
+        needsStandIn ||= isRecent && sync.mayHaveLeftWrites(isHeard && !peer.lacksData);
       } else if (sync.isUnsure) isUnsure = true;
       else if (sync.isAhead || (isJoining && sync.isSynchronous)) ahead.push(peer);
     }
@@ -158,17 +172,25 @@ export class Freshness {
     );
   }
 
+  /** A peer that finds this node slow will not await it soon, however often it is asked. */
+  #againMs(peer: Peer): number {
+    if (peer.sync.isEnrolled) return Number.POSITIVE_INFINITY;
+    const { slowPeers, boot } = this.#self;
+    return slowPeers.reports.says(peer, "slow", boot) ? limits.reachMs : limits.questionRetryMs;
+  }
+
   /** Sends the peer a receipt if one is owed, or if a question is due. */
   #talk(peer: Peer, nowMs: number): void {
     const { sync, inquiry, boot } = peer;
     const { dueMs } = this;
     const heardMs = this.#heardMs(peer);
-    const isAsking = nowMs >= inquiry.dueMs(heardMs, sync.isEnrolled);
+    const againMs = this.#againMs(peer);
+    const isAsking = nowMs >= inquiry.dueMs(heardMs, againMs);
     if (isAsking) {
       this.question(peer, nowMs);
       inquiry.asked(heardMs, nowMs);
     }
-    this.dueMs = Math.min(dueMs, inquiry.dueMs(heardMs, sync.isEnrolled));
+    this.dueMs = Math.min(dueMs, inquiry.dueMs(heardMs, againMs));
     if (sync.isReceiptOwed) this.#counters.confirmations.given += 1;
     else if (!isAsking) return;
     const { last, echoMs } = sync.takeReceipt();

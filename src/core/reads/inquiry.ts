@@ -42,13 +42,17 @@ export class Inquiry {
     return isSlow ? Math.min(2 * this.#answerMs, limits.patienceMsMax) : 0;
   }
 
-  /** When to ask next. `heardMs`: the last sign that an answer may still be on its way. */
-  dueMs(heardMs: number, isEnrolled: boolean): number {
+  /**
+   * When to ask next. `heardMs`: the last sign that an answer may still be on its way. `againMs`: the
+   * least pause between an answer and a new question.
+   */
+  dueMs(heardMs: number, againMs: number): number {
     const isReached = this.#unreachedMs === Number.POSITIVE_INFINITY;
-    if (this.#nonce === 0 && isReached && isEnrolled) return Number.POSITIVE_INFINITY;
+    const pauseMs = isReached ? againMs : limits.questionRetryMs;
+    if (this.#nonce === 0 && pauseMs === Number.POSITIVE_INFINITY) return pauseMs;
     const askedMs = this.#askedMs;
     const slowMs = 2 * this.patienceMs(askedMs);
-    if (this.#nonce === 0) return askedMs + Math.max(limits.questionRetryMs, slowMs);
+    if (this.#nonce === 0) return askedMs + Math.max(pauseMs, slowMs);
     const retryMs = askedMs + questionPauseMs(Math.max(askedMs - this.#openedMs, slowMs));
     return isReached ? Math.min(retryMs, this.#outOfReachMs(heardMs)) : retryMs;
   }

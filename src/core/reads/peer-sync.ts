@@ -36,8 +36,11 @@ export class PeerSync {
   }
 
   get isAhead(): boolean {
-    const isLate = this.#incoming.contiguous < this.#required;
-    return !this.#isAwaited || isLate || (this.#isSynchronous && this.#hasGap);
+    return !this.#isAwaited || this.#lacksWrites;
+  }
+
+  get #lacksWrites(): boolean {
+    return this.#incoming.contiguous < this.#required || (this.#isSynchronous && this.#hasGap);
   }
 
   get mayKnowMore(): boolean {
@@ -78,9 +81,13 @@ export class PeerSync {
     return this.#isAwaited && this.isMet && this.#commit.settled >= this.#incoming.baseline - 1;
   }
 
-  /** Whether a peer that can no longer be asked may have answered writes without this node. */
-  mayHaveLeftWrites(lacksData: boolean): boolean {
-    return this.#isSynchronous && (lacksData || !this.#isAwaited || this.isUnsure);
+  /**
+   * Whether a peer that can no longer be asked may have answered writes that this node lacks.
+   * `isFollowed`: its stream still arrives, so being left out does no harm.
+   */
+  mayHaveLeftWrites(isFollowed: boolean): boolean {
+    const mayLack = this.#lacksWrites || this.isUnsure || (!this.#isAwaited && !isFollowed);
+    return this.#isSynchronous && mayLack;
   }
 
   /** A part of the peer's stream will not come. */

@@ -1,0 +1,31 @@
+export const limits = {
+  /** How often a peer under watch gets an echo request, and one that has long been silent. */
+  echoEveryMs: 50,
+  echoEveryMsMax: 250,
+  /** How many peers under watch are asked in one round, and for how long after a late reply. */
+  watchedMax: 4,
+  watchMs: 2_000,
+  /** A reply is late from this time on, and from this multiple of the typical round trip. */
+  lateMsMin: 20,
+  lateFactor: 4,
+  /** How many replies give a peer's round-trip time. */
+  roundTripSamples: 3,
+  /** The penalties for a late reply and for a stall, and how fast they fade. */
+  latePenalty: 40,
+  stallPenalty: 200,
+  penaltyHalfLifeMs: 5_000,
+  /** A peer is slow with this penalty beyond a multiple of the others', if that lasts so long. */
+  slowPenalty: 300,
+  referenceFactor: 3,
+  steadyMs: 2_000,
+  /** A peer is also slow if it stalls twice within this time. */
+  stallMemoryMs: 30_000,
+  /** How long a peer stays slow after its last late reply. Each relapse doubles it. */
+  holdMs: 10_000,
+  holdMsMax: 80_000,
+  relapseMs: 60_000,
+  /** The pauses between the repeats of a report, and how often an empty one is sent. */
+  reportRetryMs: 10,
+  reportRetryMsMax: 500,
+  emptyReports: 4,
+} as const;

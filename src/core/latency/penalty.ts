@@ -1,0 +1,56 @@
+import { limits } from "./limits.ts";
+
+/**
+ * A score of late replies that fades with time, as in the flap damping of BGP (RFC 2439). A node
+ * that crashes passes it on to its next boot, so a crash loop counts like repeated pauses.
+ */
+export class Penalty {
+  /** When the last reply was late, and since when they have been so again and again. */
+  lateMs = Number.NEGATIVE_INFINITY;
+  #episodeMs = 0;
+  /** The score at `lateMs`. */
+  #score = 0;
+  #isJudged = true;
+  /** The first and the last of the stalls that followed each other closely. */
+  #firstStallMs = 0;
+  #stallMs = Number.NEGATIVE_INFINITY;
+  #holdMs: number = limits.holdMs;
+  #slowUntilMs = Number.NEGATIVE_INFINITY;
+
+  at(nowMs: number): number {
+    return this.#score * 0.5 ** ((nowMs - this.lateMs) / limits.penaltyHalfLifeMs);
+  }
+
+  isSlow(nowMs: number): boolean {
+    return nowMs < this.#slowUntilMs;
+  }
+
+  add(isStall: boolean, nowMs: number): void {
+    if (nowMs >= this.lateMs + limits.steadyMs) this.#episodeMs = nowMs;
+    if (isStall && nowMs >= this.#stallMs + limits.stallMemoryMs) this.#firstStallMs = nowMs;
+    if (isStall) this.#stallMs = nowMs;
+    this.#score = this.at(nowMs) + (isStall ? limits.stallPenalty : limits.latePenalty);
+    this.lateMs = nowMs;
+    this.#isJudged = false;
+  }
+
+  /** Compares the score with that of the other peers, if a reply was late since the last call. */
+  judge(reference: number, nowMs: number): void {
+    if (this.#isJudged) return;
+    this.#isJudged = true;
+    const usual = limits.referenceFactor * reference;
+    // A long fault must not take long to fade.
+    this.#score = Math.min(this.#score, usual + 2 * limits.slowPenalty);
+    const excess = this.at(nowMs) - usual;
+    const isSteady = this.isSlow(nowMs) || this.lateMs >= this.#episodeMs + limits.steadyMs;
+    const stallsAgain =
+      this.#stallMs === this.lateMs && this.#stallMs >= this.#firstStallMs + limits.steadyMs;
+    const least = stallsAgain ? limits.stallPenalty / 2 : limits.slowPenalty;
+    if (excess < least || !(isSteady || stallsAgain)) return;
+    if (!this.isSlow(nowMs)) {
+      const isRelapse = nowMs < this.#slowUntilMs + limits.relapseMs;
+      this.#holdMs = isRelapse ? Math.min(2 * this.#holdMs, limits.holdMsMax) : limits.holdMs;
+    }
+    this.#slowUntilMs = nowMs + this.#holdMs;
+  }
+}

@@ -1,0 +1,181 @@
+import { Feature } from "../../protocol/features.ts";
+import { type BootId, type Echo, type Report, Tag } from "../../protocol/frames.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
+import type { Counters } from "../counters.ts";
+import type { Peer } from "../membership/peer.ts";
+import type { PeerTable } from "../membership/peer-table.ts";
+import type { Outbox } from "../outbox.ts";
+import { limits } from "./limits.ts";
+import { Penalty } from "./penalty.ts";
+import { Reports } from "./reports.ts";
+
+interface Parts {
+  readonly boot: BootId;
+  readonly nodesMin: number;
+  readonly peers: PeerTable;
+}
+
+/**
+ * Finds the peers that are far slower than the rest, so that nobody waits for them, like the outlier
+ * detection of Envoy. It sets `Peer.isSlow` and `Peer.isCutOff`.
+ *
+ * A healthy cluster sends nothing for this. Any sign of trouble with a peer costs one echo request,
+ * and a late reply puts the peer under watch. The best peer is then asked as often, as a control: if
+ * that is late, too, the fault is this node's or everybody's, and nobody is left out.
+ *
+ * A node that is the slow one waits longer for its peers, as in Lifeguard (Dadgar et al. 2018). If it
+ * left them out, they would have to ask it before each read.
+ */
+export class SlowPeers {
+  readonly reports: Reports;
+  dueMs = Number.POSITIVE_INFINITY;
+  /** How long writes wait for a peer that does not confirm. */
+  timeoutMs: number = protocolLimits.barrierMsMax;
+  readonly #parts: Parts;
+  readonly #outbox: Outbox;
+  readonly #counters: Counters["consistency"];
+  #control: Peer | undefined;
+  /** The late replies of whichever peer was the control. */
+  readonly #background = new Penalty();
+  #lateMs: number = limits.lateMsMin;
+  /** No peer can be silent for long before this time, at which the failure detector wakes. */
+  #silenceMs = 0;
+
+  constructor(parts: Parts, outbox: Outbox, counters: Counters) {
+    this.#parts = parts;
+    this.#outbox = outbox;
+    this.#counters = counters.consistency;
+    this.reports = new Reports(parts.boot, parts.peers, outbox);
+  }
+
+  /** There is a sign that the peer is slow, or does not hear this node. */
+  check(peer: Peer, nowMs: number): void {
+    if (!isMeasured(peer) || nowMs < peer.roundTrips.nextMs) return;
+    peer.roundTrips.asked(nowMs);
+    this.#counters.echoes += 1;
+    this.#outbox.unicast(peer.address, [{ tag: Tag.echoRequest, sentMs: Math.floor(nowMs) }]);
+    this.dueMs = Math.min(this.dueMs, nowMs + limits.echoEveryMs);
+  }
+
+  /** The peer has confirmed this node's stream up to this number. */
+  confirmed(peer: Peer, last: number, nowMs: number): void {
+    if (peer.roundTrips.confirmed(last, nowMs) >= this.#lateMs) this.check(peer, nowMs);
+  }
+
+  receive(peer: Peer, frame: Echo | Report, nowMs: number): void {
+    if (frame.tag === Tag.report) {
+      this.reports.receive(peer, frame, nowMs);
+      this.dueMs = nowMs;
+      for (const boot of [...frame.slow, ...frame.cutOff]) {
+        const named = this.#parts.peers.get(boot);
+        if (named !== undefined) this.check(named, nowMs);
+      }
+    } else if (frame.tag === Tag.echoRequest) {
+      this.#outbox.unicast(peer.address, [{ ...frame, tag: Tag.echoReply }]);
+    } else {
+      if (peer.roundTrips.replied(frame.sentMs, nowMs) >= this.#lateMs)
+        this.#late(peer, false, nowMs);
+      if (peer.isCutOff) this.dueMs = nowMs;
+    }
+  }
+
+  resumed(): void {
+    for (const { roundTrips } of this.#parts.peers.all()) roundTrips.discard();
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs < this.dueMs && nowMs < this.#silenceMs) return;
+    const all = [...this.#parts.peers.all()];
+    const measured = all.filter(isMeasured);
+    const typicalMs = lowerMedian(measured.map(({ roundTrips }) => roundTrips.leastMs));
+    this.#lateMs = Math.max(limits.lateMsMin, limits.lateFactor * typicalMs);
+    for (const peer of measured) {
+      if (peer.roundTrips.beginsToStall(this.#lateMs, nowMs)) this.#late(peer, true, nowMs);
+    }
+    this.#judge(measured, nowMs);
+    const slow = this.#chooseSlow(all, nowMs);
+    for (const peer of all) {
+      if (slow.includes(peer) && !peer.isSlow) this.#counters.peersSlow += 1;
+      peer.isSlow = slow.includes(peer);
+      peer.isCutOff = isCutOff(peer, nowMs);
+    }
+    const cutOff = all.filter((peer) => peer.isCutOff);
+    this.reports.tick(slow, cutOff, nowMs);
+    const isSlowItself = this.reports.isAgreed("slow", this.#parts.boot);
+    this.timeoutMs = Math.min(
+      Math.max(protocolLimits.barrierMsMax, isSlowItself ? Number.POSITIVE_INFINITY : this.#lateMs),
+      protocolLimits.slowBarrierMsMax,
+    );
+    const isBusy = this.#ask(measured, nowMs) || slow.length > 0;
+    const roundMs = isBusy ? nowMs + limits.echoEveryMs : Number.POSITIVE_INFINITY;
+    this.dueMs = Math.min(roundMs, this.reports.dueMs);
+    const heardMs = Math.min(nowMs, ...measured.map(({ lastHeardMs }) => lastHeardMs));
+    this.#silenceMs = heardMs + protocolLimits.pingAfterMs;
+  }
+
+  #late(peer: Peer, isStall: boolean, nowMs: number): void {
+    peer.penalty.add(isStall, nowMs);
+    if (peer === this.#control) this.#background.add(isStall, nowMs);
+    this.dueMs = Math.min(this.dueMs, nowMs + limits.echoEveryMs);
+  }
+
+  #judge(peers: readonly Peer[], nowMs: number): void {
+    if (peers.length < 2) return;
+    for (const peer of peers) {
+      const others = peers.flatMap((other) => (other === peer ? [] : other.penalty.at(nowMs)));
+      peer.penalty.judge(Math.max(this.#background.at(nowMs), lowerMedian(others)), nowMs);
+    }
+  }
+
+  /**
+   * Only a minority is left out, and `nodesMin` nodes remain. A slow peer stays so while it is down,
+   * or it would become the coordinator for a moment each time that it comes back.
+   */
+  #chooseSlow(all: readonly Peer[], nowMs: number): Peer[] {
+    const isMember = ({ replaced, phase }: Peer) => !replaced && phase !== "leaving";
+    const slow = all.filter((peer) => isMember(peer) && peer.penalty.isSlow(nowMs));
+    const isSound = (peer: Peer) =>
+      peer.state === "up" && peer.phase === "ready" && !peer.roundTrips.isStalled;
+    const sound = 1 + all.filter((peer) => isSound(peer) && !slow.includes(peer)).length;
+    const nodes = sound + slow.length;
+    const most = Math.min(Math.ceil(nodes / 2) - 1, nodes - this.#parts.nodesMin);
+    // Those that are slow already come first, so that two do not take turns.
+    slow.sort((one, other) => Number(other.isSlow) - Number(one.isSlow));
+    return slow.slice(0, Math.max(0, most));
+  }
+
+  /** Sends the requests of one round. Returns whether another round is needed. */
+  #ask(peers: readonly Peer[], nowMs: number): boolean {
+    const ranked = peers.toSorted((one, other) => other.penalty.at(nowMs) - one.penalty.at(nowMs));
+    const isWatched = ({ isSlow, penalty }: Peer) =>
+      isSlow || nowMs < penalty.lateMs + limits.watchMs;
+    const watched = ranked.filter(isWatched).slice(0, limits.watchedMax);
+    this.#control = watched.length > 0 && peers.length > 1 ? ranked.at(-1) : undefined;
+    const asked = peers.filter(
+      (peer) =>
+        peer === this.#control ||
+        watched.includes(peer) ||
+        peer.roundTrips.isWaiting ||
+        nowMs >= peer.lastHeardMs + protocolLimits.pingAfterMs,
+    );
+    for (const peer of asked) this.check(peer, nowMs);
+    return asked.length > 0;
+  }
+}
+
+function isMeasured(peer: Peer): boolean {
+  return peer.state === "up" && peer.supports(Feature.latency);
+}
+
+/** Whether the peer shows signs of life, but has not replied for as long as a lease lasts. */
+function isCutOff({ state, roundTrips, lastHeardMs, suspicion }: Peer, nowMs: number): boolean {
+  const { waitsSinceMs } = roundTrips;
+  const isAlive =
+    Math.max(lastHeardMs, suspicion.vouchedMs) > waitsSinceMs + protocolLimits.heartbeatMs;
+  return state === "up" && isAlive && nowMs >= waitsSinceMs + protocolLimits.leaseMs;
+}
+
+/** Of two values this is the smaller, so that one slow peer of two does not set the standard. */
+function lowerMedian(values: readonly number[]): number {
+  return values.toSorted((one, other) => one - other)[(values.length - 1) >> 1] ?? 0;
+}
