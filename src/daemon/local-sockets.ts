@@ -104,6 +104,7 @@ async function open(
     sockets.redis = await startRedisServer({
       ...forApps,
       service: shared(),
+      waits: apps.waits,
       isLocal: local.redisConsistency === "local",
       isShared: local.redisDatabases === "shared",
       logoutRules: local.redisLogoutRules,

@@ -1,4 +1,6 @@
 import type { Counters } from "../core/counters.ts";
+import { limits as localLimits } from "../local/limits.ts";
+import type { WaitHistogram, Waits } from "../local/waits.ts";
 
 /**
  * The counters of the core that `stats` shows, and that metrics are made of. Programs read these
@@ -41,4 +43,14 @@ const publicNames = {
 export function publicCounters(counters: Counters, group: keyof Counters): Record<string, unknown> {
   const values: Record<string, number> = counters[group];
   return Object.fromEntries(publicNames[group].map((name) => [name, values[name]]));
+}
+
+export function publicWaits({ reads, saves, leases }: Waits): Record<string, unknown> {
+  const describe = ({ count, sumMs, buckets }: WaitHistogram) => ({ count, sumMs, buckets });
+  return {
+    boundsMs: localLimits.waitBoundsMs,
+    reads: describe(reads),
+    saves: describe(saves),
+    leases: describe(leases),
+  };
 }

@@ -15,7 +15,7 @@ import { standingOf } from "./health/peer-standing.ts";
 import type { Warnings } from "./health/warnings.ts";
 import type { LocalSockets } from "./local-sockets.ts";
 import type { NodeKeys } from "./node-keys.ts";
-import { publicCounters } from "./public-counters.ts";
+import { publicCounters, publicWaits } from "./public-counters.ts";
 import type { SessionDisk } from "./session-disk.ts";
 
 export interface StatsSources {
@@ -101,6 +101,8 @@ export function collectStats(sources: StatsSources): Record<string, unknown> {
     ...describeBacking(sources, now),
     buffers: { ...driver.buffers, expiredSessions: sources.expired.size },
     local: describeSockets(sources.sockets),
+    /** Of both sockets. */
+    waits: sources.sockets.apps && publicWaits(sources.sockets.apps.waits),
     cpuMicros: Math.round(process.cpuUsage().user + process.cpuUsage().system),
     eventLoopDelayMs: sources.eventLoopDelayMs(),
     memory: {

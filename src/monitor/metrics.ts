@@ -80,6 +80,13 @@ const secondGauges: readonly Row[] = [
   ["clock.machineAheadMs", "clock_offset_seconds", "How far this machine's clock is ahead."],
 ];
 
+/** The paths begin in `waits`. */
+const histograms: readonly Row[] = [
+  ["reads", "read_wait_seconds", "How long reads waited for peers or the backing store."],
+  ["saves", "save_wait_seconds", "How long saves waited for peers or the backing store."],
+  ["leases", "lease_wait_seconds", "How long conditional commands waited, their lease included."],
+];
+
 /** What is worth an alarm or a line on a dashboard; `stats --json` has all that is counted. */
 export function metricsOf({ stats, problems }: Report): Family[] {
   const codes = new Map(problems.map(({ code, severity }) => [code, severity]));
@@ -109,6 +116,7 @@ export function metricsOf({ stats, problems }: Report): Family[] {
     ...from(secondGauges, "gauge", 1e-3),
     ...from(counters, "counter"),
     ...from(secondCounters, "counter", 1e-3),
+    ...ofWaits(recordOf(stats.waits)),
     ...ofProcess(stats),
     ...ofPeers(stats),
   ];
@@ -116,6 +124,25 @@ export function metricsOf({ stats, problems }: Report): Family[] {
 
 function gauge(name: string, help: string, samples: readonly Sample[]): Family {
   return { name: `sessioncast_${name}`, type: "gauge", help, samples };
+}
+
+/** A sidecar of an earlier release has none. */
+function ofWaits(waits: Fields): Family[] {
+  const { boundsMs } = waits;
+  return histograms.flatMap(([path, name, help]): Family[] => {
+    const { buckets, count, sumMs } = recordOf(waits[path]);
+    if (!Array.isArray(boundsMs) || !Array.isArray(buckets)) return [];
+    const bucket = (le: string, value: unknown): Sample => {
+      return { suffix: "_bucket", labels: { le }, value: numberOf(value) };
+    };
+    const samples: Sample[] = [
+      ...boundsMs.map((ms, at) => bucket(String(numberOf(ms) / 1e3), buckets[at])),
+      bucket("+Inf", count),
+      { suffix: "_count", value: numberOf(count) },
+      { suffix: "_sum", value: numberOf(sumMs) / 1e3 },
+    ];
+    return [{ name: `sessioncast_${name}`, type: "histogram", help, samples }];
+  });
 }
 
 const quantiles = { p50: "0.5", p99: "0.99", p999: "0.999", max: "1" } as const;

@@ -1,5 +1,7 @@
 /** One number, with what tells it from others of its family. */
 export interface Sample {
+  /** What a histogram adds to the name of its family. */
+  readonly suffix?: "_bucket" | "_sum" | "_count";
   readonly labels?: Readonly<Record<string, string>>;
   readonly value: number;
 }
@@ -7,7 +9,7 @@ export interface Sample {
 export interface Family {
   /** Without the `_total` of counters. */
   readonly name: string;
-  readonly type: "counter" | "gauge" | "summary";
+  readonly type: "counter" | "gauge" | "summary" | "histogram";
   readonly help: string;
   readonly samples: readonly Sample[];
 }
@@ -28,7 +30,10 @@ export function formatMetrics(families: readonly Family[], format: MetricsFormat
     return [
       `# TYPE ${familyName} ${type}`,
       `# HELP ${familyName} ${help}`,
-      ...samples.map(({ labels = {}, value }) => `${sampleName}${formatLabels(labels)} ${value}`),
+      ...samples.map(
+        ({ suffix = "", labels = {}, value }) =>
+          `${sampleName}${suffix}${formatLabels(labels)} ${value}`,
+      ),
     ];
   });
   return `${[...lines, ...(format === "openmetrics" ? ["# EOF"] : [])].join("\n")}\n`;

@@ -36,6 +36,7 @@ import { runAtomically } from "../run-atomically.ts";
 import type { BackingService, Lease, ScanFailure, SessionService } from "../service.ts";
 import type { Connection } from "../socket/connection.ts";
 import { countStored, StoredLists, scanAll } from "../stored-queries.ts";
+import type { WaitHistogram, Waits } from "../waits.ts";
 import { increment, lock, reasonOf, take } from "./atomic-commands.ts";
 import type { Subscription } from "./change-feed.ts";
 import { limits } from "./limits.ts";
@@ -49,6 +50,8 @@ export interface Caller {
   waitingBytes: number;
 }
 
+type PlainRequest = GetRequest | WriteRequest;
+
 const noneDestroyed: AllDestroyed = { count: 0, stamp: undefined, complete: true };
 
 /** Passes valid requests to the service, and writes the replies. */
@@ -56,6 +59,7 @@ export class RequestHandler {
   readonly #service: SessionService;
   readonly #writer: MsgpackWriter;
   readonly #counters: ServerCounters;
+  readonly #waits: Waits;
   readonly #verbs: ReadonlySet<Verb> | undefined;
   readonly #storedLists = new StoredLists();
 
@@ -64,11 +68,13 @@ export class RequestHandler {
     service: SessionService,
     writer: MsgpackWriter,
     counters: ServerCounters,
+    waits: Waits,
     verbs?: ReadonlySet<Verb>,
   ) {
     this.#service = service;
     this.#writer = writer;
     this.#counters = counters;
+    this.#waits = waits;
     this.#verbs = verbs;
   }
 
@@ -93,23 +99,37 @@ export class RequestHandler {
     if (!("id" in request)) this.#handle(request, caller);
     else if (!isPlain(request) || "atomic" in request) this.#handleAtomically(request, caller);
     else if (this.#hasDoubt(request)) this.#resolveThenHandle(request, caller);
-    else this.#handle(request, caller);
+    else this.#handlePlain(request, caller, undefined);
+  }
+
+  /** `startMs`: since when the request has waited, if it has. */
+  #handlePlain(request: PlainRequest, caller: Caller, startMs: number | undefined): void {
+    if (request.verb === Verb.get) this.#get(request, caller);
+    else if (this.#write(request, caller, startMs)) return;
+    this.#waitsOf(request).end(startMs);
+  }
+
+  #waitsOf(request: PlainRequest): WaitHistogram {
+    const isTouch = request.verb === Verb.touch && request.ack === undefined;
+    return request.verb === Verb.get || isTouch ? this.#waits.reads : this.#waits.saves;
   }
 
   #handleAtomically(request: Extract<ServiceRequest, Addressed>, caller: Caller): void {
     const bytes = limits.localWaitingBytes + valueBytesOf(request);
     caller.waitingBytes += bytes;
+    const startMs = performance.now();
     runAtomically(this.#service, caller.connection, [request.id], (lease) => {
       caller.waitingBytes -= bytes;
-      if (typeof lease !== "string") this.#runLeased(request, lease, caller);
-      else if (lease === "no_lease") this.refuse(request.requestId, "leaseMissing");
+      if (typeof lease !== "string") return this.#runLeased(request, lease, caller, startMs);
+      this.#waits.leases.end(startMs);
+      if (lease === "no_lease") this.refuse(request.requestId, "leaseMissing");
       else if (lease === "cache_stale") this.#refuseFor(request.requestId, lease);
       else this.refuse(request.requestId, "leaseMissing", `nothing was done: ${doubts[lease]}`);
     });
   }
 
   /** Runs a request, and keeps its reply until it is certain that the next holder sees the write. */
-  #runLeased(request: ServiceRequest, lease: Lease, caller: Caller): void {
+  #runLeased(request: ServiceRequest, lease: Lease, caller: Caller, startMs: number): void {
     const { requestId } = request;
     const writer = this.#writer;
     const start = writer.position;
@@ -120,22 +140,25 @@ export class RequestHandler {
     writer.truncate(start);
     const answer = defer(caller, reply.length);
     lease.release((isCertain) => {
+      this.#waits.leases.end(startMs);
       answer(() => (isCertain ? writer.latin1(reply) : this.refuse(requestId, failure)));
     });
   }
 
-  #hasDoubt(request: GetRequest | WriteRequest): boolean {
+  #hasDoubt(request: PlainRequest): boolean {
     if (this.#service.check(request.id, needOf(request)) !== undefined) return true;
     return request.verb === Verb.rotate && this.#service.check(request.newId) !== undefined;
   }
 
-  #resolveThenHandle(request: GetRequest | WriteRequest, caller: Caller): void {
+  #resolveThenHandle(request: PlainRequest, caller: Caller): void {
     const need = needOf(request);
     const ids = request.verb === Verb.rotate ? [request.id, request.newId] : [request.id];
+    const startMs = performance.now();
     resolveThenRun(this.#service, caller.connection, ids, need, (failure) => {
-      if (failure === undefined) this.#handle(request, caller);
+      if (failure === undefined) return this.#handlePlain(request, caller, startMs);
+      this.#waitsOf(request).end(startMs);
       // A client that has named a write may go on without it, and knows that by the error's code.
-      else if (typeof need === "string" || failure === "cache_stale") {
+      if (typeof need === "string" || failure === "cache_stale") {
         this.#refuseFor(request.requestId, failure);
       } else this.refuse(request.requestId, "writeNotHere", doubts[failure]);
     });
@@ -159,7 +182,7 @@ export class RequestHandler {
       case Verb.touch:
       case Verb.destroy:
       case Verb.rotate:
-        if (this.#mayWrite(request)) this.#wrote(request, runWrite(service, request), caller);
+        this.#write(request, caller, undefined);
         break;
       case Verb.increment:
       case Verb.take:
@@ -366,8 +389,11 @@ export class RequestHandler {
     encodeNilReply(this.#writer, requestId);
   }
 
-  #wrote(request: WriteRequest, outcome: WriteOutcome, caller: Caller): void {
+  /** Returns whether the reply waits for peers. That wait is counted when it ends. */
+  #write(request: WriteRequest, caller: Caller, startMs: number | undefined): boolean {
+    if (!this.#mayWrite(request)) return false;
     const { requestId, ack } = request;
+    const outcome = runWrite(this.#service, request);
     if (outcome.refusal !== undefined) this.refuse(requestId, reasonOf[outcome.refusal]);
     else if (ack === undefined) encodeWriteReply(this.#writer, requestId, outcome);
     else {
@@ -375,19 +401,34 @@ export class RequestHandler {
         encodeWriteReply(this.#writer, requestId, outcome, holders);
       // Even a request that wrote nothing waits for all: what made it needless may be on its way.
       if (outcome.stamp === undefined && ack.peers !== "all") write(0);
-      else this.#replicate(requestId, ack, caller, write);
+      else {
+        this.#replicate(requestId, ack, caller, write, startMs);
+        return true;
+      }
     }
+    return false;
   }
 
   /** Writes a reply when the peers have the writes so far. */
-  #replicate(requestId: number, ack: Ack, caller: Caller, write: (holders: number) => void): void {
+  #replicate(
+    requestId: number,
+    ack: Ack,
+    caller: Caller,
+    write: (holders: number) => void,
+    startMs: number = performance.now(),
+  ): void {
     const answer = defer(caller, 0);
-    const waits = this.#service.replicate(ack, (holders) => answer(() => write(holders)));
-    if (!waits) answer(() => this.refuse(requestId, "acksTooMany"));
+    const waits = this.#service.replicate(ack, (holders) => {
+      this.#waits.saves.end(startMs);
+      answer(() => write(holders));
+    });
+    if (waits) return;
+    this.#waits.saves.end(startMs);
+    answer(() => this.refuse(requestId, "acksTooMany"));
   }
 }
 
-function needOf(request: GetRequest | WriteRequest): Need {
+function needOf(request: PlainRequest): Need {
   if (request.verb === Verb.get) return request.atLeast ?? "read";
   if (request.verb === Verb.create) return "create";
   return request.verb === Verb.set ? "save" : "read";
@@ -422,9 +463,7 @@ function defer(caller: Caller, replyBytes: number): (write: () => void) => void 
   };
 }
 
-function isPlain(
-  request: Extract<ServiceRequest, Addressed>,
-): request is GetRequest | WriteRequest {
+function isPlain(request: Extract<ServiceRequest, Addressed>): request is PlainRequest {
   const { verb } = request;
   return verb !== Verb.increment && verb !== Verb.take && !("holder" in request);
 }

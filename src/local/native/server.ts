@@ -5,6 +5,7 @@ import type { SessionService } from "../service.ts";
 import type { Connection, Protocol } from "../socket/connection.ts";
 import { limits as socketLimits } from "../socket/limits.ts";
 import { type SocketOptions, SocketServer } from "../socket/socket-server.ts";
+import { Waits } from "../waits.ts";
 import { ChangeFeed } from "./change-feed.ts";
 import { limits } from "./limits.ts";
 import { type NativeContext, NativeProtocol } from "./native-protocol.ts";
@@ -27,6 +28,7 @@ export interface ServerOptions extends Omit<SocketOptions, "directClientsMax"> {
 
 /** The server for this package's client library. */
 export class LocalServer extends SocketServer<ServerCounters> {
+  readonly waits = new Waits();
   readonly #context: NativeContext;
 
   constructor(options: ServerOptions) {
@@ -42,7 +44,7 @@ export class LocalServer extends SocketServer<ServerCounters> {
         options.trackedMax,
         (events) => this.connections.grew(events * socketLimits.localEventBytes),
       ),
-      handler: new RequestHandler(service, writer, counters, options.verbs),
+      handler: new RequestHandler(service, writer, counters, this.waits, options.verbs),
       versions: options.versions ?? localVersions,
       helloMsMax: options.helloMsMax ?? limits.localHelloMsMax,
       shortStayMsMax: options.shortStayMsMax ?? socketLimits.localShortStayMsMax,

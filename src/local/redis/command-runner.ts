@@ -3,6 +3,7 @@ import { type Doubt, doubts } from "../../core/reads/doubts.ts";
 import { refusalOf, resolveThenRun } from "../resolve-then-run.ts";
 import { runAtomically } from "../run-atomically.ts";
 import type { SessionService } from "../service.ts";
+import { Waits } from "../waits.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Channels } from "./channels.ts";
 import type { ClientState, Transaction } from "./client-state.ts";
@@ -16,7 +17,13 @@ import { ScriptCache } from "./lua/script-cache.ts";
 import { fetchingPages, PageMissing } from "./pages.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import { ScanCursors } from "./scan-cursors.ts";
-import { isRefusedWrite, isWholeSave, loadingFlushes, storedListings } from "./stored-keys.ts";
+import {
+  isRefusedWrite,
+  isWholeSave,
+  isWrite,
+  loadingFlushes,
+  storedListings,
+} from "./stored-keys.ts";
 
 /** How much of an unknown command an error repeats. */
 const shownBytesMax = 128;
@@ -31,9 +38,14 @@ export class CommandRunner {
   readonly #cursors = new ScanCursors();
   readonly #scripts = new ScriptCache();
   readonly #channels: Channels;
+  readonly #waits: Waits;
 
   constructor(
-    { service, isLocal = false }: { service: SessionService; isLocal?: boolean },
+    {
+      service,
+      isLocal = false,
+      waits = new Waits(),
+    }: { service: SessionService; isLocal?: boolean; waits?: Waits },
     reply: ReplyWriter,
     channels: Channels,
     databases: Databases,
@@ -45,6 +57,7 @@ export class CommandRunner {
     this.#reply = reply;
     this.#databases = databases;
     this.#channels = channels;
+    this.#waits = waits;
   }
 
   /** These commands come next. Looking up their keys together costs less than one by one. */
@@ -84,6 +97,7 @@ export class CommandRunner {
   #resolveThenRun(call: Call): void {
     const { client, ids } = call;
     client.isBlocked = true;
+    call.startMs ??= performance.now();
     const need = isWholeSave(call) ? "save" : "read";
     resolveThenRun(this.#service, client.connection, ids, need, (failure) =>
       this.#resume(call, failure, noPages),
@@ -126,9 +140,15 @@ export class CommandRunner {
     const saves = this.#service.saves();
     const missing = this.#run(call);
     if (missing !== undefined) this.#fetchPage(call, missing, fetched);
-    else if (this.#noteWrites(call.client, saves) && !this.#isLocal) {
-      this.#service.replicate(ackOfAll, call.client.connection.holdReplies());
-    }
+    else if (this.#noteWrites(call.client, saves)) this.#saved(call);
+    else if (call.ids.length > 0) this.#waits.reads.end(call.startMs);
+  }
+
+  #saved({ client, startMs }: Call): void {
+    const { saves } = this.#waits;
+    if (this.#isLocal) saves.end(startMs);
+    else
+      this.#service.replicate(ackOfAll, saves.endBefore(client.connection.holdReplies(), startMs));
   }
 
   /** Returns whether the client has written since the service had so many saves. WAIT needs to know. */
@@ -146,6 +166,7 @@ export class CommandRunner {
     const { client } = call;
     const { connection } = client;
     client.isBlocked = true;
+    call.startMs ??= performance.now();
     runAtomically(this.#service, connection, call.ids, (lease) => {
       client.isBlocked = false;
       if (typeof lease === "string") return this.#refuseLate(call, lease);
@@ -158,24 +179,38 @@ export class CommandRunner {
       }
       const send = connection.holdReplies();
       // Clients of Redis take an error for "not done", and a lost connection for "perhaps".
-      lease.release((isCertain) => (isCertain ? send() : connection.drop("outcome uncertain")));
+      lease.release((isCertain) => {
+        this.#waits.leases.end(call.startMs);
+        if (isCertain) send();
+        else connection.drop("outcome uncertain");
+      });
     });
   }
 
   #fetchPage(call: Call, id: string, fetched: readonly string[]): void {
     if (fetched.includes(id) || fetched.length >= limits.redisPageFetchesMax) {
+      this.#endRefusedWait(call);
       this.#reply.refuse("pageMissing");
       return;
     }
     const { connection } = call.client;
     call.client.isBlocked = true;
+    call.startMs ??= performance.now();
     connection.defer();
     this.#service.resolve([id], "linked", (failure) =>
       connection.reply(() => this.#resume(call, failure, [...fetched, id])),
     );
   }
 
-  #refuseLate({ command, client }: Call, failure: Doubt | "no_lease"): void {
+  #endRefusedWait(call: Call): void {
+    if (call.ids.length === 0) return;
+    const { reads, saves, leases } = this.#waits;
+    (this.#needsLease(call) ? leases : isWrite(call.command) ? saves : reads).end(call.startMs);
+  }
+
+  #refuseLate(call: Call, failure: Doubt | "no_lease"): void {
+    const { command, client } = call;
+    this.#endRefusedWait(call);
     // Whatever became of EXEC, its client believes that the transaction has ended.
     client.transaction = undefined;
     if (command.name === "exec") client.watched.clear();
@@ -206,6 +241,7 @@ export class CommandRunner {
       channels: this.#channels,
       events: this.#databases.events,
       isQueued,
+      startMs: undefined,
       runQueued: this.#runQueued,
       runScripted: this.#runScripted,
     };

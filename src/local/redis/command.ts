@@ -32,6 +32,8 @@ export interface Call {
   readonly events: KeyEvents;
   /** Whether it is a part of a transaction or a script. */
   readonly isQueued: boolean;
+  /** Since when it has waited, if it has; see waits.ts. */
+  startMs: number | undefined;
   /** Runs a command of a transaction, whose sessions are known. */
   readonly runQueued: (args: Arguments, client: ClientState) => void;
   /** Runs a command of a script, and refuses it if it names a key that is not `declared`. */

@@ -4,6 +4,7 @@ import type { Connection, Protocol } from "../socket/connection.ts";
 import { LoopbackPort, type PortAddress } from "../socket/loopback-port.ts";
 import { SocketCounters } from "../socket/socket-counters.ts";
 import { type SocketOptions, SocketServer } from "../socket/socket-server.ts";
+import type { Waits } from "../waits.ts";
 import { Channels } from "./channels.ts";
 import { CommandRunner } from "./command-runner.ts";
 import { type DatabaseOptions, Databases } from "./databases.ts";
@@ -19,6 +20,8 @@ export interface RedisPortOptions extends PortAddress, LoginOptions {}
 /** With an empty `path` there is no Unix socket. */
 export interface RedisServerOptions extends SocketOptions, Omit<DatabaseOptions, "log"> {
   readonly port?: RedisPortOptions | undefined;
+  /** Where waits are counted; by default it has its own. */
+  readonly waits?: Waits;
 }
 
 export class RedisCounters extends SocketCounters {

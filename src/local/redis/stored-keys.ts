@@ -22,6 +22,10 @@ const otherWrites =
   expire pexpire expireat pexpireat persist zadd zincrby rename renamenx sadd
   incr decr incrby decrby incrbyfloat hincrby hincrbyfloat`);
 
+export function isWrite({ name }: Command): boolean {
+  return otherWrites.has(name) || removals.has(name);
+}
+
 /** Whether the backlog has no room for what this command writes. */
 export function isRefusedWrite(backing: BackingService, { name }: Command): boolean {
   if (!backing.refuses(false)) return false;

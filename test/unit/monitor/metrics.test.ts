@@ -7,7 +7,9 @@ import { fileURLToPath } from "node:url";
 import { connect } from "../../../src/client/connect.ts";
 import { loadConfiguration } from "../../../src/configuration/configuration.ts";
 import { createLog } from "../../../src/daemon/log.ts";
+import { publicWaits } from "../../../src/daemon/public-counters.ts";
 import { startSidecar } from "../../../src/daemon/sidecar.ts";
+import { Waits } from "../../../src/local/waits.ts";
 import { metricsOf } from "../../../src/monitor/metrics.ts";
 import { type Family, formatMetrics } from "../../../src/monitor/open-metrics.ts";
 import { freeUdpPort } from "../../support/free-port.ts";
@@ -55,6 +57,22 @@ test("each series appears once, whatever names peers have", () => {
   const text = formatMetrics(metricsOf({ stats: { peers }, problems: [] }), "prometheus");
   const series = text.split("\n").map((line) => line.replace(/ \S+$/, ""));
   assert.equal(new Set(series).size, series.length, text);
+});
+
+test("waits are cumulative histograms in seconds, whose bounds are inclusive", { skip }, () => {
+  const waits = new Waits();
+  for (const waitMs of [0, 1, 1.5, 59_997.5]) waits.saves.add(waitMs);
+  const report = { stats: { waits: publicWaits(waits) }, problems: [] };
+  const histograms = metricsOf(report).filter(({ type }) => type === "histogram");
+  const text = formatMetrics(histograms, "prometheus");
+  assert.equal(promtool(["check", "metrics"], text), "");
+  const lines = text.split("\n");
+  for (const [le, count] of Object.entries({ 0.0005: 1, 0.001: 2, 0.0025: 3, 5: 3, "+Inf": 4 })) {
+    assert(lines.includes(`sessioncast_save_wait_seconds_bucket{le="${le}"} ${count}`), le);
+  }
+  assert(lines.includes("sessioncast_save_wait_seconds_count 4"));
+  assert(lines.includes("sessioncast_save_wait_seconds_sum 60"));
+  assert.equal(samplesOf("sessioncast_save_wait_seconds", {}), undefined);
 });
 
 function samplesOf(name: string, stats: Record<string, unknown>) {
@@ -171,7 +189,10 @@ test("the alarm rules and the dashboard name only metrics of a sidecar", async (
   t.after(() => client.close());
   const exported = metricsOf({ stats: await client.stats(), problems: [] });
   const names = new Set(
-    exported.map(({ name, type }) => (type === "counter" ? `${name}_total` : name)),
+    exported.flatMap(({ name, type }) => {
+      if (type === "histogram") return [`${name}_bucket`];
+      return type === "counter" ? `${name}_total` : name;
+    }),
   );
   for (const file of ["prometheus-alerts.yaml", "grafana-dashboard.json"]) {
     const text = readFileSync(join(config, file), "utf8");

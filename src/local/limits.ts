@@ -1,0 +1,7 @@
+export const limits = {
+  /**
+   * The upper bounds of the buckets in which waits are counted. The first holds what memory answers,
+   * and one more bucket follows the last.
+   */
+  waitBoundsMs: [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000],
+} as const;

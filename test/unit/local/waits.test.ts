@@ -1,0 +1,86 @@
+import { strict as assert } from "node:assert";
+import { type TestContext, test } from "node:test";
+import { connect } from "../../../src/client/connect.ts";
+import { Waits } from "../../../src/local/waits.ts";
+import { serveFake } from "../../support/local-server.ts";
+import { until } from "../../support/until.ts";
+import { virtualRedis } from "../../support/virtual-redis.ts";
+
+const countsOf = ({ reads, saves, leases }: Waits) => [reads.count, saves.count, leases.count];
+
+/** A clock that only the test moves. */
+function stopClock(t: TestContext): { ms: number } {
+  const clock = { ms: Math.ceil(performance.now()) };
+  t.mock.method(performance, "now", () => clock.ms);
+  return clock;
+}
+
+async function serve(t: TestContext) {
+  const { path, service, server } = await serveFake(t, { busyPollMicros: 0 });
+  const client = await connect({ socket: path, timeoutMs: 60_000 });
+  t.after(() => client.close());
+  return { client, service, waits: server.waits };
+}
+
+test("each native request about a session counts once, and without a wait as 0", async (t) => {
+  const { client, waits } = await serve(t);
+  await client.create("s", { a: 1 });
+  await client.get("s");
+  await client.touch("s");
+  await client.stats();
+  await client.increment("n", "hits");
+  await client.patch("s", { set: { a: 2 }, atomic: true });
+  assert.deepEqual(countsOf(waits), [2, 1, 2]);
+  assert.equal(waits.reads.sumMs + waits.saves.sumMs, 0);
+});
+
+test("a native save counts its fetch and its peers, and a read counts if it fails", async (t) => {
+  const { client, service, waits } = await serve(t);
+  const clock = stopClock(t);
+  const fetch = async (ms: number, isKnown: boolean) => {
+    const unasked = () => {};
+    service.unknown.set("s", unasked);
+    await until(() => service.unknown.get("s") !== unasked);
+    const arrived = service.unknown.get("s");
+    service.unknown.delete("s");
+    clock.ms += ms;
+    arrived?.(isKnown);
+  };
+  const saved = client.set("s", { a: 1 }, { ack: 1 });
+  await fetch(30, true);
+  await until(() => service.confirming.length === 1);
+  clock.ms += 12;
+  service.confirming[0]?.(1);
+  await saved;
+  await Promise.all([fetch(700, false), assert.rejects(client.get("s"))]);
+  assert.deepEqual(countsOf(waits), [1, 1, 0]);
+  assert.deepEqual([waits.reads.sumMs, waits.saves.sumMs], [700, 42]);
+});
+
+test("each command of Redis on keys counts once, for as long as it has waited", async (t) => {
+  const waits = new Waits();
+  const { cluster, one, two } = virtualRedis(t, { waits, busyPollMicros: 0 });
+  t.mock.method(performance, "now", () => cluster.nowMs);
+  await one("SET", "k", "v");
+  await one("GET", "k");
+  await one("PING");
+  await two("SET", "lock", "v", "NX", "PX", 1_000);
+  await one("SET", "lock", "v", "NX", "PX", 1_000);
+  assert.deepEqual(countsOf(waits), [1, 1, 2]);
+  assert.equal(waits.reads.sumMs, 0);
+  assert(waits.saves.sumMs > 0 && waits.leases.sumMs > waits.saves.sumMs);
+});
+
+test("a command of Redis that is refused after a wait counts as what it is", async (t) => {
+  const waits = new Waits();
+  const { sides, one } = virtualRedis(t, { waits, busyPollMicros: 0 });
+  const { reads } = sides[0].node.replica;
+  t.mock.method(reads, "check", () => "behind");
+  t.mock.method(reads, "resolve", (...[, , , done]: Parameters<typeof reads.resolve>) =>
+    done("behind"),
+  );
+  await one("GET", "k");
+  await one("DEL", "k");
+  await one("INCR", "k");
+  assert.deepEqual(countsOf(waits), [1, 1, 1]);
+});
