@@ -178,6 +178,7 @@ function describeSockets({ apps, stats, redis }: LocalSockets): Record<string, u
 
 function describePeer(peer: Peer, now: Now): Record<string, unknown> {
   const clockOffsetMs = peer.clock.aheadMs(now);
+  const { confirmMs } = peer.roundTrips;
   return {
     node: peer.name,
     address: peer.address,
@@ -205,6 +206,10 @@ function describePeer(peer: Peer, now: Now): Record<string, unknown> {
     lags: peer.feedback.leftOut,
     /** Whether the writes of this node wait for it. */
     isAwaited: isAwaited(peer),
+    /** Whether it is left out for being far slower than the others. */
+    isSlow: peer.isSlow,
+    /** The smoothed time in which it confirms writes. It is null until one has waited for it. */
+    confirmMs: confirmMs === undefined ? null : Math.round(confirmMs * 100) / 100,
   };
 }
 

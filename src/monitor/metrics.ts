@@ -196,6 +196,18 @@ function ofPeers(stats: Fields): Family[] {
     each("missed_ratio", "Share of what this node sent lately that the peer missed.", (peer) => {
       return numberOf(peer.missedShare);
     }),
+    each("slow", "Whether writes go on without the peer because it is slow.", (peer) => {
+      return peer.isSlow === true ? 1 : 0;
+    }),
+    gauge(
+      "peer_confirmation_seconds",
+      "Smoothed time that the peer takes to confirm a write of this node.",
+      [...peers.values()].flatMap((peer) =>
+        typeof peer.confirmMs === "number"
+          ? { labels: labelsOf(peer), value: peer.confirmMs / 1e3 }
+          : [],
+      ),
+    ),
     each("sessions_equal", "Whether the peer has the same sessions at this moment.", (peer) => {
       return peer.digest === stats.digest || peer.isBacked === true ? 1 : 0;
     }),

@@ -40,6 +40,10 @@ interface Link {
   readonly hearsBy: Way;
   /** Of what this node sent lately, the share that it missed. */
   readonly missedShare: number;
+  /** How long it takes to confirm a write, once one has waited for it. */
+  readonly confirmMs?: number;
+  /** Whether writes go on without it. */
+  readonly isSlow?: true;
 }
 
 export function statusOf(
@@ -95,5 +99,7 @@ function linkOf(peer: Fields, { paths }: Fields): Link {
     isHeardBy: wayOf(peer.multicast === false),
     hearsBy: wayOf(peer.getsCopies === true),
     missedShare: numberOf(peer.missedShare),
+    ...(typeof peer.confirmMs === "number" && { confirmMs: peer.confirmMs }),
+    ...(peer.isSlow === true && { isSlow: true }),
   };
 }

@@ -20,6 +20,7 @@ import { benchRefusal } from "./refusal.ts";
 import { benchLoss, benchReplication } from "./replication.ts";
 import { benchRestarts } from "./restarts.ts";
 import { benchSealing } from "./sealing.ts";
+import { benchSlowNode } from "./slow-node.ts";
 
 /**
  * `npm run bench -- <one of benches> [--quick] [--json]`. Figures are medians with their spread;
@@ -30,6 +31,7 @@ import { benchSealing } from "./sealing.ts";
  * sidecar of another built checkout, and `--deploys 4,5` to run only those. `consistency` compares
  * its reads with those of a `--checkout`, and `pages` all its pages. `pages` also takes
  * `--libraries php,express`, `--sizes 300,8192`, `--saves 1,10`, `--pairs 5` and `--disks`.
+ * `slow-node` takes `--faults deaf,distant`, `--nodes`, `--pairs` and `--checkout`.
  */
 const { values, positionals } = parseArgs({
   options: {
@@ -42,6 +44,7 @@ const { values, positionals } = parseArgs({
     sessions: { type: "string" },
     checkout: { type: "string" },
     deploys: { type: "string" },
+    faults: { type: "string" },
     libraries: { type: "string" },
     sizes: { type: "string" },
     saves: { type: "string" },
@@ -94,6 +97,17 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
         nodes: values.nodes === undefined && !quick ? [2, 3, 8] : nodes,
         pairs: quick ? 1 : 12,
         sliceMs: quick ? 50 : 100,
+        checkout: values.checkout,
+      },
+      print,
+    ),
+  "slow-node": () =>
+    benchSlowNode(
+      {
+        faults: values.faults?.split(",") ?? (quick ? ["distant"] : undefined),
+        nodes: Number(values.nodes ?? 4),
+        repeats: Number(values.pairs ?? (quick ? 1 : 3)),
+        measuredMs: quick ? 1_000 : 6_000,
         checkout: values.checkout,
       },
       print,

@@ -6,37 +6,13 @@ import { resolve } from "node:path";
 import { test } from "node:test";
 import { RedisSite } from "../support/redis-site.ts";
 import { eventually, type SidecarProcess } from "../support/sidecar-process.ts";
-import { StallWatch } from "../support/stall-watch.ts";
-import { libraryCalls, redisCalls } from "./linearizability/calls.ts";
-import {
-  assertHolds,
-  isStarved,
-  judgeConditional,
-  judgeSessions,
-  type Operation,
-  withoutPorcupine,
-} from "./linearizability/history.ts";
-import { Workload } from "./linearizability/workload.ts";
+import { judge, type Scene } from "./linearizability/scene.ts";
 
-const skip = withoutPorcupine();
 const checkout = process.env.HISTORY_CHECKOUT;
 const bins = checkout ? Array(3).fill(resolve(checkout, "bin/sessioncast.js")) : [];
-const answersPerStep = 25;
 
-/**
- * Disturbs one node at a time, and goes on when the nodes have given further answers. Only
- * those count that no stall can excuse, so a slow machine takes longer and judges no less.
- */
-async function disturb(site: RedisSite, load: Workload, stalls: StallWatch): Promise<void> {
-  const isCalm = (answer: Operation) => !isStarved(answer, stalls.starved);
-  const served = async (nodes: readonly SidecarProcess[]) => {
-    load.recount();
-    // Each answer has a time limit of its own, so that a slow machine is not taken for a hang.
-    for (let count = 1; count <= answersPerStep; count++) {
-      const haveAnswered = () => nodes.every(({ node }) => load.answersOf(node, isCalm) >= count);
-      await eventually(haveAnswered, `${nodes.map(({ node }) => node)} give answer ${count}`);
-    }
-  };
+/** Disturbs one node at a time. */
+async function disturb({ site, stalls, served }: Scene): Promise<void> {
   const interrupt = async (node: SidecarProcess, signal: NodeJS.Signals) => {
     stalls.unwatch(node);
     if (signal === "SIGSTOP") node.signal(signal);
@@ -64,28 +40,6 @@ for (const { mode, socket } of setups) {
   test(`three nodes are one store through loss, restarts and failovers: ${mode}, ${socket}`, async (context) => {
     const site = await RedisSite.sealed(3, { mode, loss: 0.05, bins });
     context.after(() => site.close());
-    const stalls = new StallWatch(site);
-    const load = new Workload();
-    for (const [index, node] of site.nodes.entries()) {
-      const path = site.socketOf(index);
-      load.add(node.node, () =>
-        socket === "Redis" ? redisCalls(path) : libraryCalls(node.socket),
-      );
-    }
-    try {
-      await disturb(site, load, stalls);
-      await load.stop();
-      await stalls.settle();
-    } finally {
-      for (const node of site.nodes) node.signal("SIGCONT");
-      await load.stop().finally(() => stalls.close());
-    }
-    const { plain, conditional } = load;
-    await context.test("no read misses a write that was answered before it began", (inner) =>
-      inner.diagnostic(assertHolds(plain, judgeSessions(plain, stalls.starved))),
-    );
-    await context.test("locks, counters and codes are linearizable", { skip }, (inner) =>
-      inner.diagnostic(assertHolds(conditional, judgeConditional(conditional, stalls.starved))),
-    );
+    await judge(context, site, socket, disturb);
   });
 }

@@ -11,14 +11,28 @@ interface Shell {
   at(atMs: number, run: () => void): void;
 }
 
+type Fault = Pick<Impairment, "kind" | "severity">;
+
+function scale({ severity }: Fault, mildest: number, worst: number): number {
+  return mildest * (worst / mildest) ** severity;
+}
+
+/** How often the node pauses or crashes, or 0. */
+function periodMsOf(fault: Fault): number {
+  if (fault.kind === "pausing") return scale(fault, 1_000, 4_500);
+  return fault.kind === "crashing" ? scale(fault, 4_500, 800) : 0;
+}
+
+/** The time that the manual gives the other nodes: 5 s, or 2.5 s from the second pause or crash. */
+export function settlesMsOf(fault: Fault): number {
+  return Math.max(5_000, periodMsOf(fault) + 2_500);
+}
+
 /** Gives one node a fault that lasts until the network is healed. */
-export function impair(
-  shell: Shell,
-  node: SimNode,
-  { kind, severity }: Pick<Impairment, "kind" | "severity">,
-): void {
+export function impair(shell: Shell, node: SimNode, fault: Fault): void {
+  const { kind } = fault;
   const { network, faults } = shell;
-  const from = (least: number, most: number) => least * (most / least) ** severity;
+  const from = (mildest: number, worst: number) => scale(fault, mildest, worst);
   const others = shell.nodes.filter((other) => other !== node);
   const inward = others.map(({ index }) => network.linkOf(index, node.index));
   const outward = others.map(({ index }) => network.linkOf(node.index, index));
@@ -32,9 +46,9 @@ export function impair(
   const pause = (ms: number) => () => node.inbox.pause(shell.nowMs + ms);
   faults.changedMs = shell.nowMs;
   if (kind === "throttled") every(100, pause(from(50, 95)));
-  else if (kind === "pausing") every(from(1_000, 4_500), pause(from(250, 3_800)));
+  else if (kind === "pausing") every(periodMsOf(fault), pause(from(250, 3_800)));
   else if (kind === "crashing") {
-    every(from(4_500, 800), () => {
+    every(periodMsOf(fault), () => {
       node.crash();
       shell.at(shell.nowMs + from(1_500, 400), () => void (node.running || node.start()));
     });

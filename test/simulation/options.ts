@@ -6,6 +6,7 @@
 import type { Prng } from "../../src/base/prng.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { between, integer, oneOf, prngFor, scaled } from "./chance.ts";
+import { settlesMsOf } from "./impair.ts";
 
 /**
  * `swarm` makes all demands. `gentle` has light loss only, and demands that repair alone delivers
@@ -242,10 +243,9 @@ export interface Wishes {
   readonly slow?: Impairment["kind"] | "any" | undefined;
 }
 
-/** When an impairment begins, the time that the manual gives the others, and how long they are judged. */
+/** When an impairment begins, and for how long the other nodes are judged once they have settled. */
 export const impairedFromMs = 10_000;
-export const settlesMs = 5_000;
-export const judgedMs = 5_000;
+const judgedMs = 5_000;
 
 const yearMs = 31_557_600_000;
 /** As the configuration has it. */
@@ -276,7 +276,7 @@ function withImpairment(options: SimulationOptions, wishes: Wishes): SimulationO
   return {
     ...options,
     nodes,
-    chaosMs: impairedFromMs + settlesMs + judgedMs,
+    chaosMs: impairedFromMs + settlesMsOf(impairment) + judgedMs,
     network: { ...gentleNetwork(seed), ...delays, loss: 0, sharedLoss: 0, reorder: null },
     node: { ...undisturbed, startSpreadMs: 100 },
     apps: { ...apps, nodesMin, slow: null, rollEveryMs: null, impairment },

@@ -1,7 +1,7 @@
 import type { Prng } from "../../src/base/prng.ts";
 import { exponential, oneOf, prngFor } from "./chance.ts";
-import { impair } from "./impair.ts";
-import { type Impairment, impairedFromMs, judgedMs, settlesMs } from "./options.ts";
+import { impair, settlesMsOf } from "./impair.ts";
+import { type Impairment, impairedFromMs } from "./options.ts";
 import { Request } from "./request.ts";
 import type { SimNode } from "./sim-node.ts";
 import type { Simulation } from "./simulation.ts";
@@ -56,8 +56,8 @@ export class SlowNode {
   }
 
   #next(): void {
-    const { nowMs } = this.#shell;
-    if (nowMs >= impairedFromMs + settlesMs + judgedMs) return;
+    const { nowMs, options } = this.#shell;
+    if (nowMs >= options.chaosMs) return;
     this.#send(oneOf(this.#prng, this.#healthy), oneOf(this.#prng, kinds));
     const pauseMs = exponential(this.#prng, 1_000 / this.#impairment.requestsPerSecond);
     this.#shell.at(nowMs + pauseMs, () => this.#next());
@@ -69,7 +69,7 @@ export class SlowNode {
       const { sentMs } = request;
       const ms = shell.nowMs - sentMs;
       if (shell.nowMs < impairedFromMs) this.#before[kind].push(ms);
-      if (sentMs < impairedFromMs + settlesMs) return;
+      if (sentMs < impairedFromMs + settlesMsOf(this.#impairment)) return;
       const fact = () =>
         `${node.label} replies ${reply} to a ${kind} of ${sentMs} ms after ${ms} ms`;
       hold(reply === "done", "healthy-nodes-serve", fact);

@@ -1,4 +1,8 @@
-import { execFileSync } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { eventually } from "./sidecar-process.ts";
 
 /** Why this machine cannot have networks of the test's own; false: it can. */
 export function withoutLab(): string | false {
@@ -13,6 +17,14 @@ export function withoutThrottle(): string | false {
     for (const host of lab.hosts) lab.throttle(host, "10mbit");
   };
   return withoutLab() || refusalOf("hold back what leaves", slow);
+}
+
+/** Why its hosts cannot be far apart. */
+export function withoutDelay(): string | false {
+  const isMissing = (program: string) => spawnSync(program, ["--help"]).error !== undefined;
+  const lack =
+    ["vde_switch", "wirefilter"].some(isMissing) && "vde2 and vde-wirefilter are missing";
+  return withoutLab() || lack;
 }
 
 function refusalOf(what: string, make: (lab: NetworkLab) => void): string | false {
@@ -51,6 +63,7 @@ const keepAddresses = "echo 1 > /proc/sys/net/ipv4/conf/all/promote_secondaries"
 export class NetworkLab {
   readonly hosts: LabHost[] = [];
   readonly #name: string;
+  readonly #wires: { readonly folder: string; readonly programs: ChildProcess[] }[] = [];
 
   constructor(hosts: number) {
     sweep();
@@ -84,10 +97,34 @@ export class NetworkLab {
     return host;
   }
 
-  /** This share of what arrives is lost, at every host. */
-  lose(percent: number): void {
-    const rule = `meta l4proto udp numgen random mod 100 < ${percent} drop`;
-    for (const host of this.hosts) this.#drop(host, rule);
+  /** This share of what arrives is lost. */
+  lose(percent: number, hosts: readonly LabHost[] = this.hosts): void {
+    const rule = `meta l4proto udp numgen random mod 100 <= ${percent - 1} drop`;
+    for (const host of hosts) this.#drop(host, rule);
+  }
+
+  /** Delays all that passes between this host and the switch. Not every kernel has netem. */
+  async delay(host: LabHost, ms: number): Promise<void> {
+    const [space, index] = [`${this.#name}b`, this.hosts.indexOf(host)];
+    const [far, near, bridge] = [`far${index}`, `near${index}`, `wire${index}`];
+    const wire = { folder: mkdtempSync(join(tmpdir(), "wire-")), programs: [] as ChildProcess[] };
+    this.#wires.push(wire);
+    ip("-n", space, "link", "add", bridge, "up", "type", "bridge", "mcast_snooping", "0");
+    for (const tap of [far, near]) ip("-n", space, "tuntap", "add", tap, "mode", "tap");
+    ip("-n", space, "link", "set", far, "master", bridge, "up");
+    ip("-n", space, "link", "set", near, "master", "br0", "up");
+    const run = (...argv: string[]) =>
+      wire.programs.push(
+        spawn("ip", ["netns", "exec", space, ...argv], { stdio: ["pipe", "ignore", "ignore"] }),
+      );
+    const hub = join(wire.folder, "hub");
+    run("vde_switch", "--hub", "--tap", far, "--sock", hub);
+    await eventually(() => existsSync(join(hub, "ctl")), "the hub listens");
+    run("wirefilter", "-v", `${hub}:tap://${near}`, "-d", String(ms));
+    const forwards = (tap: string) =>
+      ip("-d", "-n", space, "link", "show", tap).includes("state forwarding");
+    await eventually(() => [far, near].every(forwards), "the wire is plugged in");
+    ip("-n", space, "link", "set", `p${index}`, "master", bridge);
   }
 
   /** Hosts of one group hear nothing from those of the other. */
@@ -184,6 +221,10 @@ export class NetworkLab {
   }
 
   remove(): void {
+    for (const { folder, programs } of this.#wires.splice(0)) {
+      for (const program of programs) program.kill("SIGKILL");
+      rmSync(folder, { recursive: true, force: true });
+    }
     const names = [`${this.#name}b`, ...this.hosts.map(({ namespace }) => namespace)];
     for (const name of names) {
       try {

@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { freeUdpPort } from "./free-port.ts";
+import type { LabHost } from "./network-lab.ts";
 import { RedisClient } from "./redis-client.ts";
 import type { RedisReply } from "./redis-replies.ts";
 import { eventually, ProcessCluster, type SidecarProcess } from "./sidecar-process.ts";
@@ -13,6 +14,8 @@ export interface SealedOptions {
   readonly settings?: Settings;
   /** The programs of the first nodes, if they are of another release. */
   readonly bins?: readonly string[];
+  /** Where the nodes run, in multicast mode. By default all are on loopback. */
+  readonly hosts?: readonly LabHost[];
 }
 
 /** Real sidecars that serve clients of Redis. */
@@ -21,13 +24,22 @@ export class RedisSite {
   readonly nodes: readonly SidecarProcess[];
   readonly #clients: RedisClient[] = [];
 
-  private constructor(cluster: ProcessCluster, settings: readonly Settings[]) {
+  private constructor(
+    cluster: ProcessCluster,
+    settings: readonly Settings[],
+    hosts: readonly LabHost[] = [],
+  ) {
     this.cluster = cluster;
     this.nodes = settings.map((own, index) =>
-      cluster.add(`node-${index}`, {
-        SESSIONCAST_LOCAL_REDIS_SOCKET: this.socketOf(index),
-        ...own,
-      }),
+      cluster.add(
+        `node-${index}`,
+        {
+          SESSIONCAST_LOCAL_REDIS_SOCKET: this.socketOf(index),
+          ...(hosts[index] && { SESSIONCAST_GOSSIP_INTERFACE: hosts[index].address }),
+          ...own,
+        },
+        hosts[index]?.prefix,
+      ),
     );
   }
 
@@ -51,7 +63,7 @@ export class RedisSite {
       }),
       ...options.settings,
     }));
-    const site = new RedisSite(await ProcessCluster.sealed(), all);
+    const site = new RedisSite(await ProcessCluster.sealed(), all, options.hosts);
     for (const [index, node] of site.nodes.entries()) node.bin = bins[index] ?? node.bin;
     return await site.#start(() => site.#met());
   }
@@ -78,6 +90,12 @@ export class RedisSite {
       );
       return counts.every((count) => count === all.length - 1);
     }, "each node sees all others");
+  }
+
+  /** The node that all follow, once they agree. */
+  async coordinator(nodes = this.nodes): Promise<SidecarProcess | undefined> {
+    const all = await Promise.all(nodes.map((node) => node.stats()));
+    return this.nodes.find(({ node }) => all.every(({ leases }) => leases?.coordinator === node));
   }
 
   socketOf(index: number): string {

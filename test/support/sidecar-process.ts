@@ -29,6 +29,7 @@ export interface Stats {
     readonly address: string;
     readonly datagramBytes: number;
     readonly features?: readonly string[];
+    readonly confirmMs?: number | null;
     readonly multicast?: boolean;
     readonly multicastFault?: string;
   }[];
@@ -213,6 +214,20 @@ export class SidecarProcess {
   async stats(): Promise<Stats> {
     const client = await this.client();
     return (await client.stats()) as unknown as Stats;
+  }
+
+  /** As a CPU limit does, this stops it for 80 ms of each 100, until the returned function is called. */
+  throttle(): () => void {
+    let timer: NodeJS.Timeout | undefined;
+    const turn = (isStopped: boolean) => {
+      this.signal(isStopped ? "SIGSTOP" : "SIGCONT");
+      timer = setTimeout(() => turn(!isStopped), isStopped ? 80 : 20);
+    };
+    turn(true);
+    return () => {
+      clearTimeout(timer);
+      this.signal("SIGCONT");
+    };
   }
 
   /** For signals that do not end it. */

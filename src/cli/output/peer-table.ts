@@ -4,7 +4,7 @@ import { formatDuration, printable } from "./format.ts";
 import { formatTable } from "./table.ts";
 import { wrap } from "./wrap.ts";
 
-const titles = ["node", "state", "sessions", "heard"];
+const titles = ["node", "state", "sessions", "heard", "confirms"];
 
 /** One line each; `digest`: of the sessions that this node holds. */
 export function formatPeers(
@@ -17,6 +17,7 @@ export function formatPeers(
     String(isUp(peer) && peer.phase !== "ready" ? peer.phase : peer.state),
     isUp(peer) ? sameness(peer, shown.digest) : "-",
     `${formatDuration(numberOf(peer.lastHeardMs))} ago`,
+    isUp(peer) && typeof peer.confirmMs === "number" ? `in ${peer.confirmMs.toFixed(1)} ms` : "-",
     ...addresses.map((name) => printable(String(peer[name]))),
   ]);
   const columns = [...titles, ...addresses].map((title) => ({ title }));
@@ -34,6 +35,7 @@ export function peerTroubles(peers: readonly Fields[], columnsMax: number): read
     const troubles = [
       peer.state === "down" && "not heard any more: if it does not come back, start its sidecar",
       peer.multicastFault && `its multicast does not arrive: ${peer.multicastFault}`,
+      peer.isSlow && "far slower than the others, so writes do not wait for it",
       peer.lags && `misses ${share} % of what it is sent: give it more processor time`,
     ];
     const told = troubles.filter((trouble) => typeof trouble === "string");

@@ -1,6 +1,9 @@
 export const limits = {
-  /** How often a peer under watch gets an echo request, and one that has long been silent. */
-  echoEveryMs: 50,
+  /**
+   * How often a peer under watch gets an echo request, and one that has long been silent. The first
+   * does not divide the 100 ms of a CPU limit, or requests could always miss the throttled part.
+   */
+  echoEveryMs: 43,
   echoEveryMsMax: 250,
   /** How many peers under watch are asked in one round, and for how long after a late reply. */
   watchedMax: 4,
@@ -10,15 +13,15 @@ export const limits = {
   lateFactor: 4,
   /** How many replies give a peer's round-trip time. */
   roundTripSamples: 3,
-  /** The penalties for a late reply and for a stall, and how fast they fade. */
-  latePenalty: 40,
-  stallPenalty: 200,
+  /** The time of late replies is a peer's penalty. One reply counts up to this, and it fades. */
+  penaltyMsMax: 1_000,
   penaltyHalfLifeMs: 5_000,
   /** A peer is slow with this penalty beyond a multiple of the others', if that lasts so long. */
-  slowPenalty: 300,
-  referenceFactor: 3,
+  slowPenaltyMs: 300,
+  referenceFactor: 2,
   steadyMs: 2_000,
-  /** A peer is also slow if it stalls twice within this time. */
+  /** A peer is also slow if it stalls twice within this time, with the lower penalty. */
+  stallPenaltyMs: 100,
   stallMemoryMs: 30_000,
   /** How long a peer stays slow after its last late reply. Each relapse doubles it. */
   holdMs: 10_000,

@@ -1,7 +1,7 @@
 import { limits } from "./limits.ts";
 
 /**
- * A score of late replies that fades with time, as in the flap damping of BGP (RFC 2439). A node
+ * The time that late replies have taken. It fades, as in the flap damping of BGP (RFC 2439). A node
  * that crashes passes it on to its next boot, so a crash loop counts like repeated pauses.
  */
 export class Penalty {
@@ -25,11 +25,11 @@ export class Penalty {
     return nowMs < this.#slowUntilMs;
   }
 
-  add(isStall: boolean, nowMs: number): void {
+  add(ms: number, isStall: boolean, nowMs: number): void {
     if (nowMs >= this.lateMs + limits.steadyMs) this.#episodeMs = nowMs;
     if (isStall && nowMs >= this.#stallMs + limits.stallMemoryMs) this.#firstStallMs = nowMs;
     if (isStall) this.#stallMs = nowMs;
-    this.#score = this.at(nowMs) + (isStall ? limits.stallPenalty : limits.latePenalty);
+    this.#score = this.at(nowMs) + Math.min(ms, limits.penaltyMsMax);
     this.lateMs = nowMs;
     this.#isJudged = false;
   }
@@ -40,12 +40,12 @@ export class Penalty {
     this.#isJudged = true;
     const usual = limits.referenceFactor * reference;
     // A long fault must not take long to fade.
-    this.#score = Math.min(this.#score, usual + 2 * limits.slowPenalty);
+    this.#score = Math.min(this.#score, usual + 2 * limits.slowPenaltyMs);
     const excess = this.at(nowMs) - usual;
     const isSteady = this.isSlow(nowMs) || this.lateMs >= this.#episodeMs + limits.steadyMs;
     const stallsAgain =
       this.#stallMs === this.lateMs && this.#stallMs >= this.#firstStallMs + limits.steadyMs;
-    const least = stallsAgain ? limits.stallPenalty / 2 : limits.slowPenalty;
+    const least = stallsAgain ? limits.stallPenaltyMs : limits.slowPenaltyMs;
     if (excess < least || !(isSteady || stallsAgain)) return;
     if (!this.isSlow(nowMs)) {
       const isRelapse = nowMs < this.#slowUntilMs + limits.relapseMs;

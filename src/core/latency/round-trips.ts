@@ -10,7 +10,8 @@ export class RoundTrips {
   confirmMs: number | undefined;
   askedMs = Number.NEGATIVE_INFINITY;
   #waitsSinceMs = Number.POSITIVE_INFINITY;
-  #isStalled = false;
+  /** The part of the present wait that was reported as a stall. */
+  #stalledMs = 0;
   readonly #samples: number[] = [];
   /** One write at a time is timed, as in TCP: its last number, and when it was sent. */
   #timed = 0;
@@ -31,7 +32,7 @@ export class RoundTrips {
   }
 
   get isStalled(): boolean {
-    return this.#isStalled;
+    return this.#stalledMs > 0;
   }
 
   /** When the next request may be sent. A silent peer gets fewer. */
@@ -45,21 +46,22 @@ export class RoundTrips {
     this.#waitsSinceMs = Math.min(this.#waitsSinceMs, nowMs);
   }
 
-  /** Returns the wait that this reply ends, or 0 if that was counted as a stall or is over. */
-  replied(sentMs: number, nowMs: number): number {
+  /** Returns how much of a late wait this reply ends that was not reported yet, or 0. */
+  replied(sentMs: number, lateMs: number, nowMs: number): number {
     if (sentMs < Math.floor(this.#waitsSinceMs) || sentMs > nowMs) return 0;
-    const waitMs = this.#isStalled ? 0 : nowMs - this.#waitsSinceMs;
+    const waitMs = nowMs - this.#waitsSinceMs;
+    const restMs = waitMs < lateMs ? 0 : waitMs - this.#stalledMs;
     this.#sample(nowMs - sentMs);
     this.#endWait();
-    return waitMs;
+    return restMs;
   }
 
-  /** Returns true once for a wait that is longer than writes wait, and than `lateMs`. */
-  beginsToStall(lateMs: number, nowMs: number): boolean {
-    const stallMs = this.#waitsSinceMs + Math.max(lateMs, protocolLimits.barrierMsMax);
-    if (this.#isStalled || nowMs < stallMs) return false;
-    this.#isStalled = true;
-    return true;
+  /** Returns the wait so far, once, if it is late and longer than writes wait. Otherwise 0. */
+  takeStall(lateMs: number, nowMs: number): number {
+    const waitMs = nowMs - this.#waitsSinceMs;
+    if (this.isStalled || waitMs < Math.max(lateMs, protocolLimits.barrierMsMax)) return 0;
+    this.#stalledMs = waitMs;
+    return waitMs;
   }
 
   /** A write up to this number waits for confirmations. */
@@ -81,7 +83,7 @@ export class RoundTrips {
   /** This node stood still, so what is being timed says nothing about the peer. */
   discard(): void {
     this.#timed = 0;
-    if (!this.#isStalled) this.#endWait();
+    if (!this.isStalled) this.#endWait();
   }
 
   #sample(ms: number): void {
@@ -90,6 +92,6 @@ export class RoundTrips {
 
   #endWait(): void {
     this.#waitsSinceMs = Number.POSITIVE_INFINITY;
-    this.#isStalled = false;
+    this.#stalledMs = 0;
   }
 }

@@ -73,8 +73,12 @@ export class SlowPeers {
     } else if (frame.tag === Tag.echoRequest) {
       this.#outbox.unicast(peer.address, [{ ...frame, tag: Tag.echoReply }]);
     } else {
-      if (peer.roundTrips.replied(frame.sentMs, nowMs) >= this.#lateMs)
-        this.#late(peer, false, nowMs);
+      this.#penalize(
+        peer,
+        peer.roundTrips.replied(frame.sentMs, this.#lateMs, nowMs),
+        false,
+        nowMs,
+      );
       if (peer.isCutOff) this.dueMs = nowMs;
     }
   }
@@ -90,7 +94,7 @@ export class SlowPeers {
     const typicalMs = lowerMedian(measured.map(({ roundTrips }) => roundTrips.leastMs));
     this.#lateMs = Math.max(limits.lateMsMin, limits.lateFactor * typicalMs);
     for (const peer of measured) {
-      if (peer.roundTrips.beginsToStall(this.#lateMs, nowMs)) this.#late(peer, true, nowMs);
+      this.#penalize(peer, peer.roundTrips.takeStall(this.#lateMs, nowMs), true, nowMs);
     }
     this.#judge(measured, nowMs);
     const slow = this.#chooseSlow(all, nowMs);
@@ -113,9 +117,10 @@ export class SlowPeers {
     this.#silenceMs = heardMs + protocolLimits.pingAfterMs;
   }
 
-  #late(peer: Peer, isStall: boolean, nowMs: number): void {
-    peer.penalty.add(isStall, nowMs);
-    if (peer === this.#control) this.#background.add(isStall, nowMs);
+  #penalize(peer: Peer, ms: number, isStall: boolean, nowMs: number): void {
+    if (ms === 0) return;
+    peer.penalty.add(ms, isStall, nowMs);
+    if (peer === this.#control) this.#background.add(ms, isStall, nowMs);
     this.dueMs = Math.min(this.dueMs, nowMs + limits.echoEveryMs);
   }
 
@@ -150,7 +155,8 @@ export class SlowPeers {
     const isWatched = ({ isSlow, penalty }: Peer) =>
       isSlow || nowMs < penalty.lateMs + limits.watchMs;
     const watched = ranked.filter(isWatched).slice(0, limits.watchedMax);
-    this.#control = watched.length > 0 && peers.length > 1 ? ranked.at(-1) : undefined;
+    const best = ranked.slice(1).findLast(({ roundTrips }) => !roundTrips.isStalled);
+    this.#control = watched.length > 0 ? best : undefined;
     const asked = peers.filter(
       (peer) =>
         peer === this.#control ||

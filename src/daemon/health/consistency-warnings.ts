@@ -2,9 +2,10 @@ import type { Replica } from "../../core/replica.ts";
 import { Feature } from "../../protocol/features.ts";
 import { limits } from "../limits.ts";
 import { Growth } from "./growth.ts";
+import { latencyWarnings } from "./latency-warnings.ts";
 import type { Warning } from "./warnings.ts";
 
-type Node = Pick<Replica, "counters" | "peers">;
+type Node = Pick<Replica, "boot" | "counters" | "peers" | "slowPeers">;
 
 /** Warns while the nodes are not one store. The crash of a node is over too soon to count. */
 export class ConsistencyWarnings {
@@ -16,7 +17,7 @@ export class ConsistencyWarnings {
 
   look(node: Node, nowMs: number): Warning[] {
     const { consistency, leases, messages } = node.counters;
-    const warnings = outdatedPeers(node);
+    const warnings = [...outdatedPeers(node), ...latencyWarnings(node)];
     if (this.#unconfirmed.lasts(consistency.unconfirmed, nowMs)) {
       warnings.push(unconfirmedWrites(node, nowMs));
     }

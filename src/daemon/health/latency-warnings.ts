@@ -1,0 +1,38 @@
+import type { Peer } from "../../core/membership/peer.ts";
+import type { Replica } from "../../core/replica.ts";
+import type { Warning } from "./warnings.ts";
+
+const remedy = "look at its CPU limit, its restarts and its network";
+
+/** Names the nodes that the others go on without, also if this node is one of them. */
+export function latencyWarnings(node: Pick<Replica, "boot" | "peers" | "slowPeers">): Warning[] {
+  const { reports } = node.slowPeers;
+  const warnings: Warning[] = [];
+  const peers = [...node.peers.all()];
+  if (reports.isAgreed("slow", node.boot)) {
+    const reporters = namesOf(reports.reporters("slow", node.boot)).join(", ");
+    const text = `this node is far slower than the others, so ${reporters} do not wait for it: ${remedy}`;
+    warnings.push({ code: "node_slow", text });
+  }
+  const slow = peers.filter((peer) => peer.isSlow || reports.isAgreed("slow", peer.boot));
+  if (slow.length > 0) {
+    const text = `writes do not wait for ${slow.map(withTime).join(", ")}, far slower than the other nodes: ${remedy}`;
+    warnings.push({ code: "peer_slow", text, about: namesOf(slow) });
+  }
+  const about = namesOf(peers.filter(({ isCutOff }) => isCutOff));
+  if (about.length > 0) {
+    const isOwnFault = about.length > 1 && 2 * about.length > [...node.peers.up()].length;
+    const place = isOwnFault ? "of this node" : "on the way";
+    const text = `datagrams pass only one way between this node and ${about.join(", ")}: look at the firewall ${place}`;
+    warnings.push({ code: "peer_cut_off", text, about });
+  }
+  return warnings;
+}
+
+function namesOf(peers: readonly Peer[]): string[] {
+  return [...new Set(peers.map(({ name }) => name))];
+}
+
+function withTime({ name, roundTrips: { confirmMs } }: Peer): string {
+  return confirmMs === undefined ? name : `${name} (confirms in ${Math.ceil(confirmMs)} ms)`;
+}
