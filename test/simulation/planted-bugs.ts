@@ -10,7 +10,7 @@ export interface PlantedBug {
   /** The test beside the simulator that notices it, where random seeds hardly could. */
   readonly test?: string;
   /** The kind of seeds that shows it, if the ordinary ones do not. */
-  readonly seeds?: "consistency" | "backing" | "disks";
+  readonly seeds?: "consistency" | "backing" | "disks" | "slow=any";
 }
 
 const disks: readonly PlantedBug[] = [
@@ -495,7 +495,7 @@ const restarts: readonly PlantedBug[] = [
   {
     name: "a node that is ready believes to know all that its peers have",
     file: "core/membership/peer-table.js",
-    find: 'if (state === "up" && sync.mayKnowMore)',
+    find: 'if (peer.state === "up" && peer.sync.mayKnowMore && !peer.isImpaired)',
     replace: "if (false)",
     why: "after a partition users of the other side are told that they are not logged in",
     test: "together-again",
@@ -897,16 +897,16 @@ const oneStore: readonly PlantedBug[] = [
   {
     name: "one store: a dead peer is awaited again and again",
     file: "core/consistency/write-barrier.js",
-    find: 'progress.state = "left_out";',
-    replace: 'progress.state = "awaited";',
+    find: 'if (state === "up" && phase === "ready")',
+    replace: 'progress.state = "awaited"; if (state === "up" && phase === "ready")',
     why: "it delays every write",
     seeds: "consistency",
   },
   {
     name: "one store: writes wait long for a dead peer",
     file: "core/consistency/write-barrier.js",
-    find: "owed.sentMs + protocolLimits.barrierMsMax",
-    replace: "owed.sentMs + 2 * protocolLimits.barrierMsMax",
+    find: "owed.sentMs + owed.timeoutMs",
+    replace: "owed.sentMs + 2 * owed.timeoutMs",
     why: "requests take longer than the manual says",
     seeds: "consistency",
   },
@@ -945,7 +945,7 @@ const oneStore: readonly PlantedBug[] = [
   {
     name: "one store: a dead peer is asked for each new session",
     file: "core/reads/fetcher.js",
-    find: "hasWitness && peer.inquiry.isSilent",
+    find: "peer.inquiry.isSilent",
     replace: "false",
     why: "logins fail until it is found to be down",
     test: "one-store",
@@ -977,15 +977,15 @@ const oneStore: readonly PlantedBug[] = [
   {
     name: "one store: holders that have never met trust their memory",
     file: "core/consistency/leases.js",
-    find: "const isPartial = !isEverywhere || this.#parts.discovery.unmet().length > 0;",
-    replace: "const isPartial = !isEverywhere;",
+    find: "this.#parts.discovery.unmet().length === 0",
+    replace: "true",
     why: "the node that does not know of the other counts from the old value",
     test: "leases",
   },
   {
     name: "one store: a lease goes back before its write is confirmed",
     file: "core/consistency/leases.js",
-    find: "this.#parts.barrier.wait(",
+    find: "this.#replicate(",
     replace: "((...all) => all.at(-1)(this.#parts.nodesMin, true, nowMs))(",
     why: "the next holder counts from the old value",
     seeds: "consistency",
@@ -1091,6 +1091,81 @@ const backing: readonly PlantedBug[] = [
   },
 ];
 
+const slowNodes: readonly PlantedBug[] = [
+  {
+    name: "slow node: saves wait for a slow peer",
+    file: "core/consistency/write-barrier.js",
+    find: "peer.isSlow && nowMs < progress.dismissedMs",
+    replace: "false",
+    why: "the cluster is as slow as its worst node",
+    seeds: "slow=any",
+  },
+  {
+    name: "slow node: a slow peer is left out before it is told",
+    file: "core/consistency/write-barrier.js",
+    find: "progress.dismissedMs + protocolLimits.barrierMsMax",
+    replace: "progress.dismissedMs",
+    why: "it answers from memory without a write",
+    test: "slow-peers",
+  },
+  {
+    name: "slow node: a slow node leaves the healthy ones out",
+    file: "core/consistency/write-barrier.js",
+    find: "barrier.timeoutMs = this.#slowPeers.timeoutMs",
+    replace: "barrier.timeoutMs = protocolLimits.barrierMsMax",
+    why: "they ask it before each read",
+    seeds: "slow=any",
+  },
+  {
+    name: "slow node: a slow coordinator does not hand over",
+    file: "core/consistency/election.js",
+    find: "ready.find(isFit)",
+    replace: "ready[0]",
+    why: "every lock is slow",
+    seeds: "slow=any",
+  },
+  {
+    name: "slow node: a deaf member has to consent",
+    file: "core/consistency/election.js",
+    find: 'reports.isAgreed("cutOff", peer.boot)',
+    replace: "false",
+    why: "the failover takes longer than the manual says",
+    test: "slow-peers",
+  },
+  {
+    name: "slow node: the coordinator is not told who has missed a write",
+    file: "core/consistency/leases.js",
+    find: "isEverywhere ? [] : this.#leftOut()",
+    replace: "[]",
+    why: "that node counts from the old value",
+    test: "slow-peers",
+  },
+  {
+    name: "slow node: a crash loop is forgotten at each start",
+    file: "core/membership/peer-table.js",
+    find: "peer.penalty = other.penalty",
+    replace: "peer.penalty.at(0)",
+    why: "each crash delays the saves of all",
+    seeds: "slow=any",
+  },
+  {
+    name: "slow node: any number of peers can be slow",
+    file: "core/latency/slow-peers.js",
+    find: "slow.slice(0, Math.max(0, most))",
+    replace: "slow",
+    why: "writes are answered by a minority",
+    test: "slow-peers",
+  },
+  {
+    name: "slow node: peers are judged without a reference",
+    file: "core/latency/penalty.js",
+    find: "limits.referenceFactor * reference",
+    replace: "0",
+    why: "a bad network leaves out healthy nodes",
+    test: "slow-peers",
+  },
+];
+
 export const plantedBugs: readonly PlantedBug[] = [
   ...disks,
   ...dataModel,
@@ -1104,6 +1179,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...restarts,
   ...promises,
   ...oneStore,
+  ...slowNodes,
   ...backing,
   ...paths,
   ...pace,

@@ -95,6 +95,8 @@ export class SlowPeers {
     this.#lateMs = Math.max(limits.lateMsMin, limits.lateFactor * typicalMs);
     for (const peer of measured) {
       this.#penalize(peer, peer.roundTrips.takeStall(this.#lateMs, nowMs), true, nowMs);
+      // Heavy loss looks like a cut for a while, and must not be forgotten when a reply gets through.
+      if (peer.isCutOff) this.#penalize(peer, limits.echoEveryMs, false, nowMs);
     }
     this.#judge(measured, nowMs);
     const slow = this.#chooseSlow(all, nowMs);

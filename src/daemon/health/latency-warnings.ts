@@ -14,7 +14,9 @@ export function latencyWarnings(node: Pick<Replica, "boot" | "peers" | "slowPeer
     const text = `this node is far slower than the others, so ${reporters} do not wait for it: ${remedy}`;
     warnings.push({ code: "node_slow", text });
   }
-  const slow = peers.filter((peer) => peer.isSlow || reports.isAgreed("slow", peer.boot));
+  const slow = peers.filter(
+    (peer) => !peer.isCutOff && (peer.isSlow || reports.isAgreed("slow", peer.boot)),
+  );
   if (slow.length > 0) {
     const text = `writes do not wait for ${slow.map(withTime).join(", ")}, far slower than the other nodes: ${remedy}`;
     warnings.push({ code: "peer_slow", text, about: namesOf(slow) });
