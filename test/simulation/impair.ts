@@ -55,6 +55,6 @@ export function impair(shell: Shell, node: SimNode, fault: Fault): void {
   } else if (kind === "distant") {
     for (const link of [...inward, ...outward]) network.slow.set(link, from(15, 300));
   } else if (kind === "lossy") {
-    for (const link of [...inward, ...outward]) network.lossy.set(link, from(0.15, 0.5));
+    for (const link of [...inward, ...outward]) network.lossy.set(link, from(0.12, 0.4));
   } else for (const link of kind === "deaf" ? inward : outward) network.blocked.add(link);
 }

@@ -8,6 +8,8 @@ export const limits = {
   barrierRetryMsMax: 16,
   /** The upper bound for a peer whose confirmations take longer than that. */
   barrierRetrySlowMs: 75,
+  /** How many datagrams a slow node repeats at once for a peer that has long not confirmed them. */
+  probedFramesMax: 8,
   /** How often a peer is told that it is left out. */
   leftOutRemindMs: 100,
   /** For how long after a grant further commands may use its lease. */

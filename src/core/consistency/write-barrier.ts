@@ -335,7 +335,10 @@ export class WriteBarrier {
       if (nowMs >= warnMs) progress.state = "warned";
       this.#ask(peer, nowMs);
       this.#counters.consistency.probes += 1;
-      this.#stream.probe(peer, owed.first, owed.last, nowMs);
+      // On a very lossy path the peer's own requests for repairs would give up first.
+      const isStuck = nowMs >= owed.sentMs + protocolLimits.barrierMsMax;
+      const count = isStuck ? Math.min(owed.last - progress.confirmed, limits.probedFramesMax) : 1;
+      this.#stream.probe(peer, owed, count, nowMs);
       this.#slowPeers.check(peer, nowMs);
     }
     this.#dueMs = Math.min(this.#dueMs, askDueMs(), timeoutMs > nowMs ? timeoutMs : askDueMs());

@@ -219,14 +219,14 @@ export class OutgoingStream {
     this.#askedUpTo = Math.max(this.#askedUpTo, last);
   }
 
-  /** Asks one peer again, and repeats the last of the numbers for it. */
-  probe(requester: Requester, first: number, last: number, nowMs: number): void {
+  /** Asks one peer again, and repeats the last `count` of the numbers for it. */
+  probe(requester: Requester, { first, last }: Omit<Confirm, "tag">, count: number, nowMs: number): void {
     const { address, path, feedback } = requester;
-    const frame = this.#ring.get(last)?.frame;
-    const bytes = frame === undefined ? 0 : datagramBytesOf(frame);
-    const isAllowed =
-      bytes <= path.datagramBytes && this.#pacer.mayRepair(feedback.isOutlier, nowMs);
-    if (frame !== undefined && isAllowed) {
+    for (let sequence = last - count + 1; sequence <= last; sequence++) {
+      const frame = this.#ring.get(sequence)?.frame;
+      if (frame === undefined) continue;
+      const bytes = datagramBytesOf(frame);
+      if (bytes > path.datagramBytes || !this.#pacer.mayRepair(feedback.isOutlier, nowMs)) continue;
       this.#pacer.repaired(feedback.isOutlier, bytes, nowMs);
       this.#outbox.unicast(address, [frame]);
     }
