@@ -50,6 +50,8 @@ export const limits = {
   heapBytesMin: 134_217_728,
   /** ...and an entry of those lists. */
   trackedBytes: 120,
+  /** The share of the heap for the indexes of large collections of Redis. */
+  indexHeapShare: 0.25,
   /** Garbage that may wait for a full collection, if the heap has `heapBytesMin`. */
   heapHeadroomBytes: 33_554_432,
   /** How often the size of the heap is looked at for that. */

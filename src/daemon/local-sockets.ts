@@ -41,6 +41,7 @@ export async function openLocalSockets(
     readonly local: Configuration["local"];
     readonly service: SessionService;
     readonly trackedMax?: number | undefined;
+    readonly indexBytesMax?: number | undefined;
     readonly log: Log;
   },
 ): Promise<LocalSocketPaths> {
@@ -60,7 +61,7 @@ export async function openLocalSockets(
 
 async function open(
   sockets: LocalSockets,
-  { local, service, trackedMax, log }: Parameters<typeof openLocalSockets>[1],
+  { local, service, trackedMax, indexBytesMax, log }: Parameters<typeof openLocalSockets>[1],
 ): Promise<LocalSocketPaths> {
   const port = redisPortOf(local);
   const hasRedis = local.redisSocket !== "" || port !== undefined;
@@ -106,6 +107,7 @@ async function open(
       service: shared(),
       isLocal: local.redisConsistency === "local",
       isShared: local.redisDatabases === "shared",
+      indexBytesMax,
       logoutRules: local.redisLogoutRules,
       path: local.redisSocket,
       port: port && { ...port, unauthenticatedMax },

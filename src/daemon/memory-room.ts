@@ -23,6 +23,8 @@ export interface MemoryRoom {
   readonly stubsMax: number;
   /** For the lists of copies that clients keep, as a number of sessions. */
   readonly trackedMax: number;
+  /** For the indexes of large collections of Redis. */
+  readonly indexBytesMax: number;
   /** Whether the heap may keep more garbage than V8 would; see heap-headroom.ts. */
   readonly hasHeadroom: boolean;
 }
@@ -48,13 +50,14 @@ export function boundMemory(
   return { ...room, warnings: memoryWarnings(memory, room, sessions) };
 }
 
-/** Only the lists of copies are in the heap; sessions, tombstones and stubs lie outside. */
+/** Only lists of copies and indexes are in the heap; sessions, tombstones and stubs lie outside. */
 export function memoryRoom(
   { heapBytes, totalBytes }: ProcessMemory,
   { stubsMax }: Pick<Configuration["sessions"], "stubsMax">,
 ): MemoryRoom {
   const heap = Math.min(heapBytes, limits.heapBytesMax, heapBudget(totalBytes));
-  const tracked = Math.floor((heap - limits.heapBytesMin) / limits.trackedBytes);
+  const spare = (heap - limits.heapBytesMin) * (1 - limits.indexHeapShare);
+  const tracked = Math.floor(spare / limits.trackedBytes);
   const outside = totalBytes - heap - limits.memoryOutsideHeapBytes;
   // Stubs are worth less than the sessions that there would be room for instead.
   const shared = outside - limits.storeBytesBeforeStubs;
@@ -65,6 +68,7 @@ export function memoryRoom(
     storeBytes: Math.min(limits.storeBytesMax, Math.max(limits.storeBytesMin, storeBytes)),
     stubsMax: stubsRoom,
     trackedMax: Math.min(nativeLimits.trackedMax, Math.max(limits.trackedMaxMin, tracked)),
+    indexBytesMax: Math.floor(heap * limits.indexHeapShare),
     hasHeadroom: heap >= limits.heapBytesMin,
   };
 }

@@ -129,6 +129,7 @@ export function keyService(
       driver.wake();
       return true;
     },
+    isRoomy: () => store.roomy,
     isCache: backing !== undefined,
     mayBeBehind: () => replica.state !== "ready" || keyCommands.mayBeBehind,
   };

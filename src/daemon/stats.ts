@@ -167,6 +167,7 @@ function describeSockets({ apps, stats, redis }: LocalSockets): Record<string, u
         clients: redis.clients,
         unauthenticated: redis.unauthenticated,
         backlogBytes: redis.backlogBytes,
+        indexBytes: redis.databases.indexes.bytes,
         ...redis.counters,
         refusedCommands: redis.refused.counts,
       },

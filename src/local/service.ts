@@ -114,6 +114,8 @@ export interface BackingService {
   isReachable(): boolean;
   /** Whether memory has all that the backing store has of this id. */
   isValid(id: string): boolean;
+  /** Records that were read up to this moment may lack writes, and are not shown. */
+  staleMs(): number;
   /** Whether the backlog has no room for a write. Removals have more. */
   refuses(isRemoval: boolean): boolean;
   /** Whether this is the one node that looks for garbage in the backing store. */
@@ -142,6 +144,8 @@ export interface KeyService {
   count(prefix: string): number;
   /** Whether there may be such a record, which this node has evicted. */
   isEvicted(id: string): boolean;
+  /** Whether the store is far from evicting records. */
+  isRoomy(): boolean;
   /** Whether there is a backing store, so that this is true of every id that was not read. */
   readonly isCache: boolean;
   mayBeBehind(): boolean;

@@ -1,6 +1,7 @@
 /** A real Redis is the model: the same commands in the same order get the same replies. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
+import { useLimits } from "../support/limits.ts";
 import { RedisClient } from "../support/redis-client.ts";
 import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
 import type { RedisReply } from "../support/redis-replies.ts";
@@ -107,6 +108,83 @@ async function openBoth(t: test.TestContext) {
   t.after(() => both.map((client) => client.close()));
   return both as [RedisClient, RedisClient];
 }
+
+const member = fc.oneof(fc.nat(30).map(String), word("", "\xff", "m".repeat(300)));
+const place = fc.integer({ min: -25, max: 25 }).map(String);
+const points = fc.oneof(fc.nat(8).map(String), word("-inf", "+inf", "0.5"));
+const bound = fc.oneof(
+  points,
+  points.map((text) => `(${text}`),
+);
+const lexBound = fc.oneof(
+  word("-", "+"),
+  fc.tuple(word("(", "["), member).map((parts) => parts.join("")),
+);
+
+/** A command that ends with a list, of which each element has these parts. */
+function listing(head: fc.Arbitrary<Command>, ...parts: (string | fc.Arbitrary<string>)[]) {
+  const list = fc.array(command(...parts), { minLength: 1, maxLength: 25, size: "max" });
+  return fc.tuple(head, list).map(([first, rest]): Command => [...first, ...rest.flat()]);
+}
+
+const longCommands: readonly fc.Arbitrary<Command>[] = [
+  listing(command("ZADD", "z"), points, member),
+  listing(command("ZADD", "z", word("CH", "GT")), points, member),
+  listing(command("ZADD", "z"), word("1", "2", "3", "4", "5", "x"), member),
+  listing(command("ZADD", "lex"), "0", member),
+  listing(command("SADD", word("s", "s", "z")), member),
+  listing(command(word("HSET", "HMSET"), "h"), member, value),
+  listing(command("ZREM", "z"), member),
+  listing(command(word("SREM", "SMISMEMBER"), "s"), member),
+  listing(command(word("HDEL", "HMGET", "HSET"), "h"), member),
+  listing(command("MSET"), member, value),
+  listing(command(word("DEL", "EXISTS", "MGET")), member),
+  command(word("ZRANGE", "ZREVRANGE"), "z", place, place, "WITHSCORES"),
+  command(word("ZRANGEBYSCORE", "ZREVRANGEBYSCORE"), "z", bound, bound, "LIMIT", offset, place),
+  command("ZRANGE", "lex", lexBound, lexBound, "BYLEX"),
+  command("ZRANGE", "lex", lexBound, lexBound, "BYLEX", "REV", "LIMIT", "1", place),
+  command(word("ZCOUNT", "ZREMRANGEBYSCORE"), "z", bound, bound),
+  command("ZREMRANGEBYRANK", "z", place, place),
+  command("ZCARD", "z"),
+  command(word("SMEMBERS", "SCARD"), "s"),
+  command(word("HGETALL", "HVALS", "HLEN"), "h"),
+  command(word("EXISTS", "DEL"), word("z", "s", "h")),
+  command("KEYS", word("*", "1*")),
+  command("DBSIZE"),
+];
+
+test("with pages, indexes and slices, replies are those of Redis", {
+  skip: withoutRedis(),
+}, async (t) => {
+  useLimits({
+    ...{ attributesPerSessionMax: 4, redisPageItemsMax: 2, redisSortedBlockMax: 3 },
+    ...{ redisAtOnceMax: 4, redisPartItems: 3, redisEmptyPagesMax: 2 },
+    ...{ redisSliceItems: 5, redisSlicePages: 3, redisSliceIds: 20 },
+  });
+  t.after(() => useLimits({}));
+  const both = await openBoth(t);
+  const step = fc.tuple(fc.oneof(...longCommands), fc.nat(4));
+  const steps = fc.array(step, { minLength: 40, maxLength: 40 });
+  const ask = async (client: RedisClient, one: Command, isQueued: boolean) => {
+    if (!isQueued) return comparable(one, await client.ask(...one));
+    await client.ask("MULTI");
+    await client.ask(...one);
+    const reply = await client.ask("EXEC");
+    return typeof reply === "string" ? reply : comparable(one, reply?.items[0] ?? null);
+  };
+  await fc.assert(
+    fc.asyncProperty(steps, async (all) => {
+      await Promise.all(both.map((client) => client.ask("FLUSHALL")));
+      for (const [one, way] of all) {
+        const [expected, actual] = await Promise.all(
+          both.map((client) => ask(client, one, way === 0)),
+        );
+        assert.deepEqual(actual, expected, one.join(" "));
+      }
+    }),
+    { numRuns: 12 },
+  );
+});
 
 for (const version of ["2", "3"]) {
   test(`RESP${version}: replies are those of Redis`, { skip: withoutRedis() }, async (t) => {

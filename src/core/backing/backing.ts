@@ -129,6 +129,10 @@ export class Backing implements StoreBacking, Stewardship {
     return this.#validity.isStale(record);
   }
 
+  get staleMs(): number {
+    return this.#validity.staleMs;
+  }
+
   get isReachable(): boolean {
     return this.#requests.isReachable;
   }

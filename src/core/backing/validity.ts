@@ -50,6 +50,10 @@ export class Validity {
     return row > 0 && !((this.#ofRows[row] ?? 0) > this.#staleMs);
   }
 
+  get staleMs(): number {
+    return this.#staleMs;
+  }
+
   get misses(): number {
     return this.#ofOthers.size;
   }

@@ -85,6 +85,14 @@ export class Arguments {
     return copy;
   }
 
+  /** Some of the arguments, in the same memory. */
+  pick(indexes: readonly number[]): Arguments {
+    const picked = new Arguments();
+    picked.locate(this.#buffer, this.#base, this.#isAscii);
+    for (const at of indexes) picked.add(this.#starts[at] as number, this.#ends[at] as number);
+    return picked;
+  }
+
   bytesOf(index: number): number {
     return (this.#ends[index] as number) - (this.#starts[index] as number);
   }

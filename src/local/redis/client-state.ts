@@ -6,12 +6,17 @@ import type { Keyspace } from "./keyspace.ts";
 import type { Logins } from "./logins.ts";
 import type { ReadSet } from "./read-set.ts";
 
+/** A long command; see slices.ts. Each slice yields the bytes that it keeps until the next one. */
+export type Slices = Generator<number, void, void>;
+
 /** Commands that a client sends between MULTI and EXEC. */
 export interface Transaction {
   readonly queue: Arguments[];
   bytes: number;
   /** A command could not be queued, so none of them is to run. */
   isBroken: boolean;
+  /** For so many commands EXEC has seen to the index that they need. */
+  prepared: number;
 }
 
 export interface Watch {
@@ -42,4 +47,6 @@ export interface ClientState extends Subscriber {
   readonly connection: Connection;
   /** Whether a command waits for its sessions, and the next ones with it. */
   isBlocked: boolean;
+  /** What is left of a long command. The next ones wait for it. */
+  slices: Slices | undefined;
 }

@@ -2,10 +2,10 @@ import type { Held } from "../../core/commands/key-commands.ts";
 import { limits as commandsLimits } from "../../core/commands/limits.ts";
 import { attributeBytes } from "../../core/store/stored-record.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import { hashId } from "../../session/fingerprint.ts";
 import { type Attribute, type Value, valueBytesOf } from "../../session/record.ts";
-import { compareStamps, stampTimeOf } from "../../session/stamp.ts";
+import { stampTimeOf } from "../../session/stamp.ts";
 import type { KeyService } from "../service.ts";
+import type { IndexedItems } from "./indexed-items.ts";
 import { reservedPrefix, treePrefix } from "./key-ids.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { limits } from "./limits.ts";
@@ -13,20 +13,22 @@ import {
   chainOf,
   childOf,
   depthMax,
+  digitsOf,
   linksOf,
   linkTo,
   newTree,
   ownerIdName,
   ownerIdValue,
   PageMissing,
-  walkPages,
 } from "./pages.ts";
 import type { ReadSet } from "./read-set.ts";
 import {
   type Change,
   type CollectionKind,
   databaseMark,
+  type Item,
   isItem,
+  itemOf,
   kindNames,
   nameOfItem,
   packItem,
@@ -34,6 +36,7 @@ import {
   unpackItem,
 } from "./record-layout.ts";
 import type { Refusal } from "./refusals.ts";
+import { SortedItems } from "./sorted-items.ts";
 import { emptyText } from "./stored-value.ts";
 
 /** A command that seeks more names in one record is served sooner by unpacking all of it. */
@@ -108,8 +111,8 @@ function bytesOf(name: string, value: Value | undefined): number {
 /**
  * A hash, set or sorted set, as one command works on it. Each field or member is an attribute, so
  * changes of different ones on different nodes all count. The first ones lie in the record of the
- * key, and further ones in pages; see pages.ts. Any call may throw `PageMissing`, so nothing is
- * written before `commit`.
+ * key, and further ones in pages; see pages.ts. Any call may throw `PageMissing` or `IndexPending`,
+ * so nothing is written before `commit`.
  */
 export class Collection {
   readonly #keyspace: Keyspace;
@@ -122,10 +125,19 @@ export class Collection {
   readonly #trees: string[];
   /** Whether the key had items when the command began. */
   readonly existed: boolean;
+  /** Whether the command can wait for an index; see indexes.ts. */
+  readonly #mayWait: boolean;
   #hasAdded = false;
   #refusal: Refusal | undefined;
 
-  constructor(keyspace: Keyspace, slot: Slot, kind: CollectionKind, existed: boolean) {
+  constructor(
+    keyspace: Keyspace,
+    slot: Slot,
+    kind: CollectionKind,
+    existed: boolean,
+    mayWait = false,
+  ) {
+    this.#mayWait = mayWait;
     this.#keyspace = keyspace;
     this.#keys = keyspace.keys;
     this.#slot = slot;
@@ -145,24 +157,19 @@ export class Collection {
     return packed === undefined ? undefined : unpackItem(this.#kind, name, packed)[1];
   }
 
-  /** All items as they were when the command began. */
-  all(): Map<string, Value> {
-    const latest = new Map<string, Attribute>();
-    const { held } = this.#top;
-    for (const page of held === undefined ? [] : walkPages(this.#keys, held)) {
-      if (page === undefined) throw new PageMissing(this.#slot.id);
-      for (const attribute of page.record.attributes) {
-        if (!isItem(this.#kind, attribute)) continue;
-        const other = latest.get(attribute.name);
-        const isLatest = other === undefined || compareStamps(attribute.stamp, other.stamp) > 0;
-        if (isLatest) latest.set(attribute.name, attribute);
-      }
-    }
-    const items = new Map<string, Value>();
-    for (const { name, value = emptyText } of latest.values()) {
-      items.set(...unpackItem(this.#kind, name, value));
-    }
-    return items;
+  /** This and the next two tell of the items as they were when the command began. */
+  count(): number {
+    return this.#index(false)?.size ?? this.#attributesOfItems().length;
+  }
+
+  /** A snapshot. */
+  all(): Item[] {
+    return this.#index(true)?.items() ?? this.#ownItems();
+  }
+
+  /** It is valid in this turn only. */
+  sorted(): SortedItems {
+    return this.#index(true)?.order ?? new SortedItems(this.#ownItems());
   }
 
   /** Returns whether the item is new. A member of a set has no value. */
@@ -202,6 +209,23 @@ export class Collection {
     for (const page of this.#pages.values()) if (page.changes.size > 0) this.#write(page);
     if (!this.#hasAdded) this.#keyspace.mayBeEmpty(this.#slot.key);
     return undefined;
+  }
+
+  /** Undefined: there is no page, and reading the record of the key costs little. */
+  #index(hasContent: boolean): IndexedItems | undefined {
+    const { held } = this.#top;
+    if (held === undefined || this.#chain.length + this.#trees.length === 0) return undefined;
+    const need = { hasContent, mayWait: this.#mayWait };
+    return this.#keyspace.indexes.complete(held, this.#kind, need);
+  }
+
+  #attributesOfItems(): Attribute[] {
+    const attributes = this.#top.held?.record.inPlace() ?? [];
+    return attributes.filter((attribute) => isItem(this.#kind, attribute));
+  }
+
+  #ownItems(): Item[] {
+    return this.#attributesOfItems().map((attribute) => itemOf(this.#kind, attribute));
   }
 
   #write(page: Page): void {
@@ -296,10 +320,4 @@ export class Collection {
 
 function changesOf({ changes }: Page): Change[] {
   return Array.from(changes, ([name, value]) => ({ name, value }));
-}
-
-/** The random id of the tree seeds the hash, so that clients cannot crowd one path. */
-function digitsOf(tree: string, name: string): string {
-  const { high } = hashId(hashId({ high: 0, low: 0 }, tree), name);
-  return (high >>> 0).toString(16).padStart(depthMax, "0");
 }

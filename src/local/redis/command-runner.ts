@@ -7,9 +7,11 @@ import type { Arguments } from "./arguments.ts";
 import type { Channels } from "./channels.ts";
 import type { ClientState, Transaction } from "./client-state.ts";
 import { type Call, type Command, oneKey, placesOfKeys } from "./command.ts";
+import { partsOf, runParts } from "./command-parts.ts";
 import { findCommand } from "./command-table.ts";
 import { isConditional } from "./conditional-commands.ts";
 import type { Databases } from "./databases.ts";
+import { IndexPending } from "./indexes.ts";
 import { flushesId, keyOfBytes } from "./key-ids.ts";
 import { limits } from "./limits.ts";
 import { ScriptCache } from "./lua/script-cache.ts";
@@ -21,6 +23,9 @@ import { isRefusedWrite, isWholeSave, loadingFlushes, storedListings } from "./s
 /** How much of an unknown command an error repeats. */
 const shownBytesMax = 128;
 const noPages: readonly string[] = [];
+
+/** Why a command has done nothing, and has to run again. */
+type Obstacle = PageMissing | IndexPending;
 
 /** Checks commands and runs them, or queues them for a transaction. */
 export class CommandRunner {
@@ -71,22 +76,34 @@ export class CommandRunner {
       this.#queue(transaction, args);
       return;
     }
+    const parts = partsOf(command, args, this.#databases.get(client.database));
+    if (parts !== undefined) {
+      client.slices = runParts({ client, reply: this.#reply, runPart: this.#runPart }, parts);
+      return;
+    }
     const call = this.#call(command, args, client, false);
-    if (command.isAboutAll && this.#listsStored(call)) return;
-    if (!this.#needsLease(call) && call.ids.some(this.#hasDoubt)) this.#resolveThenRun(call);
-    else this.#start(call, noPages);
+    if (!command.isAboutAll || !this.#listsStored(call)) this.#dispatch(call);
+  }
+
+  readonly #runPart: Call["runPart"] = ({ command, args }, client, reply) =>
+    this.#dispatch(this.#call(command, args, client, false, reply));
+
+  #dispatch(call: Call, fetched = noPages): void {
+    if (!this.#needsLease(call) && call.ids.some(this.#hasDoubt))
+      this.#resolveThenRun(call, fetched);
+    else this.#start(call, fetched);
   }
 
   #needsLease({ command, args, ids }: Call): boolean {
     return !this.#isLocal && ids.length > 0 && isConditional(command, args);
   }
 
-  #resolveThenRun(call: Call): void {
+  #resolveThenRun(call: Call, fetched: readonly string[]): void {
     const { client, ids } = call;
     client.isBlocked = true;
     const need = isWholeSave(call) ? "save" : "read";
     resolveThenRun(this.#service, client.connection, ids, need, (failure) =>
-      this.#resume(call, failure, noPages),
+      this.#resume(call, failure, fetched),
     );
   }
 
@@ -124,8 +141,8 @@ export class CommandRunner {
       return;
     }
     const saves = this.#service.saves();
-    const missing = this.#run(call);
-    if (missing !== undefined) this.#fetchPage(call, missing, fetched);
+    const obstacle = this.#run(call);
+    if (obstacle !== undefined) this.#runLater(call, obstacle, fetched);
     else if (this.#noteWrites(call.client, saves) && !this.#isLocal) {
       this.#service.replicate(ackOfAll, call.client.connection.holdReplies());
     }
@@ -150,11 +167,11 @@ export class CommandRunner {
       client.isBlocked = false;
       if (typeof lease === "string") return this.#refuseLate(call, lease);
       const saves = this.#service.saves();
-      const missing = this.#run(call);
+      const obstacle = this.#run(call);
       this.#noteWrites(client, saves);
-      if (missing !== undefined) {
+      if (obstacle !== undefined) {
         lease.release(() => {});
-        return this.#fetchPage(call, missing, fetched);
+        return this.#runLater(call, obstacle, fetched);
       }
       const send = connection.holdReplies();
       // Clients of Redis take an error for "not done", and a lost connection for "perhaps".
@@ -162,9 +179,28 @@ export class CommandRunner {
     });
   }
 
+  #runLater(call: Call, obstacle: Obstacle, fetched: readonly string[]): void {
+    if (obstacle instanceof PageMissing) this.#fetchPage(call, obstacle.id, fetched);
+    else this.#awaitIndex(call, obstacle, fetched);
+  }
+
+  #awaitIndex(call: Call, pending: IndexPending, fetched: readonly string[]): void {
+    const { client } = call;
+    client.isBlocked = true;
+    client.connection.defer();
+    pending.wait((isBuilt) =>
+      client.connection.reply((wasHeld) => {
+        client.isBlocked = false;
+        // Otherwise the key may have been evicted since its doubts were resolved.
+        if (isBuilt && !wasHeld) this.#start(call, fetched);
+        else this.#dispatch(call, fetched);
+      }),
+    );
+  }
+
   #fetchPage(call: Call, id: string, fetched: readonly string[]): void {
     if (fetched.includes(id) || fetched.length >= limits.redisPageFetchesMax) {
-      this.#reply.refuse("pageMissing");
+      call.reply.refuse("pageMissing");
       return;
     }
     const { connection } = call.client;
@@ -175,20 +211,26 @@ export class CommandRunner {
     );
   }
 
-  #refuseLate({ command, client }: Call, failure: Doubt | "no_lease"): void {
+  #refuseLate({ command, client, reply }: Call, failure: Doubt | "no_lease"): void {
     // Whatever became of EXEC, its client believes that the transaction has ended.
     client.transaction = undefined;
     if (command.name === "exec") client.watched.clear();
     if (failure === "no_lease") {
-      this.#reply.refuse(this.#service.knowsAll() ? "leaseMissing" : "stillJoining");
+      reply.refuse(this.#service.knowsAll() ? "leaseMissing" : "stillJoining");
       return;
     }
     const refusal = refusalOf(failure);
     const start = refusal === "stillJoining" ? "LOADING" : "TRYAGAIN nothing was done:";
-    this.#reply.refuse(refusal, `${start} ${doubts[failure]}`);
+    reply.refuse(refusal, `${start} ${doubts[failure]}`);
   }
 
-  #call(command: Command, args: Arguments, client: ClientState, isQueued: boolean): Call {
+  #call(
+    command: Command,
+    args: Arguments,
+    client: ClientState,
+    isQueued: boolean,
+    reply = this.#reply,
+  ): Call {
     const keyspace = this.#databases.get(client.database);
     const keys = keysOf(command, args);
     return {
@@ -197,7 +239,7 @@ export class CommandRunner {
       keys,
       ids: command.name === "exec" ? this.#idsOfTransaction(client) : keyspace.idsOf(keys),
       client,
-      reply: this.#reply,
+      reply,
       keyspace,
       databases: this.#databases,
       service: this.#service,
@@ -208,31 +250,31 @@ export class CommandRunner {
       isQueued,
       runQueued: this.#runQueued,
       runScripted: this.#runScripted,
+      runPart: this.#runPart,
     };
   }
 
-  /** Returns the id of a missing page, if the command has done nothing for want of it. */
-  #run(call: Call): string | undefined {
-    const { command } = call;
+  #run(call: Call): Obstacle | undefined {
+    const { command, reply } = call;
     const { backing } = this.#service;
     try {
-      if (command.isAboutAll && !this.#service.knowsAll()) this.#reply.refuse("stillJoining");
-      else if (backing && isRefusedWrite(backing, command)) this.#reply.refuse("backlogFull");
+      if (command.isAboutAll && !this.#service.knowsAll()) reply.refuse("stillJoining");
+      else if (backing && isRefusedWrite(backing, command)) reply.refuse("backlogFull");
       else if (backing && command.isAboutAll && storedListings.has(command.name)) {
-        this.#reply.refuse("notSupported", "ERR with a backing store, not in MULTI or a script");
+        reply.refuse("notSupported", "ERR with a backing store, not in MULTI or a script");
       } else command.run(call);
       return undefined;
     } catch (error) {
-      if (error instanceof PageMissing) return error.id;
+      if (error instanceof PageMissing || error instanceof IndexPending) return error;
       throw error;
     }
   }
 
   /** A transaction or script cannot wait for a page, but its next try finds it. */
   #runAtOnce(call: Call): void {
-    const missing = this.#run(call);
-    if (missing === undefined) return;
-    this.#service.resolve([missing], "linked", () => {});
+    const obstacle = this.#run(call);
+    if (!(obstacle instanceof PageMissing)) return;
+    this.#service.resolve([obstacle.id], "linked", () => {});
     this.#reply.refuse("pageMissing");
   }
 
@@ -273,7 +315,7 @@ export class CommandRunner {
   #queue(transaction: Transaction, args: Arguments): void {
     const { queue } = transaction;
     transaction.bytes += args.bytes;
-    if (queue.length >= limits.redisQueueMax || transaction.bytes > limits.redisCommandBytesMax) {
+    if (queue.length >= limits.redisQueueMax || transaction.bytes > limits.redisQueueBytesMax) {
       transaction.isBroken = true;
       this.#reply.refuse("queueTooLong");
       return;

@@ -84,7 +84,8 @@ export class CommandStream {
       return;
     }
     if (!this.#isOwn || this.#end + chunk.length > this.#buffer.length) {
-      const room = Buffer.allocUnsafe(2 * (unread + chunk.length));
+      const needed = unread + chunk.length;
+      const room = Buffer.allocUnsafe(needed + Math.min(needed, limits.redisInputSpareBytesMax));
       this.#buffer.copy(room, 0, this.#base, this.#end);
       this.#buffer = room;
       this.#isOwn = true;

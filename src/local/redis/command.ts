@@ -36,6 +36,16 @@ export interface Call {
   readonly runQueued: (args: Arguments, client: ClientState) => void;
   /** Runs a command of a script, and refuses it if it names a key that is not `declared`. */
   readonly runScripted: (args: Arguments, client: ClientState, declared: Set<string>) => void;
+  /** Runs a part of a long command like a command, and so may block the client. */
+  readonly runPart: (part: Part, client: ClientState, reply: ReplyWriter) => void;
+}
+
+/** The arguments from `first` on, of which each key or item has `step`. */
+export interface ArgumentList {
+  readonly first: number;
+  readonly step: number;
+  /** They are items that are written to such a collection, in any order. */
+  readonly writtenTo?: CollectionKind;
 }
 
 export interface Command {
@@ -47,6 +57,8 @@ export interface Command {
   readonly keys?: readonly [first: number, last: number, step: number];
   /** In place of `keys`: this argument says how many keys follow it. */
   readonly keyCountAt?: number;
+  /** Its keys or items, if it may work on them in parts. Undefined: these must not be cut. */
+  readonly list?: (args: Arguments) => ArgumentList | undefined;
   /** It concerns all keys, which a joining node does not know. */
   readonly isAboutAll?: true;
   /** A client of RESP2 may send it while it has subscriptions. */
@@ -58,10 +70,21 @@ export interface Command {
   readonly run: (call: Call) => void;
 }
 
+/** A part of a long command; see command-parts.ts. */
+export interface Part {
+  readonly command: Command;
+  readonly args: Arguments;
+}
+
 export type Run = Command["run"];
 
 export const oneKey = [1, 1, 1] as const;
 export const allKeys = [1, -1, 1] as const;
+export const listOfKeys = (): ArgumentList => ({ first: 1, step: 1 });
+
+export function listOfItems(writtenTo?: CollectionKind): () => ArgumentList {
+  return () => ({ first: 2, step: 1, ...(writtenTo && { writtenTo }) });
+}
 
 /** Which arguments are keys. A command whose count of keys is wrong has none, and refuses itself. */
 export function placesOfKeys({ keys, keyCountAt }: Command, args: Arguments): Command["keys"] {
@@ -106,7 +129,7 @@ function on(kind: CollectionKind, isRead: boolean, run: RunOn): Run {
     const exists = keyspace.exists(slot);
     if (exists && slot.kind !== kind) return reply.refuse("wrongType");
     if (!exists && isRead) client.readSet.missed(slot.key);
-    run(call, new Collection(keyspace, slot, kind, exists));
+    run(call, new Collection(keyspace, slot, kind, exists, !call.isQueued));
   };
 }
 

@@ -6,6 +6,7 @@ import type { SessionService } from "../service.ts";
 import type { Channels } from "./channels.ts";
 import { Flushes } from "./flushes.ts";
 import { GarbageCollector } from "./garbage-collector.ts";
+import { type IndexCounters, Indexes } from "./indexes.ts";
 import { KeyEvents } from "./key-events.ts";
 import { databaseCount, flushesId } from "./key-ids.ts";
 import { Keyspace } from "./keyspace.ts";
@@ -21,6 +22,8 @@ export interface DatabaseOptions {
   readonly isShared?: boolean;
   /** Entries of the form `rule=pattern`; see logout-rules.ts. */
   readonly logoutRules?: readonly string[];
+  /** The memory for the indexes of large collections. */
+  readonly indexBytesMax?: number | undefined;
   readonly log?: ((event: string, fields: Record<string, string | number>) => void) | undefined;
 }
 
@@ -31,20 +34,27 @@ export class Databases {
   readonly events: KeyEvents;
   readonly reads: SharedReads;
   readonly garbage: GarbageCollector;
+  readonly indexes: Indexes;
   readonly #options: DatabaseOptions;
   readonly #flushes: Flushes;
   readonly #keyspaces: readonly Keyspace[];
 
-  constructor(options: DatabaseOptions, channels: Channels, counters: { lateWrites: number }) {
+  constructor(
+    options: DatabaseOptions,
+    channels: Channels,
+    counters: IndexCounters & { lateWrites: number },
+  ) {
     const { service, isLocal = false, isShared = false } = options;
     const flushes = new Flushes(service.keys);
-    const garbage = new GarbageCollector(service, flushes);
+    const indexes = new Indexes(service, counters, options.indexBytesMax);
+    const garbage = new GarbageCollector(service, flushes, indexes);
     const rules = new LogoutRules(options.logoutRules);
-    const parts = { service, flushes, garbage, rules, counters, isLocal, isShared };
+    const parts = { service, flushes, garbage, indexes, rules, counters, isLocal, isShared };
     this.#options = options;
     this.#flushes = flushes;
     this.#keyspaces = numbers.map((database) => new Keyspace(isShared ? 0 : database, parts));
     this.garbage = garbage;
+    this.indexes = indexes;
     this.events = new KeyEvents(channels, flushes);
     const misses = new BoundedMap<string, true>(limits.redisMissesMax);
     this.reads = { rules, misses, sinceTime: stampTimeOf(service.keys.nowMs()) };
@@ -68,6 +78,7 @@ export class Databases {
   }
 
   readonly #onChange = (id: string, change: Change, state?: StoredRecord): void => {
+    this.indexes.changed(id);
     if (id === flushesId) this.#flushes.changed(state);
     else this.events.changed(id, change, state);
   };

@@ -3,9 +3,10 @@ import type { Held } from "../../core/commands/key-commands.ts";
 import { stampWallMs } from "../../session/stamp.ts";
 import type { KeyService, SessionService } from "../service.ts";
 import type { Flushes } from "./flushes.ts";
+import type { Indexes } from "./indexes.ts";
 import { databaseCount, flushesId, isPlain, pagePrefix, parseId, treePrefix } from "./key-ids.ts";
 import { limits } from "./limits.ts";
-import { chainOf, hasItems, linksOf, ownerIdName, pagesPrefixOf } from "./pages.ts";
+import { chainOf, linksOf, ownerIdName, pagesPrefixOf } from "./pages.ts";
 import { isMarked, kindOf, stringName, valueIn } from "./record-layout.ts";
 import { rawOf } from "./stored-value.ts";
 
@@ -21,17 +22,21 @@ export class GarbageCollector {
   readonly #service: SessionService;
   readonly #keys: KeyService;
   readonly #flushes: Flushes;
+  readonly #indexes: Indexes;
   /** Since when each of these ids looks like garbage, the oldest first. */
   readonly #emptied = new Map<string, { sinceMs: number; by: Ending }>();
   readonly #orphans = new Map<string, number>();
   #treeCursor = "";
+  /** The last page of an orphaned tree that was ended. */
+  #pageCursor = "";
   /** Undefined: no flush is being collected. */
   #flushCursor: string | undefined;
   /** Where the walk through the backing store goes on; undefined: a step is under way. */
   #storedCursor: string | undefined = "";
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(service: SessionService, flushes: Flushes) {
+  constructor(service: SessionService, flushes: Flushes, indexes: Indexes) {
+    this.#indexes = indexes;
     this.#service = service;
     this.#keys = service.keys;
     this.#flushes = flushes;
@@ -141,7 +146,8 @@ export class GarbageCollector {
       const held = this.#keys.lookUp(id, false);
       if (!held?.isVisible) continue;
       const kind = kindOf(held.record);
-      if (kind !== "string" && !hasItems(this.#keys, held, kind)) this.#discard(held, by);
+      if (kind === "string" || this.#indexes.hasItems(this.#keys, held, kind)) continue;
+      this.#discard(held, by);
     }
     return left < 0;
   }
@@ -175,14 +181,16 @@ export class GarbageCollector {
     let left: number = stepMax;
     for (const [treeId, sinceMs] of this.#orphans) {
       if (sinceMs > dueMs) break;
+      const prefix = pagesPrefixOf(treeId);
+      const after = this.#pageCursor.startsWith(prefix) ? this.#pageCursor : "";
       const ids = this.#isOrphan(treeId)
-        ? [...this.#keys.ids(pagesPrefixOf(treeId), "", Number.POSITIVE_INFINITY), treeId]
+        ? [...this.#keys.ids(prefix, after, left + 1), treeId]
         : [];
       for (const id of ids) {
-        const held = this.#keys.lookUp(id, false);
-        if (!held?.isVisible) continue;
         if (left-- === 0) return true;
-        this.#keys.discard(held, "expiry");
+        const held = this.#keys.lookUp(id, false);
+        if (held?.isVisible) this.#keys.discard(held, "expiry");
+        this.#pageCursor = id;
       }
       this.#orphans.delete(treeId);
     }

@@ -1,5 +1,4 @@
 /** Lists the keys of a database, in the order of their ids. */
-import { limits as frameLimits } from "../protocol/limits.ts";
 import type { Glob } from "./glob.ts";
 import { bytesOfKey, isPlain, keyOfBytes, parseId, prefixesOf, reservedPrefix } from "./key-ids.ts";
 import type { Keyspace } from "./keyspace.ts";
@@ -22,12 +21,13 @@ export function listKeys(
   keyspace: Keyspace,
   { glob, type, count }: KeyQuery,
   position: string,
+  idsMax: number = Math.max(count, limits.redisScanMin),
 ): { keys: string[]; position: string } {
   const [prefix = ""] = /^\p{ASCII}*/u.exec(glob.prefix) ?? [];
   const [named, hashed] = prefixesOf(keyspace.database);
   const ranges = [prefix, named + prefix, hashed];
   const keys: string[] = [];
-  let left = Math.max(count, limits.redisScanMin);
+  let left = idsMax;
   let after = position.slice(1);
   for (let range = Number(position.charAt(0)); range < ranges.length; range++) {
     for (const id of keyspace.keys.ids(ranges[range] as string, after, left + 1)) {
@@ -44,21 +44,18 @@ export function listKeys(
   return { keys, position: "" };
 }
 
-/** Undefined: there are more than `countMax`. */
-export function allKeysLike(
+/** The keys that match, a slice's worth at a time. */
+export function* allKeysLike(
   keyspace: Keyspace,
   glob: Glob,
-  countMax: number,
-): string[] | undefined {
-  const query = { glob, type: undefined, count: frameLimits.listPageMax };
-  const all: string[] = [];
+): Generator<ReturnType<typeof listKeys>> {
+  const query = { glob, type: undefined, count: limits.redisSliceIds };
   let position = "";
   do {
-    const page = listKeys(keyspace, query, position);
-    if (all.push(...page.keys) > countMax) return undefined;
+    const page = listKeys(keyspace, query, position, limits.redisSliceIds);
+    yield page;
     position = page.position;
   } while (position !== "");
-  return all;
 }
 
 /** Counts ids by their prefixes, which takes no time, and so also some keys that have just ended. */

@@ -6,9 +6,10 @@ import type { Value } from "../../session/record.ts";
 import type { KeyService, SessionService } from "../service.ts";
 import type { Flushes } from "./flushes.ts";
 import type { GarbageCollector } from "./garbage-collector.ts";
+import type { Indexes } from "./indexes.ts";
 import { bytesOfKey, idOf, isPlain, parseId, treePrefix } from "./key-ids.ts";
 import { isPartialSpringSave, type LogoutRules } from "./logout-rules.ts";
-import { chainOf, hasItems, linksOf, ownerIdName, ownerIdValue } from "./pages.ts";
+import { chainOf, linksOf, ownerIdName, ownerIdValue } from "./pages.ts";
 import type { ReadSet } from "./read-set.ts";
 import {
   type Change,
@@ -29,6 +30,7 @@ export interface KeyspaceParts {
   readonly service: SessionService;
   readonly flushes: Flushes;
   readonly garbage: GarbageCollector;
+  readonly indexes: Indexes;
   readonly rules: LogoutRules;
   readonly counters: { lateWrites: number };
   /** Whether writes do not wait for peers. */
@@ -55,11 +57,13 @@ export interface StringWrite {
 export class Keyspace {
   readonly database: number;
   readonly keys: KeyService;
+  readonly indexes: Indexes;
   readonly #parts: KeyspaceParts;
 
   constructor(database: number, parts: KeyspaceParts) {
     this.database = database;
     this.keys = parts.service.keys;
+    this.indexes = parts.indexes;
     this.#parts = parts;
   }
 
@@ -94,7 +98,7 @@ export class Keyspace {
 
   exists(slot: Slot): slot is Entry {
     if (slot.kind === undefined || slot.held === undefined) return false;
-    return slot.kind === "string" || hasItems(this.keys, slot.held, slot.kind);
+    return slot.kind === "string" || this.indexes.hasItems(this.keys, slot.held, slot.kind);
   }
 
   find(key: string): Entry | undefined {

@@ -1,7 +1,30 @@
 export const limits = {
   /** The longest command of the Redis protocol, with all its arguments. */
-  redisCommandBytesMax: 4_194_304,
-  redisArgumentsMax: 65_536,
+  redisCommandBytesMax: 12_582_912,
+  redisArgumentsMax: 262_144,
+  /** The memory for an incomplete command has no more to spare, so that a client may hold it. */
+  redisInputSpareBytesMax: 2_097_152,
+  /** A command with more keys or items than the first number runs in parts of the second. */
+  redisAtOnceMax: 256,
+  redisPartItems: 128,
+  /** One slice of a long command writes so many items or bytes, or reads so many pages or ids. */
+  redisSliceItems: 2_048,
+  redisSliceBytes: 1_048_576,
+  redisSlicePages: 64,
+  redisSliceIds: 512,
+  /** The memory for the indexes of large collections, unless the daemon gives another bound. */
+  redisIndexBytesDefault: 33_554_432,
+  /** What an item takes there beside its bytes, and a page. */
+  redisIndexItemBytes: 200,
+  redisIndexPageBytes: 400,
+  /** A write ends an index that no command has used for this long. */
+  redisIndexIdleMs: 600_000,
+  /** At most this often, the use of an index counts as one of its pages in the order of eviction. */
+  redisIndexMarkEveryMs: 2_000,
+  /** A block of the order of a sorted set is split above so many members. */
+  redisSortedBlockMax: 512,
+  /** After so many empty pages, the index is asked whether a collection has items. */
+  redisEmptyPagesMax: 16,
   /** The longest command that is typed by hand. */
   redisInlineBytesMax: 65_536,
   /** How many connections to the TCP port may not have given the password yet, and what each may use. */
@@ -33,10 +56,11 @@ export const limits = {
   scriptBytesMax: 262_144,
   scriptsMax: 4_096,
   scriptCacheBytesMax: 8_388_608,
-  /** Commands between MULTI and EXEC. */
+  /** Commands between MULTI and EXEC, and their bytes. */
   redisQueueMax: 4_096,
+  redisQueueBytesMax: 4_194_304,
   /** How many keys KEYS shows before it refers to SCAN, and how many scans may go on. */
-  redisKeysMax: 100_000,
+  redisKeysMax: 250_000,
   redisCursorsMax: 1_024,
   /** A page of a large collection takes no new item once it has so many, or so many bytes. */
   redisPageItemsMax: 32,

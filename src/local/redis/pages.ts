@@ -11,12 +11,14 @@
 import { randomBytes } from "node:crypto";
 import type { Held } from "../../core/commands/key-commands.ts";
 import type { Resolved } from "../../core/reads/doubts.ts";
-import { limits } from "../../core/reads/limits.ts";
+import { limits as readsLimits } from "../../core/reads/limits.ts";
 import type { StoredRecord } from "../../core/store/stored-record.ts";
+import { hashId } from "../../session/fingerprint.ts";
 import type { Value } from "../../session/record.ts";
 import type { KeyService, SessionService } from "../service.ts";
 import { chainMark, pagePrefix, reservedPrefix, treePrefix } from "./key-ids.ts";
-import { holdsItems, isMarked, type Kind, kindOf } from "./record-layout.ts";
+import { limits } from "./limits.ts";
+import { isMarked, kindOf } from "./record-layout.ts";
 import { storedValue } from "./stored-value.ts";
 
 /** Holds the id of the key in the top page of a tree. */
@@ -36,6 +38,12 @@ const pageIdLengthMax = pagesPrefixOf(treePrefix + newTree()).length + depthMax;
 
 export function newTree(): string {
   return randomBytes(12).toString("base64url");
+}
+
+/** The path of an attribute. The random id of the tree seeds the hash, so that clients cannot crowd one. */
+export function digitsOf(tree: string, name: string): string {
+  const { high } = hashId(hashId({ high: 0, low: 0 }, tree), name);
+  return (high >>> 0).toString(16).padStart(depthMax, "0");
 }
 
 /** A command needs a page that is not here. It has written nothing. */
@@ -99,7 +107,7 @@ export function chainOf(keys: KeyService, { record }: Held): string[] {
   }
 }
 
-function childrenOf(keys: KeyService, held: Held): string[] {
+export function childrenOf(keys: KeyService, held: Held): string[] {
   const linked = linksOf(held.record).map((link) => childOf(held.record.id, link));
   return held.record.id.includes(chainMark) ? linked : [...linked, ...chainOf(keys, held)];
 }
@@ -114,26 +122,20 @@ export function* walkPages(keys: KeyService, top: Held): Generator<Held | undefi
   }
 }
 
-/** A collection with a missing page counts as one that has items. */
-export function hasItems(keys: KeyService, top: Held, kind: Kind): boolean {
-  if (holdsItems(kind, top.record)) return true;
-  for (const page of walkPages(keys, top)) {
-    if (page === undefined || holdsItems(kind, page.record)) return true;
-  }
-  return false;
-}
-
 /** The same service, but it also resolves the doubts about all pages below a doubted record. */
 export function fetchingPages(service: SessionService): SessionService {
   const { keys } = service;
   const descend = (fetched: string[], wanted: string[], done: Resolved) => {
+    let left: number = limits.redisSliceIds;
     for (let id = fetched.pop(); id !== undefined; id = fetched.pop()) {
       const held = keys.lookUp(id, true);
       for (const child of held?.isVisible ? childrenOf(keys, held) : []) {
         (service.check(child, "linked") === undefined ? fetched : wanted).push(child);
+        left -= 1;
       }
+      if (left <= 0) return void setImmediate(descend, fetched, wanted, done);
     }
-    const batch = wanted.splice(0, limits.readRepairBatchMax);
+    const batch = wanted.splice(0, readsLimits.readRepairBatchMax);
     if (batch.length === 0) return done();
     service.resolve(batch, "linked", (failure) =>
       failure ? done(failure) : descend(batch, wanted, done),

@@ -2,8 +2,9 @@
 import type { Held } from "../../core/commands/key-commands.ts";
 import type { StoredRecord } from "../../core/store/stored-record.ts";
 import { limits } from "../../protocol/limits.ts";
-import { ownerName, type Value, valueBytesOf } from "../../session/record.ts";
+import { type Attribute, ownerName, type Value, valueBytesOf } from "../../session/record.ts";
 import { bytesOfKey, hashOf, isShortText, keyOfBytes, reservedPrefix } from "./key-ids.ts";
+import { floatOf } from "./numbers.ts";
 import { emptyText, headerBytesOf, rawOf, storedValue } from "./stored-value.ts";
 
 export type CollectionKind = "hash" | "set" | "zset";
@@ -12,6 +13,16 @@ export type Kind = "string" | CollectionKind;
 export interface Change {
   readonly name: string;
   readonly value: Value | undefined;
+}
+
+/** A field or member. */
+export interface Item {
+  /** One character a byte. */
+  readonly name: string;
+  /** Empty unless it is of a hash. */
+  readonly value: Value;
+  /** 0 unless it is of a sorted set. */
+  readonly score: number;
 }
 
 /** Where a key lies, or would be made. */
@@ -115,6 +126,17 @@ export function packItem(name: string, item: string, value: Value): Value {
   return name.startsWith(hashedPrefix)
     ? storedValue(`${item.length}:${item}${rawOf(value)}`)
     : value;
+}
+
+export function scoreOf(value: Value): number {
+  return floatOf(rawOf(value)) ?? 0;
+}
+
+/** `attribute`: one for which `isItem` holds. */
+export function itemOf(kind: CollectionKind, attribute: Attribute): Item {
+  const [name, value] = unpackItem(kind, attribute.name, attribute.value ?? emptyText);
+  if (kind === "hash") return { name, value, score: 0 };
+  return { name, value: emptyText, score: kind === "zset" ? scoreOf(value) : 0 };
 }
 
 export function unpackItem(kind: CollectionKind, name: string, packed: Value): [string, Value] {

@@ -4,7 +4,7 @@ import { limits as socketLimits } from "../socket/limits.ts";
 import type { SocketCounters } from "../socket/socket-counters.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Channels } from "./channels.ts";
-import type { ClientState, Transaction, Watch } from "./client-state.ts";
+import type { ClientState, Slices, Transaction, Watch } from "./client-state.ts";
 import type { CommandRunner } from "./command-runner.ts";
 import { CommandStream } from "./command-stream.ts";
 import { endSubscriptions } from "./commands/connection.ts";
@@ -40,6 +40,7 @@ export class RedisProtocol implements Protocol, ClientState {
   readonly logins: Logins | undefined;
   isAuthenticated: boolean;
   isBlocked = false;
+  slices: Slices | undefined;
   name = "";
   database = 0;
   isResp3 = false;
@@ -53,8 +54,10 @@ export class RedisProtocol implements Protocol, ClientState {
   /** Messages of its channels that wait for its turn. */
   readonly #messages: Message[] = [];
   #messageBytes = 0;
-  /** The last command, if it had to wait. */
+  /** The last command, if it had to wait or has slices left. */
   #command: Arguments | undefined;
+  /** What its slices keep between them. */
+  #sliceBytes = 0;
   /** The number of commands since it was last authenticated. */
   #unauthenticated = 0;
 
@@ -72,7 +75,9 @@ export class RedisProtocol implements Protocol, ClientState {
   }
 
   get heldBytes(): number {
-    return this.input.heldBytes + this.#messageBytes + (this.transaction?.bytes ?? 0);
+    const commandBytes = this.slices === undefined ? 0 : (this.#command?.bytes ?? 0);
+    const inputBytes = Math.max(this.input.heldBytes, commandBytes);
+    return inputBytes + this.#sliceBytes + this.#messageBytes + (this.transaction?.bytes ?? 0);
   }
 
   tell(pattern: string | undefined, channel: string, text: string): void {
@@ -88,7 +93,8 @@ export class RedisProtocol implements Protocol, ClientState {
     // The writer is shared, and the replies that follow are for this client, too.
     reply.isResp3 = this.isResp3;
     reply.command = this.#command;
-    if (this.#messages.length === 0) return;
+    // A long command may be in the middle of its reply.
+    if (this.#messages.length === 0 || this.slices !== undefined) return;
     for (const { pattern, channel, text } of this.#messages.splice(0)) {
       reply.push(pattern === undefined ? 3 : 4);
       reply.bulk(pattern === undefined ? "message" : "pmessage");
@@ -101,6 +107,7 @@ export class RedisProtocol implements Protocol, ClientState {
 
   runNext(countMax: number): number {
     if (this.isBlocked) return 0;
+    if (this.slices !== undefined) return this.#runSlice(this.slices);
     // Keys are looked up when commands are cut ahead, and nobody without a password may cause that.
     const args = this.input.next(this.isAuthenticated ? countMax : 1);
     if (args === undefined) {
@@ -115,7 +122,8 @@ export class RedisProtocol implements Protocol, ClientState {
     this.#context.reply.command = args;
     if (this.isAuthenticated) this.#context.runner.run(args, this);
     else this.#runUnauthenticated(args);
-    this.#command = this.isBlocked ? args : undefined;
+    this.#command = this.isBlocked || this.slices !== undefined ? args : undefined;
+    if (this.slices !== undefined) return socketLimits.localRequestsPerTurnMax;
     return 1 + Math.floor(args.bytes / socketLimits.localBytesPerRequest);
   }
 
@@ -127,6 +135,16 @@ export class RedisProtocol implements Protocol, ClientState {
   release(): void {
     endSubscriptions(this, this.#context.channels);
     this.logins?.delete(this.connection);
+  }
+
+  /** A slice costs a whole turn. */
+  #runSlice(slices: Slices): number {
+    const next = slices.next();
+    const before = this.#sliceBytes;
+    this.#sliceBytes = next.done ? 0 : next.value;
+    if (next.done) this.slices = this.#command = undefined;
+    else if (next.value > before) this.#context.connections.grew(next.value - before);
+    return socketLimits.localRequestsPerTurnMax;
   }
 
   #runUnauthenticated(args: Arguments): void {

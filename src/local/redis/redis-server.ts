@@ -24,6 +24,9 @@ export interface RedisServerOptions extends SocketOptions, Omit<DatabaseOptions,
 export class RedisCounters extends SocketCounters {
   /** Writes that were dropped since their session was destroyed before; see logout-rules.ts. */
   lateWrites = 0;
+  /** See indexes.ts. */
+  indexesBuilt = 0;
+  indexesEvicted = 0;
   readonly refusals = createRefusalCounters();
 }
 

@@ -40,6 +40,7 @@ export const refusals = {
   messageTooLarge: `ERR a message with its channel has ${protocolLimits.messageBytesMax} bytes at most`,
   cursorUnknown: "ERR this scan is too old; start again with cursor 0",
   keysTooMany: `ERR there are more than ${limits.redisKeysMax} keys; use SCAN`,
+  partlyDone: "ERR only the first part of this command was done",
   stillJoining: "LOADING this node does not have all sessions yet",
   peersSilent: "TRYAGAIN nothing was done: peers have not answered",
   backingUnavailable: "TRYAGAIN nothing was done: the backing store has not answered",

@@ -15,7 +15,7 @@ type Ordinary =
 /** These end the connection, or come with a state of the node that `doctor` shows anyway. */
 type Noticed =
   | ("protocolError" | "clientsTooMany" | "stillJoining" | "leaseMissing")
-  | ("backingUnavailable" | "backlogFull" | "peersSilent")
+  | ("backingUnavailable" | "backlogFull" | "peersSilent" | "partlyDone")
   | ("passwordLate" | "unauthenticatedTooMany" | "unauthenticatedTooLong" | "http");
 
 /**

@@ -23,6 +23,19 @@ export class ReplyWriter extends OutputBuffer {
     this.#counters = counters;
   }
 
+  /** A writer for the same command with memory of its own, which may be kept over several turns. */
+  fork(): ReplyWriter {
+    const fork = new ReplyWriter(this.#counters, this.#onRefused);
+    fork.isResp3 = this.isResp3;
+    fork.command = this.command;
+    return fork;
+  }
+
+  /** What a fork has written. */
+  append(written: Buffer): void {
+    this.copy(written, 0, written.length);
+  }
+
   ok(): void {
     this.#line("+OK\r\n");
   }

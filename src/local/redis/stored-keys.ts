@@ -5,8 +5,9 @@ import type { Held } from "../../core/commands/key-commands.ts";
 import type { BackingService, ScanFailure, SessionService } from "../service.ts";
 import { countStored, scanAll } from "../stored-queries.ts";
 import type { Arguments } from "./arguments.ts";
-import { argumentsFrom, type Call, type Command } from "./command.ts";
+import type { Call, Command } from "./command.ts";
 import { wordsOf } from "./command-names.ts";
+import { isFirstSpringSave } from "./commands/hashes.ts";
 import { readScan, replyKeys } from "./commands/keys.ts";
 import { isConditional } from "./conditional-commands.ts";
 import { Glob } from "./glob.ts";
@@ -29,11 +30,9 @@ export function isRefusedWrite(backing: BackingService, { name }: Command): bool
 }
 
 /** Whether it saves a whole session, and so needs nothing of what its key held. */
-export function isWholeSave(call: Call): boolean {
-  const { command, args } = call;
+export function isWholeSave({ command, args }: Call): boolean {
   const { name } = command;
-  // Only the first save of a session of Spring has this field.
-  if (name === "hset" || name === "hmset") return argumentsFrom(call, 2).includes("creationTime");
+  if (name === "hset" || name === "hmset") return isFirstSpringSave(args);
   if (name === "set") return !isConditional(command, args) && !keepsTtl(args);
   return name === "setex" || name === "psetex";
 }

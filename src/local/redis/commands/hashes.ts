@@ -1,8 +1,10 @@
 import type { Value } from "../../../session/record.ts";
+import type { Arguments } from "../arguments.ts";
 import {
   type Call,
   type Command,
   commit,
+  listOfItems,
   oneKey,
   type Run,
   type RunOn,
@@ -10,6 +12,8 @@ import {
   refuseCount,
   writing,
 } from "../command.ts";
+import type { Item } from "../record-layout.ts";
+import { replyEach } from "../slices.ts";
 import { rawOf } from "../stored-value.ts";
 import { countItems, onItem, onItems, removeItems, replyExists, scanItems } from "./items.ts";
 import { replyValue } from "./strings.ts";
@@ -33,20 +37,33 @@ const setIfNew: RunOn = (call, fields) => {
   if (commit(call, fields, true)) reply.integer(1);
 };
 
-const getAll: RunOn = ({ reply }, fields) => {
-  const all = fields.all();
-  reply.map(all.size);
-  for (const [field, value] of all) {
-    reply.bulk(field);
-    reply.value(value);
+/** Only the first save of a session of Spring has this field. Without it, a part might be dropped. */
+export function isFirstSpringSave(args: Arguments): boolean {
+  const field = "creationTime";
+  for (let index = 2; index < args.count; index++) {
+    if (args.bytesOf(index) === field.length && args.raw(index) === field) return true;
   }
+  return false;
+}
+
+const listOfPairs: Command["list"] = (args) =>
+  isFirstSpringSave(args) ? undefined : { first: 2, step: 2, writtenTo: "hash" };
+
+const getAll: RunOn = (call, fields) => {
+  const { reply } = call;
+  const all = fields.all();
+  reply.map(all.length);
+  replyEach(call, all, ({ name, value }) => {
+    reply.bulk(name);
+    reply.value(value);
+  });
 };
 
-function eachField(show: (call: Call, field: string, value: Value) => void): Run {
+function eachField(show: (call: Call, field: Item) => void): Run {
   return reading("hash", (call, fields) => {
     const all = fields.all();
-    call.reply.array(all.size);
-    for (const [field, value] of all) show(call, field, value);
+    call.reply.array(all.length);
+    replyEach(call, all, (field) => show(call, field));
   });
 }
 
@@ -55,22 +72,39 @@ function length({ reply }: Call, value: Value = ""): void {
 }
 
 export const hashCommands: readonly Command[] = [
-  { name: "hset", arity: -4, keys: oneKey, run: set(({ reply }, count) => reply.integer(count)) },
-  { name: "hmset", arity: -4, keys: oneKey, run: set(({ reply }) => reply.ok()) },
+  {
+    name: "hset",
+    arity: -4,
+    keys: oneKey,
+    list: listOfPairs,
+    run: set(({ reply }, count) => reply.integer(count)),
+  },
+  {
+    name: "hmset",
+    arity: -4,
+    keys: oneKey,
+    list: listOfPairs,
+    run: set(({ reply }) => reply.ok()),
+  },
   { name: "hsetnx", arity: 4, keys: oneKey, run: writing("hash", setIfNew) },
   { name: "hget", arity: 3, keys: oneKey, run: onItem("hash", replyValue) },
-  { name: "hmget", arity: -3, keys: oneKey, run: onItems("hash", replyValue) },
+  { name: "hmget", arity: -3, keys: oneKey, list: listOfItems(), run: onItems("hash", replyValue) },
   { name: "hgetall", arity: 2, keys: oneKey, run: reading("hash", getAll) },
-  { name: "hdel", arity: -3, keys: oneKey, run: removeItems("hash") },
+  { name: "hdel", arity: -3, keys: oneKey, list: listOfItems("hash"), run: removeItems("hash") },
   { name: "hexists", arity: 3, keys: oneKey, run: onItem("hash", replyExists) },
   { name: "hstrlen", arity: 3, keys: oneKey, run: onItem("hash", length) },
   { name: "hlen", arity: 2, keys: oneKey, run: countItems("hash") },
-  { name: "hkeys", arity: 2, keys: oneKey, run: eachField(({ reply }, name) => reply.bulk(name)) },
+  {
+    name: "hkeys",
+    arity: 2,
+    keys: oneKey,
+    run: eachField(({ reply }, { name }) => reply.bulk(name)),
+  },
   {
     name: "hvals",
     arity: 2,
     keys: oneKey,
-    run: eachField(({ reply }, _, value) => reply.value(value)),
+    run: eachField(({ reply }, { value }) => reply.value(value)),
   },
   { name: "hscan", arity: -3, keys: oneKey, run: scanItems("hash") },
 ];

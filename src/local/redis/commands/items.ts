@@ -1,7 +1,11 @@
 /** What hashes, sets and sorted sets have in common. */
 import type { Value } from "../../../session/record.ts";
+import type { Slices } from "../client-state.ts";
 import { argumentsFrom, type Call, commit, type Run, reading, writing } from "../command.ts";
-import type { CollectionKind } from "../record-layout.ts";
+import type { Glob } from "../glob.ts";
+import { scoreText } from "../numbers.ts";
+import type { CollectionKind, Item } from "../record-layout.ts";
+import { eachOf, runSlices } from "../slices.ts";
 import { readScan } from "./keys.ts";
 
 export function removeItems(kind: CollectionKind): Run {
@@ -12,7 +16,7 @@ export function removeItems(kind: CollectionKind): Run {
 }
 
 export function countItems(kind: CollectionKind): Run {
-  return reading(kind, ({ reply }, items) => reply.integer(items.all().size));
+  return reading(kind, ({ reply }, items) => reply.integer(items.count()));
 }
 
 /** A command about one item. */
@@ -33,19 +37,24 @@ export function replyExists({ reply }: Call, value?: Value): void {
   reply.integer(value === undefined ? 0 : 1);
 }
 
-/** All items come at once, as Redis does with small collections. */
+/** All items come in one reply, as Redis does with small collections. */
 export function scanItems(kind: CollectionKind): Run {
   return reading(kind, (call, items) => {
-    const { reply } = call;
     const scan = readScan(call, 2);
-    if (scan === undefined) return;
-    const shown = [...items.all()].filter(([item]) => scan.glob.matches(item));
-    reply.array(2);
-    reply.bulk("0");
-    reply.array(kind === "set" ? shown.length : 2 * shown.length);
-    for (const [item, value] of shown) {
-      reply.bulk(item);
-      if (kind !== "set") reply.value(value);
-    }
+    if (scan !== undefined) runSlices(call, replyMatching(call, kind, items.all(), scan.glob));
+  });
+}
+
+function* replyMatching(call: Call, kind: CollectionKind, all: Item[], glob: Glob): Slices {
+  const { reply } = call;
+  const shown: Item[] = [];
+  yield* eachOf(call, all, (item) => glob.matches(item.name) && shown.push(item));
+  reply.array(2);
+  reply.bulk("0");
+  reply.array(kind === "set" ? shown.length : 2 * shown.length);
+  yield* eachOf(call, shown, ({ name, value, score }) => {
+    reply.bulk(name);
+    if (kind === "hash") reply.value(value);
+    else if (kind === "zset") reply.bulk(scoreText(score));
   });
 }

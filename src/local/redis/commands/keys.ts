@@ -1,5 +1,6 @@
 import { limits as commandsLimits } from "../../../core/commands/limits.ts";
 import { limits as frameLimits } from "../../protocol/limits.ts";
+import type { Slices } from "../client-state.ts";
 import { Collection } from "../collection.ts";
 import {
   allKeys,
@@ -7,6 +8,7 @@ import {
   type Command,
   findFor,
   keyOf,
+  listOfKeys,
   oneKey,
   type Run,
   replyOk,
@@ -14,9 +16,12 @@ import {
 import { Glob } from "../glob.ts";
 import { allKeysLike, estimateKeys, type KeyQuery, listKeys } from "../key-listing.ts";
 import { limits } from "../limits.ts";
+import { scoreText } from "../numbers.ts";
 import { chainOf } from "../pages.ts";
 import { type Entry, isNative } from "../record-layout.ts";
 import type { Refusal } from "../refusals.ts";
+import { replyEach, runSlices } from "../slices.ts";
+import { storedValue } from "../stored-value.ts";
 
 function del({ client, keys, keyspace, reply }: Call): void {
   reply.integer(keys.filter((key) => keyspace.delete(key, client.readSet)).length);
@@ -50,7 +55,9 @@ function move({ client, keyspace }: Call, source: Entry, newKey: string): Refusa
   const members = new Collection(keyspace, source, kind, true).all();
   keyspace.delete(newKey, client.readSet);
   const target = new Collection(keyspace, keyspace.locate(newKey), kind, false);
-  for (const [member, score] of members) target.put(member, score);
+  for (const { name, score } of members) {
+    target.put(name, kind === "zset" ? storedValue(scoreText(score)) : undefined);
+  }
   const refusal = target.commit(client.readSet, true);
   if (refusal !== undefined) return refusal;
   if (held.expiresAtMs > 0) keyspace.expire(keyspace.find(newKey) as Entry, held.expiresAtMs);
@@ -91,9 +98,9 @@ export function readScan(
   return scan;
 }
 
-export function replyKeys({ reply }: Call, keys: readonly string[]): void {
-  reply.array(keys.length);
-  for (const key of keys) reply.bulk(key);
+export function replyKeys(call: Call, keys: readonly string[]): void {
+  call.reply.array(keys.length);
+  replyEach(call, keys, (key) => call.reply.bulk(key));
 }
 
 const scan: Run = (call) => {
@@ -108,18 +115,27 @@ const scan: Run = (call) => {
   replyKeys(call, page.keys);
 };
 
-function keysLike(call: Call): void {
-  const keys = allKeysLike(call.keyspace, new Glob(call.args.raw(1)), limits.redisKeysMax);
-  if (keys === undefined) call.reply.refuse("keysTooMany");
-  else replyKeys(call, keys);
+function* keysLike({ args, keyspace, reply }: Call): Slices {
+  const found = reply.fork();
+  let count = 0;
+  for (const { keys, position } of allKeysLike(keyspace, new Glob(args.raw(1)))) {
+    count += keys.length;
+    if (count > limits.redisKeysMax) return reply.refuse("keysTooMany");
+    for (const key of keys) found.bulk(key);
+    if (position !== "") yield found.position;
+  }
+  reply.array(count);
+  reply.append(found.written());
 }
 
-function size({ keyspace, reply, service }: Call): void {
-  const isSmall = service.count() <= commandsLimits.listScanMax;
-  const keys = isSmall
-    ? allKeysLike(keyspace, new Glob("*"), commandsLimits.listScanMax)
-    : undefined;
-  reply.integer(keys?.length ?? estimateKeys(keyspace));
+function* size({ keyspace, reply, service }: Call): Slices {
+  if (service.count() > commandsLimits.listScanMax) return reply.integer(estimateKeys(keyspace));
+  let count = 0;
+  for (const { keys, position } of allKeysLike(keyspace, new Glob("*"))) {
+    count += keys.length;
+    if (position !== "") yield 0;
+  }
+  reply.integer(count);
 }
 
 function flush(isAll: boolean): Run {
@@ -133,17 +149,17 @@ function flush(isAll: boolean): Run {
 }
 
 export const keyCommands: readonly Command[] = [
-  { name: "del", arity: -2, keys: allKeys, run: del },
-  { name: "unlink", arity: -2, keys: allKeys, run: del },
-  { name: "exists", arity: -2, keys: allKeys, run: exists },
-  { name: "touch", arity: -2, keys: allKeys, run: exists },
+  { name: "del", arity: -2, keys: allKeys, list: listOfKeys, run: del },
+  { name: "unlink", arity: -2, keys: allKeys, list: listOfKeys, run: del },
+  { name: "exists", arity: -2, keys: allKeys, list: listOfKeys, run: exists },
+  { name: "touch", arity: -2, keys: allKeys, list: listOfKeys, run: exists },
   { name: "type", arity: 2, keys: oneKey, run: type },
   { name: "object", arity: 3, keys: [2, 2, 1], run: object },
   { name: "rename", arity: 3, keys: [1, 2, 1], run: rename(false) },
   { name: "renamenx", arity: 3, keys: [1, 2, 1], run: rename(true) },
   { name: "scan", arity: -2, isAboutAll: true, run: scan },
-  { name: "keys", arity: 2, isAboutAll: true, run: keysLike },
-  { name: "dbsize", arity: 1, isAboutAll: true, run: size },
+  { name: "keys", arity: 2, isAboutAll: true, run: (call) => runSlices(call, keysLike(call)) },
+  { name: "dbsize", arity: 1, isAboutAll: true, run: (call) => runSlices(call, size(call)) },
   { name: "flushdb", arity: -1, isAboutAll: true, run: flush(false) },
   { name: "flushall", arity: -1, isAboutAll: true, run: flush(true) },
 ];

@@ -1,18 +1,29 @@
-/** Sorted sets. No order is stored, so a command about ranks or ranges reads all members. */
+/** Sorted sets. No order is stored; that of a large one is kept in its index. */
 import type { Value } from "../../../session/record.ts";
 import type { Collection } from "../collection.ts";
-import { type Call, type Command, commit, oneKey, type Run, reading, writing } from "../command.ts";
+import {
+  type Call,
+  type Command,
+  commit,
+  keyOf,
+  listOfItems,
+  oneKey,
+  type Run,
+  reading,
+  writing,
+} from "../command.ts";
+import { cut, type Parts, runParts } from "../command-parts.ts";
+import { limits } from "../limits.ts";
 import { floatOf, integerOf, scoreText } from "../numbers.ts";
+import { type Item, scoreOf } from "../record-layout.ts";
+import { replyEach, runSlices } from "../slices.ts";
+import type { SortedItems } from "../sorted-items.ts";
 import { rawOf, storedValue } from "../stored-value.ts";
 import { countItems, onItem, removeItems, scanItems } from "./items.ts";
 
 interface Scored {
   readonly member: string;
   readonly score: number;
-}
-
-function scoreOf(value: Value): number {
-  return floatOf(rawOf(value)) ?? 0;
 }
 
 const addOptions = ["NX", "XX", "GT", "LT", "CH", "INCR"];
@@ -56,6 +67,15 @@ function add(...given: string[]): Run {
   };
 }
 
+/** A ZADD with a condition or a wrong score is not cut, since it has to be done wholly or not at all. */
+const listOfPairs: Command["list"] = (args) => {
+  const first = args.word(2) === "CH" ? 3 : 2;
+  for (let index = first; index < args.count; index += 2) {
+    if ((args.integer(index) ?? floatOf(args.raw(index))) === undefined) return undefined;
+  }
+  return { first, step: 2, writtenTo: "zset" };
+};
+
 function addPairs(call: Call, members: Collection, pairs: Scored[], options: Set<string>): void {
   const { reply } = call;
   let count = 0;
@@ -79,23 +99,23 @@ function addPairs(call: Call, members: Collection, pairs: Scored[], options: Set
   else reply.double(scoreText(last));
 }
 
-/** By score, then by the bytes of the member. */
-function sorted(members: Collection): Scored[] {
-  return [...members.all()]
-    .map(([member, value]) => ({ member, score: scoreOf(value) }))
-    .sort((a, b) => a.score - b.score || (a.member < b.member ? -1 : 1));
-}
-
-type Choice = (all: readonly Scored[]) => readonly Scored[];
+/** The ranks of a range in ascending order, without its end. */
+type Span = readonly [start: number, end: number];
+type Choice = (all: SortedItems) => Span;
 type By = "rank" | "score" | "lex";
 
 /** Reads the range in arguments 2 and 3, or refuses the command. */
 function readRange({ args, reply }: Call, by: By, isReversed = false): Choice | undefined {
   const given = [args.raw(2), args.raw(3)];
   if (by === "rank") {
-    const [start, end] = given.map(integerOf);
-    if (start === undefined || end === undefined) return void reply.refuse("notInteger");
-    return (all) => all.slice(Number(start), end === -1n ? undefined : Number(end + 1n));
+    const [first, last] = given.map(integerOf);
+    if (first === undefined || last === undefined) return void reply.refuse("notInteger");
+    return ({ size }) => {
+      const rankOf = (index: bigint) => Number(index) + (index < 0n ? size : 0);
+      const start = Math.min(size, Math.max(0, rankOf(first)));
+      const end = Math.min(size, Math.max(start, rankOf(last) + 1));
+      return isReversed ? [size - end, size - start] : [start, end];
+    };
   }
   const [low, high] = (isReversed ? given.reverse() : given).map(
     by === "lex" ? lexBound : scoreBound,
@@ -104,11 +124,20 @@ function readRange({ args, reply }: Call, by: By, isReversed = false): Choice | 
     const text = by === "lex" ? "ERR min or max not valid string range item" : undefined;
     return void reply.refuse("notRange", text);
   }
-  return (all) => all.filter((one) => low(one, 1) && high(one, -1));
+  return (all) => {
+    const start = all.rank((one) => !low(one, 1));
+    return [
+      start,
+      Math.max(
+        start,
+        all.rank((one) => high(one, -1)),
+      ),
+    ];
+  };
 }
 
 /** Whether a member lies on this side of a bound: 1 is above it, and -1 below. */
-type Bound = (one: Scored, side: 1 | -1) => boolean;
+type Bound = (one: Item, side: 1 | -1) => boolean;
 
 function isOnSide<T>(value: T, bound: T, isOpen: boolean, side: 1 | -1): boolean {
   return value === bound ? !isOpen : value > bound === side > 0;
@@ -122,10 +151,11 @@ function scoreBound(text: string): Bound | undefined {
     : ({ score }, side) => isOnSide(score, bound, isOpen, side);
 }
 
+/** As in Redis, it is meant for members with equal scores. */
 function lexBound(text: string): Bound | undefined {
   if (text === "-" || text === "+") return (_, side) => (text === "-") === side > 0;
   if (!/^[([]/.test(text)) return undefined;
-  return ({ member }, side) => isOnSide(member, text.slice(1), text.startsWith("("), side);
+  return ({ name }, side) => isOnSide(name, text.slice(1), text.startsWith("("), side);
 }
 
 interface RangeOptions {
@@ -171,27 +201,35 @@ function range(by?: By, isReversed?: boolean): Run {
     if (options === undefined || choose === undefined) return;
     const [offset, count] = options.limit ?? [0, -1];
     reading("zset", (_, members) => {
-      const all = sorted(members);
-      const found = offset < 0 ? [] : choose(options.isReversed ? all.reverse() : all);
-      show(call, found.slice(offset, count < 0 ? undefined : offset + count), options.hasScores);
+      const all = members.sorted();
+      const [start, end] = choose(all);
+      const left = offset < 0 ? 0 : Math.max(0, end - start - offset);
+      const length = count < 0 ? left : Math.min(count, left);
+      const first = options.isReversed ? end - offset - length : start + offset;
+      const found = all.slice(first, first + length);
+      show(call, options.isReversed ? found.reverse() : found, options.hasScores);
     })(call);
   };
 }
 
-function show({ reply }: Call, found: readonly Scored[], hasScores = false): void {
+function show(call: Call, found: readonly Item[], hasScores = false): void {
+  const { reply } = call;
   const isFlat = hasScores && !reply.isResp3;
   reply.array(isFlat ? 2 * found.length : found.length);
-  for (const { member, score } of found) {
+  replyEach(call, found, ({ name, score }) => {
     if (hasScores && reply.isResp3) reply.array(2);
-    reply.bulk(member);
+    reply.bulk(name);
     if (hasScores) reply.double(scoreText(score));
-  }
+  });
 }
 
 function count(call: Call): void {
   const choose = readRange(call, "score");
   if (choose === undefined) return;
-  reading("zset", ({ reply }, members) => reply.integer(choose(sorted(members)).length))(call);
+  reading("zset", ({ reply }, members) => {
+    const [start, end] = choose(members.sorted());
+    reply.integer(end - start);
+  })(call);
 }
 
 function removeRange(by: By): Run {
@@ -199,10 +237,39 @@ function removeRange(by: By): Run {
     const choose = readRange(call, by);
     if (choose === undefined) return;
     writing("zset", (_, members) => {
-      const removed = choose(sorted(members)).filter(({ member }) => members.remove(member));
-      if (commit(call, members)) call.reply.integer(removed.length);
+      const all = members.sorted();
+      const chosen = all.slice(...choose(all));
+      if (call.isQueued || chosen.length <= limits.redisAtOnceMax) remove(call, members, chosen);
+      else runSlices(call, runParts(call, removalsOf(call, chosen)));
     })(call);
   };
+}
+
+function remove(call: Call, members: Collection, chosen: readonly Item[]): void {
+  const removed = chosen.filter(({ name }) => members.remove(name));
+  if (commit(call, members)) call.reply.integer(removed.length);
+}
+
+/** A member that has got another score meanwhile stays, as if that write had come afterwards. */
+function removalsOf(whole: Call, chosen: readonly Item[]): Parts {
+  const { command, args, keyspace } = whole;
+  const target = {
+    keyspace,
+    key: keyOf(whole),
+    kind: "zset",
+    itemAt: (at: number) => (chosen[at] as Item).name,
+  } as const;
+  return cut(chosen.length, target, (places) => {
+    const part = places.map((at) => chosen[at] as Item);
+    const run = writing("zset", (call, members) => {
+      const unchanged = part.filter(({ name, score }) => {
+        const value = members.get(name);
+        return value !== undefined && scoreOf(value) === score;
+      });
+      remove(call, members, unchanged);
+    });
+    return { command: { ...command, run }, args };
+  });
 }
 
 function replyScore({ reply }: Call, value?: Value): void {
@@ -211,9 +278,9 @@ function replyScore({ reply }: Call, value?: Value): void {
 }
 
 export const sortedSetCommands: readonly Command[] = [
-  { name: "zadd", arity: -4, keys: oneKey, run: add() },
+  { name: "zadd", arity: -4, keys: oneKey, list: listOfPairs, run: add() },
   { name: "zincrby", arity: 4, keys: oneKey, run: add("INCR") },
-  { name: "zrem", arity: -3, keys: oneKey, run: removeItems("zset") },
+  { name: "zrem", arity: -3, keys: oneKey, list: listOfItems("zset"), run: removeItems("zset") },
   { name: "zscore", arity: 3, keys: oneKey, run: onItem("zset", replyScore) },
   { name: "zcard", arity: 2, keys: oneKey, run: countItems("zset") },
   { name: "zcount", arity: 4, keys: oneKey, run: count },

@@ -1,10 +1,32 @@
+import type { Arguments } from "../arguments.ts";
 import { allKeys, type Call, type Command } from "../command.ts";
-import { idOf } from "../key-ids.ts";
+import type { IndexedItems } from "../indexed-items.ts";
+import type { IndexNeed } from "../indexes.ts";
+import { idOf, keyOfBytes } from "../key-ids.ts";
 import type { Keyspace } from "../keyspace.ts";
-import { walkPages } from "../pages.ts";
+import { childrenOf } from "../pages.ts";
+import type { Slot } from "../record-layout.ts";
+
+/** The commands that use the index of a large key: for its size only, or for its items. */
+const counting: ReadonlySet<string> = new Set(["hlen", "scard", "zcard"]);
+const listing: ReadonlySet<string> = new Set([
+  ...["hgetall", "hkeys", "hvals", "hscan", "smembers", "sscan", "zscan", "zcount"],
+  ...["zrange", "zrevrange", "zrangebyscore", "zrevrangebyscore"],
+  ...["zremrangebyscore", "zremrangebyrank"],
+]);
+
+/** Undefined: the key has no pages. */
+function indexOf(
+  { keys, indexes }: Keyspace,
+  { held, kind }: Slot,
+  need: IndexNeed,
+): IndexedItems | undefined {
+  if (held === undefined || kind === undefined || kind === "string") return undefined;
+  return childrenOf(keys, held).length > 0 ? indexes.present(held, kind, need) : undefined;
+}
 
 /** Changes with each write to a key, also to its TTL or to one of its pages, and with its end. */
-function versionOf(keyspace: Keyspace, key: string): string {
+function versionOf(keyspace: Keyspace, key: string, mayWait: boolean): string {
   const slot = keyspace.locate(key);
   const { held } = slot;
   if (held === undefined) return "";
@@ -12,21 +34,35 @@ function versionOf(keyspace: Keyspace, key: string): string {
     return held.record.place === "tombstones" ? `deleted ${held.record.life.stamp.time}` : "";
   }
   let sum = BigInt(held.expiresAtMs) + BigInt(held.record.floor.time);
-  for (const page of walkPages(keyspace.keys, held)) {
-    for (const { stamp } of page?.record.inPlace() ?? []) sum += BigInt(stamp.time);
-  }
+  for (const { stamp } of held.record.inPlace()) sum += BigInt(stamp.time);
+  sum += BigInt(indexOf(keyspace, slot, { hasContent: false, mayWait })?.stampSum ?? 0);
   return String(sum);
 }
 
 function isChanged({ client }: Call): boolean {
   for (const { keyspace, key, version } of client.watched.values()) {
-    if (versionOf(keyspace, key) !== version) return true;
+    if (versionOf(keyspace, key, false) !== version) return true;
   }
   return false;
 }
 
+/**
+ * Throws `IndexPending` while the transaction can still wait. It does so once for each command, since
+ * an index without room may be gone again when the lease is there.
+ */
+function prepareIndexes({ client: { transaction }, keyspace }: Call): void {
+  while (transaction !== undefined && transaction.prepared < transaction.queue.length) {
+    const args = transaction.queue[transaction.prepared++] as Arguments;
+    const name = args.raw(0).toLowerCase();
+    if (!counting.has(name) && !listing.has(name)) continue;
+    const slot = keyspace.locate(keyOfBytes(args.raw(1)));
+    indexOf(keyspace, slot, { hasContent: listing.has(name), mayWait: true });
+  }
+}
+
 /** Runs the queued commands in one turn, so that no other client comes in between. */
 function exec(call: Call): void {
+  prepareIndexes(call);
   const { client, reply, runQueued } = call;
   const { transaction } = client;
   client.transaction = undefined;
@@ -51,7 +87,7 @@ export const transactionCommands: readonly Command[] = [
     isNotQueued: true,
     run: ({ client, reply }) => {
       if (client.transaction !== undefined) return reply.refuse("nestedMulti");
-      client.transaction = { queue: [], bytes: 0, isBroken: false };
+      client.transaction = { queue: [], bytes: 0, isBroken: false, prepared: 0 };
       reply.ok();
     },
   },
@@ -79,7 +115,7 @@ export const transactionCommands: readonly Command[] = [
       for (const key of keys) {
         const id = idOf(keyspace.database, key);
         if (client.watched.has(id)) continue;
-        client.watched.set(id, { keyspace, key, version: versionOf(keyspace, key) });
+        client.watched.set(id, { keyspace, key, version: versionOf(keyspace, key, true) });
       }
       reply.ok();
     },
