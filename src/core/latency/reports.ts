@@ -36,6 +36,10 @@ export class Reports {
     return Math.min(this.#sendMs, ...[...this.#heard.values()].map(({ endMs }) => endMs));
   }
 
+  get own(): Report {
+    return this.#own;
+  }
+
   says(peer: Peer, trouble: Trouble, boot: BootId): boolean {
     return this.#heard.get(peer)?.[trouble].includes(boot) ?? false;
   }

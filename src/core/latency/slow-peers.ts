@@ -53,7 +53,9 @@ export class SlowPeers {
     if (!isMeasured(peer) || nowMs < peer.roundTrips.nextMs) return;
     peer.roundTrips.asked(nowMs);
     this.#counters.echoes += 1;
-    this.#outbox.unicast(peer.address, [{ tag: Tag.echoRequest, sentMs: Math.floor(nowMs) }]);
+    const request = { tag: Tag.echoRequest, sentMs: Math.floor(nowMs) };
+    // A lossy node that missed a few reports in a row would claim to be the coordinator again.
+    this.#outbox.unicast(peer.address, peer.isSlow ? [request, this.reports.own] : [request]);
     this.dueMs = Math.min(this.dueMs, nowMs + limits.echoEveryMs);
   }
 
