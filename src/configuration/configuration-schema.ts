@@ -87,6 +87,8 @@ export interface Configuration {
     readonly tombstoneRetentionMs: number;
     readonly tombstonesMax: number;
     readonly stubsMax: number;
+    /** Patterns of keys and ids that a full node keeps like the sessions of returning users. */
+    readonly evictLast: readonly string[];
     /** Where sessions are kept on disk; empty: nowhere. */
     readonly directory: string;
     /** How long a change may wait to be on disk. */
@@ -218,6 +220,11 @@ export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationVa
   }),
   "sessions.tombstonesMax": integer({ default: 1_000_000, min: 1, max: entriesMax }),
   "sessions.stubsMax": integer({ default: 4_000_000, min: 1, max: entriesMax }),
+  "sessions.evictLast": list({
+    allowed: `a list of at most ${limits.evictLastMax} patterns such as "token:*,refresh:*"`,
+    max: limits.evictLastMax,
+    accept: (pattern) => pattern !== "",
+  }),
   "sessions.directory": path({ emptyMeans: "none", bytesMax: directoryPathBytesMax }),
   "sessions.flushMs": duration({ default: 1_000, min: 10, max: protocolLimits.durationMsMax }),
   "backing.url": text({

@@ -99,6 +99,7 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
       tombstoneRetentionMs: value("sessions.tombstoneRetentionMs"),
       tombstonesMax: value("sessions.tombstonesMax"),
       stubsMax: value("sessions.stubsMax"),
+      evictLast: value("sessions.evictLast"),
       directory: value("sessions.directory"),
       flushMs: value("sessions.flushMs"),
     },

@@ -206,6 +206,10 @@ export class Counters {
     evicted: 0,
     /** Those of the evicted sessions that nobody had come back for. */
     evictedOneVisit: 0,
+    /** Those that were of returning users, locks, and keys of Redis that are no known sessions. */
+    evictedUsers: 0,
+    evictedLocks: 0,
+    evictedKeys: 0,
     /** Reads that told peers that somebody has come back for a session. */
     returnsTold: 0,
     expired: 0,

@@ -36,8 +36,9 @@ const publicNames = {
   backing: ["hits", "misses", "reads", "readsFailed", "readsRefused", "copiesTaken", "writes",
     "writesNeedless", "writesFailed", "takenOver", "deltasRefused", "evicted", "invalidations",
     "storeLosses", "foreignNotices"],
-  store: ["evicted", "evictedOneVisit", "returnsTold", "expired", "tombstonesDropped",
-    "minorTombstonesDropped", "stubsDropped", "endedOnArrival", "earlyEndsDropped"],
+  store: ["evicted", "evictedOneVisit", "evictedUsers", "evictedLocks", "evictedKeys",
+    "returnsTold", "expired", "tombstonesDropped", "minorTombstonesDropped", "stubsDropped",
+    "endedOnArrival", "earlyEndsDropped"],
 } as const satisfies { [Group in keyof Counters]: readonly (keyof Counters[Group])[] };
 
 export function publicCounters(counters: Counters, group: keyof Counters): Record<string, unknown> {

@@ -4,6 +4,7 @@ import { OperatorError } from "../base/operator-error.ts";
 import { type Configuration, resolveNodeName } from "../configuration/configuration.ts";
 import type { Linger } from "../core/lifecycle/handover.ts";
 import type { CoreEvent } from "../core/outbox.ts";
+import { classifier } from "../local/eviction-classes.ts";
 import { Driver, type DriverOptions } from "../net/driver.ts";
 import type { ChosenInterface } from "../net/interface-choice.ts";
 import { systemLookup } from "../net/seed-resolver.ts";
@@ -187,7 +188,7 @@ function driverOptions(
   onEvent: DriverOptions["onEvent"],
   onCloned: () => void,
 ): DriverOptions {
-  const { gossip, sessions } = configuration;
+  const { gossip, sessions, local } = configuration;
   return {
     boot,
     seed: randomSeed(),
@@ -200,6 +201,7 @@ function driverOptions(
       tombstonesMax: sessions.tombstonesMax,
       tombstoneRetentionMs: sessions.tombstoneRetentionMs,
       stubsMax: memoryRoom(processMemory(), sessions).stubsMax,
+      classify: classifier({ logoutRules: local.redisLogoutRules, evictLast: sessions.evictLast }),
       mode: gossip.mode,
       seeds: gossip.peers,
       discoveryMs: gossip.discoveryMs,

@@ -4,4 +4,6 @@ export const limits = {
    * and one more bucket follows the last.
    */
   waitBoundsMs: [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000],
+  /** A key that is charged more is no lock, however it was written. */
+  lockBytesMax: 512,
 } as const;

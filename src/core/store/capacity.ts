@@ -1,15 +1,18 @@
 import { assert } from "../../base/assert.ts";
 import { hasLife } from "../../session/record.ts";
+import type { Classifier } from "./eviction-class.ts";
 import { limits } from "./limits.ts";
 import type { PackedSessions } from "./packed-sessions.ts";
+import { type Segment, Segments, type Shortage } from "./segments.ts";
 import { type StoredRecord, tombstoneBytesMax } from "./stored-record.ts";
 import type { Tombstones } from "./tombstones.ts";
-import { UseOrder } from "./use-order.ts";
 
 export interface CapacityBounds {
   readonly bytesMax: number;
   readonly countMax: number;
   readonly tombstonesMax: number;
+  /** By default all records are sessions. */
+  readonly classify?: Classifier;
 }
 
 /** Memory in bytes, as sessions are charged. */
@@ -27,7 +30,7 @@ export interface StoreMemory {
 export interface Leavers {
   read(row: number): StoredRecord;
   /** The record has to leave the store. It is in no order of use any more. */
-  evicted(record: StoredRecord, wasProtected: boolean): void;
+  evicted(record: StoredRecord, from: Segment): void;
   /** Whether the record should stay if another one can leave. */
   isPinned(record: StoredRecord): boolean;
   /** The oldest tombstone has to leave. */
@@ -43,10 +46,8 @@ const fullShare = 0.97;
 const roomyShare = 0.8;
 
 /**
- * Decides whether there is room for a record. Sessions are bounded by bytes and by count, in a
- * segmented LRU (Karedla, Love and Wherry 1994): a session is on probation until somebody comes back
- * for it, and those on probation leave first, so that a crawler evicts only its own. They keep a share
- * of the room, or no new user could come back.
+ * Decides whether there is room for a record. Sessions are bounded by bytes and by count, and
+ * `Segments` says which of them leave.
  *
  * Tombstones have bounds of their own. Both share the memory that there is: tombstones take half of it
  * at most, or what sessions may not take anyway.
@@ -55,8 +56,8 @@ export class StoreCapacity implements StoreMemory {
   readonly #bounds: CapacityBounds;
   readonly #leavers: Leavers;
   readonly #packed: Pick<PackedSessions, "isFull">;
-  readonly #probation: UseOrder;
-  readonly #protected: UseOrder;
+  readonly #segments: Segments;
+  readonly #classify: Classifier;
   readonly #tombstones: Pick<Tombstones, "size" | "bytes" | "isFull">;
   #memoryMax = Number.POSITIVE_INFINITY;
 
@@ -68,14 +69,14 @@ export class StoreCapacity implements StoreMemory {
   ) {
     this.#bounds = bounds;
     this.#packed = sessions;
-    this.#probation = new UseOrder(sessions.rows, false);
-    this.#protected = new UseOrder(sessions.rows, true);
+    this.#segments = new Segments(sessions.rows);
+    this.#classify = bounds.classify ?? (() => "session");
     this.#tombstones = tombstones;
     this.#leavers = leavers;
   }
 
   get sessions(): number {
-    return this.#probation.size + this.#protected.size;
+    return this.#segments.size;
   }
 
   get tombstones(): number {
@@ -84,7 +85,7 @@ export class StoreCapacity implements StoreMemory {
 
   /** The charge of the sessions. */
   get bytes(): number {
-    return this.#probation.bytes + this.#protected.bytes;
+    return this.#segments.bytes;
   }
 
   get chargedBytes(): number {
@@ -115,46 +116,47 @@ export class StoreCapacity implements StoreMemory {
    */
   used(row: number): void {
     const isHalfFull = this.sessions * 2 > this.#bounds.countMax || this.bytes * 2 > this.bytesMax;
-    if (isHalfFull) this.#orderOf(row).use(row);
+    if (isHalfFull) this.#segments.of(row).use(row);
   }
 
   /** Somebody has come back for a session. False: it was protected already. */
   protect(row: number): boolean {
-    if (this.#protected.has(row)) return false;
+    const { isProbation, promoted } = this.#segments.of(row);
+    if (!isProbation) return false;
     const { bytes } = this.#leavers.read(row);
-    this.#probation.remove(row, bytes);
-    this.#protected.add(row, bytes);
+    this.#segments.remove(row, bytes);
+    this.#segments.add(row, bytes, promoted);
     return true;
   }
 
-  /** Whether sessions on probation would give way to a protected one. */
-  get hasSurplus(): boolean {
-    const { size, bytes } = this.#probation;
-    const share = limits.probationShare;
-    return bytes > this.bytesMax * share || size > this.#bounds.countMax * share;
+  /** Whether a live record that is not here matters more than those that it would evict. */
+  outranks(record: StoredRecord): boolean {
+    const target = this.#segmentFor(record, undefined);
+    const shortage =
+      this.#countLeft > 0 ? this.#ofBytes(target, record.charge) : this.#ofRows(target);
+    return this.#segments.outranks({ ...shortage, target });
   }
 
-  /** Makes room for a new or changed record, which was packed where it belongs. */
-  put(record: StoredRecord): void {
+  /** Makes room for a new or changed record, which was packed where it belongs. `isLoaded`: see `Shortage`. */
+  put(record: StoredRecord, isLoaded = false): void {
     if (!record.life.alive && hasLife(record)) {
       record.place = "tombstones";
       this.#makeRoom();
       return;
     }
     const bytes = record.charge;
-    const before = record.place === "sessions" ? this.#orderOf(record.row) : undefined;
-    const order =
-      before === this.#protected || record.hasReturned ? this.#protected : this.#probation;
+    const before = record.place === "sessions" ? this.#segments.of(record.row) : undefined;
+    const segment = this.#segmentFor(record, before);
     // A record whose charge is the same keeps its turn.
-    if (order === before && bytes === record.bytes) return;
+    if (segment === before && bytes === record.bytes) return;
     this.take(record);
     record.bytes = bytes;
-    this.#putSession(record, order);
+    this.#putSession(record, segment, isLoaded);
   }
 
   /** The session leaves the order of use, and is charged for no longer. */
   take(record: StoredRecord): void {
-    if (record.place === "sessions") this.#orderOf(record.row).remove(record.row, record.bytes);
+    if (record.place === "sessions") this.#segments.remove(record.row, record.bytes);
     record.place = "none";
   }
 
@@ -201,22 +203,34 @@ export class StoreCapacity implements StoreMemory {
     return Math.max(this.#memoryMax / 2, this.#memoryMax - this.#bounds.bytesMax);
   }
 
-  #orderOf(row: number): UseOrder {
-    return this.#protected.has(row) ? this.#protected : this.#probation;
+  #segmentFor(record: StoredRecord, before: Segment | undefined): Segment {
+    const first = this.#segments.firstOf(this.#classify(record));
+    return before === first.promoted || record.hasReturned ? first.promoted : first;
   }
 
-  #putSession(record: StoredRecord, order: UseOrder): void {
+  #ofBytes(target: Segment | undefined, added: number, isLoaded = false): Shortage {
+    return { of: "bytes", max: this.bytesMax, target, added, isLoaded };
+  }
+
+  #ofRows(target: Segment, isLoaded = false): Shortage {
+    const max = Math.min(this.#bounds.countMax, this.sessions);
+    return { of: "size", max, target, added: 0, isLoaded };
+  }
+
+  #putSession(record: StoredRecord, segment: Segment, isLoaded: boolean): void {
     const { bytesMax } = this;
-    if (record.bytes > bytesMax) {
-      this.#leavers.evicted(record, order === this.#protected);
+    const { bytes } = record;
+    if (bytes > bytesMax) {
+      this.#leavers.evicted(record, segment);
       return;
     }
-    while (this.bytes + record.bytes > bytesMax) this.#evictOldest();
+    while (this.bytes + bytes > bytesMax)
+      this.#evictOldest(this.#ofBytes(segment, bytes, isLoaded));
     record.place = "sessions";
-    order.add(record.row, record.bytes);
+    this.#segments.add(record.row, bytes, segment);
     // Large sessions have pages of their own, and the number of pages is limited.
     while (this.sessions > this.#bounds.countMax || this.#packed.isFull) {
-      this.#evictOldest(record);
+      this.#evictOldest(this.#ofRows(segment, isLoaded), record);
     }
   }
 
@@ -231,29 +245,32 @@ export class StoreCapacity implements StoreMemory {
     ) {
       this.#leavers.dropTombstone();
     }
-    while (this.bytes > this.bytesMax) this.#evictOldest();
+    while (this.bytes > this.bytesMax) this.#evictOldest(this.#ofBytes(undefined, 0));
   }
 
   /**
-   * Pinned sessions get another turn. If a segment seems to have no others, the other one gives.
+   * Pinned sessions get another turn. If a segment seems to have no others, the next one gives.
    * `put`: the record that was just put, and is not pinned yet. If it has to go itself, its caller
    * must see that.
    */
-  #evictOldest(put?: StoredRecord): void {
-    let order = this.#protected.size > 0 && !this.hasSurplus ? this.#protected : this.#probation;
-    assert(order.oldest > 0, "without sessions there is room for one");
-    const oldestOf = ({ oldest }: UseOrder) =>
+  #evictOldest(shortage: Shortage, put?: StoredRecord): void {
+    let segment = this.#segments.giving(shortage);
+    assert(segment.oldest > 0, "without sessions there is room for one");
+    const oldestOf = ({ oldest }: Segment) =>
       oldest === put?.row ? put : this.#leavers.read(oldest);
-    let record = oldestOf(order);
+    let record = oldestOf(segment);
     const skipsMax = Math.min(limits.pinnedSkipsMax, 2 * (this.sessions + limits.pinnedSkipsInRow));
+    let inRow = 0;
     for (let skips = 1; skips <= skipsMax; skips++) {
       if (!this.#leavers.isPinned(record) && (record !== put || skips === 1)) break;
-      order.use(record.row);
-      const other = order === this.#protected ? this.#probation : this.#protected;
-      if (skips % limits.pinnedSkipsInRow === 0 && other.size > 0) order = other;
-      record = oldestOf(order);
+      segment.use(record.row);
+      if (++inRow >= Math.min(limits.pinnedSkipsInRow, segment.size)) {
+        segment = this.#segments.after(segment);
+        inRow = 0;
+      }
+      record = oldestOf(segment);
     }
     this.take(record);
-    this.#leavers.evicted(record, order === this.#protected);
+    this.#leavers.evicted(record, segment);
   }
 }

@@ -1,5 +1,8 @@
 export const limits = {
-  /** The share of the room that new sessions keep against those of returning users. */
+  /**
+   * The share of the room that new sessions and other keys keep against returning users, and of a
+   * database that its new keys keep. Locks go last as long as they take no more of the room either.
+   */
   probationShare: 0.1,
   /** How long the retention of a peer that has gone still counts: it may just be restarting. */
   retentionFallsAfterMs: 20_000,

@@ -20,7 +20,7 @@ import { Journal } from "./journal.ts";
 import { latestEndMs } from "./lifetime.ts";
 import { LiveSessions, ownerOf } from "./live-sessions.ts";
 import { Records } from "./records.ts";
-import { hasReturned } from "./returning.ts";
+import { countEviction, type Segment } from "./segments.ts";
 import { measureBytes, StoredRecord } from "./stored-record.ts";
 import {
   compareHashes,
@@ -102,7 +102,7 @@ export class Store {
     this.stubs = new Stubs(this.trie, options.stubsMax, counters.store);
     this.#capacity = new StoreCapacity(options, sessions, tombstones, {
       read: (row) => this.records.read(row),
-      evicted: (record, wasProtected) => this.#evicted(record, wasProtected),
+      evicted: (record, from) => this.#evicted(record, from),
       isPinned: (record) => this.backing?.isPinned(record) === true,
       dropTombstone: () => this.#dropTombstone(),
     });
@@ -248,7 +248,7 @@ export class Store {
       Object.assign(ended, { life, floor, expiry, attributes: before ?? [] });
       this.#observer?.(record.id, change, ended);
     } else if (change) this.#observer?.(record.id, change, record);
-    this.#capacity.put(record);
+    this.#capacity.put(record, this.#isLoading);
     this.records.tidy();
     return { record, changed };
   }
@@ -335,8 +335,16 @@ export class Store {
   /** Whether there is room for a whole record without evicting one that matters as much. */
   hasRoomFor(whole: SessionDelta): boolean {
     if (this.backing !== undefined) return true;
-    if (this.#capacity.hasSurplus && hasReturned(whole)) return true;
-    return this.#capacity.hasRoomFor(whole.life?.alive === false ? 0 : measureBytes(whole));
+    if (this.#capacity.hasRoomFor(whole.life?.alive === false ? 0 : measureBytes(whole)))
+      return true;
+    return whole.life?.alive === true && this.#capacity.outranks(this.#recordOf(whole));
+  }
+
+  /** A record outside the store. */
+  #recordOf(whole: SessionDelta): StoredRecord {
+    const record = new StoredRecord(whole.id, this.records.hashOf(whole.id));
+    merge(record, whole, record.idHash, { high: 0, low: 0 });
+    return record;
   }
 
   /** The room for more records; see `StoreCapacity.room`. */
@@ -359,9 +367,8 @@ export class Store {
    * last full record seen. Returns whether that is new; undefined: there was no room for a stub.
    */
   storeAsStub(whole: SessionDelta, wallMs: number): boolean | undefined {
-    const record = new StoredRecord(whole.id, this.records.hashOf(whole.id));
+    const record = this.#recordOf(whole);
     const { idHash } = record;
-    merge(record, whole, idHash, { high: 0, low: 0 });
     const forgetAt = this.#expiryQueue.forgetAtMs(record);
     if (isPast(forgetAt, wallMs)) return false;
     const stub = stubOf(record, forgetAt);
@@ -468,10 +475,9 @@ export class Store {
     this.#unlink(record);
   }
 
-  #evicted(record: StoredRecord, wasProtected: boolean): void {
-    const { store, backing } = this.#counters;
-    if (!wasProtected && this.backing === undefined) store.evictedOneVisit += 1;
-    (this.backing === undefined ? store : backing).evicted += 1;
+  #evicted(record: StoredRecord, from: Segment): void {
+    if (this.backing === undefined) countEviction(this.#counters.store, from);
+    else this.#counters.backing.evicted += 1;
     this.#observer?.(record.id, "evicted");
     this.#hooks.evicted(record.id);
     this.#leaveStub(record);

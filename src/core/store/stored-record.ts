@@ -70,7 +70,8 @@ export class StoredRecord implements SessionState, MergeTarget {
   /** The newest stamp time before the last change. */
   #earlierTime = 0;
   #hasLaterVisit = false;
-  #mayHaveOwner = false;
+  /** A bit for the length of each name that it has had, so that most searches in vain are spared. */
+  #nameLengths = 0;
   /** No name begins with this, as a search has shown. */
   #lacking: string | undefined = undefined;
 
@@ -115,7 +116,7 @@ export class StoredRecord implements SessionState, MergeTarget {
     const { time, tag } = stamp;
     this.#count += 1;
     this.#textBytes += valueBytes > 0 ? nameBytes + valueBytes : nameBytes;
-    if (nameBytes === 0) this.#mayHaveOwner = true;
+    this.#nameLengths |= 1 << nameBytes;
     this.#hasLaterVisit ||= isOfLaterVisit(stamp, this.life.stamp);
     if (time < this.#newestTime || (time === this.#newestTime && tag <= this.#newestTag)) return;
     this.#newestTime = time;
@@ -179,7 +180,7 @@ export class StoredRecord implements SessionState, MergeTarget {
   /** A copy of one attribute. */
   attribute(name: string): Attribute | undefined {
     if (this.#source === undefined) return findAttribute(this, name);
-    if (name === ownerName && !this.#mayHaveOwner) return undefined;
+    if (name === ownerName && !this.#mayHave(name)) return undefined;
     const reader = this.#source.openRecord(this);
     for (let left = reader?.count ?? 0; reader !== undefined && left > 0; left--) {
       reader.next();
@@ -188,6 +189,21 @@ export class StoredRecord implements SessionState, MergeTarget {
       return { name, stamp, value };
     }
     return undefined;
+  }
+
+  /** Whether it has an attribute with this ASCII name, removed or not. */
+  has(name: string): boolean {
+    if (this.#source === undefined) return findAttribute(this, name) !== undefined;
+    const reader = this.#mayHave(name) ? this.#source.openRecord(this) : undefined;
+    for (let left = reader?.count ?? 0; reader !== undefined && left > 0; left--) {
+      reader.next();
+      if (reader.isNamed(name)) return true;
+    }
+    return false;
+  }
+
+  #mayHave(asciiName: string): boolean {
+    return (this.#nameLengths & (1 << asciiName.length)) !== 0;
   }
 
   /** See `deltaSince`. The values are in place, and valid until the store changes. */
@@ -238,7 +254,7 @@ export class StoredRecord implements SessionState, MergeTarget {
 /** A stored record, or a whole one on its way. */
 interface Sized {
   readonly id: string;
-  readonly attributes: readonly Attribute[];
+  readonly attributes: readonly Omit<Attribute, "stamp">[];
 }
 
 /** What a record takes beside its texts, its row and its places in the indexes included. */

@@ -1,8 +1,14 @@
 import { assert } from "../../base/assert.ts";
 import { Field, type RecordRows } from "./record-rows.ts";
 
-/** Marks the rows of the protected order, in the link to their predecessor. */
-const protectedMark = 1 << 31;
+/** The link to a row's predecessor has the number of its order above these bits. */
+const rowBits = 25;
+const rowMask = (1 << rowBits) - 1;
+
+/** The number of the order that a row is in. */
+export function numberOfOrder(rows: RecordRows, row: number): number {
+  return rows.get(row, Field.usedBefore) >>> rowBits;
+}
 
 /**
  * Sessions in the order of their last use, the oldest first: a linked list through their rows, with
@@ -16,14 +22,10 @@ export class UseOrder {
   #size = 0;
   #bytes = 0;
 
-  constructor(rows: RecordRows, isProtected: boolean) {
+  constructor(rows: RecordRows, number: number) {
+    assert(number < 2 ** (32 - rowBits), "a link has room for the number");
     this.#rows = rows;
-    this.#mark = isProtected ? protectedMark : 0;
-  }
-
-  /** Whether a row that is in either order is in this one. */
-  has(row: number): boolean {
-    return (this.#rows.get(row, Field.usedBefore) & protectedMark) === this.#mark;
+    this.#mark = number << rowBits;
   }
 
   get size(): number {
@@ -41,6 +43,7 @@ export class UseOrder {
 
   /** Appends a session as the latest. It must not be there yet. */
   add(row: number, bytes: number): void {
+    assert(row <= rowMask, "a link has room for the row");
     this.#size += 1;
     this.#bytes += bytes;
     this.#append(row);
@@ -71,7 +74,7 @@ export class UseOrder {
   }
 
   #take(row: number): void {
-    const before = this.#rows.get(row, Field.usedBefore) & ~protectedMark;
+    const before = this.#rows.get(row, Field.usedBefore) & rowMask;
     const after = this.#rows.get(row, Field.usedAfter);
     if (before === 0) this.#oldest = after;
     else this.#rows.set(before, Field.usedAfter, after);

@@ -25,13 +25,9 @@ export function storeWarnings({ store, counters }: Pick<Replica, "store" | "coun
   if (size === 0) return [];
   const warnings: Warning[] = [];
   if (counters.store.evicted > 0) {
-    const { evicted, evictedOneVisit } = counters.store;
-    const users = evicted - evictedOneVisit;
-    const remedy = `raise sessions.bytesMax by ${bytes}, or sessions.countMax`;
     const text =
-      `${size} sessions have no room here, and are asked of peers when they are read; of those ` +
-      `evicted, ${users} were of returning users and ${evictedOneVisit} of a single visit: ` +
-      (users > 0 ? remedy : `if no crawler makes them, ${remedy}`);
+      `${size} sessions or keys have no room here, and are asked of peers when they are read; ` +
+      describeEvicted(counters.store, bytes);
     warnings.push({ code: "sessions_evicted", text });
   }
   if (counters.store.tombstonesDropped > 0) {
@@ -41,4 +37,17 @@ export function storeWarnings({ store, counters }: Pick<Replica, "store" | "coun
     warnings.push({ code: "tombstones_dropped", text });
   }
   return warnings;
+}
+
+function describeEvicted(counters: Replica["counters"]["store"], stubBytes: number): string {
+  const { evicted, evictedUsers: users, evictedLocks: locks, evictedKeys: keys } = counters;
+  const visits = evicted - users - locks - keys;
+  const counts =
+    `of those evicted, ${users} were of returning users and ${visits} of a single visit` +
+    (locks > 0 ? `, ${locks} were locks or other small keys set with NX or by a script` : "") +
+    (keys > 0 ? `, ${keys} were keys of Redis that are not known as sessions` : "");
+  const remedy = `raise sessions.bytesMax by ${stubBytes}, or sessions.countMax`;
+  if (users + locks > 0) return `${counts}: ${remedy}`;
+  if (keys === 0) return `${counts}: if no crawler makes them, ${remedy}`;
+  return `${counts}: a cache can spare them; name tokens among them in sessions.evictLast, or ${remedy}`;
 }

@@ -16,7 +16,7 @@ export const reasonOf: Readonly<Record<Refusal, RefusalReason>> = {
   bad_id: "idInvalid",
 };
 
-const holderName = "holder";
+export const holderName = "holder";
 const reader = new MsgpackReader();
 const writer = new MsgpackWriter(64);
 

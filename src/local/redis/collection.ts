@@ -282,7 +282,11 @@ export class Collection {
     if (roomy !== undefined || path.length > depthMax) return roomy ?? last;
     const digit = digitsOf(tree, name).charAt(path.length - 1);
     last.set(linkTo(digit), emptyText);
-    return this.#add(childOf(last.id, digit));
+    const page = this.#add(childOf(last.id, digit));
+    // A node may get a page before its key, and has to know then whether a cache's is to be evicted.
+    const { id, key } = this.#slot;
+    if (!this.#keyspace.belongsToSessions(key)) page.set(ownerIdName, ownerIdValue(id));
+    return page;
   }
 
   #plant(): string {

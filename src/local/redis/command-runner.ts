@@ -12,6 +12,7 @@ import { findCommand } from "./command-table.ts";
 import { isConditional } from "./conditional-commands.ts";
 import type { Databases } from "./databases.ts";
 import { flushesId, keyOfBytes } from "./key-ids.ts";
+import type { Keyspace } from "./keyspace.ts";
 import { limits } from "./limits.ts";
 import { ScriptCache } from "./lua/script-cache.ts";
 import { fetchingPages, PageMissing } from "./pages.ts";
@@ -223,8 +224,13 @@ export class CommandRunner {
     this.#reply.refuse(refusal, `${start} ${doubts[failure]}`);
   }
 
-  #call(command: Command, args: Arguments, client: ClientState, isQueued: boolean): Call {
-    const keyspace = this.#databases.get(client.database);
+  #call(
+    command: Command,
+    args: Arguments,
+    client: ClientState,
+    isQueued: boolean,
+    keyspace: Keyspace = this.#databases.get(client.database),
+  ): Call {
     const keys = keysOf(command, args);
     return {
       command,
@@ -282,7 +288,13 @@ export class CommandRunner {
     if (command === undefined || !hasArity(command, args.count)) {
       return this.#refuseUnknown(args, command);
     }
-    const call = this.#call(command, args, client, true);
+    const call = this.#call(
+      command,
+      args,
+      client,
+      true,
+      this.#databases.get(client.database).scripted,
+    );
     // The keys of a script are declared in the database of its client.
     const isElsewhere = command.name === "select" && args.integer(1) !== client.database;
     if (!isElsewhere && call.keys.every((key) => declared.has(key))) this.#runAtOnce(call);

@@ -7,6 +7,7 @@ import type { KeyService, SessionService } from "../service.ts";
 import type { Flushes } from "./flushes.ts";
 import type { GarbageCollector } from "./garbage-collector.ts";
 import { bytesOfKey, idOf, isPlain, parseId, treePrefix } from "./key-ids.ts";
+import { isLockLike, isRenewedLock } from "./lock-keys.ts";
 import { isPartialSpringSave, type LogoutRules } from "./logout-rules.ts";
 import { chainOf, hasItems, linksOf, ownerIdName, ownerIdValue } from "./pages.ts";
 import type { ReadSet } from "./read-set.ts";
@@ -18,6 +19,7 @@ import {
   isMarked,
   keyName,
   kindOf,
+  lockMark,
   type Slot,
   stringName,
 } from "./record-layout.ts";
@@ -35,6 +37,8 @@ export interface KeyspaceParts {
   readonly isLocal: boolean;
   /** Whether all numbers name one database. */
   readonly isShared: boolean;
+  /** Whether the commands are those of a script. */
+  readonly isScripted?: boolean;
 }
 
 /** How a string is written. */
@@ -56,6 +60,7 @@ export class Keyspace {
   readonly database: number;
   readonly keys: KeyService;
   readonly #parts: KeyspaceParts;
+  #scripted: Keyspace | undefined;
 
   constructor(database: number, parts: KeyspaceParts) {
     this.database = database;
@@ -67,6 +72,12 @@ export class Keyspace {
   over(keys: KeyService): Keyspace {
     const { service } = this.#parts;
     return new Keyspace(this.database, { ...this.#parts, service: { ...service, keys } });
+  }
+
+  /** The same database for the commands of scripts. */
+  get scripted(): Keyspace {
+    this.#scripted ??= new Keyspace(this.database, { ...this.#parts, isScripted: true });
+    return this.#scripted;
   }
 
   /** The ids under which these keys may lie. */
@@ -90,6 +101,10 @@ export class Keyspace {
     return plain.kind === undefined || isMarked(plain.held.record)
       ? own
       : this.#slot(key, key, isUse);
+  }
+
+  belongsToSessions(key: string): boolean {
+    return this.#parts.rules.belongsToSessions(key);
   }
 
   exists(slot: Slot): slot is Entry {
@@ -132,10 +147,17 @@ export class Keyspace {
     if (isBlank && (!begins || isTombstone(held))) return undefined;
     if (!write.isNew && this.#isLate(slot, readSet)) return undefined;
     if (slot.kind !== "string") this.#destroyChain(slot);
+    const attributes: Change[] = isBlank ? [] : [string];
+    // A counter leaves the TTL as it is.
+    const isSet = !isBlank && write.expiresAtMs !== undefined;
+    const isLock = begins
+      ? isSet && this.#takesLock(slot, attributes, write.isNew)
+      : isRenewedLock(slot, write.value);
+    if (isLock) attributes.push(lockMark);
     const stamp = this.keys.edit(slot.id, held, {
       begins,
       keeps: isBlank ? "concurrent" : "none",
-      attributes: this.#withMark(slot, isBlank ? [] : [string]),
+      attributes: this.#withMark(slot, attributes),
       expiresAtMs: write.expiresAtMs ?? (begins ? 0 : undefined),
     });
     readSet.wrote(key, stamp.time);
@@ -170,6 +192,7 @@ export class Keyspace {
     // What slow requests have written on other nodes since a logout must not show again.
     const isAfterLogout = maybeSession && isTombstone(held) && this.#parts.rules.isReused(key);
     const keeps: Edit["keeps"] = slot.kind === kind ? "all" : isAfterLogout ? "none" : "concurrent";
+    if (this.#takesLock(slot, changes, isNew)) changes.push(lockMark);
     const attributes = this.#withMark(slot, changes);
     this.keys.edit(id, held, { begins, keeps, attributes, expiresAtMs: 0 });
     return undefined;
@@ -242,6 +265,12 @@ export class Keyspace {
     const held = this.keys.lookUp(id, isUse);
     const isThere = held?.isVisible === true && held.record.life.stamp.time >= flushTime;
     return { key, id, held, kind: isThere ? kindOf(held.record) : undefined };
+  }
+
+  /** Libraries begin the key of a lock with NX, or in a script. */
+  #takesLock(slot: Slot, content: readonly Change[], isNew = false): boolean {
+    const { isScripted, rules } = this.#parts;
+    return (isNew || isScripted === true) && isLockLike(slot, content, rules);
   }
 
   /** Adds what tells the database or the key of a record that is begun or replaced. */

@@ -41,6 +41,20 @@ const reused = new RegExp(
   defaults.flatMap(([{ source }, rule]) => (isReusing(rule) ? [source] : [])).join("|"),
 );
 
+/** Sessions of libraries that have no rule, and what Spring keeps beside its own. */
+const unruled = [
+  /^(?:spring:session:|redisson:tomcat_session:|satoken:|_oauth2_proxy-|better-auth:)/,
+  // Spring under any namespace.
+  /:(?:sessions:(?:[\da-f]{8}-|expires:|expirations|index:)|expirations:\d+$|index:org\.springframework\.session\.)/,
+];
+
+/** Every write asks for these. */
+const known = new RegExp(
+  [...unruled, ...defaults.flatMap(([pattern, rule]) => (rule === "off" ? [] : [pattern]))]
+    .map(({ source }) => source)
+    .join("|"),
+);
+
 function isReusing(rule: LogoutRule): boolean {
   return rule === "connection" || rule === "pool";
 }
@@ -70,6 +84,12 @@ export class LogoutRules {
   /** Whether the deletion of the key is a logout. */
   isSession(key: string): boolean {
     return this.ruleOf(key) !== "off" || this.dropsPartialSave(key, true);
+  }
+
+  /** Whether the key is a session, or what a library keeps beside its sessions. */
+  belongsToSessions(key: string): boolean {
+    const rule = this.#configured.length > 0 ? this.#configuredFor(key) : undefined;
+    return rule === undefined ? known.test(key) : rule !== "off";
   }
 
   /** Under a namespace that nobody has named, only a deleted key is surely a session of Spring. */

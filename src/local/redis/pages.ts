@@ -19,7 +19,7 @@ import { chainMark, pagePrefix, reservedPrefix, treePrefix } from "./key-ids.ts"
 import { holdsItems, isMarked, type Kind, kindOf } from "./record-layout.ts";
 import { storedValue } from "./stored-value.ts";
 
-/** Holds the id of the key in the top page of a tree. */
+/** Holds the id of the key in a page. Only the top page of a tree follows a RENAME. */
 export const ownerIdName = `${reservedPrefix}of`;
 
 export function ownerIdValue(id: string): Value {

@@ -45,6 +45,9 @@ export const kindNames = {
  */
 export const databaseMark: Change = { name: "\0", value: undefined };
 
+/** Says that a key was taken as locks are, so that it is evicted last. No client sees it either. */
+export const lockMark: Change = { name: `${reservedPrefix}lock`, value: undefined };
+
 const memberPrefix = "=";
 /** An item whose name is binary or long has its hash as the name, and itself before the value. */
 const hashedPrefix = `${reservedPrefix}#`;

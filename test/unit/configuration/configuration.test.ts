@@ -68,6 +68,7 @@ function otherValueOf(key: ConfigurationKey): string {
   if (key === "local.redisConsistency") return "local";
   if (key === "local.redisDatabases") return "shared";
   if (key === "local.redisLogoutRules") return "never=shop:*";
+  if (key === "sessions.evictLast") return "token:*";
   if (key === "local.redisPort") return "6380";
   if (key === "backing.url") return "redis://engine";
   if (key === "log.level") return "warn";

@@ -1,0 +1,175 @@
+import type { Counters } from "../counters.ts";
+import type { EvictionClass } from "./eviction-class.ts";
+import { limits } from "./limits.ts";
+import type { RecordRows } from "./record-rows.ts";
+import { numberOfOrder, UseOrder } from "./use-order.ts";
+
+/** The records of one class that somebody has come back for, or those of the others. */
+export class Segment extends UseOrder {
+  readonly holds: "sessions" | "locks" | "keys";
+  /** Where a record goes when somebody comes back for it. */
+  readonly promoted: Segment;
+
+  constructor(rows: RecordRows, number: number, holds: Segment["holds"], promoted?: Segment) {
+    super(rows, number);
+    this.holds = holds;
+    this.promoted = promoted ?? this;
+  }
+
+  get isProbation(): boolean {
+    return this.promoted !== this;
+  }
+}
+
+export function countEviction(counters: Counters["store"], { holds, isProbation }: Segment): void {
+  counters.evicted += 1;
+  if (isProbation) counters.evictedOneVisit += 1;
+  if (holds === "keys") counters.evictedKeys += 1;
+  else if (holds === "locks") counters.evictedLocks += 1;
+  else if (!isProbation) counters.evictedUsers += 1;
+}
+
+/** The bound that is reached, and the record that needs the room. */
+export interface Shortage {
+  readonly of: "bytes" | "size";
+  readonly max: number;
+  /** Where the record goes; undefined: the bound has fallen. */
+  readonly target: Segment | undefined;
+  /** What it will add there, unless it is there already. */
+  readonly added: number;
+  /** Whether it comes from a backing store, where whatever it evicts is safe. */
+  readonly isLoaded: boolean;
+}
+
+/**
+ * Decides who gives way in a full store. Sessions, and the other keys of each database, have a
+ * segmented LRU each (Karedla, Love and Wherry 1994): a record is on probation until somebody comes
+ * back for it, and those on probation leave first, so that a crawler evicts only its own.
+ *
+ * Returning users and locks go last. The rest keeps a share of the room against them, or no new user
+ * could come back and no counter could count.
+ */
+export class Segments {
+  readonly #rows: RecordRows;
+  readonly #all: Segment[] = [];
+  readonly #users: Segment;
+  readonly #visitors: Segment;
+  readonly #locks: Segment;
+  /** The probation of each database that has had a key, by its number and as a list. */
+  readonly #byDatabase: (Segment | undefined)[] = [];
+  readonly #databases: Segment[] = [];
+  #size = 0;
+  #bytes = 0;
+
+  constructor(rows: RecordRows) {
+    this.#rows = rows;
+    this.#users = this.#make("sessions");
+    this.#visitors = this.#make("sessions", this.#users);
+    this.#locks = this.#make("locks");
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** The segment of a row that is in one. */
+  of(row: number): Segment {
+    return this.#all[numberOfOrder(this.#rows, row)] as Segment;
+  }
+
+  /** Where a record of this class begins. */
+  firstOf(evictionClass: EvictionClass): Segment {
+    if (typeof evictionClass === "number") {
+      return this.#byDatabase[evictionClass] ?? this.#addDatabase(evictionClass);
+    }
+    if (evictionClass === "session") return this.#visitors;
+    return evictionClass === "kept" ? this.#users : this.#locks;
+  }
+
+  add(row: number, bytes: number, segment: Segment): void {
+    segment.add(row, bytes);
+    this.#size += 1;
+    this.#bytes += bytes;
+  }
+
+  remove(row: number, bytes: number): void {
+    this.of(row).remove(row, bytes);
+    this.#size -= 1;
+    this.#bytes -= bytes;
+  }
+
+  /** The next segment that has records, in a circle. This one must have some. */
+  after(segment: Segment): Segment {
+    const all = this.#all;
+    let at = all.indexOf(segment);
+    do at = (at + 1) % all.length;
+    while (all[at]?.size === 0);
+    return all[at] as Segment;
+  }
+
+  /** The segment whose oldest record has to go. It is empty only if all are. */
+  giving(shortage: Shortage): Segment {
+    const { of, max, target, added } = shortage;
+    const [users, visitors, locks] = [this.#users, this.#visitors, this.#locks];
+    const share = max * limits.probationShare;
+    // Whatever is small and set with NX looks like a lock, and a cache may have many of those.
+    const surplusLocks = locks[of] > share ? locks[of] : 0;
+    const keys = this[of] - users[of] - visitors[of] - locks[of] + surplusLocks;
+    const rest = keys + visitors[of];
+    if (rest === 0) return users.size > 0 ? users : locks;
+    const isKey = target?.holds === "keys";
+    if (users.size > 0) {
+      if (rest + (isKey || target === visitors ? added : 0) <= share) return users;
+      // In front of a backing store users always fill the room, and a large key must still fit.
+      if (isKey && shortage.isLoaded && users[of] > rest) return users;
+    }
+    if (visitors[of] >= keys) return visitors;
+    const largest = this.#largestDatabase(of);
+    // A crawler must not evict keys that are in use: they may be sessions that no rule knows.
+    const isCrawled = target?.holds === "sessions" && visitors[of] > share;
+    if (isCrawled && visitors[of] >= (largest?.[of] ?? 0)) return visitors;
+    if (largest === undefined || surplusLocks > totalOf(largest, of)) return locks;
+    return largest[of] > totalOf(largest, of) * limits.probationShare ? largest : largest.promoted;
+  }
+
+  /** Whether a record for this segment matters more than the one that it would evict. */
+  outranks(shortage: Shortage & { readonly target: Segment }): boolean {
+    const giving = this.giving(shortage);
+    const { target } = shortage;
+    return giving.size > 0 && ![this.#users, target, target.promoted].includes(giving);
+  }
+
+  /** The probation of the database that holds the most; undefined: all are empty. */
+  #largestDatabase(of: Shortage["of"]): Segment | undefined {
+    let largest: Segment | undefined;
+    let most = 0;
+    for (const database of this.#databases) {
+      const total = totalOf(database, of);
+      if (total <= most) continue;
+      largest = database;
+      most = total;
+    }
+    return largest;
+  }
+
+  #addDatabase(database: number): Segment {
+    const probation = this.#make("keys", this.#make("keys"));
+    this.#byDatabase[database] = probation;
+    this.#databases.push(probation);
+    return probation;
+  }
+
+  #make(holds: Segment["holds"], promoted?: Segment): Segment {
+    const segment = new Segment(this.#rows, this.#all.length, holds, promoted);
+    this.#all.push(segment);
+    return segment;
+  }
+}
+
+function totalOf(probation: Segment, of: Shortage["of"]): number {
+  return probation[of] + probation.promoted[of];
+}

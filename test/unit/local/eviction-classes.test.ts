@@ -1,0 +1,85 @@
+/** What the sockets write is classed by its record alone, and so alike on all nodes. */
+import { strict as assert } from "node:assert";
+import { type TestContext, test } from "node:test";
+import type { EvictionClass } from "../../../src/core/store/eviction-class.ts";
+import { StoredRecord } from "../../../src/core/store/stored-record.ts";
+import { classifier } from "../../../src/local/eviction-classes.ts";
+import { lock } from "../../../src/local/native/atomic-commands.ts";
+import { Verb } from "../../../src/local/protocol/messages.ts";
+import type { RedisServerOptions } from "../../../src/local/redis/redis-server.ts";
+import { virtualRedis } from "../../support/virtual-redis.ts";
+
+const logoutRules = ["never=shop:*", "off=sess:cache:*"];
+const classify = classifier({ logoutRules, evictLast: ["token:*"] });
+const uuid = "0b3c5a1e-7d52-4c1f-9a57-3f4f5a6b7c8d";
+const members = Array.from({ length: 600 }, (_, at) => `member-${at}`);
+
+function site(t: TestContext, options: Partial<RedisServerOptions> = {}) {
+  const { cluster, sides, one } = virtualRedis(t, { logoutRules, ...options });
+  const seen = new Set<string>();
+  /** The classes of the records that are new, as the peer holds them and as a transfer brings them. */
+  function newClasses(): EvictionClass[] {
+    cluster.advance(10);
+    const classes = new Set<EvictionClass>();
+    for (const record of sides[1].node.replica.store.records.all()) {
+      const { id, idHash, life, expiry, attributes } = record;
+      if (seen.has(id) || !life.alive) continue;
+      seen.add(id);
+      const whole = Object.assign(new StoredRecord(id, idHash), { life, expiry, attributes });
+      classes.add(classify(record)).add(classify(whole));
+    }
+    return [...classes];
+  }
+  async function expect(wanted: EvictionClass, ...commands: (string | number)[][]): Promise<void> {
+    for (const command of commands) assert.doesNotMatch(String(await one(...command)), /^-/);
+    assert.deepEqual(newClasses(), [wanted], commands[0]?.slice(0, 4).join(" "));
+  }
+  return { one, service: sides[0].service, newClasses, expect };
+}
+
+test("sessions, their indexes and named keys are told from other keys in any database", async (t) => {
+  const { one, expect } = site(t);
+  for (const database of [0, 3]) {
+    await one("SELECT", database);
+    await expect("session", ["SET", ":1:django.contrib.sessions.cacheabc", "v", "NX", "EX", 60]);
+    await expect("session", ["SET", "shop:1", "v"], ["SET", `sess:${"x".repeat(300)}`, "v"]);
+    await expect("session", ["HSET", `app:sessions:${uuid}`, "creationTime", 1]);
+    await expect("session", ["SET", `app:sessions:expires:${uuid}`, "", "EX", 60]);
+    await expect("kept", ["SADD", "app:index:org.springframework.session.Find:alice", uuid]);
+    await expect("kept", ["SADD", "spring:session:expirations:1", ...members]);
+    await expect("kept", ["SET", "token:1", "v"], ["SADD", "token:all", ...members]);
+    await expect(database, ["SET", "page:1", "v", "EX", 60], ["HSET", "hash", "f", "v"]);
+    await expect(database, ["SET", "sess:cache:1", "v"], ["SET", "talks:sessions:list", "v"]);
+    await expect(database, ["SADD", "tags", ...members], ["SET", "x".repeat(300), "v"]);
+  }
+  await expect("kept", ["FLUSHDB"]);
+});
+
+test("a small key that is begun with NX or by a script is a lock until it holds something else", async (t) => {
+  const { one, expect } = site(t);
+  const script = (text: string, key: string) => ["EVAL", text, 1, key];
+  const hashLock = "redis.call('hincrby',KEYS[1],'me',1) redis.call('pexpire',KEYS[1],9000)";
+  await expect("lock", ["SET", "a", uuid, "NX", "PX", 9_000], ["SET", "a", uuid, "PX", 9_000]);
+  await expect("lock", ["SETNX", "b", uuid], ["EXPIRE", "b", 9]);
+  await expect("lock", ["SET", "PHPREDIS_SESSION:c_LOCK", uuid, "NX", "EX", 9]);
+  await expect("lock", script("redis.call('set',KEYS[1],'me','PX',9000)", "d"));
+  await expect("lock", script(hashLock, "e"));
+  await expect(0, ["SET", "f", "v", "NX"], ["SET", "f", "other"]);
+  await expect(0, ["SET", "g", "v".repeat(1_000), "NX"], ["INCR", "h"]);
+  await expect(0, script("redis.call('incr',KEYS[1])", "i"));
+  await expect(0, ["HSETNX", "j", "f", "v"], ["HSET", "j", "g", "v".repeat(1_000)]);
+  assert.deepEqual([await one("GET", "a"), await one("HLEN", "e")], [uuid, ":1"]);
+});
+
+test("native sessions and locks are told from keys, also where all databases are one", async (t) => {
+  const { service, newClasses, expect } = site(t, { isShared: true });
+  const data = [{ name: "holder", value: "\xa1a" }];
+  service.create("idle", data, { idleMs: 60_000, absoluteMs: 60_000 });
+  service.create("endless", data, { idleMs: 0, absoluteMs: 0 });
+  assert.deepEqual(newClasses(), ["session"]);
+  service.create("token:1", data, { idleMs: 60_000, absoluteMs: 0 });
+  assert.deepEqual(newClasses(), ["kept"]);
+  lock(service, { verb: Verb.lock, requestId: 1, id: "lock:a", holder: "\xa1a", ttlMs: 9_000 });
+  assert.deepEqual(newClasses(), ["lock"]);
+  await expect(0, ["SET", "a", "v"], ["SADD", "b", "m"], ["HSET", "c", "f", 1], ["EXPIRE", "c", 9]);
+});
