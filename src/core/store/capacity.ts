@@ -249,7 +249,7 @@ export class StoreCapacity implements StoreMemory {
   }
 
   /**
-   * Pinned sessions get another turn. If a segment seems to have no others, the next one gives.
+   * Pinned sessions get another turn. If a segment seems to have no others, another one gives.
    * `put`: the record that was just put, and is not pinned yet. If it has to go itself, its caller
    * must see that.
    */
@@ -261,11 +261,14 @@ export class StoreCapacity implements StoreMemory {
     let record = oldestOf(segment);
     const skipsMax = Math.min(limits.pinnedSkipsMax, 2 * (this.sessions + limits.pinnedSkipsInRow));
     let inRow = 0;
+    let untried: Segment[] | undefined;
     for (let skips = 1; skips <= skipsMax; skips++) {
       if (!this.#leavers.isPinned(record) && (record !== put || skips === 1)) break;
       segment.use(record.row);
       if (++inRow >= Math.min(limits.pinnedSkipsInRow, segment.size)) {
-        segment = this.#segments.after(segment);
+        if (!untried?.length)
+          untried = this.#segments.substitutes.filter((other) => other !== segment);
+        segment = untried.shift() ?? segment;
         inRow = 0;
       }
       record = oldestOf(segment);

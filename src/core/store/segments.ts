@@ -102,38 +102,37 @@ export class Segments {
     this.#bytes -= bytes;
   }
 
-  /** The next segment that has records, in a circle. This one must have some. */
-  after(segment: Segment): Segment {
-    const all = this.#all;
-    let at = all.indexOf(segment);
-    do at = (at + 1) % all.length;
-    while (all[at]?.size === 0);
-    return all[at] as Segment;
+  /** Those that have records, in the order in which they stand in for one that cannot give. */
+  get substitutes(): Segment[] {
+    const keys = [...this.#databases, ...this.#databases.map(({ promoted }) => promoted)];
+    return [...keys, this.#visitors, this.#users, this.#locks].filter(({ size }) => size > 0);
   }
 
   /** The segment whose oldest record has to go. It is empty only if all are. */
   giving(shortage: Shortage): Segment {
     const { of, max, target, added } = shortage;
-    const [users, visitors, locks] = [this.#users, this.#visitors, this.#locks];
+    const users = amountOf(this.#users, of);
+    const visitors = amountOf(this.#visitors, of);
+    const locks = amountOf(this.#locks, of);
     const share = max * limits.probationShare;
     // Whatever is small and set with NX looks like a lock, and a cache may have many of those.
-    const surplusLocks = locks[of] > share ? locks[of] : 0;
-    const keys = this[of] - users[of] - visitors[of] - locks[of] + surplusLocks;
-    const rest = keys + visitors[of];
-    if (rest === 0) return users.size > 0 ? users : locks;
+    const surplusLocks = locks > share ? locks : 0;
+    const keys = amountOf(this, of) - users - visitors - locks + surplusLocks;
+    const rest = keys + visitors;
+    if (rest === 0) return users > 0 ? this.#users : this.#locks;
     const isKey = target?.holds === "keys";
-    if (users.size > 0) {
-      if (rest + (isKey || target === visitors ? added : 0) <= share) return users;
-      // In front of a backing store users always fill the room, and a large key must still fit.
-      if (isKey && shortage.isLoaded && users[of] > rest) return users;
-    }
-    if (visitors[of] >= keys) return visitors;
+    const restAfter = isKey || target === this.#visitors ? rest + added : rest;
+    if (users > 0 && restAfter <= share) return this.#users;
+    // In front of a backing store users always fill the room, and a large key must still fit.
+    if (isKey && shortage.isLoaded && users > rest) return this.#users;
+    if (visitors >= keys) return this.#visitors;
     const largest = this.#largestDatabase(of);
+    const unread = largest === undefined ? 0 : amountOf(largest, of);
     // A crawler must not evict keys that are in use: they may be sessions that no rule knows.
-    const isCrawled = target?.holds === "sessions" && visitors[of] > share;
-    if (isCrawled && visitors[of] >= (largest?.[of] ?? 0)) return visitors;
-    if (largest === undefined || surplusLocks > totalOf(largest, of)) return locks;
-    return largest[of] > totalOf(largest, of) * limits.probationShare ? largest : largest.promoted;
+    const isCrawled = target?.holds === "sessions" && visitors > share;
+    if (isCrawled && visitors >= unread) return this.#visitors;
+    if (largest === undefined || surplusLocks > totalOf(largest, of)) return this.#locks;
+    return unread > totalOf(largest, of) * limits.probationShare ? largest : largest.promoted;
   }
 
   /** Whether a record for this segment matters more than the one that it would evict. */
@@ -170,6 +169,10 @@ export class Segments {
   }
 }
 
+function amountOf(records: Segment | Segments, of: Shortage["of"]): number {
+  return of === "bytes" ? records.bytes : records.size;
+}
+
 function totalOf(probation: Segment, of: Shortage["of"]): number {
-  return probation[of] + probation.promoted[of];
+  return amountOf(probation, of) + amountOf(probation.promoted, of);
 }

@@ -109,6 +109,19 @@ test("a large key of a backing store may take more than a tenth, since users are
   assert.deepEqual(held("user", "1"), [140, 60]);
 });
 
+test("while the largest database waits to be stored, another one gives way before users", (t) => {
+  const { replica, add, held } = smallStore("countMax");
+  add("user", 60);
+  add("0", 40);
+  const isPinned = ({ id }: { id: string }) => id.startsWith("1-");
+  const backing = { isPinned, leaving() {}, freed() {} };
+  t.mock.getter(replica.store, "backing", () => backing as never);
+  add("1", 130);
+  assert.deepEqual(held("user", "0", "1"), [60, 10, 130]);
+  add("1", 20);
+  assert.deepEqual(held("user", "0", "1"), [50, 0, 150]);
+});
+
 test("a small node that joins takes users, locks and the smaller database, and comes to rest", () => {
   const each = [{ countMax: 10 * room }, { countMax: room }];
   const cluster = new VirtualCluster({ seed: 1, nodes: 1, replica: { classify }, each });
