@@ -214,7 +214,7 @@ export class StoreCapacity implements StoreMemory {
 
   #ofRows(target: Segment, isLoaded = false): Shortage {
     const max = Math.min(this.#bounds.countMax, this.sessions);
-    return { of: "size", max, target, added: 0, isLoaded };
+    return { of: "size", max, target, added: 1, isLoaded };
   }
 
   #putSession(record: StoredRecord, segment: Segment, isLoaded: boolean): void {
@@ -226,12 +226,13 @@ export class StoreCapacity implements StoreMemory {
     }
     while (this.bytes + bytes > bytesMax)
       this.#evictOldest(this.#ofBytes(segment, bytes, isLoaded));
+    // Room is made first, or a record that is alone in its segment might evict itself.
+    while (this.sessions >= this.#bounds.countMax)
+      this.#evictOldest(this.#ofRows(segment, isLoaded));
     record.place = "sessions";
     this.#segments.add(record.row, bytes, segment);
     // Large sessions have pages of their own, and the number of pages is limited.
-    while (this.sessions > this.#bounds.countMax || this.#packed.isFull) {
-      this.#evictOldest(this.#ofRows(segment, isLoaded), record);
-    }
+    while (this.#packed.isFull) this.#evictOldest(this.#ofRows(segment, isLoaded), record);
   }
 
   /** Evicts records that have lost their room to the other kind, or to a lower limit. */

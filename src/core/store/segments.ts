@@ -35,7 +35,7 @@ export interface Shortage {
   readonly max: number;
   /** Where the record goes; undefined: the bound has fallen. */
   readonly target: Segment | undefined;
-  /** What it will add there, unless it is there already. */
+  /** What it adds there. */
   readonly added: number;
   /** Whether it comes from a backing store, where whatever it evicts is safe. */
   readonly isLoaded: boolean;

@@ -25,8 +25,9 @@ export function storeWarnings({ store, counters }: Pick<Replica, "store" | "coun
   if (size === 0) return [];
   const warnings: Warning[] = [];
   if (counters.store.evicted > 0) {
+    const what = counters.store.evictedKeys > 0 ? "sessions or keys" : "sessions";
     const text =
-      `${size} sessions or keys have no room here, and are asked of peers when they are read; ` +
+      `${size} ${what} have no room here, and are asked of peers when they are read; ` +
       describeEvicted(counters.store, bytes);
     warnings.push({ code: "sessions_evicted", text });
   }

@@ -106,8 +106,10 @@ test("released locks and deleted cache keys do not push out logouts", async (t) 
 });
 
 test("a new session that is evicted at once is not sent with the attributes of the next in its row", (t) => {
-  const { cluster, sides } = virtualRedis(t, {}, { each: [{ countMax: 4 }] });
-  const { sessions } = sides[0].node.replica;
+  const { cluster, sides } = virtualRedis(t);
+  const { sessions, store } = sides[0].node.replica;
+  // Only the lack of pages shows after a record is put.
+  t.mock.getter(store.records.sessions, "isFull", () => store.recordCount > 4);
   const create = (id: string) =>
     sessions.create(id, [{ name: "of", value: id }], lifetime, sides[0].node.now);
   for (const id of users.slice(0, 4)) {

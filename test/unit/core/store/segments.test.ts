@@ -109,6 +109,15 @@ test("a large key of a backing store may take more than a tenth, since users are
   assert.deepEqual(held("user", "1"), [140, 60]);
 });
 
+test("a key that is loaded does not evict itself as the only new one of a small database", () => {
+  const { replica, add, next } = smallStore("countMax");
+  for (let database = 0; database < 16; database++) add(String(database), 8, true);
+  add("user", room - 16 * 8);
+  const loaded = next("0");
+  replica.store.load(loaded, startWallMs);
+  assert(replica.store.has(loaded.id));
+});
+
 test("while the largest database waits to be stored, another one gives way before users", (t) => {
   const { replica, add, held } = smallStore("countMax");
   add("user", 60);
