@@ -266,8 +266,8 @@ export class CommandRunner {
     client: ClientState,
     isQueued: boolean,
     reply = this.#reply,
+    keyspace = this.#databases.get(client.database),
   ): Call {
-    const keyspace = this.#databases.get(client.database);
     const keys = keysOf(command, args);
     return {
       command,
@@ -325,7 +325,8 @@ export class CommandRunner {
     if (command === undefined || !hasArity(command, args.count)) {
       return this.#refuseUnknown(args, command);
     }
-    const call = this.#call(command, args, client, true);
+    const { scripted } = this.#databases.get(client.database);
+    const call = this.#call(command, args, client, true, this.#reply, scripted);
     // The keys of a script are declared in the database of its client.
     const isElsewhere = command.name === "select" && args.integer(1) !== client.database;
     if (!isElsewhere && call.keys.every((key) => declared.has(key))) this.#runAtOnce(call);
