@@ -378,10 +378,13 @@ export class Simulation implements World {
     return this.nodes.every((node) => !node.running || node.foreign || node.correct);
   }
 
-  /** A peer that was found slow is measured until it is awaited again. */
+  /** A peer that was found slow is measured until it is awaited again, and a little longer. */
   #demandAllAwaited(untilMs: number): void {
     const isWatchful = ({ life }: SimNode) =>
-      [...(life?.replica.peers.all() ?? [])].some(({ isSlow }) => isSlow);
+      [...(life?.replica.peers.all() ?? [])].some(
+        ({ isSlow, roundTrips }) =>
+          isSlow || this.nowMs < roundTrips.askedMs + limits.echoEveryMsMax,
+      );
     while (this.nodes.some(isWatchful)) {
       if (this.nowMs >= untilMs)
         throw new Violation("slow-peers-return", "one has not", "liveness");

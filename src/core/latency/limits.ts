@@ -8,6 +8,8 @@ export const limits = {
   /** How many peers under watch are asked in one round, and for how long after a late reply. */
   watchedMax: 4,
   watchMs: 2_000,
+  /** A watch ends so long after the last sign of trouble, unless the peer is slow. */
+  watchMsMax: 3_000,
   /** A reply is late from this time on, and from this multiple of the typical round trip. */
   lateMsMin: 20,
   lateFactor: 4,

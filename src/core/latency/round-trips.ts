@@ -8,6 +8,8 @@ import { limits } from "./limits.ts";
 export class RoundTrips {
   /** The smoothed time in which it confirms writes; undefined: none has waited for it. */
   confirmMs: number | undefined;
+  /** When there was last a sign of trouble, and when it was last asked. */
+  doubtedMs = Number.NEGATIVE_INFINITY;
   askedMs = Number.NEGATIVE_INFINITY;
   #waitsSinceMs = Number.POSITIVE_INFINITY;
   /** The part of the present wait that was reported as a stall. */

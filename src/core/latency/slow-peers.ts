@@ -50,13 +50,8 @@ export class SlowPeers {
 
   /** There is a sign that the peer is slow, or does not hear this node. */
   check(peer: Peer, nowMs: number): void {
-    if (!isMeasured(peer) || nowMs < peer.roundTrips.nextMs) return;
-    peer.roundTrips.asked(nowMs);
-    this.#counters.echoes += 1;
-    const request = { tag: Tag.echoRequest, sentMs: Math.floor(nowMs) };
-    // A lossy node that missed a few reports in a row would claim to be the coordinator again.
-    this.#outbox.unicast(peer.address, peer.isSlow ? [request, this.reports.own] : [request]);
-    this.dueMs = Math.min(this.dueMs, nowMs + limits.echoEveryMs);
+    peer.roundTrips.doubtedMs = nowMs;
+    this.#request(peer, nowMs);
   }
 
   /** The peer has confirmed this node's stream up to this number. */
@@ -121,6 +116,16 @@ export class SlowPeers {
     this.#silenceMs = heardMs + protocolLimits.pingAfterMs;
   }
 
+  #request(peer: Peer, nowMs: number): void {
+    if (!isMeasured(peer) || nowMs < peer.roundTrips.nextMs) return;
+    peer.roundTrips.asked(nowMs);
+    this.#counters.echoes += 1;
+    const request = { tag: Tag.echoRequest, sentMs: Math.floor(nowMs) };
+    // A lossy node that missed a few reports in a row would claim to be the coordinator again.
+    this.#outbox.unicast(peer.address, peer.isSlow ? [request, this.reports.own] : [request]);
+    this.dueMs = Math.min(this.dueMs, nowMs + limits.echoEveryMs);
+  }
+
   #penalize(peer: Peer, ms: number, isStall: boolean, nowMs: number): void {
     if (ms === 0) return;
     peer.penalty.add(ms, isStall, nowMs);
@@ -156,9 +161,7 @@ export class SlowPeers {
   /** Sends the requests of one round. Returns whether another round is needed. */
   #ask(peers: readonly Peer[], nowMs: number): boolean {
     const ranked = peers.toSorted((one, other) => other.penalty.at(nowMs) - one.penalty.at(nowMs));
-    const isWatched = ({ isSlow, penalty }: Peer) =>
-      isSlow || nowMs < penalty.lateMs + limits.watchMs;
-    const watched = ranked.filter(isWatched).slice(0, limits.watchedMax);
+    const watched = ranked.filter((peer) => isWatched(peer, nowMs)).slice(0, limits.watchedMax);
     const best = ranked.slice(1).findLast(({ roundTrips }) => !roundTrips.isStalled);
     this.#control = watched.length > 0 ? best : undefined;
     const asked = peers.filter(
@@ -168,13 +171,19 @@ export class SlowPeers {
         peer.roundTrips.isWaiting ||
         nowMs >= peer.lastHeardMs + protocolLimits.pingAfterMs,
     );
-    for (const peer of asked) this.check(peer, nowMs);
+    for (const peer of asked) this.#request(peer, nowMs);
     return asked.length > 0;
   }
 }
 
 function isMeasured(peer: Peer): boolean {
   return peer.state === "up" && peer.supports(Feature.latency);
+}
+
+/** Late replies alone do not prolong a watch, or a network with jitter would never be idle. */
+function isWatched({ isSlow, penalty, roundTrips }: Peer, nowMs: number): boolean {
+  const isLate = nowMs < penalty.lateMs + limits.watchMs;
+  return isSlow || (isLate && nowMs < roundTrips.doubtedMs + limits.watchMsMax);
 }
 
 /** Whether the peer shows signs of life, but has not replied for as long as a lease lasts. */

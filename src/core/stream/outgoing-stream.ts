@@ -220,7 +220,12 @@ export class OutgoingStream {
   }
 
   /** Asks one peer again, and repeats the last `count` of the numbers for it. */
-  probe(requester: Requester, { first, last }: Omit<Confirm, "tag">, count: number, nowMs: number): void {
+  probe(
+    requester: Requester,
+    { first, last }: Omit<Confirm, "tag">,
+    count: number,
+    nowMs: number,
+  ): void {
     const { address, path, feedback } = requester;
     for (let sequence = last - count + 1; sequence <= last; sequence++) {
       const frame = this.#ring.get(sequence)?.frame;
