@@ -85,7 +85,7 @@ export class Counters {
     /** Writes that waited for all peers, and those that were answered without some ready peer. */
     writes: 0,
     unconfirmed: 0,
-    /** Last datagrams that were sent again because their confirmation was overdue. */
+    /** Datagrams that were sent again because their confirmation was overdue. */
     probes: 0,
     peersLeftOut: 0,
     /** How often a peer was found far slower than the others, and the requests that measured peers. */

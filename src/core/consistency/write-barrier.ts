@@ -334,7 +334,6 @@ export class WriteBarrier {
     if (nowMs >= askDueMs()) {
       if (nowMs >= warnMs) progress.state = "warned";
       this.#ask(peer, nowMs);
-      this.#counters.consistency.probes += 1;
       // On a very lossy path the peer's own requests for repairs would give up first.
       const isStuck = nowMs >= owed.sentMs + protocolLimits.barrierMsMax;
       const count = isStuck ? Math.min(owed.last - progress.confirmed, limits.probedFramesMax) : 1;

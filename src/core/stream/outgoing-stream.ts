@@ -228,6 +228,7 @@ export class OutgoingStream {
   ): void {
     const { address, path, feedback } = requester;
     for (let sequence = last - count + 1; sequence <= last; sequence++) {
+      this.#counters.consistency.probes += 1;
       const frame = this.#ring.get(sequence)?.frame;
       if (frame === undefined) continue;
       const bytes = datagramBytesOf(frame);
