@@ -42,7 +42,7 @@ test("a throttled coordinator is named, hands over, and misses no write", async 
   });
   const [{ node }, observer] = [faulty, healthy[0] as SidecarProcess];
   await prints(observer, "doctor", new RegExp(`do not wait for ${node} \\(confirms in \\d+ ms\\)`));
-  await prints(observer, "peers", new RegExp(`in [\\d.]+ ms .* ${node}: far slower`));
+  await prints(observer, "peers", new RegExp(`ago [\\d.]+ ms .* ${node}: far slower`));
   await prints(observer, "metrics", new RegExp(`peer_confirmation_seconds{peer="${node}"`));
 });
 

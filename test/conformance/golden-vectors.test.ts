@@ -168,5 +168,9 @@ test("the numbers of frames never change", () => {
     ["grant", 32],
     ["publish", 33],
     ["published", 34],
+    ["echoRequest", 35],
+    ["echoReply", 36],
+    ["report", 37],
+    ["missed", 38],
   ]);
 });

@@ -4,7 +4,7 @@ import { formatDuration, printable } from "./format.ts";
 import { formatTable } from "./table.ts";
 import { wrap } from "./wrap.ts";
 
-const titles = ["node", "state", "sessions", "heard", "confirms"];
+const titles = ["node", "state", "sessions", "heard"];
 
 /** One line each; `digest`: of the sessions that this node holds. */
 export function formatPeers(
@@ -12,16 +12,24 @@ export function formatPeers(
   shown: { readonly digest: unknown; readonly columnsMax: number; readonly addresses: boolean },
 ): string {
   const addresses = shown.addresses ? ["address"] : [];
+  const isTimed = peers.some(({ confirmMs }) => typeof confirmMs === "number");
   const rows = peers.map((peer) => [
     printable(String(peer.node || "-")),
     String(isUp(peer) && peer.phase !== "ready" ? peer.phase : peer.state),
     isUp(peer) ? sameness(peer, shown.digest) : "-",
     `${formatDuration(numberOf(peer.lastHeardMs))} ago`,
-    isUp(peer) && typeof peer.confirmMs === "number" ? `in ${peer.confirmMs.toFixed(1)} ms` : "-",
+    ...(isTimed ? [confirmationTime(peer)] : []),
     ...addresses.map((name) => printable(String(peer[name]))),
   ]);
-  const columns = [...titles, ...addresses].map((title) => ({ title }));
+  const columns = [...titles, ...(isTimed ? ["confirms"] : []), ...addresses].map((title) => ({
+    title,
+  }));
   return formatTable(columns, rows, shown.columnsMax);
+}
+
+function confirmationTime(peer: Fields): string {
+  const { confirmMs } = peer;
+  return isUp(peer) && typeof confirmMs === "number" ? `${confirmMs.toFixed(1)} ms` : "-";
 }
 
 function sameness({ digest, isBacked }: Fields, own: unknown): string {

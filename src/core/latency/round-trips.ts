@@ -37,10 +37,10 @@ export class RoundTrips {
     return this.#stalledMs > 0;
   }
 
-  /** When the next request may be sent. A silent peer gets fewer. */
+  /** When the next request may be sent. A silent or distant peer gets fewer. */
   get nextMs(): number {
-    const pauseMs = Math.min((this.askedMs - this.#waitsSinceMs) / 8, limits.echoEveryMsMax);
-    return this.askedMs + Math.max(pauseMs, limits.echoEveryMs);
+    const pauseMs = Math.max((this.askedMs - this.#waitsSinceMs) / 8, this.leastMs);
+    return this.askedMs + Math.max(Math.min(pauseMs, limits.echoEveryMsMax), limits.echoEveryMs);
   }
 
   asked(nowMs: number): void {

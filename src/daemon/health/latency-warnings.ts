@@ -25,7 +25,7 @@ export function latencyWarnings(node: Pick<Replica, "boot" | "peers" | "slowPeer
   if (about.length > 0) {
     const isOwnFault = about.length > 1 && 2 * about.length > [...node.peers.up()].length;
     const place = isOwnFault ? "of this node" : "on the way";
-    const text = `datagrams pass only one way between this node and ${about.join(", ")}: look at the firewall ${place}`;
+    const text = `datagrams do not pass both ways between this node and ${about.join(", ")}: look at the firewall ${place}`;
     warnings.push({ code: "peer_cut_off", text, about });
   }
   return warnings;

@@ -3,7 +3,7 @@ import { limits as commandsLimits } from "../../core/commands/limits.ts";
 import { attributeBytes } from "../../core/store/stored-record.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { type Attribute, type Value, valueBytesOf } from "../../session/record.ts";
-import { stampTimeOf } from "../../session/stamp.ts";
+import { compareStamps, stampTimeOf } from "../../session/stamp.ts";
 import type { KeyService } from "../service.ts";
 import type { IndexedItems } from "./indexed-items.ts";
 import { reservedPrefix, treePrefix } from "./key-ids.ts";
@@ -253,10 +253,10 @@ export class Collection {
     const pages = [this.#top];
     for (const id of this.#chain) pages.push(this.#page(id));
     for (const tree of this.#trees) pages.push(...this.#path(tree, name));
-    const timeIn = (page: Page) => page.stored(name)?.stamp.time ?? 0;
+    const stampIn = (page: Page) => page.stored(name)?.stamp ?? { time: 0, tag: 0 };
     return pages
       .filter((page) => page.get(name) !== undefined)
-      .sort((a, b) => timeIn(b) - timeIn(a));
+      .sort((a, b) => compareStamps(stampIn(b), stampIn(a)));
   }
 
   #path(tree: string, name: string): Page[] {
