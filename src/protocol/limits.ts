@@ -105,7 +105,7 @@ export const limits = {
   /** A peer that has not confirmed is warned after the first time, and left out after the second. */
   barrierWarnMs: 150,
   barrierMsMax: 200,
-  /** A node that is itself the slow one waits up to this long instead. A lease lasts longer. */
+  /** A node that is itself the slow one waits this long for a silent peer. */
   slowBarrierMsMax: 1_500,
   /** A node that stood still for this long may have been left out. */
   pauseMsMin: 150,

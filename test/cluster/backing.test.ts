@@ -9,6 +9,7 @@ import { backedSite, patiently } from "../support/backed-site.ts";
 import { runCommand } from "../support/command-line.ts";
 import { freeTcpPort } from "../support/free-port.ts";
 import { writeKeys, writePrivate } from "../support/key-files.ts";
+import { withoutLongTests } from "../support/long-tests.ts";
 import { RedisClient } from "../support/redis-client.ts";
 import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
 import { eventually, type SidecarProcess } from "../support/sidecar-process.ts";
@@ -131,7 +132,9 @@ test("an outage is named, and a stop and a new bridge lose nothing", { skip }, a
   assert(await has(await site.start(), "login"));
 });
 
-test("deploys in front of a full engine pass on only what it lacks", { skip }, async (t) => {
+test("deploys in front of a full engine pass on only what it lacks", {
+  skip: skip || withoutLongTests,
+}, async (t) => {
   const { url, redis } = await startRedis(t);
   const site = await backedSite(t, url);
   let node = await site.start();

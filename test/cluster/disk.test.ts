@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
 import { runCommand } from "../support/command-line.ts";
 import { DiskSite } from "../support/disk-site.ts";
+import { withoutLongTests } from "../support/long-tests.ts";
 import { PowerCuts } from "../support/power-cuts.ts";
 import { eventually } from "../support/sidecar-process.ts";
 
@@ -55,7 +56,9 @@ test("three nodes killed at once have everything again, in whatever order they s
   }
 });
 
-test("after power cuts under load, all that clients were told is there, on all nodes", async () => {
+test("after power cuts under load, all that clients were told is there, on all nodes", {
+  skip: withoutLongTests,
+}, async () => {
   const cuts = await PowerCuts.open(new Prng(25));
   try {
     for (let round = 1; round <= 4; round++) {

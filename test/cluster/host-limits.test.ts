@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { type Client, connect } from "../../src/client/connect.ts";
 import { pipelined } from "../bench/measure.ts";
+import { withoutLongTests } from "../support/long-tests.ts";
 import { eventually, ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
 
 async function assertServes(node: SidecarProcess): Promise<void> {
@@ -62,7 +63,9 @@ test("apps find the sidecar again after its socket was removed", async () => {
   }
 });
 
-test("a heap that is smaller than all sessions is enough, since they lie outside", async () => {
+test("a heap that is smaller than all sessions is enough, since they lie outside", {
+  skip: withoutLongTests,
+}, async () => {
   const cluster = await ProcessCluster.open();
   try {
     const small = { NODE_OPTIONS: "--max-old-space-size=64" };

@@ -4,6 +4,7 @@
  */
 import { resolve } from "node:path";
 import { test } from "node:test";
+import { withoutLongTests } from "../support/long-tests.ts";
 import { RedisSite } from "../support/redis-site.ts";
 import { eventually, type SidecarProcess } from "../support/sidecar-process.ts";
 import { judge, type Scene } from "./linearizability/scene.ts";
@@ -32,12 +33,14 @@ async function disturb({ site, stalls, served }: Scene): Promise<void> {
 }
 
 const setups = [
-  { mode: "multicast", socket: "Redis" },
-  { mode: "unicast", socket: "the library" },
+  { mode: "multicast", socket: "Redis", skip: false },
+  { mode: "unicast", socket: "the library", skip: withoutLongTests },
 ] as const;
 
-for (const { mode, socket } of setups) {
-  test(`three nodes are one store through loss, restarts and failovers: ${mode}, ${socket}`, async (context) => {
+for (const { mode, socket, skip } of setups) {
+  test(`three nodes are one store through loss, restarts and failovers: ${mode}, ${socket}`, {
+    skip,
+  }, async (context) => {
     const site = await RedisSite.sealed(3, { mode, loss: 0.05, bins });
     context.after(() => site.close());
     await judge(context, site, socket, disturb);

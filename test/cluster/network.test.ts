@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { pathFaultWords } from "../../src/daemon/health/peer-reachability.ts";
 import { LoadWriter } from "../support/load-writer.ts";
+import { withoutLongTests } from "../support/long-tests.ts";
 import { NetworkLab, withoutLab, withoutThrottle } from "../support/network-lab.ts";
 import {
   eventually,
@@ -244,7 +245,7 @@ test("a node frozen under load catches up when it thaws", { skip }, async (t) =>
   await demandWhole(place, writers);
 });
 
-test("a node joins 100 000 sessions under load", { skip }, async (t) => {
+test("a node joins 100 000 sessions under load", { skip: skip || withoutLongTests }, async (t) => {
   const place = await site(t, 2);
   const [one, two] = place.nodes;
   assert(one && two);

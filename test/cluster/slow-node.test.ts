@@ -32,18 +32,23 @@ test("a throttled coordinator is named, hands over, and misses no write", async 
   const site = await RedisSite.sealed(3);
   context.after(() => site.close());
   const { faulty, healthy, replaced } = await rolesOf(site);
-  await judge(context, site, "Redis", async ({ served }) => {
+  await judge(context, site, "Redis", async ({ served, stalls }) => {
     await served(site.nodes);
-    context.after(faulty.throttle());
-    await warns(faulty, "node_slow");
+    const endThrottle = faulty.throttle();
+    context.after(endThrottle);
     for (const node of healthy) await warns(node, "peer_slow");
+    await warns(faulty, "node_slow");
+    // A node that is left out asks before each command, so no stall of its own excuses anything.
+    stalls.unwatch(faulty);
     await replaced();
-    for (let step = 0; step < 3; step++) await served(site.nodes);
+    for (let step = 0; step < 4; step++) await served(healthy);
+    const [{ node }, observer] = [faulty, healthy[0] as SidecarProcess];
+    await prints(observer, "doctor", new RegExp(`do not wait for ${node} \\(confirms in \\d+ ms`));
+    await prints(observer, "peers", new RegExp(`ago [\\d.]+ ms .* ${node}: far slower`));
+    await prints(observer, "metrics", new RegExp(`peer_confirmation_seconds{peer="${node}"`));
+    endThrottle();
+    await served(site.nodes);
   });
-  const [{ node }, observer] = [faulty, healthy[0] as SidecarProcess];
-  await prints(observer, "doctor", new RegExp(`do not wait for ${node} \\(confirms in \\d+ ms\\)`));
-  await prints(observer, "peers", new RegExp(`ago [\\d.]+ ms .* ${node}: far slower`));
-  await prints(observer, "metrics", new RegExp(`peer_confirmation_seconds{peer="${node}"`));
 });
 
 test("a deaf coordinator is replaced", { skip: withoutLab() }, async (context) => {

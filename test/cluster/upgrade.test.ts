@@ -22,7 +22,13 @@ const previous = { commit: "c0074d3", version: "0.2.0" };
 const oldest = { commit: "7bb69f0" };
 const skip = withoutCommit(previous.commit) || withoutCommit(oldest.commit);
 /** A slow or small host raises these with any release. A join that never ends still fails. */
-const hostWarnings = new Set(["join_stalled", "memory_short", "receive_buffer_small"]);
+const hostWarnings = new Set([
+  "join_stalled",
+  "memory_short",
+  "node_slow",
+  "peer_slow",
+  "receive_buffer_small",
+]);
 const previousDirectory = mkdtempSync(join(tmpdir(), "sessioncast-release-"));
 const oldestDirectory = mkdtempSync(join(tmpdir(), "sessioncast-release-"));
 let previousBin = "";

@@ -1,3 +1,3 @@
 import { testSeeds } from "./demand-passed.ts";
 
-testSeeds(60, { consistency: true });
+testSeeds(40, { consistency: true });

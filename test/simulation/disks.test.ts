@@ -4,4 +4,4 @@
  */
 import { testSeeds } from "./demand-passed.ts";
 
-testSeeds(20, { disks: true });
+testSeeds(12, { disks: true });

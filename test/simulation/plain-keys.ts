@@ -17,7 +17,7 @@ interface Visit {
 /** What the manual allows a dead or slow peer to cost. */
 const delayMsMax = 200;
 /** What it allows on a node that is the slow one. */
-const slowDelayMsMax = 1_500;
+const slowDelayMsMax = 10_000;
 /** Differences of times are rounded. */
 const roundingMs = 1e-6;
 

@@ -905,8 +905,8 @@ const oneStore: readonly PlantedBug[] = [
   {
     name: "one store: writes wait long for a dead peer",
     file: "core/consistency/write-barrier.js",
-    find: "owed.sentMs + owed.timeoutMs",
-    replace: "owed.sentMs + 2 * owed.timeoutMs",
+    find: "sinceMs + owed.timeoutMs",
+    replace: "sinceMs + 2 * owed.timeoutMs",
     why: "requests take longer than the manual says",
     seeds: "consistency",
   },
@@ -1092,6 +1092,22 @@ const backing: readonly PlantedBug[] = [
 ];
 
 const slowNodes: readonly PlantedBug[] = [
+  {
+    name: "slow node: it takes its own backlog for silent peers",
+    file: "core/reads/freshness.js",
+    find: "&& !this.#isLateHere(peer)",
+    replace: "",
+    why: "it answers from memory without their writes",
+    test: "slow-peers",
+  },
+  {
+    name: "slow node: it leaves out peers that it still hears",
+    file: "core/consistency/write-barrier.js",
+    find: "Math.max(sentMs, lastHeardMs)",
+    replace: "sentMs",
+    why: "their reads wait behind its backlog",
+    test: "slow-peers",
+  },
   {
     name: "slow node: saves wait for a slow peer",
     file: "core/consistency/write-barrier.js",

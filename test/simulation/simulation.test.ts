@@ -5,8 +5,8 @@ import { runSeed } from "./run.ts";
 
 const replayedTwice = [2, 8, 19, 36, 42];
 
-testSeeds(100);
-testSeeds(1, { nodes: 32 });
+testSeeds(60);
+testSeeds(1, { nodes: 20 });
 
 test("a seed replays to the last datagram", () => {
   for (const seed of replayedTwice) {

@@ -1,6 +1,6 @@
 /** Who is left out as slow, for how long, and who coordinates meanwhile. */
 import { strict as assert } from "node:assert";
-import { test } from "node:test";
+import { mock, test } from "node:test";
 import { limits } from "../support/limits.ts";
 import { CalmCluster } from "./calm-cluster.ts";
 import { impair } from "./impair.ts";
@@ -74,6 +74,33 @@ test("a distant node waits for the others, and asks them before it reads", () =>
   assert.equal(cluster.read(far, "cart").value, "near");
   const counts = [near, far, near].map((node) => cluster.increment(node, "count").value);
   assert.deepEqual(counts, [undefined, "1", "2"]);
+});
+
+test("a slow node that falls seconds behind shows nothing old, and holds up no peer", () => {
+  const cluster = new CalmCluster(3);
+  const { network } = cluster;
+  const [healthy, slow] = [cluster.node(0), cluster.node(2)];
+  moveAway(cluster, [2], 40);
+  cluster.save(healthy, "cart", "old");
+  work(cluster, 4_000);
+  const late = cluster.send(slow, "own", "plain", () => "any");
+  cluster.until(() => slow.life?.service.get("own") !== undefined);
+  for (const index of [0, 1]) network.slow.set(network.linkOf(index, 2), 900);
+  // Its receipts are lost, which is what an overflowing socket does.
+  const receipts = mock.method(slow.life?.replica.barrier ?? assert.fail(), "onReceipt", () => {});
+  work(cluster, 2_500, [healthy]);
+  assert.deepEqual([late(), cluster.read(healthy, "own").ms], [undefined, 0]);
+  receipts.mock.restore();
+  for (let delayMs = 1_000; delayMs <= 2_600; delayMs += 200) {
+    for (const index of [0, 1]) network.slow.set(network.linkOf(index, 2), delayMs);
+    work(cluster, 1_000, [healthy]);
+  }
+  for (let version = 1; version <= 4; version++) {
+    cluster.save(healthy, "cart", `${version}`);
+    const { reply, value } = cluster.read(slow, "cart");
+    assert(reply === "refused" || value === `${version}`, `it shows ${value} of ${version}`);
+    work(cluster, 700, [healthy]);
+  }
 });
 
 test("all nodes learn who is slow, though only one writes", () => {

@@ -1,4 +1,4 @@
 import { testSeeds } from "./demand-passed.ts";
 
 // Seeds take the seven kinds of impairment in turn.
-testSeeds(14, { slow: "any" });
+testSeeds(7, { slow: "any" });

@@ -320,13 +320,14 @@ export class WriteBarrier {
     const { progress } = peer;
     const owed = this.#oldestOwedBy(peer);
     if (owed === undefined) return;
-    const timeoutMs = owed.sentMs + owed.timeoutMs;
+    const sinceMs = timeoutStartMs(owed, peer);
+    const timeoutMs = sinceMs + owed.timeoutMs;
     if (nowMs >= timeoutMs && progress.state === "warned") {
       progress.timedOut(nowMs);
       this.#counters.consistency.peersLeftOut += 1;
       return;
     }
-    const warnMs = owed.sentMs + warnAfterMs(owed.timeoutMs);
+    const warnMs = sinceMs + warnAfterMs(owed.timeoutMs);
     const askDueMs = () => {
       const retryMs = Math.max(owed.sentMs, progress.askedMs) + progress.retryMs;
       return progress.state === "warned" ? retryMs : Math.min(retryMs, warnMs);
@@ -406,6 +407,12 @@ export class WriteBarrier {
 export function isAwaited(peer: Peer): boolean {
   const { state, progress } = peer;
   return state === "up" && peer.supports(Feature.consistency) && progress.state !== "left_out";
+}
+
+/** The slow node may be seconds behind its socket, so it keeps waiting for a peer that it hears. */
+function timeoutStartMs({ sentMs, timeoutMs }: Barrier, { lastHeardMs }: Peer): number {
+  if (timeoutMs < protocolLimits.slowBarrierMsMax) return sentMs;
+  return Math.min(Math.max(sentMs, lastHeardMs), sentMs + protocolLimits.confirmMsMax - timeoutMs);
 }
 
 function warnAfterMs(timeoutMs: number): number {

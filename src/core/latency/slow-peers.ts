@@ -96,7 +96,7 @@ export class SlowPeers {
       if (peer.isCutOff) this.#penalize(peer, limits.echoEveryMs, false, nowMs);
     }
     this.#judge(measured, nowMs);
-    const slow = this.#chooseSlow(all, nowMs);
+    const slow = this.#isSlowItself ? [] : this.#chooseSlow(all, nowMs);
     for (const peer of all) {
       if (slow.includes(peer) && !peer.isSlow) this.#counters.peersSlow += 1;
       peer.isSlow = slow.includes(peer);
@@ -104,16 +104,18 @@ export class SlowPeers {
     }
     const cutOff = all.filter((peer) => peer.isCutOff);
     this.reports.tick(slow, cutOff, nowMs);
-    const isSlowItself = this.reports.isAgreed("slow", this.#parts.boot);
-    this.timeoutMs = Math.min(
-      Math.max(protocolLimits.barrierMsMax, isSlowItself ? Number.POSITIVE_INFINITY : this.#lateMs),
-      protocolLimits.slowBarrierMsMax,
-    );
+    const { barrierMsMax, slowBarrierMsMax } = protocolLimits;
+    const usualMs = Math.min(Math.max(barrierMsMax, this.#lateMs), slowBarrierMsMax);
+    this.timeoutMs = this.#isSlowItself ? slowBarrierMsMax : usualMs;
     const isBusy = this.#ask(measured, nowMs) || slow.length > 0;
     const roundMs = isBusy ? nowMs + limits.echoEveryMs : Number.POSITIVE_INFINITY;
     this.dueMs = Math.min(roundMs, this.reports.dueMs);
     const heardMs = Math.min(nowMs, ...measured.map(({ lastHeardMs }) => lastHeardMs));
     this.#silenceMs = heardMs + protocolLimits.pingAfterMs;
+  }
+
+  get #isSlowItself(): boolean {
+    return this.reports.isAgreed("slow", this.#parts.boot);
   }
 
   #request(peer: Peer, nowMs: number): void {
@@ -127,7 +129,8 @@ export class SlowPeers {
   }
 
   #penalize(peer: Peer, ms: number, isStall: boolean, nowMs: number): void {
-    if (ms === 0) return;
+    // A joining node is busy for a good reason.
+    if (ms === 0 || (!isStall && peer.phase === "joining")) return;
     peer.penalty.add(ms, isStall, nowMs);
     if (peer === this.#control) this.#background.add(ms, isStall, nowMs);
     this.dueMs = Math.min(this.dueMs, nowMs + limits.echoEveryMs);

@@ -90,7 +90,9 @@ export class Freshness {
 
   inReach(): Peer[] {
     return [...this.#peers.up()].filter(
-      (peer) => takesPart(peer) && peer.inquiry.unreachedMs === Number.POSITIVE_INFINITY,
+      (peer) =>
+        takesPart(peer) &&
+        (peer.inquiry.unreachedMs === Number.POSITIVE_INFINITY || this.#isLateHere(peer)),
     );
   }
 
@@ -116,7 +118,7 @@ export class Freshness {
       else if (this.#awaitsTimeOf(peer, nowMs)) inquiry.postpone(nowMs);
       else inquiry.giveUp(nowMs);
       if (peer.isCutOff) inquiry.giveUp(nowMs);
-      if (inquiry.unreachedMs <= nowMs) {
+      if (inquiry.unreachedMs <= nowMs && !this.#isLateHere(peer)) {
         const isRecent = nowMs < inquiry.unreachedMs + protocolLimits.cautionMs;
         // A peer that is still heard says what it has sent, although it cannot be asked.
         const isHeard = peer.state === "up" && peer.lastHeardMs > inquiry.unreachedMs;
@@ -170,6 +172,16 @@ export class Freshness {
     return (
       state === "up" && sync.isUnsure && nowMs < this.#resumedMs + protocolLimits.timeStubbornMs
     );
+  }
+
+  /**
+   * Whether the peer's answers are probably waiting in this node's own socket. A node that is the slow
+   * one then goes on asking, and fails requests sooner than answer them from memory.
+   */
+  #isLateHere(peer: Peer): boolean {
+    const { reports } = this.#self.slowPeers;
+    const { boot } = this.#self;
+    return takesPart(peer) && reports.isAgreed("slow", boot) && reports.says(peer, "slow", boot);
   }
 
   /** A peer that finds this node slow will not await it soon, however often it is asked. */

@@ -15,7 +15,7 @@ export function latencyWarnings(node: Pick<Replica, "boot" | "peers" | "slowPeer
     warnings.push({ code: "node_slow", text });
   }
   const slow = peers.filter(
-    (peer) => !peer.isCutOff && (peer.isSlow || reports.isAgreed("slow", peer.boot)),
+    (peer) => (peer.isSlow && !peer.isCutOff) || reports.isAgreed("slow", peer.boot),
   );
   if (slow.length > 0) {
     const text = `writes do not wait for ${slow.map(withTime).join(", ")}, far slower than the other nodes: ${remedy}`;
