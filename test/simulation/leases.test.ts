@@ -32,6 +32,15 @@ test("a node that meets an older coordinator no longer counts for its former one
   assert.deepEqual(race(cluster, [oldest, second]), ["1"]);
 });
 
+test("an old consent does not count, though nobody has withdrawn it", () => {
+  const { cluster, oldest, second, third } = withoutOldest();
+  // The promise that the third node has made with its consent runs out.
+  cluster.pass(limits.consentMs + limits.leaseMs + 100);
+  cluster.mend(oldest, third);
+  cluster.pass(2 * limits.cautionMs);
+  assert.deepEqual(race(cluster, [oldest, second]), ["1"]);
+});
+
 test("a joining node counts for only one of two coordinators that do not see each other", () => {
   const { cluster, oldest, second, third } = withoutOldest();
   cluster.mend(oldest, third);

@@ -117,6 +117,14 @@ test("a command that the majority has not confirmed is uncertain", () => {
   assert.equal(cluster.increment(cluster.node(0), "count").reply, "uncertain");
 });
 
+test("a node that reaches only the coordinator gets a lease, but runs no command", () => {
+  const cluster = new CalmCluster(5, {}, 3);
+  const lonely = cluster.node(1);
+  for (const other of cluster.nodes.slice(2)) cluster.cut(lonely, other);
+  assert.equal(cluster.increment(lonely, "count").reply, "refused");
+  assert.equal(cluster.read(cluster.node(0), "count").value, undefined);
+});
+
 test("a minority overwrites no lock of the majority", () => {
   const cluster = new CalmCluster(5, {}, 3);
   const { network, nodes } = cluster;
