@@ -114,6 +114,8 @@ export class Apps {
   mustServe({ node, life, sentMs }: Request): boolean {
     const { reach, nodes } = this;
     if (life.readyMs > sentMs || node.inbox.troubledMs >= sentMs) return false;
+    // The requests of a node that its peers find slow may fail.
+    if (life.patientMs >= sentMs && reach.wasImpaired(node)) return false;
     // A lossy node may be slow, and so may the locks that it holds. `SlowNode` judges the others.
     if (this.#shell.network.lossy.size > 0) return false;
     const peers = nodes.filter((peer) => peer !== node && reach.answers(peer, node, sentMs));

@@ -176,11 +176,14 @@ export class Fetcher {
    * joined, and know nothing of the session itself. If a ready peer has answered, those that are slow or
    * out of reach do not count, or each new session would fail until a dead peer is found to be down.
    */
-  #isNowhere({ id, write, without }: Fetch): boolean {
+  #isNowhere({ id, write, without, openedMs }: Fetch): boolean {
     if (this.#isJoining || write !== undefined || this.#parts.store.needsFetch(id)) return false;
     const hasWitness = [...without].some(({ phase }) => phase === "ready");
+    // A node that has started meanwhile may have come too late for the last question.
+    const isNew = (peer: Peer) => peer.phase === "joining" && peer.listRequest.upSinceMs > openedMs;
+    const isExempt = (peer: Peer) => peer.inquiry.isSilent || peer.isImpaired || isNew(peer);
     return [...this.#parts.peers.up()].every(
-      (peer) => without.has(peer) || (hasWitness && (peer.inquiry.isSilent || peer.isImpaired)),
+      (peer) => without.has(peer) || (hasWitness && isExempt(peer)),
     );
   }
 
