@@ -67,6 +67,19 @@ for (const fate of ["lives", "is dead", "is the only other node"]) {
   });
 }
 
+test("a node that stood still has the write of a peer that it had taken for dead", () => {
+  const cluster = new CalmCluster(2);
+  const [paused, peer] = [cluster.node(0), cluster.node(1)];
+  cluster.save(paused, "cart", "old");
+  peer.inbox.pause(cluster.nowMs + 5_000);
+  cluster.pass(4_500);
+  paused.inbox.pause(cluster.nowMs + 6_000);
+  cluster.pass(4_500);
+  assert.equal(cluster.save(peer, "cart", "new").reply, "done");
+  assert(paused.paused);
+  assert.equal(cluster.read(paused, "cart").value, "new");
+});
+
 test("a node that stood still meets a newcomer that it had only just heard", () => {
   const [cluster, third, paused, newcomer] = threeNodes();
   cluster.save(paused, "cart", "old");

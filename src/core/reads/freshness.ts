@@ -34,7 +34,7 @@ interface FreshnessParts {
  * - this node joins, and the peer has answered writes before.
  *
  * A node that stood still may have been left out without hearing of it, so it asks each peer first,
- * also those that have started meanwhile.
+ * also those that have started or come back meanwhile.
  * One that joins first meets the members: their writes do not wait for it, nor its own for them.
  * A peer that does not answer in time is out of reach. The others stand in for it until
  * anti-entropy has had its time, since they were awaited.
@@ -73,6 +73,9 @@ export class Freshness {
       // An answer that has waited in the socket is from before the pause.
       this.#askAnew(peer, nowMs);
     }
+    if (pausedMs < limits.meetingMs) return;
+    // A peer that was down may have come back, and written without this node.
+    for (const { state, sync } of this.#peers.all()) if (state === "down") sync.paused(pausedMs);
   }
 
   /**
@@ -225,5 +228,5 @@ function takesPart(peer: Peer): boolean {
 }
 
 function isUnmet({ state, replaced, sync }: Peer): boolean {
-  return state !== "left" && !replaced && !sync.isMet;
+  return state !== "left" && !replaced && (!sync.isMet || sync.isUnsure);
 }
