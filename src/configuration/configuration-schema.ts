@@ -89,6 +89,8 @@ export interface Configuration {
     readonly stubsMax: number;
     /** Patterns of keys and ids that a full node keeps like the sessions of returning users. */
     readonly evictLast: readonly string[];
+    /** Whether writes that only prolong a session are sent in batches. */
+    readonly deferRenewals: boolean;
     /** Where sessions are kept on disk; empty: nowhere. */
     readonly directory: string;
     /** How long a change may wait to be on disk. */
@@ -225,6 +227,7 @@ export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationVa
     max: limits.evictLastMax,
     accept: (pattern) => pattern !== "",
   }),
+  "sessions.deferRenewals": flag({ default: true }),
   "sessions.directory": path({ emptyMeans: "none", bytesMax: directoryPathBytesMax }),
   "sessions.flushMs": duration({ default: 1_000, min: 10, max: protocolLimits.durationMsMax }),
   "backing.url": text({

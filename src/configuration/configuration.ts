@@ -100,6 +100,7 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
       tombstonesMax: value("sessions.tombstonesMax"),
       stubsMax: value("sessions.stubsMax"),
       evictLast: value("sessions.evictLast"),
+      deferRenewals: value("sessions.deferRenewals"),
       directory: value("sessions.directory"),
       flushMs: value("sessions.flushMs"),
     },

@@ -23,6 +23,9 @@ export class Counters {
     /** Differences from a version that was not here, and those whose record did not come either. */
     baseMisses: 0,
     baseMissesLost: 0,
+    /** Renewals that were answered before peers had them, and the updates that have carried them. */
+    renewalsDeferred: 0,
+    renewalsSent: 0,
   };
   readonly naks = {
     sent: 0,

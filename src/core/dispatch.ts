@@ -98,6 +98,7 @@ export class Dispatch {
         this.#onData(peer, frame);
         return;
       case Tag.nak:
+        peer.progress.lost();
         to.stream.repair(frame, peer, monotonicMs);
         return;
       case Tag.nakMiss:

@@ -99,7 +99,7 @@ export class Intake {
       return false;
     }
     let whole = true;
-    this.#store.prefetch(deltas);
+    if (deltas.length > 1) this.#store.prefetch(deltas);
     this.#store.journal.receive({ bytes: block, deltas }, (sent, index) => {
       const difference = differences?.get(index);
       const found = difference && this.#store.find(sent.id);

@@ -4,6 +4,7 @@ import type { DeltaCodec } from "../protocol/delta-codec.ts";
 import { type BootId, type Datagram, type Heartbeat, type Phase, Tag } from "../protocol/frames.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import { HybridClock } from "../session/hybrid-clock.ts";
+import type { SessionDelta } from "../session/record.ts";
 import { stampWallMs, tagOf } from "../session/stamp.ts";
 import { Backing } from "./backing/backing.ts";
 import type { BackingStore } from "./backing/backing-store.ts";
@@ -35,7 +36,11 @@ import { AntiEntropy } from "./reconcile/anti-entropy.ts";
 import { Donor, type DonorHooks } from "./reconcile/donor.ts";
 import { Puller, type PullerHooks } from "./reconcile/puller.ts";
 import { Refill } from "./reconcile/refill.ts";
+import { Renewals } from "./renewals/renewals.ts";
+import { Stability } from "./renewals/stability.ts";
+import { isRoutine, isSteady } from "./routine.ts";
 import { latestOf, Store, type StoreHooks, type StoreOptions } from "./store/store.ts";
+import type { StoredRecord } from "./store/stored-record.ts";
 import { BaseMisses } from "./stream/base-misses.ts";
 import { Gaps } from "./stream/gaps.ts";
 import { limits as streamLimits } from "./stream/limits.ts";
@@ -59,6 +64,8 @@ export interface ReplicaOptions extends StoreOptions, MembershipOptions {
   readonly backingStore?: BackingStore | undefined;
   /** False: this node sends whole values only. */
   readonly differences?: boolean;
+  /** False: each renewal is sent at once. */
+  readonly deferRenewals?: boolean;
 }
 
 type Hooks = Omit<StoreHooks & IntakeHooks, "backing"> &
@@ -70,6 +77,9 @@ type Hooks = Omit<StoreHooks & IntakeHooks, "backing"> &
     heartbeat(hello?: boolean): Heartbeat;
     backing(): Backing | undefined;
     isFresh(): boolean;
+    defersRenewals(): boolean;
+    renewed(record: StoredRecord, delta: SessionDelta): void;
+    committedTime(): number;
     followTime(aheadMs: number, now: Now): void;
     lost(peer: Peer): void;
     onNotice(peer: Peer, text: Uint8Array): void;
@@ -100,6 +110,8 @@ export class Replica {
   /** The commands of clients. Ask `reads` first. */
   readonly sessions: Sessions;
   readonly keyCommands: KeyCommands;
+  readonly renewals: Renewals;
+  readonly #stability: Stability;
   readonly #intake: Intake;
   readonly #pacer: Pacer;
   readonly #rateControl: RateControl;
@@ -125,6 +137,8 @@ export class Replica {
   readonly #agreement: TimeAgreement;
   readonly #dispatch: Dispatch;
   #now: Now = { monotonicMs: 0, wallMs: 0 };
+  /** Until when `tickWrites` may stand in for `tick`; undefined: not computed since the last one. */
+  #routineUntilMs: number | undefined = Number.NEGATIVE_INFINITY;
 
   /** Makes the parts in the order of their dependencies. Callbacks may use parts made later. */
   constructor(options: ReplicaOptions, codec: DeltaCodec, shell: Outbox, prng: Prng) {
@@ -151,10 +165,12 @@ export class Replica {
     const stream = new OutgoingStream(self, codec, this.#pacer, outbox, counters);
     this.#outgoing = stream;
     // Commands of clients and deltas of peers are merged into the same store.
-    const defaults = { tag, idleMsDefault, absoluteMsDefault };
-    this.sessions = new Sessions(defaults, store, clock, counters, hooks);
-    this.keyCommands = new KeyCommands(this, absoluteMsDefault);
     const base = { ...self, store, peers, evidence, discovery, clock, time, codec, stream, hooks };
+    this.renewals = new Renewals(base, counters);
+    this.#stability = new Stability(base);
+    const local = { ...base, counters, renewals: this.renewals, stability: this.#stability };
+    this.sessions = new Sessions({ tag, idleMsDefault, absoluteMsDefault }, local);
+    this.keyCommands = new KeyCommands({ ...local, sessions: this.sessions }, absoluteMsDefault);
     this.#intake = new Intake(codec, store, clock, counters, hooks);
     this.restoration = new Restoration(base);
     // Anti-entropy finds what repair misses. Refill, join and reads also use transfers.
@@ -185,7 +201,7 @@ export class Replica {
     this.#dispatch = new Dispatch({
       ...{ ...upper, membership, leases, messages, fetcher },
       ...{ intake: this.#intake, baseMisses: this.#baseMisses, donor: this.#donor },
-      ...{ antiEntropy: this.#antiEntropy, refill: this.#refill, compares: () => this.#compares },
+      ...{ antiEntropy: this.#antiEntropy, refill: this.#refill, compares: () => this.#compares() },
     });
   }
 
@@ -208,6 +224,12 @@ export class Replica {
         this.backing?.wrote(record, delta);
         this.#outgoing.changed(record, stamp);
       },
+      defersRenewals: () =>
+        this.#options.deferRenewals !== false &&
+        this.join.phase === "ready" &&
+        !this.#departure.isStopping,
+      renewed: (record, delta) => this.backing?.wrote(record, delta),
+      committedTime: () => this.barrier.committedTime,
       movedTogether: (source, target) => this.#outgoing.changedTogether(source, target),
       packed: (block) => this.store.journal.sent(block),
       givenUp: (record) => {
@@ -242,6 +264,7 @@ export class Replica {
 
   /** The node is told to stop. It serves its clients until another one has everything. */
   handOver(now: Now, linger?: Linger): void {
+    this.renewals.flush(now.wallMs);
     this.backing?.hurry();
     this.#departure.handOver(now.monotonicMs, linger);
   }
@@ -252,6 +275,7 @@ export class Replica {
 
   /** The clients are gone. The node passes on their last writes, and then `hasLeft`. */
   leave(now: Now): void {
+    this.renewals.flush(now.wallMs);
     this.#antiEntropy.hurry(this.peers);
     this.#departure.begin(now.monotonicMs);
   }
@@ -263,21 +287,28 @@ export class Replica {
 
   /** Returns the configured names to look up now. Each outcome goes to `discovery.resolved`. */
   takeLookups({ monotonicMs }: Now): string[] {
-    const { discovery } = this;
-    if (!discovery.seeds.areConfigured) return [];
-    const isCalm = this.state === "ready" && !this.#departure.isStopping && discovery.isGossiped;
-    const intervalMs = isCalm ? limits.seedResolveEveryMs : limits.seedSearchMs;
-    return discovery.seeds.takeDue(intervalMs, monotonicMs);
+    const { seeds } = this.discovery;
+    if (!seeds.areConfigured) return [];
+    const intervalMs = this.isSearching ? limits.seedSearchMs : limits.seedResolveEveryMs;
+    return seeds.takeDue(intervalMs, monotonicMs);
+  }
+
+  /** Whether the configured names are looked up often. */
+  get isSearching(): boolean {
+    const { seeds, isGossiped } = this.discovery;
+    const isCalm = this.state === "ready" && !this.#departure.isStopping && isGossiped;
+    return seeds.areConfigured && !isCalm;
   }
 
   /** The process stood still for `pauseMsMin` or longer. Call it before any other input. */
   resumed(pausedMs: number, now: Now): void {
     this.counters.consistency.pauses += 1;
+    this.#routineUntilMs = Number.NEGATIVE_INFINITY;
     this.#agreement.resumed(now);
     this.backing?.resumed(pausedMs, now);
     this.membership.failureDetector.resumed(pausedMs, now.monotonicMs);
     this.join.resumed(pausedMs, now.monotonicMs);
-    this.slowPeers.resumed();
+    this.slowPeers.resumed(pausedMs);
     this.barrier.resumed(now.monotonicMs);
     this.#freshness.resumed(pausedMs, now.monotonicMs);
     this.reads.resumed(now.monotonicMs);
@@ -288,6 +319,7 @@ export class Replica {
   receive(datagram: Datagram, source: Address, now: Now, via: Via = "unicast"): void {
     if (datagram.boot === this.#options.boot) return;
     this.#now = now;
+    const wasSteady = isSteady(this.peers.get(datagram.boot));
     const peer = this.membership.hear(datagram, source, via, now.monotonicMs);
     if (peer === undefined) return;
     if (peer.trusted) this.#intake.noteClock(peer, datagram.clock, now);
@@ -295,21 +327,55 @@ export class Replica {
     for (const frame of datagram.frames) this.#dispatch.take(peer, frame, now);
     this.#gaps.note(peer);
     if (peer.trusted) this.#now = this.#agreement.heard(peer, now);
+    if (wasSteady && isRoutine(datagram, peer, now.monotonicMs)) return;
+    this.#routineUntilMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /**
+   * Stands in for `tick` after a turn in which only datagrams came and sessions were written. It
+   * visits just the parts that send and confirm writes, and returns the deadline. Undefined: it has
+   * done nothing, since other parts may have work.
+   */
+  tickWrites(now: Now): number | undefined {
+    const { monotonicMs } = now;
+    if (monotonicMs >= this.#routineEndMs()) return undefined;
+    this.#now = now;
+    this.#rateControl.tick(this.peers, monotonicMs);
+    this.#send(now);
+    this.#freshness.sendReceipts();
+    this.barrier.tick(monotonicMs);
+    return Math.min(this.#outgoing.dueMs, this.barrier.dueMs, this.#routineEndMs());
+  }
+
+  /** Writes and their confirmations can bring forward only the deadlines that are read anew here. */
+  #routineEndMs(): number {
+    this.#routineUntilMs ??= this.#isCalm() ? this.#upkeepDueMs() : Number.NEGATIVE_INFINITY;
+    return Math.min(
+      this.#routineUntilMs,
+      this.#heartbeats.dueMs,
+      this.#baseMisses.dueMs,
+      this.#puller.dueMs,
+      this.slowPeers.dueMs,
+      this.leases.dueMs,
+    );
+  }
+
+  /** Whether no other part waits for a write, or for its confirmation. */
+  #isCalm(): boolean {
+    if (this.state !== "ready" || this.#departure.isStopping || this.backing) return false;
+    return this.reads.isFresh && this.fetcher.waiting === 0 && !this.messages.pending;
   }
 
   /** Sends what is pending, and does what is due. */
   tick(asked: Now): void {
     const now = this.#agreement.tick(asked);
     this.#now = now;
+    this.#routineUntilMs = undefined;
     const { monotonicMs } = now;
     this.#sweep.tick(now);
     this.#group.tick(this.peers, monotonicMs);
-    this.#rateControl.tick(this.peers.up(), monotonicMs);
-    this.backing?.share(this.#outgoing.pending, now);
-    const hasSent = this.#outgoing.flush(monotonicMs, this.barrier.confirmFrom);
-    this.store.journal.flush();
-    // The barrier finds the loss of what it waits for by itself.
-    if (hasSent && !this.barrier.awaitsAll) this.#heartbeats.dataSent(monotonicMs);
+    this.#rateControl.tick(this.peers, monotonicMs);
+    this.#send(now);
     this.membership.tick(monotonicMs);
     this.#gaps.tick(monotonicMs);
     this.#puller.tick(monotonicMs);
@@ -323,7 +389,7 @@ export class Replica {
     this.reads.tick(monotonicMs);
     this.messages.tick(monotonicMs);
     this.fetcher.tick(monotonicMs);
-    if (this.#compares) this.#antiEntropy.tick(this.peers, monotonicMs);
+    if (this.#compares()) this.#antiEntropy.tick(this.peers, monotonicMs);
     this.#beat(monotonicMs);
     this.#departure.tick(
       this.peers,
@@ -333,11 +399,28 @@ export class Replica {
     );
   }
 
+  #send(now: Now): void {
+    const { monotonicMs } = now;
+    const isBeat = monotonicMs >= this.#heartbeats.dueMs;
+    const hasWrites = this.#outgoing.pending;
+    if (isBeat || this.renewals.isFull) this.renewals.flush(now.wallMs);
+    this.#stability.tick(monotonicMs);
+    this.backing?.share(this.#outgoing.pending, now);
+    const hasSent = this.#outgoing.flush(monotonicMs, this.barrier.confirmFrom);
+    this.store.journal.flush();
+    // The barrier finds the loss of what it waits for, and this turn's heartbeat that of renewals.
+    const isWatched = this.barrier.awaitsAll || (isBeat && !hasWrites);
+    if (hasSent && !isWatched) this.#heartbeats.dataSent(monotonicMs);
+  }
+
   /** The monotonic time by which to call `tick` again; -Infinity: as soon as possible. */
   deadline(): number {
     if (this.hasLeft) return Number.POSITIVE_INFINITY;
+    return Math.min(this.#outgoing.dueMs, this.barrier.dueMs, this.#upkeepDueMs());
+  }
+
+  #upkeepDueMs(): number {
     return Math.min(
-      this.#outgoing.dueMs,
       this.#sweep.dueMs,
       this.#heartbeats.dueMs,
       this.membership.dueMs,
@@ -348,13 +431,12 @@ export class Replica {
       this.#departure.dueMs,
       this.fetcher.dueMs,
       this.slowPeers.dueMs,
-      this.barrier.dueMs,
       this.#freshness.dueMs,
       this.leases.dueMs,
       this.reads.dueMs,
       this.messages.dueMs,
       this.backing?.dueMs ?? Number.POSITIVE_INFINITY,
-      this.#compares ? this.#antiEntropy.dueMs(this.peers) : Number.POSITIVE_INFINITY,
+      this.#compares() ? this.#antiEntropy.dueMs(this.peers) : Number.POSITIVE_INFINITY,
     );
   }
 
@@ -395,12 +477,13 @@ export class Replica {
   }
 
   /** A node that joins without a state of its own pulls everything, and compares nothing. */
-  get #compares(): boolean {
+  #compares(): boolean {
     return this.phase !== "joining" || this.join.isComparing;
   }
 
+  /** Whether a write of this node waits to be sent. */
   get pending(): boolean {
-    return this.#outgoing.pending;
+    return this.#outgoing.pending || this.renewals.size > 0;
   }
 
   /** How fast deltas are sent, for `stats`. */

@@ -23,13 +23,13 @@ export class Sweep {
 
   /** It is due at once while the store has more to forget. */
   get dueMs(): number {
-    return this.#mustGoOn ? Number.NEGATIVE_INFINITY : this.#dueMs;
+    return this.#mustGoOn() ? Number.NEGATIVE_INFINITY : this.#dueMs;
   }
 
   tick(now: Now): void {
     const { monotonicMs, wallMs } = now;
     if (monotonicMs < this.#dueMs) {
-      if (this.#mustGoOn) this.#store.sweep(wallMs);
+      if (this.#mustGoOn()) this.#store.sweep(wallMs);
       return;
     }
     this.#dueMs = monotonicMs + limits.expirySlotMs - (wallMs % limits.expirySlotMs);
@@ -38,7 +38,7 @@ export class Sweep {
     this.#gaps.sweep(monotonicMs);
   }
 
-  get #mustGoOn(): boolean {
+  #mustGoOn(): boolean {
     return this.#store.isSweeping && !this.#restoration.isOpen;
   }
 }

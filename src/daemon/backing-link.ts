@@ -61,7 +61,7 @@ export class BackingLink implements BackingStore {
     // Any error ends in `close`, also that of a process that could not be started.
     child.on("error", () => child.kill("SIGKILL"));
     child.once("close", (code, signal) => this.#ended(String(signal ?? code)));
-    child.send({ kind: "settings", ...this.#settings });
+    child.send({ kind: "settings", ...this.#settings() });
     return child;
   }
 
@@ -77,7 +77,7 @@ export class BackingLink implements BackingStore {
       if (!(error instanceof OperatorError)) throw error;
       this.#log.warn("backing_not_reloaded", { code: error.code, text: error.message });
     }
-    if (this.#child?.connected) this.#child.send({ kind: "settings", ...this.#settings });
+    if (this.#child?.connected) this.#child.send({ kind: "settings", ...this.#settings() });
   }
 
   close(): void {
@@ -86,7 +86,7 @@ export class BackingLink implements BackingStore {
     this.#child?.kill("SIGKILL");
   }
 
-  get #settings(): BridgeSettings {
+  #settings(): BridgeSettings {
     const { identity, use, open, olderCount } = this.#keys.material;
     const { cluster } = this.#configuration;
     return { engine: this.#engine, cluster, identity, keys: { use, open, olderCount } };

@@ -36,10 +36,10 @@ export class LogOutput {
 
   write(line: string): void {
     if (!this.#catchUp() || !this.#put(Buffer.from(line))) this.#lost += 1;
-    if (this.#isBehind) this.#retryLater();
+    if (this.#isBehind()) this.#retryLater();
   }
 
-  get #isBehind(): boolean {
+  #isBehind(): boolean {
     return this.#lost > 0 || this.#rest.length > 0;
   }
 
@@ -50,7 +50,7 @@ export class LogOutput {
       const note = this.#options.describeLoss(this.#lost, this.#code);
       if (this.#put(Buffer.from(note))) this.#lost = 0;
     }
-    return !this.#isBehind;
+    return !this.#isBehind();
   }
 
   /** Whether a part was taken at least: the rest follows then. */

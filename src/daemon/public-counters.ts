@@ -11,7 +11,7 @@ const publicNames = {
   stream: ["deltasSent", "deltasReceived", "deltasApplied", "datagramsSent", "fragmentsSent",
     "duplicates", "badBlocks", "skewedDeltas", "lateDeltas", "ancientDeltas", "stubDeltas",
     "reassembliesDropped", "evictedUnsent", "differencesSent", "differenceBytesSaved",
-    "differencesReceived", "baseMisses", "baseMissesLost"],
+    "differencesReceived", "baseMisses", "baseMissesLost", "renewalsDeferred", "renewalsSent"],
   naks: ["sent", "sequencesAsked", "received", "repairsUnicast", "repairsMulticast", "lingered",
     "missesSent", "missesReceived", "sequencesLost", "sequencesAbandoned", "foreignBoot",
     "repairsDeferred"],

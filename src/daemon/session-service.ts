@@ -7,7 +7,7 @@ import { backingService } from "./backing-service.ts";
 import type { StoryTeller } from "./session-story.ts";
 
 /** What runs the replica: the driver, or a node of the simulator. */
-export type ServiceHost = Pick<Driver, "replica" | "now" | "wake">;
+export type ServiceHost = Pick<Driver, "replica" | "now" | "wake" | "wakeForWrites">;
 type Clock = Pick<BatchClock, "beginBatch" | "now">;
 
 /**
@@ -44,22 +44,23 @@ export function sessionService(
   clock: Clock = new BatchClock(driver),
 ): SessionService {
   const { replica } = driver;
-  const written = <T>(outcome: T): T => {
-    driver.wake();
-    return outcome;
-  };
-  const told = wakingAfterReturns(driver);
+  const written = wakingAfterWrites(driver);
   const host = { replica, now: () => clock.now(), wake: () => driver.wake() };
   return {
     ...about,
     ...consistencyService(driver, clock),
+    undeferred: (run) => replica.renewals.suspend(run),
+    flushRenewals: () => {
+      replica.renewals.flush(clock.now().wallMs);
+      driver.wake();
+    },
     knowsAll: () => replica.state !== "joining",
     prefetch: (sought) => {
       clock.beginBatch();
       replica.store.prefetch(sought);
     },
     get: (id) => replica.sessions.get(id, clock.now()),
-    read: (id, readsBack) => told(replica.sessions.read(id, clock.now(), readsBack)),
+    read: (id, readsBack) => written(replica.sessions.read(id, clock.now(), readsBack)),
     create: (id, attributes, lifetime) =>
       written(replica.sessions.create(id, attributes, lifetime, clock.now())),
     set: (id, attributes, lifetime) =>
@@ -72,8 +73,9 @@ export function sessionService(
     destroyAll: (owner, except) => written(replica.sessions.destroyAll(owner, except, clock.now())),
     observe: (observer) => teller.observe(observer),
     publish: (channel, text, done) => {
-      if (isBackingChannel(channel)) done?.();
-      else written(replica.messages.publish(channel, text, clock.now().monotonicMs, done));
+      if (isBackingChannel(channel)) return done?.();
+      replica.messages.publish(channel, text, clock.now().monotonicMs, done);
+      driver.wake();
     },
     subscribe: (listener) => replica.messages.subscribe(listener),
     why: (id, done) => void teller.tell(id).then((story) => done({ ...story })),
@@ -84,36 +86,29 @@ export function sessionService(
   };
 }
 
-/** Passes on the result of a read, and wakes the driver if that has something to tell peers. */
-function wakingAfterReturns(driver: Pick<ServiceHost, "replica" | "wake">): <T>(result: T) => T {
-  const { store } = driver.replica.counters;
-  let { returnsTold } = store;
+/** Passes on the result of a command, and wakes the driver if there is something to send. */
+function wakingAfterWrites(driver: Omit<ServiceHost, "now">): <T>(result: T) => T {
+  const { sessions, renewals } = driver.replica;
+  let { writes } = sessions;
   return (result) => {
-    if (returnsTold !== store.returnsTold) driver.wake();
-    returnsTold = store.returnsTold;
+    if (writes !== sessions.writes || renewals.isFull) driver.wakeForWrites();
+    writes = sessions.writes;
     return result;
   };
 }
 
 export function keyService(
-  driver: Pick<ServiceHost, "replica" | "wake">,
+  driver: Omit<ServiceHost, "now">,
   clock: Pick<Clock, "now">,
 ): KeyService {
   const { replica } = driver;
   const { keyCommands, store, backing } = replica;
-  const told = wakingAfterReturns(driver);
+  const written = wakingAfterWrites(driver);
   return {
     nowMs: () => keyCommands.machineMs(clock.now()),
-    lookUp: (id, isUse) => told(keyCommands.lookUp(id, isUse, clock.now())),
-    edit: (id, held, edit) => {
-      const stamp = keyCommands.edit(id, held, edit, clock.now());
-      driver.wake();
-      return stamp;
-    },
-    discard: (held, by) => {
-      keyCommands.discard(held, by, clock.now());
-      driver.wake();
-    },
+    lookUp: (id, isUse) => written(keyCommands.lookUp(id, isUse, clock.now())),
+    edit: (id, held, edit) => written(keyCommands.edit(id, held, edit, clock.now())),
+    discard: (held, by) => written(keyCommands.discard(held, by, clock.now())),
     ids: (prefix, after, countMax) => {
       const ids: string[] = [];
       for (const id of store.live.ids(prefix, after, undefined)) {
@@ -164,7 +159,7 @@ function consistencyService(
     saves: () => sessions.saves,
     mark: () => barrier.mark,
     replicate: (ack, done, since) => {
-      driver.wake();
+      driver.wakeForWrites();
       return barrier.wait(ack, nowMs(), done, since);
     },
     lease: (ids, done) => {

@@ -209,6 +209,7 @@ function driverOptions(
       handoverMs: gossip.handoverMs,
       rateBytesPerSecondMax: gossip.rateBytesPerSecondMax,
       differences: gossip.differences,
+      deferRenewals: sessions.deferRenewals,
       idleMsDefault: sessions.idleMs,
       absoluteMsDefault: sessions.absoluteMs,
       backingStore: link,

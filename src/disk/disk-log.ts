@@ -151,7 +151,7 @@ export class DiskLog {
     if (!this.#isCollecting) return this.#retryAtMs;
     const retryMs = this.#fault === undefined ? Number.POSITIVE_INFINITY : this.#retryAtMs;
     const restMs = this.#snapshot?.pauseUntilMs ?? retryMs;
-    return Math.min(this.#flushDueMs, restMs, this.#signDueMs);
+    return Math.min(this.#flushDueMs(), restMs, this.#signDueMs);
   }
 
   /** The next thing to do; undefined: nothing at present, or `done` has yet to be called. */
@@ -159,7 +159,7 @@ export class DiskLog {
     if (this.#work !== undefined) return undefined;
     this.#nowMs = now.monotonicMs;
     if (this.#obsolete.length > 0) this.#work = { kind: "remove", files: this.#obsolete };
-    else if (this.#journalLead > 0 && this.#isBehind) {
+    else if (this.#journalLead > 0 && this.#isBehind()) {
       this.#work = this.#snapshotWork(now) ?? this.#journalWork(now);
     } else this.#work = this.#journalWork(now) ?? this.#snapshotWork(now);
     return this.#work;
@@ -186,7 +186,7 @@ export class DiskLog {
       const isJournal = file === this.#journal?.file;
       const sealer = isJournal ? this.#journal?.sealer : this.#snapshot?.sealer;
       this.files.grow(file, bytes.length, sealer?.key);
-      const isBehind = this.#isBehind;
+      const isBehind = this.#isBehind();
       const lead = this.#journalLead + (isJournal ? bytes.length : -bytes.length);
       this.#journalLead = isBehind ? Math.max(0, lead) : 0;
       if (!isJournal && !isBehind) this.#snapshot?.rest(monotonicMs, busyMs);
@@ -202,12 +202,12 @@ export class DiskLog {
   };
 
   /** Half of the time is left for writing. */
-  get #flushDueMs(): number {
+  #flushDueMs(): number {
     return this.#pendingSinceMs + this.#options.flushMs / 2;
   }
 
   /** Journals grow faster than snapshots replace them, so these get half of the disk. */
-  get #isBehind(): boolean {
+  #isBehind(): boolean {
     return this.#hasJournals(limits.diskJournalShareMax);
   }
 
@@ -221,7 +221,7 @@ export class DiskLog {
     const hasPending = this.#pending.bytes > 0;
     if (hasPending) this.#pendingSinceMs = Math.min(this.#pendingSinceMs, nowMs);
     const isFull = this.#pending.bytes >= limits.diskBlockBytes * limits.diskBlocksPerWrite;
-    const isDue = hasPending && (isFull || this.#isClosing || nowMs >= this.#flushDueMs);
+    const isDue = hasPending && (isFull || this.#isClosing || nowMs >= this.#flushDueMs());
     if (!this.#isCollecting || (!isDue && nowMs < this.#signDueMs)) return undefined;
     this.#journal ??= {
       file: journalName(this.#number),
@@ -241,7 +241,7 @@ export class DiskLog {
     if (this.#isSnapshotDue(nowMs)) this.#beginSnapshot();
     const snapshot = this.#snapshot;
     if (snapshot === undefined || nowMs < snapshot.pauseUntilMs) return undefined;
-    const step = snapshot.next(wallMs, this.#isBehind);
+    const step = snapshot.next(wallMs, this.#isBehind());
     if (step !== undefined) return { kind: "append", file: snapshot.part, ...step };
     if (this.#isCovered) return { kind: "rename", file: snapshot.part, to: snapshot.name };
     this.#isCovered = true;
@@ -254,11 +254,11 @@ export class DiskLog {
     if (!this.#isBegun || this.#isClosing || this.#snapshot !== undefined) return false;
     if (this.#fault !== undefined && nowMs < this.#retryAtMs) return false;
     if (!this.isComplete || this.files.count > limits.diskFilesMax) return true;
-    return this.#hasJournals(limits.diskJournalShare) || this.#hasShrunk;
+    return this.#hasJournals(limits.diskJournalShare) || this.#hasShrunk();
   }
 
   /** Many sessions have ended since the snapshots were written. */
-  get #hasShrunk(): boolean {
+  #hasShrunk(): boolean {
     const stateBytes = this.#options.store.memory.chargedBytes;
     const expectedBytes = Math.max(limits.diskJournalBytesMin, stateBytes);
     return this.files.snapshotBytes > expectedBytes * limits.diskSnapshotShareMax;

@@ -5,15 +5,17 @@ import type { Connection } from "./socket/connection.ts";
 /**
  * Takes a lease on the sessions, resolves the doubts about them, and calls `run` where a reply may
  * be written. `run` executes its command at once and releases the lease, or gets why it cannot.
+ * `leased`: these ids, and those of the commands that are to share the lease.
  */
 export function runAtomically(
   service: SessionService,
   connection: Connection,
   ids: readonly string[],
   run: (lease: Lease | Doubt | "no_lease") => void,
+  leased = ids,
 ): void {
   connection.defer();
-  service.lease(ids, (lease) => {
+  service.lease(leased, (lease) => {
     if (lease === undefined) return connection.reply(() => run("no_lease"));
     service.resolve(ids, "read", (failure) => {
       // A client that does not read, or is gone, must not keep the lease from others.
@@ -21,7 +23,7 @@ export function runAtomically(
       if (!isUsable) lease.release(() => {});
       connection.reply(() => {
         if (failure !== undefined || isUsable) run(failure ?? lease);
-        else runAtomically(service, connection, ids, run);
+        else runAtomically(service, connection, ids, run, leased);
       });
     });
   });

@@ -34,6 +34,10 @@ export interface SessionService {
   knowsAll(): boolean;
   /** Grows with each write that is more than a touch. */
   saves(): number;
+  /** Runs commands of which nothing may be deferred; see `Renewals`. */
+  undeferred<T>(run: () => T): T;
+  /** Makes the deferred renewals writes of this turn. */
+  flushRenewals(): void;
   /** Marks the writes of this turn for a later `replicate`. */
   mark(): Mark;
   /** Waits for peers, and calls back with how many hold the writes; see `WriteBarrier.wait`. */

@@ -10,6 +10,7 @@ const counters: readonly Row[] = [
   ["stream.deltasSent", "updates_sent", "Session updates sent to peers."],
   ["stream.deltasReceived", "updates_received", "Session updates received from peers."],
   ["stream.deltasApplied", "updates_applied", "Received updates that were news to this node."],
+  ["stream.renewalsDeferred", "renewals_deferred", "Renewals that were left to the next batch."],
   ["stream.differenceBytesSaved", "difference_saved_bytes", "Bytes that differences have saved."],
   ["stream.baseMisses", "difference_misses", "Received differences whose base was not here."],
   ["datagrams.sent", "datagrams_sent", "Datagrams sent."],

@@ -63,9 +63,11 @@ export class Driver implements Outbox {
   #turn: NodeJS.Immediate | undefined;
   /** The number of inputs since the last tick. */
   #inputs = 0;
+  /** Whether they were all of the kind for which `Replica.tickWrites` is enough. */
+  #areWrites = true;
+  /** The deadline after the last tick. The timer may be set for an earlier one. */
+  #dueMs = Number.POSITIVE_INFINITY;
   #timer: NodeJS.Timeout | undefined;
-  /** Reads the clock while nothing else does, so that only a pause looks like one. */
-  #lookout: NodeJS.Timeout | undefined;
   #timerAtMs = Number.POSITIVE_INFINITY;
   #lookupsDueMs = Number.NEGATIVE_INFINITY;
   #closed = false;
@@ -113,7 +115,6 @@ export class Driver implements Outbox {
       this.#receive(bytes, source, via),
     );
     this.replica.start(this.now());
-    this.#lookout = setInterval(() => this.now(), limits.pauseLookMs).unref();
     this.wake();
   }
 
@@ -135,6 +136,12 @@ export class Driver implements Outbox {
    * socket many times, so after much input the tick comes at once.
    */
   wake(): void {
+    this.#areWrites = false;
+    this.wakeForWrites();
+  }
+
+  /** The same after a datagram, a write to a session, or a wait for its confirmation. */
+  wakeForWrites(): void {
     this.#inputs += 1;
     if (this.#inputs === limits.inputsPerTickMax) queueMicrotask(this.#tickAtOnce);
     if (this.#turn !== undefined || this.#closed) return;
@@ -217,10 +224,7 @@ export class Driver implements Outbox {
       if (this.#closed) resolve();
       this.replica.leave(this.now());
       this.wake();
-    }).then(() => {
-      clearInterval(this.#lookout);
-      return this.#uplink?.close();
-    });
+    }).then(() => this.#uplink?.close());
     return this.#closing;
   }
 
@@ -262,7 +266,7 @@ export class Driver implements Outbox {
       ? this.#gate.refuseOther(source)
       : this.#gate.take(bytes, source, via, now);
     if (passage === "taken" && source !== undefined) this.#uplink?.heard(source);
-    if (passage === "taken") this.wake();
+    if (passage === "taken") this.wakeForWrites();
     else if (passage === "cloned") this.#stopAsClone();
     else if (passage === "twin") this.#tellTwins(bytes, source);
     else if (passage !== "own" && via === "multicast") {
@@ -312,36 +316,52 @@ export class Driver implements Outbox {
     this.#inputs = 0;
     if (this.#closed || this.#uplink === undefined) return;
     const now = this.now();
-    this.replica.tick(now);
-    if (now.monotonicMs >= this.#lookupsDueMs) {
-      this.#lookupsDueMs = now.monotonicMs + limits.seedLookMs;
-      this.#lookUp(this.replica.takeLookups(now));
+    const areWrites = this.#areWrites;
+    this.#areWrites = true;
+    this.#dueMs = (areWrites ? this.replica.tickWrites(now) : undefined) ?? this.#tickAll(now);
+    if (this.#closed) return;
+    if (this.#dueMs <= now.monotonicMs) this.wakeForWrites();
+    else this.#arm(now.monotonicMs);
+  };
+
+  /** Returns the deadline. Each heartbeat of this node leads here. */
+  #tickAll(now: Now): number {
+    const { replica } = this;
+    const { monotonicMs } = now;
+    replica.tick(now);
+    if (monotonicMs >= this.#lookupsDueMs) {
+      this.#lookupsDueMs = monotonicMs + limits.seedLookMs;
+      this.#lookUp(replica.takeLookups(now));
     }
-    this.shield.tick(now.monotonicMs, this.#memberHosts);
-    this.#uplink.tick(now.monotonicMs, this.#isAlone);
-    if (this.replica.mayLeave) this.#onHandedOver?.();
-    if (this.replica.hasLeft) {
+    this.shield.tick(monotonicMs, this.#memberHosts);
+    this.#uplink?.tick(monotonicMs, this.#isAlone);
+    if (replica.mayLeave) this.#onHandedOver?.();
+    if (replica.hasLeft) {
       this.#closed = true;
       clearTimeout(this.#timer);
       this.#onLeft();
-      return;
     }
-    const deadline = Math.min(this.replica.deadline(), now.monotonicMs + limits.seedLookMs);
-    if (deadline <= now.monotonicMs) this.wake();
-    else this.#arm(deadline, now.monotonicMs);
-  };
+    const lookMs = replica.isSearching ? this.#lookupsDueMs : Number.POSITIVE_INFINITY;
+    return Math.min(replica.deadline(), lookMs);
+  }
 
-  /** An earlier timer is left alone, since it only causes an early tick. */
-  #arm(deadlineMs: number, nowMs: number): void {
-    if (this.#timer !== undefined && this.#timerAtMs <= deadlineMs) return;
+  /**
+   * The timer also reads the clock while nothing else does, so that only a pause looks like one. An
+   * earlier timer is left alone, since Node would wake for it even if it were cleared.
+   */
+  #arm(nowMs: number): void {
+    const waitMs = Math.min(this.#dueMs - nowMs, limits.pauseLookMs);
+    if (this.#timer !== undefined && this.#timerAtMs <= nowMs + waitMs) return;
     clearTimeout(this.#timer);
-    this.#timerAtMs = deadlineMs;
-    this.#timer = setTimeout(this.#onTimer, Math.max(1, deadlineMs - nowMs));
+    this.#timerAtMs = nowMs + waitMs;
+    this.#timer = setTimeout(this.#onTimer, Math.max(1, Math.ceil(waitMs)));
   }
 
   /** The sockets are read before the tick, so that no answer that is here counts as overdue. */
   readonly #onTimer = (): void => {
     this.#timer = undefined;
-    this.wake();
+    const { monotonicMs } = this.now();
+    if (monotonicMs >= this.#dueMs) this.wake();
+    else this.#arm(monotonicMs);
   };
 }

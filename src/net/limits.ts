@@ -13,7 +13,7 @@ export const limits = {
   neighbourPortsMax: 16,
   /** How often a node checks whether its interface has changed. */
   interfaceLookMs: 1_000,
-  /** For how many hosts a node remembers whether they are on its network. */
+  /** For how many addresses a node remembers whether they are on its network. */
   originsKeptMax: 1_024,
   /** How often the shell asks which names are due. */
   seedLookMs: 100,

@@ -1,4 +1,3 @@
-import { hostOf } from "../base/host-of.ts";
 import type { Address } from "../core/outbox.ts";
 import { isIpv6, parseAddress } from "./address.ts";
 import { type ChosenInterface, type Interfaces, isLoopback } from "./interface-choice.ts";
@@ -19,7 +18,7 @@ export class Origins {
   /** The prefixes of the networks, as bits. */
   readonly #networks: string[] = [];
   readonly #otherNetworks: string[] = [];
-  /** The answers for hosts that were asked about. */
+  /** The answers for addresses that were asked about. */
   readonly #verdicts = new Map<string, boolean>();
 
   constructor(chosen: ChosenInterface, interfaces: Interfaces, ttl: number) {
@@ -39,7 +38,8 @@ export class Origins {
 
   /** Whether datagrams may be exchanged with a host at all. */
   reaches(address: Address): boolean {
-    return !this.#stays || this.isOfThisHost(address);
+    // Such a node hears all that it reaches, and those answers are kept.
+    return !this.#stays || this.hears(address);
   }
 
   isOfThisHost(address: Address): boolean {
@@ -48,18 +48,18 @@ export class Origins {
 
   /** Whether a multicast from this address seems to have come by the chosen interface. */
   hears(address: Address): boolean {
-    const host = hostOf(address);
-    let verdict = this.#verdicts.get(host);
+    let verdict = this.#verdicts.get(address);
     if (verdict === undefined) {
-      verdict = this.reaches(address) && !this.#isElsewhere(parseAddress(address).host);
+      const { host } = parseAddress(address);
+      verdict = this.#stays ? this.#isOwn(host) : !this.#isElsewhere(host);
       if (this.#verdicts.size >= limits.originsKeptMax) this.#verdicts.clear();
-      this.#verdicts.set(host, verdict);
+      this.#verdicts.set(address, verdict);
     }
     return verdict;
   }
 
   #isElsewhere(host: string): boolean {
-    if (this.#stays || !this.#isLocal || this.#isOwn(host)) return false;
+    if (!this.#isLocal || this.#isOwn(host)) return false;
     const [address = "", link] = host.split("%");
     // Every link has these addresses, and the system says which link it was.
     if (link !== undefined) return link !== this.#link;

@@ -18,6 +18,8 @@ export function tagOf(boot: string): number {
   return Number.parseInt(boot.slice(-8), 16) >>> 1;
 }
 
+export const tagMax = 2 ** 31 - 1;
+
 /** 2020-01-01T00:00:00Z in milliseconds since 1970. */
 export const stampEpochMs = 1_577_836_800_000;
 export const stampsPerMs = 4096;

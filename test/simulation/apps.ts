@@ -5,6 +5,7 @@ import type { Faults } from "./faults.ts";
 import type { InReach, InReachShell } from "./in-reach.ts";
 import type { AppOptions, SimulationOptions } from "./options.ts";
 import { PlainKeys } from "./plain-keys.ts";
+import { RenewedKeys } from "./renewed-keys.ts";
 import { type Reply, Request } from "./request.ts";
 import type { SimNode } from "./sim-node.ts";
 import type { Tally } from "./tally.ts";
@@ -28,6 +29,7 @@ export class Apps {
   readonly #isOver: (atMs: number) => boolean;
   readonly #plain: PlainKeys;
   readonly #conditional: ConditionalKeys;
+  readonly #renewed: RenewedKeys;
   readonly #open = new Set<Request>();
   operations = 0;
 
@@ -41,6 +43,8 @@ export class Apps {
     this.tally = shell.tally;
     this.#plain = new PlainKeys(this, seed);
     this.#conditional = new ConditionalKeys(this, seed);
+    this.#renewed = new RenewedKeys(this, seed);
+    if (options.visitors > 0 && options.impairment === null) this.#renewed.addUser();
     for (let count = 0; count < options.visitors; count++) {
       this.#plain.addVisitor();
       this.#plain.addReader();
@@ -71,6 +75,7 @@ export class Apps {
     }
     const serving = this.nodes.filter((node) => node.serving);
     if (serving[0] !== undefined) this.#conditional.check(serving[0]);
+    if (serving[0] !== undefined) this.#renewed.check(serving[0]);
     for (const node of serving) this.#plain.readAll(node);
   }
 

@@ -8,12 +8,13 @@ import { seedsPerVerdict, Tally, whyUnproven } from "./tally.ts";
 
 test("seeds prove nothing if they judge too few answers, or excuse too many", () => {
   const why = (counts: Partial<Tally>) => {
-    const tally = Object.assign(new Tally(), { reads: 500, commands: 400 }, counts);
+    const tally = Object.assign(new Tally(), { reads: 500, commands: 400, renewals: 5 }, counts);
     return whyUnproven(Array(seedsPerVerdict).fill(tally), { consistency: true });
   };
   assert.equal(why({ readsExcused: 5, commandsExcused: 40 }), undefined);
   assert.match(String(why({ reads: 0 })), /judged 0 reads/);
   assert.match(String(why({ commands: 0 })), /judged 0 commands/);
+  assert.match(String(why({ renewals: 0 })), /judged 0 renewals/);
   assert.match(String(why({ readsExcused: 100 })), /reads, and excused 2000/);
   assert.match(String(why({ commandsExcused: 400 })), /commands, and excused 8000/);
 });

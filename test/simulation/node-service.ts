@@ -14,18 +14,21 @@ export function nodeService(
   later: (run: () => void) => void,
 ): SessionService {
   let isWoken = false;
-  const host: ServiceHost = {
-    replica,
-    now: () => node.look(),
-    wake: () => {
-      if (isWoken) return;
-      isWoken = true;
-      later(() => {
-        isWoken = false;
-        node.wake();
-      });
-    },
+  let areWrites = true;
+  const wakeForWrites = () => {
+    if (isWoken) return;
+    isWoken = true;
+    later(() => {
+      const wereWrites = areWrites;
+      [isWoken, areWrites] = [false, true];
+      node.wake(wereWrites);
+    });
   };
+  const wake = () => {
+    areWrites = false;
+    wakeForWrites();
+  };
+  const host: ServiceHost = { replica, now: () => node.look(), wake, wakeForWrites };
   const teller = { observe: notSimulated, tell: notSimulated };
   const about = {
     hello: notSimulated,

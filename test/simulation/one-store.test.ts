@@ -67,18 +67,27 @@ for (const fate of ["lives", "is dead", "is the only other node"]) {
   });
 }
 
-test("a node that stood still has the write of a peer that it had taken for dead", () => {
-  const cluster = new CalmCluster(2);
-  const [paused, peer] = [cluster.node(0), cluster.node(1)];
-  cluster.save(paused, "cart", "old");
-  peer.inbox.pause(cluster.nowMs + 5_000);
-  cluster.pass(4_500);
-  paused.inbox.pause(cluster.nowMs + 6_000);
-  cluster.pass(4_500);
-  assert.equal(cluster.save(peer, "cart", "new").reply, "done");
-  assert(paused.paused);
-  assert.equal(cluster.read(paused, "cart").value, "new");
-});
+for (const [taken, awayMs] of [
+  ["dead", 5_000],
+  ["out of reach", 1_500],
+] as const) {
+  test(`a node that stood still has the write of a peer that it had taken for ${taken}`, () => {
+    const cluster = new CalmCluster(2);
+    const [paused, peer] = [cluster.node(0), cluster.node(1)];
+    cluster.save(paused, "cart", "old");
+    peer.inbox.pause(cluster.nowMs + awayMs);
+    // A short pause makes it ask the peer, in vain.
+    paused.inbox.pause(cluster.nowMs + limits.pauseMsMin + 10);
+    cluster.pass(200);
+    cluster.send(paused, "other", "plain", () => "any");
+    cluster.pass(awayMs - 300);
+    paused.inbox.pause(cluster.nowMs + 6_000);
+    cluster.pass(4_500);
+    assert.equal(cluster.save(peer, "cart", "new").reply, "done");
+    assert(paused.paused);
+    assert.equal(cluster.read(paused, "cart").value, "new");
+  });
+}
 
 test("a node that stood still meets a newcomer that it had only just heard", () => {
   const [cluster, third, paused, newcomer] = threeNodes();

@@ -552,7 +552,7 @@ const paths: readonly PlantedBug[] = [
     name: "a path is believed to pass everything",
     file: "core/membership/path-probing.js",
     find: "path.datagramBytes = path.answeredBytes;",
-    replace: "path.datagramBytes = limits.datagramBytesMax;",
+    replace: "path.datagramBytes = protocolLimits.datagramBytesMax;",
     why: "a node behind a tunnel gets small writes and no load, and takes no state over",
   },
   {
@@ -1182,6 +1182,26 @@ const slowNodes: readonly PlantedBug[] = [
   },
 ];
 
+const renewals: readonly PlantedBug[] = [
+  {
+    name: "renewals: a batch is never sent",
+    file: "core/renewals/renewals.js",
+    find: "if (!this.#merge(delta, deferred, wallMs))",
+    replace: "if (true)",
+    why: "sessions in use end early",
+    seeds: "consistency",
+  },
+  {
+    name: "renewals: they are stamped when they are sent",
+    file: "core/renewals/renewals.js",
+    find: "const { expiry, access } = deferred;\n            const attributes",
+    replace:
+      "const { access } = deferred, expiry = deferred.expiry && { ...deferred.expiry, stamp: { time: stampTimeOf(wallMs), tag: 1 } };\nconst attributes",
+    why: "a renewal undoes a later save or a shorter TTL",
+    seeds: "consistency",
+  },
+];
+
 export const plantedBugs: readonly PlantedBug[] = [
   ...disks,
   ...dataModel,
@@ -1196,6 +1216,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...promises,
   ...oneStore,
   ...slowNodes,
+  ...renewals,
   ...backing,
   ...paths,
   ...pace,

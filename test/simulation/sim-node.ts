@@ -287,6 +287,8 @@ export class SimNode implements Outbox {
         handoverMs,
         discoveryMs,
         nodesMin: options.apps?.nodesMin ?? 1,
+        // The model of the store knows a write only while its command runs. Apps judge renewals.
+        deferRenewals: options.apps !== null,
         seeds: options.paths.seeds ? ["all"] : [],
         backingStore: this.#world.backing?.bridgeOf(this),
       },
@@ -417,11 +419,13 @@ export class SimNode implements Outbox {
   }
 
   /** The driver's end of turn: to be called after commands, and by the timer. */
-  wake(): void {
+  wake(areWrites = false): void {
     const life = this.#life;
     if (life === undefined) return;
     const { nowMs } = this.#world;
-    life.replica.tick(this.look());
+    const now = this.look();
+    const dueMs = areWrites ? life.replica.tickWrites(now) : undefined;
+    if (dueMs === undefined) life.replica.tick(now);
     life.streams?.ticked(nowMs);
     life.fetches?.checkHeld(life.replica.buffers.absences ?? 0, nowMs);
     this.#world.afterTurn(this);
@@ -429,7 +433,7 @@ export class SimNode implements Outbox {
       this.#closeToClients(life);
       this.wake();
     } else if (life.replica.hasLeft) this.#leaveNow();
-    else this.#arm(life);
+    else this.#arm(life, dueMs ?? life.replica.deadline());
   }
 
   multicast(frames: readonly Frame[], copies: readonly Address[] = []): void {
@@ -490,9 +494,9 @@ export class SimNode implements Outbox {
     this.#world.onEvent(this, event);
   }
 
-  #arm(life: Life): void {
+  #arm(life: Life, deadlineMs: number): void {
     const { nowMs } = this.#world;
-    const dueMs = Math.max(life.replica.deadline(), nowMs);
+    const dueMs = Math.max(deadlineMs, nowMs);
     if (dueMs >= this.#timerAtMs || dueMs === Number.POSITIVE_INFINITY) return;
     this.#timerAtMs = dueMs;
     this.#world.at(dueMs, () => this.#onTimer(life, dueMs));
@@ -515,7 +519,7 @@ export class SimNode implements Outbox {
   #turn(packets: readonly Packet[]): void {
     if (this.#life === undefined) return;
     for (const packet of packets) this.#receive(this.#life, packet);
-    this.wake();
+    this.wake(true);
   }
 
   #receive(life: Life, packet: Packet): void {

@@ -7,6 +7,9 @@ export class Tally {
   /** Conditional commands, or with a backing store all writes. */
   commands = 0;
   commandsExcused = 0;
+  /** Sessions whose end is compared with their last request. */
+  renewals = 0;
+  renewalsExcused = 0;
 }
 
 /** One seed may be nearly all partition, so only so many together are held to the bounds below. */
@@ -41,5 +44,6 @@ export function whyUnproven(tallies: readonly Tally[], wishes: Wishes): string |
     if (judged < bound[`${name}Min`] * tallies.length) return fact;
     if (excused > bound[`${name}ExcusedMax`] * (judged + excused)) return fact;
   }
-  return undefined;
+  const isRenewed = kind !== "consistency" || sum("renewals") >= tallies.length;
+  return isRenewed ? undefined : `${tallies.length} seeds have judged ${sum("renewals")} renewals`;
 }

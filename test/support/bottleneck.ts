@@ -73,7 +73,7 @@ export class PacedSender {
       const offered = this.#offered + (offeredBytesPerSecond / 1_000) * stepMs;
       this.#offered = Math.min(1e9, offeredBytesPerSecond, offered);
       for (const link of this.links) link.pass(this.sent, this.nowMs);
-      this.control.tick(this.links, this.nowMs);
+      this.control.tick({ up: () => this.links }, this.nowMs);
       while (this.#offered >= datagramBytes && this.pacer.mayFlush(this.nowMs)) this.#send();
     }
   }

@@ -74,6 +74,12 @@ export class FakeService implements SessionService {
     }
   }
 
+  undeferred<T>(run: () => T): T {
+    return run();
+  }
+
+  flushRenewals(): void {}
+
   saves(): number {
     return this.#writes;
   }

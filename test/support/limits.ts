@@ -11,6 +11,7 @@ import { limits as membership } from "../../src/core/membership/limits.ts";
 import { limits as messages } from "../../src/core/messages/limits.ts";
 import { limits as reads } from "../../src/core/reads/limits.ts";
 import { limits as reconcile } from "../../src/core/reconcile/limits.ts";
+import { limits as renewals } from "../../src/core/renewals/limits.ts";
 import { limits as store } from "../../src/core/store/limits.ts";
 import { limits as stream } from "../../src/core/stream/limits.ts";
 import { limits as time } from "../../src/core/time/limits.ts";
@@ -40,6 +41,7 @@ export const limitsOfFolders = [
   messages,
   reads,
   reconcile,
+  renewals,
   store,
   stream,
   time,

@@ -35,6 +35,8 @@ export class ReplicaService {
         else this.#waiting.push(() => done(doubt));
       },
       saves: () => replica.sessions.saves,
+      undeferred: (run) => replica.renewals.suspend(run),
+      flushRenewals: () => replica.renewals.flush(lone.now.wallMs),
       mark: () => replica.barrier.mark,
       replicate: (ack, done) => {
         if (ack.peers === "all") done(0);
@@ -59,7 +61,10 @@ export class ReplicaService {
       subscribe: () => {},
       list: (query) => replica.sessions.list(query, lone.now),
       count: () => replica.store.live.size,
-      keys: keyService({ replica, wake: () => {} }, { now: () => lone.now }),
+      keys: keyService(
+        { replica, wake: () => {}, wakeForWrites: () => {} },
+        { now: () => lone.now },
+      ),
       why: (_id, done) => this.#waiting.push(() => done({ state: "unknown" })),
       exportState: () => "this sidecar has no key",
       importState: () => "this sidecar has no key",

@@ -40,7 +40,7 @@ export function virtualRedis(
     };
     const about = new FakeService();
     const service = sessionService(
-      { replica, now, wake },
+      { replica, now, wake, wakeForWrites: wake },
       {
         observe: (observer) => replica.store.observe(observer),
         tell: assert.fail,
@@ -56,13 +56,21 @@ export function virtualRedis(
     );
     const server = new RedisServer({ path: "", service, ...options });
     t.after(() => server.close());
-    return { node, server, service, connect: () => connect(server) };
+    /** Sends the commands in one chunk, on a connection of their own. */
+    const pipeline = async (commands: readonly string[][]) => {
+      const ask = connect(server, Buffer.concat(commands.map(encodeCommand)));
+      const replies: RedisReply[] = [];
+      while (replies.length < commands.length) replies.push(await ask());
+      return replies;
+    };
+    return { node, server, service, pipeline, connect: () => connect(server) };
   }
 
-  function connect(server: RedisServer): Ask {
+  function connect(server: RedisServer, first?: Buffer): Ask {
     const replies = new ReplyReader();
     const socket = new FakeSocket(true, () => {});
     server.accept(socket as unknown as Socket);
+    if (first !== undefined) socket.emit("data", first);
     return async (...command) => {
       if (command.length > 0) socket.emit("data", encodeCommand(command.map(String)));
       for (let left = 100_000; left > 0; left--) {

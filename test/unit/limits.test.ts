@@ -47,6 +47,23 @@ test("sizes and counts fit each other", () => {
   );
 });
 
+test("renewals lose against later writes, and reach peers in time", () => {
+  assert(limits.renewalBackdatedMs > limits.clockDriftMsMax, "no peer's clock is further behind");
+  assert(
+    limits.renewalBackdatedMs < limits.returnToldAfterMs - limits.oneVisitMs,
+    "a renewal wins against the note of a second visit",
+  );
+  assert(
+    limits.stabilityStepsMax * limits.stabilityStepMs > limits.cautionMs,
+    "old steps are over",
+  );
+  assert(1.1 * limits.heartbeatMs < 1_000, "a batch leaves within a second");
+  assert(
+    limits.barrierRetryLosslessMs >= limits.pauseLookMs,
+    "the retry needs no timer of its own",
+  );
+});
+
 test("timeouts are in the order that the protocol needs", () => {
   assert(
     limits.unreachedGapMs > limits.greetMsMax && limits.vainPullGapMs > limits.roundEveryMsMax,

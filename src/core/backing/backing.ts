@@ -273,7 +273,7 @@ export class Backing implements StoreBacking, Stewardship {
       if (peer.isBacked) this.#of(peer).onNotice(notice, now.monotonicMs);
       else this.#parts.counters.backing.foreignNotices += 1;
     } else if (peer.isBacked && !peer.clock.isApart) {
-      this.#cache.takeCopies(message, this.#hasAllWrites, now);
+      this.#cache.takeCopies(message, this.#hasAllWrites(), now);
     }
   }
 
@@ -286,7 +286,7 @@ export class Backing implements StoreBacking, Stewardship {
     this.#shareMs = now.monotonicMs + limits.backingCopiesMs;
     const { messages } = this.#parts;
     const copies = this.#cache.takeShared(now);
-    if (!this.#hasAllWrites) return;
+    if (!this.#hasAllWrites()) return;
     if (messages.backlogBytes > limits.backingCopiesBytesMax) return;
     messages.publish(backingChannel, encodeNotice(copies), now.monotonicMs);
     messages.tick(now.monotonicMs);
@@ -313,7 +313,7 @@ export class Backing implements StoreBacking, Stewardship {
   get dueMs(): number {
     const mayWrite = !this.#wasJoining || !this.#writes.isIdle;
     const writesMs = mayWrite ? this.#writes.dueMs : Number.POSITIVE_INFINITY;
-    let dueMs = Math.min(this.#reads.dueMs, writesMs, this.#requests.dueMs, this.#tellMs);
+    let dueMs = Math.min(this.#reads.dueMs, writesMs, this.#requests.dueMs, this.#tellMs());
     if (this.#cache.hasShared) dueMs = Math.min(dueMs, this.#shareMs);
     for (const ofPeer of this.#ofPeers.values()) dueMs = Math.min(dueMs, ofPeer.dueMs);
     return dueMs;
@@ -363,13 +363,13 @@ export class Backing implements StoreBacking, Stewardship {
     return true;
   }
 
-  get #hasGap(): boolean {
+  #hasGap(): boolean {
     for (const { hasGap } of this.#ofPeers.values()) if (hasGap) return true;
     return false;
   }
 
-  get #hasAllWrites(): boolean {
-    return !this.#hasGap && !this.#wasJoining && this.#parts.isFresh();
+  #hasAllWrites(): boolean {
+    return !this.#hasGap() && !this.#wasJoining && this.#parts.isFresh();
   }
 
   #look(nowMs: number): void {
@@ -389,15 +389,15 @@ export class Backing implements StoreBacking, Stewardship {
     this.#validity.expire(nowMs - (isUnsure ? limits.backingUnsureMs : limits.backingValidMs));
   }
 
-  get #notice(): Notice {
-    const isSound = !this.audit.has("stale") && !this.audit.has("unstored") && !this.#hasGap;
+  #notice(): Notice {
+    const isSound = !this.audit.has("stale") && !this.audit.has("unstored") && !this.#hasGap();
     const { stored, savedTime } = this.#writes;
     const [storeId, unsentTime] = [this.#storeId, this.#unsentTime];
     return { kind: "notice", storeId, stored, savedTime, unsentTime, isSound };
   }
 
-  get #tellMs(): number {
-    const { stored, storeId, isSound, unsentTime } = this.#notice;
+  #tellMs(): number {
+    const { stored, storeId, isSound, unsentTime } = this.#notice();
     const told = this.#told;
     if (told?.storeId !== storeId || told.isSound !== isSound) return Number.NEGATIVE_INFINITY;
     for (const peer of this.#parts.peers.up()) {
@@ -411,8 +411,8 @@ export class Backing implements StoreBacking, Stewardship {
   }
 
   #tell(nowMs: number): void {
-    if (nowMs < this.#tellMs) return;
-    this.#told = this.#notice;
+    if (nowMs < this.#tellMs()) return;
+    this.#told = this.#notice();
     this.#toldMs = nowMs;
     this.#toldPeers = new Set(this.#parts.peers.up());
     this.#parts.messages.publish(backingChannel, encodeNotice(this.#told), nowMs);

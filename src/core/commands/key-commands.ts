@@ -1,9 +1,19 @@
 import type { Now } from "../../base/now.ts";
 import { limits } from "../../protocol/limits.ts";
-import { type Expiry, hasLife, type SessionState, type Value } from "../../session/record.ts";
+import {
+  type Attribute,
+  type Expiry,
+  hasLife,
+  isFixed,
+  type SessionState,
+  type Value,
+} from "../../session/record.ts";
 import { type Stamp, stampWallMs } from "../../session/stamp.ts";
 import type { Discovery } from "../membership/discovery.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
+import { limits as renewalsLimits } from "../renewals/limits.ts";
+import type { Renewals } from "../renewals/renewals.ts";
+import type { Stability } from "../renewals/stability.ts";
 import { deadlinesOf, expiresAtMs, isVisible, touchSlackMs } from "../store/lifetime.ts";
 import { visitTime } from "../store/returning.ts";
 import { latestOf, type Store } from "../store/store.ts";
@@ -19,6 +29,8 @@ export interface Held {
   readonly isVisible: boolean;
   /** By the machine's clock; 0: never. */
   readonly expiresAtMs: number;
+  /** A time of access that is deferred. Clients get it in place of the one in the record. */
+  readonly access?: Attribute | undefined;
 }
 
 /** One write to one record. The caller has checked its size. */
@@ -36,6 +48,10 @@ export interface Edit {
   readonly expiresAtMs: number | undefined;
   /** Whether the configured absolute lifetime does not apply. */
   readonly isUnlimited?: true;
+  /** Whether it may be deferred or left out if it changes no value; see `Renewals`. */
+  readonly mayRenew?: boolean;
+  /** The attribute with a time of access, whose change is a renewal, too. */
+  readonly accessName?: string | undefined;
 }
 
 /**
@@ -49,6 +65,8 @@ export class KeyCommands {
   readonly #peers: PeerTable;
   readonly #discovery: Discovery;
   readonly #time: ClusterTime;
+  readonly #renewals: Renewals;
+  readonly #stability: Stability;
   readonly #absoluteMs: number;
 
   constructor(
@@ -58,6 +76,8 @@ export class KeyCommands {
       peers: PeerTable;
       discovery: Discovery;
       time: ClusterTime;
+      renewals: Renewals;
+      stability: Stability;
     },
     absoluteMs: number,
   ) {
@@ -66,6 +86,8 @@ export class KeyCommands {
     this.#peers = parts.peers;
     this.#discovery = parts.discovery;
     this.#time = parts.time;
+    this.#renewals = parts.renewals;
+    this.#stability = parts.stability;
     this.#absoluteMs = absoluteMs;
   }
 
@@ -88,24 +110,28 @@ export class KeyCommands {
     if (isUse && isThere && latestOf(record) < begun.time + visitTime) {
       this.#sessions.visited(id, begun, true, now, record);
     }
-    const endMs = expiresAtMs(deadlinesOf(record), record.ownDeadlineMs);
+    const renewal = this.#renewals.of(record);
+    const ownMs = Math.max(record.ownDeadlineMs ?? 0, renewal?.expiry?.idleDeadlineMs ?? 0);
+    const endMs = expiresAtMs(deadlinesOf(record), ownMs);
     return {
       record,
       isVisible: isThere,
       expiresAtMs: this.#time.onMachine(endMs),
+      access: renewal?.access,
     };
   }
 
-  /** `held`: what `lookUp` has just shown of this id. */
+  /** Returns the latest write that the record has then. `held`: what `lookUp` has just shown. */
   edit(id: string, held: Held | undefined, edit: Edit, now: Now): Stamp {
     const { wallMs } = now;
     const record = held?.record;
     const stamp = this.#sessions.stamp(wallMs);
+    const expiry = this.#expiry(edit.expiresAtMs, stamp, now);
+    if (held?.isVisible && this.#renew(held.record, edit, expiry, now)) return held.record.newest;
     const attributes = edit.attributes.map(({ name, value }) => ({ name, stamp, value }));
     const absoluteMs = edit.isUnlimited ? 0 : this.#absoluteMs;
     const absoluteDeadlineMs = absoluteMs === 0 ? 0 : Math.floor(wallMs) + absoluteMs;
     const life = edit.begins ? { stamp, alive: true, absoluteDeadlineMs } : undefined;
-    const expiry = this.#expiry(edit.expiresAtMs, stamp, now);
     if (expiry !== undefined && record !== undefined && !isTouch(record, expiry, wallMs)) {
       this.#sessions.saves += 1;
     }
@@ -140,6 +166,27 @@ export class KeyCommands {
     );
   }
 
+  /** Returns whether the edit changes no value, and nothing of it has to be sent now. */
+  #renew(record: StoredRecord, edit: Edit, expiry: Expiry | undefined, now: Now): boolean {
+    const renewals = this.#renewals;
+    if (edit.mayRenew !== true || edit.begins || !renewals.isOpen) return false;
+    const { attributes, accessName, keeps } = edit;
+    const others =
+      accessName === undefined ? attributes : attributes.filter(({ name }) => name !== accessName);
+    if (keeps !== "all" && record.count !== attributes.length) return false;
+    if (others.length > 0 && !record.holds(others)) return false;
+    const hasValue = others.some(({ value }) => value !== undefined);
+    if (hasValue && !this.#stability.isStable(record, now.monotonicMs)) return false;
+    const access = attributes.find(({ name }) => name === accessName);
+    if (access !== undefined) {
+      const { name, value } = access;
+      return !expiry && value !== undefined && renewals.access(record, name, value, now.wallMs);
+    }
+    if (expiry === undefined) return true;
+    if (expiry.idleDeadlineMs === 0) return record.expiry.idleDeadlineMs === 0;
+    return isFixed(record.expiry) && renewals.extend(record, expiry, now.wallMs);
+  }
+
   #expiry(machineMs: number | undefined, stamp: Stamp, now: Now): Expiry | undefined {
     if (machineMs === undefined) return undefined;
     const endMs = machineMs - (this.machineMs(now) - Math.floor(now.wallMs));
@@ -152,7 +199,11 @@ export class KeyCommands {
 function isTouch({ expiry }: SessionState, next: Expiry, wallMs: number): boolean {
   const [beforeMs, afterMs] = [ttlMsOf(expiry), ttlMsOf(next)];
   const isFarOff = expiry.idleDeadlineMs > wallMs + limits.underWayMs;
-  return isFarOff && Math.abs(afterMs - beforeMs) <= touchSlackMs(beforeMs);
+  // The stamp of a deferred renewal makes its time to live look longer.
+  const isLater = next.idleDeadlineMs >= expiry.idleDeadlineMs;
+  const leastMs = beforeMs - (isLater ? renewalsLimits.renewalBackdatedMs : 0);
+  const slackMs = touchSlackMs(beforeMs);
+  return isFarOff && afterMs >= leastMs - slackMs && afterMs <= beforeMs + slackMs;
 }
 
 function ttlMsOf({ stamp, idleDeadlineMs }: Expiry): number {

@@ -36,7 +36,7 @@ export function sizeAfter(held: StoredRecord, changes: readonly Attribute[]): Si
 }
 
 /** This is a loop and not a closure, since every write calls it for each attribute held. */
-export function names(changes: readonly Attribute[], name: string): boolean {
+export function names(changes: readonly Pick<Attribute, "name">[], name: string): boolean {
   for (const change of changes) if (change.name === name) return true;
   return false;
 }

@@ -12,6 +12,8 @@ import {
 } from "../../session/record.ts";
 import { compareStamps, type Stamp, stampTimeOf, stampWallMs } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
+import type { Renewals } from "../renewals/renewals.ts";
+import type { Stability } from "../renewals/stability.ts";
 import { isUse } from "../store/change.ts";
 import {
   deadlinesOf,
@@ -48,7 +50,16 @@ export interface SessionsOptions {
   readonly absoluteMsDefault: number;
 }
 
-/** The session exists, and no change of it is to be sent. */
+interface Parts {
+  readonly store: Store;
+  readonly clock: HybridClock;
+  readonly counters: Counters;
+  readonly renewals: Pick<Renewals, "isOpen" | "of" | "extend" | "noteReturn">;
+  readonly stability: Pick<Stability, "isStable">;
+  readonly hooks: SessionHooks;
+}
+
+/** The session exists, and no change of it is to be sent now. */
 const onlyUsed: WriteOutcome = { applied: true, stamp: undefined, refusal: undefined };
 const nothingWritten: WriteOutcome = { applied: false, stamp: undefined, refusal: undefined };
 
@@ -72,27 +83,27 @@ export interface SessionHooks {
 export class Sessions {
   /** Counts the writes that are more than a touch, so that a caller can tell if it made one. */
   saves = 0;
+  /** Counts all writes that are to be sent in this turn. */
+  writes = 0;
   readonly #options: SessionsOptions;
   readonly #store: Store;
   readonly #clock: HybridClock;
   readonly #counters: Counters;
+  readonly #renewals: Parts["renewals"];
+  readonly #stability: Parts["stability"];
   readonly #hooks: SessionHooks;
   /** Destroys of sessions that have not arrived yet. */
   readonly #pendingDestroys: PendingDestroys;
 
-  constructor(
-    options: SessionsOptions,
-    store: Store,
-    clock: HybridClock,
-    counters: Counters,
-    hooks: SessionHooks,
-  ) {
+  constructor(options: SessionsOptions, parts: Parts) {
     this.#options = options;
-    this.#store = store;
-    this.#clock = clock;
-    this.#counters = counters;
-    this.#hooks = hooks;
-    this.#pendingDestroys = new PendingDestroys(options.tag, counters);
+    this.#store = parts.store;
+    this.#clock = parts.clock;
+    this.#counters = parts.counters;
+    this.#renewals = parts.renewals;
+    this.#stability = parts.stability;
+    this.#hooks = parts.hooks;
+    this.#pendingDestroys = new PendingDestroys(options.tag, parts.counters);
   }
 
   get(id: string, { wallMs }: Now): SessionView | undefined {
@@ -148,8 +159,11 @@ export class Sessions {
     if (this.#store.backing !== undefined && !this.#store.protect(id)) return;
     const record = held ?? this.#store.peek(id);
     if (record === undefined || this.#store.isPartial(id)) return;
+    if (this.#renewals.of(record) !== undefined) return;
     const stamp = { time: begun.time + visitTime, tag };
     const expiry = { ...record.expiry, stamp };
+    this.#counters.store.returnsTold += 1;
+    if (this.#renewals.noteReturn(record, expiry)) return void this.#store.protect(id);
     const { ownDeadlineMs } = record;
     this.write(
       { id, life: undefined, floor: undefined, attributes: [], expiry },
@@ -159,7 +173,6 @@ export class Sessions {
     );
     record.ownDeadlineMs = ownDeadlineMs;
     if (record.place === "sessions") this.#store.records.sessions.noteUse(record);
-    this.#counters.store.returnsTold += 1;
   }
 
   create(
@@ -172,17 +185,18 @@ export class Sessions {
     return this.#start(id, attributes, lifetime, wallMs);
   }
 
-  set(
-    id: string,
-    attributes: readonly NamedValue[],
-    lifetime: Lifetime,
-    { wallMs }: Now,
-  ): WriteOutcome {
+  set(id: string, attributes: readonly NamedValue[], lifetime: Lifetime, now: Now): WriteOutcome {
+    const { wallMs } = now;
     const held = this.#store.find(id);
     // Only `create` starts a session whose id was destroyed: a slow request cannot undo a logout.
     if (held !== undefined && held.place === "tombstones") return nothingWritten;
     if (held === undefined || !isVisible(held, wallMs)) {
       return this.#start(id, attributes, lifetime, wallMs);
+    }
+    if (this.#isUnchanged(held, attributes, now)) {
+      const expiry = this.#used(held, lifetime.idleMs, held.newest, wallMs);
+      const isDone = expiry === undefined || this.#defer(held, expiry, wallMs);
+      if (isDone) return { applied: true, stamp: held.newest, refusal: undefined };
     }
     return this.#replace(held, attributes, lifetime, wallMs);
   }
@@ -215,7 +229,8 @@ export class Sessions {
       return this.#replace(record, kept.map(asNamedValue), unchangedLifetime, wallMs);
     }
     const expiry = this.#used(record, undefined, stamp, wallMs);
-    if (attributes.length === 0 && expiry === undefined) return onlyUsed;
+    const isUseOnly = attributes.length === 0;
+    if (isUseOnly && (expiry === undefined || this.#defer(record, expiry, wallMs))) return onlyUsed;
     const delta = { id, life: undefined, floor, attributes, expiry };
     this.write(delta, wallMs, floor ?? stamp, record);
     return { applied: true, stamp, refusal: undefined };
@@ -226,7 +241,7 @@ export class Sessions {
     if (record === undefined) return nothingWritten;
     const stamp = this.stamp(wallMs);
     const expiry = this.#used(record, idleMs, stamp, wallMs);
-    if (expiry === undefined) return onlyUsed;
+    if (expiry === undefined || this.#defer(record, expiry, wallMs)) return onlyUsed;
     if (isOtherIdleTime(record, expiry.idleMs)) this.saves += 1;
     const delta = { id, life: undefined, floor: undefined, attributes: [], expiry };
     return this.write(delta, wallMs, stamp, record);
@@ -251,6 +266,7 @@ export class Sessions {
       held.life.stamp.time > stampTimeOf(wallMs - protocolLimits.underWayMs)
     ) {
       this.saves += 1;
+      this.writes += 1;
       if (held.life.stamp.tag !== this.#options.tag) this.#hooks.changed(held, held.life.stamp);
     }
     const isKnown = held === undefined ? this.#store.hasStub(id) : held.place !== "tombstones";
@@ -413,14 +429,34 @@ export class Sessions {
     const moved = next.idleDeadlineMs - record.expiry.idleDeadlineMs;
     const isOther = isOtherIdleTime(record, idleMs);
     if (isOther || moved > touchWindowMs(idleMs)) return next;
-    record.ownDeadlineMs = Math.max(record.ownDeadlineMs ?? 0, next.idleDeadlineMs);
-    this.#store.records.sessions.noteUse(record);
+    this.#noteUse(record, next);
     return undefined;
+  }
+
+  #noteUse(record: StoredRecord, { idleDeadlineMs }: Expiry): void {
+    record.ownDeadlineMs = Math.max(record.ownDeadlineMs ?? 0, idleDeadlineMs);
+    this.#store.records.sessions.noteUse(record);
+  }
+
+  /** Returns whether a use that peers need is left to the next batch. */
+  #defer(record: StoredRecord, expiry: Expiry, wallMs: number): boolean {
+    if (isOtherIdleTime(record, expiry.idleMs)) return false;
+    if (!this.#renewals.extend(record, expiry, wallMs)) return false;
+    this.#noteUse(record, expiry);
+    return true;
+  }
+
+  /** Whether every node has just these values. An owner that is not named would stay. */
+  #isUnchanged(record: StoredRecord, values: readonly NamedValue[], now: Now): boolean {
+    if (!this.#renewals.isOpen || !this.#stability.isStable(record, now.monotonicMs)) return false;
+    const staysOwned = !names(values, ownerName) && record.attribute(ownerName) !== undefined;
+    return record.count === values.length + Number(staysOwned) && record.holds(values);
   }
 
   /** Merges a write and has all from `stamp` on sent. `held`: the record, if it was found already. */
   write(delta: SessionDelta, wallMs: number, stamp: Stamp, held?: StoredRecord): WriteOutcome {
     if (delta.life?.alive === true) this.#pendingDestroys.forget(delta.id);
+    this.writes += 1;
     if (!isUse(delta)) this.saves += 1;
     if (held !== undefined) this.#hooks.willChange(held, delta);
     const applied = this.#store.apply(delta, wallMs, held, true);

@@ -112,7 +112,7 @@ export class Leases {
     this.#holder.acquire(slots.length > limits.leaseSlotsMax ? [] : slots, nowMs, (held) => {
       const hasQuorum = Math.max(nowMs, this.#nowMs) < this.#quorumMs + limits.leaseMs / 2;
       if (held === undefined) done();
-      else if (held.isCautious || !hasQuorum || this.#isApart) this.#readFirst(ids, held, done);
+      else if (held.isCautious || !hasQuorum || this.#isApart()) this.#readFirst(ids, held, done);
       else done(this.#lend(held));
     });
   }
@@ -137,11 +137,11 @@ export class Leases {
     }
     this.#holder.tick(nowMs);
     this.#coordinator.tick(this.#view, nowMs);
-    if (!this.#cautiousReads.isIdle) this.#cautiousReads.tick(this.#sources, nowMs);
+    if (!this.#cautiousReads.isIdle) this.#cautiousReads.tick(this.#sources(), nowMs);
   }
 
   /** Whether there may be a member whose writes do not wait for this node, nor its own for that. */
-  get #isApart(): boolean {
+  #isApart(): boolean {
     return this.#parts.phase() === "joining" || this.#parts.discovery.unmet().length > 0;
   }
 
@@ -149,7 +149,7 @@ export class Leases {
    * The peers that a cautious holder asks. Slow ones are spared, unless they are needed for the
    * minimum, or may be the only ones with the last write of a node that has just fallen silent.
    */
-  get #sources(): Peer[] {
+  #sources(): Peer[] {
     const { freshness, peers, nodesMin } = this.#parts;
     const all = freshness.inReach().filter((peer) => this.#view.peers.includes(peer));
     const sound = all.filter(({ isSlow }) => !isSlow);
@@ -167,7 +167,7 @@ export class Leases {
     let areFresh = true;
     for (const id of ids) {
       this.#cautiousReads.read(id, (isFresh) => {
-        areFresh &&= isFresh && this.#sources.length + 1 >= this.#parts.nodesMin;
+        areFresh &&= isFresh && this.#sources().length + 1 >= this.#parts.nodesMin;
         open -= 1;
         if (open > 0) return;
         if (areFresh) this.#quorumMs = Math.max(this.#quorumMs, beganMs);

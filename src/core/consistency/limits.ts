@@ -8,6 +8,9 @@ export const limits = {
   barrierRetryMsMax: 16,
   /** The upper bound for a peer whose confirmations take longer than that. */
   barrierRetrySlowMs: 75,
+  /** The time until the first retry, after so many confirmations in a row without a sign of loss. */
+  barrierRetryLosslessMs: 50,
+  losslessConfirmationsMin: 1_000,
   /** How many datagrams a slow node repeats at once for a peer that has long not confirmed them. */
   probedFramesMax: 8,
   /** How often a peer is told that it is left out. */

@@ -17,6 +17,8 @@ export class PeerProgress {
   inquiredMs = Number.NEGATIVE_INFINITY;
   /** The smoothed time that its confirmations take. */
   #roundTripMs = 0;
+  /** How many confirmations have come since the last sign of loss. */
+  #lossless = 0;
   /** The latest run of numbers of which it holds every write. */
   #heldFrom = 1;
   #heldTo = 0;
@@ -33,7 +35,13 @@ export class PeerProgress {
 
   /** A sample may include a repair, so it counts only up to the present timeout. */
   measured(sampleMs: number): void {
-    this.#roundTripMs += (Math.min(sampleMs, this.#timeoutMs) - this.#roundTripMs) / 8;
+    this.#lossless = sampleMs < limits.barrierRetryLosslessMs ? this.#lossless + 1 : 0;
+    this.#roundTripMs += (Math.min(sampleMs, this.#timeoutMs()) - this.#roundTripMs) / 8;
+  }
+
+  /** It has asked for a repair. */
+  lost(): void {
+    this.#lossless = 0;
   }
 
   /** No sample comes from a peer that is too slow, so it counts as slow until samples say otherwise. */
@@ -41,18 +49,22 @@ export class PeerProgress {
     this.state = "left_out";
     this.timedOutMs = nowMs;
     this.tries = 0;
+    this.#lossless = 0;
     this.#roundTripMs = limits.barrierRetrySlowMs;
   }
 
   /** How long to wait for an answer before it is asked again. */
   get retryMs(): number {
     const { state, tries } = this;
-    if (state === "left_out") return backOffMs(this.#timeoutMs, tries, limits.leftOutRemindMs);
-    const slowMs = state === "warned" ? 0 : Math.min(this.#timeoutMs, limits.barrierRetrySlowMs);
-    return backOffMs(this.#timeoutMs, tries, Math.max(limits.barrierRetryMsMax, slowMs));
+    // A short timer would wake this node once more for each write, and nearly always in vain.
+    const isLossless = this.#lossless >= limits.losslessConfirmationsMin;
+    if (isLossless && state === "awaited" && tries === 0) return limits.barrierRetryLosslessMs;
+    if (state === "left_out") return backOffMs(this.#timeoutMs(), tries, limits.leftOutRemindMs);
+    const slowMs = state === "warned" ? 0 : Math.min(this.#timeoutMs(), limits.barrierRetrySlowMs);
+    return backOffMs(this.#timeoutMs(), tries, Math.max(limits.barrierRetryMsMax, slowMs));
   }
 
-  get #timeoutMs(): number {
+  #timeoutMs(): number {
     return Math.max(limits.barrierRetryMsMin, 3 * this.#roundTripMs);
   }
 }

@@ -78,6 +78,7 @@ export class WriteBarrier {
   #givenUpTime = 0;
   /** Writes were answered up to this number. */
   #committed = 0;
+  #committedTime = 0;
   #dueMs = Number.POSITIVE_INFINITY;
 
   constructor(
@@ -118,6 +119,11 @@ export class WriteBarrier {
     return this.#mark;
   }
 
+  /** Up to this stamp time, each peer has this node's writes or is left out. */
+  get committedTime(): number {
+    return this.#committedTime;
+  }
+
   /** How many writes wait for a number of peers. */
   get countingWaiters(): number {
     return this.#countingWaiters;
@@ -125,7 +131,7 @@ export class WriteBarrier {
 
   /** The first number that the next flush is to ask about; undefined: nobody waits for it. */
   get confirmFrom(): number | undefined {
-    return this.#unsent.length === 0 ? undefined : this.#settled + 1;
+    return this.#unsent.length === 0 ? undefined : this.#settled() + 1;
   }
 
   /** Whether the loss of what the next flush sends would be noticed for every peer. */
@@ -162,7 +168,7 @@ export class WriteBarrier {
   onConfirmed(peer: Peer, { first, last }: Confirmed, nowMs: number): boolean {
     const { confirmed } = peer.progress;
     if (last <= confirmed || last > this.#stream.sequence) return false;
-    if (first <= Math.max(this.#settled, confirmed) + 1) this.#advance(peer, last, nowMs);
+    if (first <= Math.max(this.#settled(), confirmed) + 1) this.#advance(peer, last, nowMs);
     this.holds(peer, first, last);
     return true;
   }
@@ -180,6 +186,7 @@ export class WriteBarrier {
     this.#mark = { first: this.#stream.sequence + 1, time, atMs: nowMs };
     // The clock may have been set back.
     this.#givenUpTime = Math.min(this.#givenUpTime, time);
+    this.#committedTime = Math.min(this.#committedTime, time);
     this.#thisTurn = undefined;
     this.#dueMs = Number.POSITIVE_INFINITY;
     if (this.#unsent.length > 0) this.#noteSent(nowMs);
@@ -199,7 +206,7 @@ export class WriteBarrier {
   }
 
   /** No write waits for a number up to this one. */
-  get #settled(): number {
+  #settled(): number {
     const oldest = this.#sent[0] ?? this.#unsent[0];
     return oldest === undefined ? this.#stream.sequence : oldest.first - 1;
   }
@@ -242,7 +249,7 @@ export class WriteBarrier {
       else return true;
       return false;
     });
-    stream.askToConfirm(this.#settled + 1, last);
+    stream.askToConfirm(this.#settled() + 1, last);
     for (const barrier of late) this.#answer(barrier, false, nowMs);
   }
 
@@ -366,14 +373,14 @@ export class WriteBarrier {
       nonce,
       isAwaited: peer.progress.state === "awaited",
       committed: this.#committed,
-      settled: peer.phase === "joining" ? this.#settledAtDonors() : this.#settled,
+      settled: peer.phase === "joining" ? this.#settledAtDonors() : this.#settled(),
       sentMs: Math.ceil(nowMs),
     };
   }
 
   /** A joining node may take its state from a peer that is left out and has not heard of that. */
   #settledAtDonors(): number {
-    let settled = this.#settled;
+    let settled = this.#settled();
     for (const { phase, progress } of this.#peers.up()) {
       const isBehind = phase === "ready" && progress.confirmed < this.#committed;
       if (isBehind) settled = Math.min(settled, progress.confirmed);
@@ -383,6 +390,7 @@ export class WriteBarrier {
 
   #commit(barrier: Barrier, nowMs: number): void {
     this.#committed = Math.max(this.#committed, barrier.last);
+    this.#committedTime = Math.max(this.#committedTime, barrier.time);
     let isEverywhere = true;
     for (const { state, phase, progress } of this.#peers.all()) {
       if (progress.confirmed >= barrier.last) continue;

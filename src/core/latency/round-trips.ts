@@ -83,9 +83,10 @@ export class RoundTrips {
   }
 
   /** This node stood still, so what is being timed says nothing about the peer. */
-  discard(): void {
+  discard(pausedMs: number): void {
     this.#timed = 0;
-    if (!this.isStalled) this.#endWait();
+    // A stall from before still counts, unless the peer has had the time to recover.
+    if (!this.isStalled || pausedMs >= protocolLimits.heartbeatMs) this.#endWait();
   }
 
   #sample(ms: number): void {

@@ -80,8 +80,8 @@ export class SlowPeers {
     }
   }
 
-  resumed(): void {
-    for (const { roundTrips } of this.#parts.peers.all()) roundTrips.discard();
+  resumed(pausedMs: number): void {
+    for (const { roundTrips } of this.#parts.peers.all()) roundTrips.discard(pausedMs);
   }
 
   tick(nowMs: number): void {
@@ -96,7 +96,7 @@ export class SlowPeers {
       if (peer.isCutOff) this.#penalize(peer, limits.echoEveryMs, false, nowMs);
     }
     this.#judge(measured, nowMs);
-    const slow = this.#isSlowItself ? [] : this.#chooseSlow(all, nowMs);
+    const slow = this.#isSlowItself() ? [] : this.#chooseSlow(all, nowMs);
     for (const peer of all) {
       if (slow.includes(peer) && !peer.isSlow) this.#counters.peersSlow += 1;
       peer.isSlow = slow.includes(peer);
@@ -106,7 +106,7 @@ export class SlowPeers {
     this.reports.tick(slow, cutOff, nowMs);
     const { barrierMsMax, slowBarrierMsMax } = protocolLimits;
     const usualMs = Math.min(Math.max(barrierMsMax, this.#lateMs), slowBarrierMsMax);
-    this.timeoutMs = this.#isSlowItself ? slowBarrierMsMax : usualMs;
+    this.timeoutMs = this.#isSlowItself() ? slowBarrierMsMax : usualMs;
     const isBusy = this.#ask(measured, nowMs) || slow.length > 0;
     const roundMs = isBusy ? nowMs + limits.echoEveryMs : Number.POSITIVE_INFINITY;
     this.dueMs = Math.min(roundMs, this.reports.dueMs);
@@ -114,7 +114,7 @@ export class SlowPeers {
     this.#silenceMs = heardMs + protocolLimits.pingAfterMs;
   }
 
-  get #isSlowItself(): boolean {
+  #isSlowItself(): boolean {
     return this.reports.isAgreed("slow", this.#parts.boot);
   }
 

@@ -154,7 +154,7 @@ export class Join {
 
   /** Whether the next heartbeat should ask for answers. */
   helloDue(nowMs: number): boolean {
-    return this.#phase === "joining" && nowMs >= this.#nextHelloMs;
+    return this.#phase === "joining" && nowMs >= this.#nextHelloMs();
   }
 
   helloSent(nowMs: number): void {
@@ -192,7 +192,7 @@ export class Join {
       peers.overlookedMs + limits.throttledMs,
       this.#startedMs + limits.throttledMsMax,
     );
-    const soonestMs = Math.max(this.#aloneMs, overlookedMs, this.#evidence.searchedMs());
+    const soonestMs = Math.max(this.#aloneMs(), overlookedMs, this.#evidence.searchedMs());
     const mayHaveSources =
       nowMs < soonestMs || sources.length + unreachable.length + apart.length > 0;
     const reason = this.#verdict(donors, parts, mayHaveSources);
@@ -234,15 +234,15 @@ export class Join {
 
   get dueMs(): number {
     if (this.#phase !== "joining") return Number.POSITIVE_INFINITY;
-    return Math.min(this.#nextHelloMs, this.#verdictDueMs);
+    return Math.min(this.#nextHelloMs(), this.#verdictDueMs);
   }
 
   /** From this time on the node no longer waits for a complete node to appear. */
-  get #aloneMs(): number {
+  #aloneMs(): number {
     return this.#startedMs + limits.joinAloneMs;
   }
 
-  get #nextHelloMs(): number {
+  #nextHelloMs(): number {
     const offsetMs = protocolLimits.helloMs[this.#helloCount];
     if (offsetMs !== undefined) return this.#startedMs + offsetMs;
     // The answers have the digests of the others.
@@ -279,7 +279,7 @@ export class Join {
     for (const donor of [...donors.slice(first), ...donors.slice(0, first)]) {
       this.#pull(donor, this.#lacking, nowMs);
     }
-    if (nowMs < this.#aloneMs || this.#lacking.hasUnderWay) return;
+    if (nowMs < this.#aloneMs() || this.#lacking.hasUnderWay) return;
     for (const peer of parts) this.#pull(peer, this.#partOf(peer), nowMs);
   }
 
@@ -334,7 +334,7 @@ export class Join {
     const consider = (atMs: number) => {
       if (atMs > nowMs) dueMs = Math.min(dueMs, atMs);
     };
-    consider(this.#aloneMs);
+    consider(this.#aloneMs());
     consider(this.#notBeforeMs);
     for (const atMs of waitsMs) consider(atMs);
     consider(this.#advancedMs + limits.joinStalledMs);

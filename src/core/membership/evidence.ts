@@ -71,7 +71,7 @@ export class Evidence {
       if (up.some((peer) => peer.phase === "ready" && peer.isIntroduced)) this.#state = "found";
     } else if (this.#state === "timed_out" && nowMs >= this.#reviewMs) {
       this.#reviewMs = nowMs + limits.seedSearchMs;
-      const isOld = nowMs >= this.#timeoutMs + limits.peerForgetMs;
+      const isOld = nowMs >= this.#timeoutMs() + limits.peerForgetMs;
       if (isOld || this.doubts() === undefined) this.#state = "found";
     }
   }
@@ -108,10 +108,10 @@ export class Evidence {
   /** The time from which this node may conclude that no ready member has sessions. */
   searchedMs(): number {
     if (!this.hasMinimum) return Number.POSITIVE_INFINITY;
-    if (this.doubts() !== undefined || this.searchingPeers().length > 0) return this.#timeoutMs;
+    if (this.doubts() !== undefined || this.searchingPeers().length > 0) return this.#timeoutMs();
     if (this.#state === "found" || !this.#discovery.seeds.areConfigured) return this.#startedMs;
     // A member that the names no longer list may be about to find this node.
-    return Math.min(this.#timeoutMs, this.#startedMs + limits.seedAloneMs);
+    return Math.min(this.#timeoutMs(), this.#startedMs + limits.seedAloneMs);
   }
 
   /** The node has become ready. `isInSync`: a ready member has given it everything. */
@@ -123,7 +123,7 @@ export class Evidence {
     return this.#nodesMin <= 1 || this.#discovery.nodesInReach >= this.#nodesMin;
   }
 
-  get #timeoutMs(): number {
+  #timeoutMs(): number {
     return this.#startedMs + this.#discoveryMs;
   }
 }

@@ -154,7 +154,7 @@ export class Fetcher {
     if (fetch.write !== undefined) {
       if (wrote(peer, fetch.write)) this.#end(fetch, true);
     } else if (
-      this.#isJoining &&
+      this.#isJoining() &&
       peer.phase === "ready" &&
       isAmong(donorsAmong(this.#parts.peers), peer)
     ) {
@@ -177,7 +177,7 @@ export class Fetcher {
    * out of reach do not count, or each new session would fail until a dead peer is found to be down.
    */
   #isNowhere({ id, write, without, openedMs }: Fetch): boolean {
-    if (this.#isJoining || write !== undefined || this.#parts.store.needsFetch(id)) return false;
+    if (this.#isJoining() || write !== undefined || this.#parts.store.needsFetch(id)) return false;
     const hasWitness = [...without].some(({ phase }) => phase === "ready");
     // A node that has started meanwhile may have come too late for the last question.
     const isNew = (peer: Peer) => peer.phase === "joining" && peer.listRequest.upSinceMs > openedMs;
@@ -226,7 +226,7 @@ export class Fetcher {
   }
 
   tick(nowMs: number): void {
-    const isJoining = this.#isJoining;
+    const isJoining = this.#isJoining();
     if (!isJoining && !this.#parts.peers.mayKnowMore) this.#negativeCache.clear();
     else this.#negativeCache.tick(nowMs);
     for (const fetch of this.#byKey.values()) {
@@ -271,7 +271,7 @@ export class Fetcher {
     return this.#negativeCache.size;
   }
 
-  get #isJoining(): boolean {
+  #isJoining(): boolean {
     return this.#parts.join.phase === "joining";
   }
 
@@ -338,7 +338,7 @@ export class Fetcher {
     const asked = new Set<Peer>();
     // The node that wrote it knows best.
     for (const peer of up) if (write !== undefined && wrote(peer, write)) asked.add(peer);
-    const count = this.#parts.store.needsFetch(id) || !this.#isJoining ? 2 ** fetch.tries : 2;
+    const count = this.#parts.store.needsFetch(id) || !this.#isJoining() ? 2 ** fetch.tries : 2;
     let more = 0;
     for (const peer of this.#candidates(up, donorsAmong(this.#parts.peers), fetch)) {
       if (asked.size >= count) break;
@@ -360,7 +360,10 @@ export class Fetcher {
    * first.
    */
   #candidates(up: readonly Peer[], donors: readonly Peer[], fetch: Fetch): Peer[] {
-    if (this.#parts.store.needsFetch(fetch.id) || (!this.#isJoining && fetch.write === undefined)) {
+    if (
+      this.#parts.store.needsFetch(fetch.id) ||
+      (!this.#isJoining() && fetch.write === undefined)
+    ) {
       const open = up.filter((peer) => !fetch.without.has(peer));
       const [full, short] = [open.filter(hasAll), open.filter((peer) => !hasAll(peer))];
       return [...this.#anyFirst(full), ...this.#anyFirst(short)];

@@ -66,16 +66,20 @@ export class Freshness {
   resumed(pausedMs: number, nowMs: number): void {
     this.#resumedMs = nowMs;
     this.#behindMs = nowMs;
-    if (pausedMs >= limits.meetingMs) this.#absentMs = nowMs;
+    if (pausedMs >= limits.meetingMs) {
+      this.#absentMs = nowMs;
+      // A peer that was down or out of reach may have come back, and written without this node.
+      for (const peer of this.#peers.all()) {
+        if (peer.state === "down") peer.sync.paused(pausedMs);
+        else if (takesPart(peer)) peer.inquiry.forgive();
+      }
+    }
     this.sources = undefined;
     for (const peer of this.inReach()) {
       peer.sync.paused(pausedMs);
       // An answer that has waited in the socket is from before the pause.
       this.#askAnew(peer, nowMs);
     }
-    if (pausedMs < limits.meetingMs) return;
-    // A peer that was down may have come back, and written without this node.
-    for (const { state, sync } of this.#peers.all()) if (state === "down") sync.paused(pausedMs);
   }
 
   /**
@@ -142,6 +146,13 @@ export class Freshness {
     this.sources = isUnsure ? undefined : ahead;
   }
 
+  /** The part of a tick that confirms writes. */
+  sendReceipts(): void {
+    for (const peer of this.#peers.all()) {
+      if (peer.sync.isReceiptOwed && takesPart(peer)) this.#sendReceipt(peer, false);
+    }
+  }
+
   #askAnew({ inquiry }: Peer, nowMs: number): void {
     this.#nonce = (this.#nonce % 0xffff_ffff) + 1;
     inquiry.open(this.#nonce, nowMs);
@@ -196,7 +207,7 @@ export class Freshness {
 
   /** Sends the peer a receipt if one is owed, or if a question is due. */
   #talk(peer: Peer, nowMs: number): void {
-    const { sync, inquiry, boot } = peer;
+    const { sync, inquiry } = peer;
     const { dueMs } = this;
     const heardMs = this.#heardMs(peer);
     const againMs = this.#againMs(peer);
@@ -206,8 +217,12 @@ export class Freshness {
       inquiry.asked(heardMs, nowMs);
     }
     this.dueMs = Math.min(dueMs, inquiry.dueMs(heardMs, againMs));
+    if (isAsking || sync.isReceiptOwed) this.#sendReceipt(peer, isAsking);
+  }
+
+  #sendReceipt(peer: Peer, isAsking: boolean): void {
+    const { sync, inquiry, boot } = peer;
     if (sync.isReceiptOwed) this.#counters.confirmations.given += 1;
-    else if (!isAsking) return;
     const { last, echoMs } = sync.takeReceipt();
     const nonce = isAsking ? inquiry.nonce : 0;
     const receipt = { tag: Tag.receipt, boot, first: peer.heldFrom, last, nonce, echoMs };

@@ -77,6 +77,11 @@ export class Inquiry {
     this.#unreachedMs = Math.min(this.#unreachedMs, nowMs);
   }
 
+  /** The peer counts as in reach until the next question fails. */
+  forgive(): void {
+    this.#unreachedMs = Number.POSITIVE_INFINITY;
+  }
+
   answered(nowMs: number): void {
     this.#answeredMs = nowMs;
     this.#answerMs = this.#unreachedMs <= nowMs ? 0 : nowMs - this.#openedMs;

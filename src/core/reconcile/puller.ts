@@ -141,7 +141,7 @@ export class Puller {
     const isSpared = this.#joins.has(transfer) && peer.inquiry.patienceMs(nowMs) > 0;
     if (progress.state === "done") this.#end(transfer, true, nowMs);
     else if (transfer.creditDue && !isSpared) {
-      this.#outbox.unicast(peer.address, [transfer.credit(nowMs, this.#window)]);
+      this.#outbox.unicast(peer.address, [transfer.credit(nowMs, this.#window())]);
     }
     return true;
   }
@@ -161,7 +161,7 @@ export class Puller {
       if (isGone || transfer.silentMs(nowMs) >= limits.transferSilenceMs) {
         this.#end(transfer, false, nowMs);
       } else if (nowMs >= transfer.dueMs) {
-        const credit = transfer.credit(nowMs, this.#window);
+        const credit = transfer.credit(nowMs, this.#window());
         if (transfer.started) this.#outbox.unicast(transfer.peer.address, [credit]);
         else {
           if (transfer.peer.inquiry.patienceMs(nowMs) === 0) transfer.peer.path.doubt(nowMs);
@@ -178,7 +178,7 @@ export class Puller {
   }
 
   /** All transfers share one window: what is on its way must fit the socket's buffer. */
-  get #window(): number {
+  #window(): number {
     const share = Math.floor(
       protocolLimits.transferWindowChunks / Math.max(1, this.#transfers.size),
     );

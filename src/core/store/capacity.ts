@@ -133,7 +133,7 @@ export class StoreCapacity implements StoreMemory {
   outranks(record: StoredRecord): boolean {
     const target = this.#segmentFor(record, undefined);
     const shortage =
-      this.#countLeft > 0 ? this.#ofBytes(target, record.charge) : this.#ofRows(target);
+      this.#countLeft() > 0 ? this.#ofBytes(target, record.charge) : this.#ofRows(target);
     return this.#segments.outranks({ ...shortage, target });
   }
 
@@ -162,14 +162,16 @@ export class StoreCapacity implements StoreMemory {
 
   /** Whether there is room for one more record of this charge; 0: a tombstone. */
   hasRoomFor(bytes: number): boolean {
-    return bytes === 0 ? this.#deadLeft >= 1 : bytes <= this.#bytesLeft && this.#countLeft > 0;
+    return bytes === 0
+      ? this.#deadLeft() >= 1
+      : bytes <= this.#bytesLeft() && this.#countLeft() > 0;
   }
 
   /** The same for several records: each successful call of `takes` reserves a part. */
   get room(): { takes(bytes: number): boolean } {
-    let bytesLeft = this.#bytesLeft;
-    let countLeft = this.#countLeft;
-    let deadLeft = this.#deadLeft;
+    let bytesLeft = this.#bytesLeft();
+    let countLeft = this.#countLeft();
+    let deadLeft = this.#deadLeft();
     const takes = (bytes: number) => {
       if (bytes === 0) return deadLeft-- >= 1;
       if (bytes > bytesLeft || countLeft <= 0) return false;
@@ -186,20 +188,20 @@ export class StoreCapacity implements StoreMemory {
     return this.bytes < this.bytesMax * roomyShare && this.sessions < countMax * roomyShare;
   }
 
-  get #bytesLeft(): number {
+  #bytesLeft(): number {
     return this.bytesMax * fullShare - this.bytes;
   }
 
-  get #countLeft(): number {
+  #countLeft(): number {
     return this.#bounds.countMax * fullShare - this.sessions;
   }
 
-  get #deadLeft(): number {
-    const bytesLeft = this.#tombstoneBytesMax - this.#tombstones.bytes;
+  #deadLeft(): number {
+    const bytesLeft = this.#tombstoneBytesMax() - this.#tombstones.bytes;
     return Math.min(this.#bounds.tombstonesMax - this.tombstones, bytesLeft / tombstoneBytesMax);
   }
 
-  get #tombstoneBytesMax(): number {
+  #tombstoneBytesMax(): number {
     return Math.max(this.#memoryMax / 2, this.#memoryMax - this.#bounds.bytesMax);
   }
 
@@ -238,7 +240,7 @@ export class StoreCapacity implements StoreMemory {
   /** Evicts records that have lost their room to the other kind, or to a lower limit. */
   #makeRoom(): void {
     const { tombstonesMax } = this.#bounds;
-    const deadBytesMax = this.#tombstoneBytesMax;
+    const deadBytesMax = this.#tombstoneBytesMax();
     while (
       this.tombstones > tombstonesMax ||
       this.#tombstones.bytes > deadBytesMax ||

@@ -91,6 +91,7 @@ export class Store {
   /** Undefined: nobody observes changes, and they cost nothing. */
   #observer: Observer | undefined;
   #isLoading = false;
+  #changedTime = Number.POSITIVE_INFINITY;
 
   constructor(options: StoreOptions, codec: DeltaCodec, counters: Counters, hooks: StoreHooks) {
     this.#hooks = hooks;
@@ -235,6 +236,9 @@ export class Store {
     this.trie.toggle(record.leaf, difference);
     if (record.expiry !== expiry) record.ownDeadlineMs = undefined;
     this.#pack(record, life.alive, mayChangeOwner(delta));
+    if (merged === "content" && !this.#isLoading) {
+      this.#changedTime = Math.min(this.#changedTime, record.newest.time);
+    }
     if (record.row > 0) {
       if (life.stamp.time === 0) this.records.sessions.setPart(record.row, !hasLife(record));
       this.#expiryQueue.schedule(record.row, forgetAt, wallMs);
@@ -251,6 +255,17 @@ export class Store {
     this.#capacity.put(record, this.#isLoading);
     this.records.tidy();
     return { record, changed };
+  }
+
+  /** No record whose content has changed since `takeChangedTime` has an earlier `newest` stamp. */
+  get changedTime(): number {
+    return this.#changedTime;
+  }
+
+  takeChangedTime(): number {
+    const time = this.#changedTime;
+    this.#changedTime = Number.POSITIVE_INFINITY;
+    return time;
   }
 
   /** Like `apply`, for a record of the backing store: to observers it was there all the time. */

@@ -191,6 +191,17 @@ export class StoredRecord implements SessionState, MergeTarget {
     return undefined;
   }
 
+  /** Whether it has all these values, and the marks of all these removals. */
+  holds(values: readonly Pick<Attribute, "name" | "value">[]): boolean {
+    const all = this.inPlace();
+    const byName = values.length > 1 ? new Map(all.map((each) => [each.name, each])) : undefined;
+    return values.every((wanted) => {
+      const held = byName?.get(wanted.name) ?? all.find(({ name }) => name === wanted.name);
+      // The sizes spare most real saves a copy of the old value.
+      return held && valueBytesOf(held) === valueBytesOf(wanted) && held.value === wanted.value;
+    });
+  }
+
   /** Whether it has an attribute with this ASCII name, removed or not. */
   has(name: string): boolean {
     if (this.#source === undefined) return findAttribute(this, name) !== undefined;

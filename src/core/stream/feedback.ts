@@ -55,7 +55,7 @@ export class Feedback {
       this.#baseUntilMs = Number.POSITIVE_INFINITY;
     }
     // The base follows only what chance does not explain; else it would creep below the real loss.
-    if ((this.#base - this.share) * datagrams > this.#margin) {
+    if ((this.#base - this.share) * datagrams > this.#margin()) {
       this.#base += (this.share - this.#base) * baseDecay;
     }
   }
@@ -67,10 +67,10 @@ export class Feedback {
 
   /** Whether it loses more than its base, beyond what chance explains. */
   get losesMore(): boolean {
-    return (this.share - this.#base) * this.#expected > this.#margin;
+    return (this.share - this.#base) * this.#expected > this.#margin();
   }
 
-  get #margin(): number {
+  #margin(): number {
     const deviation = Math.sqrt(this.#expected * Math.max(this.#base, excessShareMin));
     return Math.max(this.#expected * excessShareMin, excessDeviations * deviation);
   }

@@ -99,6 +99,9 @@ export class OutgoingStream {
   readonly #ring = new RepairRing();
   readonly #dirty = new DirtyQueue();
   readonly #groups = new Map<StoredRecord, Set<StoredRecord>>();
+  /** The deltas that are sent as they are, and how many of them were packed. */
+  #deltas: SessionDelta[] = [];
+  #deltasPacked = 0;
   #train: Train | undefined;
   #sequence = 0;
   #confirmFrom: number | undefined;
@@ -131,6 +134,11 @@ export class OutgoingStream {
     if (this.#dirty.push(record)) this.#dirty.sweep((waiting) => this.#isWanted(waiting));
   }
 
+  /** Sends a small delta that was merged already, before the dirty records. The caller bounds them. */
+  send(delta: SessionDelta): void {
+    this.#deltas.push(delta);
+  }
+
   /** Both records are sent in one block, if one can hold them. */
   changedTogether(source: StoredRecord, target: StoredRecord): void {
     const group = this.#groups.get(source) ?? new Set([source]);
@@ -145,7 +153,16 @@ export class OutgoingStream {
   }
 
   get pending(): boolean {
-    return this.#train !== undefined || this.#dirty.first !== undefined;
+    return this.#train !== undefined || this.#hasUnpacked();
+  }
+
+  /** Whether the last flush has left something over. */
+  get hasBacklog(): boolean {
+    return this.#behindSinceMs < Number.POSITIVE_INFINITY;
+  }
+
+  #hasUnpacked(): boolean {
+    return this.#deltas.length > 0 || this.#dirty.first !== undefined;
   }
 
   /** When `flush` has something to do; -Infinity: as soon as possible. */
@@ -178,7 +195,7 @@ export class OutgoingStream {
 
   /** The stamp time of the oldest unsent change; undefined: there is none. */
   get oldestDirty(): number | undefined {
-    return this.#dirty.first?.dirtySince;
+    return this.#deltas.length > 0 ? 0 : this.#dirty.first?.dirtySince;
   }
 
   /**
@@ -265,23 +282,37 @@ export class OutgoingStream {
   #nextTrain(): Train | undefined {
     const { datagramBytes } = this.#outbox;
     const blockBytesMax = blockBytesOf(datagramBytes);
-    for (let record = this.#dirty.first; record !== undefined; record = this.#dirty.first) {
-      const group = this.#groups.get(record);
-      if (group === undefined) {
-        if (!this.#pack(record, blockBytesMax)) break;
-        continue;
-      }
-      // They get a block of their own, in fragments if need be: a receiver takes it whole or not at
-      // all.
-      if (this.packer.count > 0) break;
-      this.#packTogether(group);
-      if (this.packer.count > 0) break;
-    }
+    if (this.#deltas.length > 0) this.#packDeltas(blockBytesMax);
+    else this.#packDirty(blockBytesMax);
     if (this.packer.count === 0) return undefined;
     const { hasDifferences } = this.packer;
     const block = this.packer.show();
     if (!hasDifferences) this.#self.packed(block);
     return trainOf(block.bytes, datagramBytes);
+  }
+
+  #packDeltas(bytesMax: number): void {
+    for (; this.#deltasPacked < this.#deltas.length; this.#deltasPacked++) {
+      if (!this.packer.addWhole(this.#deltas[this.#deltasPacked] as SessionDelta, bytesMax)) return;
+      this.#counters.stream.deltasSent += 1;
+    }
+    this.#deltas = [];
+    this.#deltasPacked = 0;
+  }
+
+  #packDirty(bytesMax: number): void {
+    for (let record = this.#dirty.first; record !== undefined; record = this.#dirty.first) {
+      const group = this.#groups.get(record);
+      if (group === undefined) {
+        if (!this.#pack(record, bytesMax)) return;
+        continue;
+      }
+      // They get a block of their own, in fragments if need be: a receiver takes it whole or not at
+      // all.
+      if (this.packer.count > 0) return;
+      this.#packTogether(group);
+      if (this.packer.count > 0) return;
+    }
   }
 
   /** Packs a group of records. What one block cannot hold follows in a block of its own. */
@@ -415,7 +446,7 @@ export class OutgoingStream {
     this.#pacer.flushed(datagramBytesOf(frame) * this.#outbox.fanOut, nowMs);
     const isLast = frame.tag === Tag.delta || frame.index === frame.count - 1;
     const fits = datagramBytesOf(frame) + confirmBytes <= this.#outbox.datagramBytes;
-    if (this.#confirmFrom !== undefined && isLast && fits && this.#dirty.first === undefined) {
+    if (this.#confirmFrom !== undefined && isLast && fits && !this.#hasUnpacked()) {
       this.#askedUpTo = frame.sequence;
       this.#outbox.multicast([frame, confirmOf(this.#confirmFrom, frame.sequence)]);
     } else this.#outbox.multicast([frame]);

@@ -51,14 +51,14 @@ export class RateControl {
   }
 
   /** `receivers`: the peers that are up. */
-  tick(receivers: Iterable<Receiver>, nowMs: number): void {
+  tick(receivers: { up(): Iterable<Receiver> }, nowMs: number): void {
     const forMs = nowMs - this.#startMs;
     if (forMs < limits.rateJudgeMs) return;
     const enough = this.#pacer.datagrams >= limits.rateJudgeDatagrams;
     if (!enough && forMs < limits.rateJudgeMsMax) return;
     const startMs = this.#startMs;
     this.#startMs = nowMs;
-    const peers = [...receivers];
+    const peers = [...receivers.up()];
     const sent = this.#pacer.takeSent();
     for (const { feedback } of peers) feedback.judge(sent.datagrams, nowMs);
     this.#laggards.takeBack(peers, nowMs);

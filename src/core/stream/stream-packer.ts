@@ -114,6 +114,13 @@ export class StreamPacker {
     return fits;
   }
 
+  /** The same for a delta that is no difference. */
+  addWhole(delta: SessionDelta, bytesMax: number): boolean {
+    const fits = this.#packer.add(delta, bytesMax - this.#table.bytes);
+    if (fits) this.#deltas.push(delta);
+    return fits;
+  }
+
   /** The finished block, which the next `add` may overwrite. */
   show(): Block {
     const deltas = this.#deltas;

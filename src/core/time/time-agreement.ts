@@ -10,6 +10,7 @@ import type { HeartbeatSchedule } from "../membership/heartbeat-schedule.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
+import type { Renewals } from "../renewals/renewals.ts";
 import type { Store } from "../store/store.ts";
 import { type Camp, campsOf, middleOf, type Voter } from "./camps.ts";
 import { type ClusterTime, isPlausible } from "./cluster-time.ts";
@@ -29,6 +30,7 @@ interface Self {
   readonly peers: PeerTable;
   readonly counters: Counters;
   readonly restoration: Restoration;
+  readonly renewals: Renewals;
   readonly join: Pick<Join, "notBefore">;
 }
 
@@ -181,6 +183,8 @@ export class TimeAgreement {
   #follow(camp: Pick<Camp, "aheadMs" | "members">, now: Now): Now {
     const byMs = Math.round(camp.aheadMs / strideMs) * strideMs;
     const from = now.wallMs;
+    // Only what is in the store moves with the time.
+    this.#self.renewals.flush(from);
     this.#self.time.move(byMs);
     this.#self.join.notBefore(now.monotonicMs + limits.timeToldMs);
     const moved = { monotonicMs: now.monotonicMs, wallMs: from + byMs };

@@ -134,7 +134,7 @@ export class RequestHandler {
     const writer = this.#writer;
     const start = writer.position;
     const saves = this.#service.saves();
-    this.#handle(request, caller);
+    this.#service.undeferred(() => this.#handle(request, caller));
     const failure = this.#service.saves() === saves ? "leaseMissing" : "outcomeUncertain";
     const reply = writer.written().toString("latin1", start);
     writer.truncate(start);
@@ -393,7 +393,10 @@ export class RequestHandler {
   #write(request: WriteRequest, caller: Caller, startMs: number | undefined): boolean {
     if (!this.#mayWrite(request)) return false;
     const { requestId, ack } = request;
-    const outcome = runWrite(this.#service, request);
+    const service = this.#service;
+    const outcome = mayDefer(request)
+      ? runWrite(service, request)
+      : service.undeferred(() => runWrite(service, request));
     if (outcome.refusal !== undefined) this.refuse(requestId, reasonOf[outcome.refusal]);
     else if (ack === undefined) encodeWriteReply(this.#writer, requestId, outcome);
     else {
@@ -432,6 +435,11 @@ function needOf(request: PlainRequest): Need {
   if (request.verb === Verb.get) return request.atLeast ?? "read";
   if (request.verb === Verb.create) return "create";
   return request.verb === Verb.set ? "save" : "read";
+}
+
+/** The stores ask for all peers with each save, but a touch with an `ack` is meant to reach them. */
+function mayDefer({ verb, ack }: WriteRequest): boolean {
+  return ack === undefined || (verb === Verb.set && ack.peers === "all");
 }
 
 function runWrite(service: SessionService, request: WriteRequest): WriteOutcome {

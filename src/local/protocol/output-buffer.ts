@@ -53,7 +53,7 @@ export class OutputBuffer {
     const { buffer } = this;
     const bytes = this.written();
     let isLent = false;
-    const isReusable = isPooled(bytes.length) && this.#isOnlyUser;
+    const isReusable = isPooled(bytes.length) && this.#isOnlyUser();
     const sent = isReusable ? () => isLent && giveBack(buffer) : undefined;
     isLent = this.#pass(bytes, socket, sent);
     if (isLent) this.renew();
@@ -126,14 +126,14 @@ export class OutputBuffer {
     if (needed <= this.buffer.length) return;
     const grown = borrow(Math.max(needed, 2 * this.buffer.length)) as NativeBuffer;
     this.buffer.copy(grown, 0, this.#start, this.end);
-    if (this.#isOnlyUser) giveBack(this.buffer);
+    if (this.#isOnlyUser()) giveBack(this.buffer);
     this.buffer = grown;
     this.end = this.position;
     this.#start = 0;
   }
 
   /** Whether nothing that was taken refers to the memory. */
-  get #isOnlyUser(): boolean {
+  #isOnlyUser(): boolean {
     return this.#start === 0 && !this.#isKept;
   }
 

@@ -1,4 +1,5 @@
 import type { Mark } from "../../core/consistency/write-barrier.ts";
+import type { Lease } from "../service.ts";
 import type { Connection } from "../socket/connection.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Subscriber } from "./channels.ts";
@@ -26,6 +27,14 @@ export interface Watch {
   readonly version: string;
 }
 
+/** A lease for several commands of one client; see shared-lease.ts. */
+export interface SharedLease {
+  readonly lease: Lease;
+  readonly ids: readonly string[];
+  /** The number of commands that have run under it. */
+  users: number;
+}
+
 /** What the server knows of one client. */
 export interface ClientState extends Subscriber {
   readonly id: number;
@@ -47,6 +56,9 @@ export interface ClientState extends Subscriber {
   readonly connection: Connection;
   /** Whether a command waits for its sessions, and the next ones with it. */
   isBlocked: boolean;
+  readonly input: { readonly upcoming: readonly Arguments[] };
+  /** The lease that it holds in this turn for its next commands. */
+  sharedLease: SharedLease | undefined;
   /** What is left of a long command. The next ones wait for it. */
   slices: Slices | undefined;
 }

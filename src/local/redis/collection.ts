@@ -23,6 +23,7 @@ import {
 } from "./pages.ts";
 import type { ReadSet } from "./read-set.ts";
 import {
+  attributesOf,
   type Change,
   type CollectionKind,
   databaseMark,
@@ -60,6 +61,7 @@ class Page {
 
   stored(name: string): Attribute | undefined {
     const stored = this.#stored;
+    if (name === this.held?.access?.name) return this.held.access;
     if (this.#isUnpacked || stored.has(name)) return stored.get(name);
     this.#isUnpacked = stored.size === soughtMax;
     if (!this.#isUnpacked) stored.set(name, this.held?.record.attribute(name));
@@ -203,6 +205,7 @@ export class Collection {
     const outcome = this.#keyspace.change(this.#slot, this.#kind, changesOf(this.#top), {
       begins: !this.existed,
       isNew,
+      hasPages: this.#hasPages(),
       readSet,
     });
     if (outcome !== undefined) return outcome === "late" ? undefined : outcome;
@@ -211,16 +214,20 @@ export class Collection {
     return undefined;
   }
 
+  #hasPages(): boolean {
+    return this.#chain.length + this.#trees.length > 0;
+  }
+
   /** Undefined: there is no page, and reading the record of the key costs little. */
   #index(hasContent: boolean): IndexedItems | undefined {
     const { held } = this.#top;
-    if (held === undefined || this.#chain.length + this.#trees.length === 0) return undefined;
+    if (held === undefined || !this.#hasPages()) return undefined;
     const need = { hasContent, mayWait: this.#mayWait };
     return this.#keyspace.indexes.complete(held, this.#kind, need);
   }
 
   #attributesOfItems(): Attribute[] {
-    const attributes = this.#top.held?.record.inPlace() ?? [];
+    const attributes = this.#top.held === undefined ? [] : attributesOf(this.#top.held);
     return attributes.filter((attribute) => isItem(this.#kind, attribute));
   }
 

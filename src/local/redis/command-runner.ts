@@ -2,23 +2,24 @@ import { ackOfAll } from "../../core/consistency/write-barrier.ts";
 import { type Doubt, doubts } from "../../core/reads/doubts.ts";
 import { refusalOf, resolveThenRun } from "../resolve-then-run.ts";
 import { runAtomically } from "../run-atomically.ts";
-import type { SessionService } from "../service.ts";
+import type { Lease, SessionService } from "../service.ts";
 import { Waits } from "../waits.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Channels } from "./channels.ts";
-import type { ClientState, Transaction } from "./client-state.ts";
-import { type Call, type Command, oneKey, placesOfKeys } from "./command.ts";
+import type { ClientState, SharedLease, Transaction } from "./client-state.ts";
+import { type Call, type Command, keysOf } from "./command.ts";
 import { partsOf, runParts } from "./command-parts.ts";
 import { findCommand } from "./command-table.ts";
 import { isConditional } from "./conditional-commands.ts";
 import type { Databases } from "./databases.ts";
 import { IndexPending } from "./indexes.ts";
-import { flushesId, keyOfBytes } from "./key-ids.ts";
+import { flushesId } from "./key-ids.ts";
 import { limits } from "./limits.ts";
 import { ScriptCache } from "./lua/script-cache.ts";
 import { fetchingPages, PageMissing } from "./pages.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import { ScanCursors } from "./scan-cursors.ts";
+import { covers, planLease } from "./shared-lease.ts";
 import {
   isRefusedWrite,
   isWholeSave,
@@ -107,8 +108,11 @@ export class CommandRunner {
     else this.#start(call, fetched);
   }
 
-  #needsLease({ command, args, ids }: Call): boolean {
-    return !this.#isLocal && ids.length > 0 && isConditional(command, args);
+  #needsLease(call: Call): boolean {
+    const { command, args, ids } = call;
+    if (this.#isLocal || ids.length === 0 || !isConditional(command, args)) return false;
+    const { onlyReads } = command;
+    return onlyReads === undefined || ids.some(this.#hasDoubt) || !onlyReads(call);
   }
 
   #resolveThenRun(call: Call, fetched: readonly string[]): void {
@@ -181,26 +185,44 @@ export class CommandRunner {
 
   #runAtomically(call: Call, fetched: readonly string[]): void {
     const { client } = call;
-    const { connection } = client;
+    const { connection, sharedLease } = client;
+    if (sharedLease && covers(sharedLease, call) && !call.ids.some(this.#hasDoubt)) {
+      this.#runLeased(call, sharedLease, fetched);
+      return;
+    }
     client.isBlocked = true;
     call.startMs ??= performance.now();
-    runAtomically(this.#service, connection, call.ids, (lease) => {
+    const { ids, followers } = planLease(call);
+    const run = (lease: Lease | Doubt | "no_lease") => {
       client.isBlocked = false;
       if (typeof lease === "string") return this.#refuseLate(call, lease);
-      const saves = this.#service.saves();
-      const obstacle = this.#run(call);
-      this.#noteWrites(client, saves);
-      if (obstacle !== undefined) {
-        lease.release(() => {});
-        return this.#runLater(call, obstacle, fetched);
-      }
+      const shared = { lease, ids, users: 0 };
+      this.#runLeased(call, shared, fetched);
+      if (shared.users === 0) return lease.release(() => {});
       const send = connection.holdReplies();
-      // Clients of Redis take an error for "not done", and a lost connection for "perhaps".
-      lease.release((isCertain) => {
-        this.#waits.leases.end(call.startMs);
-        if (isCertain) send();
-        else connection.drop("outcome uncertain");
-      });
+      if (followers === 0) return this.#release(call, shared, send);
+      client.sharedLease = shared;
+      connection.runAhead(followers);
+      process.nextTick(() => this.#release(call, shared, send));
+    };
+    runAtomically(this.#service, connection, call.ids, run, ids);
+  }
+
+  #runLeased(call: Call, shared: SharedLease, fetched: readonly string[]): void {
+    const saves = this.#service.saves();
+    const obstacle = this.#service.undeferred(() => this.#run(call));
+    this.#noteWrites(call.client, saves);
+    if (obstacle === undefined) shared.users += 1;
+    else this.#runLater(call, obstacle, fetched);
+  }
+
+  /** Clients of Redis take an error for "not done", and a lost connection for "perhaps". */
+  #release({ client, startMs }: Call, shared: SharedLease, send: () => void): void {
+    if (client.sharedLease === shared) client.sharedLease = undefined;
+    shared.lease.release((isCertain) => {
+      for (let count = 0; count < shared.users; count++) this.#waits.leases.end(startMs);
+      if (isCertain) send();
+      else client.connection.drop("outcome uncertain");
     });
   }
 
@@ -380,19 +402,4 @@ export class CommandRunner {
 
 function hasArity({ arity }: Command, count: number): boolean {
   return arity < 0 ? count >= -arity : count === arity;
-}
-
-function keysOf(command: Command, args: Arguments): string[] {
-  const places = placesOfKeys(command, args);
-  if (places === oneKey) return [keyAt(args, 1)];
-  const keys: string[] = [];
-  if (places === undefined) return keys;
-  const [first, last, step] = places;
-  const end = last < 0 ? args.count + last : Math.min(last, args.count - 1);
-  for (let index = first; index <= end; index += step) keys.push(keyAt(args, index));
-  return keys;
-}
-
-function keyAt(args: Arguments, index: number): string {
-  return args.text(index) ?? keyOfBytes(args.raw(index));
 }

@@ -120,8 +120,13 @@ export class CommandStream {
     return first;
   }
 
+  /** The commands that were cut ahead, as `next` will return them. */
+  get upcoming(): readonly Arguments[] {
+    return this.#ahead.slice(this.#taken);
+  }
+
   #cutOne(): Arguments | undefined {
-    const found = this.#found;
+    const found = this.#found();
     while (this.#fault === undefined && this.#position < this.#end) {
       if (this.#expected === 0) {
         found.clear();
@@ -157,7 +162,7 @@ export class CommandStream {
     this.#expected = 0;
   }
 
-  get #found(): Arguments {
+  #found(): Arguments {
     return this.#pool[this.#place] as Arguments;
   }
 
@@ -189,7 +194,7 @@ export class CommandStream {
     const end = this.#position + this.#argumentBytes;
     // The line end behind it belongs to it, and its content does not matter to Redis either.
     if (this.#end < end + 2) return false;
-    this.#found.add(this.#position - this.#base, end - this.#base);
+    this.#found().add(this.#position - this.#base, end - this.#base);
     this.#position = end + 2;
     this.#argumentBytes = -1;
     return true;
@@ -228,10 +233,10 @@ export class CommandStream {
     let line = "";
     for (const word of words) {
       line += `$${word.length}\r\n`;
-      this.#found.add(line.length, line.length + word.length);
+      this.#found().add(line.length, line.length + word.length);
       line += `${word}\r\n`;
     }
-    this.#found.locate(Buffer.from(line, "latin1"), 0);
+    this.#found().locate(Buffer.from(line, "latin1"), 0);
     return true;
   }
 

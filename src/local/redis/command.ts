@@ -5,6 +5,7 @@ import type { ClientState } from "./client-state.ts";
 import { Collection } from "./collection.ts";
 import type { Databases } from "./databases.ts";
 import type { KeyEvents } from "./key-events.ts";
+import { keyOfBytes } from "./key-ids.ts";
 import type { Keyspace } from "./keyspace.ts";
 import type { ScriptCache } from "./lua/script-cache.ts";
 import type { CollectionKind, Entry } from "./record-layout.ts";
@@ -69,6 +70,8 @@ export interface Command {
   readonly isNotQueued?: true;
   /** Does slow work beforehand, for which a lease might be too short. It writes no reply. */
   readonly prepare?: (args: Arguments) => void;
+  /** Whether a conditional command would write nothing now, and so needs no lease. */
+  readonly onlyReads?: (call: Call) => boolean;
   readonly run: (call: Call) => void;
 }
 
@@ -89,11 +92,26 @@ export function listOfItems(writtenTo?: CollectionKind): () => ArgumentList {
 }
 
 /** Which arguments are keys. A command whose count of keys is wrong has none, and refuses itself. */
-export function placesOfKeys({ keys, keyCountAt }: Command, args: Arguments): Command["keys"] {
+function placesOfKeys({ keys, keyCountAt }: Command, args: Arguments): Command["keys"] {
   if (keyCountAt === undefined) return keys;
   const count = args.integer(keyCountAt) ?? 0;
   const last = keyCountAt + count;
   return count > 0 && last < args.count ? [keyCountAt + 1, last, 1] : undefined;
+}
+
+export function keysOf(command: Command, args: Arguments): string[] {
+  const places = placesOfKeys(command, args);
+  if (places === oneKey) return [keyAt(args, 1)];
+  const keys: string[] = [];
+  if (places === undefined) return keys;
+  const [first, last, step] = places;
+  const end = last < 0 ? args.count + last : Math.min(last, args.count - 1);
+  for (let index = first; index <= end; index += step) keys.push(keyAt(args, index));
+  return keys;
+}
+
+function keyAt(args: Arguments, index: number): string {
+  return args.text(index) ?? keyOfBytes(args.raw(index));
 }
 
 export function keyOf({ keys }: Call): string {

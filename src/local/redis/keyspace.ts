@@ -2,7 +2,7 @@ import type { Edit, Held } from "../../core/commands/key-commands.ts";
 import { attributeBytes } from "../../core/store/stored-record.ts";
 import type { RecordReader } from "../../protocol/delta-codec.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { Value } from "../../session/record.ts";
+import { copyOf, type Value } from "../../session/record.ts";
 import type { KeyService, SessionService } from "../service.ts";
 import type { Flushes } from "./flushes.ts";
 import type { GarbageCollector } from "./garbage-collector.ts";
@@ -13,6 +13,7 @@ import { isPartialSpringSave, type LogoutRules } from "./logout-rules.ts";
 import { chainOf, linksOf, ownerIdName, ownerIdValue } from "./pages.ts";
 import type { ReadSet } from "./read-set.ts";
 import {
+  attributesOf,
   type Change,
   type CollectionKind,
   databaseMark,
@@ -25,6 +26,7 @@ import {
   stringName,
 } from "./record-layout.ts";
 import type { Refusal } from "./refusals.ts";
+import { accessField, isSpringRenewal } from "./spring-access.ts";
 import { emptyText, storedValue } from "./stored-value.ts";
 
 /** What the databases of a server share. */
@@ -50,6 +52,16 @@ export interface StringWrite {
   readonly expiresAtMs: number | undefined;
   /** Whether it surely saves no old session, as with NX, so that no logout rule applies. */
   readonly isNew?: boolean;
+}
+
+/** How the record of a collection is written. */
+export interface CollectionWrite {
+  readonly begins: boolean;
+  /** As for a string. */
+  readonly isNew: boolean;
+  /** Whether some of its items lie in other records. */
+  readonly hasPages: boolean;
+  readonly readSet: ReadSet;
 }
 
 /**
@@ -163,6 +175,7 @@ export class Keyspace {
       keeps: isBlank ? "concurrent" : "none",
       attributes: this.#withMark(slot, attributes),
       expiresAtMs: write.expiresAtMs ?? (begins ? 0 : undefined),
+      mayRenew: true,
     });
     readSet.wrote(key, stamp.time);
     return undefined;
@@ -173,7 +186,7 @@ export class Keyspace {
     slot: Slot,
     kind: CollectionKind,
     changes: Change[],
-    { begins, isNew, readSet }: { begins: boolean; isNew: boolean; readSet: ReadSet },
+    { begins, isNew, hasPages, readSet }: CollectionWrite,
   ): Refusal | "late" | undefined {
     const { key, id, held } = slot;
     if (!begins) {
@@ -185,6 +198,9 @@ export class Keyspace {
         keeps: "all",
         attributes: changes,
         expiresAtMs: undefined,
+        mayRenew: !hasPages,
+        accessName:
+          kind === "hash" && held && isSpringRenewal(held, changes) ? accessField : undefined,
       });
       return undefined;
     }
@@ -218,7 +234,7 @@ export class Keyspace {
   expire({ id, held }: Entry, expiresAtMs: number): void {
     const edit = { begins: false, keeps: "all", attributes: [], expiresAtMs } as const;
     const chain = chainOf(this.keys, held);
-    this.keys.edit(id, held, edit);
+    this.keys.edit(id, held, { ...edit, mayRenew: chain.length === 0 });
     for (const page of chain) this.keys.edit(page, this.keys.lookUp(page, true), edit);
   }
 
@@ -318,8 +334,9 @@ function isTombstone(held: Held | undefined): held is Held {
   return held?.record.place === "tombstones";
 }
 
-function contentOf({ record }: Held): Change[] {
-  return record.attributes.filter(({ name, value }) => value !== undefined && name !== keyName);
+function contentOf(held: Held): Change[] {
+  const isContent = ({ name, value }: Change) => value !== undefined && name !== keyName;
+  return attributesOf(held).filter(isContent).map(copyOf);
 }
 
 function refusalOf(key: string): Refusal | undefined {

@@ -55,6 +55,16 @@ const known = new RegExp(
     .join("|"),
 );
 
+/** One expression costs a process that has just woken much less than ten. Its groups keep the order. */
+const firstDefault = new RegExp(
+  `^(?:${defaults.map(([{ source }]) => `(?=[^]*?(?:${source}))()`).join("|")})`,
+);
+
+function defaultRuleOf(key: string): LogoutRule {
+  const group = firstDefault.exec(key)?.indexOf("", 1) ?? 0;
+  return defaults[group - 1]?.[1] ?? "off";
+}
+
 function isReusing(rule: LogoutRule): boolean {
   return rule === "connection" || rule === "pool";
 }
@@ -71,14 +81,20 @@ export class LogoutRules {
   }
 
   ruleOf(key: string): LogoutRule {
-    const rule = this.#configuredFor(key);
+    const rule = this.#configured.length > 0 ? this.#configuredFor(key) : undefined;
     if (rule === "spring" && key.includes(":sessions:expires:")) return "off";
-    return rule ?? defaults.find(([pattern]) => pattern.test(key))?.[1] ?? "off";
+    return rule ?? defaultRuleOf(key);
   }
 
   /** Whether the key is a session's whose id is used again after a logout. */
   isReused(key: string): boolean {
-    return (this.#configured.length > 0 || reused.test(key)) && isReusing(this.ruleOf(key));
+    return this.reuseOf(key) !== undefined;
+  }
+
+  /** The rule of such a key. */
+  reuseOf(key: string): LogoutRule | undefined {
+    const rule = this.#configured.length > 0 || reused.test(key) ? this.ruleOf(key) : "off";
+    return isReusing(rule) ? rule : undefined;
   }
 
   /** Whether the deletion of the key is a logout. */

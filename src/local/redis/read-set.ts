@@ -43,9 +43,10 @@ export class ReadSet {
 
   /** The client is given a session, which it may save again. */
   read(key: string, lifeTime: number, floorTime: number): void {
-    if (!this.#shared.rules.isReused(key)) return;
-    this.#note(key, { lifeTime, floorTime });
-    this.#shared.misses.delete(key);
+    const { rules, misses } = this.#shared;
+    const rule = rules.reuseOf(key);
+    if (rule === "connection") this.#own.set(key, { lifeTime, floorTime });
+    if (rule !== undefined && misses.size > 0) misses.delete(key);
   }
 
   /** The client has saved a whole session, and so knows of it up to that write. */

@@ -95,6 +95,13 @@ export function isNative(record: StoredRecord): boolean {
   });
 }
 
+/** The attributes as clients see them. They are valid until the store changes. */
+export function attributesOf({ record, access }: Held): Attribute[] {
+  const attributes = record.inPlace();
+  if (access === undefined) return attributes;
+  return attributes.map((each) => (each.name === access.name ? access : each));
+}
+
 export function valueIn(record: StoredRecord, name: string): Value | undefined {
   return record.attribute(name)?.value;
 }

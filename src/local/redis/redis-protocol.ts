@@ -40,6 +40,7 @@ export class RedisProtocol implements Protocol, ClientState {
   readonly logins: Logins | undefined;
   isAuthenticated: boolean;
   isBlocked = false;
+  sharedLease: ClientState["sharedLease"];
   slices: Slices | undefined;
   name = "";
   database = 0;

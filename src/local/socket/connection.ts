@@ -81,6 +81,8 @@ export class Connection {
   readonly #gates = new ReplyGates();
   /** Whether the protocol is at work, so that the shared output is this connection's. */
   #isRunning = false;
+  /** Whether that is for the next requests, and not for a deferred reply. */
+  #isServing = false;
   /** When the client had last read everything, or Infinity if it has now. */
   behindSinceMs = Number.POSITIVE_INFINITY;
 
@@ -100,7 +102,7 @@ export class Connection {
   }
 
   get heldBytes(): number {
-    return this.#unsentBytes + this.#protocol.heldBytes;
+    return this.#unsentBytes() + this.#protocol.heldBytes;
   }
 
   get role(): ClientRole {
@@ -132,9 +134,16 @@ export class Connection {
     }
   }
 
+  /** Runs the next requests during a deferred reply, and not only in the next turn. */
+  runAhead(count: number): void {
+    if (this.#isServing) return;
+    this.#run(count);
+    this.#isRunning = true;
+  }
+
   /** Whether `reply` would write at once. */
   get canReply(): boolean {
-    return this.#isRunning || (this.#state === "open" && this.#hasRoom);
+    return this.#isRunning || (this.#state === "open" && this.#hasRoom());
   }
 
   /**
@@ -151,7 +160,7 @@ export class Connection {
       if (socket.writable) for (const { bytes, sent } of replies) socket.write(bytes, sent);
       this.#sent();
       if (this.#state === "ended") this.#end();
-      else if (this.#state === "paused" && this.#hasRoom) this.#resume();
+      else if (this.#state === "paused" && this.#hasRoom()) this.#resume();
     };
   }
 
@@ -203,15 +212,15 @@ export class Connection {
     this.#continue(this.#isYielding);
   }
 
-  get #unsentBytes(): number {
+  #unsentBytes(): number {
     return this.#socket.destroyed ? 0 : this.#socket.writableLength + this.#gates.bytes;
   }
 
-  get #hasRoom(): boolean {
-    return this.#unsentBytes <= this.#context.backlogBytesMax;
+  #hasRoom(): boolean {
+    return this.#unsentBytes() <= this.#context.backlogBytesMax;
   }
 
-  get #isBatching(): boolean {
+  #isBatching(): boolean {
     return this.#context.connections.count > this.#context.directClientsMax;
   }
 
@@ -221,7 +230,7 @@ export class Connection {
     const protocol = this.#protocol;
     protocol.input.feed(chunk);
     if (this.#state === "paused" || this.#isYielding || protocol.isBlocked) this.#limitInput();
-    else if (this.#isCostly || this.#isBatching || this.#socket.destroyed) this.#continue(true);
+    else if (this.#isCostly || this.#isBatching() || this.#socket.destroyed) this.#continue(true);
     else {
       const before = counters.requests;
       busyPoll.arrived();
@@ -235,7 +244,7 @@ export class Connection {
   readonly #takeTurn = (): void => {
     if (this.#state !== "open") return;
     if (this.#socket.isPaused()) this.#socket.resume();
-    if (!this.#isBatching) {
+    if (!this.#isBatching()) {
       this.#serve();
       return;
     }
@@ -254,7 +263,7 @@ export class Connection {
     do {
       cost += this.#run(Math.min(requestsPerTurnMax - cost, limits.localRepliesPerWrite));
       this.#flush();
-    } while (hadRoom && this.#isYielding && cost < requestsPerTurnMax && this.#hasRoom);
+    } while (hadRoom && this.#isYielding && cost < requestsPerTurnMax && this.#hasRoom());
     const served = counters.requests - before;
     if (served > 0) this.#isCostly = cost - served > limits.localRepliesPerWrite / 2;
     this.#continue(this.#isYielding);
@@ -263,10 +272,10 @@ export class Connection {
   /** Runs requests until the budget or the room is used up, and returns their cost. */
   #run(budget: number): number {
     const { output, backlogBytesMax } = this.#context;
-    const roomBytes = backlogBytesMax - this.#unsentBytes;
+    const roomBytes = backlogBytesMax - this.#unsentBytes();
     let spent = 0;
     this.#isYielding = true;
-    this.#isRunning = true;
+    this.#isRunning = this.#isServing = true;
     while (spent < budget && output.position <= roomBytes) {
       const { position } = output;
       const mayRun = this.#state === "open" && !this.#isShuttingDown;
@@ -277,7 +286,7 @@ export class Connection {
       }
       spent += cost + Math.floor((output.position - position) / limits.localBytesPerRequest);
     }
-    this.#isRunning = false;
+    this.#isRunning = this.#isServing = false;
     return spent;
   }
 
@@ -285,7 +294,7 @@ export class Connection {
   #continue(more: boolean): void {
     if (this.#state !== "open") return;
     this.#isYielding = more || this.#held.length > 0;
-    if (!this.#hasRoom) {
+    if (!this.#hasRoom()) {
       this.#state = "paused";
       this.#context.counters.clientsPaused += 1;
       this.#socket.pause();
@@ -303,7 +312,7 @@ export class Connection {
   /** Writes held replies and events. Returns false if they lack room, so that requests wait. */
   #writePending(): boolean {
     if (this.#held.length > 0) for (const write of this.#held.splice(0)) this.#reply(write, true);
-    if (!this.#hasRoom) return false;
+    if (!this.#hasRoom()) return false;
     this.#protocol.writeEvents();
     return true;
   }
@@ -311,7 +320,7 @@ export class Connection {
   /** Events come first, since a client that has a reply believes that it knows earlier changes. */
   #reply(write: DeferredReply, wasHeld: boolean): void {
     if (this.#state === "ended") return;
-    if (this.#state === "paused" || !this.#hasRoom) {
+    if (this.#state === "paused" || !this.#hasRoom()) {
       this.#held.push(write);
       return;
     }
@@ -339,7 +348,7 @@ export class Connection {
   /** Notes whether the client is behind. The socket's timeout says if it stays so. */
   #sent(): void {
     if (this.#socket.writableCorked > 0) this.#socket.uncork();
-    const unsentBytes = this.#unsentBytes - this.#gates.bytes;
+    const unsentBytes = this.#unsentBytes() - this.#gates.bytes;
     if (this.#gates.bytes > limits.localUnreadBytesMax)
       this.#context.connections.grew(this.#gates.bytes);
     const wasBehind = this.behindSinceMs !== Number.POSITIVE_INFINITY;
@@ -360,7 +369,7 @@ export class Connection {
   }
 
   #timedOut(): void {
-    if (this.#unsentBytes > this.#gates.bytes) this.drop("does not read");
+    if (this.#unsentBytes() > this.#gates.bytes) this.drop("does not read");
     else this.#caughtUp();
   }
 

@@ -192,9 +192,9 @@ function getMany(call: Call): void {
   }
 }
 
-function length({ reply }: Call, found: Entry | undefined): void {
-  reply.integer(rawOf((found && stringOf(found)) ?? "").length);
-}
+const getLength = reading(({ reply }, found) =>
+  reply.integer(rawOf((found && stringOf(found)) ?? "").length),
+);
 
 /** Both ends count, and a negative one counts from the end of the string. */
 const getRange: Run = (call) => {
@@ -208,10 +208,16 @@ const getRange: Run = (call) => {
   })(call);
 };
 
-function append(call: Call): void {
+/** Indexed Spring appends nothing with each request, which only begins the key if it is missing. */
+function appendsNothing(call: Call): boolean {
+  return call.args.bytesOf(2) === 0 && call.keyspace.find(keyOf(call)) !== undefined;
+}
+
+const append: Run = (call) => {
+  if (appendsNothing(call)) return getLength(call);
   const text = updateString(call, (old) => rawOf(old ?? "") + call.args.raw(2));
   if (text !== undefined) call.reply.integer(text.length);
-}
+};
 
 export const stringCommands: readonly Command[] = [
   { name: "get", arity: 2, keys: oneKey, run: get },
@@ -231,7 +237,7 @@ export const stringCommands: readonly Command[] = [
     run: setMany(false),
   },
   { name: "msetnx", arity: -3, keys: [1, -1, 2], run: setMany(true) },
-  { name: "strlen", arity: 2, keys: oneKey, run: reading(length) },
+  { name: "strlen", arity: 2, keys: oneKey, run: getLength },
   { name: "getrange", arity: 4, keys: oneKey, run: getRange },
-  { name: "append", arity: 3, keys: oneKey, run: append },
+  { name: "append", arity: 3, keys: oneKey, onlyReads: appendsNothing, run: append },
 ];

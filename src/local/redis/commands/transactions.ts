@@ -5,7 +5,7 @@ import type { IndexNeed } from "../indexes.ts";
 import { idOf, keyOfBytes } from "../key-ids.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { childrenOf } from "../pages.ts";
-import type { Slot } from "../record-layout.ts";
+import { attributesOf, type Slot } from "../record-layout.ts";
 
 /** The commands that use the index of a large key: for its size only, or for its items. */
 const counting: ReadonlySet<string> = new Set(["hlen", "scard", "zcard"]);
@@ -34,7 +34,7 @@ function versionOf(keyspace: Keyspace, key: string, mayWait: boolean): string {
     return held.record.place === "tombstones" ? `deleted ${held.record.life.stamp.time}` : "";
   }
   let sum = BigInt(held.expiresAtMs) + BigInt(held.record.floor.time);
-  for (const { stamp } of held.record.inPlace()) sum += BigInt(stamp.time);
+  for (const { stamp } of attributesOf(held)) sum += BigInt(stamp.time) + BigInt(stamp.tag);
   sum += BigInt(indexOf(keyspace, slot, { hasContent: false, mayWait })?.stampSum ?? 0);
   return String(sum);
 }

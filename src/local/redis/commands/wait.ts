@@ -28,6 +28,7 @@ export const waitCommand: Command = {
       });
     };
     if (writes !== undefined) writes.wasAwaited = true;
+    service.flushRenewals();
     client.isBlocked = true;
     connection.defer();
     ask();

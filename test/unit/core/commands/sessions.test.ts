@@ -14,6 +14,7 @@ import { storeWith } from "../../../support/store-model.ts";
 const startMs = 1_800_000_000_000;
 const idleMs = 1_800_000;
 const nothingWritten = { applied: false, stamp: undefined, refusal: undefined };
+const never = () => false;
 const byDefault: Lifetime = { idleMs: undefined, absoluteMs: undefined };
 
 /** One node: commands go in, what is to be sent comes out. */
@@ -30,15 +31,19 @@ class Node {
     this.store = storeWith({ countMax });
     this.sessions = new Sessions(
       { tag, idleMsDefault: idleMs, absoluteMsDefault: 0 },
-      this.store,
-      new HybridClock(limits.clockDriftMsMax),
-      new Counters(),
       {
-        willChange: () => {},
-        changed: ({ id }, stamp) => this.changes.push({ id, stamp }),
-        movedTogether: (source, target) => this.moves.push([source.id, target.id]),
-        mayBeBehind: () => false,
-        toMachineTime: (wallMs) => wallMs,
+        store: this.store,
+        clock: new HybridClock(limits.clockDriftMsMax),
+        counters: new Counters(),
+        renewals: { isOpen: false, of: () => undefined, extend: never, noteReturn: never },
+        stability: { isStable: never },
+        hooks: {
+          willChange: () => {},
+          changed: ({ id }, stamp) => this.changes.push({ id, stamp }),
+          movedTogether: (source, target) => this.moves.push([source.id, target.id]),
+          mayBeBehind: () => false,
+          toMachineTime: (wallMs) => wallMs,
+        },
       },
     );
   }

@@ -1,0 +1,198 @@
+import {
+  type Attribute,
+  type Expiry,
+  hasLife,
+  type SessionDelta,
+  type Value,
+} from "../../session/record.ts";
+import {
+  compareStamps,
+  type Stamp,
+  stampsPerMs,
+  stampTimeOf,
+  stampWallMs,
+  tagMax,
+} from "../../session/stamp.ts";
+import type { Counters } from "../counters.ts";
+import { isVisible } from "../store/lifetime.ts";
+import { visitTime } from "../store/returning.ts";
+import type { Store } from "../store/store.ts";
+import type { StoredRecord } from "../store/stored-record.ts";
+import type { OutgoingStream } from "../stream/outgoing-stream.ts";
+import { limits } from "./limits.ts";
+
+/** What a renewal changes: the end of a record, an attribute with a time of access, or both. */
+export interface Renewal {
+  readonly expiry?: Expiry | undefined;
+  readonly access?: Attribute | undefined;
+}
+
+interface Deferred extends Renewal {
+  /** The start of the session that was renewed. Another one may take its id meanwhile. */
+  readonly begun: Stamp;
+}
+
+interface Parts {
+  /** The tag in this node's stamps. */
+  readonly tag: number;
+  readonly store: Store;
+  readonly stream: OutgoingStream;
+  /** Whether renewals are to be deferred: the setting is on, and the node is ready and stays. */
+  defersRenewals(): boolean;
+  /** A renewal was merged into this record. */
+  renewed(record: StoredRecord, delta: SessionDelta): void;
+}
+
+/** Whether the other nodes can do without a renewal for a while. */
+export function isFarFromEnd(leftMs: number, ttlMs: number): boolean {
+  return leftMs >= Math.max(limits.renewalLeftMsMin, ttlMs / 2);
+}
+
+/**
+ * Collects the writes that only prolong a session, and sends them together before the next
+ * heartbeat, which wakes the peers anyway. Until then they stay outside the store. So the digests of
+ * all nodes stay equal, and a disk or a backing store gets one batch, too.
+ *
+ * A peer knows nothing of a deferred renewal, and its clock may be behind. Its next write has to win
+ * all the same. So a renewal is stamped as early as it can be: further in the past than clocks
+ * differ, or directly after the stamp that it replaces.
+ */
+export class Renewals {
+  readonly #parts: Parts;
+  readonly #counters: Counters["stream"];
+  #deferred = new Map<string, Deferred>();
+  #isSuspended = false;
+
+  constructor(parts: Parts, counters: Counters) {
+    this.#parts = parts;
+    this.#counters = counters.stream;
+  }
+
+  /** A stream with a backlog merges the writes to each record, and this queue would only grow. */
+  get isOpen(): boolean {
+    const { stream, defersRenewals } = this.#parts;
+    return !this.#isSuspended && !stream.hasBacklog && defersRenewals();
+  }
+
+  get size(): number {
+    return this.#deferred.size;
+  }
+
+  get isFull(): boolean {
+    return this.#deferred.size >= limits.renewalBatchMax;
+  }
+
+  /** Runs commands whose writes somebody waits for. */
+  suspend<T>(run: () => T): T {
+    const wasSuspended = this.#isSuspended;
+    this.#isSuspended = true;
+    try {
+      return run();
+    } finally {
+      this.#isSuspended = wasSuspended;
+    }
+  }
+
+  /** What is deferred for a live record, as far as no later write has replaced it. */
+  of(record: StoredRecord): Renewal | undefined {
+    const deferred = this.#deferred.size > 0 ? this.#deferred.get(record.id) : undefined;
+    if (deferred === undefined || !isOfLife(deferred, record)) return undefined;
+    const { expiry, access } = deferred;
+    return {
+      expiry: expiry && isLater(expiry, record.expiry) ? expiry : undefined,
+      access: access && isLater(access, record.attribute(access.name)) ? access : undefined,
+    };
+  }
+
+  /** Defers a later end. Returns false if that has to be written now. */
+  extend(record: StoredRecord, { idleMs, idleDeadlineMs }: Expiry, wallMs: number): boolean {
+    const endMs = record.expiry.idleDeadlineMs;
+    if (!this.isOpen || !isFarFromEnd(endMs - wallMs, idleDeadlineMs - wallMs)) return false;
+    const before = this.of(record);
+    if (idleDeadlineMs < (before?.expiry?.idleDeadlineMs ?? endMs)) return false;
+    const stamp = this.#stampAfter(record, record.expiry.stamp, wallMs);
+    if (stamp === undefined) return false;
+    this.#defer(record, { ...before, expiry: { stamp, idleMs, idleDeadlineMs } });
+    return true;
+  }
+
+  /** Defers a new value of an attribute that the record has. Returns false if it has to be written. */
+  access(record: StoredRecord, name: string, value: Value, wallMs: number): boolean {
+    const held = this.isOpen ? record.attribute(name) : undefined;
+    const stamp = held && this.#stampAfter(record, held.stamp, wallMs);
+    if (stamp === undefined) return false;
+    this.#defer(record, { ...this.of(record), access: { name, stamp, value } });
+    return true;
+  }
+
+  /** Defers the same end under another stamp; see `Sessions.visited`. False: it has to be written. */
+  noteReturn(record: StoredRecord, expiry: Expiry): boolean {
+    if (!this.isOpen) return false;
+    this.#defer(record, { expiry });
+    return true;
+  }
+
+  /** Merges all that is deferred, and gives it to the stream. */
+  flush(wallMs: number): void {
+    if (this.#deferred.size === 0) return;
+    const all = this.#deferred;
+    this.#deferred = new Map();
+    for (const [id, deferred] of all) {
+      const { expiry, access } = deferred;
+      const attributes = access === undefined ? [] : [access];
+      const delta = { id, life: undefined, floor: undefined, attributes, expiry };
+      if (!this.#merge(delta, deferred, wallMs)) continue;
+      this.#counters.renewalsSent += 1;
+      this.#parts.stream.send(delta);
+    }
+  }
+
+  #defer({ id, life }: StoredRecord, { expiry, access }: Renewal): void {
+    this.#counters.renewalsDeferred += 1;
+    this.#deferred.set(id, { begun: life.stamp, expiry, access });
+  }
+
+  /** Returns whether peers need the delta. They do even if this node has evicted the record. */
+  #merge(delta: SessionDelta, deferred: Deferred, wallMs: number): boolean {
+    const { store, renewed } = this.#parts;
+    const held = store.peek(delta.id);
+    if (held === undefined && store.hasStub(delta.id)) {
+      store.markStubStale(delta);
+      return true;
+    }
+    const isOver = held && hasLife(held) && !(isOfLife(deferred, held) && isVisible(held, wallMs));
+    if (isOver) return false;
+    const ownDeadlineMs = held?.ownDeadlineMs;
+    const { record, changed } = store.apply(delta, wallMs, held, true) ?? {};
+    if (record === undefined || !changed) return false;
+    record.ownDeadlineMs = ownDeadlineMs;
+    if (record.place === "sessions") store.records.sessions.noteUse(record);
+    renewed(record, delta);
+    return true;
+  }
+
+  /**
+   * If the replaced stamp is recent, only its tag grows, by the time since. So renewals of several
+   * nodes keep their order, and any write that has seen the replaced one has a later time. Undefined:
+   * the tag has no room, or the session is in its first visit, which returning.ts tells by stamps.
+   */
+  #stampAfter({ life }: StoredRecord, replaced: Stamp, wallMs: number): Stamp | undefined {
+    const own = this.#parts.tag;
+    // Writes do not count this far within a millisecond, so none of them has the same stamp.
+    const time = stampTimeOf(wallMs - limits.renewalBackdatedMs) + stampsPerMs / 2 - 1;
+    if (Math.max(time, replaced.time) <= life.stamp.time + visitTime) return undefined;
+    if (time > replaced.time) return { time, tag: own };
+    const sinceMs = Math.max(0, Math.floor(wallMs) - stampWallMs(replaced.time));
+    const writers = limits.renewalWritersMax;
+    const tag = replaced.tag + sinceMs * writers + (own % writers) + 1;
+    return tag <= tagMax ? { time: replaced.time, tag } : undefined;
+  }
+}
+
+function isOfLife({ begun }: Deferred, { life }: StoredRecord): boolean {
+  return compareStamps(begun, life.stamp) === 0;
+}
+
+function isLater(renewed: { stamp: Stamp }, held: { stamp: Stamp } | undefined): boolean {
+  return held !== undefined && compareStamps(renewed.stamp, held.stamp) > 0;
+}

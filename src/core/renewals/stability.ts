@@ -1,0 +1,74 @@
+import { limits as protocolLimits } from "../../protocol/limits.ts";
+import { compareStamps } from "../../session/stamp.ts";
+import type { PeerTable } from "../membership/peer-table.ts";
+import type { Store } from "../store/store.ts";
+import type { StoredRecord } from "../store/stored-record.ts";
+import { limits } from "./limits.ts";
+
+/** The changes that this node has merged in a short time, and the earliest stamp time of them. */
+interface Step {
+  readonly fromMs: number;
+  untilMs: number;
+  time: number;
+}
+
+interface Parts {
+  /** The tag in this node's stamps. */
+  readonly tag: number;
+  readonly store: Store;
+  readonly peers: PeerTable;
+  /** See `WriteBarrier.committedTime`. */
+  committedTime(): number;
+}
+
+/**
+ * Knows which records are stable, which means that every peer has their content. Only then may a save
+ * of the same content be answered without the peers: otherwise the next request could miss it.
+ *
+ * A change is stable once each peer has shown this node's digest, or once repair and anti-entropy
+ * have had their time. A slow peer does not count, since it asks before it reads.
+ */
+export class Stability {
+  readonly #parts: Parts;
+  /** The changes that some peer may lack, the oldest first. */
+  readonly #steps: Step[] = [];
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  isStable(record: StoredRecord, nowMs: number): boolean {
+    const { tag, store, committedTime } = this.#parts;
+    const { newest, floor } = record;
+    const provenMs = this.#provenMs(nowMs);
+    if (provenMs === undefined) return false;
+    const isOwnWhole = newest.tag === tag && compareStamps(floor, newest) === 0;
+    if (isOwnWhole && newest.time <= committedTime()) return true;
+    const mayInclude = ({ untilMs, time }: Step) => untilMs >= provenMs && time <= newest.time;
+    return newest.time < store.changedTime && this.#steps.findLast(mayInclude) === undefined;
+  }
+
+  tick(nowMs: number): void {
+    const time = this.#parts.store.takeChangedTime();
+    if (time === Number.POSITIVE_INFINITY) return;
+    const steps = this.#steps;
+    const last = steps.at(-1);
+    if (last !== undefined && nowMs < last.fromMs + limits.stabilityStepMs) {
+      last.untilMs = nowMs;
+      last.time = Math.min(last.time, time);
+    } else if (steps.push({ fromMs: nowMs, untilMs: nowMs, time }) > limits.stabilityStepsMax) {
+      steps.shift();
+    }
+  }
+
+  /** All peers have what was merged here before this time. Undefined: one may lack anything. */
+  #provenMs(nowMs: number): number | undefined {
+    let equalMs = Number.POSITIVE_INFINITY;
+    for (const peer of this.#parts.peers.all()) {
+      if (peer.state !== "up" || peer.isSlow) continue;
+      if (peer.phase === "joining" || peer.sync.mayLack || peer.stubs > 0) return undefined;
+      equalMs = Math.min(equalMs, peer.equalMs);
+    }
+    return Math.max(equalMs, nowMs - protocolLimits.cautionMs);
+  }
+}

@@ -1,0 +1,19 @@
+/** Tells the datagrams of everyday operation, after which most parts have nothing to do. */
+import { type Datagram, Tag } from "../protocol/frames.ts";
+import type { Peer } from "./membership/peer.ts";
+
+/** Whether the peer is a ready member, and no doubt about it or its stream is open. */
+export function isSteady(peer: Peer | undefined): boolean {
+  if (peer?.state !== "up" || peer.phase !== "ready" || peer.suspicion.suspected) return false;
+  return !peer.lacksData && !peer.sync.isAhead && peer.skewMs === 0 && !peer.clock.isApart;
+}
+
+/** Call it when the datagram has been handled. A heartbeat is routine if the digests are equal. */
+export function isRoutine({ frames }: Datagram, peer: Peer, nowMs: number): boolean {
+  for (const { tag } of frames) {
+    const isOfWrites =
+      tag === Tag.delta || tag === Tag.fragment || tag === Tag.confirm || tag === Tag.receipt;
+    if (!isOfWrites && (tag !== Tag.heartbeat || peer.equalMs !== nowMs)) return false;
+  }
+  return isSteady(peer);
+}
