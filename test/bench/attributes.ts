@@ -1,7 +1,6 @@
 import { RedisSite } from "../support/redis-site.ts";
 import type { SidecarProcess } from "../support/sidecar-process.ts";
-import { cpuMicrosOf } from "./app-updates.ts";
-import { median, pipelined, round, withSpread } from "./measure.ts";
+import { cpuMicrosOf, median, pipelined, round, withSpread } from "./measure.ts";
 import { inFlight, PatchLoad } from "./patch-load.ts";
 
 export interface AttributesOptions {
@@ -77,14 +76,15 @@ async function prepare(
   const attributes = Object.fromEntries(entries);
   await pipelined(sessions, 16, (index) => client.create(ids[index] as string, attributes));
   const pids = (await Promise.all(site.nodes.map((node) => node.stats()))).map(({ pid }) => pid);
+  const spent = () => pids.reduce((sum, pid) => sum + cpuMicrosOf(pid), 0);
   return async () => {
     const open = (size: number) => PatchLoad.open(writer.socket, ids, "v".repeat(size));
     const loads = [await open(100), await open(103)];
     await site.cluster.converged();
-    const before = cpuMicrosOf(pids);
+    const before = spent();
     for (let pass = 0; pass < passes; pass++) await loads[pass % 2]?.run(sessions, inFlight);
     await site.cluster.converged();
     for (const load of loads) load.close();
-    return (cpuMicrosOf(pids) - before) / (sessions * passes);
+    return (spent() - before) / (sessions * passes);
   };
 }

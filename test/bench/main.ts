@@ -1,5 +1,4 @@
 import { parseArgs } from "node:util";
-import { benchAppUpdates } from "./app-updates.ts";
 import { benchAttributes } from "./attributes.ts";
 import { benchBacking } from "./backing.ts";
 import { benchCollections } from "./collections.ts";
@@ -7,6 +6,7 @@ import { benchConsistency } from "./consistency.ts";
 import { benchCrowd } from "./crowd.ts";
 import { benchDeploys } from "./deploys.ts";
 import { benchDisk } from "./disk.ts";
+import { benchEveryday } from "./everyday.ts";
 import { benchExpress } from "./express.ts";
 import { benchFlood } from "./flood.ts";
 import { benchLocal } from "./local.ts";
@@ -31,7 +31,8 @@ import { benchSlowNode } from "./slow-node.ts";
  * sidecar of another built checkout, and `--deploys 4,5` to run only those. `consistency` compares
  * its reads with those of a `--checkout`, and `pages` all its pages. `pages` also takes
  * `--libraries php,express`, `--sizes 300,8192`, `--saves 1,10`, `--pairs 5` and `--disks`.
- * `slow-node` takes `--faults deaf,distant`, `--nodes`, `--pairs` and `--checkout`.
+ * `slow-node` takes `--faults deaf,distant`, `--nodes`, `--pairs` and `--checkout`, and
+ * `everyday` takes `--nodes`, `--pairs`, `--seconds` and `--checkout`.
  */
 const { values, positionals } = parseArgs({
   options: {
@@ -65,6 +66,16 @@ const replication = {
 };
 
 const benches: Record<string, () => Promise<readonly unknown[]>> = {
+  everyday: () =>
+    benchEveryday(
+      {
+        nodes,
+        rounds: Number(values.pairs ?? (quick ? 1 : 3)),
+        pages: 250 * Number(values.seconds ?? (quick ? 0.2 : 4)),
+        checkout: values.checkout,
+      },
+      print,
+    ),
   pages: () =>
     benchPages(
       {
@@ -85,7 +96,6 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
     values.loss === undefined
       ? benchReplication(replication, print)
       : benchLoss({ ...replication, loss: Number(values.loss) }, print),
-  app: () => benchAppUpdates(replication, print),
   attributes: () =>
     benchAttributes(
       { repeats: quick ? 1 : 7, sessions: quick ? 50 : 500, passes: quick ? 20 : 60 },

@@ -1,4 +1,5 @@
 import { execFileSync } from "node:child_process";
+import { readdirSync, readFileSync } from "node:fs";
 import { cpus } from "node:os";
 
 /** What a figure is worth nothing without. */
@@ -14,6 +15,13 @@ function commit(): string {
   } catch {
     return "unknown";
   }
+}
+
+/** The scheduler counts nanoseconds for each thread, where `stat` has only hundredths of a second. */
+export function cpuMicrosOf(pid: number): number {
+  const nanosOf = (thread: string) =>
+    Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8"), 10);
+  return readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + nanosOf(thread), 0) / 1_000;
 }
 
 /** The value below which this share of the samples lies. */

@@ -1,11 +1,12 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type LabHost, NetworkLab } from "../support/network-lab.ts";
 import { RedisClient } from "../support/redis-client.ts";
 import { RedisProcess } from "../support/redis-process.ts";
 import { eventually, ProcessCluster } from "../support/sidecar-process.ts";
+import { cpuMicrosOf } from "./measure.ts";
 import type { AppSettings, Logins, Served, Visits } from "./pages-app.ts";
 
 /** Some pages, and what they have cost. */
@@ -140,13 +141,6 @@ export class Site {
 
 function sum(values: readonly number[]): number {
   return values.reduce((total, value) => total + value, 0);
-}
-
-/** The scheduler counts nanoseconds for each thread, where `stat` has only hundredths of a second. */
-function cpuMicrosOf(pid: number): number {
-  const nanosOf = (thread: string) =>
-    Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8"), 10);
-  return sum(readdirSync(`/proc/${pid}/task`).map(nanosOf)) / 1_000;
 }
 
 /** What the host of this process has sent. */
