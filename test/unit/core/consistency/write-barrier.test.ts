@@ -117,8 +117,8 @@ test("all members wait for a node by the time it is ready", () => {
   const { cluster, nodes, save } = commandCluster({ faults: { loss: 0.05 } });
   const joiner = cluster.add();
   joiner.start();
-  while (joiner.replica.phase !== "ready") save(nodes[0], "s", "1");
-  for (const node of nodes) assert.equal(save(node, "s", "2").result, 3);
+  for (let at = 0; joiner.replica.phase !== "ready"; at++) save(nodes[0], "s", `${at}`);
+  for (const node of nodes) assert.equal(save(node, "s", node.address).result, 3);
 });
 
 test("a confirmed save causes no further heartbeats", () => {

@@ -73,6 +73,8 @@ test("through the Redis socket, a request that reads its own new session back is
   for (const id of users) await (id < "user-5" ? one("SET", id, 1) : one("HSET", id, "f", 1));
   cluster.advance(1_500);
   for (const id of users) await two(id < "user-5" ? "GET" : "HGETALL", id);
+  // The other node learns of these reads with the next heartbeat.
+  cluster.advance(600);
   for (let index = 0; index < 3 * room; index++) {
     const key = `crawled-${index}`;
     await one("SET", key, 1, "NX");

@@ -22,9 +22,9 @@ test("a save that changes little takes one datagram, whichever node has made the
   const { nodes, save, held } = withSession();
   for (const [number, node] of [...nodes, ...nodes].entries()) {
     const { datagramsSent } = countersOf(node);
-    assert.equal(save(node, "cart", page(number)).result, 2);
+    assert.equal(save(node, "cart", page(number + 1)).result, 2);
     assert.equal(countersOf(node).datagramsSent, datagramsSent + 1);
-    for (const each of nodes) assert.equal(held(each, "cart"), page(number));
+    for (const each of nodes) assert.equal(held(each, "cart"), page(number + 1));
   }
   for (const node of nodes) assert.equal(countersOf(node).baseMisses, 0);
 });

@@ -66,7 +66,9 @@ test("a read and a touch do not wait, but another time to live does", () => {
 
 test("conditional commands lease all keys that they name or watch", () => {
   const { leases, send } = connected();
-  send("SET plain NX", "SET a 1 EX 5 nx", "INCR b", "RENAMENX b c", "GETDEL d");
+  for (const line of ["SET plain NX", "SET a 1 EX 5 nx", "INCR b", "RENAMENX b c", "GETDEL d"]) {
+    send(line);
+  }
   send("WATCH e", "MULTI", "SET f 1", "EXEC");
   assert.deepEqual(leases.ids, ["a", "b", "b,c", "d", "e,f"]);
 });
