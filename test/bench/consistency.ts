@@ -176,7 +176,10 @@ class Servers {
   }
 
   async sidecars(options: SealedOptions = {}): Promise<RedisSite> {
-    return this.#keep(await RedisSite.sealed(this.#nodes, options));
+    // The writes repeat their values, and are to be real saves all the same.
+    const ours = { SESSIONCAST_SESSIONS_DEFER_RENEWALS: "false" };
+    const settings = { ...(options.bins === undefined && ours), ...options.settings };
+    return this.#keep(await RedisSite.sealed(this.#nodes, { ...options, settings }));
   }
 
   /** An app with ioredis, in which each caller makes its next write when it has its reply. */

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Redis } from "ioredis";
-import { freeUdpPort } from "../support/free-port.ts";
+import { freeTcpPort, freeUdpPort } from "../support/free-port.ts";
 import { type LabHost, NetworkLab, withoutDelay } from "../support/network-lab.ts";
 import { RedisProcess } from "../support/redis-process.ts";
 import { RedisSite } from "../support/redis-site.ts";
@@ -80,7 +80,7 @@ async function startSite(size: number, options: EverydayOptions, hosts?: readonl
 async function cpu(size: number, options: EverydayOptions, closers: Closers, print: Print) {
   const site = await startSite(size, options);
   closers.push(() => site.close());
-  const redisPort = await freeUdpPort();
+  const redisPort = await freeTcpPort();
   const servers = [await RedisProcess.start({ port: redisPort })];
   servers.push(await RedisProcess.start({ replicaOf: redisPort }));
   closers.push(() => Promise.all(servers.map((server) => server.close())));

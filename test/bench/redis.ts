@@ -43,7 +43,9 @@ export async function benchRedis(
   const loads: NodeProcess[] = [];
   try {
     const ours = join(cluster.directory, "redis.sock");
-    await cluster.add("one", { SESSIONCAST_LOCAL_REDIS_SOCKET: ours }).start();
+    // The clients repeat their values, and their writes are to be real saves all the same.
+    const settings = { SESSIONCAST_SESSIONS_DEFER_RENEWALS: "false" };
+    await cluster.add("one", { ...settings, SESSIONCAST_LOCAL_REDIS_SOCKET: ours }).start();
     const results: RedisResult[] = [];
     for (const client of clients) {
       const both: NodeProcess[] = [];
