@@ -31,7 +31,7 @@ export class Faults {
   #healed = false;
   /** When a fault last began or ended. */
   changedMs = 0;
-  /** When a node last died or began to stand still, or another one woke during that failover. */
+  /** When a node last died or began to stand still, or another one woke that had missed that. */
   lostMs = Number.NEGATIVE_INFINITY;
   readonly #lossMs = new Map<SimNode, number>();
 
@@ -258,11 +258,14 @@ export class Faults {
     if (!node.running) return;
     this.#shell.trace.note(this.#shell.nowMs, "pause", node.index, Math.round(forMs));
     this.lose(node);
-    const wakeMs = this.#shell.nowMs + Math.max(100, forMs);
+    const pausedMs = this.#shell.nowMs;
+    const wakeMs = pausedMs + Math.max(100, forMs);
     node.inbox.pause(wakeMs);
     this.#shell.at(wakeMs, () => {
       for (const [other, lossMs] of this.#lossMs) {
-        if (other !== node && wakeMs < lossMs + failoverMsMax) this.lostMs = wakeMs;
+        const isSilent = other.paused || !other.running;
+        const isUnnoticed = (isSilent ? pausedMs : wakeMs) < lossMs + failoverMsMax;
+        if (other !== node && isUnnoticed) this.lostMs = wakeMs;
       }
     });
   }
