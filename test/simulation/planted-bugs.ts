@@ -7,7 +7,7 @@ export interface PlantedBug {
   readonly find: string;
   readonly replace: string;
   readonly why: string;
-  /** The test beside the simulator that notices it, where random seeds hardly could. */
+  /** The test that notices it, where random seeds hardly could; a path from this folder. */
   readonly test?: string;
   /** The kind of seeds that shows it, if the ordinary ones do not. */
   readonly seeds?: "consistency" | "backing" | "disks" | "slow=any";
@@ -184,6 +184,7 @@ const clocks: readonly PlantedBug[] = [
     find: "deadlineMs + byMs",
     replace: "deadlineMs",
     why: "sessions end by as much too early or too late as a clock was wrong",
+    test: "../unit/session/restamp",
   },
   {
     name: "restamped records keep their fingerprint",
@@ -194,6 +195,7 @@ const clocks: readonly PlantedBug[] = [
         this.trie.toggle(record.leaf, record.fingerprint);`,
     replace: "record.detach(); restamp(record, correction);",
     why: "the digest says that nothing has changed, or something that nobody can repair",
+    test: "../unit/core/time/time-agreement",
   },
 ];
 
@@ -235,6 +237,7 @@ const lifetimes: readonly PlantedBug[] = [
     find: "!changed || isPast(forgetAt, wallMs)",
     replace: "!changed",
     why: "nodes trade a dead session back and forth for ever",
+    test: "../unit/core/replica",
   },
   {
     name: "nothing is ever forgotten",
@@ -313,6 +316,7 @@ const stream: readonly PlantedBug[] = [
     find: "if (this.#missing.size >= limits.gapAheadMax)",
     replace: "if (false)",
     why: "a node that was cut off for long remembers each number it missed",
+    test: "../unit/core/stream/incoming-stream",
   },
   {
     name: "what a slice leaves over is forgotten",
@@ -582,6 +586,7 @@ const paths: readonly PlantedBug[] = [
     find: "if (!isUnsure(peer)) {",
     replace: "if (true) {",
     why: "a node without multicast does not learn of peers that start after it",
+    test: "../unit/core/membership/reachability",
   },
   {
     name: "a boot is where it was",
@@ -604,6 +609,7 @@ const paths: readonly PlantedBug[] = [
     find: "new Set([peer.address, peer.source])",
     replace: "[peer.address]",
     why: "a node that hears no multicast never meets one that has moved again",
+    test: "../unit/core/membership/reachability",
   },
   {
     name: "configured peers are greeted once",
@@ -673,6 +679,7 @@ const stubs: readonly PlantedBug[] = [
     find: "up.every((peer) => without.has(peer))",
     replace: "up.some((peer) => without.has(peer))",
     why: "a session is denied that another peer has",
+    test: "../unit/core/store/stubs",
   },
   {
     name: "a stub adopts nothing",
@@ -701,6 +708,7 @@ const stubs: readonly PlantedBug[] = [
     find: "return equal && !this.#store.hasEvicted && peer.stubs === 0;",
     replace: "return equal;",
     why: "a client is told that a peer has its write which only knows of it",
+    test: "../unit/core/store/stubs",
   },
   {
     name: "part of a record ends its stub",
@@ -722,6 +730,7 @@ const stubs: readonly PlantedBug[] = [
     find: "if (stubs.length > 0)",
     replace: "if (false)",
     why: "a node that joined through one without room believes to know all sessions",
+    test: "../unit/core/reconcile/transfer",
   },
   {
     name: "a node with room never gets the records of its stubs",
@@ -1047,6 +1056,7 @@ const differences: readonly PlantedBug[] = [
     find: "Math.min(this.#highest, this.withheldFrom - 1)",
     replace: "this.#highest",
     why: "a read on that peer misses an answered write",
+    test: "../unit/core/stream/differences",
   },
   {
     name: "a difference without its base is merged without attributes",

@@ -253,6 +253,19 @@ test("a deaf node finds a peer that has moved, and that heard it all the time", 
   assert.deepEqual(seenBy(cluster.node(0)), ["node-1"]);
 });
 
+test("a peer that is down is also greeted where it was last heard from", () => {
+  const lone = withReadyPeer();
+  lone.pass(20_000);
+  assert.equal(lone.replica.peers.get(peerBoot)?.state, "down");
+  lone.replica.peers.hear(peerBoot, "moved:1", lone.nowMs);
+  lone.outbox.takeSent();
+  lone.pass(limits.greetMsMax);
+  const greeted = lone.outbox
+    .takeSent()
+    .filter(({ frames }) => frames.some((frame) => frame.tag === Tag.heartbeat && frame.hello));
+  assert.deepEqual(new Set(greeted.map(({ to }) => to)), new Set([peerAddress, "moved:1"]));
+});
+
 test("nodes that are deaf to each other meet by configured addresses", () => {
   const cluster = new VirtualCluster({ seed: 5, nodes: 2 });
   cluster.multicasts = () => false;

@@ -5,6 +5,7 @@ import { Prng } from "../../../../src/base/prng.ts";
 import { Counters } from "../../../../src/core/counters.ts";
 import { Donor } from "../../../../src/core/reconcile/donor.ts";
 import { Puller } from "../../../../src/core/reconcile/puller.ts";
+import { readStubs } from "../../../../src/core/reconcile/stub-block.ts";
 import { type Chunk, type Frame, Tag, type TrieRange } from "../../../../src/protocol/frames.ts";
 import { framesBytesMax } from "../../../../src/protocol/limits.ts";
 import { ByteWriter } from "../../../../src/wire/byte-writer.ts";
@@ -33,12 +34,17 @@ class Link {
   readonly donorPeer = peerUp("d".repeat(24), "donor:1");
   readonly pullerPeer = peerUp("e".repeat(24), "puller:1");
   readonly received = new Set<string>();
+  stubs = 0;
   readonly ends: boolean[] = [];
   changes = 0;
   readonly puller = new Puller(new Prng(7), this.pullerOutbox, this.counters, {
     received: (_peer, blocks) => {
       const before = this.received.size;
-      for (const { bytes } of blocks) {
+      for (const { kind, bytes } of blocks) {
+        if (kind === "stubs") {
+          this.stubs += readStubs(bytes)?.length ?? 0;
+          continue;
+        }
         const deltas = deltaCodec.decode(bytes);
         if (deltas === undefined) return undefined;
         for (const { id } of deltas) this.received.add(id);
@@ -115,6 +121,16 @@ test("a transfer brings all records of its ranges, each once, and ends on both s
     if (frame.tag === Tag.credit) link.donor.onCredit(link.pullerPeer, frame, link.nowMs);
   }
   assert.equal(link.donor.transferCount, 0);
+});
+
+test("a transfer brings the stubs of the sessions that the donor has evicted", () => {
+  const link = new Link();
+  const life = { stamp, alive: true, absoluteDeadlineMs: 0 };
+  link.fill(3);
+  link.store.storeAsStub({ id: "gone", life, floor: stamp, attributes: [], expiry: undefined }, 0);
+  link.puller.pull(link.donorPeer, [wholeTrie], 0);
+  link.run();
+  assert.deepEqual([link.received.size, link.stubs], [3, 1]);
 });
 
 test("only the records of the ranges that were asked for come", () => {

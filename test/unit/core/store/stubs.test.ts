@@ -121,6 +121,21 @@ test("all peers that are up together say that a session is gone, and then it is"
   assert.equal(lone.replica.store.stubs.size, 0);
 });
 
+test("a session is not gone while a peer that is up has not answered", () => {
+  const lone = withStub();
+  const other = ["00000000aaaa000000000004", "other:1", "unicast"] as const;
+  lone.receiveFrom(...other, peerHeartbeat({ name: "other" }));
+  lone.resolve("old");
+  lone.tick();
+  const nonce = lone.outbox.framesOf(Tag.fetch)[0]?.nonce as number;
+  lone.receive({ tag: Tag.evicted, nonce });
+  assert.equal(ended(lone), undefined);
+  const block = blockOf([created("old", lone.peerTime)]);
+  lone.receiveFrom(...other, { tag: Tag.found, nonce, kept: true, block });
+  assert.equal(ended(lone), true);
+  assert.equal(lone.replica.store.has("old"), true);
+});
+
 test("who lacked a session before it came may have it since, though it found no room here", () => {
   const large = { bytesMax: 4_000, values: ["v".repeat(5_000)] };
   const many = { countMax: 2, values: ["v", "v", "v"] };
