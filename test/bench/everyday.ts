@@ -9,9 +9,9 @@ import { Redis } from "ioredis";
 import { freeTcpPort, freeUdpPort } from "../support/free-port.ts";
 import { type LabHost, NetworkLab, withoutDelay } from "../support/network-lab.ts";
 import { RedisProcess } from "../support/redis-process.ts";
-import { RedisSite } from "../support/redis-site.ts";
+import { RedisSite, type SealedOptions } from "../support/redis-site.ts";
 import { type Page, pages, type Timing, warmUp } from "./everyday-pages.ts";
-import { cpuMicrosOf, median, pipelined, withSpread } from "./measure.ts";
+import { childrenOf, cpuMicrosOf, median, pipelined, withSpread } from "./measure.ts";
 
 export interface EverydayOptions {
   readonly nodes: readonly number[];
@@ -20,6 +20,9 @@ export interface EverydayOptions {
   readonly pages: number;
   /** The sidecars of this built checkout run in place of ours. */
   readonly checkout: string | undefined;
+  readonly hasDisks: boolean;
+  /** Whether the nodes have a Redis as their backing store, whose CPU then counts as theirs. */
+  readonly isBacked: boolean;
 }
 
 type Print = (line: string) => void;
@@ -71,14 +74,22 @@ async function startBare(size: number, directory: string, closers: Closers) {
   return { pids: nodes.map(({ pid }) => pid), read, save };
 }
 
-async function startSite(size: number, options: EverydayOptions, hosts?: readonly LabHost[]) {
-  const { checkout } = options;
+function startSite(size: number, { checkout, hasDisks }: EverydayOptions, more: SealedOptions) {
   const bins = checkout ? Array(size).fill(resolve(checkout, "bin/sessioncast.js")) : [];
-  return await RedisSite.sealed(size, { bins, ...(hosts && { hosts }) });
+  return RedisSite.sealed(size, { bins, hasDisks, ...more });
+}
+
+async function startEngine(closers: Closers) {
+  const enginePort = await freeTcpPort();
+  const engine = await RedisProcess.start({ port: enginePort });
+  closers.push(() => engine.close());
+  const settings = { SESSIONCAST_BACKING_URL: `redis://127.0.0.1:${enginePort}` };
+  return { pid: engine.pid, settings };
 }
 
 async function cpu(size: number, options: EverydayOptions, closers: Closers, print: Print) {
-  const site = await startSite(size, options);
+  const engines = options.isBacked ? [await startEngine(closers)] : [];
+  const site = await startSite(size, options, { settings: engines[0]?.settings ?? {} });
   closers.push(() => site.close());
   const redisPort = await freeTcpPort();
   const servers = [await RedisProcess.start({ port: redisPort })];
@@ -86,7 +97,10 @@ async function cpu(size: number, options: EverydayOptions, closers: Closers, pri
   closers.push(() => Promise.all(servers.map((server) => server.close())));
   const bare = await startBare(size, site.cluster.directory, closers);
   const stores = [
-    { of: site.nodes, clients: site.nodes.map((_, at) => new Redis(site.socketOf(at))) },
+    {
+      of: [...site.nodes, ...engines],
+      clients: site.nodes.map((_, at) => new Redis(site.socketOf(at))),
+    },
     { of: servers, clients: [new Redis(redisPort, "127.0.0.1")] },
   ];
   closers.push(() => stores.flatMap(({ clients }) => clients.map((each) => each.disconnect())));
@@ -102,7 +116,7 @@ async function cpu(size: number, options: EverydayOptions, closers: Closers, pri
     await note("bare save", bare.pids, bare.save);
     for (const [kind, page] of kinds) {
       for (const [side, { of, clients }] of stores.entries()) {
-        const pids = of.map(({ pid }) => pid);
+        const pids = of.flatMap(({ pid }) => [pid, ...childrenOf(pid)]);
         await note(`${kind} ${side}`, pids, (at) =>
           page(clients[at % clients.length] as Redis, at),
         );
@@ -127,7 +141,7 @@ async function latency(size: number, options: EverydayOptions, closers: Closers,
   closers.push(() => lab.remove());
   const [near, far] = lab.hosts as [LabHost, LabHost];
   await lab.delay(near, 1);
-  const site = await startSite(size, options, lab.hosts);
+  const site = await startSite(size, options, { hosts: lab.hosts });
   closers.push(() => site.close());
   const server = await RedisProcess.start({ port, hosts: { own: far, master: far } });
   closers.push(() => server.close());
@@ -149,7 +163,7 @@ export async function benchEveryday(options: EverydayOptions, print: Print): Pro
   if (lack) print(`no latencies: ${lack}`);
   const results = [];
   for (const size of options.nodes) {
-    for (const measure of lack ? [cpu] : [cpu, latency]) {
+    for (const measure of lack || options.isBacked ? [cpu] : [cpu, latency]) {
       const closers: Closers = [];
       try {
         results.push(await measure(size, options, closers, print));

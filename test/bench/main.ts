@@ -1,4 +1,5 @@
 import { parseArgs } from "node:util";
+import { benchApps } from "./apps.ts";
 import { benchAttributes } from "./attributes.ts";
 import { benchBacking } from "./backing.ts";
 import { benchCollections } from "./collections.ts";
@@ -32,7 +33,7 @@ import { benchSlowNode } from "./slow-node.ts";
  * its reads with those of a `--checkout`, and `pages` all its pages. `pages` also takes
  * `--libraries php,express`, `--sizes 300,8192`, `--saves 1,10`, `--pairs 5` and `--disks`.
  * `slow-node` takes `--faults deaf,distant`, `--nodes`, `--pairs` and `--checkout`, and
- * `everyday` takes `--nodes`, `--pairs`, `--seconds` and `--checkout`.
+ * `everyday` takes `--nodes`, `--pairs`, `--seconds`, `--checkout`, `--disks` and `--backing`.
  */
 const { values, positionals } = parseArgs({
   options: {
@@ -51,6 +52,7 @@ const { values, positionals } = parseArgs({
     saves: { type: "string" },
     pairs: { type: "string" },
     disks: { type: "boolean" },
+    backing: { type: "boolean" },
   },
   allowPositionals: true,
 });
@@ -73,9 +75,12 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
         rounds: Number(values.pairs ?? (quick ? 1 : 3)),
         pages: 250 * Number(values.seconds ?? (quick ? 0.2 : 4)),
         checkout: values.checkout,
+        hasDisks: values.disks === true,
+        isBacked: values.backing === true,
       },
       print,
     ),
+  apps: () => benchApps(quick ? 5 : 100, print),
   pages: () =>
     benchPages(
       {

@@ -12,6 +12,8 @@ export interface SealedOptions {
   /** The share of datagrams that each node loses. */
   readonly loss?: number;
   readonly settings?: Settings;
+  /** Whether each node keeps its sessions in a directory of its own. */
+  readonly hasDisks?: boolean;
   /** The programs of the first nodes, if they are of another release. */
   readonly bins?: readonly string[];
   /** Where the nodes run, in multicast mode. By default all are on loopback. */
@@ -54,7 +56,11 @@ export class RedisSite {
     const ports = new Set<number>();
     while (ports.size < count) ports.add(await freeUdpPort());
     const peers = [...ports].map((port) => `127.0.0.1:${port}`).join();
+    const cluster = await ProcessCluster.sealed();
     const all = [...ports].map((port) => ({
+      ...(options.hasDisks && {
+        SESSIONCAST_SESSIONS_DIRECTORY: join(cluster.directory, `disk-${port}`),
+      }),
       SESSIONCAST_GOSSIP_MODE: mode,
       SESSIONCAST_GOSSIP_FAULT_DROP_RATE: String(loss),
       ...(mode === "unicast" && {
@@ -63,7 +69,7 @@ export class RedisSite {
       }),
       ...options.settings,
     }));
-    const site = new RedisSite(await ProcessCluster.sealed(), all, options.hosts);
+    const site = new RedisSite(cluster, all, options.hosts);
     for (const [index, node] of site.nodes.entries()) node.bin = bins[index] ?? node.bin;
     return await site.#start(() => site.#met());
   }

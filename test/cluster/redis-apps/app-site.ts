@@ -69,7 +69,7 @@ export class AppSite {
   readonly isControl: boolean;
   readonly servers: Server[] = [];
   /** Programs find it in the variable REDIS_PASSWORD. */
-  readonly password = randomBytes(16).toString("hex");
+  readonly password: string = randomBytes(16).toString("hex");
   readonly cluster: ProcessCluster;
   readonly #way: Way;
   readonly #programs: { child: ChildProcess; home: string; log: string }[] = [];

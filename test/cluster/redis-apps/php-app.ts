@@ -1,8 +1,8 @@
 /** The shop in `php/`, in php-fpm behind nginx. */
 import { spawnSync } from "node:child_process";
-import { userInfo } from "node:os";
 import { freeTcpPort } from "../../support/free-port.ts";
 import { build, sources } from "./app-builds.ts";
+import { startNginx } from "./app-nginx.ts";
 import type { AppSite, Server } from "./app-site.ts";
 
 /** Debian has the version in the program's name. */
@@ -21,13 +21,8 @@ export async function startPhp(site: AppSite, server: Server, snippet: number): 
     pm = static\npm.max_children = 6\nclear_env = no\n`;
   const pools = site.write(server, "fpm.conf", pool);
   await site.start(server, fpmPort, [fpm(), "-F", "-O", "-R", "-c", ini, "-y", pools]);
-  const port = await freeTcpPort();
-  const temporary = ["client_body", "fastcgi", "proxy", "scgi", "uwsgi"];
-  const nginx = `daemon off; user ${userInfo().username}; pid nginx.pid; error_log stderr; events {}
-    http { access_log off; ${temporary.map((kind) => `${kind}_temp_path ${kind};`).join(" ")}
-      server { listen 127.0.0.1:${port}; location / { fastcgi_pass 127.0.0.1:${fpmPort};
-        fastcgi_param SCRIPT_FILENAME ${sources}/php/index.php;
-        fastcgi_param REQUEST_METHOD $request_method; fastcgi_param QUERY_STRING $args; } } }`;
-  const file = site.write(server, "nginx.conf", nginx);
-  return await site.start(server, port, ["nginx", "-p", server.home, "-c", file]);
+  const location = `fastcgi_pass 127.0.0.1:${fpmPort};
+    fastcgi_param SCRIPT_FILENAME ${sources}/php/index.php;
+    fastcgi_param REQUEST_METHOD $request_method; fastcgi_param QUERY_STRING $args;`;
+  return await startNginx(site, server, location);
 }
