@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import type { InferredOptionTypes, Options } from "yargs";
 import { OperatorError } from "../base/operator-error.ts";
 import type { Move, Summary } from "../migration/move-keys.ts";
+import { describeFit, hasToStay } from "./fit-report.ts";
 import { count } from "./output/format.ts";
 import { print, printError } from "./output/output.ts";
 import { Progress } from "./output/progress.ts";
@@ -25,16 +26,34 @@ export function isRedisUrl(text: string | undefined): text is `redis${string}` {
   return /^rediss?:\/\//i.test(text ?? "");
 }
 
-/** Runs `import` or `export` with the URL of a Redis. */
-export async function runMove(
-  direction: Move["direction"],
-  url: string,
-  given: InferredOptionTypes<typeof moveOptions>,
-): Promise<void> {
+type Given = InferredOptionTypes<typeof moveOptions>;
+
+function databaseOf(url: string): number | undefined {
   const path = URL.canParse(url) ? new URL(url).pathname : "?";
   const [isValid, database] = /^\/?(\d|1[0-5])?$/.exec(path) ?? [];
   if (isValid === undefined)
     throw new UsageError("the URL is not like redis://host:6379/0, with a database up to 15");
+  return database === undefined ? undefined : Number(database);
+}
+
+/** Runs `import --check`, which needs no sidecar. */
+export async function runCheck(url: string, given: Given): Promise<void> {
+  const database = databaseOf(url);
+  const { Endpoint } = await import("../migration/endpoint.ts");
+  const { checkFit } = await import("../migration/check-fit.ts");
+  const redis = new Endpoint({ place: url, password: passwordIn(given["password-file"]) }, "redis");
+  const fit = await checkFit(redis, database, given.match ?? "*");
+  print(describeFit(fit));
+  if (hasToStay(fit)) process.exitCode = 1;
+}
+
+/** Runs `import` or `export` with the URL of a Redis. */
+export async function runMove(
+  direction: Move["direction"],
+  url: string,
+  given: Given,
+): Promise<void> {
+  const database = databaseOf(url);
   if (database === undefined && direction === "export") {
     throw new UsageError("name the database in the URL, as in redis://host:6379/0");
   }
@@ -52,7 +71,7 @@ export async function runMove(
       { place, password: passwordIn(isRedisUrl(place) ? file : undefined) },
       "sidecar",
     ),
-    database: database === undefined ? undefined : Number(database),
+    database,
     pattern: given.match ?? "*",
     isFresh: given.fresh === true,
     onProgress: (sum) => progress.tell(describe(sum)),

@@ -15,6 +15,7 @@ import type { SessionService } from "../local/service.ts";
 import { observedBySeveral } from "../local/shared-observer.ts";
 import { limits as socketLimits } from "../local/socket/limits.ts";
 import { daemonSocketPath } from "../local/socket/socket-path.ts";
+import { DroppedWriteWarnings } from "./health/dropped-write-warnings.ts";
 import { RefusalWarnings } from "./health/refusal-warnings.ts";
 import type { Warning, Warnings } from "./health/warnings.ts";
 import { limits } from "./limits.ts";
@@ -145,6 +146,8 @@ export function watchSockets(warnings: Warnings, sockets: LocalSockets): void {
   warnings.watch(() => clientWarnings(sockets));
   const refusals = new RefusalWarnings();
   warnings.watch((nowMs) => refusals.look(sockets.redis?.refused.all ?? [], nowMs));
+  const drops = new DroppedWriteWarnings();
+  warnings.watch((nowMs) => drops.look(sockets.redis?.databases.dropped.all ?? [], nowMs));
 }
 
 /** What was removed and cannot be made again; open connections go on. */

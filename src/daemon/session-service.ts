@@ -1,6 +1,6 @@
 import type { Now } from "../base/now.ts";
-import { isBackingChannel } from "../core/backing/notice.ts";
 import type { KeyLease } from "../core/consistency/leases.ts";
+import { isOfNodes } from "../core/messages/messages.ts";
 import type { KeyService, Lease, SessionService } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
 import { backingService } from "./backing-service.ts";
@@ -73,11 +73,21 @@ export function sessionService(
     destroyAll: (owner, except) => written(replica.sessions.destroyAll(owner, except, clock.now())),
     observe: (observer) => teller.observe(observer),
     publish: (channel, text, done) => {
-      if (isBackingChannel(channel)) return done?.();
+      if (isOfNodes(channel)) return done?.();
       replica.messages.publish(channel, text, clock.now().monotonicMs, done);
       driver.wake();
     },
     subscribe: (listener) => replica.messages.subscribe(listener),
+    ask: (question, done) => {
+      driver.wake();
+      return replica.messages.questions.ask(question, clock.now().monotonicMs, done);
+    },
+    answerWith: (answer) => replica.messages.questions.answerWith(answer),
+    usage: () => {
+      const { chargedBytes: bytes, bytesMax } = replica.store.memory;
+      const { evicted, expired } = replica.counters.store;
+      return { bytes, bytesMax, evicted, expired };
+    },
     why: (id, done) => void teller.tell(id).then((story) => done({ ...story })),
     list: (query) => replica.sessions.list(query, clock.now()),
     count: () => replica.store.live.size,
@@ -162,8 +172,8 @@ function consistencyService(
       driver.wakeForWrites();
       return barrier.wait(ack, nowMs(), done, since);
     },
-    lease: (ids, done) => {
-      leases.acquire(ids, nowMs(), (lease) => done(lease && timed(lease)));
+    lease: (scopes, done) => {
+      leases.acquire(scopes, nowMs(), (lease) => done(lease && timed(lease)));
       driver.wake();
     },
   };

@@ -62,9 +62,9 @@ export class StoryTeller {
     this.#startedMs = driver.now().wallMs;
     this.met(self);
     const { store } = driver.replica;
-    store.observe((id, change, state) => {
+    store.observe((id, change, state, end) => {
       if (change === "expired" && state) this.expired.note(state, driver.now().wallMs);
-      this.#observer?.(id, change, state);
+      this.#observer?.(id, change, state, end);
     });
   }
 

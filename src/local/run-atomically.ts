@@ -1,3 +1,4 @@
+import type { LeaseScope } from "../core/consistency/lease-scope.ts";
 import type { Doubt } from "../core/reads/doubts.ts";
 import type { Lease, SessionService } from "./service.ts";
 import type { Connection } from "./socket/connection.ts";
@@ -5,14 +6,14 @@ import type { Connection } from "./socket/connection.ts";
 /**
  * Takes a lease on the sessions, resolves the doubts about them, and calls `run` where a reply may
  * be written. `run` executes its command at once and releases the lease, or gets why it cannot.
- * `leased`: these ids, and those of the commands that are to share the lease.
+ * `leased`: what the command needs of these ids, and the same for the commands that are to share the lease.
  */
 export function runAtomically(
   service: SessionService,
   connection: Connection,
   ids: readonly string[],
   run: (lease: Lease | Doubt | "no_lease") => void,
-  leased = ids,
+  leased: readonly LeaseScope[] = ids,
 ): void {
   connection.defer();
   service.lease(leased, (lease) => {

@@ -12,6 +12,7 @@ import type {
   WriteOutcome,
 } from "../core/commands/commands.ts";
 import type { Edit, Held } from "../core/commands/key-commands.ts";
+import type { LeaseScope } from "../core/consistency/lease-scope.ts";
 import type { Mark } from "../core/consistency/write-barrier.ts";
 import type { MessageListener } from "../core/messages/incoming-messages.ts";
 import type { Doubt, Need, Resolved } from "../core/reads/doubts.ts";
@@ -43,7 +44,7 @@ export interface SessionService {
   /** Waits for peers, and calls back with how many hold the writes; see `WriteBarrier.wait`. */
   replicate(ack: Ack, done: (holders: number) => void, since?: Mark): boolean;
   /** Calls back at once or later; undefined: no lease came in time. See `runAtomically`. */
-  lease(ids: readonly string[], done: (lease: Lease | undefined) => void): void;
+  lease(scopes: readonly LeaseScope[], done: (lease: Lease | undefined) => void): void;
   /**
    * Commands on these sessions follow. This changes nothing, but looking them up together costs
    * less than one by one.
@@ -91,7 +92,12 @@ export interface SessionService {
   publish(channel: Uint8Array, text: Uint8Array, done?: () => void): void;
   /** Passes the messages of peers to this listener, in place of an earlier one. */
   subscribe(listener: MessageListener): void;
+  /** Asks all peers, and calls back at once or later. False: some are of a release that cannot answer. */
+  ask(question: Uint8Array, done: (answers: readonly Uint8Array[]) => void): boolean;
+  /** Answers the questions of peers, in place of an earlier function. */
+  answerWith(answer: (question: Uint8Array) => Uint8Array): void;
   list(query: ListQuery): ListPage;
+  usage(): StoreUsage;
   count(): number;
   readonly keys: KeyService;
   /** With a backing store, `list`, `count` and `destroyAll` concern only what is in memory. */
@@ -111,6 +117,14 @@ export interface SessionService {
   exportState(job: number): StatePiece | string;
   /** Merges the next piece of such a file. A text says why it is not taken. */
   importState(job: number, evenOld: boolean, bytes: Buffer): StateReport | string;
+}
+
+/** The memory of sessions and tombstones, and how many sessions have left it. */
+export interface StoreUsage {
+  readonly bytes: number;
+  readonly bytesMax: number;
+  readonly evicted: number;
+  readonly expired: number;
 }
 
 /** What a node with a backing store has besides; see core/backing/. */

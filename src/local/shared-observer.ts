@@ -12,8 +12,8 @@ export function observedBySeveral(service: SessionService): () => SessionService
     const [first, ...more] = observers.values();
     if (first === undefined || more.length === 0) service.observe(first);
     else {
-      service.observe((id, change, state) => {
-        for (const observer of observers.values()) observer(id, change, state);
+      service.observe((id, change, state, end) => {
+        for (const observer of observers.values()) observer(id, change, state, end);
       });
     }
   };

@@ -7,4 +7,10 @@ export const limits = {
   migrationReplyMsMax: 60_000,
   /** How long the cluster remembers what a key was like at the last run: seven days. */
   migrationNoteMs: 604_800_000,
+  /** A check looks at so many keys of each database, so many at a time, and so many items of each. */
+  checkSampleKeys: 20_000,
+  checkBatchKeys: 256,
+  checkSampleItems: 32,
+  /** About the length of a page's id and of its link. */
+  checkPageIdBytes: 100,
 } as const;

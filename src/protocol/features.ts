@@ -16,6 +16,8 @@ export const Feature = {
   differences: 8,
   /** The frames from `echoRequest` to `missed`: nodes agree on who is slow. */
   latency: 16,
+  /** Messages on the channel of questions, which each node answers. */
+  questions: 32,
 } as const;
 
 const ownFeatures: number = Object.values<number>(Feature).reduce((all, bit) => all | bit);

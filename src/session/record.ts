@@ -46,14 +46,21 @@ export interface Life {
   readonly alive: boolean;
   /**
    * When the session ends whatever its use, in milliseconds since 1970; 0: there is no such limit.
-   * In a tombstone see `isMinorEnd`.
+   * A tombstone needs no deadline, and has the bits of `EndFlag` here.
    */
   readonly absoluteDeadlineMs: number;
 }
 
-/** Whether this is the end of a lock or a cache key, and no logout. A tombstone needs no deadline. */
+export const EndFlag = { minor: 1, renamed: 2 } as const;
+
+/** Whether this is the end of a lock or a cache key, and no logout. */
 export function isMinorEnd({ alive, absoluteDeadlineMs }: Life): boolean {
-  return !alive && absoluteDeadlineMs > 0;
+  return !alive && (absoluteDeadlineMs & EndFlag.minor) !== 0;
+}
+
+/** Whether the content lives on under another key. */
+export function isRenamedEnd({ alive, absoluteDeadlineMs }: Life): boolean {
+  return !alive && (absoluteDeadlineMs & EndFlag.renamed) !== 0;
 }
 
 export interface Expiry {

@@ -33,7 +33,9 @@ export function restamp(state: SessionState, correction: Correction): boolean {
     return Math.min(Math.max(1, deadlineMs + byMs), Number.MAX_SAFE_INTEGER);
   };
   const { life, expiry } = state;
-  const absoluteDeadlineMs = deadline(life.absoluteDeadlineMs, life.stamp);
+  const absoluteDeadlineMs = life.alive
+    ? deadline(life.absoluteDeadlineMs, life.stamp)
+    : life.absoluteDeadlineMs;
   state.life = { stamp: moved(life.stamp), alive: life.alive, absoluteDeadlineMs };
   const idleDeadlineMs = deadline(expiry.idleDeadlineMs, expiry.stamp);
   state.expiry = { stamp: moved(expiry.stamp), idleMs: expiry.idleMs, idleDeadlineMs };

@@ -208,3 +208,30 @@ test("rediss:// checks the certificate, and names the host that it wants", {
   assert.match(await run("export", url), /^0 copied 1 key/);
   assert.equal(await redis.ask("GET", "sess:b"), "2");
 });
+
+test("a check says what would move and what must stay, and changes nothing", {
+  skip,
+}, async (t) => {
+  const { redis, url } = await startRedis(t);
+  const check = (...words: string[]) => {
+    const { status, stdout } = spawnSync(process.execPath, [
+      binPath,
+      "import",
+      "--check",
+      url,
+      ...words,
+    ]);
+    return `${status} ${stdout}`;
+  };
+  const id = (at: number) => `sess:q7ZKx-4Tm_9BwE${at}`;
+  for (let at = 0; at < 500; at++) await redis.ask("SET", id(at), "v".repeat(2_000));
+  assert.match(check(), /^0 .*sess:\* +0 +string +500 +1\.\d MiB.*stay on Redis: none.*: none/s);
+  await each(redis, "RPUSH bull:mail:wait 1", "HSET bull:mail:1 a b", "SETBIT seen 1 1", "SAVE");
+  const report = check();
+  assert.match(report, /^1 .*stay on Redis\n.*bull:mail:\* +0 +hash, list +2 +a list/s);
+  assert.match(report, /RPUSH +1 +lists, as in job queues/);
+  assert.match(report, /SETBIT +1 +bitmaps/);
+  assert.doesNotMatch(report, /SAVE|q7Z/);
+  assert.match(String(await redis.ask("INFO", "persistence")), /rdb_changes_since_last_save:0\r/);
+  assert.doesNotMatch(check("--match", "sess:*"), /bull/);
+});

@@ -7,6 +7,7 @@ import { after, test } from "node:test";
 import type { RedisClient } from "../support/redis-client.ts";
 import type { RedisReply } from "../support/redis-replies.ts";
 import { RedisSite } from "../support/redis-site.ts";
+import { idOf } from "../support/session-id.ts";
 import { eventually } from "../support/sidecar-process.ts";
 
 const list = (...items: RedisReply[]): RedisReply => ({ type: "*", items });
@@ -53,9 +54,9 @@ test("what parallel requests on two nodes put into one session is all kept", asy
 });
 
 test("a user stays logged out, though slow requests save the session afterwards", async () => {
-  const php = "PHPREDIS_SESSION:logout";
+  const php = `PHPREDIS_SESSION:${idOf("logout")}`;
   const saves = [
-    ["SET", "sess:logout", "ada", "EX", "1800"],
+    ["SET", `sess:${idOf("logout")}`, "ada", "EX", "1800"],
     ["SETEX", php, "1440", "ada"],
     ["HMSET", `${spring}logout`, "creationTime", "1", "sessionAttr:user", "ada"],
   ] as const;
@@ -88,7 +89,7 @@ test("a user stays logged out, though slow requests save the session afterwards"
 });
 
 test("requests that only extend a session change nothing but its end, on all nodes", async () => {
-  const key = "sess:extended";
+  const key = `sess:${idOf("extended")}`;
   const extend = ["EXPIRE", key, "1800"];
   await one.ask("SET", key, "old", "EX", "1800");
   await site.cluster.converged();
@@ -128,7 +129,7 @@ test("no session, and no part of one, is there for longer than its time", async 
 });
 
 test("a redirect to the other node finds the new session, though PHP came too early", async () => {
-  const key = "PHPREDIS_SESSION:redirect";
+  const key = `PHPREDIS_SESSION:${idOf("redirect")}`;
   const early = await site.connect(1);
   assert.equal(await early.ask("GET", key), null);
   await one.ask("SETEX", key, "1440", "ada");
@@ -138,7 +139,7 @@ test("a redirect to the other node finds the new session, though PHP came too ea
 });
 
 test("a visitor without any data keeps the id", async () => {
-  const key = "PHPREDIS_SESSION:empty";
+  const key = `PHPREDIS_SESSION:${idOf("empty")}`;
   assert.equal(await one.ask("GET", key), null);
   await one.ask("SETEX", key, "1440", "");
   assert.deepEqual(await site.settled("EXISTS", key), [":1", ":1"]);

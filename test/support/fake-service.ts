@@ -88,7 +88,7 @@ export class FakeService implements SessionService {
     return { first: 1, time: 0, atMs: 0 };
   }
 
-  lease(_ids: readonly string[], done: (lease: Lease | undefined) => void): void {
+  lease(_scopes: unknown, done: (lease: Lease | undefined) => void): void {
     done({ isValid: () => true, release: (then) => then(true, 0) });
   }
 
@@ -196,6 +196,17 @@ export class FakeService implements SessionService {
   }
 
   subscribe(): void {}
+
+  ask(_question: Uint8Array, done: (answers: readonly Uint8Array[]) => void): boolean {
+    done([]);
+    return true;
+  }
+
+  answerWith(): void {}
+
+  usage() {
+    return { bytes: 0, bytesMax: 0, evicted: 0, expired: 0 };
+  }
 
   observe(observer: Observer | undefined): void {
     this.#observer = observer;

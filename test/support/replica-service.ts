@@ -59,6 +59,9 @@ export class ReplicaService {
       observe: (observer) => replica.store.observe(observer),
       publish: (channel, text, done) => replica.messages.publish(channel, text, lone.nowMs, done),
       subscribe: () => {},
+      ask: (question, done) => replica.messages.questions.ask(question, lone.nowMs, done),
+      answerWith: () => {},
+      usage: () => ({ bytes: 0, bytesMax: 0, evicted: 0, expired: 0 }),
       list: (query) => replica.sessions.list(query, lone.now),
       count: () => replica.store.live.size,
       keys: keyService(

@@ -4,14 +4,19 @@ import type { InferredOptionTypes, Options } from "yargs";
 import { OperatorError } from "../../base/operator-error.ts";
 import { socketOption } from "../client-session.ts";
 import type { Command } from "../command.ts";
-import { isRedisUrl, moveOptions, runMove } from "../move-keys.ts";
+import { isRedisUrl, moveOptions, runCheck, runMove } from "../move-keys.ts";
 import { count, formatSize } from "../output/format.ts";
 import { print, printError } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
+import { UsageError } from "../usage-error.ts";
 
 const options = {
   ...socketOption,
   ...moveOptions,
+  check: {
+    type: "boolean",
+    describe: "With a URL: change nothing, and show what would move (exit code 1 if not all)",
+  },
   "even-old": {
     type: "boolean",
     default: false,
@@ -34,10 +39,14 @@ export const importCommand: Command<Arguments> = {
       })
       .options(options)
       .example("$0 import backup.sessions", "sessions that have changed since stay as they are")
+      .example("$0 import --check redis://redis.internal", "what fits, and the memory it needs")
       .example("$0 import redis://redis.internal", "again and again, until no app uses it"),
   handler: async (given) => {
     const { file, evenOld, socket } = given;
-    if (isRedisUrl(file)) return await runMove("import", file, given);
+    if (isRedisUrl(file)) {
+      return await (given.check ? runCheck(file, given) : runMove("import", file, given));
+    }
+    if (given.check) throw new UsageError("--check needs a URL such as redis://host:6379");
     const { StateStream } = await import("../../client/state-stream.ts");
     const size = file === "-" ? undefined : await sizeOf(file);
     const stream = new StateStream(socket);

@@ -18,6 +18,8 @@ export interface Ending {
   readonly isConfirmed?: boolean;
   /** It is a lock or a cache key, whose tombstone gives way to those of logouts. */
   readonly isMinor?: boolean;
+  /** Its content lives on under another id. */
+  readonly isRenamed?: boolean;
 }
 
 export interface SessionView {

@@ -159,7 +159,7 @@ export class KeyCommands {
     const expiry = { stamp, idleMs: 0, idleDeadlineMs: Math.floor(wallMs) };
     const expired = { id, life: undefined, floor: undefined, attributes: [], expiry };
     this.#sessions.write(
-      by === "expiry" ? expired : tombstone(id, stamp, true),
+      by === "expiry" ? expired : tombstone(id, stamp, { isMinor: true }),
       wallMs,
       stamp,
       record,

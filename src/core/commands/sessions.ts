@@ -3,6 +3,7 @@ import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
 import {
   type Attribute,
+  EndFlag,
   type Expiry,
   isFixed,
   type Life,
@@ -251,15 +252,11 @@ export class Sessions {
    * Leaves a tombstone if the session is here, or if a part or a stub shows that it may be
    * elsewhere. An unknown id leaves none; if its session arrives later, it is ended then.
    */
-  destroy(
-    id: string,
-    now: Now,
-    { isConfirmed = false, isMinor = false }: Ending = {},
-  ): WriteOutcome {
+  destroy(id: string, now: Now, ending: Ending = {}): WriteOutcome {
     const { wallMs } = now;
     const held = this.#store.find(id);
     const visible = held !== undefined && isVisible(held, wallMs);
-    if (!visible) this.#pendingDestroys.endSession(id, isConfirmed, now);
+    if (!visible) this.#pendingDestroys.endSession(id, ending.isConfirmed === true, now);
     // The earlier destroy may still be on its way, and this client must not be answered before it.
     if (
       held?.place === "tombstones" &&
@@ -272,7 +269,7 @@ export class Sessions {
     const isKnown = held === undefined ? this.#store.hasStub(id) : held.place !== "tombstones";
     if (!isKnown) return nothingWritten;
     const stamp = this.stamp(wallMs);
-    return { ...this.write(tombstone(id, stamp, isMinor), wallMs, stamp), applied: visible };
+    return { ...this.write(tombstone(id, stamp, ending), wallMs, stamp), applied: visible };
   }
 
   /**
@@ -483,8 +480,9 @@ function isOtherIdleTime({ expiry }: StoredRecord, idleMs: number): boolean {
   return isFixed(expiry) || Math.abs(idleMs - expiry.idleMs) > touchSlackMs(idleMs);
 }
 
-export function tombstone(id: string, stamp: Stamp, isMinor = false): SessionDelta {
-  const life: Life = { stamp, alive: false, absoluteDeadlineMs: Number(isMinor) };
+export function tombstone(id: string, stamp: Stamp, ending: Ending = {}): SessionDelta {
+  const flags = (ending.isMinor ? EndFlag.minor : 0) | (ending.isRenamed ? EndFlag.renamed : 0);
+  const life: Life = { stamp, alive: false, absoluteDeadlineMs: flags };
   return { id, life, floor: stamp, attributes: [], expiry: undefined };
 }
 

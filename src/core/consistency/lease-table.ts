@@ -1,4 +1,5 @@
 import type { BootId, WantedLease } from "../../protocol/frames.ts";
+import { isSharedSlot } from "./lease-scope.ts";
 
 export interface LeaseEntry extends WantedLease {
   readonly holder: BootId;
@@ -42,11 +43,17 @@ export class LeaseTable {
   /** The entries that no earlier one conflicts with. */
   heads(): LeaseEntry[] {
     const heads: LeaseEntry[] = [];
-    const taken = new Set<number>();
+    /** For each slot, whether all entries so far share it. */
+    const taken = new Map<number, boolean>();
     for (const entry of this.#entries.values()) {
-      if (entry.slots.length === 0) return taken.size === 0 ? [entry] : heads;
-      if (!entry.slots.some((slot) => taken.has(slot))) heads.push(entry);
-      for (const slot of entry.slots) taken.add(slot);
+      const { slots } = entry;
+      if (slots.length === 0) return taken.size === 0 ? [entry] : heads;
+      const isFree = (slot: number, at: number) =>
+        !taken.has(slot) || (taken.get(slot) === true && isSharedSlot(slots, at));
+      if (slots.every(isFree)) heads.push(entry);
+      for (const [at, slot] of slots.entries()) {
+        taken.set(slot, taken.get(slot) !== false && isSharedSlot(slots, at));
+      }
     }
     return heads;
   }

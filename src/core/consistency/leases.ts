@@ -23,6 +23,7 @@ import type { Store } from "../store/store.ts";
 import { Coordinator } from "./coordinator.ts";
 import { type View, viewOf } from "./election.ts";
 import { type HeldLease, LeaseHolder } from "./lease-holder.ts";
+import { idsOfScopes, type LeaseScope, slotsOf } from "./lease-scope.ts";
 import type { Replicated, WriteBarrier } from "./write-barrier.ts";
 
 /** The right to run one conditional command, which no other node has for the same keys. */
@@ -97,7 +98,7 @@ export class Leases {
   }
 
   /** Takes a lease on at least one key. Calls back at once or later; undefined: there is none. */
-  acquire(ids: readonly string[], nowMs: number, done: (lease?: KeyLease) => void): void {
+  acquire(scopes: readonly LeaseScope[], nowMs: number, done: (lease?: KeyLease) => void): void {
     const { peers, store, evidence, phase } = this.#parts;
     if (!evidence.hasMinimum) {
       this.#counters.membership.belowMinimum += 1;
@@ -108,8 +109,8 @@ export class Leases {
       done(this.#lend(undefined));
       return;
     }
-    const slots = [...new Set(ids.map((id) => store.leafOf(id)))];
-    this.#holder.acquire(slots.length > limits.leaseSlotsMax ? [] : slots, nowMs, (held) => {
+    const ids = idsOfScopes(scopes);
+    this.#holder.acquire(slotsOf(scopes, store), nowMs, (held) => {
       const hasQuorum = Math.max(nowMs, this.#nowMs) < this.#quorumMs + limits.leaseMs / 2;
       if (held === undefined) done();
       else if (held.isCautious || !hasQuorum || this.#isApart()) this.#readFirst(ids, held, done);

@@ -9,4 +9,6 @@ export const limits = {
   /** The pause before all that is not acknowledged is sent again. It doubles. */
   messageRetryMs: 10,
   messageRetryMsMax: 160,
+  /** How long a question to all peers waits for a silent one. A client has one open at most. */
+  questionMsMax: 2_000,
 } as const;

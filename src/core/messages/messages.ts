@@ -1,5 +1,5 @@
 import { Feature } from "../../protocol/features.ts";
-import { type Publish, type Published, Tag } from "../../protocol/frames.ts";
+import { type BootId, type Publish, type Published, Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { isBackingChannel } from "../backing/notice.ts";
 import { ackOfAll, isAwaited, type WriteBarrier } from "../consistency/write-barrier.ts";
@@ -10,6 +10,7 @@ import type { Outbox } from "../outbox.ts";
 import { encodeMessage, type MessageListener } from "./incoming-messages.ts";
 import { limits } from "./limits.ts";
 import { type Message, OutgoingMessages } from "./outgoing-messages.ts";
+import { Questions, questionChannel } from "./questions.ts";
 
 /** A publisher that waits until the peers have the stream up to `end`. */
 interface Waiter {
@@ -26,6 +27,7 @@ interface Waiter {
  * key", so it leaves only when the peers have the writes before it.
  */
 export class Messages {
+  readonly questions: Questions;
   /** Gets the messages that nodes send to each other, which no client sees. */
   readonly #onNotice: (peer: Peer, text: Uint8Array) => void;
   readonly #peers: PeerTable;
@@ -44,6 +46,7 @@ export class Messages {
 
   constructor(
     parts: {
+      boot: BootId;
       peers: PeerTable;
       barrier: WriteBarrier;
       onNotice(peer: Peer, text: Uint8Array): void;
@@ -56,6 +59,10 @@ export class Messages {
     this.#onNotice = parts.onNotice;
     this.#outbox = outbox;
     this.#counters = counters.messages;
+    // They wait at the barrier like those of clients, or they would take earlier ones past it.
+    const send = (text: Uint8Array, nowMs: number) =>
+      this.publish(questionChannel, text, nowMs, () => {});
+    this.questions = new Questions({ boot: parts.boot, peers: parts.peers, send });
   }
 
   /** The listener gets the messages of peers from now on, within `Replica.receive`. */
@@ -68,7 +75,7 @@ export class Messages {
    * the peers have it or were too slow. Without `done` the message does not wait for writes.
    */
   publish(channel: Uint8Array, text: Uint8Array, nowMs: number, done?: () => void): void {
-    const isOfClient = !isBackingChannel(channel);
+    const isOfClient = !isOfNodes(channel);
     if (isOfClient) this.#counters.published += 1;
     for (const peer of this.#peers.up()) {
       if (!this.#outgoing.has(peer)) {
@@ -95,6 +102,7 @@ export class Messages {
     } else {
       const listener: MessageListener = (channel, text) => {
         if (isBackingChannel(channel)) return this.#onNotice(peer, text);
+        if (isQuestionChannel(channel)) return this.questions.receive(peer, text, nowMs);
         this.#counters.received += 1;
         this.#subscriber?.(channel, text);
       };
@@ -115,7 +123,10 @@ export class Messages {
   }
 
   get dueMs(): number {
-    let dueMs = this.#waiters[0]?.untilMs ?? Number.POSITIVE_INFINITY;
+    let dueMs = Math.min(
+      this.#waiters[0]?.untilMs ?? Number.POSITIVE_INFINITY,
+      this.questions.dueMs,
+    );
     for (const outgoing of this.#outgoing.values()) dueMs = Math.min(dueMs, outgoing.dueMs);
     return dueMs;
   }
@@ -135,6 +146,7 @@ export class Messages {
     }
     if (isIdle) this.#newest = undefined;
     if (this.#waiters.length > 0) this.#answer(nowMs);
+    this.questions.tick(nowMs);
   }
 
   #append(bytes: Uint8Array, isOfClient: boolean, publishedMs: number): Message {
@@ -161,4 +173,14 @@ export class Messages {
     const answered = this.#waiters.splice(0, waiting < 0 ? this.#waiters.length : waiting);
     for (const { done } of answered) done();
   }
+}
+
+function isQuestionChannel(channel: Uint8Array): boolean {
+  const { length } = questionChannel;
+  return channel.length === length && channel.every((byte, at) => byte === questionChannel[at]);
+}
+
+/** Whether nodes use the channel among themselves, so that no client may. */
+export function isOfNodes(channel: Uint8Array): boolean {
+  return isBackingChannel(channel) || isQuestionChannel(channel);
 }

@@ -11,9 +11,10 @@ export type Change = "created" | "changed" | "touched" | "destroyed" | "expired"
 
 /**
  * Called at each change, in the same turn. It must not change the store. `state`: the session as
- * it is, or as it was before its end; undefined: its content is not here, or has not changed.
+ * it is, or as it was before its end; undefined: its content is not here, or has not changed. `end`: the
+ * life of its tombstone.
  */
-export type Observer = (id: string, change: Change, state?: StoredRecord) => void;
+export type Observer = (id: string, change: Change, state?: StoredRecord, end?: Life) => void;
 
 /** How clients see the result of a merge; undefined: they cannot see it. */
 export function changeOf({ life }: StoredRecord, merged: Merged, before: Life): Change | undefined {

@@ -250,7 +250,7 @@ export class Store {
     else if (change === "destroyed") {
       const ended = new StoredRecord(record.id, record.idHash);
       Object.assign(ended, { life, floor, expiry, attributes: before ?? [] });
-      this.#observer?.(record.id, change, ended);
+      this.#observer?.(record.id, change, ended, record.life);
     } else if (change) this.#observer?.(record.id, change, record);
     this.#capacity.put(record, this.#isLoading);
     this.records.tidy();

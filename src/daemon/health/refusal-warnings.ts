@@ -1,6 +1,7 @@
 import { refusals } from "../../local/redis/refusals.ts";
 import type { Cause, RefusedCommand } from "../../local/redis/refused-commands.ts";
 import { limits } from "../limits.ts";
+import { RecentCounts } from "./recent-counts.ts";
 import type { Warning } from "./warnings.ts";
 
 type Refused = Readonly<RefusedCommand>;
@@ -18,25 +19,19 @@ const remedies: Readonly<Record<Cause, string>> = {
   evicted: "since a part of a large key was evicted: raise sessions.bytesMax, and delete the key",
   lua: `since ${refusals.scriptUnknown.replace("ERR this", "a")}`,
   script:
-    "since a script uses a key that is not in KEYS, or too much time or memory: change the " +
-    "script, or keep that part of the app on Redis",
+    "since a script takes too much time or memory, or uses a key that is not in KEYS and had to " +
+    "be fetched: change the script, or keep that part of the app on Redis",
   password:
     "for a wrong or missing password: give apps the user default, and the password that " +
     "local.redisPasswordFile had when this node started",
 };
 
-/** Warns of refused commands of Redis, until none has come for a long time. A job may be rare. */
+/** Warns of refused commands of Redis. */
 export class RefusalWarnings {
-  readonly #seen = new Map<Refused, { count: number; grewMs: number }>();
+  readonly #recent = new RecentCounts<Refused>();
 
   look(all: readonly Refused[], nowMs: number): Warning[] {
-    const recent = all.filter((refused) => {
-      const { count } = refused;
-      const seen = this.#seen.get(refused);
-      const grewMs = seen?.count === count ? seen.grewMs : nowMs;
-      this.#seen.set(refused, { count, grewMs });
-      return nowMs < grewMs + limits.refusalWarningMs;
-    });
+    const recent = this.#recent.among(all, nowMs);
     return Object.entries(remedies).flatMap(([cause, remedy]) => {
       const some = recent.filter((refused) => refused.cause === cause);
       return some.length === 0 ? [] : [warningOf(some, remedy)];

@@ -32,6 +32,7 @@ const critical = [
 /** These warnings mean a cost in speed, memory or safety. The worst comes first. */
 const lesser = [
   "commands_refused",
+  "writes_dropped",
   "disk_unread",
   "disk_damaged",
   "tombstones_dropped",

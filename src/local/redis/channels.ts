@@ -22,7 +22,20 @@ export class Channels {
     this.#service = service;
     this.#isLocal = isLocal;
     service.subscribe((channel, message) => this.publish(rawOf(channel), rawOf(message)));
+    service.answerWith((question) => packed(listIn(question).map(this.#countHere)));
   }
+
+  /** Counts the subscribers of each channel on all nodes. False: they cannot be asked. */
+  count(channels: readonly string[], done: (counts: readonly number[]) => void): boolean {
+    return this.#service.ask(packed(channels), (answers) => {
+      const ofPeers = answers.map(listIn);
+      const sum = (at: number) => ofPeers.reduce((all, counts) => all + countIn(counts[at]), 0);
+      done(channels.map((channel, at) => this.#countHere(channel) + sum(at)));
+    });
+  }
+
+  readonly #countHere = (channel: unknown): number =>
+    (typeof channel === "string" && this.#byName.get(channel)?.size) || 0;
 
   subscribe(channel: string, subscriber: Subscriber): void {
     add(this.#byName, channel, subscriber);
@@ -69,6 +82,24 @@ export class Channels {
 
 function rawOf({ buffer, byteOffset, length }: Uint8Array): string {
   return Buffer.from(buffer, byteOffset, length).toString("latin1");
+}
+
+function packed(list: readonly unknown[]): Uint8Array {
+  return Buffer.from(JSON.stringify(list), "latin1");
+}
+
+/** A node without the Redis socket answers with nothing. */
+function listIn(bytes: Uint8Array): unknown[] {
+  try {
+    const list: unknown = JSON.parse(rawOf(bytes));
+    return Array.isArray(list) ? list : [];
+  } catch {
+    return [];
+  }
+}
+
+function countIn(value: unknown): number {
+  return typeof value === "number" && value === value >>> 0 ? value : 0;
 }
 
 function add(all: Subscriptions, name: string, subscriber: Subscriber): void {

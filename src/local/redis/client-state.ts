@@ -1,3 +1,4 @@
+import type { LeaseScope } from "../../core/consistency/lease-scope.ts";
 import type { Mark } from "../../core/consistency/write-barrier.ts";
 import type { Lease } from "../service.ts";
 import type { Connection } from "../socket/connection.ts";
@@ -30,7 +31,7 @@ export interface Watch {
 /** A lease for several commands of one client; see shared-lease.ts. */
 export interface SharedLease {
   readonly lease: Lease;
-  readonly ids: readonly string[];
+  readonly scopes: readonly LeaseScope[];
   /** The number of commands that have run under it. */
   users: number;
 }

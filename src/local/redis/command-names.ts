@@ -31,7 +31,7 @@ const probes = wordsOf(`
   HELLO PING INFO COMMAND CLIENT CLUSTER SENTINEL READONLY READWRITE ASKING MODULE ACL WAITAOF
   SLOWLOG LATENCY MEMORY LASTSAVE LOLWUT`);
 
-export function wordsOf(text: string): ReadonlySet<string> {
+function wordsOf(text: string): ReadonlySet<string> {
   return new Set(text.trim().split(/\s+/));
 }
 

@@ -4,8 +4,10 @@ import { refusalOf, resolveThenRun } from "../resolve-then-run.ts";
 import { runAtomically } from "../run-atomically.ts";
 import type { Lease, SessionService } from "../service.ts";
 import { Waits } from "../waits.ts";
+import type { Activity } from "./activity.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Channels } from "./channels.ts";
+import { LeaseNeeded } from "./claims.ts";
 import type { ClientState, SharedLease, Transaction } from "./client-state.ts";
 import { type Call, type Command, keysOf } from "./command.ts";
 import { partsOf, runParts } from "./command-parts.ts";
@@ -20,20 +22,15 @@ import { fetchingPages, PageMissing } from "./pages.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import { ScanCursors } from "./scan-cursors.ts";
 import { covers, planLease } from "./shared-lease.ts";
-import {
-  isRefusedWrite,
-  isWholeSave,
-  isWrite,
-  loadingFlushes,
-  storedListings,
-} from "./stored-keys.ts";
+import { isRefusedWrite, isWholeSave, loadingFlushes, storedListings } from "./stored-keys.ts";
+import { isWrite } from "./write-commands.ts";
 
 /** How much of an unknown command an error repeats. */
 const shownBytesMax = 128;
 const noPages: readonly string[] = [];
 
 /** Why a command has done nothing, and has to run again. */
-type Obstacle = PageMissing | IndexPending;
+type Obstacle = PageMissing | IndexPending | LeaseNeeded;
 
 /** Checks commands and runs them, or queues them for a transaction. */
 export class CommandRunner {
@@ -45,6 +42,7 @@ export class CommandRunner {
   readonly #scripts = new ScriptCache();
   readonly #channels: Channels;
   readonly #waits: Waits;
+  readonly #activity: Activity;
 
   constructor(
     {
@@ -55,6 +53,7 @@ export class CommandRunner {
     reply: ReplyWriter,
     channels: Channels,
     databases: Databases,
+    activity: Activity,
   ) {
     const { backing } = service;
     const refresh = () => databases.refreshFlushes();
@@ -64,6 +63,7 @@ export class CommandRunner {
     this.#databases = databases;
     this.#channels = channels;
     this.#waits = waits;
+    this.#activity = activity;
   }
 
   /** These commands come next. Looking up their keys together costs less than one by one. */
@@ -99,8 +99,9 @@ export class CommandRunner {
     if (!command.isAboutAll || !this.#listsStored(call)) this.#dispatch(call);
   }
 
+  /** A command in parts is not atomic anyway, and their leases would hold up all other keys. */
   readonly #runPart: Call["runPart"] = ({ command, args }, client, reply) =>
-    this.#dispatch(this.#call(command, args, client, false, reply));
+    this.#dispatch({ ...this.#call(command, args, client, false, reply), mayClaim: true });
 
   #dispatch(call: Call, fetched = noPages): void {
     if (!this.#needsLease(call) && call.ids.some(this.#hasDoubt))
@@ -110,7 +111,9 @@ export class CommandRunner {
 
   #needsLease(call: Call): boolean {
     const { command, args, ids } = call;
-    if (this.#isLocal || ids.length === 0 || !isConditional(command, args)) return false;
+    if (this.#isLocal || ids.length === 0) return false;
+    if (call.restarts > 0) return true;
+    if (!isConditional(command, args)) return false;
     const { onlyReads } = command;
     return onlyReads === undefined || ids.some(this.#hasDoubt) || !onlyReads(call);
   }
@@ -192,11 +195,11 @@ export class CommandRunner {
     }
     client.isBlocked = true;
     call.startMs ??= performance.now();
-    const { ids, followers } = planLease(call);
+    const { scopes, followers } = planLease(call);
     const run = (lease: Lease | Doubt | "no_lease") => {
       client.isBlocked = false;
       if (typeof lease === "string") return this.#refuseLate(call, lease);
-      const shared = { lease, ids, users: 0 };
+      const shared = { lease, scopes, users: 0 };
       this.#runLeased(call, shared, fetched);
       if (shared.users === 0) return lease.release(() => {});
       const send = connection.holdReplies();
@@ -205,10 +208,11 @@ export class CommandRunner {
       connection.runAhead(followers);
       process.nextTick(() => this.#release(call, shared, send));
     };
-    runAtomically(this.#service, connection, call.ids, run, ids);
+    runAtomically(this.#service, connection, call.ids, run, scopes);
   }
 
   #runLeased(call: Call, shared: SharedLease, fetched: readonly string[]): void {
+    call.mayClaim = true;
     const saves = this.#service.saves();
     const obstacle = this.#service.undeferred(() => this.#run(call));
     this.#noteWrites(call.client, saves);
@@ -228,7 +232,11 @@ export class CommandRunner {
 
   #runLater(call: Call, obstacle: Obstacle, fetched: readonly string[]): void {
     if (obstacle instanceof PageMissing) this.#fetchPage(call, obstacle.id, fetched);
-    else this.#awaitIndex(call, obstacle, fetched);
+    else if (obstacle instanceof IndexPending) this.#awaitIndex(call, obstacle, fetched);
+    else {
+      const ids = [...call.ids, ...obstacle.ids];
+      this.#dispatch({ ...call, ids, restarts: call.restarts + 1 }, fetched);
+    }
   }
 
   #awaitIndex(call: Call, pending: IndexPending, fetched: readonly string[]): void {
@@ -305,7 +313,10 @@ export class CommandRunner {
       scripts: this.#scripts,
       channels: this.#channels,
       events: this.#databases.events,
+      activity: this.#activity,
       isQueued,
+      mayClaim: isQueued || this.#isLocal,
+      restarts: 0,
       startMs: undefined,
       runQueued: this.#runQueued,
       runScripted: this.#runScripted,
@@ -316,15 +327,18 @@ export class CommandRunner {
   #run(call: Call): Obstacle | undefined {
     const { command, reply } = call;
     const { backing } = this.#service;
+    const calls = this.#activity.callsOf(command);
+    const startMs = calls.begin();
     try {
       if (command.isAboutAll && !this.#service.knowsAll()) reply.refuse("stillJoining");
       else if (backing && isRefusedWrite(backing, command)) reply.refuse("backlogFull");
       else if (backing && command.isAboutAll && storedListings.has(command.name)) {
         reply.refuse("notSupported", "ERR with a backing store, not in MULTI or a script");
       } else command.run(call);
+      calls.end(startMs);
       return undefined;
     } catch (error) {
-      if (error instanceof PageMissing || error instanceof IndexPending) return error;
+      if (isObstacle(error)) return error;
       throw error;
     }
   }
@@ -342,16 +356,14 @@ export class CommandRunner {
     if (command !== undefined) this.#runAtOnce(this.#call(command, args, client, true));
   };
 
-  readonly #runScripted: Call["runScripted"] = (args, client, declared) => {
+  readonly #runScripted: Call["runScripted"] = (args, client, keys) => {
     const command = findCommand(args);
     if (command === undefined || !hasArity(command, args.count)) {
       return this.#refuseUnknown(args, command);
     }
     const { scripted } = this.#databases.get(client.database);
     const call = this.#call(command, args, client, true, this.#reply, scripted);
-    // The keys of a script are declared in the database of its client.
-    const isElsewhere = command.name === "select" && args.integer(1) !== client.database;
-    if (!isElsewhere && call.keys.every((key) => declared.has(key))) this.#runAtOnce(call);
+    if (keys.admit(call.ids, isWrite(command) || command.name === "publish")) this.#runAtOnce(call);
     else this.#reply.refuse("keyUndeclared");
   };
 
@@ -373,14 +385,14 @@ export class CommandRunner {
   readonly #hasDoubt = (id: string): boolean => this.#service.check(id) !== undefined;
 
   #queue(transaction: Transaction, args: Arguments): void {
-    const { queue } = transaction;
-    transaction.bytes += args.bytes;
-    if (queue.length >= limits.redisQueueMax || transaction.bytes > limits.redisQueueBytesMax) {
+    const bytes = transaction.bytes + args.bytes + limits.redisQueuedCommandBytes;
+    if (bytes > limits.redisQueueBytesMax) {
       transaction.isBroken = true;
       this.#reply.refuse("queueTooLong");
       return;
     }
-    queue.push(args.copy());
+    transaction.bytes = bytes;
+    transaction.queue.push(args.copy());
     this.#reply.status("QUEUED");
   }
 
@@ -398,6 +410,10 @@ export class CommandRunner {
     const text = `ERR unknown command '${name}', with args beginning with: ${shown}`;
     this.#reply.refuse("unknownCommand", text);
   }
+}
+
+function isObstacle(thrown: unknown): thrown is Obstacle {
+  return [LeaseNeeded, PageMissing, IndexPending].some((kind) => thrown instanceof kind);
 }
 
 function hasArity({ arity }: Command, count: number): boolean {

@@ -1,5 +1,5 @@
 import type { Arguments } from "./arguments.ts";
-import type { Command } from "./command.ts";
+import { argumentsFrom, type Command } from "./command.ts";
 import { channelCommands } from "./commands/channels.ts";
 import { connectionCommands } from "./commands/connection.ts";
 import { counterCommands } from "./commands/counters.ts";
@@ -12,25 +12,37 @@ import { sortedSetCommands } from "./commands/sorted-sets.ts";
 import { stringCommands } from "./commands/strings.ts";
 import { transactionCommands } from "./commands/transactions.ts";
 import { waitCommand } from "./commands/wait.ts";
+import type { ReplyWriter } from "./reply-writer.ts";
+import { isWrite } from "./write-commands.ts";
 
-/** What `redis-cli` asks when a person begins to type. */
+/** Its ACL categories, tips, key specifications and subcommands are empty. */
+function describe(reply: ReplyWriter, command: Command): void {
+  const { name, arity, keys, keyCountAt } = command;
+  const flag = isWrite(command) ? "write" : keys ? "readonly" : keyCountAt && "movablekeys";
+  reply.array(10);
+  reply.bulk(name);
+  reply.integer(arity);
+  reply.set(flag ? 1 : 0);
+  if (flag) reply.status(flag);
+  for (const place of keys ?? [0, 0, 0]) reply.integer(place);
+  for (let part = 0; part < 4; part++) reply.set(0);
+}
+
+/** What `redis-cli` asks when a person begins to type, and libraries to find the keys of commands. */
 const commandCommand: Command = {
   name: "command",
   arity: -1,
-  run: ({ args, reply }) => {
-    const word = args.count > 1 ? args.word(1) : "";
-    if (word === "COUNT") reply.integer(all.length);
-    else if (word === "DOCS") reply.map(0);
-    else if (word !== "") reply.refuse("unknownSubcommand");
-    else {
-      reply.array(all.length);
-      for (const { name, arity, keys = [0, 0, 0] } of all) {
-        reply.array(6);
-        reply.bulk(name);
-        reply.integer(arity);
-        reply.array(0);
-        for (const place of keys) reply.integer(place);
-      }
+  run: (call) => {
+    const { args, reply } = call;
+    const word = args.count > 1 ? args.word(1) : "INFO";
+    if (word === "COUNT") return reply.integer(all.length);
+    if (word === "DOCS") return reply.map(0);
+    if (word !== "INFO") return reply.refuse("unknownSubcommand");
+    const shown = args.count > 2 ? argumentsFrom(call, 2).map(commandNamed) : all;
+    reply.array(shown.length);
+    for (const command of shown) {
+      if (command === undefined) reply.null();
+      else describe(reply, command);
     }
   },
 };
@@ -62,4 +74,8 @@ export function findCommand(args: Arguments): Command | undefined {
     if (args.isNamed(command.name)) return command;
   }
   return undefined;
+}
+
+export function commandNamed(name: string): Command | undefined {
+  return all.find((command) => command.name === name.toLowerCase());
 }

@@ -1,6 +1,8 @@
 import type { SessionService } from "../service.ts";
+import type { Activity } from "./activity.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Channels } from "./channels.ts";
+import { claim } from "./claims.ts";
 import type { ClientState } from "./client-state.ts";
 import { Collection } from "./collection.ts";
 import type { Databases } from "./databases.ts";
@@ -8,6 +10,7 @@ import type { KeyEvents } from "./key-events.ts";
 import { keyOfBytes } from "./key-ids.ts";
 import type { Keyspace } from "./keyspace.ts";
 import type { ScriptCache } from "./lua/script-cache.ts";
+import type { ScriptKeys } from "./lua/script-keys.ts";
 import type { CollectionKind, Entry } from "./record-layout.ts";
 import type { Refusal } from "./refusals.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
@@ -31,14 +34,19 @@ export interface Call {
   readonly scripts: ScriptCache;
   readonly channels: Channels;
   readonly events: KeyEvents;
+  readonly activity: Activity;
   /** Whether it is a part of a transaction or a script. */
   readonly isQueued: boolean;
+  /** Whether it has a lease when it runs, or goes without one; see claims.ts. */
+  mayClaim: boolean;
+  /** How often it has asked for a lease that it lacked. */
+  readonly restarts: number;
   /** Since when it has waited, if it has; see waits.ts. */
   startMs: number | undefined;
   /** Runs a command of a transaction, whose sessions are known. */
   readonly runQueued: (args: Arguments, client: ClientState) => void;
-  /** Runs a command of a script, and refuses it if it names a key that is not `declared`. */
-  readonly runScripted: (args: Arguments, client: ClientState, declared: Set<string>) => void;
+  /** Runs a command of a script, or throws `LeaseNeeded` if the script has to begin again. */
+  readonly runScripted: (args: Arguments, client: ClientState, keys: ScriptKeys) => void;
   /** Runs a part of a long command like a command, and so may block the client. */
   readonly runPart: (part: Part, client: ClientState, reply: ReplyWriter) => void;
 }
@@ -62,6 +70,8 @@ export interface Command {
   readonly keyCountAt?: number;
   /** Its keys or items, if it may work on them in parts. Undefined: these must not be cut. */
   readonly list?: (args: Arguments) => ArgumentList | undefined;
+  /** Its count may need a lease; see claims.ts. */
+  readonly isCounting?: true;
   /** It concerns all keys, which a joining node does not know. */
   readonly isAboutAll?: true;
   /** A client of RESP2 may send it while it has subscriptions. */
@@ -158,6 +168,12 @@ export function commit({ client, reply }: Call, items: Collection, isNew = false
   const refusal = items.commit(client.readSet, isNew);
   if (refusal !== undefined) reply.refuse(refusal);
   return refusal === undefined;
+}
+
+/** The same for a command that replies with the number of items that it has added or removed. */
+export function commitCounted(call: Call, items: Collection, count: number): void {
+  if (count > 0) claim(call);
+  if (commit(call, items)) call.reply.integer(count);
 }
 
 /** The command has too many arguments, or one too few. */

@@ -7,7 +7,7 @@ const always: ReadonlySet<string> = new Set([
   ...["delex", "delifeq", "eval", "evalsha", "eval_ro", "evalsha_ro", "exec"],
 ]);
 
-const conditions: ReadonlySet<string> = new Set(["NX", "XX", "GT", "LT", "GET", "INCR"]);
+const conditions: ReadonlySet<string> = new Set("NX XX GT LT GET INCR IFEQ IFNE".split(" "));
 
 /** The commands that are conditional by an option, and where their options begin. */
 const optionsAt: ReadonlyMap<string, number> = new Map([

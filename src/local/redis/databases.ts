@@ -1,9 +1,10 @@
 import { BoundedMap } from "../../base/bounded-map.ts";
-import type { Change } from "../../core/store/change.ts";
-import type { StoredRecord } from "../../core/store/stored-record.ts";
+import type { Observer } from "../../core/store/change.ts";
+import { isRenamedEnd } from "../../session/record.ts";
 import { stampTimeOf } from "../../session/stamp.ts";
 import type { SessionService } from "../service.ts";
 import type { Channels } from "./channels.ts";
+import { DroppedWrites } from "./dropped-writes.ts";
 import { Flushes } from "./flushes.ts";
 import { GarbageCollector } from "./garbage-collector.ts";
 import { type IndexCounters, Indexes } from "./indexes.ts";
@@ -35,6 +36,7 @@ export class Databases {
   readonly reads: SharedReads;
   readonly garbage: GarbageCollector;
   readonly indexes: Indexes;
+  readonly dropped: DroppedWrites;
   readonly #options: DatabaseOptions;
   readonly #flushes: Flushes;
   readonly #keyspaces: readonly Keyspace[];
@@ -49,7 +51,9 @@ export class Databases {
     const indexes = new Indexes(service, counters, options.indexBytesMax);
     const garbage = new GarbageCollector(service, flushes, indexes);
     const rules = new LogoutRules(options.logoutRules);
-    const parts = { service, flushes, garbage, indexes, rules, counters, isLocal, isShared };
+    const dropped = new DroppedWrites(counters);
+    const parts = { service, flushes, garbage, indexes, rules, dropped, isLocal, isShared };
+    this.dropped = dropped;
     this.#options = options;
     this.#flushes = flushes;
     this.#keyspaces = numbers.map((database) => new Keyspace(isShared ? 0 : database, parts));
@@ -77,9 +81,9 @@ export class Databases {
     log?.("redis_flushed", { database: database ?? "all", client });
   }
 
-  readonly #onChange = (id: string, change: Change, state?: StoredRecord): void => {
+  readonly #onChange: Observer = (id, change, state, end) => {
     this.indexes.changed(id);
     if (id === flushesId) this.#flushes.changed(state);
-    else this.events.changed(id, change, state);
+    else if (end === undefined || !isRenamedEnd(end)) this.events.changed(id, change, state);
   };
 }

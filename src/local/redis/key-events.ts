@@ -7,7 +7,8 @@ import { linksOf } from "./pages.ts";
 import { holdsItems, isMarked, keyName, kindOf, valueIn } from "./record-layout.ts";
 import { rawOf } from "./stored-value.ts";
 
-/** What `notify-keyspace-events` is always set to: all events, in both kinds of channels. */
+export const eventsKey = "notify-keyspace-events";
+/** What it is always set to: all events, in both kinds of channels. */
 export const eventLetters = "AKE";
 
 /**

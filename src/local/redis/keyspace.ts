@@ -4,6 +4,7 @@ import type { RecordReader } from "../../protocol/delta-codec.ts";
 import { limits } from "../../protocol/limits.ts";
 import { copyOf, type Value } from "../../session/record.ts";
 import type { KeyService, SessionService } from "../service.ts";
+import type { DroppedWrites } from "./dropped-writes.ts";
 import type { Flushes } from "./flushes.ts";
 import type { GarbageCollector } from "./garbage-collector.ts";
 import type { Indexes } from "./indexes.ts";
@@ -36,7 +37,7 @@ export interface KeyspaceParts {
   readonly garbage: GarbageCollector;
   readonly indexes: Indexes;
   readonly rules: LogoutRules;
-  readonly counters: { lateWrites: number };
+  readonly dropped: DroppedWrites;
   /** Whether writes do not wait for peers. */
   readonly isLocal: boolean;
   /** Whether all numbers name one database. */
@@ -123,6 +124,11 @@ export class Keyspace {
     return this.#parts.rules.belongsToSessions(key);
   }
 
+  /** Whether a logout rule keeps the key from coming back. */
+  isProtected(key: string): boolean {
+    return this.#parts.rules.isProtected(key);
+  }
+
   exists(slot: Slot): slot is Entry {
     if (slot.kind === undefined || slot.held === undefined) return false;
     return slot.kind === "string" || this.indexes.hasItems(this.keys, slot.held, slot.kind);
@@ -159,7 +165,11 @@ export class Keyspace {
     const begins = !this.exists(slot);
     // PHP stores an empty session when it has found none, which may just be on its way from a peer.
     // Without an attribute it removes nothing, and a tombstone stays.
-    const isBlank = write.value === emptyText && !write.isNew && readSet.hasMissed(key);
+    const isBlank =
+      write.value === emptyText &&
+      !write.isNew &&
+      readSet.hasMissed(key) &&
+      !readSet.isReplacing(key);
     if (isBlank && (!begins || isTombstone(held))) return undefined;
     if (!write.isNew && this.#isLate(slot, readSet)) return undefined;
     if (slot.kind !== "string") this.#destroyChain(slot);
@@ -238,21 +248,21 @@ export class Keyspace {
     for (const page of chain) this.keys.edit(page, this.keys.lookUp(page, true), edit);
   }
 
-  /** Returns whether there was such a key. */
-  delete(key: string, readSet: ReadSet): boolean {
+  /** Returns whether there was such a key. `isRenamed`: its end is no event for subscribers. */
+  delete(key: string, readSet: ReadSet, isRenamed = false): boolean {
     const slot = this.locate(key);
     const existed = this.exists(slot);
     readSet.deleted(key);
     // What a flush hides may be a session of the native socket.
-    if (slot.kind !== undefined || !slot.held?.isVisible) this.#destroy(slot);
+    if (slot.kind !== undefined || !slot.held?.isVisible) this.#destroy(slot, isRenamed);
     if (slot.kind === undefined || this.database === 0) return existed;
     const other = this.locate(key);
-    if (other.kind !== undefined) this.#destroy(other);
-    else if (slot.id === key && other.id !== key && this.#parts.rules.isSession(key)) {
+    if (other.kind !== undefined) this.#destroy(other, isRenamed);
+    else if (slot.id === key && other.id !== key && this.isProtected(key)) {
       // The next write looks for the tombstone under the id of this database.
       const edit = { begins: true, keeps: "none", attributes: [], expiresAtMs: 0 } as const;
       this.keys.edit(other.id, other.held, edit);
-      this.#destroy(other);
+      this.#destroy(other, true);
     }
     return existed;
   }
@@ -276,7 +286,7 @@ export class Keyspace {
       const edit = { begins: false, keeps: "all", attributes, expiresAtMs: undefined } as const;
       this.keys.edit(treePrefix + tree, undefined, edit);
     }
-    this.delete(source.key, readSet);
+    this.delete(source.key, readSet, true);
     return undefined;
   }
 
@@ -305,7 +315,8 @@ export class Keyspace {
 
   /** Whether a write comes from a request that began before a logout; see logout-rules.ts. */
   #isLate({ key, held, kind }: Slot, readSet: ReadSet, fields?: readonly Change[]): boolean {
-    const { rules, counters } = this.#parts;
+    const { rules, dropped } = this.#parts;
+    if (readSet.isReplacing(key)) return false;
     let isLate = false;
     if (kind !== undefined && held !== undefined)
       isLate = readSet.isOfEarlierLife(key, held.record);
@@ -313,15 +324,16 @@ export class Keyspace {
       isLate = rules.dropsPartialSave(key, isTombstone(held));
     }
     isLate ||= isTombstone(held) && readSet.isBeforeLogout(key, held.record.life.stamp.time);
-    if (isLate) counters.lateWrites += 1;
+    if (isLate) dropped.note(rules.matchOf(key));
     return isLate;
   }
 
-  #destroy(slot: Slot): void {
+  #destroy(slot: Slot, isRenamed: boolean): void {
     const { service, isLocal, rules } = this.#parts;
     this.#destroyChain(slot);
     const isMinor = !rules.isSession(slot.key);
-    service.destroy(slot.id, { isConfirmed: !isLocal || isMinor, isMinor });
+    const isConfirmed = !isLocal || !rules.isProtected(slot.key);
+    service.destroy(slot.id, { isConfirmed, isMinor, isRenamed });
   }
 
   #destroyChain({ held, kind }: Slot): void {

@@ -37,6 +37,8 @@ export const limits = {
    * their replies leave together, and so do their writes to peers.
    */
   redisDirectClientsMax: 8,
+  /** The longest PUBSUB NUMSUB, whose channels go to all peers. */
+  redisCountedChannelsBytesMax: 262_144,
   /** How often WAIT counts again while it has too few peers. */
   redisWaitRetryMs: 50,
   /** WAIT counts the peers that hold the writes of a connection within this time. */
@@ -56,12 +58,20 @@ export const limits = {
   scriptBytesMax: 262_144,
   scriptsMax: 4_096,
   scriptCacheBytesMax: 8_388_608,
-  /** Commands between MULTI and EXEC, and their bytes. */
-  redisQueueMax: 4_096,
-  redisQueueBytesMax: 4_194_304,
-  /** How many keys KEYS shows before it refers to SCAN, and how many scans may go on. */
+  /** How often a script begins again because it has found a key in doubt, or one without a lease. */
+  scriptFetchesMax: 32,
+  scriptLeasesMax: 3,
+  /** The bytes of the commands between MULTI and EXEC, and what each takes beside its own. */
+  redisQueueBytesMax: 7_340_032,
+  redisQueuedCommandBytes: 256,
+  /** How many keys KEYS shows before it refers to SCAN. */
   redisKeysMax: 250_000,
-  redisCursorsMax: 1_024,
+  /** How many scans may go on, and how many cursors that were used may be used again. */
+  redisCursorsMax: 8_192,
+  redisUsedCursorsMax: 1_024,
+  /** INFO shows the time of one call in so many, and rates over this time at least. */
+  redisTimedEvery: 64,
+  redisRateMsMin: 1_000,
   /** A page of a large collection takes no new item once it has so many, or so many bytes. */
   redisPageItemsMax: 32,
   redisPageBytesMax: 32_768,
@@ -77,6 +87,9 @@ export const limits = {
   redisGarbageAgeMs: 20_000,
   /** So many of each wait for that. Further ones end by their TTL or by eviction. */
   redisGarbageMax: 65_536,
+  /** Dropped writes are counted for so many prefixes, of which so much is shown. */
+  redisDroppedPrefixesMax: 32,
+  redisDroppedPrefixBytesMax: 96,
   /** Of so many sessions it is remembered what a client was told. */
   redisReadSetMax: 64,
   /** The same for all clients together, of sessions that were missing. */

@@ -5,7 +5,9 @@
  * logout: then it counts if its client was told that the session is gone. Nor does the slow request
  * replace the session that was begun anew under that id, as the page after a logout does.
  *
- * Locks, caches and all other keys can be made again at any time.
+ * Locks, caches and all other keys can be made again at any time. A prefix does not prove a library,
+ * since apps keep one login for each user under `session:42`. So a default rule also asks for a
+ * random id.
  */
 import { Glob } from "./glob.ts";
 import type { Change } from "./record-layout.ts";
@@ -18,28 +20,51 @@ import type { Change } from "./record-layout.ts";
  */
 export type LogoutRule = "never" | "spring" | "connection" | "pool" | "off";
 
-/** The first match counts. */
-const defaults: readonly (readonly [RegExp, LogoutRule])[] = [
-  // The notes of an import end with the keys that they are about.
-  [/^sessioncast:moved:/, "off"],
-  // What Spring keeps beside a session, and phpredis while it works on one.
-  [/:sessions:expires:|_LOCK$|:lock$/, "off"],
-  [/^spring:session:sessions:/, "spring"],
-  // Flask-Session shares its prefix with gorilla's stores, but not the form of its ids.
-  [/^session:[\w-]{43}$/, "never"],
-  [/^session[:_]/, "pool"],
-  [/^(?:sess|koa:sess|scs:session|rack:session):/, "never"],
-  [/:\d+:django\.contrib\.sessions\.c/, "never"],
-  // PHP, CodeIgniter and Symfony.
-  [/^(?:PHPREDIS_SESSION:|ci_session:|sf_s[\w,-]{22})/, "connection"],
+/** A rule, and the words for the keys that it covers. They show nothing of a session's id. */
+export interface RuleMatch {
+  readonly rule: LogoutRule;
+  readonly keys: string;
+}
+
+/** Names such as `shopping_cart_of_user_42` and `activeProductsPage2` are not random. */
+const noWords = /(?![a-z_-]*(?:[A-Z][a-z]{2,}[_-]?)*\d*$|[A-Z_-]*\d*$)/.source;
+const uuid = /[\dA-Fa-f]{8}(?:-[\dA-Fa-f]{4}){3}-[\dA-Fa-f]{12}/.source;
+/** For libraries that let an app make ids. Fewer than 32 hex digits are a user's, as in MongoDB. */
+const randomId = `${uuid}|[\\da-f]{32,}|(?![\\da-f]*$)${noWords}[\\w+/=.-]{20,}`;
+const phpId = /[A-Za-z\d,-]{22,}/.source;
+
+/** What comes before the id, the id, and the rule. The first match counts. */
+const defaults: readonly (readonly [prefix: RegExp, id: string, rule: LogoutRule])[] = [
+  [/^spring:session:sessions:/, randomId, "spring"],
+  // Flask-Session shares its prefix with gorilla's stores. A UUID here is often that of a user.
+  [/^session:/, `${noWords}[\\w-]{43}`, "never"],
+  [/^session[:_]/, `[A-Z2-7]{52,}|${noWords}[\\w-]{40,}`, "pool"],
+  [/^(?:sess|koa:sess|scs:session|shiro:session):/, randomId, "never"],
+  [/^rack:session:(?:\d::)?/, randomId, "never"],
+  [/:\d+:django\.contrib\.sessions\.cache(?:d_db)?/, "[a-z\\d]{32}", "never"],
+  // PHP, Symfony, and CodeIgniter, which may put the cookie's name and an address before the id.
+  [/^(?:PHPREDIS_SESSION:|sf_s)/, phpId, "connection"],
+  [/^ci_session:/, `(?:.*:)?${phpId}`, "connection"],
   // Laravel keeps its sessions in its cache. An SHA-1 there is no session's id.
-  [/[_-](?:cache[_-]?:?|database[_-])(?![0-9a-f]{40})[A-Za-z0-9]{40}$/, "connection"],
+  [/[_-](?:cache[_-]?:?|database[_-])/, `(?![\\dA-Fa-f]*$)${noWords}[A-Za-z\\d]{40}`, "connection"],
 ];
 
+const forms = defaults.map(([{ source }, id]) => `${source}(?=(?:${id})$)`);
+
+/** The notes of an import end with the keys that they are about. */
+const note = /^sessioncast:moved:/;
+
 /** Every read asks for these, so there is one test that most keys fail. */
-const reused = new RegExp(
-  defaults.flatMap(([{ source }, rule]) => (isReusing(rule) ? [source] : [])).join("|"),
+const reused = new RegExp(forms.filter((_, at) => isReusing(defaults[at]?.[2])).join("|"));
+
+/** One expression costs a process that has just woken much less than ten. Its groups keep the order. */
+const firstDefault = new RegExp(
+  `^(?!${note.source})(?:${forms.map((form) => `([^]*?${form})`).join("|")})`,
 );
+
+/** What is under these prefixes is a login, whatever its id. */
+const loginPrefixes =
+  /^(?:session[:_]|(?:sess|koa:sess|(?:scs|rack|shiro):session|PHPREDIS_SESSION|ci_session):)|:\d+:django\.contrib\.sessions\.c/;
 
 /** Sessions of libraries that have no rule, and what Spring keeps beside its own. */
 const unruled = [
@@ -50,40 +75,50 @@ const unruled = [
 
 /** Every write asks for these. */
 const known = new RegExp(
-  [...unruled, ...defaults.flatMap(([pattern, rule]) => (rule === "off" ? [] : [pattern]))]
-    .map(({ source }) => source)
-    .join("|"),
+  [...[loginPrefixes, ...unruled].map(({ source }) => source), ...forms].join("|"),
 );
 
-/** One expression costs a process that has just woken much less than ten. Its groups keep the order. */
-const firstDefault = new RegExp(
-  `^(?:${defaults.map(([{ source }]) => `(?=[^]*?(?:${source}))()`).join("|")})`,
-);
+const ofAnySpring = new RegExp(`^[^]*?:sessions:(?=(?:${randomId})$)`);
+const lock = /_LOCK$|:lock$/;
 
-function defaultRuleOf(key: string): LogoutRule {
-  const group = firstDefault.exec(key)?.indexOf("", 1) ?? 0;
-  return defaults[group - 1]?.[1] ?? "off";
+function defaultMatchOf(key: string): RuleMatch | undefined {
+  const groups = firstDefault.exec(key) ?? [];
+  for (let at = 1; at < groups.length; at++) {
+    const prefix = groups[at];
+    if (prefix === undefined) continue;
+    return lock.test(key)
+      ? undefined
+      : { rule: defaults[at - 1]?.[2] ?? "off", keys: `${prefix}*` };
+  }
+  return undefined;
 }
 
-function isReusing(rule: LogoutRule): boolean {
+function isReusing(rule: LogoutRule | undefined): boolean {
   return rule === "connection" || rule === "pool";
 }
 
 export class LogoutRules {
-  readonly #configured: readonly (readonly [Glob, LogoutRule])[];
+  readonly #configured: readonly (RuleMatch & { readonly glob: Glob })[];
 
   /** `configured`: valid entries of the form `rule=pattern`, which come before the defaults. */
   constructor(configured: readonly string[] = []) {
     this.#configured = configured.map((entry) => {
       const at = entry.indexOf("=");
-      return [new Glob(entry.slice(at + 1)), entry.slice(0, at).toLowerCase() as LogoutRule];
+      const keys = entry.slice(at + 1);
+      return { rule: entry.slice(0, at).toLowerCase() as LogoutRule, keys, glob: new Glob(keys) };
     });
   }
 
   ruleOf(key: string): LogoutRule {
-    const rule = this.#configured.length > 0 ? this.#configuredFor(key) : undefined;
+    const rule = this.#configured.length > 0 ? this.#configuredFor(key)?.rule : undefined;
     if (rule === "spring" && key.includes(":sessions:expires:")) return "off";
-    return rule ?? defaultRuleOf(key);
+    return rule ?? defaultMatchOf(key)?.rule ?? "off";
+  }
+
+  /** The rule that has dropped a write to this key. */
+  matchOf(key: string): RuleMatch {
+    const match = this.#configuredFor(key) ?? defaultMatchOf(key);
+    return match ?? { rule: "spring", keys: `${ofAnySpring.exec(key)?.[0] ?? ""}*` };
   }
 
   /** Whether the key is a session's whose id is used again after a logout. */
@@ -97,25 +132,32 @@ export class LogoutRules {
     return isReusing(rule) ? rule : undefined;
   }
 
-  /** Whether the deletion of the key is a logout. */
-  isSession(key: string): boolean {
+  /** Whether a rule keeps the key from coming back after its deletion. */
+  isProtected(key: string): boolean {
     return this.ruleOf(key) !== "off" || this.dropsPartialSave(key, true);
+  }
+
+  /** Whether the deletion of the key is a logout, also if its user may log in again under it. */
+  isSession(key: string): boolean {
+    if (this.isProtected(key)) return true;
+    const isLogin = loginPrefixes.test(key) || key.includes(":sessions:");
+    return isLogin && !lock.test(key) && !note.test(key) && this.#configuredFor(key) === undefined;
   }
 
   /** Whether the key is a session, or what a library keeps beside its sessions. */
   belongsToSessions(key: string): boolean {
-    const rule = this.#configured.length > 0 ? this.#configuredFor(key) : undefined;
+    const rule = this.#configured.length > 0 ? this.#configuredFor(key)?.rule : undefined;
     return rule === undefined ? known.test(key) : rule !== "off";
   }
 
   /** Under a namespace that nobody has named, only a deleted key is surely a session of Spring. */
   dropsPartialSave(key: string, wasDeleted: boolean): boolean {
     if (this.ruleOf(key) === "spring") return true;
-    return wasDeleted && key.includes(":sessions:") && this.#configuredFor(key) === undefined;
+    return wasDeleted && ofAnySpring.test(key) && this.#configuredFor(key) === undefined;
   }
 
-  #configuredFor(key: string): LogoutRule | undefined {
-    return this.#configured.find(([glob]) => glob.matches(key))?.[1];
+  #configuredFor(key: string): RuleMatch | undefined {
+    return this.#configured.find(({ glob }) => glob.matches(key));
   }
 }
 

@@ -24,6 +24,8 @@ export interface SharedReads {
 export class ReadSet {
   readonly #own = new BoundedMap<string, Version | "missing">(limits.redisReadSetMax);
   readonly #shared: SharedReads;
+  /** The keys that the transaction or script has deleted which is running, if one is. */
+  #deletedAtOnce: Set<string> | undefined;
 
   constructor(shared: SharedReads) {
     this.#shared = shared;
@@ -37,7 +39,23 @@ export class ReadSet {
     misses.set(key, true);
   }
 
+  /** Runs a transaction or a script. If it writes a key that it has deleted, it knows of that. */
+  atOnce(run: () => void): void {
+    const outer = this.#deletedAtOnce;
+    this.#deletedAtOnce ??= new Set();
+    try {
+      run();
+    } finally {
+      this.#deletedAtOnce = outer;
+    }
+  }
+
+  isReplacing(key: string): boolean {
+    return this.#deletedAtOnce?.has(key) === true;
+  }
+
   deleted(key: string): void {
+    this.#deletedAtOnce?.add(key);
     if (this.#shared.rules.isReused(key)) this.#note(key, "missing");
   }
 

@@ -5,6 +5,7 @@ import { LoopbackPort, type PortAddress } from "../socket/loopback-port.ts";
 import { SocketCounters } from "../socket/socket-counters.ts";
 import { type SocketOptions, SocketServer } from "../socket/socket-server.ts";
 import type { Waits } from "../waits.ts";
+import { Activity } from "./activity.ts";
 import { Channels } from "./channels.ts";
 import { CommandRunner } from "./command-runner.ts";
 import { type DatabaseOptions, Databases } from "./databases.ts";
@@ -50,7 +51,8 @@ export class RedisServer extends SocketServer<RedisCounters> {
     const { connections } = this;
     const channels = new Channels(options);
     this.databases = new Databases(options, channels, counters);
-    const runner = new CommandRunner(options, reply, channels, this.databases);
+    const activity = new Activity(this, options.port?.port ?? 0);
+    const runner = new CommandRunner(options, reply, channels, this.databases, activity);
     this.#context = { reply, counters, connections, channels, runner, reads: this.databases.reads };
     this.#options = options;
     this.refused = refused;

@@ -33,11 +33,14 @@ export const refusals = {
     `ERR the script was ended since it needs more than ${limits.scriptMemoryBytesMax} bytes of ` +
     `memory or ${limits.scriptReplyBytesMax} for its reply, and its writes until then stay`,
   scriptFailed: "ERR the script has failed",
-  keyUndeclared: "ERR the script uses a key that it has not declared; pass every key in KEYS",
+  keyUndeclared:
+    "ERR the script uses a key that this node had to fetch first, and its writes until then " +
+    "stay; pass every key in KEYS",
   keyInvalid: `ERR a key has ${protocolLimits.redisKeyBytesMax} bytes at most`,
   pageMissing: "ERR a part of this key was evicted; try again, or delete the key",
   tooLarge: `ERR a value with its name and header has ${protocolLimits.sessionBytesMax} bytes at most`,
   messageTooLarge: `ERR a message with its channel has ${protocolLimits.messageBytesMax} bytes at most`,
+  channelsTooMany: `ERR the channels have ${limits.redisCountedChannelsBytesMax} bytes at most`,
   cursorUnknown: "ERR this scan is too old; start again with cursor 0",
   keysTooMany: `ERR there are more than ${limits.redisKeysMax} keys; use SCAN`,
   partlyDone: "ERR only the first part of this command was done",
@@ -53,7 +56,7 @@ export const refusals = {
   watchInMulti: "ERR WATCH inside MULTI is not allowed",
   withoutMulti: "ERR EXEC without MULTI",
   transactionAborted: "EXECABORT Transaction discarded because of previous errors.",
-  queueTooLong: "ERR too many commands in MULTI",
+  queueTooLong: `ERR the commands in MULTI have ${limits.redisQueueBytesMax} bytes at most`,
   wrongPassword: "WRONGPASS invalid username-password pair or user is disabled.",
   passwordMissing: "NOAUTH Authentication required.",
   passwordLate: "ERR no password was given in time",

@@ -32,6 +32,7 @@ const causes: Partial<Record<Refusal, Cause>> = {
   tooLarge: "limit",
   messageTooLarge: "limit",
   keysTooMany: "limit",
+  channelsTooMany: "limit",
   queueTooLong: "limit",
   cursorUnknown: "limit",
   pageMissing: "evicted",

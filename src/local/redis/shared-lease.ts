@@ -4,22 +4,25 @@
  * already, and they run in their order when it comes. Several leases at a time could deadlock with
  * those of another node.
  */
+import type { LeaseScope } from "../../core/consistency/lease-scope.ts";
 import { limits } from "../../protocol/limits.ts";
+import { scopesOf } from "./claims.ts";
 import type { SharedLease } from "./client-state.ts";
 import { type Call, keysOf } from "./command.ts";
 import { findCommand } from "./command-table.ts";
 import { isConditional } from "./conditional-commands.ts";
 
-/** The ids to lease, and how many commands follow up to the last one that needs them. */
+/** What to lease, and how many commands follow up to the last one that may need it. */
 export interface LeasePlan {
-  readonly ids: readonly string[];
+  readonly scopes: readonly LeaseScope[];
   readonly followers: number;
 }
 
 /** A wrong guess does no harm: a command that the lease does not cover takes its own. */
-export function planLease({ client, ids: own, keyspace }: Call): LeasePlan {
+export function planLease(call: Call): LeasePlan {
+  const { client, keyspace } = call;
   const upcoming = client.slices === undefined ? client.input.upcoming : [];
-  const ids = new Set(own);
+  const scopes = [...scopesOf(call.command, call.args, call.ids)];
   let followers = 0;
   /** The ids of the transaction that is open at this point. */
   let queued: string[] | undefined;
@@ -27,24 +30,32 @@ export function planLease({ client, ids: own, keyspace }: Call): LeasePlan {
     const command = findCommand(args);
     if (command === undefined || endsPlan.has(command.name)) break;
     if (command.name === "multi") queued = [];
-    if (queued === undefined && !isConditional(command, args)) continue;
+    if (args.count < Math.abs(command.arity)) break;
+    if (queued === undefined && !command.isCounting && !isConditional(command, args)) continue;
     const named = keyspace.idsOf(keysOf(command, args));
     if (queued !== undefined && command.name !== "exec") {
       queued = queued.concat(named);
       continue;
     }
-    const needed = queued ?? named;
-    if (ids.size + needed.length > limits.leaseSlotsMax) break;
-    for (const id of needed) ids.add(id);
+    const needed = queued ?? scopesOf(command, args, named);
+    if (scopes.length + needed.length > limits.leaseSlotsMax) break;
+    scopes.push(...needed);
     followers = index + 1;
     queued = undefined;
   }
-  return { ids: followers === 0 ? own : [...ids], followers };
+  return { scopes, followers };
 }
 
 /** After these, it is hard to tell which records a command means. */
 const endsPlan: ReadonlySet<string> = new Set(["select", "reset", "discard", "watch"]);
 
-export function covers({ lease, ids }: SharedLease, call: Call): boolean {
-  return call.ids.every((id) => ids.includes(id)) && lease.isValid();
+export function covers({ lease, scopes }: SharedLease, { command, args, ids }: Call): boolean {
+  const isLeased = (needed: LeaseScope) => scopes.some((leased) => includes(leased, needed));
+  return scopesOf(command, args, ids).every(isLeased) && lease.isValid();
+}
+
+function includes(leased: LeaseScope, needed: LeaseScope): boolean {
+  if (typeof needed === "string") return leased === needed;
+  if (typeof leased === "string") return leased === needed.id;
+  return leased.id === needed.id && leased.item === needed.item;
 }

@@ -6,7 +6,6 @@ import type { BackingService, ScanFailure, SessionService } from "../service.ts"
 import { countStored, scanAll } from "../stored-queries.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Call, Command } from "./command.ts";
-import { wordsOf } from "./command-names.ts";
 import { isFirstSpringSave } from "./commands/hashes.ts";
 import { readScan, replyKeys } from "./commands/keys.ts";
 import { isConditional } from "./conditional-commands.ts";
@@ -14,23 +13,11 @@ import { Glob } from "./glob.ts";
 import { flushesId } from "./key-ids.ts";
 import { type KeyQuery, listKeys } from "./key-listing.ts";
 import { limits } from "./limits.ts";
-
-const removals = wordsOf(
-  "del unlink getdel delex delifeq hdel srem zrem zremrangebyscore zremrangebyrank flushdb flushall",
-);
-const otherWrites =
-  wordsOf(`set setex psetex setnx getset getex mset msetnx append hset hmset hsetnx
-  expire pexpire expireat pexpireat persist zadd zincrby rename renamenx sadd
-  incr decr incrby decrby incrbyfloat hincrby hincrbyfloat`);
-
-export function isWrite({ name }: Command): boolean {
-  return otherWrites.has(name) || removals.has(name);
-}
+import { isRemoval, isWrite } from "./write-commands.ts";
 
 /** Whether the backlog has no room for what this command writes. */
-export function isRefusedWrite(backing: BackingService, { name }: Command): boolean {
-  if (!backing.refuses(false)) return false;
-  return otherWrites.has(name) || (removals.has(name) && backing.refuses(true));
+export function isRefusedWrite(backing: BackingService, command: Command): boolean {
+  return backing.refuses(false) && isWrite(command) && backing.refuses(isRemoval(command));
 }
 
 /** Whether it saves a whole session, and so needs nothing of what its key held. */

@@ -105,6 +105,14 @@ export class Connection {
     return this.#unsentBytes() + this.#protocol.heldBytes;
   }
 
+  get bytesRead(): number {
+    return this.#socket.bytesRead;
+  }
+
+  get bytesWritten(): number {
+    return this.#socket.bytesWritten;
+  }
+
   get role(): ClientRole {
     return this.#protocol.role;
   }

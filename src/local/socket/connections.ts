@@ -4,8 +4,13 @@ import type { SocketCounters } from "./socket-counters.ts";
 /** What a client has shown itself to be: an app uses sessions, a monitor has only read stats. */
 export type ClientRole = "unknown" | "monitor" | "app";
 
+export interface Traffic {
+  readonly bytesRead: number;
+  readonly bytesWritten: number;
+}
+
 /** A connection, as far as the set of all connections needs to know it. */
-interface Holder {
+interface Holder extends Traffic {
   readonly role: ClientRole;
   /** Bytes held in memory for it: incomplete requests, and replies and events that wait. */
   readonly heldBytes: number;
@@ -27,6 +32,7 @@ export class Connections {
   /** How much more may come before the total has to be counted again. */
   #roomBytes: number;
   #appLeftMs = Number.NEGATIVE_INFINITY;
+  #pastTraffic: Traffic = { bytesRead: 0, bytesWritten: 0 };
 
   constructor(counters: SocketCounters, clientsMax: number, heldBytesMax: number) {
     this.#counters = counters;
@@ -43,6 +49,11 @@ export class Connections {
     let sum = 0;
     for (const { heldBytes } of this.#all) sum += heldBytes;
     return sum;
+  }
+
+  /** Of all connections that there have been. */
+  get traffic(): Traffic {
+    return [...this.#all].reduce(addTraffic, this.#pastTraffic);
   }
 
   /** Whether a client that may be an app is connected, or an app was a moment ago, as PHP is. */
@@ -68,7 +79,7 @@ export class Connections {
 
   delete(connection: Holder): void {
     if (connection.role === "app") this.#appLeftMs = performance.now();
-    this.#all.delete(connection);
+    if (this.#all.delete(connection)) this.#pastTraffic = addTraffic(this.#pastTraffic, connection);
   }
 
   shutDown(): void {
@@ -102,4 +113,11 @@ export class Connections {
     }
     this.#roomBytes = this.#heldBytesMax - held;
   }
+}
+
+function addTraffic(one: Traffic, other: Traffic): Traffic {
+  return {
+    bytesRead: one.bytesRead + other.bytesRead,
+    bytesWritten: one.bytesWritten + other.bytesWritten,
+  };
 }

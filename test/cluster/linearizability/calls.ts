@@ -1,6 +1,6 @@
 import { Redis, ReplyError } from "ioredis";
 import { type Client, connect, type Lock, SessioncastError } from "../../../src/client/connect.ts";
-import type { Operation } from "./history.ts";
+import type { Claim, Operation } from "./history.ts";
 
 export type Request = Pick<Operation, "key" | "kind" | "value">;
 
@@ -10,6 +10,14 @@ export interface Calls {
   run(request: Request): Promise<{ readonly value: string } | "refused" | "uncertain">;
   close(): unknown;
 }
+
+/** The members of each type are in one key, so that leases on that key are shared. */
+export const claims: Readonly<Record<string, Record<Claim, string>>> = {
+  set: { add: "SADD seen #", remove: "SREM seen #" },
+  zset: { add: "ZADD due 1 #", remove: "ZREM due #" },
+  hash: { add: "HSET jobs # 1", remove: "HDEL jobs #" },
+  string: { add: "SETNX token-# 1", remove: "DEL token-#" },
+};
 
 /** Some sessions take several datagrams. */
 function padded(value: string): string {
@@ -25,6 +33,11 @@ export async function redisCalls(path: string): Promise<Calls | undefined> {
     if (kind === "set") return (await redis.set(key, padded(value), "EX", 3_600)) === "OK";
     if (kind === "lock") return (await redis.set(key, value, "EX", 3_600, "NX")) === "OK";
     if (kind === "unlock") return (await redis.call("DELIFEQ", key, value)) === 1;
+    if (kind === "add" || kind === "remove") {
+      const [type = "", member = ""] = key.split(" ");
+      const [name = "", ...words] = claims[type]?.[kind].replace("#", member).split(" ") ?? [];
+      return await redis.call(name, ...words);
+    }
     return await redis.call(
       { get: "GET", delete: "DEL", take: "GETDEL", increment: "INCR" }[kind],
       key,
@@ -51,6 +64,8 @@ export async function libraryCalls(socket: string): Promise<Calls | undefined> {
   const held: { lock?: Lock | undefined } = {};
   return {
     run: async (request) => {
+      // The library has no such calls.
+      if (request.kind === "add" || request.kind === "remove") return "refused";
       try {
         return { value: String((await call(client, request, held)) ?? "").trimEnd() };
       } catch (error) {

@@ -9,11 +9,14 @@ const checker = fileURLToPath(
   new URL("../../../../test/cluster/linearizability/", import.meta.url),
 );
 
+/** These add or remove a key or a member, as the first word of the key says, and return the count. */
+export type Claim = "add" | "remove";
+
 /** A command that the sidecar has refused has done nothing, and is not recorded. */
 export interface Operation {
   readonly key: string;
   readonly node: string;
-  readonly kind: "set" | "get" | "delete" | "take" | "increment" | "lock" | "unlock";
+  readonly kind: "set" | "get" | "delete" | "take" | "increment" | "lock" | "unlock" | Claim;
   /** What is written or compared. A session's values count its writes from 1. */
   readonly value: string;
   readonly callMs: number;
@@ -52,7 +55,7 @@ function keysNotLinearizable(history: readonly Operation[]): string[] {
 }
 
 /**
- * Judges locks, counters and codes. A starved node may miss writes, and later answers build on its
+ * Judges locks, counters, codes and claims. A starved node may miss writes, and later answers build on its
  * own. So a key has to be linearizable until it meets a stall, and must never show more than was
  * written.
  */
@@ -89,6 +92,8 @@ function isInvented(operation: Operation, all: readonly Operation[]): boolean {
     all.filter((each) => each !== operation && each.kind === wanted && each.callMs <= reply.atMs);
   const counts = () => ["1", ...others("increment").map((_, index) => `${index + 2}`)];
   if (kind === "increment") return !counts().includes(reply.value);
+  if (kind === "add") return !["0", "1"].includes(reply.value);
+  if (kind === "remove") return reply.value !== "0" && others("add").length === 0;
   if (kind === "take")
     return !["", ...others("set").map(({ value }) => value)].includes(reply.value);
   if (reply.value === "false") return kind === "set" || others("lock").length === 0;

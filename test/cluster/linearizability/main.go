@@ -31,6 +31,16 @@ func apply(held string, op operation) (reply, next string) {
 	case "increment":
 		count, _ := strconv.Atoi(held)
 		return strconv.Itoa(count + 1), strconv.Itoa(count + 1)
+	case "add":
+		if held == "" {
+			return "1", "there"
+		}
+		return "0", held
+	case "remove":
+		if held != "" {
+			return "1", ""
+		}
+		return "0", held
 	case "lock":
 		if held == "" {
 			return "true", op.Value

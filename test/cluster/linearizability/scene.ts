@@ -63,7 +63,7 @@ export async function judge(
   await context.test("no read misses a write that was answered before it began", (inner) =>
     inner.diagnostic(assertHolds(plain, judgeSessions(plain, stalls.starved))),
   );
-  await context.test("locks, counters and codes are linearizable", { skip }, (inner) =>
+  await context.test("locks, counters, codes and claims are linearizable", { skip }, (inner) =>
     inner.diagnostic(assertHolds(conditional, judgeConditional(conditional, stalls.starved))),
   );
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
-import type { Calls, Request } from "./calls.ts";
+import { type Calls, claims, type Request } from "./calls.ts";
 import type { Operation } from "./history.ts";
 
 /** Keys change after so many uses, which keeps their histories short enough to check and to read. */
@@ -26,6 +26,11 @@ interface App {
   round(ask: Ask): Promise<void>;
 }
 
+function claimOf(number: number) {
+  const types = Object.keys(claims);
+  return { key: `${types[number % types.length]} ${number}`, isAdded: false, adding: 0 };
+}
+
 /** Apps on all nodes that contend for the same few keys, and record what they are told. */
 export class Workload {
   readonly conditional: Operation[] = [];
@@ -37,6 +42,8 @@ export class Workload {
   #rounds = 0;
   #codes = 0;
   #code: string | undefined;
+  #claims = 0;
+  #contested = claimOf(0);
   #visits = 0;
   /** A frozen app keeps one of them from being written. */
   readonly #sessions: readonly Session[] = ["ada", "grace"].map((user) => ({
@@ -125,10 +132,26 @@ export class Workload {
     const isHeld = (await ask("lock", lock, token)) === "true";
     await ask("increment", `counter-${number}`);
     if (isHeld) await ask("unlock", lock, token);
+    await this.#claim(ask);
     if (this.#code !== undefined && (await ask("take", this.#code)) !== "") return;
     // A plain write takes no lease, so others learn of a code only when it has been answered.
     const code = `code-${++this.#codes}`;
     if (await ask("set", code, token)) this.#code = code;
+  }
+
+  /**
+   * Apps race to add a member, and later to remove it. A count of 0 is a read, so nobody removes a
+   * member while it is being added.
+   */
+  async #claim(ask: Ask): Promise<void> {
+    const claim = this.#contested;
+    const isAdding = !claim.isAdded;
+    if (!isAdding && claim.adding > 0) return;
+    if (isAdding) claim.adding += 1;
+    const reply = await ask(isAdding ? "add" : "remove", claim.key);
+    if (isAdding) claim.adding -= 1;
+    if (isAdding && reply !== undefined) claim.isAdded = true;
+    else if (claim === this.#contested) this.#contested = claimOf(++this.#claims);
   }
 
   /** Reads a session, and writes it unless another app does. */

@@ -1,5 +1,6 @@
 import { limits } from "../../../protocol/limits.ts";
-import type { Call, Command, Run } from "../command.ts";
+import { argumentsFrom, type Call, type Command, type Run } from "../command.ts";
+import { limits as redisLimits } from "../limits.ts";
 
 type Kind = "subscribe" | "unsubscribe" | "psubscribe" | "punsubscribe";
 
@@ -39,10 +40,39 @@ function publish({ args, channels, client, reply }: Call): void {
   else reply.integer(channels.broadcast(args.raw(1), args.raw(2), client.connection));
 }
 
+/** The adapter of socket.io waits for as many answers as this counts, so all nodes are asked. */
+const pubsub: Run = (call) => {
+  const { args, channels, client, reply } = call;
+  if (args.word(1) !== "NUMSUB") return reply.refuse("unknownSubcommand");
+  if (call.isQueued)
+    return reply.refuse("notSupported", "ERR NUMSUB is not allowed in MULTI or a script");
+  if (args.bytes > redisLimits.redisCountedChannelsBytesMax) return reply.refuse("channelsTooMany");
+  const named = argumentsFrom(call, 2);
+  const answer = (write: () => void) =>
+    client.connection.reply(() => {
+      client.isBlocked = false;
+      write();
+    });
+  const show = (counts: readonly number[]) => {
+    reply.array(2 * named.length);
+    for (const [at, channel] of named.entries()) {
+      reply.bulk(channel);
+      reply.integer(counts[at] as number);
+    }
+  };
+  client.isBlocked = true;
+  client.connection.defer();
+  if (channels.count(named, (counts) => answer(() => show(counts)))) return;
+  answer(() =>
+    reply.refuse("notSupported", "ERR subscribers are not counted while a node is of 0.2.0"),
+  );
+};
+
 export const channelCommands: readonly Command[] = [
   { name: "subscribe", arity: -2, isForSubscribers: true, run: change("subscribe") },
   { name: "psubscribe", arity: -2, isForSubscribers: true, run: change("psubscribe") },
   { name: "unsubscribe", arity: -1, isForSubscribers: true, run: change("unsubscribe") },
   { name: "punsubscribe", arity: -1, isForSubscribers: true, run: change("punsubscribe") },
   { name: "publish", arity: 3, run: publish },
+  { name: "pubsub", arity: -2, run: pubsub },
 ];

@@ -1,7 +1,7 @@
 import type { Channels } from "../channels.ts";
 import type { ClientState } from "../client-state.ts";
 import { type Call, type Command, type Run, refuseCount } from "../command.ts";
-import { eventLetters } from "../key-events.ts";
+import { eventsKey } from "../key-events.ts";
 import { databaseCount } from "../key-ids.ts";
 import { configurationLike, describeServer, redisVersion } from "../server-report.ts";
 
@@ -108,9 +108,7 @@ function clientCommand({ args, client, reply }: Call): void {
   }
 }
 
-const eventsKey = "notify-keyspace-events";
-
-const config: Run = ({ args, reply }) => {
+const config: Run = ({ args, reply, service }) => {
   const word = args.word(1);
   if (word === "SET" && args.count === 4 && args.word(2) === eventsKey.toUpperCase()) {
     return reply.ok();
@@ -121,7 +119,7 @@ const config: Run = ({ args, reply }) => {
   }
   const found = configurationLike(
     Array.from({ length: args.count - 2 }, (_, at) => args.raw(at + 2)),
-    { [eventsKey]: eventLetters },
+    service,
   );
   reply.map(found.length);
   for (const [key, value] of found) {
@@ -165,9 +163,10 @@ export const connectionCommands: readonly Command[] = [
   {
     name: "info",
     arity: -1,
-    run: ({ args, databases, reply, service }) => {
+    run: (call) => {
+      const { args, reply } = call;
       const sections = Array.from({ length: args.count - 1 }, (_, at) => args.word(at + 1));
-      reply.verbatim(describeServer(service, databases, sections));
+      reply.verbatim(describeServer(call, sections));
     },
   },
   {

@@ -1,3 +1,4 @@
+import { claim, claimKeys } from "../claims.ts";
 import { argumentsFrom, type Call, type Command, keyOf, oneKey, type Run } from "../command.ts";
 import { type ExpiryUnit, pastMs, readExpiry } from "../expiry-option.ts";
 import type { Entry } from "../record-layout.ts";
@@ -38,6 +39,7 @@ function expire(unit: ExpiryUnit): Run {
     if (fault !== undefined) return reply.refuse("syntax", fault);
     const endMs = readExpiry(call, unit, 2, true);
     if (endMs === undefined) return;
+    if (endMs === pastMs) claimKeys(call);
     const found = keyspace.find(keyOf(call));
     const oldMs = found?.held.expiresAtMs || Number.POSITIVE_INFINITY;
     const isMet = options.every((option) => conditions.get(option.toUpperCase())?.(endMs, oldMs));
@@ -48,6 +50,7 @@ function expire(unit: ExpiryUnit): Run {
 
 function persist(call: Call): void {
   const found = call.keyspace.find(keyOf(call));
+  if (found?.held.expiresAtMs) claim(call);
   if (found !== undefined) expireAt(call, found, 0);
   call.reply.integer(found?.held.expiresAtMs ? 1 : 0);
 }

@@ -4,6 +4,7 @@ import {
   type Call,
   type Command,
   commit,
+  commitCounted,
   listOfItems,
   oneKey,
   type Run,
@@ -18,14 +19,15 @@ import { rawOf } from "../stored-value.ts";
 import { countItems, onItem, onItems, removeItems, replyExists, scanItems } from "./items.ts";
 import { replyValue } from "./strings.ts";
 
-function set(replies: (call: Call, created: number) => void): Run {
+function set(isCounted: boolean): Run {
   const run = writing("hash", (call, fields) => {
     const { args } = call;
     let created = 0;
     for (let index = 2; index < args.count; index += 2) {
       if (fields.put(args.raw(index), args.value(index + 1))) created += 1;
     }
-    if (commit(call, fields)) replies(call, created);
+    if (isCounted) commitCounted(call, fields, created);
+    else if (commit(call, fields)) call.reply.ok();
   });
   return (call) => (call.args.count % 2 === 0 ? run(call) : refuseCount(call));
 }
@@ -77,20 +79,28 @@ export const hashCommands: readonly Command[] = [
     arity: -4,
     keys: oneKey,
     list: listOfPairs,
-    run: set(({ reply }, count) => reply.integer(count)),
+    isCounting: true,
+    run: set(true),
   },
   {
     name: "hmset",
     arity: -4,
     keys: oneKey,
     list: listOfPairs,
-    run: set(({ reply }) => reply.ok()),
+    run: set(false),
   },
   { name: "hsetnx", arity: 4, keys: oneKey, run: writing("hash", setIfNew) },
   { name: "hget", arity: 3, keys: oneKey, run: onItem("hash", replyValue) },
   { name: "hmget", arity: -3, keys: oneKey, list: listOfItems(), run: onItems("hash", replyValue) },
   { name: "hgetall", arity: 2, keys: oneKey, run: reading("hash", getAll) },
-  { name: "hdel", arity: -3, keys: oneKey, list: listOfItems("hash"), run: removeItems("hash") },
+  {
+    name: "hdel",
+    arity: -3,
+    keys: oneKey,
+    isCounting: true,
+    list: listOfItems("hash"),
+    run: removeItems("hash"),
+  },
   { name: "hexists", arity: 3, keys: oneKey, run: onItem("hash", replyExists) },
   { name: "hstrlen", arity: 3, keys: oneKey, run: onItem("hash", length) },
   { name: "hlen", arity: 2, keys: oneKey, run: countItems("hash") },

@@ -1,7 +1,7 @@
 /** What hashes, sets and sorted sets have in common. */
 import type { Value } from "../../../session/record.ts";
 import type { Slices } from "../client-state.ts";
-import { argumentsFrom, type Call, commit, type Run, reading, writing } from "../command.ts";
+import { argumentsFrom, type Call, commitCounted, type Run, reading, writing } from "../command.ts";
 import type { Glob } from "../glob.ts";
 import { scoreText } from "../numbers.ts";
 import type { CollectionKind, Item } from "../record-layout.ts";
@@ -11,7 +11,7 @@ import { readScan } from "./keys.ts";
 export function removeItems(kind: CollectionKind): Run {
   return writing(kind, (call, items) => {
     const removed = argumentsFrom(call, 2).filter((item) => items.remove(item));
-    if (commit(call, items)) call.reply.integer(removed.length);
+    commitCounted(call, items, removed.length);
   });
 }
 

@@ -1,5 +1,6 @@
 import { limits as commandsLimits } from "../../../core/commands/limits.ts";
 import { limits as frameLimits } from "../../protocol/limits.ts";
+import { claimKeys } from "../claims.ts";
 import type { Slices } from "../client-state.ts";
 import { Collection } from "../collection.ts";
 import {
@@ -23,7 +24,9 @@ import type { Refusal } from "../refusals.ts";
 import { replyEach, runSlices } from "../slices.ts";
 import { storedValue } from "../stored-value.ts";
 
-function del({ client, keys, keyspace, reply }: Call): void {
+function del(call: Call): void {
+  const { client, keys, keyspace, reply } = call;
+  claimKeys(call);
   reply.integer(keys.filter((key) => keyspace.delete(key, client.readSet)).length);
 }
 
@@ -53,7 +56,7 @@ function move({ client, keyspace }: Call, source: Entry, newKey: string): Refusa
     return keyspace.rename(source, newKey, client.readSet);
   }
   const members = new Collection(keyspace, source, kind, true).all();
-  keyspace.delete(newKey, client.readSet);
+  keyspace.delete(newKey, client.readSet, true);
   const target = new Collection(keyspace, keyspace.locate(newKey), kind, false);
   for (const { name, score } of members) {
     target.put(name, kind === "zset" ? storedValue(scoreText(score)) : undefined);
@@ -61,7 +64,7 @@ function move({ client, keyspace }: Call, source: Entry, newKey: string): Refusa
   const refusal = target.commit(client.readSet, true);
   if (refusal !== undefined) return refusal;
   if (held.expiresAtMs > 0) keyspace.expire(keyspace.find(newKey) as Entry, held.expiresAtMs);
-  keyspace.delete(key, client.readSet);
+  keyspace.delete(key, client.readSet, true);
   return undefined;
 }
 
@@ -149,8 +152,8 @@ function flush(isAll: boolean): Run {
 }
 
 export const keyCommands: readonly Command[] = [
-  { name: "del", arity: -2, keys: allKeys, list: listOfKeys, run: del },
-  { name: "unlink", arity: -2, keys: allKeys, list: listOfKeys, run: del },
+  { name: "del", arity: -2, keys: allKeys, isCounting: true, list: listOfKeys, run: del },
+  { name: "unlink", arity: -2, keys: allKeys, isCounting: true, list: listOfKeys, run: del },
   { name: "exists", arity: -2, keys: allKeys, list: listOfKeys, run: exists },
   { name: "touch", arity: -2, keys: allKeys, list: listOfKeys, run: exists },
   { name: "type", arity: 2, keys: oneKey, run: type },

@@ -8,6 +8,7 @@ import { readModule, ScriptEnded } from "../lua/lua-vm.ts";
 import { errorReply, isError, type Reply, writeReply } from "../lua/replies.ts";
 import type { Script } from "../lua/script-cache.ts";
 import { commandsFor } from "../lua/script-commands.ts";
+import { keyArgumentsOf } from "../lua/script-keys.ts";
 import type { Refusal } from "../refusals.ts";
 
 const flags: ReadonlySet<string> = new Set([
@@ -70,7 +71,8 @@ function load(call: Call, text: string, sha: string): Script | undefined {
   const [shebang = ""] = /^#![^\n]*/.exec(text) ?? [];
   const fault = shebang === "" ? undefined : faultOfShebang(shebang);
   const source = translate(text.slice(shebang.length));
-  const script = { sha, source, isReadOnly: shebang.includes("no-writes") };
+  const isReadOnly = shebang.includes("no-writes");
+  const script = { sha, source, isReadOnly, keyArguments: keyArgumentsOf(text) };
   const result = fault === undefined ? runLua(call, script) : errorReply(`ERR ${fault}`);
   if (result === undefined) return undefined;
   if (isError(result)) {
@@ -97,7 +99,8 @@ function evaluate(call: Call, isBySha: boolean, isReadOnly: boolean): void {
   }
   const script = call.scripts.get(sha) ?? (isBySha ? undefined : load(call, args.raw(1), sha));
   if (script !== undefined) {
-    const runCommand = commandsFor(call, isReadOnly || script.isReadOnly);
+    const keyArguments = script.keyArguments.flatMap((place) => values[place] ?? []);
+    const runCommand = commandsFor(call, isReadOnly || script.isReadOnly, keyArguments);
     const result = runLua(call, script, { keys, values, runCommand });
     if (result !== undefined) writeReply(reply, result);
   } else if (isBySha) reply.refuse("noScript");
@@ -112,7 +115,7 @@ function evalCommand(name: string): Command {
     else if (count < 0) reply.refuse("syntax", "ERR Number of keys can't be negative");
     else if (count > args.count - 3) {
       reply.refuse("syntax", "ERR Number of keys can't be greater than number of args");
-    } else evaluate(call, isBySha, name.endsWith("_ro"));
+    } else call.client.readSet.atOnce(() => evaluate(call, isBySha, name.endsWith("_ro")));
   };
   return { name, arity: -3, keyCountAt: 2, run, ...(isBySha ? {} : { prepare: prepareFor }) };
 }

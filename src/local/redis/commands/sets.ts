@@ -1,9 +1,13 @@
+import { Collection } from "../collection.ts";
 import {
+  allKeys,
   argumentsFrom,
+  type Call,
   type Command,
-  commit,
+  commitCounted,
   listOfItems,
   oneKey,
+  type Run,
   type RunOn,
   reading,
   writing,
@@ -13,18 +17,64 @@ import { countItems, onItem, onItems, removeItems, replyExists, scanItems } from
 
 const add: RunOn = (call, members) => {
   const added = argumentsFrom(call, 2).filter((member) => members.put(member));
-  if (commit(call, members)) call.reply.integer(added.length);
+  commitCounted(call, members, added.length);
 };
 
-const show: RunOn = (call, members) => {
-  const all = members.all();
-  call.reply.set(all.length);
-  replyEach(call, all, ({ name }) => call.reply.bulk(name));
-};
+function replyMembers(call: Call, members: readonly string[]): void {
+  call.reply.set(members.length);
+  replyEach(call, members, (member) => call.reply.bulk(member));
+}
+
+const namesOf = (members: Collection) => members.all().map(({ name }) => name);
+
+const show: RunOn = (call, members) => replyMembers(call, namesOf(members));
+
+/** A command that makes one set of those that it names. A missing key is an empty set. */
+function combining(combine: (sets: Collection[]) => string[]): Run {
+  return (call) => {
+    const { keys, keyspace, reply } = call;
+    const sets: Collection[] = [];
+    for (const key of keys) {
+      const slot = keyspace.locate(key);
+      const exists = keyspace.exists(slot);
+      if (exists && slot.kind !== "set") return reply.refuse("wrongType");
+      sets.push(new Collection(keyspace, slot, "set", exists, !call.isQueued));
+    }
+    replyMembers(call, combine(sets));
+  };
+}
+
+/** It costs by the smallest set. */
+const intersection = combining((sets) => {
+  const [smallest, ...others] = sets.sort((one, other) => one.count() - other.count());
+  const isInAll = (member: string) => others.every((set) => set.get(member) !== undefined);
+  return namesOf(smallest as Collection).filter(isInAll);
+});
+
+const union = combining((sets) => [...new Set(sets.flatMap(namesOf))]);
+
+const difference = combining(([first, ...others]) => {
+  const isInNone = (member: string) => others.every((set) => set.get(member) === undefined);
+  return namesOf(first as Collection).filter(isInNone);
+});
 
 export const setCommands: readonly Command[] = [
-  { name: "sadd", arity: -3, keys: oneKey, list: listOfItems("set"), run: writing("set", add) },
-  { name: "srem", arity: -3, keys: oneKey, list: listOfItems("set"), run: removeItems("set") },
+  {
+    name: "sadd",
+    arity: -3,
+    keys: oneKey,
+    isCounting: true,
+    list: listOfItems("set"),
+    run: writing("set", add),
+  },
+  {
+    name: "srem",
+    arity: -3,
+    keys: oneKey,
+    isCounting: true,
+    list: listOfItems("set"),
+    run: removeItems("set"),
+  },
   { name: "smembers", arity: 2, keys: oneKey, run: reading("set", show) },
   { name: "sismember", arity: 3, keys: oneKey, run: onItem("set", replyExists) },
   {
@@ -34,6 +84,9 @@ export const setCommands: readonly Command[] = [
     list: listOfItems(),
     run: onItems("set", replyExists),
   },
+  { name: "sinter", arity: -2, keys: allKeys, run: intersection },
+  { name: "sunion", arity: -2, keys: allKeys, run: union },
+  { name: "sdiff", arity: -2, keys: allKeys, run: difference },
   { name: "scard", arity: 2, keys: oneKey, run: countItems("set") },
   { name: "sscan", arity: -3, keys: oneKey, run: scanItems("set") },
 ];

@@ -5,6 +5,7 @@ import {
   type Call,
   type Command,
   commit,
+  commitCounted,
   keyOf,
   listOfItems,
   oneKey,
@@ -93,10 +94,11 @@ function addPairs(call: Call, members: Collection, pairs: Scored[], options: Set
     if (score === old) continue;
     if (members.put(pair.member, storedValue(scoreText(score))) || options.has("CH")) count += 1;
   }
-  if (!commit(call, members)) return;
-  if (!options.has("INCR")) reply.integer(count);
-  else if (last === undefined) reply.null();
-  else reply.double(scoreText(last));
+  if (!options.has("INCR")) commitCounted(call, members, count);
+  else if (commit(call, members)) {
+    if (last === undefined) reply.null();
+    else reply.double(scoreText(last));
+  }
 }
 
 /** The ranks of a range in ascending order, without its end. */
@@ -247,7 +249,7 @@ function removeRange(by: By): Run {
 
 function remove(call: Call, members: Collection, chosen: readonly Item[]): void {
   const removed = chosen.filter(({ name }) => members.remove(name));
-  if (commit(call, members)) call.reply.integer(removed.length);
+  commitCounted(call, members, removed.length);
 }
 
 /** A member that has got another score meanwhile stays, as if that write had come afterwards. */
@@ -278,9 +280,16 @@ function replyScore({ reply }: Call, value?: Value): void {
 }
 
 export const sortedSetCommands: readonly Command[] = [
-  { name: "zadd", arity: -4, keys: oneKey, list: listOfPairs, run: add() },
+  { name: "zadd", arity: -4, keys: oneKey, isCounting: true, list: listOfPairs, run: add() },
   { name: "zincrby", arity: 4, keys: oneKey, run: add("INCR") },
-  { name: "zrem", arity: -3, keys: oneKey, list: listOfItems("zset"), run: removeItems("zset") },
+  {
+    name: "zrem",
+    arity: -3,
+    keys: oneKey,
+    isCounting: true,
+    list: listOfItems("zset"),
+    run: removeItems("zset"),
+  },
   { name: "zscore", arity: 3, keys: oneKey, run: onItem("zset", replyScore) },
   { name: "zcard", arity: 2, keys: oneKey, run: countItems("zset") },
   { name: "zcount", arity: 4, keys: oneKey, run: count },
@@ -288,7 +297,7 @@ export const sortedSetCommands: readonly Command[] = [
   { name: "zrevrange", arity: -4, keys: oneKey, run: range("rank", true) },
   { name: "zrangebyscore", arity: -4, keys: oneKey, run: range("score", false) },
   { name: "zrevrangebyscore", arity: -4, keys: oneKey, run: range("score", true) },
-  { name: "zremrangebyscore", arity: 4, keys: oneKey, run: removeRange("score") },
-  { name: "zremrangebyrank", arity: 4, keys: oneKey, run: removeRange("rank") },
+  { name: "zremrangebyscore", arity: 4, keys: oneKey, isCounting: true, run: removeRange("score") },
+  { name: "zremrangebyrank", arity: 4, keys: oneKey, isCounting: true, run: removeRange("rank") },
   { name: "zscan", arity: -3, keys: oneKey, run: scanItems("zset") },
 ];

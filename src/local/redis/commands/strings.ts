@@ -77,10 +77,16 @@ function get(call: Call): void {
 }
 
 interface SetOptions {
-  condition: "NX" | "XX" | undefined;
+  condition: "NX" | "XX" | "IFEQ" | "IFNE" | undefined;
+  /** The value with which IFEQ and IFNE compare. */
+  compared?: string;
   returnsOld: boolean;
   ttl: ExpiryUnit | "KEEPTTL" | undefined;
   ttlAt: number;
+}
+
+function isComparison(word: string): word is "IFEQ" | "IFNE" {
+  return word === "IFEQ" || word === "IFNE";
 }
 
 /** As in Redis, an option may be repeated, but not contradicted. */
@@ -94,6 +100,9 @@ function readSetOptions({ args }: Call): SetOptions | undefined {
       options.ttlAt = ++index;
     } else if ((word === "NX" || word === "XX") && (options.condition ?? word) === word) {
       options.condition = word;
+    } else if (isComparison(word) && options.condition === undefined && index + 1 < args.count) {
+      options.condition = word;
+      options.compared = args.raw(++index);
     } else if (word === "GET") options.returnsOld = true;
     else if (word === "KEEPTTL" && mayBeTtl) options.ttl = word;
     else return undefined;
@@ -101,7 +110,8 @@ function readSetOptions({ args }: Call): SetOptions | undefined {
   return options;
 }
 
-function setWith(call: Call, { condition, returnsOld, ttl, ttlAt }: SetOptions): void {
+function setWith(call: Call, options: SetOptions): void {
+  const { condition, compared, returnsOld, ttl, ttlAt } = options;
   const { args, keyspace, reply } = call;
   let expiresAtMs = ttl === undefined ? 0 : undefined;
   if (ttl !== undefined && ttl !== "KEEPTTL") {
@@ -110,12 +120,15 @@ function setWith(call: Call, { condition, returnsOld, ttl, ttlAt }: SetOptions):
   }
   const slot = keyspace.locate(keyOf(call));
   const found = keyspace.exists(slot) ? slot : undefined;
-  const old = returnsOld ? found && stringOf(found) : undefined;
-  if (returnsOld && found !== undefined && old === undefined) {
+  const needsOld = returnsOld || compared !== undefined;
+  const old = needsOld ? found && stringOf(found) : undefined;
+  if (needsOld && found !== undefined && old === undefined) {
     reply.refuse("wrongType");
     return;
   }
-  const isMet = condition === undefined || (condition === "XX") === (found !== undefined);
+  const holds =
+    compared === undefined ? found !== undefined : old !== undefined && rawOf(old) === compared;
+  const isMet = condition === undefined || holds === (condition === "XX" || condition === "IFEQ");
   const isNew = condition === "NX";
   const refusal = isMet
     ? write(call, slot, { value: args.value(2), expiresAtMs, isNew })

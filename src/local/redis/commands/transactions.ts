@@ -10,7 +10,19 @@ import { attributesOf, type Slot } from "../record-layout.ts";
 /** The commands that use the index of a large key: for its size only, or for its items. */
 const counting: ReadonlySet<string> = new Set(["hlen", "scard", "zcard"]);
 const listing: ReadonlySet<string> = new Set([
-  ...["hgetall", "hkeys", "hvals", "hscan", "smembers", "sscan", "zscan", "zcount"],
+  ...[
+    "hgetall",
+    "hkeys",
+    "hvals",
+    "hscan",
+    "smembers",
+    "sscan",
+    "sinter",
+    "sunion",
+    "sdiff",
+    "zscan",
+    "zcount",
+  ],
   ...["zrange", "zrevrange", "zrangebyscore", "zrevrangebyscore"],
   ...["zremrangebyscore", "zremrangebyrank"],
 ]);
@@ -73,10 +85,12 @@ function exec(call: Call): void {
   else if (isStale) reply.nullArray();
   else {
     reply.array(transaction.queue.length);
-    for (const args of transaction.queue) {
-      reply.command = args;
-      runQueued(args, client);
-    }
+    client.readSet.atOnce(() => {
+      for (const args of transaction.queue) {
+        reply.command = args;
+        runQueued(args, client);
+      }
+    });
   }
 }
 

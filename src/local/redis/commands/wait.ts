@@ -6,7 +6,7 @@ import { limits } from "../limits.ts";
 export const waitCommand: Command = {
   name: "wait",
   arity: 3,
-  run: ({ args, client, reply, service, isQueued }) => {
+  run: ({ activity, args, client, reply, service, isQueued }) => {
     const [wanted, timeoutMs] = [args.integer(1), args.integer(2)];
     if (wanted === undefined || timeoutMs === undefined) return reply.refuse("notInteger");
     if (timeoutMs < 0) return reply.refuse("notTimeout", "ERR timeout is negative");
@@ -22,6 +22,7 @@ export const waitCommand: Command = {
         setTimeout(ask, Math.min(leftMs, limits.redisWaitRetryMs)).unref();
         return;
       }
+      activity.blocked -= 1;
       connection.reply(() => {
         client.isBlocked = false;
         reply.integer(holders);
@@ -29,6 +30,7 @@ export const waitCommand: Command = {
     };
     if (writes !== undefined) writes.wasAwaited = true;
     service.flushRenewals();
+    activity.blocked += 1;
     client.isBlocked = true;
     connection.defer();
     ask();

@@ -6,6 +6,8 @@ export interface Script {
   readonly source: string;
   /** Its first line has the flag `no-writes`. */
   readonly isReadOnly: boolean;
+  /** See `keyArgumentsOf`. */
+  readonly keyArguments: readonly number[];
 }
 
 /** The scripts that clients have sent to this node. At a limit the least recently used one goes. */

@@ -1,10 +1,10 @@
-// A script runs commands as a client does, and only on the keys that it has declared. The node has
-// leased and fetched these before the script began. For any other key it could do neither without
-// interrupting the script, so the command might read an old value or undo the write of a peer.
+// A script runs commands as a client does.
 import { Arguments } from "../arguments.ts";
 import type { ClientState } from "../client-state.ts";
 import type { Call } from "../command.ts";
+import { keyOfBytes } from "../key-ids.ts";
 import { errorReply, isError, parseReply, type Reply } from "./replies.ts";
+import { ScriptKeys } from "./script-keys.ts";
 
 /** Runs a command for a script, and returns its reply in RESP2 or RESP3. */
 export type RunCommand = (words: readonly string[], isResp3?: boolean) => Reply;
@@ -22,14 +22,20 @@ const reading: ReadonlySet<string> = new Set([
   ...["get", "mget", "strlen", "getrange", "exists", "type", "scan", "keys", "dbsize"],
   ...["ttl", "pttl", "expiretime", "pexpiretime"],
   ...["hget", "hmget", "hgetall", "hexists", "hlen", "hstrlen", "hkeys", "hvals", "hscan"],
-  ...["smembers", "sismember", "smismember", "scard", "sscan", "srandmember"],
+  ...["smembers", "sismember", "smismember", "scard", "sscan", "sinter", "sunion", "sdiff"],
   ...["zscore", "zmscore", "zcard", "zcount", "zrank", "zrevrank", "zscan"],
   ...["zrange", "zrevrange", "zrangebyscore", "zrevrangebyscore"],
 ]);
 
-export function commandsFor(call: Call, isReadOnly: boolean): RunCommand {
+/** `keyArguments`: keys that the script will use without having declared them, as bytes. */
+export function commandsFor(
+  call: Call,
+  isReadOnly: boolean,
+  keyArguments: readonly string[] = [],
+): RunCommand {
   const { reply } = call;
-  const declared = new Set(call.keys);
+  const keys = new ScriptKeys(call);
+  if (keyArguments.length > 0) keys.expect(call.keyspace.idsOf(keyArguments.map(keyOfBytes)));
   // What a command changes in this view of the client, such as its database, ends with the script.
   const client: ClientState = Object.create(call.client);
   return (words, isResp3 = false) => {
@@ -41,11 +47,14 @@ export function commandsFor(call: Call, isReadOnly: boolean): RunCommand {
     const { position } = reply;
     client.isResp3 = reply.isResp3 = isResp3;
     reply.command = Arguments.of(words);
-    call.runScripted(reply.command, client, declared);
-    reply.command = call.args;
+    try {
+      call.runScripted(reply.command, client, keys);
+    } finally {
+      reply.command = call.args;
+      reply.isResp3 = call.client.isResp3;
+    }
     const result = parseReply(reply.written().toString("latin1", position));
     reply.truncate(position);
-    reply.isResp3 = call.client.isResp3;
     return isError(result) ? errorReply(inScriptWords(result.text, name)) : result;
   };
 }

@@ -156,8 +156,10 @@ for (const [first, second, type, read, items] of [
   ["HSET k field v", "SADD k m", "+set", "SMEMBERS", ["m"]],
 ] as const) {
   test(`${first} and ${second} at once make the same key on both nodes`, async (t) => {
-    const { one, two } = virtualRedis(t);
+    // Without leases the two commands meet, as they do across a partition.
+    const { one, two, cluster } = virtualRedis(t, { isLocal: true });
     await Promise.all([one(...first.split(" ")), two(...second.split(" "))]);
+    cluster.advance(10);
     for (const ask of [one, two]) {
       assert.equal(await ask("TYPE", "k"), type);
       assert.deepEqual(sortedItems(await ask(read, "k")), items);

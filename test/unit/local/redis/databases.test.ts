@@ -5,6 +5,7 @@ import { kindNames, stringName } from "../../../../src/local/redis/record-layout
 import { storedValue } from "../../../../src/local/redis/stored-value.ts";
 import type { SessionService } from "../../../../src/local/service.ts";
 import { limits } from "../../../support/limits.ts";
+import { idOf } from "../../../support/session-id.ts";
 import { sortedItems, virtualRedis } from "../../../support/virtual-redis.ts";
 
 const forever = { idleMs: 0, absoluteMs: 0 };
@@ -54,25 +55,28 @@ test("a flush empties its database on all nodes, is logged, and spares native se
   const log = (event: string, fields: object) => void logged.push({ event, ...fields });
   const { sides, one, two, collect } = virtualRedis(t, { log });
   sides[0].service.create("native", [{ name: "user", value: "\x01" }], forever);
-  await one("SET", "sess:a", "ada");
+  await one("SET", `sess:${idOf("a")}`, "ada");
   await two("SELECT", 1);
   for (let index = 0; index < 600; index++) await two("HSET", `cache:${index}`, "f", 1);
   assert.equal(await two("FLUSHDB"), "+OK");
   await two("HSET", "cache:599", "g", 2);
-  assert.equal(await one("GET", "sess:a"), "ada");
+  assert.equal(await one("GET", `sess:${idOf("a")}`), "ada");
   await one("SELECT", 1);
   assert.deepEqual(sortedItems(await one("KEYS", "*")), ["cache:599"]);
   collect();
   assert.deepEqual(sortedItems(await one("HGETALL", "cache:599")), ["2", "g"]);
   assert.equal(await one("FLUSHALL", "ASYNC"), "+OK");
   await two("SELECT", 0);
-  assert.deepEqual([await two("GET", "sess:a"), await two("DEL", "native")], [null, ":0"]);
+  assert.deepEqual(
+    [await two("GET", `sess:${idOf("a")}`), await two("DEL", "native")],
+    [null, ":0"],
+  );
   collect();
   for (const { service } of sides) {
     assert.deepEqual(service.keys.ids("", "", 9), ["native", "sessioncast.flushes"]);
   }
-  await two("SET", "sess:a", "again");
-  assert.equal(await two("GET", "sess:a"), "again");
+  await two("SET", `sess:${idOf("a")}`, "again");
+  assert.equal(await two("GET", `sess:${idOf("a")}`), "again");
   assert.deepEqual(logged, [
     { event: "redis_flushed", database: 1, client: "" },
     { event: "redis_flushed", database: "all", client: "" },
@@ -94,27 +98,27 @@ test("a flush also hides a key that was beyond a partition", async (t) => {
 
 test("a key of the last release shows in every database until that one is flushed", async (t) => {
   const { sides, one, two, collect } = virtualRedis(t);
-  for (const key of ["sess:old", "kept"]) storeAsBefore(sides[0].service, key, "ada");
+  for (const key of [`sess:${idOf("old")}`, "kept"]) storeAsBefore(sides[0].service, key, "ada");
   await one("SELECT", 2);
-  assert.equal(await one("SET", "sess:old", "ada, saved", "XX"), "+OK");
+  assert.equal(await one("SET", `sess:${idOf("old")}`, "ada, saved", "XX"), "+OK");
   await two("SELECT", 1);
   await two("FLUSHDB");
   collect();
   assert.deepEqual([await two("GET", "kept"), await one("GET", "kept")], [null, "ada"]);
   await two("SELECT", 2);
-  assert.equal(await two("GET", "sess:old"), "ada, saved");
-  assert.equal(await two("DEL", "sess:old"), ":1");
-  await one("SET", "sess:old", "ada, late");
-  assert.equal(await one("GET", "sess:old"), null);
+  assert.equal(await two("GET", `sess:${idOf("old")}`), "ada, saved");
+  assert.equal(await two("DEL", `sess:${idOf("old")}`), ":1");
+  await one("SET", `sess:${idOf("old")}`, "ada, late");
+  assert.equal(await one("GET", `sess:${idOf("old")}`), null);
 });
 
 test("a logout in one database does not keep its key out of another", async (t) => {
   const { one } = virtualRedis(t);
-  await one("SET", "sess:a", "ada");
-  await one("DEL", "sess:a");
+  await one("SET", `sess:${idOf("a")}`, "ada");
+  await one("DEL", `sess:${idOf("a")}`);
   await one("SELECT", 1);
-  await one("SET", "sess:a", "grace");
-  assert.equal(await one("GET", "sess:a"), "grace");
+  await one("SET", `sess:${idOf("a")}`, "grace");
+  assert.equal(await one("GET", `sess:${idOf("a")}`), "grace");
 });
 
 test("with shared databases all numbers name one", async (t) => {

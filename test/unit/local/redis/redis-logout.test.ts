@@ -1,8 +1,12 @@
 /** What happens between a logout and the save of a slow request does not undo the logout. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { DroppedWriteWarnings } from "../../../../src/daemon/health/dropped-write-warnings.ts";
+import { LogoutRules } from "../../../../src/local/redis/logout-rules.ts";
+import { limits } from "../../../support/limits.ts";
 import { RedisClient } from "../../../support/redis-client.ts";
 import { serveRedis } from "../../../support/served-redis.ts";
+import { idOf } from "../../../support/session-id.ts";
 
 /** A slow request has read a session. */
 async function loggedIn(t: test.TestContext, key: string) {
@@ -16,7 +20,7 @@ async function loggedIn(t: test.TestContext, key: string) {
 }
 
 for (const key of [
-  "PHPREDIS_SESSION:a",
+  `PHPREDIS_SESSION:${idOf("a")}`,
   `sf_s${"a".repeat(26)}`,
   `app_cache_:${"aZ".repeat(20)}`,
 ]) {
@@ -38,7 +42,7 @@ for (const key of [
 }
 
 test("without a logout the later of two parallel saves counts", async (t) => {
-  const key = "PHPREDIS_SESSION:a";
+  const key = `PHPREDIS_SESSION:${idOf("a")}`;
   const { slow, quick } = await loggedIn(t, key);
   await quick.ask("SETEX", key, "3600", "quick");
   await slow.ask("SETEX", key, "3600", "slow");
@@ -46,7 +50,7 @@ test("without a logout the later of two parallel saves counts", async (t) => {
 });
 
 test("who has begun a session anew itself goes on saving it", async (t) => {
-  const key = "PHPREDIS_SESSION:a";
+  const key = `PHPREDIS_SESSION:${idOf("a")}`;
   const { slow } = await loggedIn(t, key);
   await slow.ask("DEL", key);
   await slow.ask("SET", key, "new", "NX");
@@ -55,7 +59,7 @@ test("who has begun a session anew itself goes on saving it", async (t) => {
 });
 
 test("who has begun a session, and saves it again after its logout, is late, too", async (t) => {
-  const key = "PHPREDIS_SESSION:b";
+  const key = `PHPREDIS_SESSION:${idOf("b")}`;
   const { slow, quick } = await loggedIn(t, "other");
   await slow.ask("GET", key);
   await slow.ask("SET", key, "ada");
@@ -102,7 +106,7 @@ for (const read of [
   ["MGET", "#"],
 ]) {
   test(`a session that was read by ${read[0]} does not replace the next one`, async (t) => {
-    const key = "PHPREDIS_SESSION:a";
+    const key = `PHPREDIS_SESSION:${idOf("a")}`;
     const { slow, quick } = await loggedIn(t, "other");
     await quick.ask("SET", key, "ada");
     await slow.ask(...read.map((word) => word.replace("#", key)));
@@ -114,7 +118,7 @@ for (const read of [
 }
 
 test("a new login counts, though it has lost the connection that found no session", async (t) => {
-  const key = "PHPREDIS_SESSION:a";
+  const key = `PHPREDIS_SESSION:${idOf("a")}`;
   const { server, slow, quick } = await loggedIn(t, key);
   await quick.ask("DEL", key);
   await slow.ask("GET", key);
@@ -132,9 +136,15 @@ test("under any namespace a late save of Spring does nothing, but other hashes c
     await slow.ask("HSET", key, ...fields.flatMap((field) => [field, "2"]));
     return (await slow.ask("EXISTS", key)) === ":1";
   };
-  assert.equal(await counts("shop:sessions:1", "lastAccessedTime", "sessionAttr:cart"), false);
-  assert.equal(await counts("shop:sessions:2", "lastAccessedTime", "creationTime"), true);
-  assert.equal(await counts("shop:sessions:3", "user"), true);
+  assert.equal(
+    await counts(`shop:sessions:${idOf("1")}`, "lastAccessedTime", "sessionAttr:cart"),
+    false,
+  );
+  assert.equal(
+    await counts(`shop:sessions:${idOf("2")}`, "lastAccessedTime", "creationTime"),
+    true,
+  );
+  assert.equal(await counts(`shop:sessions:${idOf("3")}`, "user"), true);
 });
 
 for (const [logoutRules, expected] of [
@@ -149,7 +159,7 @@ for (const [logoutRules, expected] of [
     const { server } = await serveRedis(t, { logoutRules });
     const client = await RedisClient.connect(server.path);
     t.after(() => client.close());
-    const keys = ["sess:1", "shop:1", "shop:x"];
+    const keys = [`sess:${idOf("1")}`, "shop:1", "shop:x"];
     for (const value of ["ada", "late"]) {
       await client.ask("DEL", ...keys);
       await client.ask("MSET", ...keys.flatMap((key) => [key, value]));
@@ -157,3 +167,71 @@ for (const [logoutRules, expected] of [
     assert.deepEqual(await client.ask("MGET", ...keys), { type: "*", items: expected });
   });
 }
+
+const uuid = "0b7e4c1a-52d9-4f36-a8e0-9c3d71f5b624";
+const mixed = (length: number) => "q7ZKx-4Tm_9BwE".repeat(8).slice(0, length);
+
+test("a default rule asks for the prefix of a library and for the form of its ids", () => {
+  const rules = new LogoutRules();
+  const expected = {
+    never: [
+      ...[`sess:${mixed(32)}`, `sess:${uuid}`, `sess:${mixed(21)}`, `koa:sess:${mixed(32)}`],
+      ...[`scs:session:${mixed(43)}`, `shiro:session:${uuid}`, `session:${mixed(43)}`],
+      ...[`rack:session:2::${idOf(1)}${idOf(2)}`, `:1:django.contrib.sessions.cache${idOf(1)}`],
+      `shop:1:django.contrib.sessions.cached_db${idOf(1)}`,
+    ],
+    spring: [`spring:session:sessions:${uuid}`],
+    pool: [`session_${"A2".repeat(26)}`, `session:${idOf(1)}${idOf(2)}`],
+    connection: [`PHPREDIS_SESSION:${"v".repeat(26)}`, `ci_session:10.0.0.1:${idOf(1)}`],
+    off: [
+      ...["session:1000", `session:${uuid}`, "session:ada@example.com", `session:user:${uuid}`],
+      ...[`session_key:${mixed(28)}`, `session_token:${mixed(43)}`, "session_count", "sess:42"],
+      ...["sess:507f1f77bcf86cd799439011", "sess:1234567890123456789", `sess:user:${uuid}`],
+      ...[
+        "sess:shopping_cart_of_user_42",
+        "sess:ada.lovelace.1815@example.com",
+        "sf_search_results_of_the_shop",
+      ],
+      ...[
+        `sess:${mixed(32)}:lock`,
+        `sess:${mixed(32)}_LOCK`,
+        `spring:session:sessions:expires:${uuid}`,
+      ],
+      ...["laravel_cache_:getAllActiveProductCategoriesForHomePage", "PHPREDIS_SESSION:admin"],
+      `sessioncast:moved:0::1:django.contrib.sessions.cache${idOf(1)}`,
+    ],
+  };
+  for (const [rule, keys] of Object.entries(expected)) {
+    for (const key of keys) assert.equal(rules.ruleOf(key), rule, key);
+  }
+  assert(rules.isSession("session:1000") && rules.belongsToSessions("session:1000"));
+});
+
+test("a transaction or script that deletes a session may write it again", async (t) => {
+  const key = `sess:${uuid}`;
+  const { quick, slow } = await loggedIn(t, key);
+  for (const line of ["MULTI", `DEL ${key}`, `SET ${key} queued`, "EXEC"]) {
+    await quick.ask(...line.split(" "));
+  }
+  assert.equal(await quick.ask("GET", key), "queued");
+  const rotate = "redis.call('del', KEYS[1]) redis.call('set', KEYS[1], 'scripted')";
+  await quick.ask("EVAL", rotate, "1", key);
+  assert.equal(await quick.ask("GET", key), "scripted");
+  await quick.ask("DEL", key);
+  for (const line of ["MULTI", `SET ${key} late`, "EXEC"]) await quick.ask(...line.split(" "));
+  assert.equal(await slow.ask("GET", key), null);
+});
+
+test("a dropped write is named by its rule and prefix, with a remedy once it repeats", async (t) => {
+  const key = `shiro:session:${uuid}`;
+  const { server, quick, slow } = await loggedIn(t, key);
+  const warnings = new DroppedWriteWarnings();
+  const look = (nowMs = 0) => warnings.look(server.databases.dropped.all, nowMs)[0]?.text ?? "";
+  await quick.ask("DEL", key);
+  assert.equal(look(), "");
+  await slow.ask("SET", key, "late");
+  assert.match(look(), /: rule never on shiro:session:\* \(1\)$/);
+  await slow.ask("SET", key, "later");
+  assert.match(look(), /\(2\)\. If .* add off=shiro:session:\* to local.redisLogoutRules$/);
+  assert.equal(look(limits.refusalWarningMs), "");
+});

@@ -113,16 +113,6 @@ test("a script has no files, processes, modules or bytecode", async (t) => {
   assert.match(String(await run("return select(2, loadstring('\\27Lua'))")), /binary chunk/);
 });
 
-test("a command on a key that the script has not declared is refused, and counted", async (t) => {
-  const { client, run, counters } = await open(t);
-  await client.ask("MSET", "a", "1", "b", "2");
-  const reply = await run("return redis.call('del', KEYS[1], 'b')", "a");
-  assert(String(reply).startsWith(`-${refusals.keyUndeclared}`), String(reply));
-  assert.equal(await run("return redis.pcall('get', 'b')"), `-${refusals.keyUndeclared}`);
-  assert.equal(counters.keyUndeclared, 2);
-  assert.deepEqual(await run("return redis.call('mget', 'a', 'b')", "b", "a"), list("1", "2"));
-});
-
 test("a script that is too long or does not compile is not kept", async (t) => {
   const { client } = await open(t);
   const [long, wrong] = [" ".repeat(limits.scriptBytesMax + 1), "return return"];
@@ -139,7 +129,8 @@ test("a full cache drops the script that was used longest ago", () => {
     [limits.scriptCacheBytesMax / long, long],
   ] as const) {
     const cache = new ScriptCache();
-    const add = (sha: string) => cache.add({ sha, source: " ".repeat(bytes), isReadOnly: false });
+    const add = (sha: string) =>
+      cache.add({ sha, source: " ".repeat(bytes), isReadOnly: false, keyArguments: [] });
     for (let index = 0; index < count; index++) add(String(index));
     cache.get("0");
     add("new");

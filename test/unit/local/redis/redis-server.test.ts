@@ -9,6 +9,7 @@ import { limits } from "../../../support/limits.ts";
 import { RedisClient } from "../../../support/redis-client.ts";
 import { encodeCommand, type RedisReply, ReplyReader } from "../../../support/redis-replies.ts";
 import { serveRedis } from "../../../support/served-redis.ts";
+import { idOf } from "../../../support/session-id.ts";
 import { eventually } from "../../../support/sidecar-process.ts";
 
 const list = (...items: RedisReply[]): RedisReply => ({ type: "*", items });
@@ -192,7 +193,7 @@ test("after a logout a plain write counts only where the id may be used again", 
     return kept[0];
   };
   const ids = (prefix: string, end = "") =>
-    [`${prefix}1${end}`, `${prefix}2${end}`] as [string, string];
+    [prefix + idOf(1) + end, prefix + idOf(2) + end] as [string, string];
   const [a, b] = ids("sess:");
   assert.deepEqual([await afterLogout(a, false), await afterLogout(b, true)], [false, false]);
   const [c, d] = ids("PHPREDIS_SESSION:");
@@ -206,7 +207,7 @@ test("after a logout a plain write counts only where the id may be used again", 
 test("where a library has a pool, it is enough that one of its connections was told", async (t) => {
   const { server } = await serveRedis(t);
   const [one, other] = [await connected(t, server.path), await connected(t, server.path)];
-  for (const key of ["session_1", "session:1"]) {
+  for (const key of [`session_${"A2".repeat(26)}`, `session:${"B7".repeat(52)}`]) {
     await one.ask("SET", key, "old");
     await one.ask("DEL", key);
     assert.equal(await one.ask("SETEX", key, "9", "late"), "+OK");
@@ -221,17 +222,17 @@ test("where a library has a pool, it is enough that one of its connections was t
 test("a hash that was destroyed does not come back by its fields", async (t) => {
   const { server } = await serveRedis(t);
   const client = await connected(t, server.path);
-  const save = ["HMSET", "spring:session:sessions:1", "creationTime", "1"];
+  const save = ["HMSET", `spring:session:sessions:${idOf("1")}`, "creationTime", "1"];
   assert.equal(await client.ask(...save), "+OK");
-  assert.equal(await client.ask("DEL", "spring:session:sessions:1"), ":1");
+  assert.equal(await client.ask("DEL", `spring:session:sessions:${idOf("1")}`), ":1");
   assert.equal(await client.ask(...save), "+OK");
-  assert.equal(await client.ask("EXISTS", "spring:session:sessions:1"), ":0");
+  assert.equal(await client.ask("EXISTS", `spring:session:sessions:${idOf("1")}`), ":0");
 });
 
 test("a late change of a Spring session does not begin half a session", async (t) => {
   const { server } = await serveRedis(t);
   const client = await connected(t, server.path);
-  const key = "spring:session:sessions:1";
+  const key = `spring:session:sessions:${idOf("1")}`;
   assert.equal(await client.ask("HMSET", key, "lastAccessedTime", "2"), "+OK");
   assert.equal(await client.ask("EXISTS", key), ":0");
   await client.ask("HMSET", key, "creationTime", "1");
@@ -242,7 +243,7 @@ test("a late change of a Spring session does not begin half a session", async (t
 test("an empty session of who found none does not replace one that arrives", async (t) => {
   const { server } = await serveRedis(t);
   const [early, other] = [await connected(t, server.path), await connected(t, server.path)];
-  const key = "PHPREDIS_SESSION:1";
+  const key = `PHPREDIS_SESSION:${idOf("1")}`;
   assert.equal(await early.ask("GET", key), null);
   await other.ask("SETEX", key, "9", "user");
   assert.equal(await early.ask("SETEX", key, "9", ""), "+OK");

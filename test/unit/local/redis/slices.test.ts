@@ -11,6 +11,7 @@ import { useLimits } from "../../../support/limits.ts";
 import { LoneReplica } from "../../../support/lone-replica.ts";
 import { allReplies, encodeCommand, ReplyReader } from "../../../support/redis-replies.ts";
 import { ReplicaService } from "../../../support/replica-service.ts";
+import { idOf } from "../../../support/session-id.ts";
 import { sortedItems } from "../../../support/virtual-redis.ts";
 
 const names = (count: number) => Array.from({ length: count }, (_, at) => `n${at}`);
@@ -163,8 +164,8 @@ test("a long command goes on when its client has closed", async (t) => {
 test("the first save of a session of Spring is not cut, whatever comes first in it", async (t) => {
   const { one } = served(t);
   const fields = all.flatMap((name) => [`sessionAttr:${name}`, "1"]);
-  await one.ask("HSET", "spring:session:sessions:a", ...fields, "creationTime", "1");
-  assert.equal(await one.ask("HLEN", "spring:session:sessions:a"), ":41");
+  await one.ask("HSET", `spring:session:sessions:${idOf("a")}`, ...fields, "creationTime", "1");
+  assert.equal(await one.ask("HLEN", `spring:session:sessions:${idOf("a")}`), ":41");
 });
 
 test("the parts of a write to a large set share few pages", async (t) => {

@@ -1,6 +1,7 @@
 /** A key ends when Redis would end it, on every node. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
+import { idOf } from "../../../support/session-id.ts";
 import { virtualRedis } from "../../../support/virtual-redis.ts";
 
 test("a key ends at its millisecond on both nodes, also after it was prolonged a little", async (t) => {
@@ -55,7 +56,7 @@ test("the native socket keeps the TTL of a key, unless it names an idle time", a
 
 test("a DEL of a missing key spares one that another node makes afterwards", async (t) => {
   const { cluster, sides, one, two } = virtualRedis(t);
-  for (const key of ["cache:menu", "job:lock", "PHPREDIS_SESSION:a"]) {
+  for (const key of ["cache:menu", "job:lock", `PHPREDIS_SESSION:${idOf("a")}`]) {
     await one("DEL", key);
     await two("GET", key);
     assert.equal(await two("SET", key, "new", "EX", 600), "+OK");
@@ -68,10 +69,13 @@ test("a DEL of a missing key spares one that another node makes afterwards", asy
 test("a DEL in a partition ends the older key of the other side", async (t) => {
   const { cluster, one, two } = virtualRedis(t);
   cluster.linked = () => false;
-  await two("SET", "sess:a", "ada");
+  await two("SET", `sess:${idOf("a")}`, "ada");
   cluster.advance(10_000);
-  await one("DEL", "sess:a");
+  await one("DEL", `sess:${idOf("a")}`);
   cluster.linked = () => true;
   cluster.advance(30_000);
-  assert.deepEqual([await one("GET", "sess:a"), await two("GET", "sess:a")], [null, null]);
+  assert.deepEqual(
+    [await one("GET", `sess:${idOf("a")}`), await two("GET", `sess:${idOf("a")}`)],
+    [null, null],
+  );
 });

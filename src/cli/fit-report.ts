@@ -1,0 +1,83 @@
+/** What `import --check` prints. */
+import type { Fit, KeyGroup } from "../migration/check-fit.ts";
+import type { MissingCommand } from "../migration/command-usage.ts";
+import { formatSize, printable } from "./output/format.ts";
+import { formatTable } from "./output/table.ts";
+
+const mebi = 1_048_576;
+/** Further groups are summed up in one row. */
+const rowsMax = 20;
+/** A node that is fuller than this warns, and the keys will grow. */
+const fullShare = 2 / 3;
+
+export function hasToStay({ groups, missing }: Fit): boolean {
+  return (
+    groups.some(({ obstacles }) => obstacles.size > 0) ||
+    (Array.isArray(missing) && missing.length > 0)
+  );
+}
+
+export function describeFit({ groups, isExact, missing }: Fit): string {
+  const moving = groups.filter(({ obstacles }) => obstacles.size === 0);
+  const staying = groups.filter(({ obstacles }) => obstacles.size > 0);
+  const bytes = sumOf(moving, "bytes");
+  const bytesMax = Math.max(2, Math.ceil(bytes / fullShare / mebi));
+  return [
+    section("Keys that move", moving, "MEMORY", (some) => formatSize(sumOf(some, "bytes"))),
+    section("Keys that must stay on Redis", staying, "BECAUSE OF", (some) =>
+      namesOf(some, "obstacles"),
+    ),
+    describeCommands(missing),
+    `Each node needs about ${formatSize(bytes)} for the keys that move. Let sessions.bytesMax be ` +
+      `${bytesMax} MiB at least, which leaves room to grow.`,
+    ...(isExact ? [] : ["Counts and sizes are estimated from a sample, which may miss rare keys."]),
+  ].join("\n\n");
+}
+
+function section(
+  title: string,
+  groups: readonly KeyGroup[],
+  lastTitle: string,
+  lastOf: (some: readonly KeyGroup[]) => string,
+): string {
+  if (groups.length === 0) return `${title}: none`;
+  const row = (prefix: string, database: string, some: readonly KeyGroup[]) => [
+    ...[prefix, database, namesOf(some, "types")],
+    ...[String(Math.round(sumOf(some, "keys"))), lastOf(some)],
+  ];
+  const rows = groups.slice(0, rowsMax).map((group) => {
+    const prefix = group.prefix === "" ? "(no prefix)" : `${printable(group.prefix)}*`;
+    return row(prefix, String(group.database), [group]);
+  });
+  if (groups.length > rowsMax) rows.push(row("(others)", "", groups.slice(rowsMax)));
+  const columns = [{ title: "KEYS" }, { title: "DB" }, { title: "TYPES" }];
+  const last = [{ title: "COUNT", align: "right" } as const, { title: lastTitle }];
+  return `${title}\n${formatTable([...columns, ...last], rows)}`;
+}
+
+function describeCommands(missing: Fit["missing"]): string {
+  const title = "Commands that must stay on Redis";
+  if (typeof missing === "string") {
+    return `${title}: not known, since the server does not show its command statistics (${printable(missing)})`;
+  }
+  if (missing.length === 0) return `${title}: none since its statistics began`;
+  const rowOf = ({ name, calls, use }: MissingCommand) => [printable(name), String(calls), use];
+  const columns = [
+    { title: "COMMAND" },
+    { title: "CALLS", align: "right" } as const,
+    { title: "USE" },
+  ];
+  return (
+    `${title}\n${formatTable(columns, missing.map(rowOf))}\n` +
+    "Give the part of the app that sends them a connection of its own to Redis. Some libraries " +
+    "report success when such a command is refused, and lose the job."
+  );
+}
+
+function sumOf(groups: readonly KeyGroup[], field: "keys" | "bytes"): number {
+  return groups.reduce((sum, group) => sum + group[field], 0);
+}
+
+function namesOf(groups: readonly KeyGroup[], field: "types" | "obstacles"): string {
+  return printable([...new Set(groups.flatMap((group) => [...group[field]]))].sort().join(", "));
+}

@@ -1,0 +1,98 @@
+import { Feature } from "../../protocol/features.ts";
+import type { BootId } from "../../protocol/frames.ts";
+import type { Peer } from "../membership/peer.ts";
+import type { PeerTable } from "../membership/peer-table.ts";
+import { limits } from "./limits.ts";
+
+const bytesOf = (text: string) => Uint8Array.from(text, (letter) => letter.charCodeAt(0));
+
+export const questionChannel = bytesOf("\0question");
+
+const Kind = { question: 1, answer: 2 } as const;
+/** The kind, the number of the question, and the boot id of the node that asks, in hex. */
+const headBytes = 29;
+const bootAt = 5;
+
+interface Open {
+  readonly awaited: Set<Peer>;
+  readonly answers: Uint8Array[];
+  readonly untilMs: number;
+  readonly done: (answers: readonly Uint8Array[]) => void;
+}
+
+interface Parts {
+  readonly boot: BootId;
+  readonly peers: PeerTable;
+  /** Sends a message on `questionChannel`. */
+  send(text: Uint8Array, nowMs: number): void;
+}
+
+/** Asks all peers for what only they know, such as the number of their subscribers. */
+export class Questions {
+  readonly #parts: Parts;
+  readonly #open = new Map<number, Open>();
+  #last = 0;
+  #answer = (_question: Uint8Array): Uint8Array => new Uint8Array(0);
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  answerWith(answer: (question: Uint8Array) => Uint8Array): void {
+    this.#answer = answer;
+  }
+
+  /**
+   * Calls back, at once or within a tick, when each peer has answered, is down, or has had its time.
+   * Returns false, and never calls back, if a peer lacks the feature.
+   */
+  ask(question: Uint8Array, nowMs: number, done: Open["done"]): boolean {
+    const { boot, peers } = this.#parts;
+    const awaited = new Set(peers.up());
+    const isUnable = ({ features = Feature.questions }: Peer) =>
+      (features & Feature.questions) === 0;
+    if ([...awaited].some(isUnable)) return false;
+    if (awaited.size === 0) done([]);
+    else {
+      this.#last = (this.#last + 1) >>> 0;
+      const untilMs = nowMs + limits.questionMsMax;
+      this.#open.set(this.#last, { awaited, answers: [], untilMs, done });
+      this.#send(Kind.question, this.#last, boot, question, nowMs);
+    }
+    return true;
+  }
+
+  receive(peer: Peer, text: Uint8Array, nowMs: number): void {
+    if (text.length < headBytes) return;
+    const number = new DataView(text.buffer, text.byteOffset).getUint32(1);
+    const content = text.subarray(headBytes);
+    const asker = String.fromCharCode(...text.subarray(bootAt, headBytes));
+    if (text[0] === Kind.question) {
+      this.#send(Kind.answer, number, peer.boot, this.#answer(content), nowMs);
+    } else if (text[0] === Kind.answer && asker === this.#parts.boot) {
+      const open = this.#open.get(number);
+      if (open?.awaited.delete(peer)) open.answers.push(content);
+    }
+  }
+
+  get dueMs(): number {
+    return this.#open.values().next().value?.untilMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  tick(nowMs: number): void {
+    for (const [number, { awaited, answers, untilMs, done }] of this.#open) {
+      if (nowMs < untilMs && [...awaited].some(({ state }) => state === "up")) continue;
+      this.#open.delete(number);
+      done(answers);
+    }
+  }
+
+  #send(kind: number, number: number, asker: BootId, content: Uint8Array, nowMs: number): void {
+    const text = new Uint8Array(headBytes + content.length);
+    text[0] = kind;
+    new DataView(text.buffer).setUint32(1, number);
+    text.set(bytesOf(asker), bootAt);
+    text.set(content, headBytes);
+    this.#parts.send(text, nowMs);
+  }
+}

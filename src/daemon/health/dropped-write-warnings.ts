@@ -1,0 +1,29 @@
+import type { DroppedWrite } from "../../local/redis/dropped-writes.ts";
+import { limits } from "../limits.ts";
+import { RecentCounts } from "./recent-counts.ts";
+import type { Warning } from "./warnings.ts";
+
+type Dropped = Readonly<DroppedWrite>;
+
+/** Warns of writes that a logout rule has dropped. One is the rule at work; more may be a wrong rule. */
+export class DroppedWriteWarnings {
+  readonly #recent = new RecentCounts<Dropped>();
+
+  look(all: readonly Dropped[], nowMs: number): Warning[] {
+    const shown = this.#recent.among(all, nowMs).reverse().slice(0, limits.refusedShownMax);
+    if (shown.length === 0) return [];
+    const list = shown.map(({ rule, keys, count }) => `rule ${rule} on ${keys} (${count})`);
+    const repeated = shown.find(({ count }) => count > 1);
+    const remedy = repeated
+      ? `. If your app writes such a key again on purpose, add off=${repeated.keys} to ` +
+        "local.redisLogoutRules"
+      : "";
+    const text =
+      "writes to deleted sessions were answered with OK and dropped, so that a slow request " +
+      `does not undo a logout: ${list.join(", ")}${remedy}`;
+    // The log has the first, the first repetition, and each further digit of a count.
+    const step = (count: number) => (count > 1 ? String(count).length : 0);
+    const about = shown.map(({ rule, keys, count }) => `${rule} ${keys} ${step(count)}`);
+    return [{ code: "writes_dropped", text, about }];
+  }
+}

@@ -1,0 +1,50 @@
+import { LeaseNeeded } from "../claims.ts";
+import type { Call } from "../command.ts";
+import { limits } from "../limits.ts";
+
+/**
+ * The node has leased and fetched the declared keys of a script, but the script may use any other. It
+ * cannot wait, and its writes cannot be taken back. So it begins again with a wider lease as long as it
+ * has written nothing. Later it goes on with what is in memory, unless that is in doubt.
+ */
+export class ScriptKeys {
+  readonly #script: Call;
+  readonly #leased: ReadonlySet<string>;
+  readonly #unleased = new Set<string>();
+  /** Earlier commands of a transaction may have written. */
+  #hasWritten: boolean;
+
+  constructor(script: Call) {
+    this.#script = script;
+    this.#leased = new Set(script.ids);
+    this.#hasWritten = script.isQueued;
+  }
+
+  /** The script is likely to use these, maybe after its first write. */
+  expect(ids: readonly string[]): void {
+    if (!this.#hasWritten) for (const id of ids) if (!this.#leased.has(id)) this.#unleased.add(id);
+  }
+
+  /** Call it before each command. Returns false if that cannot run, or throws `LeaseNeeded`. */
+  admit(ids: readonly string[], isWrite: boolean): boolean {
+    const { service, restarts } = this.#script;
+    const others = ids.filter((id) => !this.#leased.has(id));
+    const doubted = others.filter((id) => service.check(id) !== undefined);
+    if (!this.#hasWritten) {
+      for (const id of others) this.#unleased.add(id);
+      const fetches = doubted.length > 0 && restarts < limits.scriptFetchesMax;
+      const leases = isWrite && this.#unleased.size > 0 && restarts < limits.scriptLeasesMax;
+      if (fetches || leases) throw new LeaseNeeded([...this.#unleased]);
+    }
+    // The next call of the script finds them.
+    if (doubted.length > 0) service.resolve(doubted, "read", () => {});
+    this.#hasWritten ||= isWrite;
+    return doubted.length === 0;
+  }
+}
+
+/** The places in ARGV that a script plainly uses as keys, as Laravel does for the set of a tag. */
+export function keyArgumentsOf(text: string): number[] {
+  const calls = text.matchAll(/call\s*\(\s*["'](?!publish)\w+["']\s*,\s*ARGV\[(\d+)\]\s*[,)]/gi);
+  return [...new Set(Array.from(calls, ([, place]) => Number(place) - 1))];
+}

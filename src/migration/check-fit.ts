@@ -1,0 +1,80 @@
+/** Finds out before a move what of a Redis would fit sessioncast. It changes nothing on either side. */
+import type { Redis } from "ioredis";
+import { OperatorError } from "../base/operator-error.ts";
+import { databaseCount } from "../local/redis/key-ids.ts";
+import { type MissingCommand, missingCommands } from "./command-usage.ts";
+import { type Endpoint, reasonOf } from "./endpoint.ts";
+import { type Sample, sampleKeys, tooLarge } from "./key-sample.ts";
+
+/** The keys of one database with one prefix. */
+export interface KeyGroup {
+  readonly database: number;
+  readonly prefix: string;
+  readonly types: Set<string>;
+  keys: number;
+  bytes: number;
+  /** Why the keys stay on Redis. One list is enough, since a queue needs the hashes beside it. */
+  readonly obstacles: Set<string>;
+}
+
+export interface Fit {
+  /** The largest come first. */
+  readonly groups: readonly KeyGroup[];
+  /** Whether each key was looked at. */
+  readonly isExact: boolean;
+  /** Or the reason why the server does not tell. */
+  readonly missing: readonly MissingCommand[] | string;
+}
+
+/** `database`: undefined for all that have keys. */
+export async function checkFit(
+  redis: Endpoint,
+  database: number | undefined,
+  pattern: string,
+): Promise<Fit> {
+  try {
+    const servers = await redis.primaries(0);
+    const missing = await Promise.all(servers.map((each) => each.info("commandstats"))).then(
+      (reports) => (reports.join().includes("cmdstat_") ? missingCommands(reports) : "it has none"),
+      reasonOf,
+    );
+    const groups = new Map<string, KeyGroup>();
+    let isExact = true;
+    for (const number of database === undefined ? await databasesOf(servers) : [database]) {
+      for (const connection of await redis.primaries(number)) {
+        // Redis 7.2 and later then leave the order of eviction alone.
+        await connection.call("CLIENT", "NO-TOUCH", "ON").catch(() => {});
+        const sample = await sampleKeys(connection, pattern);
+        isExact &&= sample.weight === 1;
+        addTo(groups, number, sample);
+      }
+    }
+    return { groups: [...groups.values()].sort((a, b) => b.keys - a.keys), isExact, missing };
+  } catch (error) {
+    throw error instanceof OperatorError ? error : redis.failure(error);
+  } finally {
+    redis.close();
+  }
+}
+
+async function databasesOf(servers: readonly Redis[]): Promise<number[]> {
+  const reports = await Promise.all(servers.map((each) => each.info("keyspace")));
+  const lines = reports.join("\n").matchAll(/^db(\d+):/gm);
+  return [...new Set(Array.from(lines, ([, number]) => Number(number)))];
+}
+
+function addTo(groups: Map<string, KeyGroup>, database: number, { keys, weight }: Sample): void {
+  for (const { prefix, type, bytes, obstacle } of keys) {
+    // One large value says nothing of the keys beside it, and nor does a list among keys without a prefix.
+    const isApart = obstacle !== undefined && (prefix === "" || obstacle === tooLarge);
+    const name = `${database} ${isApart} ${prefix}`;
+    const empty = { database, prefix, types: new Set<string>(), keys: 0, bytes: 0 };
+    const group = groups.get(name) ?? { ...empty, obstacles: new Set<string>() };
+    groups.set(name, group);
+    group.types.add(type);
+    group.keys += weight;
+    group.bytes += weight * bytes;
+    if (obstacle !== undefined) group.obstacles.add(obstacle);
+    if (database >= databaseCount) group.obstacles.add(`a database above ${databaseCount - 1}`);
+  }
+}
