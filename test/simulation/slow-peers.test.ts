@@ -53,6 +53,15 @@ test("a healthy cluster measures nobody", () => {
   assert.equal(sum(cluster, "echoes"), before);
 });
 
+test("nodes that write nothing confirm a report of a slow peer within a second", () => {
+  const cluster = new CalmCluster(4);
+  moveAway(cluster, [3], 20);
+  const writer = cluster.nodes.slice(0, 1);
+  for (let step = 0; step < 50 && verdicts(cluster)[0] === ""; step++) work(cluster, 100, writer);
+  work(cluster, 1_000, writer);
+  assert.deepEqual(verdicts(cluster), ["3", "3", "3", ""]);
+});
+
 test("a zone 5 ms away is normal", () => {
   const cluster = new CalmCluster(3);
   moveAway(cluster, [2], 5);

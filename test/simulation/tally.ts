@@ -29,6 +29,8 @@ const bounds = {
   consistency: { readsMin: 200, commandsMin: 150, readsExcusedMax: 0.05, commandsExcusedMax: 0.25 },
   // A deaf, mute or distant node is out of reach for half of its run.
   slow: { readsMin: 100, commandsMin: 50, readsExcusedMax: 0.05, commandsExcusedMax: 0.5 },
+  // Among seeds of only these kinds, such a node is cut off in each.
+  oneWay: { readsMin: 100, commandsMin: 50, readsExcusedMax: 0.12, commandsExcusedMax: 0.5 },
   backing: { readsMin: 200, commandsMin: 100, readsExcusedMax: 0.05, commandsExcusedMax: 0 },
 } satisfies Record<string, Bounds>;
 
@@ -36,7 +38,8 @@ const bounds = {
 export function whyUnproven(tallies: readonly Tally[], wishes: Wishes): string | undefined {
   if (tallies.length < seedsPerVerdict) return undefined;
   const kind = (["backing", "slow", "consistency"] as const).find((name) => wishes[name]);
-  const bound = bounds[kind ?? "swarm"];
+  const bound =
+    bounds[wishes.slow === "deaf" || wishes.slow === "mute" ? "oneWay" : (kind ?? "swarm")];
   const sum = (name: keyof Tally) => tallies.reduce((total, tally) => total + tally[name], 0);
   for (const name of ["reads", "commands"] as const) {
     const [judged, excused] = [sum(name), sum(`${name}Excused`)];

@@ -22,7 +22,7 @@ export const limits = {
   slowPenaltyMs: 300,
   referenceFactor: 2,
   steadyMs: 2_000,
-  /** A peer is also slow if it stalls twice within this time, with the lower penalty. */
+  /** A peer is also slow with the lower penalty, if it stalls twice within this time or is reported. */
   stallPenaltyMs: 100,
   stallMemoryMs: 30_000,
   /** How long a peer stays slow after its last late reply. Each relapse doubles it. */

@@ -34,9 +34,14 @@ export class Penalty {
     this.#isJudged = false;
   }
 
-  /** Compares the score with that of the other peers, if a reply was late since the last call. */
-  judge(reference: number, nowMs: number): void {
-    if (this.#isJudged) return;
+  /**
+   * Compares the score with that of the other peers, if a reply was late since the last call. In a large
+   * cluster each node has few writes to notice a slow peer by. So less is enough if another node has
+   * reported it, as independent suspicions shorten the timeout in Lifeguard.
+   */
+  judge(reference: number, isReported: boolean, nowMs: number): void {
+    const isConfirmable = isReported && !this.isSlow(nowMs);
+    if (this.#isJudged && !isConfirmable) return;
     this.#isJudged = true;
     const usual = limits.referenceFactor * reference;
     // A long fault must not take long to fade.
@@ -45,8 +50,9 @@ export class Penalty {
     const isSteady = this.isSlow(nowMs) || this.lateMs >= this.#episodeMs + limits.steadyMs;
     const stallsAgain =
       this.#stallMs === this.lateMs && this.#stallMs >= this.#firstStallMs + limits.steadyMs;
-    const least = stallsAgain ? limits.stallPenaltyMs : limits.slowPenaltyMs;
-    if (excess < least || !(isSteady || stallsAgain)) return;
+    const isEvident = stallsAgain || (isConfirmable && nowMs < this.lateMs + limits.steadyMs);
+    const least = isEvident ? limits.stallPenaltyMs : limits.slowPenaltyMs;
+    if (excess < least || !(isSteady || isEvident)) return;
     if (!this.isSlow(nowMs)) {
       const isRelapse = nowMs < this.#slowUntilMs + limits.relapseMs;
       this.#holdMs = isRelapse ? Math.min(2 * this.#holdMs, limits.holdMsMax) : limits.holdMs;

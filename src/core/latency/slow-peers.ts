@@ -140,7 +140,9 @@ export class SlowPeers {
     if (peers.length < 2) return;
     for (const peer of peers) {
       const others = peers.flatMap((other) => (other === peer ? [] : other.penalty.at(nowMs)));
-      peer.penalty.judge(Math.max(this.#background.at(nowMs), lowerMedian(others)), nowMs);
+      const reference = Math.max(this.#background.at(nowMs), lowerMedian(others));
+      const isReported = this.reports.reporters("slow", peer.boot).some(({ isSlow }) => !isSlow);
+      peer.penalty.judge(reference, isReported, nowMs);
     }
   }
 
