@@ -56,5 +56,7 @@ export function impair(shell: Shell, node: SimNode, fault: Fault): void {
     for (const link of [...inward, ...outward]) network.slow.set(link, from(15, 300));
   } else if (kind === "lossy") {
     for (const link of [...inward, ...outward]) network.lossy.set(link, from(0.12, 0.4));
+    // Until the node is found slow, it returns after each loss, and the next may delay a write again.
+    faults.changedMs = shell.nowMs + settlesMsOf(fault);
   } else for (const link of kind === "deaf" ? inward : outward) network.blocked.add(link);
 }

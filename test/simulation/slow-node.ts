@@ -55,6 +55,11 @@ export class SlowNode {
     this.#next();
   }
 
+  /** The manual allows 7 s in which the writes of a deaf node are asked of the others. */
+  #mayAskHealthy(sentMs: number): boolean {
+    return this.#impairment.kind === "deaf" && sentMs < impairedFromMs + 7_000;
+  }
+
   #next(): void {
     const { nowMs, options } = this.#shell;
     if (nowMs >= options.chaosMs) return;
@@ -73,7 +78,8 @@ export class SlowNode {
       const fact = () =>
         `${node.label} replies ${reply} to a ${kind} of ${sentMs} ms after ${ms} ms`;
       hold(reply === "done", "healthy-nodes-serve", fact);
-      hold(kind !== "read" || ms === 0, "healthy-nodes-read-locally", fact);
+      const isLocal = ms === 0 || (this.#mayAskHealthy(sentMs) && ms <= p95(this.#before.lock));
+      hold(kind !== "read" || isLocal, "healthy-nodes-read-locally", fact);
       this.#after[kind].push(ms);
     });
     // Some ids are new, and so is each lock.

@@ -25,6 +25,8 @@ interface Follower {
   claimedMs: number;
   /** When the claim was sent that its latest consent answers. */
   consentMs: number;
+  /** When it has last sent a request that names this term, by its own clock. */
+  followedMs: number;
   askDueMs: number;
   tries: number;
   /** Until when it may lack a write that was made under a lease. */
@@ -111,8 +113,12 @@ export class Coordinator {
   }
 
   onAcquire(from: BootId, acquire: Acquire, nowMs: number): void {
-    if (acquire.term === 0 && this.#term?.followers.get(from)?.hasConsented) this.resign();
+    const follower = this.#term?.followers.get(from);
+    // A request that was overtaken does not show that its sender has followed another node since.
+    const isNew = follower?.hasConsented && acquire.sentMs > follower.followedMs;
+    if (acquire.term === 0 && isNew) this.resign();
     if (this.#term?.number !== acquire.term) return;
+    if (follower !== undefined) follower.followedMs = Math.max(follower.followedMs, acquire.sentMs);
     const { table } = this.#term;
     if (acquire.isPartial) this.#beCautious(nowMs);
     for (const ticket of acquire.released) table.remove(from, ticket);
@@ -174,6 +180,7 @@ export class Coordinator {
       heardMs: nowMs,
       claimedMs: nowMs,
       consentMs: Number.NEGATIVE_INFINITY,
+      followedMs: Number.NEGATIVE_INFINITY,
       askDueMs: nowMs,
       tries: 0,
       missedUntilMs: Number.NEGATIVE_INFINITY,
