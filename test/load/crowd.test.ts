@@ -59,7 +59,7 @@ test("watches that nobody reads take no more than all may have", async (t) => {
   }
   await eventually(async () => (await sidecar.stats()).local.watching === 30, "they watch");
   for (let round = 0; ; round++) {
-    const writes = Array.from({ length: 256 }, () => client.set("s", { round }));
+    const writes = Array.from({ length: 256 }, (_, at) => client.set("s", { round, at }));
     await Promise.all(writes);
     const { backlogBytes = 0, clientsCrowdedOut = 0 } = (await sidecar.stats()).local;
     assert(backlogBytes <= limits.localHeldBytesMax, `${backlogBytes} octets wait`);

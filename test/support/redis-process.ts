@@ -8,7 +8,7 @@ import type { LabHost } from "./network-lab.ts";
 import { eventually } from "./sidecar-process.ts";
 
 /** Another server of this protocol can be named, such as `valkey-server`. */
-const program = process.env.SESSIONCAST_TEST_REDIS ?? "redis-server";
+const program = process.env.TEST_REDIS ?? "redis-server";
 
 /** What to say where there is none; false: there is one. */
 export function withoutRedis(): string | false {

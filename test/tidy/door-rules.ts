@@ -62,7 +62,12 @@ const doors: Readonly<Record<string, Door>> = {
     packages: [],
     builtins: "any",
   },
-  migration: { rooms: ["base", "protocol"], packages: ["ioredis"], builtins: "any" },
+  migration: {
+    // A check before the move has to know the sidecar's commands and the size of its records.
+    rooms: ["base", "protocol", "local/redis", "core/store/stored-record.ts"],
+    packages: ["ioredis"],
+    builtins: "any",
+  },
   cli: {
     rooms: [
       "migration",

@@ -1,6 +1,5 @@
 import type { Connections } from "../socket/connections.ts";
 import type { SocketCounters } from "../socket/socket-counters.ts";
-import type { Command } from "./command.ts";
 import { limits } from "./limits.ts";
 import type { RefusalCounters } from "./refusals.ts";
 
@@ -46,7 +45,8 @@ export class Activity {
   readonly port: number;
   /** The clients that are in WAIT. */
   blocked = 0;
-  readonly calls = new Map<Command, Calls>();
+  /** By the name of the command. */
+  readonly calls = new Map<string, Calls>();
   #sample = { atMs: performance.now(), commands: 0, bytesRead: 0, bytesWritten: 0 };
   #rates: Totals = { commands: 0, bytesRead: 0, bytesWritten: 0 };
 
@@ -55,7 +55,7 @@ export class Activity {
     this.port = port;
   }
 
-  callsOf(command: Command): Calls {
+  callsOf(command: string): Calls {
     let calls = this.calls.get(command);
     if (calls === undefined) {
       calls = new Calls();

@@ -1,22 +1,13 @@
 /**
  * Apps claim a job, a token or a first visit by the count that `ZREM`, `SADD` or `DEL` returns. So a
- * command needs a lease if that count would not be 0. It finds that out before it writes, and throws
- * `LeaseNeeded`. The runner takes the lease, and runs it again.
+ * command needs a lease if that count would not be 0. It finds that out before it writes.
  */
 import type { LeaseScope } from "../../core/consistency/lease-scope.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Arguments } from "./arguments.ts";
-import type { Call, Command } from "./command.ts";
-
-/** It is no `Error`, since it is thrown often and a stack trace is costly. */
-export class LeaseNeeded {
-  /** The records that the lease has to cover beside those that the command names. */
-  readonly ids: readonly string[];
-
-  constructor(ids: readonly string[] = []) {
-    this.ids = ids;
-  }
-}
+import type { Collection } from "./collection.ts";
+import { type Call, type Command, commit } from "./command.ts";
+import { LeaseNeeded } from "./lease-needed.ts";
 
 /**
  * Call it before a write of which the reply says that this client was the one to make it. Sessions
@@ -30,6 +21,12 @@ export function claim({ keys, keyspace, mayClaim }: Call): void {
 export function claimKeys(call: Call): void {
   const { keys, keyspace, mayClaim } = call;
   if (!mayClaim && keys.some((key) => keyspace.find(key) !== undefined)) claim(call);
+}
+
+/** Writes the changes of a collection, and replies with the number of items added or removed. */
+export function commitCounted(call: Call, items: Collection, count: number): void {
+  if (count > 0) claim(call);
+  if (commit(call, items)) call.reply.integer(count);
 }
 
 /** What a claim leases: only its fields or members, so that nodes do not queue on a shared set. */

@@ -7,7 +7,6 @@ import { Waits } from "../waits.ts";
 import type { Activity } from "./activity.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Channels } from "./channels.ts";
-import { LeaseNeeded } from "./claims.ts";
 import type { ClientState, SharedLease, Transaction } from "./client-state.ts";
 import { type Call, type Command, keysOf } from "./command.ts";
 import { partsOf, runParts } from "./command-parts.ts";
@@ -16,6 +15,7 @@ import { isConditional } from "./conditional-commands.ts";
 import type { Databases } from "./databases.ts";
 import { IndexPending } from "./indexes.ts";
 import { flushesId } from "./key-ids.ts";
+import { LeaseNeeded } from "./lease-needed.ts";
 import { limits } from "./limits.ts";
 import { ScriptCache } from "./lua/script-cache.ts";
 import { fetchingPages, PageMissing } from "./pages.ts";
@@ -327,7 +327,7 @@ export class CommandRunner {
   #run(call: Call): Obstacle | undefined {
     const { command, reply } = call;
     const { backing } = this.#service;
-    const calls = this.#activity.callsOf(command);
+    const calls = this.#activity.callsOf(command.name);
     const startMs = calls.begin();
     try {
       if (command.isAboutAll && !this.#service.knowsAll()) reply.refuse("stillJoining");

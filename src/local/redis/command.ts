@@ -2,7 +2,6 @@ import type { SessionService } from "../service.ts";
 import type { Activity } from "./activity.ts";
 import type { Arguments } from "./arguments.ts";
 import type { Channels } from "./channels.ts";
-import { claim } from "./claims.ts";
 import type { ClientState } from "./client-state.ts";
 import { Collection } from "./collection.ts";
 import type { Databases } from "./databases.ts";
@@ -168,12 +167,6 @@ export function commit({ client, reply }: Call, items: Collection, isNew = false
   const refusal = items.commit(client.readSet, isNew);
   if (refusal !== undefined) reply.refuse(refusal);
   return refusal === undefined;
-}
-
-/** The same for a command that replies with the number of items that it has added or removed. */
-export function commitCounted(call: Call, items: Collection, count: number): void {
-  if (count > 0) claim(call);
-  if (commit(call, items)) call.reply.integer(count);
 }
 
 /** The command has too many arguments, or one too few. */

@@ -87,7 +87,7 @@ const cpu: Section = () => {
 
 const commandStats: Section = ({ activity }) => {
   const called = [...activity.calls].filter(([, { count }]) => count > 0);
-  const lines = called.map(([{ name }, { count, meanMicros }]) => [
+  const lines = called.map(([name, { count, meanMicros }]) => [
     `cmdstat_${name}`,
     `calls=${count},usec=${Math.round(count * meanMicros)},usec_per_call=${meanMicros.toFixed(2)}`,
   ]);

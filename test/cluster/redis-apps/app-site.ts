@@ -26,8 +26,7 @@ export interface Server {
 }
 
 /** What to say of a test that nobody has asked for; false: it runs. */
-export const unlessWanted =
-  process.env.SESSIONCAST_TEST_APPS !== "1" && "SESSIONCAST_TEST_APPS=1 runs whole apps";
+export const unlessWanted = process.env.TEST_APPS !== "1" && "TEST_APPS=1 runs whole apps";
 
 /**
  * Runs a test twice: with Redis, which shows that its expectations are right, and with sidecars.

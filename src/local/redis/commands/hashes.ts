@@ -1,10 +1,10 @@
 import type { Value } from "../../../session/record.ts";
 import type { Arguments } from "../arguments.ts";
+import { commitCounted } from "../claims.ts";
 import {
   type Call,
   type Command,
   commit,
-  commitCounted,
   listOfItems,
   oneKey,
   type Run,

@@ -1,7 +1,9 @@
 /** What hashes, sets and sorted sets have in common. */
+
 import type { Value } from "../../../session/record.ts";
+import { commitCounted } from "../claims.ts";
 import type { Slices } from "../client-state.ts";
-import { argumentsFrom, type Call, commitCounted, type Run, reading, writing } from "../command.ts";
+import { argumentsFrom, type Call, type Run, reading, writing } from "../command.ts";
 import type { Glob } from "../glob.ts";
 import { scoreText } from "../numbers.ts";
 import type { CollectionKind, Item } from "../record-layout.ts";

@@ -1,10 +1,10 @@
+import { commitCounted } from "../claims.ts";
 import { Collection } from "../collection.ts";
 import {
   allKeys,
   argumentsFrom,
   type Call,
   type Command,
-  commitCounted,
   listOfItems,
   oneKey,
   type Run,

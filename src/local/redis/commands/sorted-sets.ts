@@ -1,11 +1,12 @@
 /** Sorted sets. No order is stored; that of a large one is kept in its index. */
+
 import type { Value } from "../../../session/record.ts";
+import { commitCounted } from "../claims.ts";
 import type { Collection } from "../collection.ts";
 import {
   type Call,
   type Command,
   commit,
-  commitCounted,
   keyOf,
   listOfItems,
   oneKey,

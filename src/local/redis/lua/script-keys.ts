@@ -1,6 +1,14 @@
-import { LeaseNeeded } from "../claims.ts";
-import type { Call } from "../command.ts";
+import type { SessionService } from "../../service.ts";
+import { LeaseNeeded } from "../lease-needed.ts";
 import { limits } from "../limits.ts";
+
+/** What is needed of the script's `Call`. */
+interface Script {
+  readonly ids: readonly string[];
+  readonly isQueued: boolean;
+  readonly restarts: number;
+  readonly service: SessionService;
+}
 
 /**
  * The node has leased and fetched the declared keys of a script, but the script may use any other. It
@@ -8,13 +16,13 @@ import { limits } from "../limits.ts";
  * has written nothing. Later it goes on with what is in memory, unless that is in doubt.
  */
 export class ScriptKeys {
-  readonly #script: Call;
+  readonly #script: Script;
   readonly #leased: ReadonlySet<string>;
   readonly #unleased = new Set<string>();
   /** Earlier commands of a transaction may have written. */
   #hasWritten: boolean;
 
-  constructor(script: Call) {
+  constructor(script: Script) {
     this.#script = script;
     this.#leased = new Set(script.ids);
     this.#hasWritten = script.isQueued;

@@ -7,8 +7,11 @@ import { wholeDelta } from "../../../../src/session/record.ts";
 import { deltaCodec } from "../../../../src/wire/delta-codec.ts";
 import { limits } from "../../../support/limits.ts";
 import { MemoryBacking } from "../../../support/memory-backing.ts";
+import { idOf } from "../../../support/session-id.ts";
 import type { ClusterOptions } from "../../../support/virtual-cluster.ts";
 import { type Ask, sortedItems, virtualRedis } from "../../../support/virtual-redis.ts";
+
+const login = `sess:${idOf(1)}`;
 
 const [ok, unavailable] = ["+OK", /^-TRYAGAIN .*backing store/];
 const room = 50;
@@ -133,25 +136,25 @@ test("a peer saves for a writer that does not reach the backing store", async (t
 
 test("a logout, conditions and counters hold for keys that no node has", async (t) => {
   const { one, two, flood, isHeld } = backed(t);
-  for (const key of ["sess:1", "lock", "count"]) await one("SET", key, "7");
+  for (const key of [login, "lock", "count"]) await one("SET", key, "7");
   await flood();
-  assert(!["sess:1", "lock", "count"].some(isHeld));
+  assert(![login, "lock", "count"].some(isHeld));
   assert.equal(await two("SET", "lock", "mine", "NX"), null);
   assert.equal(await two("INCR", "count"), ":8");
-  assert.equal(await two("DEL", "sess:1"), ":1");
+  assert.equal(await two("DEL", login), ":1");
   await flood();
-  assert.deepEqual([await one("GET", "sess:1"), await one("GET", "count")], [null, "8"]);
+  assert.deepEqual([await one("GET", login), await one("GET", "count")], [null, "8"]);
 });
 
 test("a late save does not revive a logout that only the backing store remembers", async (t) => {
   const { one, cluster, restart } = backed(t);
-  await one("SET", "sess:1", "in");
-  await one("DEL", "sess:1");
+  await one("SET", login, "in");
+  await one("DEL", login);
   cluster.advance(500);
   cluster.node(1).kill();
   const fresh = restart(0);
-  await fresh("SET", "sess:1", "late");
-  assert.equal(await fresh("GET", "sess:1"), null);
+  await fresh("SET", login, "late");
+  assert.equal(await fresh("GET", login), null);
 });
 
 test("a node that was away serves nothing that was changed or ended meanwhile", async (t) => {

@@ -118,6 +118,7 @@ function earlyClosing(protocol: Protocol): void {
     client.destroy();
     // By the end of another client the server has seen the end of this one.
     await readToEnd(await open());
+    unknown.clear();
     fetches[0]?.();
     await until(() => server.clients === 0);
     assert.equal(has("login"), false);
