@@ -476,7 +476,9 @@ test("a receive buffer of 8 KiB loses bursts and no session", { skip }, async (t
 
 const skipSlow = withoutThrottle();
 
-test("what the kernel takes late leaves as it was sent", { skip: skipSlow }, async (t) => {
+const skipLong = skipSlow || withoutLongTests;
+
+test("what the kernel takes late leaves as it was sent", { skip: skipLong }, async (t) => {
   const place = await site(t, 2);
   await startAll(place);
   const [writer, reader] = place.nodes;

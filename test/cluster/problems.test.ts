@@ -5,6 +5,7 @@
 import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
 import { runCommand } from "../support/command-line.ts";
+import { withoutLongTests } from "../support/long-tests.ts";
 import { type LabHost, NetworkLab, withoutLab } from "../support/network-lab.ts";
 import { eventually, ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
 
@@ -88,7 +89,8 @@ const troubles: readonly Trouble[] = [
 ];
 
 for (const { code, name, make, mend } of troubles) {
-  test(`${name}: all tell of ${code} until it is mended`, { skip }, async (t) => {
+  const options = { skip: skip || (code.startsWith("multicast") && withoutLongTests) };
+  test(`${name}: all tell of ${code} until it is mended`, options, async (t) => {
     const site = await siteOf(t);
     const { one } = site;
     assert.deepEqual(await codesOf(one), []);

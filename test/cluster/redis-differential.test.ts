@@ -90,7 +90,8 @@ const notDrawn = `HELLO AUTH CLIENT CONFIG INFO COMMAND ROLE TIME RESET QUIT WAI
 const lines = templates
   .trim()
   .split(/\n\s*/)
-  .map((line) => line.split(" "));
+  .map((line) => line.split(" "))
+  .flatMap(([names = "", ...rest]) => names.split("|").map((name) => [name, ...rest]));
 
 /** A step is a few commands on one connection. Each sequence has few keys, so that commands meet. */
 function stepsOn(some: readonly string[]): fc.Arbitrary<Command[][]> {

@@ -1,6 +1,7 @@
 /** Session libraries made for Redis, as their users set them up, on two sidecars. */
 import { strict as assert } from "node:assert";
 import { spawnSync } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -115,7 +116,6 @@ function withoutPythonPackages(): string | undefined {
 
 /** What an Express app does with connect-redis. */
 function expressStore(store: RedisStore, close: () => unknown): Opened {
-  let created = 0;
   const sessionOf = (user: string): SessionData => {
     const cookie = new Cookie();
     cookie.maxAge = 3_600_000;
@@ -126,9 +126,9 @@ function expressStore(store: RedisStore, close: () => unknown): Opened {
   return {
     get: async (id) => (await get(id)) ?? "none",
     create: async (user) => {
-      created += 1;
-      await set(`id-${created}`, user);
-      return `id-${created}`;
+      const id = randomUUID();
+      await set(id, user);
+      return id;
     },
     set,
     touch: (id) => store.touch(id, sessionOf("")),

@@ -19,6 +19,7 @@ function itemsOf(reply: RedisReply | undefined): RedisReply[] {
 }
 
 const spring = "spring:session:sessions:";
+const springKey = (name: string) => spring + idOf(name);
 const springIndex =
   "spring:session:index:org.springframework.session.FindByIndexNameSessionRepository." +
   "PRINCIPAL_NAME_INDEX_NAME:";
@@ -26,15 +27,15 @@ const springIndex =
 /** The first save of a session by Spring. */
 async function springLogin(client: RedisClient, id: string, user: string): Promise<void> {
   const times = ["lastAccessedTime", "1", "maxInactiveInterval", "1800", "creationTime", "1"];
-  await client.ask("HMSET", spring + id, ...times, "sessionAttr:user", user);
-  await client.ask("PEXPIREAT", spring + id, String(Date.now() + 1_800_000));
+  await client.ask("HMSET", springKey(id), ...times, "sessionAttr:user", user);
+  await client.ask("PEXPIREAT", springKey(id), String(Date.now() + 1_800_000));
 }
 
 /** Spring saves only what a request has changed. */
 async function springRequest(client: RedisClient, id: string, name: string): Promise<void> {
-  await client.ask("EXISTS", spring + id);
-  await client.ask("HMSET", spring + id, "lastAccessedTime", "2", `sessionAttr:${name}`, "new");
-  await client.ask("PEXPIREAT", spring + id, String(Date.now() + 1_800_000));
+  await client.ask("EXISTS", springKey(id));
+  await client.ask("HMSET", springKey(id), "lastAccessedTime", "2", `sessionAttr:${name}`, "new");
+  await client.ask("PEXPIREAT", springKey(id), String(Date.now() + 1_800_000));
 }
 
 const site = await RedisSite.start(2);
@@ -50,7 +51,7 @@ test("what parallel requests on two nodes put into one session is all kept", asy
   ]);
   const names = ["user", "cart", "language"].map((name) => `sessionAttr:${name}`);
   const all = list("ada", "new", "new");
-  assert.deepEqual(await site.settled("HMGET", `${spring}parallel`, ...names), [all, all]);
+  assert.deepEqual(await site.settled("HMGET", springKey("parallel"), ...names), [all, all]);
 });
 
 test("a user stays logged out, though slow requests save the session afterwards", async () => {
@@ -58,7 +59,7 @@ test("a user stays logged out, though slow requests save the session afterwards"
   const saves = [
     ["SET", `sess:${idOf("logout")}`, "ada", "EX", "1800"],
     ["SETEX", php, "1440", "ada"],
-    ["HMSET", `${spring}logout`, "creationTime", "1", "sessionAttr:user", "ada"],
+    ["HMSET", springKey("logout"), "creationTime", "1", "sessionAttr:user", "ada"],
   ] as const;
   for (const save of saves) await one.ask(...save);
   await site.cluster.converged();
@@ -121,11 +122,11 @@ test("no session, and no part of one, is there for longer than its time", async 
   assert.equal(await one.ask("GET", cached), null);
   // A request of Spring began before the end of its session.
   await springLogin(one, "time", "ada");
-  await one.ask("PEXPIRE", `${spring}time`, "1");
-  await eventually(async () => (await one.ask("EXISTS", `${spring}time`)) === ":0", "its end");
+  await one.ask("PEXPIRE", springKey("time"), "1");
+  await eventually(async () => (await one.ask("EXISTS", springKey("time"))) === ":0", "its end");
   const late = ["lastAccessedTime", "2", "sessionAttr:cart", "new"];
-  assert.equal(await one.ask("HMSET", `${spring}time`, ...late), "+OK");
-  assert.deepEqual(await site.settled("HGETALL", `${spring}time`), [list(), list()]);
+  assert.equal(await one.ask("HMSET", springKey("time"), ...late), "+OK");
+  assert.deepEqual(await site.settled("HGETALL", springKey("time")), [list(), list()]);
 });
 
 test("a redirect to the other node finds the new session, though PHP came too early", async () => {
@@ -219,14 +220,14 @@ test("a new id has the data and time of the old one, which is worth nothing any 
   await springLogin(one, "old", "ada");
   await site.cluster.converged();
   const timeOf = async (id: string) => {
-    const reply = await two.ask("PEXPIRETIME", spring + id);
+    const reply = await two.ask("PEXPIRETIME", springKey(id));
     return Math.round(Number(String(reply).slice(1)) / 60_000);
   };
   const end = await timeOf("old");
-  assert.equal(await two.ask("RENAME", `${spring}old`, `${spring}new`), "+OK");
+  assert.equal(await two.ask("RENAME", springKey("old"), springKey("new")), "+OK");
   await springRequest(one, "old", "cart");
-  assert.deepEqual(await site.settled("EXISTS", `${spring}old`), [":0", ":0"]);
-  const user = await site.settled("HGET", `${spring}new`, "sessionAttr:user");
+  assert.deepEqual(await site.settled("EXISTS", springKey("old")), [":0", ":0"]);
+  const user = await site.settled("HGET", springKey("new"), "sessionAttr:user");
   assert.deepEqual(user, ["ada", "ada"]);
   assert.equal(await timeOf("new"), end);
   // scs and PHP save all of it again.

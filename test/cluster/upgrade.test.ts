@@ -10,6 +10,7 @@ import { readVersion } from "../../src/daemon/version.ts";
 import { DiskSite } from "../support/disk-site.ts";
 import { freeUdpPort } from "../support/free-port.ts";
 import { expectInReach, isRefusal, judgeRounds, refusedOr } from "../support/judged-rounds.ts";
+import { withoutLongTests } from "../support/long-tests.ts";
 import { buildRelease, withoutCommit } from "../support/old-release.ts";
 import { RedisClient } from "../support/redis-client.ts";
 import type { RedisReply } from "../support/redis-replies.ts";
@@ -176,7 +177,8 @@ test("clients and sidecars of 0.1.0 work with those of this release", { skip }, 
 });
 
 for (const mode of ["unicast", "multicast"]) {
-  test(`a rolling upgrade and its rollback lose nothing: ${mode}`, { skip }, async (context) => {
+  const options = { skip: skip || (mode === "unicast" && withoutLongTests) };
+  test(`a rolling upgrade and its rollback lose nothing: ${mode}`, options, async (context) => {
     assert.notEqual(readVersion(), previous.version);
     const site = await DiskSite.open();
     context.after(() => site.close());

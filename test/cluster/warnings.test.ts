@@ -2,6 +2,7 @@ import { strict as assert } from "node:assert";
 import { join } from "node:path";
 import { test } from "node:test";
 import { runCommand } from "../support/command-line.ts";
+import { withoutLongTests } from "../support/long-tests.ts";
 import { eventually, ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
 
 interface Mistake {
@@ -48,8 +49,9 @@ async function isTold(node: SidecarProcess, words: RegExp): Promise<void> {
   );
 }
 
-for (const { name, settings, told } of mistakes) {
-  test(`${name}: both nodes say so until it is mended`, async (t) => {
+for (const [at, { name, settings, told }] of mistakes.entries()) {
+  const skip = at > 0 && withoutLongTests;
+  test(`${name}: both nodes say so until it is mended`, { skip }, async (t) => {
     const cluster = await ProcessCluster.open();
     t.after(() => cluster.close());
     const [rightKey, ownKey] = await keygenOnEach(cluster);

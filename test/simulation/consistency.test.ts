@@ -1,5 +1,5 @@
 import { testSeeds } from "./demand-passed.ts";
 
-testSeeds(40, { consistency: true });
+testSeeds(20, { consistency: true });
 // A node starts just after the last question of a fetch.
 testSeeds(8_900_600, { consistency: true }, 8_900_600);

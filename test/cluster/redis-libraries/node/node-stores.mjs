@@ -1,4 +1,5 @@
 // Stores of the npm registry. Arguments: the socket, and the name of the store.
+import { randomUUID } from "node:crypto";
 import { createInterface } from "node:readline";
 
 const [, , socket, name] = process.argv;
@@ -48,10 +49,9 @@ const openers = {
 };
 
 const store = await openers[name]();
-let created = 0;
 for await (const line of createInterface(process.stdin)) {
   const [verb, given, user] = line.split(" ");
-  const id = verb === "create" ? `${name}-${process.pid}-${++created}` : given;
+  const id = verb === "create" ? randomUUID() : given;
   const found = (await store.get(id))?.user ?? "none";
   if (["create", "set", "save"].includes(verb)) {
     await store.set(id, { cookie: { originalMaxAge: 3_600_000 }, user });
