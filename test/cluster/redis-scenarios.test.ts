@@ -235,7 +235,7 @@ test("a new id has the data and time of the old one, which is worth nothing any 
     ["scs:session:", (key: string) => ["SET", key, "ada", "PX", "3599999"]],
     ["PHPREDIS_SESSION:", (key: string) => ["SETEX", key, "1440", "ada"]],
   ] as const) {
-    const [old, renewed] = [`${prefix}old`, `${prefix}new`];
+    const [old, renewed] = [prefix + idOf("old"), prefix + idOf("new")];
     await one.ask(...save(old));
     await site.cluster.converged();
     assert.equal(await one.ask("GET", old), "ada");

@@ -39,7 +39,9 @@ const defaults: readonly (readonly [prefix: RegExp, id: string, rule: LogoutRule
   // Flask-Session shares its prefix with gorilla's stores. A UUID here is often that of a user.
   [/^session:/, `${noWords}[\\w-]{43}`, "never"],
   [/^session[:_]/, `[A-Z2-7]{52,}|${noWords}[\\w-]{40,}`, "pool"],
-  [/^(?:sess|koa:sess|scs:session|shiro:session):/, randomId, "never"],
+  // An app or Keyv may add a namespace. After `user:` comes the id of a user.
+  [/^(?:koa:)?sess:(?:(?![\w.-]*(?:[Uu]ser|uid|account))[\w.-]{0,19}:){0,2}/, randomId, "never"],
+  [/^(?:scs|shiro):session:/, randomId, "never"],
   [/^rack:session:(?:\d::)?/, randomId, "never"],
   [/:\d+:django\.contrib\.sessions\.cache(?:d_db)?/, "[a-z\\d]{32}", "never"],
   // PHP, Symfony, and CodeIgniter, which may put the cookie's name and an address before the id.

@@ -179,6 +179,7 @@ test("a default rule asks for the prefix of a library and for the form of its id
       ...[`scs:session:${mixed(43)}`, `shiro:session:${uuid}`, `session:${mixed(43)}`],
       ...[`rack:session:2::${idOf(1)}${idOf(2)}`, `:1:django.contrib.sessions.cache${idOf(1)}`],
       `shop:1:django.contrib.sessions.cached_db${idOf(1)}`,
+      ...[`sess::sess:${uuid}`, `sess:shop:${mixed(32)}`],
     ],
     spring: [`spring:session:sessions:${uuid}`],
     pool: [`session_${"A2".repeat(26)}`, `session:${idOf(1)}${idOf(2)}`],
