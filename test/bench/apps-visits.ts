@@ -3,8 +3,8 @@ import { strict as assert } from "node:assert";
 import { join } from "node:path";
 import { startNginx } from "../cluster/redis-apps/app-nginx.ts";
 import { AppSite, type Server } from "../cluster/redis-apps/app-site.ts";
-import { preparePhp, startPhp } from "../cluster/redis-apps/php-app.ts";
-import { logIn, prepareSpring, startSpring } from "../cluster/redis-apps/spring-app.ts";
+import { startPhp } from "../cluster/redis-apps/php-app.ts";
+import { logIn, startSpring } from "../cluster/redis-apps/spring-app.ts";
 import { inParallel, Visitor } from "../cluster/redis-apps/visitor.ts";
 import { ProcessCluster } from "../support/sidecar-process.ts";
 import { median } from "./measure.ts";
@@ -85,8 +85,6 @@ async function logInAll(shop: Shop, port: number): Promise<Visitor[]> {
   return crowd;
 }
 
-const missing = prepareSpring() ?? preparePhp();
-if (missing !== undefined) throw new Error(missing);
 const medians: Record<string, number[]> = {};
 for (const [name, shop] of Object.entries(shops)) {
   const site = new Site(await ProcessCluster.open(), false, "port");

@@ -5,6 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { built } from "../cluster/redis-apps/app-builds.ts";
+import { preparePhp } from "../cluster/redis-apps/php-app.ts";
+import { prepareSpring } from "../cluster/redis-apps/spring-app.ts";
 import { type LabHost, NetworkLab, withoutDelay } from "../support/network-lab.ts";
 import { RedisProcess } from "../support/redis-process.ts";
 import { RedisSite } from "../support/redis-site.ts";
@@ -36,7 +39,10 @@ async function measure(delayMs: number, visitors: number): Promise<Record<string
     const stores = [`127.0.0.1:${port}`, `${far.address}:${port}`];
     const visits: Visits = { stores, password, visitors };
     const [command = "", ...argv] = [...near.prefix, process.execPath, program];
-    const { stdout } = await promisify(execFile)(command, [...argv, JSON.stringify(visits)]);
+    const env = { ...process.env, APPS_BUILT: built };
+    const { stdout } = await promisify(execFile)(command, [...argv, JSON.stringify(visits)], {
+      env,
+    });
     return JSON.parse(stdout);
   } finally {
     for (const close of closers.reverse()) await close();
@@ -48,7 +54,7 @@ export async function benchApps(
   visitors: number,
   print: (line: string) => void,
 ): Promise<unknown[]> {
-  const lack = withoutDelay();
+  const lack = withoutDelay() || prepareSpring() || preparePhp();
   if (lack) print(`not measured: ${lack}`);
   const results = [];
   for (const delayMs of lack ? [] : [0, 1]) {

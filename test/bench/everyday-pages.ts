@@ -8,8 +8,9 @@ export type Page = (redis: Redis, user: number) => Promise<unknown>;
 
 const ttlSeconds = 1_800;
 const content = randomBytes(1_024).toString("hex");
-const phpKey = (user: number) => `PHPREDIS_SESSION:user${user}`;
-const springKey = (user: number) => `spring:session:sessions:user${user}`;
+const idOf = (user: number) => String(user).padStart(32, content);
+const phpKey = (user: number) => `PHPREDIS_SESSION:${idOf(user)}`;
+const springKey = (user: number) => `spring:session:sessions:${idOf(user)}`;
 const save: Page = (redis, user) =>
   redis.setex(phpKey(user), ttlSeconds, performance.now() + content);
 const read: Page = (redis, user) => redis.get(phpKey(user));

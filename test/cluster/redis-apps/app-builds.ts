@@ -7,8 +7,10 @@ import { freeTcpPort } from "../../support/free-port.ts";
 import type { AppSite, Server } from "./app-site.ts";
 
 export const sources = resolve("test/cluster/redis-apps");
-export const built = mkdtempSync(join(tmpdir(), "sessioncast-apps-"));
-process.once("exit", () => rmSync(built, { recursive: true, force: true }));
+/** A process on a host of the lab reaches no registry, and starts what its parent has built. */
+const inherited = process.env.APPS_BUILT;
+export const built = inherited ?? mkdtempSync(join(tmpdir(), "sessioncast-apps-"));
+if (!inherited) process.once("exit", () => rmSync(built, { recursive: true, force: true }));
 
 const done = new Set<string>();
 
@@ -33,6 +35,7 @@ export function build(...commands: readonly (readonly string[])[]): string | und
 export function buildJava(name: string): string | undefined {
   const [from, to] = [join(sources, name), join(built, name)];
   const fetch = ["dependency:copy-dependencies", `-DoutputDirectory=${to}/lib`];
+  if (inherited) return undefined;
   return build(
     ["mvn", "-q", "-B", "-f", `${from}/pom.xml`, ...fetch],
     ["javac", "-parameters", "-proc:none", "-cp", `${to}/lib/*`, "-d", to, `${from}/App.java`],

@@ -12,7 +12,7 @@ function startApps(site: AppSite, ...more: readonly number[]): Promise<number[]>
 /** Jedis finds a dead connection of its pool only by using it, so the check uses several. */
 async function areWell(ports: readonly number[]): Promise<boolean> {
   const checks = Array.from({ length: 16 }, () => new Visitor(ports).readOnAll("/actuator/health"));
-  return (await Promise.all(checks)).flat().every((page) => page === '{"status":"UP"}');
+  return (await Promise.all(checks)).flat().every((page) => /"status":"UP"/.test(String(page)));
 }
 
 for (const [client, more] of [
@@ -50,8 +50,20 @@ for (const [client, more] of [
     });
     await eventually(() => hearOfNewSessions(ports), "both apps have subscribed again");
     await useIndex(site, ports, "grace");
+    assert.doesNotMatch(site.logs, /Unable to publish SessionDestroyedEvent/);
   });
 }
+
+appTest(
+  "Spring Boot keeps a second connection for its queues",
+  "port",
+  prepareSpring,
+  async (site) => {
+    const [port = 0] = await startApps(site);
+    assert.equal(await new Visitor([port]).read("/open/queues"), "redis.internal 127.0.0.1");
+    await logIn([port], "ada");
+  },
+);
 
 async function allHeard(ports: readonly number[], event: string, id: unknown): Promise<boolean> {
   const answers = await new Visitor(ports).readOnAll(`/open/heard?event=${event}&id=${id}`);

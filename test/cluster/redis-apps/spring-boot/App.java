@@ -5,11 +5,14 @@ import java.security.Principal;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import org.springframework.beans.factory.annotation.Autowired;
+import org.springframework.beans.factory.annotation.Qualifier;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.event.EventListener;
 import org.springframework.data.redis.connection.RedisConnectionFactory;
+import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
+import org.springframework.data.redis.core.StringRedisTemplate;
 import org.springframework.security.config.annotation.web.builders.HttpSecurity;
 import org.springframework.security.core.userdetails.User;
 import org.springframework.security.core.userdetails.UserDetailsService;
@@ -59,6 +62,23 @@ public class App {
       http.sessionManagement(sessions -> sessions.maximumSessions(1).sessionRegistry(registry));
     }
     return http.formLogin(form -> {}).build();
+  }
+
+  /** These two are the example of the manual. */
+  @Bean(defaultCandidate = false) static LettuceConnectionFactory queueRedis() {
+    return new LettuceConnectionFactory("redis.internal", 6379);
+  }
+
+  @Bean(defaultCandidate = false) static StringRedisTemplate queues(@Qualifier("queueRedis") RedisConnectionFactory redis) {
+    return new StringRedisTemplate(redis);
+  }
+
+  @Autowired @Qualifier("queues") StringRedisTemplate queues;
+
+  @GetMapping("/open/queues")
+  String hosts() {
+    var ofQueues = (LettuceConnectionFactory) queues.getConnectionFactory();
+    return ofQueues.getHostName() + " " + ((LettuceConnectionFactory) redis).getHostName();
   }
 
   @EventListener
