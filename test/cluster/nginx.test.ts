@@ -1,5 +1,8 @@
 import { strict as assert } from "node:assert";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { NginxProcess, withoutNginx } from "../support/nginx-process.ts";
@@ -38,6 +41,24 @@ for (const [name, example] of Object.entries({ "round robin": roundRobin, ip_has
     const { users, killed } = await shopping(t, example, onlySidecar);
     const passedOver = users.some((user) => user.passedOver);
     assert(passedOver, `${killed} has said that its sidecar is gone`);
+  });
+
+  test(`with ${name} a session that no node can get harms no other`, { skip }, async (t) => {
+    const start = async () => {
+      const app = createServer(({ url }, response) => {
+        response.writeHead(url === "/cold" ? 503 : 200).end();
+      });
+      t.after(() => app.close().closeAllConnections());
+      await once(app.listen(0, "127.0.0.1"), "listening");
+      return `127.0.0.1:${(app.address() as AddressInfo).port}`;
+    };
+    const nginx = await NginxProcess.start(example, await Promise.all([start(), start(), start()]));
+    t.after(() => nginx.close());
+    const status = async (path: string) => (await fetch(nginx.origin + path)).status;
+    assert.deepEqual(
+      [await status("/cold"), await status("/cold"), await status("/")],
+      [503, 503, 200],
+    );
   });
 }
 
