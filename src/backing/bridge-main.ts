@@ -5,6 +5,8 @@ import type { FromBridge, ToBridge } from "./bridge-messages.ts";
 import { limits } from "./limits.ts";
 
 let bridge: Bridge | undefined;
+/** Ends the pause before the next look. */
+let hurry = new AbortController();
 
 function send(message: FromBridge): void {
   if (process.connected) process.send?.(message, undefined, undefined, () => {});
@@ -16,12 +18,16 @@ async function watch(started: Bridge): Promise<never> {
   for (;;) {
     await started.look();
     send(started.status);
-    await pause(limits.bridgeLookMs);
+    hurry = new AbortController();
+    await pause(limits.bridgeLookMs, undefined, { signal: hurry.signal }).catch(() => {});
   }
 }
 
 process.on("message", (message: ToBridge) => {
-  if (message.kind !== "settings") void bridge?.run(message).then(send);
+  if (message.kind === "verdict") {
+    if (bridge !== undefined) bridge.verdict = message;
+    hurry.abort();
+  } else if (message.kind !== "settings") void bridge?.run(message).then(send);
   else if (bridge !== undefined) bridge.change(message);
   else {
     bridge = new Bridge(message);

@@ -1,17 +1,37 @@
 /** What a sidecar and its bridge send each other, over a socket that only the two have. */
 import type { BackingReply, BackingRequest } from "../core/backing/backing-store.ts";
-import type { EngineOptions } from "./engine.ts";
+import type { EngineOptions } from "../engine/connector.ts";
 import type { ClusterKeys } from "./key-chain.ts";
+import type { Loss } from "./marks.ts";
 
 export interface BridgeSettings {
   readonly engine: EngineOptions;
   readonly cluster: string;
   readonly identity: Uint8Array;
   readonly keys: ClusterKeys;
+  /** The boot id of the node, a space, and its name. */
+  readonly writer: string;
+  /** Content that no bridge has used for longer is old. */
+  readonly idleMsMax: number;
+}
+
+/** Content that may lack logouts which no node remembers. It is not used before a `Verdict`. */
+export interface OldContent {
+  readonly storeId: number;
+  /** Infinity: only nodes of 0.2.0 have used it, which leave no marks. */
+  readonly idleMs: number;
+  /** Whether this bridge has seen newer content there. */
+  readonly isRolledBack: boolean;
+}
+
+export interface Verdict {
+  readonly kind: "verdict";
+  /** The cluster's time if the old content is to be ignored, or 0 if it is to be used. */
+  readonly voidMs: number;
 }
 
 /** The first message has the settings, and another one comes when keys or password have changed. */
-export type ToBridge = BackingRequest | ({ readonly kind: "settings" } & BridgeSettings);
+export type ToBridge = BackingRequest | Verdict | ({ readonly kind: "settings" } & BridgeSettings);
 
 export interface BridgeStatus {
   readonly kind: "status";
@@ -19,10 +39,35 @@ export interface BridgeStatus {
   readonly storeId: number;
   /** Why the engine cannot be used, or else why the last request has failed. */
   readonly error: string | undefined;
+  /** The primaries that do not answer, each with its share of the keys. */
+  readonly shardsDown: readonly { name: string; error: string; share: number }[];
+  /** How often the engine has gone back in time since this bridge began, and the last time. */
+  readonly losses: number;
+  readonly loss: Loss | undefined;
+  readonly old: OldContent | undefined;
+  /** What was stored before this time is ignored; 0: nothing is. */
+  readonly voidMs: number;
+  /** The `writer` of each bridge that uses the engine. */
+  readonly writers: readonly string[];
   /** The engine's `maxmemory-policy`, if that lets it drop sessions. */
   readonly evictsBy: string | undefined;
   readonly unreadable: Readonly<Record<"foreign" | "damaged", number>>;
   readonly residentBytes: number;
 }
+
+export const noStatus: BridgeStatus = {
+  kind: "status",
+  storeId: 0,
+  error: undefined,
+  shardsDown: [],
+  losses: 0,
+  loss: undefined,
+  old: undefined,
+  voidMs: 0,
+  writers: [],
+  evictsBy: undefined,
+  unreadable: { foreign: 0, damaged: 0 },
+  residentBytes: 0,
+};
 
 export type FromBridge = BridgeStatus | ({ readonly kind: "reply" } & BackingReply);

@@ -1,31 +1,51 @@
-import { randomInt } from "node:crypto";
 import type { BackingRequest } from "../core/backing/backing-store.ts";
-import type { BridgeSettings, BridgeStatus, FromBridge } from "./bridge-messages.ts";
-import { Engine, type EngineOptions } from "./engine.ts";
+import { reasonOf } from "../engine/connector.ts";
+import { slotCount } from "../engine/hash-slot.ts";
+import {
+  type BridgeSettings,
+  type BridgeStatus,
+  type FromBridge,
+  noStatus,
+  type Verdict,
+} from "./bridge-messages.ts";
+import { Engine } from "./engine.ts";
 import { KeyChain } from "./key-chain.ts";
-import { formatVersion, KeyNames } from "./record-seal.ts";
+import { Marks, type Reading } from "./marks.ts";
+import { Meta, type StoreFacts } from "./meta.ts";
+import { KeyNames } from "./record-seal.ts";
 import { StoredRecords } from "./stored-records.ts";
 
-/** Connects one sidecar to the engine. It keeps nothing, so it may be killed at any time. */
+/** Connects one sidecar to the engine. It keeps no session, so it may be killed at any time. */
 export class Bridge {
+  /** The sidecar's answer to `BridgeStatus.old`. */
+  verdict: Verdict | undefined;
   readonly #names: KeyNames;
   readonly #chain: KeyChain;
+  readonly #engine: Engine;
+  readonly #meta: Meta;
+  readonly #marks: Marks;
   readonly #records: StoredRecords;
-  #options: EngineOptions;
-  #engine: Engine | undefined;
-  #storeId = 0;
-  #error: string | undefined;
-  #evictsBy: string | undefined;
+  readonly #idleMsMax: number;
+  #status = noStatus;
+  /** The store whose content this bridge has served. */
+  #trustedId = 0;
+  #isRolledBack = false;
 
-  constructor({ engine, cluster, identity, keys }: BridgeSettings) {
-    this.#options = engine;
-    this.#names = new KeyNames(cluster, Buffer.from(identity));
-    this.#chain = new KeyChain(keys);
-    this.#records = new StoredRecords(this.#names, this.#chain);
+  constructor({ engine, cluster, identity, keys, writer, idleMsMax }: BridgeSettings) {
+    const names = new KeyNames(cluster, Buffer.from(identity));
+    const chain = new KeyChain(keys);
+    this.#names = names;
+    this.#chain = chain;
+    this.#engine = new Engine(engine);
+    this.#meta = new Meta(names, chain);
+    this.#marks = new Marks(names.marks, writer);
+    const parts = { names, chain, engine: this.#engine, meta: this.#meta, marks: this.#marks };
+    this.#records = new StoredRecords(parts);
+    this.#idleMsMax = idleMsMax;
   }
 
   change({ engine, keys }: BridgeSettings): void {
-    this.#options = engine;
+    this.#engine.options = engine;
     this.#chain.rekey(keys);
   }
 
@@ -33,85 +53,91 @@ export class Bridge {
   async run(request: BackingRequest): Promise<FromBridge> {
     const about = { kind: "reply", ticket: request.ticket } as const;
     const failure = { ...about, block: new Uint8Array(0), failed: "all" } as const;
-    const engine = this.#engine;
-    if (engine === undefined || this.#storeId === 0) return failure;
+    if (this.#status.storeId === 0) return failure;
     try {
-      const reply = await this.#records.run(engine, request);
-      if (reply.failed.length > 0 && engine.lastError) this.#error = reasonOf(engine.lastError);
+      const reply = await this.#records.run(request);
+      const { lastError } = this.#engine;
+      if (reply.failed.length > 0 && lastError) this.#report({ error: reasonOf(lastError) });
       return { ...about, ...reply };
     } catch (error) {
-      this.#error = reasonOf(error);
+      this.#report({ error: reasonOf(error) });
       return failure;
     }
   }
 
   get status(): BridgeStatus {
+    const { shards } = this.#engine;
+    const shardsDown = shards.flatMap(({ name, redis, error, primary }) => {
+      const slots = primary.slots.reduce((sum, [first, last]) => sum + last + 1 - first, 0);
+      return redis ? [] : { name, error: reasonOf(error), share: slots / slotCount };
+    });
     return {
-      kind: "status",
-      storeId: this.#storeId,
-      error: this.#error,
-      evictsBy: this.#evictsBy,
+      ...this.#status,
+      shardsDown,
+      evictsBy: shards.find(({ evictsBy }) => evictsBy)?.evictsBy,
       unreadable: this.#records.unreadable,
       residentBytes: process.memoryUsage.rss(),
     };
   }
 
-  /** Finds out whether the engine can be used. After a failure it connects anew, and so follows a failover. */
+  /** Finds out whether the engine can be used, and whether it still has what it had. */
   async look(): Promise<void> {
     try {
-      const engine = this.#engine ?? (await Engine.connect(this.#options));
-      this.#engine = engine;
-      const storeId = await this.#readMeta(engine);
-      await this.#readRole(engine);
-      if (this.#storeId === 0) this.#error = undefined;
-      this.#storeId = storeId;
+      await this.#engine.refresh();
+      await this.#look(await this.#marks.read(this.#engine));
     } catch (error) {
-      this.#storeId = 0;
-      this.#error = reasonOf(error);
-      this.close();
+      this.#report({ storeId: 0, old: undefined, error: reasonOf(error) });
     }
   }
 
   close(): void {
-    this.#engine?.close();
-    this.#engine = undefined;
+    this.#engine.close();
   }
 
-  async #readMeta({ client }: Engine): Promise<number> {
-    const { meta, identity } = this.#names;
-    let fields = await client.hgetallBuffer(meta);
-    const first = { format: formatVersion, identity, id: randomInt(1, 2 ** 32) };
-    if (Object.keys(first).some((name) => fields[name] === undefined)) {
-      for (const [name, value] of Object.entries(first)) await client.hsetnx(meta, name, value);
-      fields = await client.hgetallBuffer(meta);
+  async #look(readings: readonly Reading[]): Promise<void> {
+    if (readings.length === 0) throw this.#engine.lastError;
+    const idleMs = Math.min(...readings.map((reading) => reading.idleMs));
+    const isOld = idleMs > this.#idleMsMax;
+    for (const { loss } of readings) {
+      if (loss === undefined) continue;
+      this.#report({ loss, losses: this.#status.losses + 1 });
+      this.#isRolledBack = true;
     }
-    if (String(fields.format) !== String(formatVersion)) {
-      throw new Error(`its sessions have format ${fields.format}, which needs a later release`);
+    let facts = await this.#readMeta(readings);
+    const { storeId } = facts;
+    const { verdict } = this;
+    this.verdict = undefined;
+    if (isOld && !facts.isNew && (storeId !== this.#trustedId || this.#isRolledBack)) {
+      if (verdict === undefined) {
+        const old = { storeId, idleMs, isRolledBack: this.#isRolledBack };
+        return this.#report({ storeId: 0, old, error: "its content is old, and is being checked" });
+      }
+      if (verdict.voidMs > 0) await this.#meta.voidBefore(this.#engine, verdict.voidMs);
+      facts = await this.#readMeta(readings);
     }
-    if (String(fields.identity) !== identity) {
-      throw new Error("its sessions are of a cluster of this name with another key file");
-    }
-    const lacking = this.#chain.exchange(fields);
-    if (Object.keys(lacking).length > 0) await client.hset(meta, lacking);
-    return Number(String(fields.id));
+    [this.#trustedId, this.#isRolledBack] = [storeId, false];
+    this.#chain.voidMs = facts.voidMs;
+    const writers = [...new Set(readings.flatMap((reading) => reading.writers))];
+    if (this.#status.storeId === 0) this.#report({ error: undefined });
+    this.#report({ storeId, old: undefined, voidMs: facts.voidMs, writers });
+    const copy = this.#engine.kind === "cluster" ? facts.copy : undefined;
+    await this.#marks.renew(this.#engine, readings, copy);
+    // A replica shows only by refusing the mark, if this user may not run INFO.
+    const { shards } = this.#engine;
+    if (shards.every(({ redis }) => redis === undefined)) throw shards[0]?.error;
   }
 
-  /** A server that has become a replica still answers reads, but with what may be old. */
-  async #readRole({ client }: Engine): Promise<void> {
-    const [memory, replication] = await Promise.all([
-      client.info("memory"),
-      client.info("replication"),
-    ]);
-    if (!client.isCluster && /^role:slave/m.test(replication)) throw new Error("it is a replica");
-    const [, policy] = /^maxmemory_policy:(\S+)/m.exec(memory) ?? [];
-    const isBounded = /^maxmemory:[1-9]/m.test(memory);
-    this.#evictsBy = isBounded && policy !== "noeviction" ? policy : undefined;
+  async #readMeta(readings: readonly Reading[]): Promise<StoreFacts> {
+    try {
+      return await this.#meta.read(this.#engine);
+    } catch (error) {
+      const copy = readings.find(({ meta }) => meta !== undefined)?.meta;
+      if (copy === undefined || this.#engine.shardOf(this.#names.meta)?.redis) throw error;
+      return this.#meta.fromCopy(copy);
+    }
   }
-}
 
-/** Redis repeats arguments in some errors. */
-function reasonOf(error: unknown): string {
-  const [cause = error] = error instanceof AggregateError ? error.errors : [];
-  const text = cause instanceof Error ? cause.message : String(cause);
-  return text.replace(/(?:, with args | script: ).*/s, "").replace(/\.$/, "");
+  #report(changes: Partial<BridgeStatus>): void {
+    this.#status = { ...this.#status, ...changes };
+  }
 }

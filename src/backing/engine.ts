@@ -1,192 +1,204 @@
-import { createHash } from "node:crypto";
-import { Cluster, Redis, type RedisOptions } from "ioredis";
-import type { EngineAddress, Host } from "./engine-address.ts";
+import type { Redis } from "ioredis";
+import {
+  Connector,
+  type EngineOptions,
+  isRefusal,
+  type Layout,
+  type Primary,
+  reasonOf,
+  redirectOf,
+} from "../engine/connector.ts";
+import { nameOf } from "../engine/engine-url.ts";
+import { slotCount, slotOf } from "../engine/hash-slot.ts";
 import { limits } from "./limits.ts";
+import { script } from "./script.ts";
+import { Shard } from "./shard.ts";
 
-export interface EngineOptions extends EngineAddress {
-  readonly password: string | undefined;
-  /** The certificates of the authorities to trust, in place of the system's. */
-  readonly ca: string | undefined;
-}
+/** Undefined stands for a key whose shard has not answered. */
+export type Each<T> = (T | undefined)[];
 
-/** A value replaces one that begins with `expected`; empty: there must be none. */
-export interface Swap {
-  readonly key: string;
-  readonly expected: Buffer;
-  readonly value: Buffer;
-  /** 0: it stays. */
-  readonly ttlMs: number;
-}
+const probe = script<number>("return 1");
 
-/** Undefined stands for a key whose node has not answered. */
-type Each<T> = (T | undefined)[];
-
-const swapScript = `
-local done = {}
-for at, key in ipairs(KEYS) do
-  local expected, value, ttl = ARGV[3 * at - 2], ARGV[3 * at - 1], ARGV[3 * at]
-  done[at] = redis.call('GETRANGE', key, 0, math.max(0, #expected - 1)) == expected and 1 or 0
-  if done[at] == 1 and ttl == '0' then redis.call('SET', key, value)
-  elseif done[at] == 1 then redis.call('SET', key, value, 'PX', ttl) end
-end
-return done`;
-
-/** The arguments are a member, its end, and the present time. The set ends with its last member. */
-const indexScript = `
-local key, score = KEYS[1], redis.call('ZSCORE', KEYS[1], ARGV[1])
-if not score or tonumber(score) < tonumber(ARGV[2]) then redis.call('ZADD', key, ARGV[2], ARGV[1]) end
-redis.call('ZREMRANGEBYSCORE', key, 0, ARGV[3])
-local last = redis.call('ZRANGE', key, -1, -1, 'WITHSCORES')[2]
-if last then redis.call('PEXPIRE', key, string.format('%.0f', last - ARGV[3])) end`;
-
-interface Scripts {
-  swapRecords(count: number, keysAndArguments: (string | Buffer | number)[]): Promise<number[]>;
-  indexRecord(key: string, member: string, endMs: number, nowMs: number): Promise<unknown>;
-}
-
-/** A Redis or Valkey: one server, the master that Sentinels name, or a cluster. */
+/**
+ * Sends each command to the primary that has its key: the one server, the master that Sentinels
+ * name, or a node of a cluster. The cluster client of ioredis cannot tell one shard from another.
+ */
 export class Engine {
-  readonly client: (Redis | Cluster) & Scripts;
-  /** Why the last connection has failed. The errors of commands do not say that. */
+  /** Why the last command has failed. */
   lastError: unknown;
+  /** `hidden`: one endpoint in front of shards, which allows a script one slot only. */
+  kind: "single" | "cluster" | "hidden" = "single";
+  #options: EngineOptions;
+  #shards = new Map<string, Shard>();
+  readonly #ofSlots: (Shard | undefined)[] = [];
+  #sentinel: Redis | undefined;
+  #finding: Promise<void> | undefined;
+  #layoutDueMs = 0;
+  #turn = 0;
 
-  private constructor(client: Redis | Cluster) {
-    client.defineCommand("swapRecords", { lua: swapScript });
-    client.defineCommand("indexRecord", { lua: indexScript, numberOfKeys: 1 });
-    client.on("error", this.#note);
-    this.client = client as Engine["client"];
+  constructor(options: EngineOptions) {
+    this.#options = options;
   }
 
-  /** Rejects with the reason why none of the hosts has answered. */
-  static async connect(options: EngineOptions): Promise<Engine> {
-    const { hosts, master, username, password, database } = options;
-    const first = hosts[0] as Host;
-    if (master !== undefined) {
-      const { tls } = optionsOf(options, first);
-      const sentinel = {
-        ...{ sentinels: [...hosts], name: master, db: database, failoverDetector: true },
-        ...{ sentinelCommandTimeout: limits.bridgeCommandMsMax, sentinelRetryStrategy: () => null },
-        ...(username && { sentinelUsername: username }),
-        ...(password && { sentinelPassword: password }),
-        ...(tls && { sentinelTLS: tls, enableTLSForSentinelMode: true }),
-      };
-      return await Engine.#open(new Redis({ ...optionsOf(options, first), ...sentinel }));
-    }
-    let cause: unknown;
-    for (const host of hosts) {
-      try {
-        return await Engine.#at(host, options);
-      } catch (error) {
-        cause ??= error;
-      }
-    }
-    throw cause;
+  /** They count for the next connection. */
+  set options(options: EngineOptions) {
+    this.#options = options;
   }
 
-  static async #at(host: Host, options: EngineOptions): Promise<Engine> {
-    const common = optionsOf(options, host);
-    const single = await Engine.#open(new Redis({ ...common, ...host }));
-    try {
-      if (!/^cluster_enabled:1/m.test(await single.client.info("cluster"))) {
-        if (options.database > 0) await single.client.select(options.database);
-        return single;
-      }
-      if (options.database > 0) throw new Error("a cluster has no database but 0");
-    } catch (error) {
-      single.close();
-      throw error;
-    }
-    single.close();
-    const { enableOfflineQueue, retryStrategy, ...redisOptions } = common;
-    const cluster = new Cluster([...options.hosts], {
-      // Slots that are served stay usable while others are not.
-      ...{ redisOptions, lazyConnect: true, enableReadyCheck: false },
-      slotsRefreshInterval: limits.bridgeCommandMsMax,
-      clusterRetryStrategy: () => null,
-      // Certificates are for names.
-      dnsLookup: (name, done) => done(null, name),
+  /** In the order of their slots. */
+  get shards(): Shard[] {
+    return [...this.#shards.values()].filter(({ primary }) => primary.slots.length > 0);
+  }
+
+  /** Follows failovers, and connects anew. Rejects if no primary answers. */
+  async refresh(): Promise<void> {
+    const isUp = () => this.shards.some(({ redis }) => redis !== undefined);
+    this.#finding ??= this.#findLayout(isUp()).finally(() => {
+      this.#finding = undefined;
     });
-    return await Engine.#open(cluster);
-  }
-
-  static async #open(client: Redis | Cluster): Promise<Engine> {
-    const engine = new Engine(client);
-    try {
-      // The promise of a cluster may never settle.
-      const isConnected = client.connect().then(() => true);
-      if (await within(limits.bridgeConnectMsMax, isConnected)) return engine;
-      throw new Error("no connection in time");
-    } catch (error) {
-      engine.close();
-      throw engine.lastError ?? error;
-    }
+    // What is up is used, although a Sentinel or another shard is silent.
+    await (isUp() ? within(limits.bridgeLookMs, this.#finding.catch(this.#note)) : this.#finding);
+    const checks = Promise.all(this.shards.map((shard) => shard.check()));
+    await within(limits.bridgeLookMs, checks);
+    if (!isUp()) await checks;
+    if (!isUp()) throw this.shards[0]?.error;
   }
 
   close(): void {
-    this.client.disconnect();
+    this.#sentinel?.disconnect();
+    for (const shard of this.#shards.values()) shard.close();
   }
 
-  /** Null: there is no such key. One silent node of a cluster does not hold up the others' keys. */
-  get(keys: readonly string[], timeoutMs: number): Promise<Each<Buffer | null>> {
-    const { client } = this;
-    if (keys.length === 0) return Promise.resolve([]);
-    if (!client.isCluster) return client.mgetBuffer([...keys]);
-    return this.#each(keys, timeoutMs, (key) => client.getBuffer(key));
+  /** One slot for each part of the engine that may fail or go back in time by itself. */
+  get parts(): number[] {
+    if (this.kind !== "hidden") return this.shards.map(firstSlotOf);
+    return Array.from({ length: limits.bridgeHiddenParts }, (_, at) => at * hiddenSlots);
   }
 
-  /** Returns for each whether it was done. A refusal leaves the rest of a save to succeed. */
-  async swap(swaps: readonly Swap[]): Promise<Each<number>> {
-    const run = (some: readonly Swap[]) => {
-      const values = some.flatMap(({ expected, value, ttlMs }) => [expected, value, ttlMs]);
-      return this.client.swapRecords(some.length, [...some.map(({ key }) => key), ...values]);
-    };
-    if (swaps.length === 0) return [];
-    if (!this.client.isCluster) return (await run(swaps).catch(this.#note)) ?? [];
-    return await this.#each(swaps, limits.bridgeCommandMsMax, async (one) => (await run([one]))[0]);
+  partOf(key: string): number {
+    if (this.kind === "hidden") return slotOf(key) - (slotOf(key) % hiddenSlots);
+    return firstSlotOf(this.shardOf(key));
   }
 
-  /** Adds a record to the index of its owner, and returns whether that was done. */
-  async index(key: string, member: string, endMs: number, nowMs: number): Promise<boolean> {
-    const isDone = this.client.indexRecord(key, member, endMs, nowMs).then(() => true);
-    return (await isDone.catch(this.#note)) === true;
+  shardOf(key: string): Shard | undefined {
+    return this.#ofSlots[this.kind === "cluster" ? slotOf(key) : 0];
   }
 
-  /** The servers that hold keys, and a name that changes when cursors of theirs become invalid. */
-  async primaries(): Promise<{ nodes: Redis[]; layout: string }> {
-    const { client } = this;
-    if (client instanceof Redis) {
-      const [run = ""] = /^run_id:.*/m.exec(await client.info("server")) ?? [];
-      return { nodes: [client], layout: shortHash(run) };
+  /** Follows one redirection. The command is sent before this returns. */
+  async ask<T>(key: string, command: (redis: Redis) => Promise<T>): Promise<T> {
+    const shard = this.shardOf(key);
+    if (shard === undefined) throw new Error("no node of the cluster has a slot");
+    const from = shard.redis;
+    try {
+      return await shard.ask(command);
+    } catch (error) {
+      const redirect = from && redirectOf(error, from);
+      if (redirect === undefined) throw error;
+      if (!redirect.isAsk) this.#layoutDueMs = 0;
+      const target = this.#shardAt({ ...redirect, slots: [] });
+      if (target.redis === undefined) await target.check();
+      return await target.ask((redis) => {
+        if (redirect.isAsk) redis.asking().catch(() => {});
+        return command(redis);
+      });
     }
-    const slots = (await client.cluster("SLOTS")).sort(([one], [two]) => one - two);
-    const owners = slots.map(([first, , owner]) => [first, owner?.[2]]);
-    const known = new Map(client.nodes().map((node) => [addressOf(node), node]));
-    const addresses = new Set(slots.map(([, , owner]) => `${owner?.[0]}:${owner?.[1]}`));
-    const nodes = [...addresses].map((address) => known.get(address));
-    if (!nodes.every((node) => node !== undefined)) throw new Error("the cluster is changing");
-    return { nodes, layout: shortHash(owners.join()) };
+  }
+
+  /** Returns undefined in place of a failure. */
+  try<T>(key: string, command: (redis: Redis) => Promise<T>): Promise<T | undefined> {
+    return this.ask(key, command).catch(this.#note);
+  }
+
+  /** Null: there is no such key. */
+  async get(keys: readonly string[], timeoutMs: number): Promise<Each<Buffer | null>> {
+    if (this.kind !== "cluster" && keys[0] !== undefined) {
+      return await this.ask(keys[0], (redis) => redis.mgetBuffer([...keys]));
+    }
+    const results: Each<Buffer | null> = keys.map(() => undefined);
+    const get = async (key: string, at: number) => {
+      results[at] = await this.try(key, (redis) => redis.getBuffer(key));
+    };
+    await within(timeoutMs, Promise.all(this.together(() => keys.map(get))));
+    return [...results];
+  }
+
+  /** Sends the commands for one server in one write. */
+  together<T>(send: () => T): T {
+    const streams = this.shards.flatMap(({ redis }) => redis?.stream ?? []);
+    for (const stream of streams) stream.cork();
+    const sent = send();
+    for (const stream of streams) stream.uncork();
+    return sent;
   }
 
   readonly #note = (error: unknown): undefined => {
     this.lastError = error;
   };
 
-  /** Runs one command for each item, and sends those for one node in one write. */
-  async #each<I, T>(
-    items: readonly I[],
-    timeoutMs: number,
-    run: (item: I) => Promise<T>,
-  ): Promise<Each<T>> {
-    const results: Each<T> = items.map(() => undefined);
-    const streams = (this.client as Cluster).nodes("master").map(({ stream }) => stream);
-    for (const stream of streams) stream?.cork();
-    const all = items.map(async (item, at) => {
-      results[at] = await run(item);
+  readonly #connector = () => new Connector(this.#options, limits.bridgeCommandMsMax);
+
+  async #findLayout(isUp: boolean): Promise<void> {
+    const connector = this.#connector();
+    if (this.#options.master === undefined && isUp) {
+      const up = this.shards.filter(({ redis }) => redis !== undefined);
+      const isDue = up.length < this.shards.length || performance.now() >= this.#layoutDueMs;
+      const asked = this.kind === "cluster" && isDue ? up[this.#turn++ % up.length] : undefined;
+      if (asked) this.#adopt(await asked.ask((redis) => connector.layoutFrom(redis)));
+      return;
+    }
+    const known = this.#sentinel && (await connector.layoutFrom(this.#sentinel).catch(this.#note));
+    if (known) return this.#adopt(known);
+    this.#sentinel?.disconnect();
+    this.#sentinel = undefined;
+    // The hosts of the URL may be gone, while others that they have named are back.
+    const found = await connector.discover().catch((error) => {
+      if (this.shards.length === 0) throw error;
     });
-    for (const stream of streams) stream?.uncork();
-    const settled = await within(timeoutMs, Promise.allSettled(all));
-    for (const one of settled ?? []) if (one.status === "rejected") this.lastError = one.reason;
-    return [...results];
+    if (found === undefined) return;
+    const { seed, layout } = found;
+    if (this.#options.master !== undefined) this.#sentinel = seed;
+    else {
+      const kind = layout.isCluster ? Promise.resolve("cluster" as const) : kindBehind(seed);
+      this.kind = await kind.finally(() => seed.disconnect());
+    }
+    this.#adopt(layout);
+  }
+
+  #adopt({ primaries }: Layout): void {
+    const shards = primaries.map((primary) => Object.assign(this.#shardAt(primary), { primary }));
+    // A node that imports its first slot is in no layout yet, and is connected to again.
+    for (const shard of this.#shards.values()) if (!shards.includes(shard)) shard.close();
+    this.#shards = new Map(shards.map((shard) => [shard.name, shard]));
+    this.#ofSlots.length = 0;
+    this.#ofSlots.length = slotCount;
+    for (const shard of shards) {
+      for (const [first, last] of shard.primary.slots) this.#ofSlots.fill(shard, first, last + 1);
+    }
+    this.#layoutDueMs = performance.now() + limits.bridgeLayoutMs;
+  }
+
+  #shardAt(primary: Primary): Shard {
+    const { database = 0 } = this.#options;
+    const shard =
+      this.#shards.get(nameOf(primary)) ?? new Shard(primary, this.#connector, database);
+    this.#shards.set(shard.name, shard);
+    return shard;
+  }
+}
+
+const hiddenSlots = slotCount / limits.bridgeHiddenParts;
+
+function firstSlotOf(shard: Shard | undefined): number {
+  return shard?.primary.slots[0]?.[0] ?? 0;
+}
+
+async function kindBehind(endpoint: Redis): Promise<"single" | "hidden"> {
+  try {
+    await probe(endpoint, ["sc:{a}", "sc:{b}"], []);
+    return "single";
+  } catch (error) {
+    if (!isRefusal(error) || reasonOf(error).startsWith("LOADING")) throw error;
+    return /slot|shard/i.test(reasonOf(error)) ? "hidden" : "single";
   }
 }
 
@@ -197,30 +209,4 @@ function within<T>(timeoutMs: number, promise: Promise<T>): Promise<T | undefine
     timer = setTimeout(resolve, timeoutMs, undefined);
   });
   return Promise.race([promise, timeout]).finally(() => clearTimeout(timer));
-}
-
-function optionsOf({ username, password, hasTls, ca }: EngineOptions, { host }: Host) {
-  // Hosted services need the name in the handshake (SNI), which Node does not send by itself.
-  const servername = /^[\d.]+$|:/.test(host) ? {} : { servername: host };
-  return {
-    ...(username && { username }),
-    ...(password && { password }),
-    ...(hasTls && { tls: { ...servername, ...(ca && { ca }) } }),
-    protocol: 2,
-    lazyConnect: true,
-    connectionName: "sessioncast",
-    connectTimeout: limits.bridgeCommandMsMax,
-    commandTimeout: limits.bridgeCommandMsMax,
-    // The sidecar repeats what has failed, and the bridge connects anew.
-    enableOfflineQueue: false,
-    retryStrategy: () => null,
-  } satisfies RedisOptions;
-}
-
-function addressOf({ options }: Redis): string {
-  return `${options.host}:${options.port}`;
-}
-
-function shortHash(text: string): string {
-  return createHash("sha256").update(text).digest("hex").slice(0, 8);
 }

@@ -4,7 +4,13 @@ export const limits = {
   /** The engine is asked this often whether it is there, and each command may take this long. */
   bridgeLookMs: 500,
   bridgeCommandMsMax: 2_000,
-  bridgeConnectMsMax: 10_000,
+  /** The slots of a cluster are read this often, and after a redirection. */
+  bridgeLayoutMs: 2_000,
+  /** A bridge marks each shard at least this often, and removes the marks of others after this time. */
+  bridgeMarkMs: 1_000,
+  bridgeMarkKeptMs: 60_000,
+  /** The slots behind an endpoint that hides its shards are marked in so many equal ranges. */
+  bridgeHiddenParts: 16,
   /** A read gives up the keys of a cluster's silent node after this time, and returns the others. */
   bridgeReadMsMax: 500,
   /** A bridge that is silent for this long is killed, and one that has ended restarted after this. */

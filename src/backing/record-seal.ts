@@ -28,6 +28,7 @@ const counterMax = 2 ** 32;
 export class KeyNames {
   readonly meta: string;
   readonly records: string;
+  readonly marks: string;
   /** Tells clusters of one name apart. */
   readonly identity: string;
   readonly #prefix: string;
@@ -37,6 +38,7 @@ export class KeyNames {
     this.#prefix = `sc:${cluster}:`;
     this.meta = `${this.#prefix}meta`;
     this.records = `${this.#prefix}r:`;
+    this.marks = `${this.#prefix}marks:`;
     this.#secret = createSecretKey(derive(identity, `sessioncast backing names ${cluster}`, 32));
     this.identity = derive(identity, "sessioncast backing identity", 8).toString("hex");
   }
@@ -71,7 +73,7 @@ export class RecordSealer {
   #secret: KeyObject | undefined;
   #counter = 0;
 
-  constructor(key: StorageKey, drawSalt = () => randomBytes(counterAt - saltAt)) {
+  constructor(key: StorageKey, drawSalt = () => saltAfter(0)) {
     this.key = key;
     this.#drawSalt = drawSalt;
     this.#head[0] = formatVersion;
@@ -91,6 +93,21 @@ export class RecordSealer {
     cipher.setAAD(associated(head, name));
     return Buffer.concat([head, cipher.update(content), cipher.final(), cipher.getAuthTag()]);
   }
+}
+
+/** After old content was voided, a salt begins with that second. So its values show to be newer. */
+export function saltAfter(voidMs: number): Buffer {
+  const salt = randomBytes(counterAt - saltAt);
+  if (voidMs > 0) salt.writeUInt32BE(secondOf(voidMs));
+  return salt;
+}
+
+export function isSealedAfter(voidMs: number, value: Buffer): boolean {
+  return value.length >= headBytes && value.readUInt32BE(saltAt) === secondOf(voidMs);
+}
+
+function secondOf(wallMs: number): number {
+  return Math.floor(wallMs / 1_000) >>> 0;
 }
 
 export class RecordOpener {

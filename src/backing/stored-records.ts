@@ -1,5 +1,7 @@
+import { createHash } from "node:crypto";
 import type { BackingReply, BackingRequest, Save, Scan } from "../core/backing/backing-store.ts";
 import { mergeStored, stateOf } from "../core/backing/merge-stored.ts";
+import { latestTime } from "../core/intake.ts";
 import { forgetAtMs } from "../core/store/lifetime.ts";
 import {
   findAttribute,
@@ -9,11 +11,15 @@ import {
   type Value,
   wholeDelta,
 } from "../session/record.ts";
+import { stampWallMs } from "../session/stamp.ts";
 import { deltaCodec } from "../wire/delta-codec.ts";
-import type { Engine, Swap } from "./engine.ts";
+import type { Each, Engine } from "./engine.ts";
 import type { KeyChain } from "./key-chain.ts";
 import { limits } from "./limits.ts";
-import { headBytes, type KeyNames } from "./record-seal.ts";
+import type { Marks } from "./marks.ts";
+import type { Meta } from "./meta.ts";
+import { headBytes, isSealedAfter, type KeyNames } from "./record-seal.ts";
+import { script } from "./script.ts";
 
 type Reply = Omit<BackingReply, "ticket">;
 
@@ -22,6 +28,24 @@ interface Change {
   readonly id: string;
   readonly key: string;
   readonly deltas: SessionDelta[];
+}
+
+/** A value replaces one that begins with `expected`; empty: there must be none. */
+interface Swap {
+  readonly change: Change;
+  readonly key: string;
+  readonly expected: Buffer;
+  readonly value: Buffer;
+  /** 0: it stays. */
+  readonly ttlMs: number;
+}
+
+interface Parts {
+  readonly engine: Engine;
+  readonly names: KeyNames;
+  readonly chain: KeyChain;
+  readonly meta: Meta;
+  readonly marks: Marks;
 }
 
 /** What a save has come to so far. */
@@ -37,28 +61,53 @@ const cursorForm = /^([\da-f]{8})\.(\d{1,4})\.(\d{1,20})$/;
 const indexStepMs = 3_600_000;
 const never = 2 ** 52;
 
+const swapScript = script<number[]>(`
+local done = {}
+for at, key in ipairs(KEYS) do
+  local expected, value, ttl = ARGV[3 * at - 2], ARGV[3 * at - 1], ARGV[3 * at]
+  done[at] = redis.call('GETRANGE', key, 0, math.max(0, #expected - 1)) == expected and 1 or 0
+  if done[at] == 1 and ttl == '0' then redis.call('SET', key, value)
+  elseif done[at] == 1 then redis.call('SET', key, value, 'PX', ttl) end
+end
+return done`);
+
+/** The arguments are a member, its end, and the present time. The set ends with its last member. */
+const indexScript = script<1>(`
+local key, score = KEYS[1], redis.call('ZSCORE', KEYS[1], ARGV[1])
+if not score or tonumber(score) < tonumber(ARGV[2]) then redis.call('ZADD', key, ARGV[2], ARGV[1]) end
+redis.call('ZREMRANGEBYSCORE', key, 0, ARGV[3])
+local last = redis.call('ZRANGE', key, -1, -1, 'WITHSCORES')[2]
+if last then redis.call('PEXPIRE', key, string.format('%.0f', last - ARGV[3])) end
+return 1`);
+
 /** Carries out the requests of the core on an engine; see FORMAT.md. */
 export class StoredRecords {
   /** Values that could not be opened. */
   readonly unreadable = { foreign: 0, damaged: 0 };
+  readonly #engine: Engine;
   readonly #names: KeyNames;
   readonly #chain: KeyChain;
+  readonly #meta: Meta;
+  readonly #marks: Marks;
   readonly #packer = deltaCodec.packer();
 
-  constructor(names: KeyNames, chain: KeyChain) {
+  constructor({ engine, names, chain, meta, marks }: Parts) {
+    this.#engine = engine;
     this.#names = names;
     this.#chain = chain;
+    this.#meta = meta;
+    this.#marks = marks;
   }
 
   /** Rejects if the whole request has failed. */
-  run(engine: Engine, request: BackingRequest): Promise<Reply> {
-    if (request.kind === "load") return this.#load(engine, request.ids);
-    return request.kind === "save" ? this.#save(engine, request) : this.#scan(engine, request);
+  run(request: BackingRequest): Promise<Reply> {
+    if (request.kind === "load") return this.#load(request.ids);
+    return request.kind === "save" ? this.#save(request) : this.#scan(request);
   }
 
-  async #load(engine: Engine, ids: readonly string[]): Promise<Reply> {
+  async #load(ids: readonly string[]): Promise<Reply> {
     const keys = ids.map((id) => this.#names.record(id));
-    const values = await engine.get(keys, limits.bridgeReadMsMax);
+    const values = await this.#engine.get(keys, limits.bridgeReadMsMax);
     const failed: string[] = [];
     const records: SessionDelta[] = [];
     for (const [at, value] of values.entries()) {
@@ -69,7 +118,7 @@ export class StoredRecords {
     return { block: this.#pack(records), failed };
   }
 
-  async #save(engine: Engine, save: Save): Promise<Reply> {
+  async #save(save: Save): Promise<Reply> {
     const byId = new Map<string, Change>();
     for (const delta of deltaCodec.decode(save.block) ?? fail("a save has no valid block")) {
       const { id } = delta;
@@ -80,7 +129,7 @@ export class StoredRecords {
     const outcome: Outcome = { failed: [], written: [], more: [] };
     let open = [...byId.values()];
     for (let tries = 0; open.length > 0 && tries < limits.bridgeSwapTriesMax; tries++) {
-      open = await this.#trySave(engine, open, save, outcome);
+      open = await this.#trySave(open, save, outcome);
     }
     const failed = [...outcome.failed, ...open.map(({ id }) => id)];
     return { block: this.#pack(outcome.more), failed, written: outcome.written };
@@ -88,27 +137,28 @@ export class StoredRecords {
 
   /** Reads, merges, and writes by compare-and-set. Returns those that another node has written since. */
   async #trySave(
-    engine: Engine,
     changes: readonly Change[],
     save: Save,
     { failed, written, more }: Outcome,
   ): Promise<Change[]> {
-    const values = await engine.get(
+    const values = await this.#engine.get(
       changes.map(({ key }) => key),
       limits.bridgeCommandMsMax,
     );
-    const swaps: (Swap & { change: Change })[] = [];
-    const indexing = new Map<Change, Promise<boolean>>();
+    const records = values.map((value, at) => value && this.#open(changes[at]?.key ?? "", value));
+    const knowsKeys = records.includes("foreign") && (await this.#readKeys());
+    const swaps: Swap[] = [];
+    const indexing = new Map<Change, Promise<unknown>>();
     for (const [at, change] of changes.entries()) {
       const { id, key, deltas } = change;
-      const value = values[at];
-      const record = value && this.#open(key, value);
-      if (record === undefined || record === "foreign") {
+      const [value, record] = [values[at], records[at]];
+      const isKept = record === "foreign" && !(knowsKeys && this.#chain.isRetired(value as Buffer));
+      if (record === undefined || isKept) {
         failed.push(id);
         continue;
       }
-      // Nothing is left of a damaged value, so it may be replaced.
-      const stored = record === null || record === "damaged" ? undefined : stateOf(record);
+      // A save that waited for a value which nobody can read would never end, and fill the backlog.
+      const stored = record === null || typeof record === "string" ? undefined : stateOf(record);
       const indexed = stored && indexEntryOf(stored, save);
       const { state, isChanged } = mergeAll(stored, deltas);
       const whole = wholeDelta(state);
@@ -118,7 +168,11 @@ export class StoredRecords {
       if (entry && (entry.owner !== indexed?.owner || entry.endMs > indexed.endMs)) {
         const index = this.#names.owner(entry.owner);
         const member = key.slice(this.#names.records.length);
-        indexing.set(change, engine.index(index, member, entry.endMs, Math.floor(save.wallMs)));
+        const values = [member, entry.endMs, Math.floor(save.wallMs)];
+        indexing.set(
+          change,
+          this.#engine.try(index, (redis) => indexScript(redis, [index], values)),
+        );
       }
       const expected = value?.subarray(0, headBytes) ?? nothing;
       const sealed = this.#chain.sealer.seal(key, this.#pack([whole]));
@@ -129,7 +183,7 @@ export class StoredRecords {
     for (const [change, isDone] of indexing) if (!(await isDone)) unindexed.add(change);
     for (const { id } of unindexed) failed.push(id);
     const ready = swaps.filter(({ change }) => !unindexed.has(change));
-    const results = await engine.swap(ready);
+    const results = await this.#swap(ready);
     return ready.flatMap(({ change }, at) => {
       if (results[at] === 0) return [change];
       (results[at] === 1 ? written : failed).push(change.id);
@@ -137,31 +191,61 @@ export class StoredRecords {
     });
   }
 
-  async #scan(engine: Engine, scan: Scan): Promise<Reply> {
+  /** Other nodes may have begun to use a new key a moment ago. */
+  #readKeys(): Promise<boolean> {
+    return this.#meta.read(this.#engine).then(Boolean, () => false);
+  }
+
+  /** Returns for each whether it was done. A write counts only with the mark behind it. */
+  async #swap(swaps: readonly Swap[]): Promise<Each<number>> {
+    const engine = this.#engine;
+    const run = async (some: readonly Swap[]): Promise<Each<number>> => {
+      const keys = some.map(({ key }) => key);
+      const values = some.flatMap(({ expected, value, ttlMs }) => [expected, value, ttlMs]);
+      const done = await engine.try(keys[0] ?? "", (redis) => swapScript(redis, keys, values));
+      return done ?? keys.map(() => undefined);
+    };
+    if (swaps.length === 0) return [];
+    const parts = swaps.map(({ key }) => engine.partOf(key));
+    const mark = async (part: number) => ((await this.#marks.mark(engine, part)) ? [part] : []);
+    const groups = engine.kind === "single" ? [swaps] : swaps.map((swap) => [swap]);
+    const [results, marked] = await engine.together(() =>
+      Promise.all([Promise.all(groups.map(run)), Promise.all([...new Set(parts)].map(mark))]),
+    );
+    const vouching = marked.flat();
+    return results
+      .flat()
+      .map((done, at) => (vouching.includes(parts[at] ?? -1) ? done : undefined));
+  }
+
+  async #scan(scan: Scan): Promise<Reply> {
     const { owner } = scan;
     const step = await (owner === undefined
-      ? this.#nextKeys(engine, scan)
-      : this.#nextOfOwner(engine, owner, scan));
+      ? this.#nextKeys(scan)
+      : this.#nextOfOwner(owner, scan));
     if (step === undefined) return { block: nothing, failed: [], cursor: undefined };
     const { keys, ...place } = step;
-    const values = await engine.get(keys, limits.bridgeCommandMsMax);
-    const records = values.flatMap((value, at) => {
-      const record = value && this.#open(keys[at] as string, value);
-      if (record === undefined || record === "foreign") fail("a record of a scan cannot be read");
-      return record === null || record === "damaged" ? [] : [record];
-    });
-    return { ...place, block: this.#pack(records), failed: [] };
+    const values = await this.#engine.get(keys, limits.bridgeCommandMsMax);
+    const opened = values.map((value, at) => value && this.#open(keys[at] as string, value));
+    if (opened.includes(undefined)) fail("a record of a scan cannot be read");
+    const records = opened.flatMap((record) =>
+      record && typeof record === "object" ? record : [],
+    );
+    const unreadable = opened.filter((record) => record === "foreign").length;
+    return { ...place, block: this.#pack(records), failed: [], unreadable };
   }
 
   /** A cursor names the layout of the engine, one of its primaries, and a cursor of that one. */
-  async #nextKeys(engine: Engine, { cursor, count }: Scan) {
-    const { nodes, layout } = await engine.primaries();
+  async #nextKeys({ cursor, count }: Scan) {
+    const nodes = this.#engine.shards;
+    const runs = JSON.stringify(nodes.map(({ run, primary }) => [run, primary.slots]));
+    const layout = createHash("sha256").update(runs).digest("hex").slice(0, 8);
     const [, ofLayout, index, place = ""] = cursorForm.exec(cursor || `${layout}.0.0`) ?? [];
     const node = nodes[Number(index)];
     if (ofLayout !== layout || node === undefined) return undefined;
     const [[next, names], ...sizes] = await Promise.all([
-      node.scan(place, "COUNT", count),
-      ...nodes.map((one) => one.dbsize()),
+      node.ask((redis) => redis.scan(place, "COUNT", count)),
+      ...nodes.map((one) => one.ask((redis) => redis.dbsize())),
     ]);
     const nextIndex = Number(index) + (next === "0" ? 1 : 0);
     return {
@@ -173,16 +257,24 @@ export class StoredRecords {
   }
 
   /** The cursor is the last member, which stays valid when the index moves to another server. */
-  async #nextOfOwner(engine: Engine, owner: Value, { cursor, count }: Scan) {
-    const all = await engine.client.zrangebyscore(this.#names.owner(owner), "-inf", "+inf");
+  async #nextOfOwner(owner: Value, { cursor, count }: Scan) {
+    const index = this.#names.owner(owner);
+    const all = await this.#engine.ask(index, (redis) =>
+      redis.zrangebyscore(index, "-inf", "+inf"),
+    );
     const left = all.filter((member) => member > cursor).sort();
     const keys = left.slice(0, count).map((member) => this.#names.records + member);
     return { keys, cursor: left.length > count ? (left[count - 1] as string) : "" };
   }
 
-  #open(key: string, value: Buffer): SessionDelta | "foreign" | "damaged" {
+  /** Null: it is from before the content was voided. Nodes of 0.2.0 show by their stamps that it is not. */
+  #open(key: string, value: Buffer): SessionDelta | null | "foreign" | "damaged" {
     const content = this.#chain.opener.open(key, value);
     const record = typeof content === "string" ? content : deltaCodec.decode(content)?.[0];
+    const { voidMs } = this.#chain;
+    if (voidMs > 0 && !isSealedAfter(voidMs, value)) {
+      return typeof record === "object" && stampWallMs(latestTime(record)) > voidMs ? record : null;
+    }
     if (typeof record === "object") return record;
     this.unreadable[record ?? "damaged"] += 1;
     return record ?? "damaged";

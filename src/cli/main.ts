@@ -17,6 +17,7 @@ import { listCommand } from "./commands/list.ts";
 import { logoutCommand } from "./commands/logout.ts";
 import { metricsCommand } from "./commands/metrics.ts";
 import { peersCommand } from "./commands/peers.ts";
+import { preloadCommand } from "./commands/preload.ts";
 import { rotateCommand } from "./commands/rotate.ts";
 import { runCommand } from "./commands/run.ts";
 import { setCommand } from "./commands/set.ts";
@@ -90,6 +91,7 @@ function createParser(commands: CommandWords[]) {
   add(watchCommand);
   add(exportCommand);
   add(importCommand);
+  add(preloadCommand);
   add(keygenCommand);
   add(keysCommand);
   add(configCommand);

@@ -1,6 +1,10 @@
-import { readFileSync } from "node:fs";
+import { closeSync, openSync } from "node:fs";
 import type { InferredOptionTypes, Options } from "yargs";
 import { OperatorError } from "../base/operator-error.ts";
+import type { EngineOptions } from "../engine/connector.ts";
+import { isUrl, readEngineUrl } from "../engine/engine-url.ts";
+import { readText } from "../files/text-file.ts";
+import type { Endpoint } from "../migration/endpoint.ts";
 import type { Move, Summary } from "../migration/move-keys.ts";
 import { describeFit, hasToStay } from "./fit-report.ts";
 import { count } from "./output/format.ts";
@@ -15,6 +19,11 @@ export const moveOptions = {
     describe: "With a URL: forget earlier runs, as the target was emptied",
   },
   "password-file": { type: "string", requiresArg: true, describe: "With a URL: its password" },
+  "ca-file": {
+    type: "string",
+    requiresArg: true,
+    describe: "With a URL: the certificate of a private authority, in PEM",
+  },
   "redis-socket": {
     type: "string",
     requiresArg: true,
@@ -22,27 +31,39 @@ export const moveOptions = {
   },
 } as const satisfies Record<string, Options>;
 
-export function isRedisUrl(text: string | undefined): text is `redis${string}` {
-  return /^rediss?:\/\//i.test(text ?? "");
-}
+const fileBytesMax = 1_048_576;
 
 type Given = InferredOptionTypes<typeof moveOptions>;
 
-function databaseOf(url: string): number | undefined {
-  const path = URL.canParse(url) ? new URL(url).pathname : "?";
-  const [isValid, database] = /^\/?(\d|1[0-5])?$/.exec(path) ?? [];
-  if (isValid === undefined)
-    throw new UsageError("the URL is not like redis://host:6379/0, with a database up to 15");
-  return database === undefined ? undefined : Number(database);
+/** The password of a file counts before that of the URL. */
+function engineAt(url: string, passwordFile?: string, caFile?: string): EngineOptions {
+  const address = readEngineUrl(url);
+  if (typeof address === "string") throw new UsageError(`the URL cannot be used: ${address}`);
+  if ((address.database ?? 0) > 15) throw new UsageError("the URL names a database above 15");
+  return {
+    ...address,
+    password: textIn(passwordFile) ?? address.password,
+    ca: textIn(caFile, "ca"),
+  };
+}
+
+async function sidecarOf(given: Given): Promise<Endpoint> {
+  const { SESSIONCAST_LOCAL_REDIS_SOCKET: socket, SESSIONCAST_LOCAL_REDIS_PASSWORD_FILE: file } =
+    process.env;
+  const place = given["redis-socket"] || socket;
+  if (!place) throw new UsageError("name the sidecar's local.redisSocket with --redis-socket");
+  const { Endpoint } = await import("../migration/endpoint.ts");
+  if (!isUrl(place)) return new Endpoint(engineAt("redis://localhost"), place);
+  const options = engineAt(place, file);
+  return new Endpoint(options, options.hosts[0]);
 }
 
 /** Runs `import --check`, which needs no sidecar. */
 export async function runCheck(url: string, given: Given): Promise<void> {
-  const database = databaseOf(url);
+  const engine = engineAt(url, given["password-file"], given["ca-file"]);
   const { Endpoint } = await import("../migration/endpoint.ts");
   const { checkFit } = await import("../migration/check-fit.ts");
-  const redis = new Endpoint({ place: url, password: passwordIn(given["password-file"]) }, "redis");
-  const fit = await checkFit(redis, database, given.match ?? "*");
+  const fit = await checkFit(new Endpoint(engine), engine.database, given.match ?? "*");
   print(describeFit(fit));
   if (hasToStay(fit)) process.exitCode = 1;
 }
@@ -53,24 +74,19 @@ export async function runMove(
   url: string,
   given: Given,
 ): Promise<void> {
-  const database = databaseOf(url);
+  const engine = engineAt(url, given["password-file"], given["ca-file"]);
+  const { database } = engine;
   if (database === undefined && direction === "export") {
     throw new UsageError("name the database in the URL, as in redis://host:6379/0");
   }
-  const { SESSIONCAST_LOCAL_REDIS_SOCKET: socket, SESSIONCAST_LOCAL_REDIS_PASSWORD_FILE: file } =
-    process.env;
-  const place = given["redis-socket"] || socket;
-  if (!place) throw new UsageError("name the sidecar's local.redisSocket with --redis-socket");
+  const sidecar = await sidecarOf(given);
   const { Endpoint } = await import("../migration/endpoint.ts");
   const { moveKeys } = await import("../migration/move-keys.ts");
   const progress = new Progress();
   const summary = await moveKeys({
     direction,
-    redis: new Endpoint({ place: url, password: passwordIn(given["password-file"]) }, "redis"),
-    sidecar: new Endpoint(
-      { place, password: passwordIn(isRedisUrl(place) ? file : undefined) },
-      "sidecar",
-    ),
+    redis: new Endpoint(engine),
+    sidecar,
     database,
     pattern: given.match ?? "*",
     isFresh: given.fresh === true,
@@ -97,15 +113,22 @@ function describe({ counts }: Summary): string {
   );
 }
 
-function passwordIn(path: string | undefined): string | undefined {
+function textIn(
+  path: string | undefined,
+  kind: "password" | "ca" = "password",
+): string | undefined {
+  if (!path) return undefined;
   try {
-    return path ? readFileSync(path, "utf8").trim() : undefined;
+    const descriptor = openSync(path, "r");
+    const text = readText(descriptor, fileBytesMax);
+    closeSync(descriptor);
+    if (text !== undefined) return text.trim();
+    throw Object.assign(new Error(), { code: "EFBIG" });
   } catch (cause) {
-    const fact = `the password file ${path} cannot be read (${(cause as NodeJS.ErrnoException).code})`;
-    throw new OperatorError(
-      "E_PASSWORD_FILE",
-      fact,
-      "Name a file that has the password as its only line",
-    );
+    const fact = `file ${path} cannot be read (${(cause as NodeJS.ErrnoException).code})`;
+    if (kind === "ca")
+      throw new OperatorError("E_MIGRATION", `the ${fact}`, "Check its path and mode");
+    const remedy = "Name a file that has the password as its only line";
+    throw new OperatorError("E_PASSWORD_FILE", `the password ${fact}`, remedy);
   }
 }

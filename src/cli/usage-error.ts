@@ -1,3 +1,4 @@
+import { isUrl } from "../engine/engine-url.ts";
 import { plainWord } from "./plain-words.ts";
 import { shortId } from "./short-id.ts";
 
@@ -26,6 +27,7 @@ export function isLikeName(word: string): boolean {
 }
 
 export function shownWord(given: string): string {
+  if (isUrl(given)) return "a URL";
   const word = plainWord(given);
   const name = word.replace(/=.*/s, "");
   return isLikeName(name.replace(/^[-–—]+/u, "")) || word.length <= 2 ? name : shortId(word);

@@ -1,8 +1,8 @@
-import { readEngineAddress } from "../backing/engine-address.ts";
 import { limits as lifecycleLimits } from "../core/lifecycle/limits.ts";
 import type { GossipMode } from "../core/membership/group.ts";
 import { limits as membershipLimits } from "../core/membership/limits.ts";
 import { limits as streamLimits } from "../core/stream/limits.ts";
+import { readEngineUrl } from "../engine/engine-url.ts";
 import { readHostPort } from "../net/address.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import { limits } from "./limits.ts";
@@ -97,7 +97,7 @@ export interface Configuration {
     readonly flushMs: number;
   };
   readonly backing: {
-    /** The Redis or Valkey that holds all sessions, or empty for none; see `readEngineAddress`. */
+    /** The Redis or Valkey that holds all sessions, or empty for none; see `readEngineUrl`. */
     readonly url: string;
     readonly passwordFile: string;
     /** The certificates of the authorities to trust, in place of the system's. */
@@ -235,7 +235,10 @@ export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationVa
     allowed:
       'a URL without a password, such as "redis://host:6379", "rediss://user@one,two" or ' +
       '"redis+sentinel://one,two,three/master" (empty: no backing store)',
-    accept: (url) => url === "" || readEngineAddress(url) !== undefined,
+    accept: (url) => {
+      const address = readEngineUrl(url);
+      return url === "" || (typeof address !== "string" && address.password === undefined);
+    },
   }),
   "backing.passwordFile": path({ emptyMeans: "none", bytesMax: pathBytesMax }),
   "backing.caFile": path({ emptyMeans: "the system's", bytesMax: pathBytesMax }),

@@ -2,18 +2,27 @@ import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import type { BridgeSettings, BridgeStatus, FromBridge } from "../backing/bridge-messages.ts";
-import type { EngineOptions } from "../backing/engine.ts";
-import { readEngineAddress } from "../backing/engine-address.ts";
+import {
+  type BridgeSettings,
+  type BridgeStatus,
+  type FromBridge,
+  noStatus,
+  type ToBridge,
+} from "../backing/bridge-messages.ts";
 import { limits as bridgeLimits } from "../backing/limits.ts";
+import type { Loss } from "../backing/marks.ts";
 import { OperatorError } from "../base/operator-error.ts";
 import type { Configuration } from "../configuration/configuration.ts";
-import type { BackingRequest, BackingStore } from "../core/backing/backing-store.ts";
+import type { BackingStore } from "../core/backing/backing-store.ts";
+import type { EngineOptions } from "../engine/connector.ts";
+import { readEngineUrl } from "../engine/engine-url.ts";
 import { readEnginePassword } from "../keys/password-file.ts";
 import type { Driver } from "../net/driver.ts";
+import type { BootId } from "../protocol/frames.ts";
 import { limits } from "./limits.ts";
 import type { Log } from "./log.ts";
 import type { NodeKeys } from "./node-keys.ts";
+import { OldContentJudge } from "./old-content.ts";
 
 const bridgeMain = new URL("../backing/bridge-main.js", import.meta.url);
 
@@ -26,6 +35,16 @@ export class BackingLink implements BackingStore {
   /** The last word of the bridge, or undefined before its first. */
   status: BridgeStatus | undefined;
   restarts = 0;
+  /** How often the engine has gone back in time, and what is in doubt since that began lately. */
+  rollbacks = 0;
+  loss: Loss | undefined;
+  /** How often this node has had old content ignored. */
+  voids = 0;
+  /** The nodes that use the engine, and that this one has never met; each with since when. */
+  strangers = new Map<string, number>();
+  readonly #writer: string;
+  readonly #oldContent = new OldContentJudge();
+  #voidMs: number | undefined;
   readonly #configuration: Configuration;
   readonly #keys: NodeKeys;
   readonly #log: Log;
@@ -35,7 +54,12 @@ export class BackingLink implements BackingStore {
   #timer: NodeJS.Timeout | undefined;
 
   /** Throws OperatorError. */
-  constructor(configuration: Configuration, keys: NodeKeys | undefined, log: Log) {
+  constructor(
+    configuration: Configuration,
+    { boot, node, keys }: { boot: BootId; node: string; keys: NodeKeys | undefined },
+    log: Log,
+  ) {
+    this.#writer = `${boot} ${node}`;
     this.#engine = checkBacking(configuration);
     this.#configuration = configuration;
     this.#keys = keys as NodeKeys;
@@ -47,6 +71,8 @@ export class BackingLink implements BackingStore {
     this.#driver = driver;
     const signal = AbortSignal.timeout(limits.bridgeStartMsMax);
     await once(this.#fork(), "message", { signal }).catch(() => {});
+    const untilMs = driver.now().monotonicMs + limits.oldContentHoldMs;
+    if (this.status?.old !== undefined) driver.replica.join.notBefore(untilMs);
   }
 
   #fork(): ChildProcess {
@@ -65,8 +91,21 @@ export class BackingLink implements BackingStore {
     return child;
   }
 
-  send(request: BackingRequest): void {
-    if (this.#child?.connected) this.#child.send(request);
+  send(message: ToBridge): void {
+    if (this.#child?.connected) this.#child.send(message);
+  }
+
+  /** Tells the bridge what to do with old content, as soon as that is known. */
+  judgeOldContent(): void {
+    const [old, driver] = [this.status?.old, this.#driver];
+    if (old === undefined || driver === undefined) return;
+    const { monotonicMs, wallMs } = driver.now();
+    const verdict = this.#oldContent.judge(old, driver.replica, wallMs);
+    if (verdict === "unsure") driver.replica.join.notBefore(monotonicMs + limits.oldContentHoldMs);
+    if (verdict === "void") this.voids += 1;
+    if (verdict === "use" || verdict === "void") {
+      this.send({ kind: "verdict", voidMs: verdict === "void" ? wallMs : 0 });
+    }
   }
 
   /** Passes on the keys, and the password as it is now. */
@@ -77,7 +116,7 @@ export class BackingLink implements BackingStore {
       if (!(error instanceof OperatorError)) throw error;
       this.#log.warn("backing_not_reloaded", { code: error.code, text: error.message });
     }
-    if (this.#child?.connected) this.#child.send({ kind: "settings", ...this.#settings() });
+    this.send({ kind: "settings", ...this.#settings() });
   }
 
   close(): void {
@@ -88,20 +127,46 @@ export class BackingLink implements BackingStore {
 
   #settings(): BridgeSettings {
     const { identity, use, open, olderCount } = this.#keys.material;
-    const { cluster } = this.#configuration;
-    return { engine: this.#engine, cluster, identity, keys: { use, open, olderCount } };
+    const { cluster, sessions } = this.#configuration;
+    const [engine, writer, idleMsMax] = [this.#engine, this.#writer, sessions.tombstoneRetentionMs];
+    return { engine, cluster, identity, keys: { use, open, olderCount }, writer, idleMsMax };
   }
 
   #receive(message: FromBridge): void {
     const driver = this.#driver;
     if (driver === undefined) return;
     if (message.kind === "reply") driver.replica.backing?.answered(message, driver.now());
-    else {
-      this.#timer?.refresh();
-      this.status = message;
-      driver.replica.backing?.reached(message.storeId);
-    }
+    else this.#takeStatus(message, driver);
     driver.wake();
+  }
+
+  #takeStatus(status: BridgeStatus, driver: Driver): void {
+    const { replica } = driver;
+    const { backing, peers } = replica;
+    const nowMs = driver.now().monotonicMs;
+    const { storeId, losses, loss, voidMs } = status;
+    const hasLost = losses > (this.status?.losses ?? 0);
+    this.#timer?.refresh();
+    this.status = status;
+    backing?.reached(storeId);
+    if (hasLost && loss !== undefined) this.#noteLoss(loss);
+    if (hasLost || (storeId !== 0 && voidMs !== (this.#voidMs ?? voidMs))) backing?.lostWrites();
+    if (storeId !== 0) this.#voidMs = voidMs;
+    const isStranger = (writer: string) =>
+      writer !== this.#writer && !peers.get(writer.replace(/ .*/s, "") as BootId)?.wasUp;
+    const strangers = storeId === 0 ? [] : status.writers.filter(isStranger);
+    this.strangers = new Map(strangers.map((one) => [one, this.strangers.get(one) ?? nowMs]));
+    if (strangers.length > 0) backing?.suspectUnseenWrites();
+    if (this.#voidMs === undefined) this.#oldContent.watch(replica, nowMs);
+    this.judgeOldContent();
+  }
+
+  /** Several nodes may report one loss, each with what it knows. */
+  #noteLoss(loss: Loss): void {
+    const last = this.loss;
+    const isSame = last?.shard === loss.shard && loss.fromMs < last.untilMs;
+    if (!isSame) this.rollbacks += 1;
+    this.loss = { ...loss, fromMs: isSame ? Math.min(last.fromMs, loss.fromMs) : loss.fromMs };
   }
 
   /** After a pause of this process the messages are read first. */
@@ -115,18 +180,22 @@ export class BackingLink implements BackingStore {
     if (this.#driver === undefined) return;
     this.restarts += 1;
     if (this.status?.storeId !== 0) this.#log.warn("bridge_ended", { how });
-    const unreadable = { foreign: 0, damaged: 0 };
-    const error = `the bridge has ended (${how})`;
-    const none = { storeId: 0, evictsBy: undefined, residentBytes: 0 };
-    this.#receive({ kind: "status", ...none, error, unreadable });
+    this.#receive({ ...noStatus, error: `the bridge has ended (${how})` });
     this.#timer = setTimeout(() => this.#fork(), bridgeLimits.bridgeRestartMs);
   }
 }
 
+/** Undefined: there is no backing store. Throws OperatorError. */
+export function makeBackingLink(
+  ...[configuration, node, log]: ConstructorParameters<typeof BackingLink>
+): BackingLink | undefined {
+  return configuration.backing.url ? new BackingLink(configuration, node, log) : undefined;
+}
+
 /** Returns how to reach the engine. Throws OperatorError for what would keep that from working. */
 export function checkBacking({ backing, gossip }: Configuration): EngineOptions {
-  const address = readEngineAddress(backing.url);
-  if (address === undefined) throw new Error("backing.url was checked when it was read");
+  const address = readEngineUrl(backing.url);
+  if (typeof address === "string") throw new Error("backing.url was checked when it was read");
   if (gossip.keyFile === "") {
     throw unusable(
       "sessions go to a backing store only sealed, and there is no key",

@@ -79,6 +79,16 @@ export const limits = {
   backingLagWarnMs: 5_000,
   /** It warns for this long after the backing store has lost or damaged something. */
   backingHarmWarnMs: 600_000,
+  /** A peer that has sent no notice for this long has no backing store. */
+  unbackedMs: 3_000,
+  /** Readiness waits this long at a time, while old content of the backing store is being judged. */
+  oldContentHoldMs: 1_200,
+  /** A node that uses the same engine is warned of, if it has not been met within this time. */
+  backingStrangerMs: 10_000,
+  /** A preload scans the backing store so often at most, until it finds all in memory. */
+  preloadPassesMax: 4,
+  /** A change that waits for the disk so much longer than `sessions.flushMs` is warned of. */
+  diskLateMs: 5_000,
   /** A sidecar waits this long at most for the first word of its bridge before it joins. */
   bridgeStartMsMax: 5_000,
   /** The memory that is set aside for the bridge. */

@@ -31,6 +31,7 @@ import {
   needsRewriting,
 } from "./health/disk-warnings.ts";
 import type { Warning } from "./health/warnings.ts";
+import { limits as daemonLimits } from "./limits.ts";
 import type { Log } from "./log.ts";
 import type { NodeKeys } from "./node-keys.ts";
 
@@ -100,7 +101,14 @@ export class SessionDisk {
 
   /** Whether all sessions are on disk, but for the changes of the last moments. */
   get isKeeping(): boolean {
-    return this.#lock !== undefined && this.#diskLog.isComplete;
+    return this.#lock !== undefined && this.#diskLog.isComplete && this.#lateMs() === 0;
+  }
+
+  /** How long the oldest change has waited, if that is far too long. A device that hangs gives no error. */
+  #lateMs(): number {
+    const { driver, flushMs } = this.#options;
+    const pendingMs = this.#diskLog.pendingMs(driver.now().monotonicMs);
+    return pendingMs > flushMs + daemonLimits.diskLateMs ? pendingMs : 0;
   }
 
   /** All stamps have changed: what is on disk does not fit any more. */
@@ -149,7 +157,7 @@ export class SessionDisk {
     const isThere = (name: string) => existsSync(join(path, name));
     const left = reports.filter((report) => !isUnread(report) || isThere(report.name));
     const trouble = { ...this.#trouble, reports: left, outdated: outdated.filter(isThere) };
-    return diskWarnings(path, this.#diskLog, trouble);
+    return diskWarnings(path, { fault: this.#diskLog.fault, lateMs: this.#lateMs() }, trouble);
   }
 
   get stats(): Record<string, unknown> {

@@ -1,6 +1,7 @@
 import type { Now } from "../base/now.ts";
 import type { KeyLease } from "../core/consistency/leases.ts";
 import { isOfNodes } from "../core/messages/messages.ts";
+import { Topic } from "../core/messages/questions.ts";
 import type { KeyService, Lease, SessionService } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
 import { backingService } from "./backing-service.ts";
@@ -40,7 +41,10 @@ export class BatchClock {
 export function sessionService(
   driver: ServiceHost,
   teller: Pick<StoryTeller, "observe" | "tell">,
-  about: Pick<SessionService, "hello" | "stats" | "reloadKeys" | "exportState" | "importState">,
+  about: Pick<
+    SessionService,
+    "hello" | "stats" | "reloadKeys" | "exportState" | "importState" | "preload"
+  >,
   clock: Clock = new BatchClock(driver),
 ): SessionService {
   const { replica } = driver;
@@ -80,9 +84,14 @@ export function sessionService(
     subscribe: (listener) => replica.messages.subscribe(listener),
     ask: (question, done) => {
       driver.wake();
-      return replica.messages.questions.ask(question, clock.now().monotonicMs, done);
+      return replica.messages.questions.ask(
+        Topic.subscribers,
+        question,
+        clock.now().monotonicMs,
+        done,
+      );
     },
-    answerWith: (answer) => replica.messages.questions.answerWith(answer),
+    answerWith: (answer) => replica.messages.questions.answerWith(Topic.subscribers, answer),
     usage: () => {
       const { chargedBytes: bytes, bytesMax } = replica.store.memory;
       const { evicted, expired } = replica.counters.store;

@@ -10,7 +10,7 @@ import type { ChosenInterface } from "../net/interface-choice.ts";
 import { systemLookup } from "../net/seed-resolver.ts";
 import type { BootId } from "../protocol/frames.ts";
 import { clusterIdentity, type KeyMaterial, Keyring } from "../wire/keyring.ts";
-import { BackingLink } from "./backing-link.ts";
+import { type BackingLink, makeBackingLink } from "./backing-link.ts";
 import { newBootId } from "./boot-id.ts";
 import { logCoreEvent } from "./core-log.ts";
 import { watchEventLoop } from "./event-loop-delay.ts";
@@ -29,7 +29,8 @@ import type { Log } from "./log.ts";
 import { boundMemory, memoryRoom, processMemory } from "./memory-room.ts";
 import { guardNetwork } from "./network-guard.ts";
 import { NodeKeys, reloadNodeKeys } from "./node-keys.ts";
-import { makeSessionDisk, type SessionDisk } from "./session-disk.ts";
+import { Preload } from "./preload.ts";
+import { makeSessionDisk } from "./session-disk.ts";
 import { sessionService } from "./session-service.ts";
 import { StoryTeller } from "./session-story.ts";
 import { StateJobs } from "./state-jobs.ts";
@@ -70,22 +71,20 @@ export async function startSidecar(options: {
   const ofNetwork = guardNetwork(gossip, chosen);
   const { failed, onCloned } = failureByClone();
   const boot = newBootId(Date.now());
-  const link = configuration.backing.url ? new BackingLink(configuration, keys, log) : undefined;
+  const link = makeBackingLink(configuration, { boot, node, keys }, log);
   const settled = { configuration, node, boot, chosen, keys: keys?.material, link };
   const driver: Driver = new Driver(
     driverOptions(settled, log, (event) => onEvent(event), onCloned),
   );
   const disk = makeSessionDisk(configuration, driver, keys, log);
   const teller = new StoryTeller(driver, { name: node, boot });
-  const onEvent = eventHandler(teller, disk, log);
+  const onEvent = eventHandler({ teller, disk, link }, log);
   const room = boundMemory(driver.replica.store.memory, configuration.sessions, link !== undefined);
   if (room.hasHeadroom) keepHeapHeadroom();
-  const version = readVersion();
+  const about = { version: readVersion(), node, cluster };
   const sockets: LocalSockets = { apps: undefined, stats: undefined, redis: undefined };
   const sources: StatsSources = {
-    version,
-    node,
-    cluster,
+    ...about,
     startedMs: driver.now().monotonicMs,
     driver,
     sockets,
@@ -103,10 +102,11 @@ export async function startSidecar(options: {
       link?.reload();
     });
   const service = sessionService(driver, teller, {
-    hello: () => ({ version, node, cluster, state: driver.replica.state }),
+    hello: () => ({ ...about, state: driver.replica.state }),
     stats: () => collectStats(sources),
     reloadKeys,
     ...new StateJobs(driver, cluster, keys),
+    preload: new Preload(driver, node, configuration.sessions.tombstonesMax).ask,
   });
   const paths = await openLocalSockets(sockets, { ...room, local, service, log });
   disk?.open();
@@ -138,8 +138,12 @@ export async function startSidecar(options: {
   return { ...paths, node, failed, reloadKeys, close };
 }
 
-function eventHandler(teller: StoryTeller, disk: SessionDisk | undefined, log: Log) {
+function eventHandler(
+  { teller, disk, link }: Pick<StatsSources, "disk" | "link"> & { teller: StoryTeller },
+  log: Log,
+) {
   return (event: CoreEvent): void => {
+    if (event.event === "ready") link?.judgeOldContent();
     if (event.event === "peer_up") teller.met(event.peer);
     if (event.event === "time_followed" && event.records > 0) disk?.renew();
     disk?.noteMembers();

@@ -129,6 +129,8 @@ function describeBacking({ driver: { replica }, link }: StatsSources, now: Now):
       unstored: backing.unstored,
       ...publicCounters(counters, "backing"),
       ...backing.buffers,
+      rollbacks: link?.rollbacks,
+      shardsDown: link?.status?.shardsDown.length,
       bridgeRestarts: link?.restarts,
       bridgeResidentBytes: link?.status?.residentBytes,
     },

@@ -20,6 +20,7 @@ export class DiskKeeper {
 
   /** Call it when there may be something to do. */
   wake(): void {
+    if (this.#running !== undefined) this.#log.notePending(this.#now().monotonicMs);
     if (!this.#isClosed) this.#running ??= this.#run();
   }
 

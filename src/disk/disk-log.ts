@@ -62,6 +62,8 @@ export class DiskLog {
   /** Since when the oldest change waits, and the oldest of those that are being written. */
   #pendingSinceMs = Number.POSITIVE_INFINITY;
   #writingSinceMs = Number.POSITIVE_INFINITY;
+  /** A snapshot waits for what is pending. */
+  #isFlushing = false;
   #journal: { readonly file: string; readonly sealer: BlockSealer } | undefined;
   #snapshot: Snapshot | undefined;
   /**
@@ -140,6 +142,11 @@ export class DiskLog {
     return this.#pending.bytes + this.#options.store.journal.waitingBytes;
   }
 
+  /** Call it when woken, also while a work is under way, which may hang. */
+  notePending(nowMs: number): void {
+    if (this.#pending.bytes > 0) this.#pendingSinceMs = Math.min(this.#pendingSinceMs, nowMs);
+  }
+
   /** How long the oldest change waits that the device does not have. */
   pendingMs(nowMs: number): number {
     return Math.max(0, nowMs - Math.min(this.#pendingSinceMs, this.#writingSinceMs));
@@ -203,7 +210,7 @@ export class DiskLog {
 
   /** Half of the time is left for writing. */
   #flushDueMs(): number {
-    return this.#pendingSinceMs + this.#options.flushMs / 2;
+    return this.#pendingSinceMs + (this.#isFlushing ? 0 : this.#options.flushMs / 2);
   }
 
   /** Journals grow faster than snapshots replace them, so these get half of the disk. */
@@ -219,7 +226,7 @@ export class DiskLog {
 
   #journalWork({ monotonicMs: nowMs, wallMs }: Now): DiskWork | undefined {
     const hasPending = this.#pending.bytes > 0;
-    if (hasPending) this.#pendingSinceMs = Math.min(this.#pendingSinceMs, nowMs);
+    this.notePending(nowMs);
     const isFull = this.#pending.bytes >= limits.diskBlockBytes * limits.diskBlocksPerWrite;
     const isDue = hasPending && (isFull || this.#isClosing || nowMs >= this.#flushDueMs());
     if (!this.#isCollecting || (!isDue && nowMs < this.#signDueMs)) return undefined;
@@ -232,6 +239,7 @@ export class DiskLog {
     const bytes = Buffer.concat(contents.map((content) => sealer.seal(content, wallMs)));
     this.#writingSinceMs = this.#pendingSinceMs;
     if (this.#pending.bytes === 0) this.#pendingSinceMs = Number.POSITIVE_INFINITY;
+    this.#isFlushing &&= this.#pending.bytes > 0;
     this.#signDueMs = this.#isClosing ? Number.POSITIVE_INFINITY : nowMs + limits.diskSignMs;
     return { kind: "append", file, bytes, sync: true };
   }
@@ -246,7 +254,7 @@ export class DiskLog {
     if (this.#isCovered) return { kind: "rename", file: snapshot.part, to: snapshot.name };
     this.#isCovered = true;
     this.#options.store.journal.flush();
-    if (this.#pending.bytes > 0) this.#pendingSinceMs = Number.NEGATIVE_INFINITY;
+    this.#isFlushing = this.#pending.bytes > 0;
     return this.#journalWork({ monotonicMs: nowMs, wallMs }) ?? this.#snapshotWork(now);
   }
 

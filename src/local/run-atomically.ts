@@ -1,5 +1,5 @@
 import type { LeaseScope } from "../core/consistency/lease-scope.ts";
-import type { Doubt } from "../core/reads/doubts.ts";
+import type { Doubt, Need } from "../core/reads/doubts.ts";
 import type { Lease, SessionService } from "./service.ts";
 import type { Connection } from "./socket/connection.ts";
 
@@ -14,17 +14,18 @@ export function runAtomically(
   ids: readonly string[],
   run: (lease: Lease | Doubt | "no_lease") => void,
   leased: readonly LeaseScope[] = ids,
+  need: Need = "read",
 ): void {
   connection.defer();
   service.lease(leased, (lease) => {
     if (lease === undefined) return connection.reply(() => run("no_lease"));
-    service.resolve(ids, "read", (failure) => {
+    service.resolve(ids, need, (failure) => {
       // A client that does not read, or is gone, must not keep the lease from others.
       const isUsable = failure === undefined && connection.canReply && lease.isValid();
       if (!isUsable) lease.release(() => {});
       connection.reply(() => {
         if (failure !== undefined || isUsable) run(failure ?? lease);
-        else runAtomically(service, connection, ids, run, leased);
+        else runAtomically(service, connection, ids, run, leased, need);
       });
     });
   });

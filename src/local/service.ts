@@ -117,6 +117,8 @@ export interface SessionService {
   exportState(job: number): StatePiece | string;
   /** Merges the next piece of such a file. A text says why it is not taken. */
   importState(job: number, evenOld: boolean, bytes: Buffer): StateReport | string;
+  /** Begins or goes on with loading the backing store onto all nodes, and calls back with their state. */
+  preload(job: number, mayLoad: boolean, done: (report: Record<string, unknown>) => void): void;
 }
 
 /** The memory of sessions and tombstones, and how many sessions have left it. */

@@ -1,9 +1,8 @@
 /** Finds out before a move what of a Redis would fit sessioncast. It changes nothing on either side. */
-import type { Redis } from "ioredis";
-import { OperatorError } from "../base/operator-error.ts";
+import { reasonOf } from "../engine/connector.ts";
 import { databaseCount } from "../local/redis/key-ids.ts";
 import { type MissingCommand, missingCommands } from "./command-usage.ts";
-import { type Endpoint, reasonOf } from "./endpoint.ts";
+import type { Endpoint } from "./endpoint.ts";
 import { type Sample, sampleKeys, tooLarge } from "./key-sample.ts";
 
 /** The keys of one database with one prefix. */
@@ -40,7 +39,7 @@ export async function checkFit(
     );
     const groups = new Map<string, KeyGroup>();
     let isExact = true;
-    for (const number of database === undefined ? await databasesOf(servers) : [database]) {
+    for (const number of database === undefined ? (await redis.databases()).keys() : [database]) {
       for (const connection of await redis.primaries(number)) {
         // Redis 7.2 and later then leave the order of eviction alone.
         await connection.call("CLIENT", "NO-TOUCH", "ON").catch(() => {});
@@ -51,16 +50,10 @@ export async function checkFit(
     }
     return { groups: [...groups.values()].sort((a, b) => b.keys - a.keys), isExact, missing };
   } catch (error) {
-    throw error instanceof OperatorError ? error : redis.failure(error);
+    throw redis.failure(error);
   } finally {
     redis.close();
   }
-}
-
-async function databasesOf(servers: readonly Redis[]): Promise<number[]> {
-  const reports = await Promise.all(servers.map((each) => each.info("keyspace")));
-  const lines = reports.join("\n").matchAll(/^db(\d+):/gm);
-  return [...new Set(Array.from(lines, ([, number]) => Number(number)))];
 }
 
 function addTo(groups: Map<string, KeyGroup>, database: number, { keys, weight }: Sample): void {

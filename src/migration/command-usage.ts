@@ -3,7 +3,7 @@ import { commandNamed } from "../local/redis/command-table.ts";
 
 /** What operators, replicas, monitors and the probes of clients send. */
 const ofNoApp =
-  /^(?:acl|asking|bg.*|client|cluster|command|config|debug|failover|lastsave|latency|lolwut|memory|module|monitor|object|p?sync|read(?:only|write)|repl.*|save|sentinel|shutdown|slaveof|slowlog|waitaof|(?:pubsub\|shard|script\|(?:help|debug)).*)(?:\||$)/;
+  /^(?:acl|asking|bg.*|client|cluster|command|config|debug|failover|lastsave|hpttl|latency|lolwut|memory|module|monitor|object|p?sync|read(?:only|write)|repl.*|save|sentinel|shutdown|slaveof|slowlog|waitaof|(?:pubsub\|shard|script\|(?:help|debug)).*)(?:\||$)/;
 
 /** The first match names what an app does with a command. */
 const uses: readonly (readonly [RegExp, string])[] = [

@@ -1,107 +1,112 @@
 import type { Redis } from "ioredis";
 import { OperatorError } from "../base/operator-error.ts";
+import { Connector, type EngineOptions, optional, reasonOf } from "../engine/connector.ts";
+import { type Host, nameOf } from "../engine/engine-url.ts";
 import { limits } from "./limits.ts";
 
-export interface Address {
-  /** A URL such as `rediss://user@host:6379`, or the path of a Unix socket. */
-  readonly place: string;
-  readonly password: string | undefined;
-}
+const remedies: readonly (readonly [RegExp, string])[] = [
+  [
+    /certificate/,
+    "Use the name that the certificate has, and name a private authority with --ca-file",
+  ],
+  [
+    /^(?:WRONGPASS|NOAUTH)/,
+    "Name the user as in redis://user@host, and the password with --password-file",
+  ],
+  [/^NOPERM/, "Give the user the commands that the manual lists, such as +@all -@dangerous"],
+  [/^READONLY/, "Name the primary, or its Sentinels, in place of a replica"],
+  [/^OOM/, "Give it more memory, and run the command again"],
+];
 
-/** A server that speaks Redis, or all nodes of a Redis Cluster. Its errors never show a password. */
+/** The old Redis, or a sidecar's socket for clients of Redis. Its errors never show a password. */
 export class Endpoint {
   /** Host and port, or the path. */
   readonly name: string;
   readonly isSidecar: boolean;
-  readonly #address: Address;
+  readonly #connector: Connector;
   readonly #opened: Redis[] = [];
+  #primaries: Promise<readonly (Host | string)[]> | undefined;
 
-  constructor(address: Address, kind: "redis" | "sidecar") {
-    this.isSidecar = kind === "sidecar";
-    this.#address = address;
-    this.name = URL.canParse(address.place) ? hostOf(new URL(address.place)) : address.place;
+  /** `sidecar`: its host or the path of its socket. */
+  constructor(options: EngineOptions, sidecar?: Host | string) {
+    const place = sidecar ?? (options.hosts[0] as Host);
+    const name = typeof place === "string" ? place : nameOf(place);
+    this.name = options.master === undefined ? name : `${name}/${options.master}`;
+    this.isSidecar = sidecar !== undefined;
+    this.#connector = new Connector(options, limits.migrationReplyMsMax);
+    if (sidecar !== undefined) this.#primaries = Promise.resolve([sidecar]);
   }
 
-  /** Opens a connection of its own. `node`: host and port of another node of the cluster. */
-  async connect(database: number, node?: string): Promise<Redis> {
-    const Client = await loadClient();
-    const { place, password } = this.#address;
-    const url = URL.canParse(place) ? new URL(place) : undefined;
-    if (url !== undefined) {
-      url.pathname = "";
-      if (node !== undefined) url.host = node.replace(/^(.*:.*):/, "[$1]:");
-      if (password !== undefined) url.password = "";
-    }
-    const connection = new Client(url?.href ?? place, {
-      ...(password === undefined ? {} : { password }),
-      ...(url?.protocol === "rediss:" ? { tls: serverNameOf(url) } : {}),
-      protocol: 2,
-      lazyConnect: true,
-      // A new connection would have lost its WATCH.
-      retryStrategy: () => null,
-      commandTimeout: limits.migrationReplyMsMax,
-    });
-    let cause: unknown;
-    connection.on("error", (error) => {
-      cause ??= error;
-    });
+  /** Opens a connection of its own, by default to the first primary. */
+  async connect(database: number, to?: Host | string): Promise<Redis> {
+    const place = to ?? ((await this.#places())[0] as Host);
+    const connection = await this.ask(this.#connector.connect(place, database));
     this.#opened.push(connection);
-    try {
-      await connection.connect();
-      if (database > 0) await connection.select(database);
-      return connection;
-    } catch (error) {
-      throw this.failure(cause ?? error);
-    }
+    return connection;
   }
 
   /** One connection to each node that holds keys. */
   async primaries(database: number): Promise<Redis[]> {
-    const first = await this.connect(database);
-    if (!/^cluster_enabled:1/m.test(await first.info("cluster"))) return [first];
-    const slots = await first.cluster("SLOTS");
-    const nodes = new Set(slots.map(([, , primary]) => `${primary?.[0]}:${primary?.[1]}`));
-    return await Promise.all([...nodes].map((node) => this.connect(database, node)));
+    const connections: Redis[] = [];
+    for (const place of await this.#places()) connections.push(await this.connect(database, place));
+    return connections;
+  }
+
+  /** The number of keys in each database that has some. */
+  async databases(): Promise<Map<number, number>> {
+    const sizes = new Map<number, number>();
+    for (const server of await this.primaries(0)) {
+      for (const [database, keys] of await this.ask(sizesOf(server))) {
+        if (keys > 0) sizes.set(database, (sizes.get(database) ?? 0) + keys);
+      }
+    }
+    return sizes;
+  }
+
+  /** Makes any failure of a request an OperatorError. */
+  ask<T>(reply: Promise<T>): Promise<T> {
+    return reply.catch((error) => {
+      throw this.failure(error);
+    });
   }
 
   failure(error: unknown): OperatorError {
+    if (error instanceof OperatorError) return error;
+    if ((error as NodeJS.ErrnoException).code === "ERR_MODULE_NOT_FOUND") {
+      return new OperatorError(
+        "E_MIGRATION",
+        "moving keys from or to Redis needs the package ioredis",
+        "Run npm install ioredis beside sessioncast (with --global, if sessioncast is global)",
+      );
+    }
     const reason = reasonOf(error);
-    const remedy = reason.includes("certificate")
-      ? "Use the name that the certificate has. Set NODE_EXTRA_CA_CERTS to the file of a private authority"
-      : "Check its address and password, and run the command again: it goes on with what is left";
+    const remedy =
+      remedies.find(([pattern]) => pattern.test(reason))?.[1] ??
+      "Check its address and whether it needs rediss://. Run the command again, and it goes on with what is left";
     return new OperatorError("E_MIGRATION", `${this.name} has failed (${reason})`, remedy);
   }
 
   close(): void {
     for (const connection of this.#opened.splice(0)) connection.disconnect();
   }
-}
 
-/** Redis repeats arguments in some errors, and those may be session ids. */
-export function reasonOf(error: unknown): string {
-  const text = error instanceof Error ? error.message : String(error);
-  return text.replace(/, with args .*/s, "");
-}
-
-/** Hosted services need the name in the handshake (SNI), which Node does not send by itself. */
-function serverNameOf({ hostname }: URL): { servername?: string } {
-  const isAddress = /^(?:\[.*\]|[\d.]+)$/.test(hostname);
-  return isAddress ? {} : { servername: hostname };
-}
-
-function hostOf({ hostname, port }: URL): string {
-  return `${hostname}:${port || 6379}`;
-}
-
-async function loadClient(): Promise<typeof Redis> {
-  try {
-    return (await import("ioredis")).Redis;
-  } catch (cause) {
-    throw new OperatorError(
-      "E_MIGRATION",
-      "moving keys from or to Redis needs the package ioredis",
-      "Run npm install ioredis beside sessioncast (with --global, if sessioncast is global)",
-      { cause },
-    );
+  #places(): Promise<readonly (Host | string)[]> {
+    this.#primaries ??= this.ask(this.#connector.discover()).then(({ seed, layout }) => {
+      seed.disconnect();
+      return layout.primaries;
+    });
+    return this.#primaries;
   }
+}
+
+/** A user who may not run INFO has to look into each database. */
+async function sizesOf(server: Redis): Promise<(readonly [database: number, keys: number])[]> {
+  const lines = (await optional(server.info("keyspace")))?.matchAll(/^db(\d+):keys=(\d+)/gm);
+  if (lines) return Array.from(lines, ([, database, keys]) => [Number(database), Number(keys)]);
+  const sizes = [await server.dbsize()];
+  while (sizes.length < limits.migrationDatabasesMax) {
+    if ((await optional(server.select(sizes.length))) === undefined) break;
+    sizes.push(await server.dbsize());
+  }
+  return [...sizes.entries()];
 }

@@ -1,6 +1,9 @@
 import { createHash } from "node:crypto";
 import type { Redis } from "ioredis";
-import { type Endpoint, reasonOf } from "./endpoint.ts";
+import { reasonOf, redirectOf } from "../engine/connector.ts";
+import { type Host, nameOf } from "../engine/engine-url.ts";
+import type { Endpoint } from "./endpoint.ts";
+import { expiringFields, hasExpiringFields } from "./field-ttls.ts";
 import { limits } from "./limits.ts";
 import type { Version } from "./three-way.ts";
 
@@ -38,11 +41,14 @@ export class KeyAccess {
   readonly #endpoint: Endpoint;
   readonly #database: number;
   readonly #byNode = new Map<string | undefined, Redis>();
-  #node: string | undefined;
+  #node: Host | undefined;
+  /** Servers before Redis 7.4 and Valkey 9 know no TTLs of fields, and nor does a sidecar. */
+  #mayHaveFieldTtls: boolean;
 
   constructor(endpoint: Endpoint, database: number) {
     this.#endpoint = endpoint;
     this.#database = database;
+    this.#mayHaveFieldTtls = !endpoint.isSidecar;
   }
 
   /** Makes the next `write` fail if one of these keys changes from now on. */
@@ -62,7 +68,7 @@ export class KeyAccess {
       ];
     });
     const replies = await this.ask(commands);
-    return types.map((type) => {
+    const contents = types.map((type) => {
       if (type === "msgpack") return new LeftOut("of the native socket; export those to a file");
       if (!isMovable(type)) return type === "none" ? undefined : new LeftOut(`of type ${type}`);
       const [value, leftMs] = replies.splice(0, 2) as [Buffer | Buffer[] | null, number];
@@ -72,6 +78,24 @@ export class KeyAccess {
       const endMs = leftMs < 0 ? Number.POSITIVE_INFINITY : Date.now() + leftMs;
       return { type, items, endMs, digest: digestOf(type, items) };
     });
+    const check = async (content: (typeof contents)[number], at: number) =>
+      (await this.#hasFieldTtls(keys[at] as Buffer, content))
+        ? new LeftOut(`with ${expiringFields}, which a sidecar would keep for ever`)
+        : content;
+    return await Promise.all(contents.map(check));
+  }
+
+  async #hasFieldTtls(key: Buffer, content: Content | LeftOut | undefined): Promise<boolean> {
+    if (!this.#mayHaveFieldTtls || content instanceof LeftOut || content?.type !== "hash") {
+      return false;
+    }
+    const fields = Array.from(content.items.keys(), (name) => Buffer.from(name, "latin1"));
+    const connection = await this.#connection();
+    const has = await hasExpiringFields(connection, key, fields).catch((error) => {
+      throw this.#errorOf(error, connection);
+    });
+    if (has === undefined) this.#mayHaveFieldTtls = false;
+    return has === true;
   }
 
   /** A sidecar shows the sessions of its native socket as hashes, and tells them by their encoding. */
@@ -106,20 +130,31 @@ export class KeyAccess {
 
   /** Sends all commands at once. After a redirection, the next ones go to the other node. */
   async ask(commands: readonly Command[]): Promise<unknown[]> {
-    const connection =
-      this.#byNode.get(this.#node) ?? (await this.#endpoint.connect(this.#database, this.#node));
-    this.#byNode.set(this.#node, connection);
+    const connection = await this.#connection();
     const pipeline = connection.pipeline();
     for (const [name, ...words] of commands) pipeline.callBuffer(name, words);
-    return ((await pipeline.exec()) ?? []).map(([error, reply]) => {
+    return ((await this.#endpoint.ask(pipeline.exec())) ?? []).map(([error, reply]) => {
       if (error === null) return reply;
-      const reason = reasonOf(error);
-      this.#node = /^MOVED \d+ (\S+)/.exec(reason)?.[1] ?? this.#node;
-      if (/^(?:MOVED|ASK|TRYAGAIN|CROSSSLOT|WRONGTYPE) /.test(reason)) throw new Conflict();
-      throw reason.startsWith("ERR ")
-        ? new LeftOut(`refused: ${reason}`)
-        : this.#endpoint.failure(error);
+      throw this.#errorOf(error, connection);
     });
+  }
+
+  async #connection(): Promise<Redis> {
+    const name = this.#node && nameOf(this.#node);
+    const connection =
+      this.#byNode.get(name) ?? (await this.#endpoint.connect(this.#database, this.#node));
+    this.#byNode.set(name, connection);
+    return connection;
+  }
+
+  #errorOf(error: unknown, connection: Redis): Error {
+    const reason = reasonOf(error);
+    const redirect = redirectOf(error, connection);
+    if (redirect?.isAsk === false) this.#node = redirect;
+    if (/^(?:MOVED|ASK|TRYAGAIN|CROSSSLOT|WRONGTYPE) /.test(reason)) return new Conflict();
+    return reason.startsWith("ERR ")
+      ? new LeftOut(`refused: ${reason}`)
+      : this.#endpoint.failure(error);
   }
 }
 

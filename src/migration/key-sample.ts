@@ -5,6 +5,7 @@ import { Glob } from "../local/redis/glob.ts";
 import { limits as redisLimits } from "../local/redis/limits.ts";
 import { databaseMark, stringName } from "../local/redis/record-layout.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
+import { expiringFields, hasExpiringFields } from "./field-ttls.ts";
 import { limits } from "./limits.ts";
 
 export interface SampledKey {
@@ -59,18 +60,20 @@ async function look(connection: Redis, key: Buffer): Promise<SampledKey[]> {
     return [{ ...found, bytes: 0, obstacle: `a ${type}` }];
   }
   try {
-    const { bytes, largest } = await sizeOf(connection, key, type);
+    const { bytes, largest, names = [] } = await sizeOf(connection, key, type);
     const isLarge =
       largest > protocolLimits.sessionBytesMax || id.length > protocolLimits.redisKeyBytesMax;
     const own = measureBytes({ id, attributes: [databaseMark] });
-    return [{ ...found, bytes: own + bytes, obstacle: isLarge ? tooLarge : undefined }];
+    const expires = type === "hash" && (await hasExpiringFields(connection, key, names));
+    const obstacle = isLarge ? tooLarge : expires ? expiringFields : undefined;
+    return [{ ...found, bytes: own + bytes, obstacle }];
   } catch (error) {
     if (String(error).includes("WRONGTYPE")) return [];
     throw error;
   }
 }
 
-/** `largest`: the longest value that was seen. */
+/** `largest`: the longest value that was seen. `names`: the fields or members that were. */
 async function sizeOf(connection: Redis, key: Buffer, type: string) {
   const collection = collections[type];
   if (collection === undefined) {
@@ -88,7 +91,8 @@ async function sizeOf(connection: Redis, key: Buffer, type: string) {
   const pageBytes = measureBytes({ id: "", attributes: [] }) + limits.checkPageIdBytes;
   const pagesBytes = (2 * paged * pageBytes) / redisLimits.redisPageItemsMax;
   const largest = lengths.reduce((most, each) => Math.max(most, each), 0);
-  return { bytes: count * itemBytes(mean) + pagesBytes, largest };
+  const names = texts.filter((_, at) => at % words === 0);
+  return { bytes: count * itemBytes(mean) + pagesBytes, largest, names };
 }
 
 function itemBytes(textBytes: number): number {

@@ -5,6 +5,8 @@ export const limits = {
   migrationTriesMax: 5,
   migrationItemsPerCommandMax: 1_000,
   migrationReplyMsMax: 60_000,
+  /** Without INFO, it looks into so many databases at most. */
+  migrationDatabasesMax: 1_024,
   /** How long the cluster remembers what a key was like at the last run: seven days. */
   migrationNoteMs: 604_800_000,
   /** A check looks at so many keys of each database, so many at a time, and so many items of each. */

@@ -51,10 +51,9 @@ export async function moveKeys(move: Move): Promise<Summary> {
 
 async function databasesOf(move: Move, summary: Summary): Promise<number[]> {
   const databases = new Set([0]);
-  const info = await (await move.redis.connect(0)).info("keyspace");
-  for (const [, database, keys] of info.matchAll(/^db(\d+):keys=(\d+)/gm)) {
-    if (Number(database) <= notesDatabase) databases.add(Number(database));
-    else summary.leftOut.set(`in database ${database}, above 15`, Number(keys));
+  for (const [database, keys] of await move.redis.databases()) {
+    if (database <= notesDatabase) databases.add(database);
+    else summary.leftOut.set(`in database ${database}, above 15`, keys);
   }
   const notes = await move.sidecar.connect(notesDatabase);
   for (let database = 1; database <= notesDatabase; database++) {
@@ -76,11 +75,8 @@ async function* scan(
 ): AsyncGenerator<Buffer> {
   let cursor = "0";
   do {
-    const [next, keys] = await connection
-      .scanBuffer(cursor, "MATCH", pattern, "COUNT", 1_000)
-      .catch((error) => {
-        throw endpoint.failure(error);
-      });
+    const page = connection.scanBuffer(cursor, "MATCH", pattern, "COUNT", 1_000);
+    const [next, keys] = await endpoint.ask(page);
     cursor = next.toString();
     yield* keys;
   } while (cursor !== "0");

@@ -51,6 +51,7 @@ const counters: readonly Row[] = [
   ["backing.writes", "backing_writes", "Sessions written to the backing store."],
   ["backing.writesFailed", "backing_writes_failed", "Writes that have to be repeated."],
   ["backing.invalidations", "backing_invalidations", "How often the node had missed writes."],
+  ["backing.rollbacks", "backing_rollbacks", "How often the backing store has gone back in time."],
   ["membership.suspicions", "peer_suspicions", "How often a peer was silent for a moment."],
   ["local.requests", "requests", "Requests of local clients."],
   ["local.clientsDropped", "clients_dropped", "Local clients dropped, as they did not read."],
@@ -63,9 +64,15 @@ const gauges: readonly Row[] = [
   ["sessions.stubs", "session_stubs", "Sessions for which there is no room here."],
   ["sessions.tombstones", "tombstones", "Destroyed sessions that the node remembers."],
   ["backing.isReachable", "backing_up", "Whether the backing store answers."],
+  [
+    "backing.shardsDown",
+    "backing_shards_down",
+    "Primaries of the backing store that do not answer.",
+  ],
   ["backing.backlog", "backing_backlog", "Sessions with changes that wait to be stored."],
   ["backing.backlogBytes", "backing_backlog_bytes", "Memory of these sessions."],
   ["backing.backlogBytesMax", "backing_backlog_bytes_limit", "Beyond this, writes are refused."],
+  ["disk.bytes", "disk_bytes", "Size of the files in sessions.directory."],
   ["pacing.dirtyRecords", "updates_waiting", "Sessions with changes that wait to be sent."],
   ["pacing.rateBytesPerSecond", "send_rate_bytes", "Bytes that may be sent in a second."],
   ["local.clients", "clients", "Local clients that are connected."],
@@ -81,6 +88,7 @@ const secondGauges: readonly Row[] = [
   ["uptimeMs", "uptime_seconds", "Time since the start of the sidecar."],
   ["pacing.lagMs", "replication_lag_seconds", "How long the oldest unsent change has waited."],
   ["backing.lagMs", "backing_lag_seconds", "How long the oldest unstored change has waited."],
+  ["disk.pendingMs", "disk_lag_seconds", "How long the oldest change has waited for the disk."],
   ["clock.machineAheadMs", "clock_offset_seconds", "How far this machine's clock is ahead."],
 ];
 

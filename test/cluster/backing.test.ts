@@ -1,29 +1,20 @@
 /** Real sidecars with a real Redis as their backing store: one server, with TLS, and with Sentinel. */
 import { strict as assert } from "node:assert";
-import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
+import { test } from "node:test";
 import { addKey, retireKey, useKey } from "../../src/keys/key-file-edit.ts";
 import { backedSite, patiently } from "../support/backed-site.ts";
 import { runCommand } from "../support/command-line.ts";
+import { certificateFor, startRedis } from "../support/engine-server.ts";
 import { freeTcpPort } from "../support/free-port.ts";
 import { writeKeys, writePrivate } from "../support/key-files.ts";
 import { withoutLongTests } from "../support/long-tests.ts";
-import { RedisClient } from "../support/redis-client.ts";
-import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
+import { withoutRedis } from "../support/redis-process.ts";
 import { eventually, type SidecarProcess } from "../support/sidecar-process.ts";
 import { sortedItems } from "../support/virtual-redis.ts";
 
 const skip = withoutRedis();
-
-async function startRedis(t: TestContext, options: Parameters<typeof RedisProcess.start>[0] = {}) {
-  const port = options.port ?? (await freeTcpPort());
-  const server = await RedisProcess.start({ ...options, port });
-  const redis = await RedisClient.connect(server.socket);
-  t.after(() => Promise.all([redis.close(), server.close()]));
-  return { port, server, redis, url: `redis://127.0.0.1:${port}` };
-}
 
 async function save(node: SidecarProcess, id: string, owner?: string): Promise<void> {
   const client = await node.client();
@@ -198,17 +189,13 @@ test("keys are rotated without touching a record, and another identity is refuse
 test("TLS with a private authority, and a password from a file", { skip }, async (t) => {
   const port = await freeTcpPort();
   const site = await backedSite(t, `rediss://localhost:${port}/2`);
-  const [certificate, key, password] = ["crt", "key", "pw"].map((name) =>
-    join(site.cluster.directory, `engine.${name}`),
-  ) as [string, string, string];
-  const request =
-    "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost";
-  assert.equal(
-    spawnSync("openssl", [...request.split(" "), "-keyout", key, "-out", certificate]).status,
-    0,
+  const password = join(site.cluster.directory, "password");
+  const { file: certificate, settings } = certificateFor(
+    site.cluster.directory,
+    "engine",
+    "DNS:localhost",
   );
-  const tls = ["--tls-port", `${port}`, "--tls-cert-file", certificate, "--tls-key-file", key];
-  const { redis } = await startRedis(t, { settings: [...tls, "--tls-auth-clients", "no"] });
+  const { redis } = await startRedis(t, { settings: ["--tls-port", `${port}`, ...settings] });
   await redis.ask("CONFIG", "SET", "requirepass", "right");
   writePrivate(password, "wrong\n");
   const says = (node: SidecarProcess, text: RegExp) =>
@@ -227,7 +214,7 @@ test("TLS with a private authority, and a password from a file", { skip }, async
   await save(node, "s");
   await site.stored();
   await redis.ask("SELECT", "2");
-  assert.equal(await redis.ask("DBSIZE"), ":2");
+  assert.equal(await redis.ask("DBSIZE"), ":3");
 });
 
 test("the bridge follows a failover by Sentinel", { skip }, async (t) => {
@@ -241,7 +228,7 @@ test("the bridge follows a failover by Sentinel", { skip }, async (t) => {
   const node = await site.start();
   await save(node, "before");
   await site.stored();
-  await eventually(async () => (await replica.redis.ask("DBSIZE")) === ":2", "the replica has it");
+  await eventually(async () => (await replica.redis.ask("DBSIZE")) === ":3", "the replica has it");
   await eventually(
     async () => (await sentinel.redis.ask("SENTINEL", "FAILOVER", "main")) === "+OK",
     "a failover",
@@ -258,6 +245,31 @@ test("the bridge follows a failover by Sentinel", { skip }, async (t) => {
   await site.killAll();
   const fresh = await site.start();
   assert.deepEqual([await has(fresh, "before"), await has(fresh, "after")], [true, true]);
+});
+
+test("preload refuses what does not fit, and lets the store be turned off", { skip }, async (t) => {
+  const { url } = await startRedis(t);
+  const site = await backedSite(t, url);
+  const small = await site.start();
+  const ids = Array.from({ length: 600 }, (_, index) => `user-${index}`);
+  for (const id of ids) await save(small, id);
+  await (await small.client()).destroy("user-0");
+  await site.stored();
+  const refused = await runCommand(["preload", "--socket", small.socket]);
+  assert.match(
+    refused.stderr,
+    /nothing was loaded.*countMax of 666, and node-0 has 400.*E_PRELOAD/,
+  );
+  await site.killAll();
+  const roomy = { SESSIONCAST_SESSIONS_COUNT_MAX: "1000" };
+  const [one, two] = [await site.add(roomy).start(), await site.add(roomy).start()];
+  const { code, stdout } = await runCommand(["preload", "--socket", one.socket]);
+  assert.match(`${code} ${stdout}`, /^0 599 sessions .* verified in the memory of 2 nodes/);
+  await one.kill("SIGKILL");
+  const plain = await site.add({ ...roomy, SESSIONCAST_BACKING_URL: "" }).start();
+  await two.kill("SIGKILL");
+  const { count, tombstones } = (await plain.stats()).sessions;
+  assert.deepEqual([count, tombstones], [599, 1]);
 });
 
 test("a start without a key, or with a password in the URL, says what to do", async () => {

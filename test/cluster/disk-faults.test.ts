@@ -1,5 +1,6 @@
 /** Whatever is wrong with the directory: the node serves, says what is wrong, and what helps. */
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import {
   cpSync,
   mkdirSync,
@@ -7,6 +8,7 @@ import {
   readFileSync,
   renameSync,
   rmdirSync,
+  rmSync,
   statSync,
   writeFileSync,
 } from "node:fs";
@@ -238,4 +240,21 @@ test("a file that cannot be read is left alone, and named", async (context) => {
   await node.kill("SIGKILL");
   renameSync(aside, file);
   assert.equal(await (await (await node.start()).client()).count(), 6);
+});
+
+test("a disk that hangs is named", {
+  skip: spawnSync("cc", ["--version"]).status !== 0 && "there is no C compiler",
+}, async (context) => {
+  const site = await openSite(context);
+  const [library, hangs] = ["hang.so", "hangs"].map((name) => join(site.cluster.directory, name));
+  const input = `#include <sys/syscall.h>\n#include <unistd.h>\nint fdatasync(int fd) {
+    while (access("${hangs}", F_OK) == 0) usleep(50000); return syscall(SYS_fdatasync, fd); }`;
+  spawnSync("cc", ["-shared", "-fPIC", "-x", "c", "-o", `${library}`, "-"], { input });
+  const node = await site.add("app-1", { LD_PRELOAD: `${library}` }).start();
+  writeFileSync(`${hangs}`, "");
+  await filled(node, 1);
+  await warnsOf(node, /changes have waited \d+ s for .* hangs or is slow/);
+  assert.equal(diskOf(await node.stats()).isKeeping, false);
+  rmSync(`${hangs}`);
+  await site.written(node);
 });

@@ -187,7 +187,11 @@ test("rediss:// checks the certificate, and names the host that it wants", {
   const files = ["--tls-key-file", key, "--tls-cert-file", cert, "--tls-auth-clients", "no"];
   const { redis, socket } = await startRedis(t, "--tls-port", String(port), ...files);
   await redis.ask("SET", "sess:a", "1");
-  assert.match(await run("import", `rediss://localhost:${port}`), /^1 .*NODE_EXTRA_CA_CERTS/);
+  assert.match(await run("import", `rediss://localhost:${port}`), /^1 .*--ca-file/);
+  assert.match(
+    await run("import", `rediss://localhost:${port}`, "--ca-file", cert, "--check"),
+    /^0 /,
+  );
   env.NODE_EXTRA_CA_CERTS = cert;
   assert.match(await run("import", `rediss://127.0.0.1:${port}`), /^1 .*does not match/);
   assert.match(await run("import", `rediss://localhost:${port}`), /^0 copied 1 key/);
@@ -234,4 +238,40 @@ test("a check says what would move and what must stay, and changes nothing", {
   assert.doesNotMatch(report, /SAVE|q7Z/);
   assert.match(String(await redis.ask("INFO", "persistence")), /rdb_changes_since_last_save:0\r/);
   assert.doesNotMatch(check("--match", "sess:*"), /bull/);
+});
+
+test("an app's user moves keys, with a password file and a pasted URL", { skip }, async (t) => {
+  const [{ redis, port }, { ours, run, directory }] = await Promise.all([
+    startRedis(t),
+    startSidecar(t),
+  ]);
+  const password = ["--password-file", join(directory, "password")];
+  writeFileSync(join(directory, "password"), "\ufeffhunter2\r\n", "utf16le");
+  await each(redis, "ACL SETUSER app on >hunter2 ~* +@all -@dangerous", "ACL SETUSER default off");
+  await each(redis, "SET zero 0", "SELECT 1", "SET one 1", "SELECT 3", "SET three 3");
+  assert.match(
+    await run("import", `valkey://app@127.0.0.1:${port}?db=1`, ...password),
+    /^0 copied 1 /,
+  );
+  assert.match(
+    await run("import", `redis://app:hunter2@127.0.0.1:${port}`),
+    /^0 copied 2 .* 1 unchanged/,
+  );
+  await ours.ask("SELECT", "1");
+  assert.deepEqual(sortedItems(await ours.ask("KEYS", "*")), ["one"]);
+  await each(redis, "ACL SETUSER app -scan");
+  assert.match(
+    await run("import", `redis://app:hunter2@127.0.0.1:${port}`),
+    /^1 .*NOPERM.*E_MIGRATION/,
+  );
+  assert.match(await run("import", "https://app:hunter2@a"), /^2 (?!.*hunter2).*not like redis/);
+});
+
+test("a hash with a field that expires is reported", { skip }, async (t) => {
+  const { redis, url } = await startRedis(t);
+  await each(redis, "HSET tokens phone 1 laptop 2", "HSET plain a 1");
+  const reply = await redis.ask(..."HEXPIRE tokens 600 FIELDS 1 phone".split(" "));
+  if (String(reply).startsWith("-ERR")) return t.skip("this server has no TTLs of fields");
+  const { run } = await startSidecar(t);
+  assert.match(await run("import", url), /^1 copied 1 .*left out 1 key with fields that expire/s);
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { readEngineAddress } from "../../src/backing/engine-address.ts";
 import { KeyChain } from "../../src/backing/key-chain.ts";
 import { decodeNotice, encodeNotice } from "../../src/core/backing/notice.ts";
+import { readEngineUrl } from "../../src/engine/engine-url.ts";
 import { testKey } from "../support/test-keys.ts";
 import type { FuzzTarget } from "./target.ts";
 
@@ -16,6 +16,7 @@ const notices: FuzzTarget = {
         kind: "notice",
         storeId: 7,
         stored: 300,
+        released: 310,
         savedTime: 2 ** 45,
         unsentTime: 0,
         isSound: true,
@@ -26,7 +27,9 @@ const notices: FuzzTarget = {
   run(input) {
     const message = decodeNotice(Uint8Array.from(input));
     if (message === undefined) return ["refused"];
-    assert.deepEqual(decodeNotice(encodeNotice(message)), message);
+    const sent =
+      message.kind === "notice" ? { ...message, released: message.released ?? 0 } : message;
+    assert.deepEqual(decodeNotice(encodeNotice(message)), sent);
     return [message.kind];
   },
 };
@@ -50,18 +53,17 @@ const values: FuzzTarget = {
 
 const urls: FuzzTarget = {
   name: "backing-urls",
-  about: "the URL of an engine: refused, or hosts with valid ports and no password",
+  about: "the URL of an engine: refused, or hosts with valid ports",
   bytesMax: 128,
   executions: 5_000,
   corpus: () =>
-    ["redis://a", "rediss://me@a:1,[::1]:2/3", "redis+sentinel://a,b/main/1"].map((url) =>
+    ["redis://a", "rediss://me:p%40@a:1,[::1]:2/3?db=3", "redis+sentinel://a,b/main/1"].map((url) =>
       Buffer.from(url),
     ),
   run(input) {
-    const address = readEngineAddress(input.toString());
-    if (address === undefined) return ["refused"];
+    const address = readEngineUrl(input.toString());
+    if (typeof address === "string") return ["refused"];
     assert(address.hosts.every(({ host, port }) => host !== "" && port > 0 && port < 65_536));
-    assert(!address.username?.includes(":"));
     return [`${address.hosts.length} hosts ${address.master !== undefined}`];
   },
 };

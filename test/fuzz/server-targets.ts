@@ -18,6 +18,7 @@ import {
   encodeLock,
   encodePatch,
   encodePlain,
+  encodePreload,
   encodeRotate,
   encodeStore,
   encodeTake,
@@ -133,6 +134,7 @@ export const requests: readonly Write[] = [
   (writer) => encodeUnwatch(writer, 18, 3),
   (writer) => encodePlain(writer, 19, Verb.reloadKeys),
   (writer) => encodeWhy(writer, 20, "s-1"),
+  (writer) => encodePreload(writer, 20, { job: 7, mayLoad: true }),
   (writer) => encodeExport(writer, 21, 0),
   (writer) => encodeImport(writer, 22, { job: 1, evenOld: true, bytes: Buffer.alloc(9) }),
   (writer) => encodeIncrement(writer, 23, { id: "s-1", name: "cart", by: -3, lifetime }),
@@ -204,6 +206,8 @@ function rewrite(request: Request): Write {
       return (writer) => encodeUnwatch(writer, requestId, request.watch);
     case Verb.track:
       return (writer) => encodeTrack(writer, requestId, request.countMax);
+    case Verb.preload:
+      return (writer) => encodePreload(writer, requestId, request);
     case Verb.why:
       return (writer) => encodeWhy(writer, requestId, request.about);
     case Verb.exportState:

@@ -7,6 +7,7 @@ import type { AppOptions, SimulationOptions } from "./options.ts";
 import { PlainKeys } from "./plain-keys.ts";
 import { RenewedKeys } from "./renewed-keys.ts";
 import { type Reply, Request } from "./request.ts";
+import type { SimBacking } from "./sim-backing.ts";
 import type { SimNode } from "./sim-node.ts";
 import type { Tally } from "./tally.ts";
 import { hold } from "./violation.ts";
@@ -16,6 +17,7 @@ export interface AppsShell extends InReachShell {
   readonly faults: Faults;
   readonly reach: InReach;
   readonly tally: Tally;
+  readonly backing: SimBacking | undefined;
   at(atMs: number, run: () => void): void;
 }
 
@@ -64,17 +66,21 @@ export class Apps {
     return this.#shell.faults;
   }
 
+  get rolledBackMs(): number {
+    return this.#shell.backing?.rolledBackMs ?? Number.NEGATIVE_INFINITY;
+  }
+
   get hasMajority(): boolean {
     return 2 * this.#options.nodesMin > this.nodes.length;
   }
 
   /** Call it when the cluster has come to rest. */
-  check(): void {
+  check(read = (node: SimNode, id: string) => node.life?.service.get(id)?.attributes[0]?.value) {
     for (const { node, sentMs } of this.#open) {
       hold(false, "requests-are-answered", () => `${node.label} keeps one of ${sentMs} ms`);
     }
     const serving = this.nodes.filter((node) => node.serving);
-    if (serving[0] !== undefined) this.#conditional.check(serving[0]);
+    if (serving[0] !== undefined) this.#conditional.check(serving[0], read);
     if (serving[0] !== undefined) this.#renewed.check(serving[0]);
     for (const node of serving) this.#plain.readAll(node);
   }
@@ -121,6 +127,9 @@ export class Apps {
     if (life.readyMs > sentMs || node.inbox.troubledMs >= sentMs) return false;
     // The requests of a node that its peers find slow may fail.
     if (life.patientMs >= sentMs && reach.wasImpaired(node)) return false;
+    // So may a command whose key, or whose lease, waits for a backing store.
+    const { backing } = this.#shell;
+    if (backing && nodes.some((one) => backing.troubledMs(one) >= sentMs - 1_000)) return false;
     // A lossy node may be slow, and so may the locks that it holds. `SlowNode` judges the others.
     if (this.#shell.network.lossy.size > 0) return false;
     const peers = nodes.filter((peer) => peer !== node && reach.answers(peer, node, sentMs));

@@ -5,8 +5,8 @@ import type { SessionService } from "../../src/local/service.ts";
 import type { BootId } from "../../src/protocol/frames.ts";
 import { compareStamps, type Stamp } from "../../src/session/stamp.ts";
 import { limits } from "../support/limits.ts";
-import type { AppsShell } from "./apps.ts";
-import { BackedWrites, includes, type Write } from "./backed-writes.ts";
+import { Apps, type AppsShell } from "./apps.ts";
+import { BackedWrites, includes, throughStoreMs, type Write } from "./backed-writes.ts";
 import { exponential, oneOf, prngFor } from "./chance.ts";
 import type { AppOptions } from "./options.ts";
 import { type Reply, Request } from "./request.ts";
@@ -34,7 +34,11 @@ const settleMs = 5_000;
 
 /** Users who come back, on nodes that have room for few of them; see config/BACKING.md. */
 export class BackedApps {
-  operations = 0;
+  #operations = 0;
+  /** They compete for locks, counters and codes. */
+  readonly #competitors: Apps;
+  /** How many records each start has taken from its disk. */
+  readonly #restored = new Map<Life, number>();
   readonly #shell: Shell;
   readonly #options: AppOptions;
   readonly #backing: SimBacking;
@@ -55,7 +59,8 @@ export class BackedApps {
     this.#options = options;
     this.#backing = backing;
     this.#writes = new BackedWrites(shell, backing);
-    this.#prng = prngFor(shell.options.seed, "apps");
+    this.#competitors = new Apps(shell, options, isOver);
+    this.#prng = prngFor(shell.options.seed, "returning users");
     const again = () => {
       const atMs = shell.nowMs + exponential(this.#prng, options.thinkMs);
       if (isOver(atMs)) return;
@@ -68,15 +73,31 @@ export class BackedApps {
     again();
   }
 
-  afterTurn({ life, label }: SimNode): void {
-    const { store, backing } = (life as Life).replica;
+  get operations(): number {
+    return this.#operations + this.#competitors.operations;
+  }
+
+  afterTurn(node: SimNode): void {
+    const { label } = node;
+    const life = node.life as Life;
+    const { store, backing, restoration } = life.replica;
     hold(store.stubs.size === 0, "caches-keep-no-stubs", () => `${label} has ${store.stubs.size}`);
-    // What a disk has beyond memory comes on top; see config/BACKING.md.
-    if (this.#shell.options.disks !== null) return;
-    // All that is in memory may join a backlog that has reached its last bound.
+    if (restoration.deltas > 0) this.#restored.set(life, restoration.deltas);
+    // All that is in memory may join a backlog that has reached its last bound, also after a rollback.
+    const bound = limits.backlogFullForPeers + (2 + this.#backing.rollbacks) / limits.backlogShare;
     const fullness = backing?.fullness ?? 0;
-    const isBounded = fullness <= limits.backlogFullForPeers + 2 / limits.backlogShare;
+    const isBounded = fullness <= bound || this.#isSurplusOfDisks(node, 1 - bound / fullness);
     hold(isBounded, "backlogs-are-bounded", () => `${label} has ${fullness} times its bound`);
+  }
+
+  /** What disks have beyond memory comes on top, until the backing store has answered for a while. */
+  #isSurplusOfDisks({ life }: SimNode, share: number): boolean {
+    const { nodes, nowMs } = this.#shell;
+    const restored = [...this.#restored.values()].reduce((sum, count) => sum + count, 0);
+    const troubledMs = Math.max(...nodes.map((node) => this.#backing.troubledMs(node)));
+    const startedMs = Math.max(...nodes.map((node) => node.life?.readyMs ?? 0));
+    const isRecent = nowMs < Math.max(troubledMs, startedMs) + settleMs;
+    return isRecent && share * (life?.replica.backing?.backlog.size ?? 0) <= restored;
   }
 
   onEvent({ life }: SimNode, { event }: CoreEvent): void {
@@ -104,16 +125,20 @@ export class BackedApps {
     const { nodes } = this.#shell;
     this.#pass(settleMs);
     this.#drain();
+    this.#pass(throughStoreMs);
+    this.#drain();
     for (const { node, sentMs } of this.#open) {
       hold(false, "requests-are-answered", () => `${node.label} keeps one of ${sentMs} ms`);
     }
     for (const { id, writes } of this.#sessions) {
+      if (this.#backing.spoiled.has(id)) continue;
       const stored = this.#backing.memory.records.get(id);
       const lost = writes.find((write) => isDemanded(write) && !includes(stored, write));
       hold(lost === undefined, "all-is-stored", () => `it lacks ${show(lost as Write)}`);
     }
     const running = nodes.filter((node) => node.running);
     for (const node of running) this.#readAll(node, true);
+    this.#competitors.check((node, id) => this.#finalValue(node, id));
     this.#readAll(oneOf(this.#prng, running), false);
     for (const node of nodes) if (node.running) node.crash();
     for (const node of nodes) node.start();
@@ -163,7 +188,7 @@ export class BackedApps {
 
   /** Values differ little, so that large ones travel as differences. */
   #valuesOf(written: readonly string[]): { name: string; value: string }[] {
-    const value = `${this.operations}`.padEnd(this.#options.valueBytes / names.length, ".");
+    const value = `${this.#operations}`.padEnd(this.#options.valueBytes / names.length, ".");
     return written.map((name) => ({ name, value }));
   }
 
@@ -179,7 +204,12 @@ export class BackedApps {
     if (stamp === undefined) return;
     for (const { name, value } of values) all.set(cellOf(name, stamp), value);
     const written = values.map(({ name }) => name);
-    const write = this.#writes.add(node, id, written, stamp);
+    const write = this.#writes.add(node, {
+      id,
+      names: written,
+      stamp,
+      isLogin: writes.length === 0,
+    });
     this.#shell.trace.note(write.writtenMs, "write", node.index, `${id} ${written}`);
     writes.push(write);
     this.#writeOf.set(request, write);
@@ -200,8 +230,8 @@ export class BackedApps {
     return request;
   }
 
-  #read(session: Session, node: SimNode, onReply: (reply: Reply) => void = () => {}): void {
-    const request = this.#request(node, onReply);
+  #read(session: Session, node: SimNode): void {
+    const request = this.#request(node, () => {});
     request.plain(session.id, () => this.#checkRead(session, request));
   }
 
@@ -251,16 +281,44 @@ export class BackedApps {
   /** `onlyCached`: those that the node answers from memory, where a stale one would be. */
   #readAll(node: SimNode, onlyCached: boolean): void {
     const { service } = node.life as Life;
+    const { spoiled, memory } = this.#backing;
     for (const session of this.#sessions.filter(({ id }) => !onlyCached || !service.check(id))) {
-      let reply: Reply | undefined;
-      const untilMs = this.#shell.nowMs + settleMs;
-      this.#read(session, node, (given) => {
-        reply = given;
+      const { id } = session;
+      if (memory.unreadable.has(id)) continue;
+      this.#readAtRest(node, id, (request) => {
+        this.#checkRead(session, request);
+        const stored = memory.records.get(id);
+        const [own, agreed] = [service.get(id), stored?.life.alive ? stored : undefined].map(
+          (view) =>
+            view?.attributes
+              .flatMap(({ name, stamp }) => (names.includes(name) ? cellOf(name, stamp) : []))
+              .sort()
+              .join(),
+        );
+        const fact = () => `${node.label} shows ${own} of ${id}, and the backing store ${agreed}`;
+        hold(own === agreed || spoiled.has(id), "caches-converge", fact);
       });
-      while (reply === undefined && this.#shell.nowMs < untilMs) this.#pass(1);
-      const fact = () => `${node.label} at ${this.#shell.nowMs} ms: ${session.id} is ${reply}`;
-      hold(reply === "done", "no-request-fails", fact);
     }
+  }
+
+  #finalValue(node: SimNode, id: string): string | undefined {
+    let value: string | undefined;
+    this.#readAtRest(node, id, (request) => {
+      value = request.get(id);
+    });
+    return value;
+  }
+
+  #readAtRest(node: SimNode, id: string, look: (request: Request) => void): void {
+    let reply: Reply | undefined;
+    const untilMs = this.#shell.nowMs + settleMs;
+    const request = this.#request(node, (given) => {
+      reply = given;
+    });
+    request.plain(id, () => look(request));
+    while (reply === undefined && this.#shell.nowMs < untilMs) this.#pass(1);
+    const fact = () => `${node.label} at ${this.#shell.nowMs} ms: ${id} is ${reply}`;
+    hold(reply === "done", "no-request-fails", fact);
   }
 
   #pass(ms: number): void {
@@ -275,7 +333,7 @@ export class BackedApps {
   }
 
   #request(node: SimNode, onReply: (reply: Reply) => void): Request {
-    this.operations += 1;
+    this.#operations += 1;
     const request: Request = new Request(this.#shell, node, (reply) => {
       this.#open.delete(request);
       onReply(reply);

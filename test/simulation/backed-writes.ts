@@ -11,6 +11,8 @@ export interface Write {
   /** The attributes that it has written. A logout has none. */
   readonly names: readonly string[];
   readonly stamp: Stamp;
+  /** Later writes replace its attributes, but not the beginning of the session. */
+  readonly isLogin: boolean;
   readonly writer: SimNode;
   readonly life: Life;
   readonly writtenMs: number;
@@ -20,13 +22,18 @@ export interface Write {
   readonly holders: Set<BootId>;
   /** All of them have ended before that. */
   mayBeLost: boolean;
+  /** The backing store has lost it, so it is safe only with a node that knows of that. */
+  wasRolledBack: boolean;
 }
 
 /** The manual gives a node that is cut off from the writer this long to see a write that is saved. */
-const throughStoreMs = 10_000;
+export const throughStoreMs = 10_000;
 
-export function includes(state: SessionState | undefined, { names, stamp }: Write): boolean {
-  if (state === undefined) return false;
+export function includes(
+  state: SessionState | undefined,
+  { names, stamp, isLogin }: Write,
+): boolean {
+  if (state === undefined || (isLogin && state.life.stamp.time === 0)) return false;
   if (state.life.stamp.time > 0 && !state.life.alive) return true;
   const has = (name: string) =>
     compareStamps(findAttribute(state, name)?.stamp ?? state.floor, stamp) >= 0;
@@ -38,6 +45,7 @@ export class BackedWrites {
   readonly #shell: InReachShell & { readonly reach: InReach };
   readonly #backing: SimBacking;
   readonly #unstored = new Set<Write>();
+  readonly #stored = new Set<Write>();
 
   constructor(shell: InReachShell & { readonly reach: InReach }, backing: SimBacking) {
     this.#shell = shell;
@@ -47,16 +55,34 @@ export class BackedWrites {
         if (!includes(backing.memory.records.get(write.id), write)) continue;
         write.storedMs = shell.nowMs;
         this.#unstored.delete(write);
+        this.#stored.add(write);
+      }
+    };
+    backing.onLost = () => {
+      for (const write of this.#stored) {
+        if (includes(backing.memory.records.get(write.id), write)) continue;
+        const never = Number.POSITIVE_INFINITY;
+        Object.assign(write, { storedMs: never, mayBeLost: true, wasRolledBack: true });
+        write.holders.clear();
+        this.#stored.delete(write);
+        this.#unstored.add(write);
+      }
+    };
+    backing.onAware = (life) => {
+      for (const write of this.#unstored) {
+        if (!write.wasRolledBack || !holds(life, write)) continue;
+        write.holders.add(life.boot);
+        write.mayBeLost = false;
       }
     };
   }
 
-  add(writer: SimNode, id: string, names: readonly string[], stamp: Stamp): Write {
+  add(writer: SimNode, what: Pick<Write, "id" | "names" | "stamp" | "isLogin">): Write {
     const life = writer.life as Life;
     const never = Number.POSITIVE_INFINITY;
     const times = { writtenMs: this.#shell.nowMs, answeredMs: never, storedMs: never };
-    const fate = { holders: new Set([life.boot]), mayBeLost: false };
-    const write = { id, names, stamp, writer, life, ...times, ...fate };
+    const fate = { holders: new Set([life.boot]), mayBeLost: false, wasRolledBack: false };
+    const write = { ...what, writer, life, ...times, ...fate };
     this.#unstored.add(write);
     return write;
   }
@@ -66,11 +92,12 @@ export class BackedWrites {
     const lost: Write[] = [];
     for (const write of this.#unstored) {
       for (const { life } of this.#shell.nodes) {
-        if (life !== undefined && holds(life, write)) write.holders.add(life.boot);
+        if (life === undefined || (write.wasRolledBack && !this.#backing.isAware(life))) continue;
+        if (holds(life, write)) write.holders.add(life.boot);
       }
       if (!write.holders.delete(ended) || write.holders.size > 0) continue;
       write.mayBeLost = true;
-      lost.push(write);
+      if (!this.#backing.spoiled.has(write.id)) lost.push(write);
     }
     return lost;
   }
@@ -79,10 +106,10 @@ export class BackedWrites {
   mayMiss(reader: SimNode, write: Write, beganMs: number): boolean {
     const { reach } = this.#shell;
     const { writer, storedMs } = write;
-    if (write.mayBeLost) return true;
+    if (write.mayBeLost || this.#backing.spoiled.has(write.id)) return true;
     const sinceMs = Math.max(storedMs, this.#backing.troubledMs(reader));
     if (beganMs > sinceMs + throughStoreMs) return false;
-    if (reach.wereCut(writer, reader, beganMs)) return true;
+    if (write.wasRolledBack || reach.wereCut(writer, reader, beganMs)) return true;
     if (writer.life === write.life && reach.answers(writer, reader, beganMs)) return false;
     const isAt = ({ life }: SimNode) => life !== undefined && holds(life, write);
     return reach.cannotGet(reader, { ...write, isAt }, beganMs);

@@ -25,6 +25,7 @@ interface Step {
 interface Key {
   readonly id: string;
   readonly steps: Step[];
+  readonly beganMs: number;
   answered?: Answered & { readonly holders: readonly Life[] };
 }
 
@@ -63,10 +64,10 @@ export class ConditionalKeys {
   }
 
   /** The last step on each key is what the node holds in the end. */
-  check(node: SimNode): void {
+  check(node: SimNode, read: (node: SimNode, id: string) => State): void {
     const { nowMs, tally } = this.#apps;
     for (const key of this.#all) {
-      const saw = node.life?.service.get(key.id)?.attributes[0]?.value;
+      const saw = read(node, key.id);
       const isExcused = this.#isExcused(key, { node, sentMs: nowMs });
       key.steps.push({ where: "the end", saw, left: saw, isExcused, reply: "done" });
       checkSteps(key, tally);
@@ -105,7 +106,7 @@ export class ConditionalKeys {
   #key(name: string): Key {
     const present = this.#present.get(name);
     if (present !== undefined && present.steps.length < stepsPerKey) return present;
-    const key = { id: `${name}-${this.#all.length}`, steps: [] };
+    const key = { id: `${name}-${this.#all.length}`, steps: [], beganMs: this.#apps.nowMs };
     this.#all.push(key);
     this.#present.set(name, key);
     return key;
@@ -145,8 +146,10 @@ export class ConditionalKeys {
     key.answered = { writer, writtenMs, isAt, holders };
   }
 
-  #isExcused({ answered }: Key, { node, sentMs }: Pick<Request, "node" | "sentMs">): boolean {
-    const { reach, hasMajority, nodes } = this.#apps;
+  #isExcused(key: Key, { node, sentMs }: Pick<Request, "node" | "sentMs">): boolean {
+    const { reach, hasMajority, nodes, rolledBackMs } = this.#apps;
+    const { answered } = key;
+    if (rolledBackMs >= key.beganMs && !answered?.isAt(node)) return true;
     if (!hasMajority && reach.wasAnyCut(sentMs)) return true;
     if (answered === undefined || answered.isAt(node)) return false;
     // A majority helps only while the nodes that have confirmed a command keep their memory.

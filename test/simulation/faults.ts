@@ -301,10 +301,12 @@ export class Faults {
   #troubleBacking(): void {
     const { backing, options } = this.#shell;
     if (backing === undefined || options.backing === null) return;
-    const { cut, slow, fails } = options.backing;
+    const { cut, slow, fails, rollsBack, spoils } = options.backing;
     this.#recur("backing cut", cut, (prng, forMs) => backing.cut(prng, forMs));
     this.#recur("backing slow", slow, (prng, forMs) => backing.slowDown(prng, forMs));
     this.#recur("backing fails", fails, (prng, forMs) => backing.failSome(prng, forMs));
+    this.#recur("backing rolls back", rollsBack, (_, forMs) => backing.rollBackAfter(forMs));
+    this.#recur("backing spoils", spoils, (prng) => backing.spoilOne(prng));
   }
 
   #setClocks(): void {

@@ -36,6 +36,7 @@ export function nodeService(
     reloadKeys: notSimulated,
     exportState: notSimulated,
     importState: notSimulated,
+    preload: notSimulated,
   };
   return sessionService(host, teller, about, { beginBatch: () => {}, now: host.now });
 }

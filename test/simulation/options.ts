@@ -197,6 +197,9 @@ export interface BackingOptions {
   readonly cut: Recurring | null;
   readonly slow: Recurring | null;
   readonly fails: Recurring | null;
+  /** It goes back by so long, or one of its records can no longer be opened. */
+  readonly rollsBack: Recurring | null;
+  readonly spoils: Recurring | null;
   /** Shares of the requests: without a reply, carried out seconds later, or then once more. */
   readonly lostReplies: number;
   readonly late: number;
@@ -303,12 +306,17 @@ function withBacking(options: SimulationOptions): SimulationOptions {
     ...options,
     chaosMs: integer(prng, 8_000, 25_000),
     node: { ...options.node, tiny: { node: null, count, bytes, stubs: null } },
-    apps: { ...apps, visitors: 1, competitors: 0, thinkMs: scaled(prng, 20, 80) },
+    apps: { ...apps, visitors: 0, competitors: 1, thinkMs: scaled(prng, 20, 80) },
     backing: {
       delayMs: scaled(prng, 0.1, 10),
       cut: often("cut", 0.5),
       slow: often("slow", 0.3),
       fails: often("fails", 0.3),
+      rollsBack: maybe(seed, "backing rolls back", 0.3, (each) => ({
+        everyMs: scaled(each, 5_000, 15_000),
+        forMs: scaled(each, 100, 3_000),
+      })),
+      spoils: often("spoils", 0.3),
       lostReplies: share("lost replies"),
       late: share("late"),
       repeats: share("repeats"),

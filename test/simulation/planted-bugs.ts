@@ -1099,6 +1099,14 @@ const backing: readonly PlantedBug[] = [
     why: "a node that was away serves what was changed or ended meanwhile",
     seeds: "backing",
   },
+  {
+    name: "what the backing store has lost is not saved again",
+    file: "core/backing/backing.js",
+    find: 'this.audit.begin("unstored");',
+    replace: "",
+    why: "a restart of the engine from a snapshot undoes logouts that the nodes still have",
+    seeds: "backing",
+  },
 ];
 
 const slowNodes: readonly PlantedBug[] = [

@@ -22,6 +22,15 @@ export class SimBacking {
   readonly memory = new MemoryBacking();
   /** Told after each save. */
   onSaved: () => void = () => {};
+  /** Told when stored writes are gone, and when a node has learned of that. */
+  onLost: () => void = () => {};
+  onAware: (life: Life) => void = () => {};
+  rollbacks = 0;
+  rolledBackMs = Number.NEGATIVE_INFINITY;
+  /** The ids that have been unreadable at some time. */
+  readonly spoiled = new Set<string>();
+  /** When each bridge has last reached the engine. */
+  readonly #lookedMs = new WeakMap<Life, number>();
   readonly #shell: Shell;
   readonly #options: BackingOptions;
   readonly #prng: Prng;
@@ -54,7 +63,41 @@ export class SimBacking {
 
   /** The bridge says whether it reaches the engine. */
   tell(node: SimNode): void {
-    node.life?.replica.backing?.reached(this.memory.idFor(node.index));
+    const { life } = node;
+    const storeId = this.memory.idFor(node.index);
+    life?.replica.backing?.reached(storeId);
+    if (life === undefined || storeId === 0) return;
+    if (!this.isAware(life)) life.replica.backing?.lostWrites();
+    this.#lookedMs.set(life, this.#shell.nowMs);
+    this.onAware(life);
+  }
+
+  /** Whether the node has no reason to believe that a lost write is stored. */
+  isAware(life: Life): boolean {
+    return (this.#lookedMs.get(life) ?? Number.POSITIVE_INFINITY) > this.rolledBackMs;
+  }
+
+  /** Takes a snapshot now, and later comes back from it. */
+  rollBackAfter(forMs: number): void {
+    const shell = this.#shell;
+    const restore = this.memory.snapshot();
+    shell.at(shell.nowMs + forMs, () => {
+      if (this.#isHealed) return;
+      shell.trace.note(shell.nowMs, "backing store rolls back", -1, `${Math.round(forMs)}`);
+      restore();
+      this.rollbacks += 1;
+      this.rolledBackMs = shell.nowMs;
+      this.onLost();
+      for (const node of shell.nodes) this.#tellSoon(node, shell.nowMs);
+    });
+  }
+
+  spoilOne(prng: Prng): void {
+    const id = prng.pick([...this.memory.records.keys()].filter((one) => one.startsWith("user-")));
+    if (id === undefined) return;
+    this.#shell.trace.note(this.#shell.nowMs, "backing store spoils", -1, id);
+    this.memory.spoil(id);
+    this.spoiled.add(id);
   }
 
   /** Cuts off one node, or all. */

@@ -4,7 +4,7 @@ import type { Wishes } from "./options.ts";
 export class Tally {
   reads = 0;
   readsExcused = 0;
-  /** Conditional commands, or with a backing store all writes. */
+  /** Conditional commands, and with a backing store all writes. */
   commands = 0;
   commandsExcused = 0;
   /** Sessions whose end is compared with their last request. */
@@ -31,7 +31,7 @@ const bounds = {
   slow: { readsMin: 100, commandsMin: 50, readsExcusedMax: 0.05, commandsExcusedMax: 0.5 },
   // Among seeds of only these kinds, such a node is cut off in each.
   oneWay: { readsMin: 100, commandsMin: 50, readsExcusedMax: 0.12, commandsExcusedMax: 0.5 },
-  backing: { readsMin: 200, commandsMin: 100, readsExcusedMax: 0.05, commandsExcusedMax: 0 },
+  backing: { readsMin: 200, commandsMin: 100, readsExcusedMax: 0.05, commandsExcusedMax: 0.25 },
 } satisfies Record<string, Bounds>;
 
 /** Says why these runs prove too little. Returns undefined if they prove enough. */

@@ -34,7 +34,7 @@ export async function backedSite(t: TestContext, url: string, more: Record<strin
     stored: () =>
       eventually(async () => {
         const all = await Promise.all(running().map((node) => node.stats()));
-        return all.every(({ backing }) => backing?.unstored === 0);
+        return all.every(({ backing }) => (backing?.unstored ?? 0) === 0);
       }, "all is stored"),
     killAll: () => Promise.all(running().map((node) => node.kill("SIGKILL"))),
     warns: (node: SidecarProcess, code: string) =>

@@ -260,6 +260,10 @@ export class FakeService implements SessionService {
   /** What a test wants to be answered. */
   keyNames: KeyNames | string = { uses: "1a2b3c4d", opens: ["5e6f7a8b"] };
 
+  preload(_job: number, _mayLoad: boolean, done: (report: Record<string, unknown>) => void): void {
+    done({});
+  }
+
   reloadKeys(): KeyNames | string {
     this.calls.push("reloadKeys");
     return this.keyNames;

@@ -13,6 +13,8 @@ import { limits } from "./limits.ts";
 /** A backing store in a map. Whoever carries its requests decides when, and how often. */
 export class MemoryBacking {
   readonly records = new Map<string, SessionState>();
+  /** The ids whose values cannot be opened. A save replaces such a value. */
+  readonly unreadable = new Set<string>();
   id = 1;
   /** Whether a node reaches it; replaced by tests. */
   reaches: (node: number) => boolean = () => true;
@@ -28,10 +30,25 @@ export class MemoryBacking {
     return this.reaches(node) ? this.id : 0;
   }
 
+  /** Returns a function that takes the store back to this moment. */
+  snapshot(): () => void {
+    const block = Uint8Array.from(pack([...this.records.values()]));
+    return () => {
+      this.records.clear();
+      for (const delta of (block.length > 0 && deltaCodec.decode(block)) || []) {
+        if (!this.unreadable.has(delta.id)) this.records.set(delta.id, stateOf(delta));
+      }
+    };
+  }
+
+  spoil(id: string): void {
+    if (this.records.delete(id)) this.unreadable.add(id);
+  }
+
   run(request: BackingRequest, wallMs: number): BackingReply {
     const { ticket } = request;
     if (request.kind === "load") {
-      const failed = request.ids.filter(this.fails);
+      const failed = request.ids.filter((id) => this.fails(id) || this.unreadable.has(id));
       const found = request.ids.filter((id) => !this.fails(id)).map((id) => this.#get(id, wallMs));
       this.reads += request.ids.length;
       return { ticket, failed, block: pack(found) };
@@ -55,6 +72,7 @@ export class MemoryBacking {
         cursor: next,
         scanned: page.length,
         total: this.records.size,
+        unreadable: cursor === "" ? this.unreadable.size : 0,
       };
     }
     this.#retentionMs = request.tombstoneRetentionMs;
@@ -68,6 +86,7 @@ export class MemoryBacking {
       }
       const { state, isChanged } = mergeStored(this.#get(id, wallMs), delta);
       this.records.set(id, state);
+      this.unreadable.delete(id);
       if (isChanged) written.add(id);
       more.set(id, mergeStored(stateOf(delta), wholeDelta(state)).isChanged ? state : undefined);
     }

@@ -1,3 +1,4 @@
+import { Topic } from "../../src/core/messages/questions.ts";
 import { keyService } from "../../src/daemon/session-service.ts";
 import type { SessionService } from "../../src/local/service.ts";
 import type { LoneReplica } from "./lone-replica.ts";
@@ -59,7 +60,8 @@ export class ReplicaService {
       observe: (observer) => replica.store.observe(observer),
       publish: (channel, text, done) => replica.messages.publish(channel, text, lone.nowMs, done),
       subscribe: () => {},
-      ask: (question, done) => replica.messages.questions.ask(question, lone.nowMs, done),
+      ask: (question, done) =>
+        replica.messages.questions.ask(Topic.subscribers, question, lone.nowMs, done),
       answerWith: () => {},
       usage: () => ({ bytes: 0, bytesMax: 0, evicted: 0, expired: 0 }),
       list: (query) => replica.sessions.list(query, lone.now),
@@ -71,6 +73,7 @@ export class ReplicaService {
       why: (_id, done) => this.#waiting.push(() => done({ state: "unknown" })),
       exportState: () => "this sidecar has no key",
       importState: () => "this sidecar has no key",
+      preload: (_job, _mayLoad, done) => done({}),
       reloadKeys: () => "this sidecar was started without a key file",
     };
   }

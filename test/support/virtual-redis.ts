@@ -51,6 +51,7 @@ export function virtualRedis(
         reloadKeys: () => "",
         exportState: () => "",
         importState: () => "",
+        preload: () => {},
       },
       { beginBatch: () => {}, now },
     );

@@ -29,9 +29,14 @@ const doors: Readonly<Record<string, Door>> = {
   files: { rooms: ["base"], packages: [], builtins: "any" },
   local: { rooms: [...pureRooms, "core", "files"], packages: ["wasmoon"], builtins: "any" },
   keys: { rooms: [...pureRooms, "wire", "files"], packages: [], builtins: "any" },
-  backing: { rooms: [...pureRooms, "core", "wire"], packages: ["ioredis"], builtins: "any" },
+  engine: { rooms: [], packages: ["ioredis"], builtins: ["node:tls"] },
+  backing: {
+    rooms: [...pureRooms, "core", "wire", "engine"],
+    packages: ["ioredis"],
+    builtins: "any",
+  },
   configuration: {
-    rooms: [...pureRooms, "backing/engine-address.ts", "core", "net", "files", "keys"],
+    rooms: [...pureRooms, "engine/engine-url.ts", "core", "net", "files", "keys"],
     packages: [],
     builtins: "any",
   },
@@ -53,6 +58,7 @@ const doors: Readonly<Record<string, Door>> = {
       "keys",
       "configuration",
       "backing",
+      "engine",
     ],
     packages: [],
     builtins: "any",
@@ -64,13 +70,14 @@ const doors: Readonly<Record<string, Door>> = {
   },
   migration: {
     // A check before the move has to know the sidecar's commands and the size of its records.
-    rooms: ["base", "protocol", "local/redis", "core/store/stored-record.ts"],
+    rooms: ["base", "protocol", "engine", "local/redis", "core/store/stored-record.ts"],
     packages: ["ioredis"],
     builtins: "any",
   },
   cli: {
     rooms: [
       "migration",
+      "engine",
       "client",
       "daemon",
       "base",
@@ -95,10 +102,10 @@ const packageOwners: ReadonlyMap<string, string> = new Map([
 
 /**
  * A sidecar has local connections only: a stream socket is opened by the local servers and by the
- * client. The exporter is a process of its own.
+ * client. The exporter and the bridge are processes of their own.
  */
 const streamModules = ["node:net", "node:tls", "node:http", "node:https", "node:http2"];
-const streamRooms = ["local", "client", "monitor"];
+const streamRooms = ["local", "client", "monitor", "engine"];
 
 /** `@scope/name/part` and `name/part` belong to the packages `@scope/name` and `name`. */
 function packageOf(specifier: string): string {

@@ -3,10 +3,11 @@ import { dirname } from "node:path";
 import type { InferredOptionTypes, Options } from "yargs";
 import { OperatorError } from "../../base/operator-error.ts";
 import type { StateStream } from "../../client/state-stream.ts";
+import { isUrl } from "../../engine/engine-url.ts";
 import { syncDirectory } from "../../files/sync-directory.ts";
 import { socketOption } from "../client-session.ts";
 import type { Command } from "../command.ts";
-import { isRedisUrl, moveOptions, runMove } from "../move-keys.ts";
+import { moveOptions, runMove } from "../move-keys.ts";
 import { count, formatSize } from "../output/format.ts";
 import { printError } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
@@ -31,7 +32,7 @@ export const exportCommand: Command<Arguments> = {
       .example("$0 export | ssh new-1 sessioncast import -", "moves sessions to another host"),
   handler: async (given) => {
     const { file: named, socket } = given;
-    if (isRedisUrl(named)) return await runMove("export", named, given);
+    if (named !== undefined && isUrl(named)) return await runMove("export", named, given);
     const file = named === "-" ? undefined : named;
     if (file === undefined && process.stdout.isTTY === true) {
       throw new UsageError("name a file, or send the output to one: it is not for a terminal");

@@ -2,9 +2,10 @@ import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import type { InferredOptionTypes, Options } from "yargs";
 import { OperatorError } from "../../base/operator-error.ts";
+import { isUrl } from "../../engine/engine-url.ts";
 import { socketOption } from "../client-session.ts";
 import type { Command } from "../command.ts";
-import { isRedisUrl, moveOptions, runCheck, runMove } from "../move-keys.ts";
+import { moveOptions, runCheck, runMove } from "../move-keys.ts";
 import { count, formatSize } from "../output/format.ts";
 import { print, printError } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
@@ -43,7 +44,7 @@ export const importCommand: Command<Arguments> = {
       .example("$0 import redis://redis.internal", "again and again, until no app uses it"),
   handler: async (given) => {
     const { file, evenOld, socket } = given;
-    if (isRedisUrl(file)) {
+    if (isUrl(file)) {
       return await (given.check ? runCheck(file, given) : runMove("import", file, given));
     }
     if (given.check) throw new UsageError("--check needs a URL such as redis://host:6379");

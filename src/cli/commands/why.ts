@@ -20,7 +20,7 @@ export const whyCommand: Command<Arguments> = {
       .example("$0 why 3kQzT0aXv2", "why a user was logged out")
       .example("$0 why s%3A3kQzT0aXv2.c2lnbmF0dXJl", "by the cookie of an Express app"),
   handler: async ({ id, socket, json, full }) => {
-    const { askStory } = await import("../../client/story.ts");
+    const { askStory } = await import("../../client/operator-reports.ts");
     const { formatStory, idOfCookie, storyJson } = await import("../story.ts");
     const { print, printError, printJson } = await import("../output/output.ts");
     const meant = idOfCookie(id);

@@ -7,7 +7,7 @@ import { limits } from "./limits.ts";
  * Why the whole memory is compared with the backing store:
  * - `joined`: it came from peers, and some of it may be in their backlogs;
  * - `stale`: it may lack writes;
- * - `unstored`: it came from a disk, a file or a node without this backing store, or that was emptied.
+ * - `unstored`: it came from a disk, a file or a node without this backing store, or that has lost writes.
  */
 export type AuditReason = "joined" | "stale" | "unstored";
 
@@ -20,6 +20,8 @@ export class Audit {
   readonly #store: Store;
   readonly #reasons = new Set<AuditReason>();
   #leaf = leafCount;
+  /** Unstored tombstones are saved first, since an undone logout is worse than a lost login. */
+  #tombstoneLeaf = leafCount;
   /** The rows of records that have come from the backing store meanwhile. */
   readonly #spared = new Set<number>();
 
@@ -43,6 +45,7 @@ export class Audit {
   begin(reason: AuditReason): void {
     this.#reasons.add(reason);
     this.#leaf = 0;
+    if (reason === "unstored") this.#tombstoneLeaf = 0;
   }
 
   /** Whether the record may be the only copy. */
@@ -65,6 +68,12 @@ export class Audit {
   next(): string[] {
     const ids: string[] = [];
     let bytes = 0;
+    while (ids.length < limits.backingAuditPerRound) {
+      this.#tombstoneLeaf = this.#store.nextLeaf(this.#tombstoneLeaf, leafCount);
+      if (this.#tombstoneLeaf === leafCount) break;
+      for (const { id } of this.#store.records.tombstones.ofLeaf(this.#tombstoneLeaf++))
+        ids.push(id);
+    }
     while (ids.length < limits.backingAuditPerRound && bytes < limits.backingAuditBytesPerRound) {
       this.#leaf = this.#store.nextLeaf(this.#leaf, leafCount);
       if (this.#leaf === leafCount) break;

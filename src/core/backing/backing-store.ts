@@ -52,4 +52,6 @@ export interface BackingReply {
   /** After a scan, about how many keys the store has in all, and how many were looked at. */
   readonly total?: number;
   readonly scanned?: number;
+  /** After a scan, how many records it has passed over, since their key is not known. */
+  readonly unreadable?: number;
 }

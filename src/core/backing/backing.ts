@@ -32,6 +32,8 @@ export interface BackingParts extends CacheParts {
   isFresh(): boolean;
 }
 
+const nothingSaved = { stored: 0, released: undefined, savedTime: 0 };
+
 /**
  * Makes the store a write-behind, read-through cache of a backing store. A session is what the two
  * hold, merged. Every node keeps every write until it is stored, so the backing store and any one
@@ -64,6 +66,8 @@ export class Backing implements StoreBacking, Stewardship {
   #wasJoining = true;
   #wasAlone = true;
   #hasUnsoundDonor = false;
+  /** Nodes are saving again what the backing store has lost, and what is read meanwhile may be old. */
+  #isRepairing = false;
 
   constructor(parts: BackingParts, backingStore: BackingStore) {
     const { store, codec, counters } = parts;
@@ -79,7 +83,9 @@ export class Backing implements StoreBacking, Stewardship {
     this.#cache = cache;
     this.audit = audit;
     this.#reads = new ReadThrough(own, counters);
-    this.#writes = new WriteBehind({ ...own, fullness: () => this.fullness }, counters);
+    const mayRelease = () =>
+      [...parts.peers.up()].every((peer) => this.#of(peer).notice?.released !== undefined);
+    this.#writes = new WriteBehind({ ...own, fullness: () => this.fullness, mayRelease }, counters);
     this.scans = new Scans({ ...own, writes: this.#writes });
   }
 
@@ -97,10 +103,29 @@ export class Backing implements StoreBacking, Stewardship {
     if (storeId === 0 || storeId === this.#storeId) return;
     if (this.#storeId !== 0) {
       this.#parts.counters.backing.storeLosses += 1;
-      this.audit.doubt();
-      this.audit.begin("unstored");
+      this.lostWrites();
     }
     this.#storeId = storeId;
+  }
+
+  /** The backing store may lack writes that it has confirmed, so all that is in memory is saved again. */
+  lostWrites(): void {
+    this.audit.doubt();
+    this.audit.begin("unstored");
+    for (const id of this.backlog.ids()) this.#writes.add(id, true);
+    this.#isRepairing = true;
+    this.suspectUnseenWrites();
+  }
+
+  /** Writes may reach the backing store that no stream brings here. */
+  suspectUnseenWrites(): void {
+    this.#unsureMs = this.#now.monotonicMs + 2 * limits.backingUnsureMs;
+  }
+
+  /** Whether this node or a peer has served from the backing store with this number. */
+  isInUse(storeId: number): boolean {
+    const ofPeers = [...this.#ofPeers.values()].map(({ notice }) => notice?.storeId);
+    return storeId === this.#storeId || ofPeers.includes(storeId);
   }
 
   answered(reply: BackingReply, now: Now): void {
@@ -142,6 +167,14 @@ export class Backing implements StoreBacking, Stewardship {
     const { bytes, size } = this.backlog;
     const sizeMax = this.#parts.store.memory.countMax * limits.backlogShare;
     return Math.max(bytes / this.backlogBytesMax, size / sizeMax);
+  }
+
+  /**
+   * Whether a login may go on although its record could not be read. If the rest of the backing store
+   * answers, the last part of the backlog is kept for the keys that it takes.
+   */
+  get takesBlindWrites(): boolean {
+    return !this.isReachable || this.fullness < limits.backlogFullForBlindWrites;
   }
 
   get backlogBytesMax(): number {
@@ -269,7 +302,7 @@ export class Backing implements StoreBacking, Stewardship {
       peer.isBacked = isSame || storeId === 0 || this.#storeId === 0;
       peer.isSound = peer.isBacked && message.isSound;
       // Until both have reached their stores, it is not known where the peer has saved anything.
-      const notice = isSame && storeId !== 0 ? message : { ...message, stored: 0, savedTime: 0 };
+      const notice = isSame && storeId !== 0 ? message : { ...message, ...nothingSaved };
       if (peer.isBacked) this.#of(peer).onNotice(notice, now.monotonicMs);
       else this.#parts.counters.backing.foreignNotices += 1;
     } else if (peer.isBacked && !peer.clock.isApart) {
@@ -356,7 +389,7 @@ export class Backing implements StoreBacking, Stewardship {
   /** The backing store has not answered. What is usable is served, and not asked for each time. */
   #makeDo(id: string): boolean {
     const nowMs = this.#now.monotonicMs;
-    this.#unsureMs = nowMs + 2 * limits.backingUnsureMs;
+    this.suspectUnseenWrites();
     if (!this.#validity.isUsable(id)) return false;
     for (const { isInDoubt } of this.#ofPeers.values()) if (isInDoubt) return false;
     this.#validity.validate(id, this.#validity.mark(nowMs).atMs);
@@ -382,22 +415,25 @@ export class Backing implements StoreBacking, Stewardship {
     }
     const holdsOrphans = (peer: Peer) =>
       peer.isBacked && (this.#of(peer).notice?.savedTime ?? 0) < this.#orphanedTime;
-    if (discovery.unreachable().length > 0 || [...peers.up()].some(holdsOrphans)) {
-      this.#unsureMs = nowMs + 2 * limits.backingUnsureMs;
+    const up = [...peers.up()];
+    const isRepairing = this.#isRepairing && up.some((peer) => peer.isBacked && !peer.isSound);
+    if (isRepairing || discovery.unreachable().length > 0 || up.some(holdsOrphans)) {
+      this.suspectUnseenWrites();
     }
     const isUnsure = nowMs < this.#unsureMs;
+    this.#isRepairing &&= isUnsure;
     this.#validity.expire(nowMs - (isUnsure ? limits.backingUnsureMs : limits.backingValidMs));
   }
 
   #notice(): Notice {
     const isSound = !this.audit.has("stale") && !this.audit.has("unstored") && !this.#hasGap();
-    const { stored, savedTime } = this.#writes;
+    const { stored, released, savedTime } = this.#writes;
     const [storeId, unsentTime] = [this.#storeId, this.#unsentTime];
-    return { kind: "notice", storeId, stored, savedTime, unsentTime, isSound };
+    return { kind: "notice", storeId, stored, released, savedTime, unsentTime, isSound };
   }
 
   #tellMs(): number {
-    const { stored, storeId, isSound, unsentTime } = this.#notice();
+    const { stored, released, storeId, isSound, unsentTime } = this.#notice();
     const told = this.#told;
     if (told?.storeId !== storeId || told.isSound !== isSound) return Number.NEGATIVE_INFINITY;
     for (const peer of this.#parts.peers.up()) {
@@ -406,7 +442,8 @@ export class Backing implements StoreBacking, Stewardship {
     // Each notice goes to each peer, so they become rarer in a large cluster.
     const soonMs = this.#writes.hurries ? 0 : this.#toldPeers.size * limits.backingNoticePerPeerMs;
     const { backingNoticeMs } = limits;
-    const hasNews = stored > told.stored || unsentTime > told.unsentTime;
+    const hasNews =
+      stored > told.stored || released !== told.released || unsentTime > told.unsentTime;
     return this.#toldMs + Math.min(backingNoticeMs, hasNews ? soonMs : backingNoticeMs);
   }
 

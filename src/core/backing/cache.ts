@@ -57,6 +57,13 @@ export class Cache {
     this.#merge(stored.id, stored, now, false);
   }
 
+  /** Merges a record. Returns whether memory needed no new record for that. */
+  keep(stored: SessionDelta, now: Now): boolean {
+    const { store } = this.#parts;
+    const wasHeld = store.has(stored.id);
+    return this.#merge(stored.id, stored, now) && (wasHeld || !store.has(stored.id));
+  }
+
   /** Notes the record for the peers, as it is now. */
   share(id: string): void {
     const record = this.#parts.store.peek(id);

@@ -34,6 +34,8 @@ export const limits = {
   /** The backlog may take this share of the room for sessions, with so many bytes for each entry. */
   backlogShare: 0.5,
   backlogEntryBytes: 200,
+  /** From this share of its bound it takes no logins for a shard that is down while others are up. */
+  backlogFullForBlindWrites: 0.75,
   /** At these multiples of its bound it refuses removals, too, and then the deltas of peers. */
   backlogFullForRemovals: 1.5,
   backlogFullForPeers: 2,

@@ -10,6 +10,8 @@ export interface Notice {
   readonly storeId: number;
   /** All that the sender's stream has carried up to this number is in that store. */
   readonly stored: number;
+  /** While some saves fail, it has let go of the others up to this number. Nodes of 0.2.0 do not say. */
+  readonly released: number | undefined;
   /** All that it held at this stamp time is there as well, whoever had written it. */
   readonly savedTime: number;
   /** By this stamp time it has given up the last write that its stream will never carry, or 0. */
@@ -26,7 +28,8 @@ export interface Copies {
 }
 
 const Kind = { notice: 1, copies: 2 } as const;
-const noticeBytes = 30;
+const noticeBytesMin = 30;
+const noticeBytes = 38;
 const copiesHeadBytes = 9;
 
 export function isBackingChannel(channel: Uint8Array): boolean {
@@ -45,6 +48,7 @@ export function encodeNotice(message: Notice | Copies): Uint8Array {
     view.setUint8(13, Number(message.isSound));
     view.setFloat64(14, message.savedTime);
     view.setFloat64(22, message.unsentTime);
+    view.setFloat64(30, message.released ?? 0);
   } else bytes.set(message.block, copiesHeadBytes);
   return bytes;
 }
@@ -58,11 +62,12 @@ export function decodeNotice(bytes: Uint8Array): Notice | Copies | undefined {
   if (bytes[0] === Kind.copies) {
     return { kind: "copies", time: number, block: bytes.subarray(copiesHeadBytes) };
   }
-  if (bytes[0] !== Kind.notice || bytes.length < noticeBytes) return undefined;
+  if (bytes[0] !== Kind.notice || bytes.length < noticeBytesMin) return undefined;
   const [storeId, isSound] = [view.getUint32(9), bytes[13] === 1];
   const [savedTime, unsentTime] = [view.getFloat64(14), view.getFloat64(22)];
-  if (!isWhole(savedTime) || !isWhole(unsentTime)) return undefined;
-  return { kind: "notice", storeId, stored: number, savedTime, unsentTime, isSound };
+  const released = bytes.length < noticeBytes ? undefined : view.getFloat64(30);
+  if (![savedTime, unsentTime, released ?? 0].every(isWhole)) return undefined;
+  return { kind: "notice", storeId, stored: number, released, savedTime, unsentTime, isSound };
 }
 
 function isWhole(number: number): boolean {

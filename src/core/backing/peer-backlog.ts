@@ -62,7 +62,8 @@ export class PeerBacklog {
   /** Whether writes have not arrived that may be stored, and so no longer at the peer. */
   get isInDoubt(): boolean {
     const { trusted, incoming } = this.#peer;
-    return !this.#isJudged || (trusted && incoming.contiguous < (this.notice?.stored ?? 0));
+    const { stored = 0, released = 0 } = this.notice ?? {};
+    return !this.#isJudged || (trusted && incoming.contiguous < Math.max(stored, released));
   }
 
   /** The peer may hold writes that this node lacks, and saves them in a round from this stamp time. */
@@ -82,13 +83,15 @@ export class PeerBacklog {
 
   /** The peer has the same backing store. */
   onNotice(notice: Notice, nowMs: number): void {
-    const { stored, savedTime, unsentTime } = notice;
+    const { stored, released = 0, savedTime, unsentTime } = notice;
     if (unsentTime > (this.notice?.unsentTime ?? savedTime)) this.mayHoldMissed(unsentTime);
     const peer = this.#peer;
     if (stored > (this.notice?.stored ?? 0)) this.#advancedMs = nowMs;
     const gap = this.#gap;
-    const hasSaved = this.#gapTime > 0 && savedTime > (this.notice?.savedTime ?? 0);
-    if (hasSaved || (gap !== undefined && stored >= gap.first)) this.#node.invalidate();
+    const hasMoved = savedTime > (this.notice?.savedTime ?? 0);
+    const letGo = Math.max(stored, hasMoved || !this.#isJudged ? released : 0);
+    const hasSaved = this.#gapTime > 0 && hasMoved;
+    if (hasSaved || (gap !== undefined && letGo >= gap.first)) this.#node.invalidate();
     this.notice = notice;
     this.#isJudged = true;
     for (const [id, sequence] of this.#pinned) {

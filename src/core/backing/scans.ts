@@ -16,6 +16,8 @@ export interface ScanQuery {
   readonly count: number;
   /** If given, each record is taken into memory, and this is called while it is surely there. */
   readonly onLoaded?: (id: string) => void;
+  /** Whether each record is taken into memory to stay. */
+  readonly isKept?: boolean;
 }
 
 export interface ScanPage {
@@ -25,6 +27,10 @@ export interface ScanPage {
   readonly cursor: string;
   /** About which share of the backing store the page has covered. */
   readonly share: number;
+  /** How many records it leaves out, since they cannot be read. */
+  readonly unreadable: number;
+  /** With `isKept`, how many records were not in memory, or do not fit it. */
+  readonly missing: number;
 }
 
 export type ScanOutcome = ScanPage | "unavailable" | "cursorInvalid";
@@ -73,14 +79,16 @@ export class Scans {
     const { owner, count, onLoaded } = query;
     const scan = { kind: "scan", owner, cursor: query.cursor, count } as const;
     requests.send(scan, limits.backingSaveMsMax, now, (answer, then) => {
-      const { records, cursor, scanned = 0, total = 0 } = answer;
+      const { records, cursor, scanned = 0, total = 0, unreadable = 0 } = answer;
       if (answer.failed === "all") return done("unavailable");
       if (cursor === undefined) return done("cursorInvalid");
       for (const record of onLoaded === undefined ? [] : records) {
         cache.takeFor(record, then);
         onLoaded?.(record.id);
       }
-      done({ records: records.map(stateOf), cursor, share: scanned / Math.max(1, total) });
+      const missing = query.isKept ? records.filter((one) => !cache.keep(one, then)).length : 0;
+      const share = scanned / Math.max(1, total);
+      done({ records: records.map(stateOf), cursor, share, unreadable, missing });
     });
   }
 }

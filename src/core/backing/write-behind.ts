@@ -21,6 +21,8 @@ export interface WriteBehindParts {
   readonly validity: Validity;
   readonly audit: Audit;
   fullness(): number;
+  /** Whether all peers know `released`. */
+  mayRelease(): boolean;
 }
 
 interface Round {
@@ -39,13 +41,15 @@ interface Round {
  * Saves records in rounds. A round has all that have changed since the last one began, so a record
  * is written once however often it changed. What fails goes into the next round.
  *
- * Writes of this node stay pinned until a round has no failure, since a peer that has missed one asks
- * for it until `stored` moves. Any other record is released once it is saved. Otherwise each deploy
- * during a partial outage would pass on the backlog, and add a memory of records in doubt to it.
+ * A record is released once it is saved, so that a shard that is down fills the backlog with its own
+ * keys only. A peer of 0.2.0 that has missed a write asks for it until `stored` moves. While there is
+ * one, the writes of this node stay pinned until a round has no failure.
  */
 export class WriteBehind {
   /** The backing store has all that this node's stream has carried up to this number. */
   stored = 0;
+  /** Up to this number, saved writes may have been released although others have failed. */
+  released = 0;
   /** It has all that this node was to save at this stamp time. */
   savedTime = 0;
   /** Since when a change waits, or Infinity. */
@@ -207,13 +211,16 @@ export class WriteBehind {
     const { size } = this.#pinned;
     this.#round = undefined;
     this.hasFailed = round.hasFailed;
+    const keepsOwn = round.hasFailed && !this.#parts.mayRelease();
+    const owned = this.#own.size;
     for (const id of this.#pinned.keys()) {
       const isUnsaved = this.#dirty.has(id) || this.#retries.has(id);
-      if (isUnsaved || (round.hasFailed && this.#own.has(id))) continue;
+      if (isUnsaved || (keepsOwn && this.#own.has(id))) continue;
       this.#pinned.delete(id);
       this.#own.delete(id);
       backlog.release(id);
     }
+    if (round.hasFailed && this.#own.size < owned) this.released = this.#parts.stream.sequence;
     if (!round.hasFailed) {
       this.stored = round.sequence;
       this.#savedUpTo(round.beganTime);

@@ -127,11 +127,11 @@ export class Join {
   }
 
   /**
-   * This node has gone over to the time of others. They do not believe that at once, and would
-   * follow its former time if it were ready.
+   * Delays readiness. A node that has gone over to the time of others needs that: they do not believe
+   * it at once, and would follow its former time if it were ready.
    */
   notBefore(atMs: number): void {
-    this.#notBeforeMs = atMs;
+    this.#notBeforeMs = Math.max(this.#notBeforeMs, atMs);
   }
 
   /**

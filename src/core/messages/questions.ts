@@ -8,7 +8,10 @@ const bytesOf = (text: string) => Uint8Array.from(text, (letter) => letter.charC
 
 export const questionChannel = bytesOf("\0question");
 
-const Kind = { question: 1, answer: 2 } as const;
+/** The first byte of a question says what it is about. */
+export const Topic = { subscribers: 1, preload: 3 } as const;
+export type Topic = (typeof Topic)[keyof typeof Topic];
+const answerKind = 2;
 /** The kind, the number of the question, and the boot id of the node that asks, in hex. */
 const headBytes = 29;
 const bootAt = 5;
@@ -32,21 +35,21 @@ export class Questions {
   readonly #parts: Parts;
   readonly #open = new Map<number, Open>();
   #last = 0;
-  #answer = (_question: Uint8Array): Uint8Array => new Uint8Array(0);
+  readonly #answerers = new Map<number, (question: Uint8Array) => Uint8Array>();
 
   constructor(parts: Parts) {
     this.#parts = parts;
   }
 
-  answerWith(answer: (question: Uint8Array) => Uint8Array): void {
-    this.#answer = answer;
+  answerWith(topic: Topic, answer: (question: Uint8Array) => Uint8Array): void {
+    this.#answerers.set(topic, answer);
   }
 
   /**
    * Calls back, at once or within a tick, when each peer has answered, is down, or has had its time.
    * Returns false, and never calls back, if a peer lacks the feature.
    */
-  ask(question: Uint8Array, nowMs: number, done: Open["done"]): boolean {
+  ask(topic: Topic, question: Uint8Array, nowMs: number, done: Open["done"]): boolean {
     const { boot, peers } = this.#parts;
     const awaited = new Set(peers.up());
     const isUnable = ({ features = Feature.questions }: Peer) =>
@@ -57,7 +60,7 @@ export class Questions {
       this.#last = (this.#last + 1) >>> 0;
       const untilMs = nowMs + limits.questionMsMax;
       this.#open.set(this.#last, { awaited, answers: [], untilMs, done });
-      this.#send(Kind.question, this.#last, boot, question, nowMs);
+      this.#send(topic, this.#last, boot, question, nowMs);
     }
     return true;
   }
@@ -67,9 +70,10 @@ export class Questions {
     const number = new DataView(text.buffer, text.byteOffset).getUint32(1);
     const content = text.subarray(headBytes);
     const asker = String.fromCharCode(...text.subarray(bootAt, headBytes));
-    if (text[0] === Kind.question) {
-      this.#send(Kind.answer, number, peer.boot, this.#answer(content), nowMs);
-    } else if (text[0] === Kind.answer && asker === this.#parts.boot) {
+    if (text[0] !== answerKind) {
+      const answer = this.#answerers.get(text[0] ?? 0)?.(content) ?? new Uint8Array(0);
+      this.#send(answerKind, number, peer.boot, answer, nowMs);
+    } else if (asker === this.#parts.boot) {
       const open = this.#open.get(number);
       if (open?.awaited.delete(peer)) open.answers.push(content);
     }

@@ -1,5 +1,6 @@
 import { showsWrite } from "../../session/record.ts";
 import type { Backing } from "../backing/backing.ts";
+import { limits as backingLimits } from "../backing/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Join } from "../lifecycle/join.ts";
 import type { Evidence } from "../membership/evidence.ts";
@@ -50,7 +51,7 @@ export class Reads {
   }
 
   /** Works through the doubts about these records, and calls back once. Returns whether later. */
-  resolve(ids: readonly string[], need: Need, nowMs: number, done: Resolved): boolean {
+  resolve(ids: readonly string[], need: Need, nowMs: number, done: Resolved, tries = 1): boolean {
     this.#nowMs = nowMs;
     const doubted = ids.filter((id) => this.check(id, need) !== undefined);
     let open = doubted.length;
@@ -60,7 +61,12 @@ export class Reads {
       // A login may go on if only the backing store has failed, so any other failure counts first.
       if (failure === undefined || failure === "cache_stale") failure = doubt ?? failure;
       open -= 1;
-      if (open === 0) done(this.#verdict(ids, need, failure));
+      if (open > 0) return;
+      // The cache may have evicted one record while another was read.
+      const hasLeft = failure === undefined && ids.some((id) => backing?.isUsable(id) === false);
+      if (hasLeft && tries < backingLimits.backingReadTriesMax) {
+        this.resolve(ids, need, this.#nowMs, done, tries + 1);
+      } else done(this.#verdict(need, hasLeft ? "cache_stale" : failure));
     };
     const { backing } = this.#parts;
     for (const id of doubted) {
@@ -149,13 +155,10 @@ export class Reads {
     else this.#parts.fetcher.start(id, write, this.#nowMs, ended);
   }
 
-  #verdict(ids: readonly string[], need: Need, failure: Doubt | undefined): Doubt | undefined {
+  #verdict(need: Need, doubt: Doubt | undefined): Doubt | undefined {
     const { backing, join, evidence } = this.#parts;
-    // The cache may have evicted one record while another was read.
-    const hasLeft = backing !== undefined && !ids.every((id) => backing.isUsable(id));
-    const doubt = failure ?? (hasLeft ? "cache_stale" : undefined);
     if (doubt !== undefined && !evidence.hasMinimum) return "below_minimum";
     const isLogin = (need === "create" || need === "save") && join.phase !== "joining";
-    return doubt === "cache_stale" && isLogin ? undefined : doubt;
+    return doubt === "cache_stale" && isLogin && backing?.takesBlindWrites ? undefined : doubt;
   }
 }

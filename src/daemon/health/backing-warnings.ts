@@ -8,6 +8,8 @@ import type { Warning } from "./warnings.ts";
 export class BackingWarnings {
   readonly #foreign = new Growth();
   readonly #losses = new Recent();
+  readonly #rollbacks = new Recent();
+  readonly #voids = new Recent();
   readonly #failures = new Growth();
   readonly #unreadable = new Recent();
 
@@ -21,12 +23,12 @@ export class BackingWarnings {
       warn(
         "backing_differs",
         "the nodes do not all have the same backing store, so some may not find a session that " +
-          "others have evicted: give all the same backing.url",
+          "others have evicted: give all the same backing.url, or run sessioncast preload before " +
+          "the last one restarts without it",
       );
     }
-    const status = link?.status;
-    if (backing === undefined || status === undefined) return warnings;
-    const { error = "no answer in time", evictsBy, unreadable } = status;
+    if (backing === undefined || link?.status === undefined) return warnings;
+    const { error = "no answer in time", evictsBy, unreadable, shardsDown } = link.status;
     const percent = Math.round(100 * backing.fullness);
     const lagMs = backing.lagMs(nowMs);
     const waiting = `${backing.backlog.size} changed sessions wait, in ${percent} % of their room`;
@@ -36,6 +38,16 @@ export class BackingWarnings {
         "backing_down",
         `the backing store ${url} cannot be used (${error}), so sessions that are not in memory ` +
           `fail; ${waiting}: check that it runs, its address and its password`,
+      );
+    } else if (shardsDown.length > 0) {
+      const each = shardsDown.map(
+        ({ name, error: why, share }) =>
+          `${name} with ${Math.round(100 * share)} % of the keys (${why})`,
+      );
+      warn(
+        "backing_shard_down",
+        `a part of the backing store does not answer, so its sessions that are not in memory fail: ` +
+          `${each.join(", ")}; ${waiting}: bring it back, or let a replica take over`,
       );
     } else if (isFailing || lagMs >= limits.backingLagWarnMs) {
       const fact = isFailing ? `fails requests (${error})` : `is ${Math.round(lagMs)} ms behind`;
@@ -51,18 +63,13 @@ export class BackingWarnings {
           "and raise sessions.bytesMax to outlast a longer outage",
       );
     }
-    if (this.#losses.lasts(storeLosses, nowMs)) {
-      warn(
-        "backing_emptied",
-        `the backing store ${url} has lost its content, and gets back only the sessions that are ` +
-          "in memory: turn on its persistence or give it replicas",
-      );
-    }
+    warnings.push(...this.#ofLosses(link, storeLosses, url, nowMs), ...ofStrangers(link, nowMs));
     if (this.#unreadable.lasts(unreadable.foreign + unreadable.damaged, nowMs)) {
       warn(
         "backing_unreadable",
         `of the values in the backing store ${unreadable.foreign} were sealed with an unknown key ` +
-          `and ${unreadable.damaged} damaged: put the key of that time back as an open key`,
+          `and ${unreadable.damaged} damaged, so these sessions fail until they are saved anew: ` +
+          "put the key of that time back as an open key",
       );
     }
     if (evictsBy !== undefined) {
@@ -74,6 +81,50 @@ export class BackingWarnings {
     }
     return warnings;
   }
+
+  #ofLosses(link: BackingLink, storeLosses: number, url: string, nowMs: number): Warning[] {
+    const { loss, rollbacks, voids } = link;
+    const warnings: Warning[] = [];
+    const isRecent = this.#rollbacks.lasts(rollbacks, nowMs) && loss !== undefined;
+    if (this.#losses.lasts(storeLosses, nowMs) || (isRecent && loss.fromMs === 0)) {
+      const text =
+        `the backing store ${url} has lost its content${isRecent ? ` on ${loss.shard}` : ""}, and ` +
+        "gets back only the sessions that are in memory: turn on its persistence or give it replicas";
+      warnings.push({ code: "backing_emptied", text });
+    }
+    if (isRecent && loss.fromMs > 0) {
+      const [from, until] = [loss.fromMs, loss.untilMs].map((ms) => new Date(ms).toJSON());
+      const text =
+        `the backing store has gone back in time on ${loss.shard}, and the nodes save again what ` +
+        `they have in memory. Other writes and logouts from ${from} to ${until} may be lost: repeat ` +
+        "the revocations of that time";
+      warnings.push({
+        code: "backing_rolled_back",
+        text,
+        about: [loss.shard, rollbacks.toFixed()],
+      });
+    }
+    if (this.#voids.lasts(voids, nowMs)) {
+      const text =
+        `the content of the backing store ${url} was older than sessions.tombstoneRetentionMs, and ` +
+        "is ignored, since it may lack logouts: to use it all the same, run HDEL sc:<cluster>:meta " +
+        "void there";
+      warnings.push({ code: "backing_too_old", text });
+    }
+    return warnings;
+  }
+}
+
+function ofStrangers({ strangers }: BackingLink, nowMs: number): Warning[] {
+  const names = [...strangers].flatMap(([writer, sinceMs]) =>
+    nowMs < sinceMs + limits.backingStrangerMs ? [] : writer.replace(/^\S* /, "").slice(0, 64),
+  );
+  if (names.length === 0) return [];
+  const text =
+    `${names.sort().join(", ")} use the same backing store, but this node has never met them, so ` +
+    "locks are not exclusive and logouts take 10 s: let UDP pass between them, or give another " +
+    "site its own cluster name";
+  return [{ code: "backing_shared", text, about: names }];
 }
 
 function hasUnbackedPeers({ peers }: Replica, nowMs: number): boolean {

@@ -28,7 +28,7 @@ const remedies: Readonly<Record<string, string>> = {
 
 export function diskWarnings(
   path: string,
-  { fault }: Pick<DiskLog, "fault">,
+  { fault, lateMs = 0 }: Pick<DiskLog, "fault"> & { readonly lateMs?: number },
   { refused, reports, outdated, isPartial }: DiskTrouble,
 ): Warning[] {
   const warnings: Warning[] = [];
@@ -40,6 +40,11 @@ export function diskWarnings(
     const remedy = remedies[fault.code] ?? "look at its file system";
     const text = `${path} does not take all sessions (${fault.code}), and ${lost}: ${remedy}`;
     warnings.push({ code: "disk_failing", text, about: [fault.code] });
+  } else if (lateMs > 0) {
+    const text =
+      `changes have waited ${Math.round(lateMs / 1_000)} s for ${path}, and if all nodes stop now, ` +
+      "these logins are lost and these logouts undone: look at the device, which hangs or is slow";
+    warnings.push({ code: "disk_failing", text, about: ["HUNG"] });
   }
   if (isPartial) {
     const text =

@@ -207,10 +207,10 @@ export class RequestHandler {
         this.#feed(request, caller.subscription);
         break;
       case Verb.why:
-        caller.connection.defer();
-        service.why(request.about, (story) => {
-          caller.connection.reply(() => encodeReportReply(writer, requestId, story));
-        });
+        service.why(request.about, this.#reportLater(requestId, caller));
+        break;
+      case Verb.preload:
+        service.preload(request.job, request.mayLoad, this.#reportLater(requestId, caller));
         break;
       case Verb.stats:
         encodeReportReply(writer, requestId, service.stats());
@@ -257,6 +257,12 @@ export class RequestHandler {
     if (typeof result === "string") this.refuse(requestId, result);
     else if (typeof result === "number") encodeCountReply(writer, requestId, result);
     else encodeBooleanReply(writer, requestId, result);
+  }
+
+  #reportLater(requestId: number, { connection }: Caller) {
+    connection.defer();
+    return (report: Record<string, unknown>) =>
+      connection.reply(() => encodeReportReply(this.#writer, requestId, report));
   }
 
   #reloadKeys(requestId: number): void {
@@ -327,13 +333,18 @@ export class RequestHandler {
     onLoaded();
     caller.connection.defer();
     caller.waitingBytes += backingLimits.backingBatchBytes;
+    let unreadable = 0;
     scanAll(
       backing,
       { owner, onLoaded },
-      () => true,
+      (page) => {
+        unreadable += page.unreadable;
+        return true;
+      },
       (last) => {
         caller.waitingBytes -= backingLimits.backingBatchBytes;
-        this.#destroyAll(request, caller, { count, stamp, complete: typeof last !== "string" });
+        const complete = typeof last !== "string" && unreadable === 0;
+        this.#destroyAll(request, caller, { count, stamp, complete });
       },
     );
   }

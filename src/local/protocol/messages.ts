@@ -33,6 +33,7 @@ export const Verb = {
   take: 22,
   lock: 23,
   extendLock: 24,
+  preload: 25,
 } as const;
 
 export type Verb = (typeof Verb)[keyof typeof Verb];

@@ -81,6 +81,9 @@ function decodeArguments(
         evenOld: reader.boolean(),
         bytes: reader.value(),
       };
+    case Verb.preload:
+      if (count !== 2) break;
+      return { requestId, verb, job: reader.number(), mayLoad: reader.boolean() };
     case Verb.watch:
     case Verb.unwatch:
     case Verb.track:

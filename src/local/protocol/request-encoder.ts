@@ -2,7 +2,13 @@ import type { Ack, Lifetime, ListQuery } from "../../core/commands/commands.ts";
 import type { Stamp } from "../../session/stamp.ts";
 import { Option, Verb } from "./messages.ts";
 import type { MsgpackWriter } from "./msgpack-writer.ts";
-import type { ImportRequest, IncrementRequest, LockRequest, PlainVerb } from "./requests.ts";
+import type {
+  ImportRequest,
+  IncrementRequest,
+  LockRequest,
+  PlainVerb,
+  PreloadRequest,
+} from "./requests.ts";
 import { localVersions, type Versions } from "./versions.ts";
 
 /** An attribute as a client sends it. Only clients interpret its bytes. */
@@ -197,6 +203,17 @@ export function encodeImport(
   writer.number(job);
   writer.boolean(evenOld);
   writer.bytes(bytes);
+  writer.endFrame(body);
+}
+
+export function encodePreload(
+  writer: MsgpackWriter,
+  requestId: number,
+  { job, mayLoad }: Pick<PreloadRequest, "job" | "mayLoad">,
+): void {
+  const body = begin(writer, requestId, Verb.preload, 2);
+  writer.number(job);
+  writer.boolean(mayLoad);
   writer.endFrame(body);
 }
 

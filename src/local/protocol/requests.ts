@@ -118,6 +118,14 @@ export interface ImportRequest {
   readonly bytes: Value;
 }
 
+/** Measures the backing store, or loads it onto all nodes. A new `job` begins anew. */
+export interface PreloadRequest {
+  readonly requestId: number;
+  readonly verb: typeof Verb.preload;
+  readonly job: number;
+  readonly mayLoad: boolean;
+}
+
 /** Requests that change what a connection is told of. */
 export type FeedRequest =
   | { readonly requestId: number; readonly verb: typeof Verb.watch; readonly prefix: string }
@@ -148,6 +156,7 @@ export type ServiceRequest =
   | WhyRequest
   | ExportRequest
   | ImportRequest
+  | PreloadRequest
   | FeedRequest
   | {
       readonly requestId: number;

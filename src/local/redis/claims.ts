@@ -11,10 +11,12 @@ import { LeaseNeeded } from "./lease-needed.ts";
 
 /**
  * Call it before a write of which the reply says that this client was the one to make it. Sessions
- * are exempt: a logout must not wait for a coordinator, and no library relies on its count.
+ * are exempt: a logout must not wait for a coordinator, and no library relies on its count. Their
+ * locks are, too, since only the holder deletes one.
  */
 export function claim({ keys, keyspace, mayClaim }: Call): void {
-  if (!mayClaim && !keys.every((key) => keyspace.isProtected(key))) throw new LeaseNeeded();
+  const isExempt = (key: string) => keyspace.isProtected(key) || keyspace.isSessionLock(key);
+  if (!mayClaim && !keys.every(isExempt)) throw new LeaseNeeded();
 }
 
 /** The same for a command that ends its keys, if there are any. */

@@ -22,7 +22,13 @@ import { fetchingPages, PageMissing } from "./pages.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import { ScanCursors } from "./scan-cursors.ts";
 import { covers, planLease } from "./shared-lease.ts";
-import { isRefusedWrite, isWholeSave, loadingFlushes, storedListings } from "./stored-keys.ts";
+import {
+  isRefusedWrite,
+  isWholeSave,
+  loadingFlushes,
+  storedListings,
+  takesSessionLock,
+} from "./stored-keys.ts";
 import { isWrite } from "./write-commands.ts";
 
 /** How much of an unknown command an error repeats. */
@@ -208,7 +214,8 @@ export class CommandRunner {
       connection.runAhead(followers);
       process.nextTick(() => this.#release(call, shared, send));
     };
-    runAtomically(this.#service, connection, call.ids, run, scopes);
+    const need = takesSessionLock(call) ? "save" : "read";
+    runAtomically(this.#service, connection, call.ids, run, scopes, need);
   }
 
   #runLeased(call: Call, shared: SharedLease, fetched: readonly string[]): void {

@@ -129,6 +129,10 @@ export class Keyspace {
     return this.#parts.rules.isProtected(key);
   }
 
+  isSessionLock(key: string): boolean {
+    return this.#parts.rules.isSessionLock(key);
+  }
+
   exists(slot: Slot): slot is Entry {
     if (slot.kind === undefined || slot.held === undefined) return false;
     return slot.kind === "string" || this.indexes.hasItems(this.keys, slot.held, slot.kind);

@@ -146,6 +146,11 @@ export class LogoutRules {
     return isLogin && !lock.test(key) && !note.test(key) && this.#configuredFor(key) === undefined;
   }
 
+  /** Whether the key is the lock that a request holds on its session, as phpredis and CodeIgniter do. */
+  isSessionLock(key: string): boolean {
+    return lock.test(key) && this.isSession(key.replace(lock, ""));
+  }
+
   /** Whether the key is a session, or what a library keeps beside its sessions. */
   belongsToSessions(key: string): boolean {
     const rule = this.#configured.length > 0 ? this.#configuredFor(key)?.rule : undefined;

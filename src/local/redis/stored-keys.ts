@@ -28,6 +28,14 @@ export function isWholeSave({ command, args }: Call): boolean {
   return name === "setex" || name === "psetex";
 }
 
+/**
+ * Whether it takes the lock that PHP holds during a request. That is too young to be only in the
+ * backing store, and PHP would retry a refusal until all its workers wait.
+ */
+export function takesSessionLock({ command, keys, keyspace }: Call): boolean {
+  return command.name === "set" && keys.every((key) => keyspace.isSessionLock(key));
+}
+
 function keepsTtl(args: Arguments): boolean {
   return args.count > 3 && args.word(3) === "KEEPTTL";
 }

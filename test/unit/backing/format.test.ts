@@ -1,7 +1,6 @@
 import { strict as assert } from "node:assert";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { readEngineAddress } from "../../../src/backing/engine-address.ts";
 import { KeyChain } from "../../../src/backing/key-chain.ts";
 import { KeyNames } from "../../../src/backing/record-seal.ts";
 import { deltaCodec } from "../../../src/wire/delta-codec.ts";
@@ -54,16 +53,4 @@ test("records open after two rotations", () => {
   const chain = chainOf(4);
   chain.exchange(later);
   assert(Buffer.isBuffer(chain.opener.open(golden.key, value)));
-});
-
-test("URLs of engines", () => {
-  assert.deepEqual(readEngineAddress("Valkeys+Sentinel://me@a,[::1]:1/main/2"), {
-    hosts: [
-      { host: "a", port: 26_379 },
-      { host: "::1", port: 1 },
-    ],
-    ...{ master: "main", database: 2, username: "me", hasTls: true },
-  });
-  const wrong = ["a:6379", "redis://:secret@a", "redis://a:0", "redis://a/b", "redis+sentinel://a"];
-  for (const url of wrong) assert.equal(readEngineAddress(url), undefined, url);
 });

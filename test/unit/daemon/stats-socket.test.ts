@@ -33,6 +33,7 @@ const argumentsOf: Record<keyof typeof Verb, unknown[]> = {
   unwatch: [1],
   track: [10],
   reloadKeys: [],
+  preload: [1, true],
   why: ["s-1"],
   exportState: [0],
   importState: [0, false, Buffer.from("sealed")],

@@ -558,3 +558,47 @@ test("a change that is saved and evicted before it is sent leaves no peer stale"
     assert.equal(counters(1).invalidations > 0, others > 10);
   }
 });
+
+test("after a rollback the nodes save again what they have, tombstones first", async (t) => {
+  const { one, backing, cluster } = backed(t, { replica: { countMax: 10_000 } });
+  const users = Array.from({ length: 2 * limits.backingBatchMax }, (_, at) => `user:${at}`);
+  await one("SET", login, "in");
+  cluster.advance(500);
+  const rollBack = backing.snapshot();
+  for (const user of users) await one("SET", user, "in");
+  await one("DEL", login);
+  cluster.advance(1_000);
+  rollBack();
+  const order: string[] = [];
+  backing.fails = (id) => order.push(id) < 0;
+  for (const node of cluster.nodes) node.replica.backing?.lostWrites();
+  for (const node of cluster.nodes) node.wake();
+  cluster.advance(1_000);
+  assert.equal(order[0], login);
+  assert.equal(backing.records.get(login)?.life.alive, false);
+  assert(users.every((user) => backing.records.has(user)));
+});
+
+test("a shard that is down fills the backlog with its own keys only, and never all of it", async (t) => {
+  const { one, backing, cluster } = backed(t);
+  cluster.advance(2 * limits.backingNoticeMs);
+  backing.fails = (id) => id.startsWith("down:");
+  const replies: unknown[] = [];
+  for (let user = 0; user < room; user++) {
+    replies.push(await one("SET", `down:${user}`, "in"));
+    assert.equal(await one("SET", `up:${user}`, "in"), ok);
+    cluster.advance(limits.backingTakeoverMs / 2);
+  }
+  assert.equal(replies[0], ok);
+  assert.match(String(replies.at(-1)), unavailable);
+});
+
+test("the lock of a PHP session is given while the backing store is down", async (t) => {
+  const { one, two, backing, cluster } = backed(t);
+  const lock = `PHPREDIS_SESSION:${idOf(1)}_LOCK`;
+  backing.reaches = () => false;
+  cluster.advance(limits.underWayMs + 1_000);
+  assert.equal(await one("SET", lock, "mine", "NX", "PX", 30_000), ok);
+  assert.equal(await two("SET", lock, "theirs", "NX", "PX", 30_000), null);
+  assert.match(String(await one("SET", "job_LOCK", "mine", "NX")), unavailable);
+});

@@ -1,0 +1,158 @@
+import { reasonOf } from "../engine/connector.ts";
+import { tagOf } from "../engine/hash-slot.ts";
+import type { Engine } from "./engine.ts";
+import { limits } from "./limits.ts";
+import { script } from "./script.ts";
+
+/** Writes of this span of the engine's time may be gone. `fromMs` 0: all before its end. */
+export interface Loss {
+  readonly fromMs: number;
+  readonly untilMs: number;
+  readonly shard: string;
+}
+
+/** What the marks of one part of the engine say. */
+export interface Reading {
+  readonly part: number;
+  /** For how long no bridge has used it; Infinity: it has no marks. */
+  readonly idleMs: number;
+  /** The bridges that use it now. */
+  readonly writers: readonly string[];
+  /** A loss that this bridge has not known before. */
+  readonly loss: Loss | undefined;
+  /** A copy of the hash `meta`, for the time in which its own shard is down. */
+  readonly meta: string | undefined;
+}
+
+interface Known {
+  /** The latest mark of each bridge that this one has seen or written. */
+  times: Map<string, number>;
+  /** The field `lost` of the last reading. */
+  lost: string | undefined;
+  markedMs: number;
+  stale: readonly string[];
+}
+
+const nowInLua = `
+local time = redis.call('TIME')
+local now = time[1] * 1000 + math.floor(time[2] / 1000)`;
+
+const read = script<[now: number, fields: Buffer[]]>(`${nowInLua}
+return { now, redis.call('HGETALL', KEYS[1]) }`);
+
+/** The arguments are the own field, its last value, and fields to remove. It never covers a loss. */
+const write = script<number>(`${nowInLua}
+local function get(field) return tonumber(redis.call('HGET', KEYS[1], field)) or 0 end
+local function set(field, ms) redis.call('HSET', KEYS[1], field, string.format('%.0f', ms)) end
+local own = get(ARGV[1])
+if math.max(own, get('pruned')) < tonumber(ARGV[2]) then return 0 end
+own = math.max(own + 1, now)
+set(ARGV[1], own)
+for at = 3, #ARGV do
+  if get(ARGV[at]) < now - ${limits.bridgeMarkKeptMs} then
+    set('pruned', math.max(get('pruned'), get(ARGV[at])))
+    redis.call('HDEL', KEYS[1], ARGV[at])
+  end
+end
+return own`);
+
+const writerPrefix = "w:";
+
+/**
+ * Notices an engine that has gone back in time, as after a restart from a snapshot or a failover.
+ * Behind each save, and once a second, a bridge writes the time to its field of a hash on the same
+ * shard. A server loses the end of its history, so if a save is gone, a mark is older than it was.
+ */
+export class Marks {
+  readonly #prefix: string;
+  readonly #own: string;
+  readonly #known = new Map<number, Known>();
+
+  /** `writer` names this bridge's node, and has to be unique to its start. */
+  constructor(prefix: string, writer: string) {
+    this.#prefix = prefix;
+    this.#own = writerPrefix + writer;
+  }
+
+  /** Returns whether the part vouches for what was sent to it before this call. */
+  async mark(engine: Engine, part: number): Promise<boolean> {
+    const [key, known] = [this.#keyOf(part), this.#knownOf(part)];
+    const values = [this.#own, known.times.get(this.#own) ?? 0, ...known.stale];
+    [known.markedMs, known.stale] = [performance.now(), []];
+    const timeMs = await engine.try(key, (redis) => write(redis, [key], values));
+    if (timeMs) known.times.set(this.#own, timeMs);
+    else if (timeMs === 0) engine.lastError = new Error("it has lost writes");
+    else if (reasonOf(engine.lastError).includes("READONLY")) {
+      engine.shardOf(key)?.fail(new Error("it is a replica"));
+    }
+    return Boolean(timeMs);
+  }
+
+  /** Shows that the engine is in use, and copies `meta` to the parts that lack it. */
+  async renew(engine: Engine, readings: readonly Reading[], meta: string | undefined) {
+    const renew = async ({ part, meta: copy }: Reading) => {
+      const key = this.#keyOf(part);
+      const isDue = performance.now() >= this.#knownOf(part).markedMs + limits.bridgeMarkMs;
+      if (isDue) await this.mark(engine, part);
+      if (meta && meta !== copy) await engine.try(key, (redis) => redis.hset(key, "meta", meta));
+    };
+    await Promise.all(readings.map(renew));
+  }
+
+  /** Returns the readings of the parts that have answered. */
+  async read(engine: Engine): Promise<Reading[]> {
+    const { parts } = engine;
+    for (const part of this.#known.keys()) if (!parts.includes(part)) this.#known.delete(part);
+    return (await Promise.all(parts.map((part) => this.#read(engine, part)))).flat();
+  }
+
+  async #read(engine: Engine, part: number): Promise<Reading[]> {
+    const [key, known] = [this.#keyOf(part), this.#knownOf(part)];
+    const before = [...known.times];
+    const reply = await engine.try(key, (redis) => read(redis, [key], []));
+    if (reply === undefined) return [];
+    const [nowMs, words] = [reply[0], reply[1].map(String)];
+    const fields = new Map(words.flatMap((name, at) => (at % 2 ? [] : [[name, words[at + 1]]])));
+    const timeOf = (field: string) => Number(fields.get(field)) || 0;
+    const writers = [...fields.keys()].filter((field) => field.startsWith(writerPrefix));
+    const times = [...writers, "pruned"].map(timeOf);
+    const hasLost = before.some(([field, ms]) => ms > Math.max(timeOf(field), timeOf("pruned")));
+    const ownMs = hasLost ? 0 : (known.times.get(this.#own) ?? 0);
+    known.times = new Map(writers.map((field) => [field, timeOf(field)]));
+    known.times.set(this.#own, Math.max(ownMs, timeOf(this.#own)));
+    known.stale = writers.filter((field) => timeOf(field) < nowMs - limits.bridgeMarkKeptMs);
+    // A bridge that has seen nothing of the lost time learns of it from one that has.
+    let lost = fields.get("lost") ?? "";
+    let isNew = known.lost !== undefined && lost !== known.lost && lost !== "";
+    const seenMs = Math.max(0, ...before.map(([, ms]) => ms));
+    if (hasLost && !(isNew && Number(lost.split(" ")[1]) >= seenMs)) {
+      const span = `${Math.max(0, ...times.filter((ms) => ms <= seenMs))} ${nowMs}`;
+      const isTold = await engine.try(key, (redis) => redis.hset(key, "lost", span));
+      [known.lost, lost, isNew] = [isTold === undefined ? lost : span, span, true];
+    } else known.lost = lost;
+    const [fromMs = 0, untilMs = 0] = lost.split(" ").map((ms) => Number(ms) || 0);
+    const newestMs = Math.max(...times);
+    const reading = {
+      part,
+      idleMs: newestMs === 0 ? Number.POSITIVE_INFINITY : nowMs - newestMs,
+      writers: writers
+        .filter((field) => timeOf(field) > nowMs - 3 * limits.bridgeMarkMs)
+        .map((field) => field.slice(writerPrefix.length)),
+      loss: isNew ? { fromMs, untilMs, shard: engine.shardOf(key)?.name ?? "" } : undefined,
+      meta: fields.get("meta"),
+    };
+    return [reading];
+  }
+
+  #keyOf(part: number): string {
+    return `${this.#prefix}{${tagOf(part)}}`;
+  }
+
+  #knownOf(part: number): Known {
+    const never = Number.NEGATIVE_INFINITY;
+    const fresh = { times: new Map(), lost: undefined, markedMs: never, stale: [] };
+    const known = this.#known.get(part) ?? fresh;
+    this.#known.set(part, known);
+    return known;
+  }
+}

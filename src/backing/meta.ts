@@ -1,0 +1,76 @@
+import { randomInt } from "node:crypto";
+import type { Engine } from "./engine.ts";
+import type { KeyChain } from "./key-chain.ts";
+import { formatVersion, type KeyNames } from "./record-seal.ts";
+
+type Fields = Record<string, Buffer>;
+
+export interface StoreFacts {
+  readonly storeId: number;
+  /** Whether this call has found the engine empty. */
+  readonly isNew: boolean;
+  /** What was stored before this time is ignored; 0: nothing is. */
+  readonly voidMs: number;
+  /** All fields as one text. */
+  readonly copy: string;
+}
+
+/** The hash `meta`, which says whose records an engine has; see FORMAT.md. */
+export class Meta {
+  readonly #names: KeyNames;
+  readonly #chain: KeyChain;
+
+  constructor(names: KeyNames, chain: KeyChain) {
+    this.#names = names;
+    this.#chain = chain;
+  }
+
+  /** Creates it if need be, and exchanges keys. Rejects if the engine cannot be used. */
+  async read(engine: Engine): Promise<StoreFacts> {
+    const { meta, identity } = this.#names;
+    const all = () => engine.ask(meta, (redis) => redis.hgetallBuffer(meta));
+    let fields = await all();
+    const first = Object.entries({ format: formatVersion, identity, id: randomInt(1, 2 ** 32) });
+    const isNew = first.some(([name]) => fields[name] === undefined);
+    if (isNew) {
+      for (const [name, value] of first) {
+        await engine.ask(meta, (redis) => redis.hsetnx(meta, name, value));
+      }
+      fields = await all();
+    }
+    const facts = this.#check(fields);
+    const lacking = this.#chain.exchange(fields);
+    if (Object.keys(lacking).length > 0) {
+      await engine.ask(meta, (redis) => redis.hset(meta, lacking));
+    }
+    return { ...facts, isNew };
+  }
+
+  /** Takes the copy of another shard. */
+  fromCopy(copy: string): StoreFacts {
+    const pairs = copy.split(" ").map((pair) => pair.split("="));
+    const fields: Fields = Object.fromEntries(
+      pairs.map(([name, value = ""]) => [name, Buffer.from(value, "base64url")]),
+    );
+    const facts = this.#check(fields);
+    this.#chain.learn(fields);
+    return { ...facts, isNew: false };
+  }
+
+  async voidBefore(engine: Engine, wallMs: number): Promise<void> {
+    const { meta } = this.#names;
+    await engine.ask(meta, (redis) => redis.hset(meta, "void", Math.ceil(wallMs)));
+  }
+
+  #check(fields: Fields): Omit<StoreFacts, "isNew"> {
+    if (String(fields.format) !== String(formatVersion)) {
+      throw new Error(`its sessions have format ${fields.format}, which needs a later release`);
+    }
+    if (String(fields.identity) !== this.#names.identity) {
+      throw new Error("its sessions are of a cluster of this name with another key file");
+    }
+    const pairs = Object.entries(fields).map(([name, at]) => `${name}=${at.toString("base64url")}`);
+    const voidMs = Number(String(fields.void)) || 0;
+    return { storeId: Number(String(fields.id)), voidMs, copy: pairs.sort().join(" ") };
+  }
+}

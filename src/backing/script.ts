@@ -1,0 +1,19 @@
+import { createHash } from "node:crypto";
+import type { Redis } from "ioredis";
+
+type Word = string | Buffer | number;
+export type Script<T> = (
+  redis: Redis,
+  keys: readonly string[],
+  values: readonly Word[],
+) => Promise<T>;
+
+/** Sends the text of a script only the first time on each connection. Texts come back as buffers. */
+export function script<T>(lua: string): Script<T> {
+  const name = `script${createHash("sha1").update(lua).digest("hex")}`;
+  return (redis, keys, values) => {
+    if (!(name in redis)) redis.defineCommand(name, { lua });
+    const run = Reflect.get(redis, `${name}Buffer`) as (words: Word[]) => Promise<T>;
+    return run.call(redis, [keys.length, ...keys, ...values]);
+  };
+}

@@ -1,0 +1,94 @@
+import { randomUUID } from "node:crypto";
+import type { Redis } from "ioredis";
+import { type Connector, isRefusal, optional, type Primary } from "../engine/connector.ts";
+import { nameOf } from "../engine/engine-url.ts";
+
+/**
+ * The connection to one primary. After a timeout its requests fail at once until it answers again,
+ * like those behind an open circuit breaker, so that it does not hold up the keys of the others.
+ */
+export class Shard {
+  primary: Primary;
+  /** Why it is down. */
+  error: unknown = new Error("no connection yet");
+  /** This changes whenever the cursors of SCAN may have become invalid. */
+  run = "";
+  /** Its `maxmemory-policy`, if that lets it drop sessions. */
+  evictsBy: string | undefined;
+  readonly #connect: () => Promise<Redis>;
+  #redis: Redis | undefined;
+  #opening: Promise<void> | undefined;
+  #mayInform = true;
+  #isClosed = false;
+
+  constructor(primary: Primary, connector: () => Connector, database: number) {
+    this.primary = primary;
+    this.#connect = () => connector().connect(primary, database);
+  }
+
+  get name(): string {
+    return nameOf(this.primary);
+  }
+
+  /** Undefined: it is down. */
+  get redis(): Redis | undefined {
+    return this.#redis;
+  }
+
+  /** Connects if it is down, and reads its settings. This never rejects. */
+  check(): Promise<void> {
+    this.#opening ??= this.#check()
+      .catch((error) => this.fail(error))
+      .finally(() => {
+        this.#opening = undefined;
+      });
+    return this.#opening;
+  }
+
+  /** The command is sent before this returns, so commands keep their order. */
+  async ask<T>(command: (redis: Redis) => Promise<T>): Promise<T> {
+    const redis = this.#redis;
+    if (redis === undefined) throw this.error;
+    try {
+      return await command(redis);
+    } catch (error) {
+      if (!isRefusal(error) && redis === this.#redis) this.fail(error);
+      throw error;
+    }
+  }
+
+  fail(error: unknown): void {
+    this.error = error;
+    this.#redis?.disconnect();
+    this.#redis = undefined;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.fail(new Error("it is no primary any more"));
+  }
+
+  async #check(): Promise<void> {
+    if (this.#redis !== undefined) return await this.#inform(this.#redis);
+    const redis = await this.#connect();
+    [this.run, this.#mayInform] = [randomUUID(), true];
+    try {
+      await this.#inform(redis);
+      if (!this.#isClosed) this.#redis = redis;
+    } finally {
+      if (this.#redis !== redis) redis.disconnect();
+    }
+  }
+
+  /** A server that has become a replica still answers reads, but with what may be old. */
+  async #inform(redis: Redis): Promise<void> {
+    if (!this.#mayInform) return;
+    const sections = ["server", "memory", "replication"].map((name) => optional(redis.info(name)));
+    const info = (await Promise.all(sections)).join("");
+    this.#mayInform = info !== "";
+    if (/^role:slave/m.test(info)) throw new Error("it is a replica");
+    this.run = /^run_id:.*/m.exec(info)?.[0] ?? this.run;
+    const [, policy] = /^maxmemory_policy:(\S+)/m.exec(info) ?? [];
+    this.evictsBy = /^maxmemory:[1-9]/m.test(info) && policy !== "noeviction" ? policy : undefined;
+  }
+}

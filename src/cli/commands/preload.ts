@@ -1,0 +1,30 @@
+import type { InferredOptionTypes, Options } from "yargs";
+import { socketOption } from "../client-session.ts";
+import type { Command } from "../command.ts";
+import { readDuration } from "../duration.ts";
+
+const options = {
+  ...socketOption,
+  check: { type: "boolean", default: false, describe: "Only say whether the sessions would fit" },
+  timeout: {
+    type: "string",
+    requiresArg: true,
+    default: "1m",
+    describe: "Fail when no node has made progress for this time",
+  },
+} as const satisfies Record<string, Options>;
+
+export const preloadCommand: Command<InferredOptionTypes<typeof options>> = {
+  command: "preload",
+  options,
+  describe: "Load the whole backing store onto every node, so that it can be turned off",
+  builder: (yargs) =>
+    yargs
+      .options(options)
+      .example("$0 preload", "on one node; then restart each node without backing.url")
+      .example("$0 preload --check", "how much memory each node would need"),
+  handler: async ({ socket, check, timeout }) => {
+    const { preload } = await import("../preload.ts");
+    await preload(socket, check, readDuration(timeout));
+  },
+};
