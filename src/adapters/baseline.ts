@@ -13,9 +13,10 @@ export interface Changes {
 /**
  * - `stored`: it was loaded or saved, and the baseline knows what it held;
  * - `absent`: it was not loaded, so that to save it begins a session;
- * - `lost`: it could not be loaded, and what the request holds instead must not be saved.
+ * - `lost`: it could not be loaded, and what the request holds instead must not be saved;
+ * - `replaced`: a login has just given it another id, and nothing is saved under this one.
  */
-export type Standing = "stored" | "absent" | "lost";
+export type Standing = "stored" | "absent" | "lost" | "replaced";
 
 /** No JSON text is empty, so this differs from each. */
 const distrusted = new Json("");
@@ -33,6 +34,12 @@ export class Baseline {
   idleMs: number | undefined;
   /** Settles when the saves that this request has begun are over. */
   saving: Promise<unknown> | undefined;
+  /** The id that a login has replaced by this one, until `Rotations` knows of that. */
+  replaces: string | undefined;
+  /** Whether the response would repeat the cookie, so that a save has to find out `hasEnded`. */
+  repeatsCookie = false;
+  /** A save has found that the session is gone. */
+  hasEnded = false;
   #owner: Owner;
   readonly #parts: Map<string, Part>;
 
@@ -51,6 +58,20 @@ export class Baseline {
     this.idleMs = known.idleMs;
     this.#owner = known.owner ?? null;
     this.#parts = known.parts ?? new Map();
+  }
+
+  get owner(): Owner {
+    return this.#owner;
+  }
+
+  /** Whether the response must not carry this id, which could replace that of a login. */
+  get isOutdated(): boolean {
+    return this.standing === "replaced" || this.hasEnded;
+  }
+
+  /** Whether what the request holds is dropped. */
+  get isUnsaved(): boolean {
+    return this.standing === "lost" || this.standing === "replaced";
   }
 
   /** What is known to be stored. */

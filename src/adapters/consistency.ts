@@ -128,11 +128,13 @@ function sign(key: Buffer, id: string, issued: string, stamps: readonly string[]
 }
 
 export function cookieIn(header: string, name: string): string | undefined {
-  for (const pair of header.split(";")) {
+  return cookiesIn(header, name)[0];
+}
+
+export function cookiesIn(header: string, name: string): string[] {
+  return header.split(";").flatMap((pair) => {
     const separator = pair.indexOf("=");
-    if (separator > 0 && pair.slice(0, separator).trim() === name) {
-      return pair.slice(separator + 1).trim();
-    }
-  }
-  return undefined;
+    const isNamed = separator > 0 && pair.slice(0, separator).trim() === name;
+    return isNamed ? pair.slice(separator + 1).trim() : [];
+  });
 }

@@ -31,10 +31,12 @@ export class CookieSessions {
 
   /** Undefined: there is none. */
   async load(id: string, visit: Visit | undefined): Promise<LoadedSession | undefined> {
-    const loaded = await this.#engine.load(id, visit);
+    const loaded = await this.#engine.loadNamed(id, visit);
     if (loaded === "none") return undefined;
     if (loaded === "lost") return { session: undefined, baseline: new Baseline(id, "lost") };
-    return this.take(id, loaded);
+    if (!("former" in loaded)) return this.take(id, loaded);
+    const { session } = withParts({ ...loaded.shown, cookie: {} }, this.#own, partWithCookie);
+    return { session, baseline: new Baseline(id, "replaced") };
   }
 
   take(id: string, stored: Session): LoadedSession & { readonly session: StoredSession } {
@@ -58,7 +60,7 @@ export class CookieSessions {
 
   /** Whether a save would do more than prolong the session, or begin an empty one. */
   isChanged(baseline: Baseline, session: object): boolean {
-    if (baseline.standing === "lost") return false;
+    if (baseline.isUnsaved) return false;
     try {
       const parts = partsOf(session, this.#own, partWithCookie);
       if (baseline.standing === "absent") return parts.size > Number(parts.has("cookie"));

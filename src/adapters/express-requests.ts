@@ -14,6 +14,7 @@ export interface HttpResponse {
   cork(): void;
   uncork(): void;
   destroy(): unknown;
+  getHeader(name: string): unknown;
   appendHeader(name: string, value: string): unknown;
   removeHeader(name: string): unknown;
 }

@@ -15,6 +15,7 @@ import {
   type SessionRequest,
   saveBeforeEnd,
 } from "./express-requests.ts";
+import { hasCookieWith } from "./outdated-cookie.ts";
 import { SessionEngine } from "./session-engine.ts";
 import type { StoreOptions } from "./store-options.ts";
 
@@ -50,6 +51,8 @@ export class SessioncastStore extends ExpressStore {
   /** The request that express-session is being called for at this moment. */
   #visit: Visit | undefined;
   #generate: Generate | undefined;
+  /** Whether each response repeats the cookie. That is assumed until one has shown otherwise. */
+  #isRolling = true;
   readonly #ending: SessionAtEnd = {
     isWorthSaving: (session) => this.#isWorthSaving(session),
     failed: (session) => {
@@ -86,7 +89,7 @@ export class SessioncastStore extends ExpressStore {
   }
 
   destroy(id: string, callback?: Callback): void {
-    settleDone(() => this.#engine.destroy(id), callback);
+    settleDone(() => this.#engine.logOut(id), callback);
   }
 
   /** Prolongs the session and leaves what it holds; does nothing when there is none. */
@@ -192,18 +195,24 @@ export class SessioncastStore extends ExpressStore {
   }
 
   /** The new session is saved at the end of the request, though its old id has not ended. */
-  override regenerate(request: { sessionID?: string }, callback: Callback): void {
-    const { sessionID: id = "" } = request;
-    super.regenerate(request, (error) => {
-      if (error) this.#engine.renewedInVain(id, request.sessionID ?? "");
+  override regenerate(request: SessionRequest, callback: Callback): void {
+    const { sessionID: id = "", session } = request;
+    const baseline = this.#baselineOf(id, session ?? {});
+    const renew = (error?: unknown) => {
+      this.#generate?.(request);
+      const { session: renewed, sessionID: newId = "" } = request;
+      if (error) this.#engine.renewedInVain(id, newId);
+      else if (renewed) this.#baselineOf(newId, renewed).replaces = id;
       callback(error);
-    });
+    };
+    settleDone(() => this.#engine.retire(baseline), renew);
   }
 
   override createSession<S>(request: SessionRequest, session: object): S {
     this.#requireVisit(request);
     const baseline = this.#baselines.get(session);
-    if (baseline?.standing === "lost") this.#lend(request, session as StoredSession);
+    if (baseline?.isUnsaved) this.#lend(request, session as StoredSession);
+    if (baseline !== undefined) this.#guardCookie(request, request.res, baseline);
     // A live session has no room for the names of its own methods. What is stored there stays.
     for (const name of Object.keys(session)) {
       if (baseline === undefined || !(name in sessionLike)) continue;
@@ -217,17 +226,44 @@ export class SessioncastStore extends ExpressStore {
   }
 
   #confirmed(inner: Middleware): Middleware {
-    const at: SessionAtEnd = { ...this.#ending, isWorthSaving: (each) => this.#isChanged(each) };
+    const isWorthSaving = (each: object) => this.#isChanged(each) || this.#repeatsCookie(each);
+    const at: SessionAtEnd = { ...this.#ending, isWorthSaving };
     return (request, response, next) => {
       // Apps give `{}` as the response when they look up the session of a WebSocket.
       if (typeof response.cork !== "function") return inner(request, response, next);
       this.#held.add(request);
       return inner(request, response, (error) => {
+        const baseline = request.session && this.#baselines.get(request.session);
+        if (baseline && request.res === undefined) this.#guardCookie(request, response, baseline);
         this.#hold(request, response, next);
         saveBeforeEnd(request, response, { ...at, hold: (act) => act() }, next);
         next(error);
       });
     };
+  }
+
+  /** Keeps express-session from sending an id that has ended, which could replace that of a login. */
+  #guardCookie(request: SessionRequest, given: object | undefined, baseline: Baseline): void {
+    const response = given as HttpResponse | undefined;
+    if (typeof response?.getHeader !== "function") return;
+    const { writeHead } = response;
+    const { id } = baseline;
+    baseline.repeatsCookie = this.#isRolling;
+    response.writeHead = (...words) => {
+      if (request.sessionID !== id || !request.session) return writeHead.apply(response, words);
+      if (baseline.isOutdated) delete request.sessionID;
+      try {
+        return writeHead.apply(response, words);
+      } finally {
+        request.sessionID = id;
+        if (!baseline.isOutdated) this.#isRolling &&= hasCookieWith(response, id);
+      }
+    };
+  }
+
+  #repeatsCookie(session: object): boolean {
+    const baseline = this.#baselines.get(session);
+    return baseline?.standing === "stored" && baseline.repeatsCookie;
   }
 
   #holdUnwrapped(request: SessionRequest): void {

@@ -5,6 +5,7 @@ import { type Callback, type ResultCallback, settle, settleDone } from "./callba
 import type { Visit } from "./consistency.ts";
 import type { StoredSession } from "./cookie-session.ts";
 import { CookieSessions } from "./cookie-sessions.ts";
+import { cookiesWithout } from "./outdated-cookie.ts";
 import { SessionEngine } from "./session-engine.ts";
 import type { StoreOptions } from "./store-options.ts";
 
@@ -28,6 +29,9 @@ interface Request {
 }
 
 interface Reply {
+  getHeader(name: string): unknown;
+  removeHeader(name: string): unknown;
+  header(name: string, value: string[]): unknown;
   /** Of `@fastify/cookie`, which the plugin needs. */
   setCookie(name: string, value: string, options: object): unknown;
 }
@@ -41,9 +45,18 @@ interface Passage {
   readonly visit: Visit | undefined;
   /** The session that was asked for and is not here. */
   missed: string | undefined;
+  /** The session that the browser has named, if it is here or was just replaced. */
+  baseline: Baseline | undefined;
   id: string | undefined;
   /** The cookie of its session. */
   cookie: object | undefined;
+}
+
+interface Ending {
+  readonly id: string;
+  readonly error: unknown;
+  /** Whether the plugin has begun another session in its place, so that it was no logout. */
+  isRenewed: boolean;
 }
 
 /**
@@ -51,6 +64,8 @@ interface Passage {
  * session: it makes that by itself, as a copy, and hands it to nobody before it comes to `set`.
  */
 const baselineKey = Symbol("sessioncast.baseline");
+
+const unseen = { missed: undefined, baseline: undefined, id: undefined, cookie: undefined };
 
 /** What session objects have of their own, under which they cannot hold an attribute. */
 const sessionLike = {
@@ -84,7 +99,7 @@ export class SessioncastStore extends EventEmitter {
   /** The request that the plugin is being called for at this moment. */
   #passage: Passage | undefined;
   /** The session whose end, or whose error, the plugin is being told of at this moment. */
-  #ended: { readonly id: string; readonly error: unknown } | undefined;
+  #ended: Ending | undefined;
 
   constructor(options: SessioncastStoreOptions = {}) {
     super();
@@ -111,8 +126,10 @@ export class SessioncastStore extends EventEmitter {
   }
 
   destroy(id: string, callback?: Callback): void {
-    const told = callback && ((error: unknown) => this.#tellEnd(id, error, callback));
-    settleDone(() => this.#engine.destroy(id), told);
+    settleDone(
+      () => this.#engine.destroy(id),
+      (error) => this.#tellEnd(id, error, callback),
+    );
   }
 
   /**
@@ -163,6 +180,8 @@ export class SessioncastStore extends EventEmitter {
       return null;
     }
     const { baseline, session = { cookie: {} } } = loaded;
+    if (passage !== undefined) passage.baseline = baseline;
+    baseline.repeatsCookie = passage !== undefined;
     // Of a lost session only the id is known: its cookie is the one that is configured.
     const cookie = { ...session.cookie, [baselineKey]: baseline };
     this.#baselines.set(session, baseline);
@@ -170,39 +189,41 @@ export class SessioncastStore extends EventEmitter {
   }
 
   async #set(id: string, session: object): Promise<void> {
-    const baseline = this.#baselineOf(id, session);
+    const ended = this.#baselines.has(session) ? undefined : this.#ended;
+    const found = this.#baselines.get(session) ?? carriedBy(session);
+    const baseline = ended === undefined && found?.id === id ? found : new Baseline(id, "absent");
     this.#baselines.set(session, baseline);
+    if (ended !== undefined) await this.#renew(ended, found, baseline);
     await this.#sessions.save(baseline, session);
-  }
-
-  #baselineOf(id: string, session: object): Baseline {
-    const known = this.#baselines.get(session);
-    if (known === undefined && this.#ended !== undefined) return this.#renewed(id, this.#ended);
-    const found = known ?? carriedBy(session);
-    return found?.id === id ? found : new Baseline(id, "absent");
   }
 
   /**
    * `regenerate` destroys a session and stores another one as soon as it hears of that, whether it
    * has failed or not. The new one carries what was known of the old, and may have the same id.
    */
-  #renewed(id: string, ended: { readonly id: string; readonly error: unknown }): Baseline {
-    if (ended.error) this.#engine.renewedInVain(ended.id, id);
-    return new Baseline(id, "absent");
+  async #renew(ended: Ending, old: Baseline | undefined, renewed: Baseline): Promise<void> {
+    ended.isRenewed = true;
+    if (ended.error) this.#engine.renewedInVain(ended.id, renewed.id);
+    else if (old?.id === ended.id) {
+      renewed.replaces = old.id;
+      await this.#engine.retired(old);
+    }
   }
 
-  #tellEnd(id: string, error: unknown, callback: Callback): void {
-    this.#ended = { id, error };
+  #tellEnd(id: string, error: unknown, callback: Callback | undefined): void {
+    const ended = { id, error, isRenewed: false };
+    this.#ended = ended;
     try {
-      callback(error);
+      callback?.(error);
     } finally {
       this.#ended = undefined;
+      if (!ended.isRenewed && !error) this.#engine.endSuccessors(id).catch(() => {});
     }
   }
 
   #enter(request: Request, next: Done): void {
     const visit = this.#engine.consistency?.visit(request.headers.cookie);
-    const passage: Passage = { visit, missed: undefined, id: undefined, cookie: undefined };
+    const passage: Passage = { visit, ...unseen };
     this.#passages.set(request, passage);
     this.#passage = passage;
     try {
@@ -231,7 +252,12 @@ export class SessioncastStore extends EventEmitter {
 
   /** The companion cookie goes where the session's goes, and ends with the browser. */
   #leave(request: Request, reply: Reply): void {
-    const { visit, id, cookie: sessionCookie } = this.#see(request) ?? {};
+    const { visit, id, baseline, cookie: sessionCookie } = this.#see(request) ?? {};
+    if (baseline?.isOutdated) {
+      const others = cookiesWithout(reply, baseline.id);
+      reply.removeHeader("set-cookie");
+      if (others.length > 0) reply.header("set-cookie", others);
+    }
     const cookie = visit && this.#engine.companionCookie(visit, id);
     if (cookie === undefined) return;
     const expires = cookie.value === "" ? new Date(0) : undefined;

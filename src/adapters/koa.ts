@@ -3,6 +3,9 @@ import type { DestroyAllResult } from "../client/connect.ts";
 import { Baseline } from "./baseline.ts";
 import type { Visit } from "./consistency.ts";
 import { asDuration } from "./cookie-session.ts";
+import { beforeHeaders } from "./express-requests.ts";
+import { Inheritance } from "./inheritance.ts";
+import { cookiesWithout } from "./outdated-cookie.ts";
 import { partsOf, withParts } from "./parts.ts";
 import { SessionEngine } from "./session-engine.ts";
 import type { StoreOptions } from "./store-options.ts";
@@ -62,6 +65,8 @@ export class SessioncastStore extends EventEmitter {
   readonly #visits = new WeakMap<object, Visit>();
   /** By context: the session that was asked for and is not here. */
   readonly #missed = new WeakMap<object, string>();
+  /** By context: the key that `regenerate` has ended, and what the next session has of its user. */
+  readonly #renewals = new WeakMap<object, { key: string; inheritance?: Inheritance }>();
 
   constructor(options: SessioncastStoreOptions = {}) {
     super();
@@ -78,17 +83,21 @@ export class SessioncastStore extends EventEmitter {
     _maxAge?: unknown,
     { ctx }: Circumstances = {},
   ): Promise<S | undefined> {
-    const loaded = await this.#engine.load(key, this.#visitOf(ctx));
+    const loaded = await this.#engine.loadNamed(key, this.#visitOf(ctx));
     this.#answer(ctx, key);
     if (loaded === "none" && ctx) this.#missed.set(ctx, key);
     if (loaded === "none" || loaded === "lost") {
       this.#remember(ctx, new Baseline(key, loaded === "none" ? "absent" : "lost"));
       return loaded === "none" ? undefined : ({} as S);
     }
+    if ("former" in loaded) {
+      this.#guardCookie(ctx, new Baseline(key, "replaced"));
+      return withEnd(withParts(loaded.shown, sessionLike).session, undefined) as S;
+    }
     const { session, parts } = withParts(loaded.attributes, sessionLike);
     for (const name of parts.keys()) if (!isTakenOver(name)) parts.delete(name);
     const idleMs = this.#idleMsOf(session);
-    this.#remember(ctx, this.#engine.baselineOf(key, loaded, parts, idleMs));
+    this.#guardCookie(ctx, this.#engine.baselineOf(key, loaded, parts, idleMs));
     return withEnd(session, loaded.expiresAt) as S;
   }
 
@@ -104,20 +113,29 @@ export class SessioncastStore extends EventEmitter {
   ): Promise<void> {
     this.#visitOf(ctx);
     this.#noteMissed(ctx, key);
+    const renewal = ctx && this.#renewals.get(ctx);
     const baseline = this.#baselineOf(ctx, key) ?? new Baseline(key, "absent");
+    if (baseline.standing === "absent") baseline.replaces = renewal?.key;
     this.#remember(ctx, baseline);
     const parts = partsOf(session, sessionLike);
+    const owner = this.#engine.ownerOf(session);
     parts.delete(endName);
+    for (const name of renewal?.inheritance?.forfeited(session, owner) ?? []) {
+      if (!name.startsWith("_") && parts.delete(name)) delete ctx.session[name];
+    }
     if (baseline.standing === "lost") for (const name of ownNames) parts.delete(name);
     const idleMs = this.#idleMsOf(session, maxAge);
-    await this.#engine.save(baseline, { parts, idleMs, owner: this.#engine.ownerOf(session) });
+    await this.#engine.save(baseline, { parts, idleMs, owner });
     this.#answer(ctx, key);
   }
 
   async destroy(key: string, { ctx }: Circumstances = {}): Promise<void> {
     this.#visitOf(ctx);
     this.#noteMissed(ctx, key);
-    await this.#engine.destroy(key);
+    // `regenerate` keeps the session object, whereas a logout has set it to null.
+    const renewed = ctx?.session && this.#baselineOf(ctx, key);
+    if (renewed) await this.#retire(ctx, renewed);
+    else await this.#engine.logOut(key);
     // What this request stores under the same key from now on is a new session.
     this.#remember(ctx, new Baseline(key, "absent"));
     this.#answer(ctx, key);
@@ -137,6 +155,25 @@ export class SessioncastStore extends EventEmitter {
   /** Lets go of the client, and closes it when it is the store's own. */
   close(): Promise<void> {
     return this.#engine.close();
+  }
+
+  async #retire(ctx: { session: object }, baseline: Baseline): Promise<void> {
+    const { id: key, owner } = baseline;
+    const inheritance = owner === null ? undefined : new Inheritance(baseline, owner);
+    await this.#engine.retire(baseline);
+    inheritance?.watch(ctx.session);
+    this.#renewals.set(ctx, { key, ...(inheritance && { inheritance }) });
+  }
+
+  /** Keeps koa-session from sending a key that has ended, which could replace that of a login. */
+  #guardCookie(ctx: Circumstances["ctx"], baseline: Baseline): void {
+    this.#remember(ctx, baseline);
+    if (typeof ctx?.res?.writeHead !== "function") return;
+    baseline.repeatsCookie = true;
+    beforeHeaders(ctx.res, () => {
+      const isOutdated = this.#baselineOf(ctx, baseline.id)?.isOutdated;
+      if (isOutdated) ctx.res.setHeader("set-cookie", cookiesWithout(ctx.res, baseline.id));
+    });
   }
 
   #noteMissed(ctx: object | undefined, key: string): void {

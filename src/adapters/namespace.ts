@@ -6,6 +6,9 @@ import { type AckOptions, type Client, type Session, SessioncastError } from "..
  */
 export const markName = "sessioncast.prefix";
 
+/** The ids of the notes of `Rotations`, which the sidecar knows by the same prefix. */
+export const notePrefix = "sessioncast.replaced:";
+
 /** Apps change the session that they are given. */
 export const ownCopy = { mutable: true } as const;
 /** So many sessions are read at once, each of which may be large. */

@@ -2,7 +2,10 @@ import { EventEmitter } from "node:events";
 import type { Client, DestroyAllResult } from "../client/connect.ts";
 import { invalid } from "../client/errors.ts";
 import { wrongOption } from "../client/option-values.ts";
+import { cookiesIn } from "./consistency.ts";
 import {
+  type AnyData,
+  cookiesMax,
   isSessionId,
   type RequestSession,
   type RequestSessionOptions,
@@ -11,6 +14,7 @@ import {
 
 /** The parts of a cookie from React Router's `createCookie` that are used. */
 interface Cookie {
+  readonly name?: string;
   readonly expires?: Date | undefined;
   parse(header: string | null, options?: object): Promise<unknown>;
   serialize(value: string, options?: object): Promise<string>;
@@ -24,12 +28,9 @@ interface CommitOptions {
   readonly [option: string]: any;
 }
 
-export interface SessioncastStorageOptions extends RequestSessionOptions {
+export interface SessioncastStorageOptions<Data = AnyData> extends RequestSessionOptions<Data> {
   readonly cookie: Cookie;
 }
-
-// biome-ignore lint/suspicious/noExplicitAny: React Router has this default
-type AnyData = Record<string, any>;
 
 /** React Router's `Session`. It is declared here because Remix has the same, in another package. */
 export interface Session<Data = AnyData, Flash = Data> {
@@ -58,7 +59,7 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
   readonly #cookie: Cookie;
   readonly #opened = new WeakMap<object, RequestSession>();
 
-  constructor(options: SessioncastStorageOptions) {
+  constructor(options: SessioncastStorageOptions<NoInfer<Data>>) {
     super();
     this.#sessions = new RequestSessions("new SessioncastStorage()", options, this);
     this.#cookie = options.cookie;
@@ -75,8 +76,12 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
     cookieHeader?: string | null,
     options?: object,
   ): Promise<Session<Data, Flash>> => {
-    const id = cookieHeader && (await this.#cookie.parse(cookieHeader, options));
-    const opened = await this.#sessions.open(id);
+    // React Router reads only the first of several cookies with its name.
+    const { name = "" } = this.#cookie;
+    const own = cookieHeader ? cookiesIn(cookieHeader, name).slice(-cookiesMax) : [];
+    const headers = own.length > 1 ? own.map((value) => `${name}=${value}`) : [cookieHeader];
+    const ids = await Promise.all(headers.map((each) => each && this.#cookie.parse(each, options)));
+    const opened = await this.#sessions.open(ids);
     const session = sessionOf(opened);
     this.#opened.set(session, opened);
     return session as Session<Data, Flash>;
@@ -97,8 +102,10 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
     const endMs = typeof maxAge === "number" ? Date.now() + maxAge * 1000 : expires?.getTime();
     if (Number.isNaN(endMs)) throw wrongOption("the end of the cookie", endMs, "a valid time");
     if (endMs !== undefined && endMs <= Date.now()) return this.destroySession(session, options);
-    opened.endAt(endMs);
+    const { inheritance } = opened;
+    opened.live({ endMs });
     await opened.save();
+    if (inheritance !== undefined) follow(session as Session, opened);
     const { id } = opened;
     if (id === undefined) return "";
     const hasEnded = (await this.#sessions.engine.load(id, undefined)) === "none";
@@ -117,9 +124,7 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
   readonly regenerateSession = async (session: Session<Data, Flash>): Promise<void> => {
     const opened = await this.#openedOf(session);
     await opened.regenerate();
-    for (const name of Object.keys(session.data)) {
-      if (!Object.hasOwn(opened.data, name)) (session as Session).unset(name);
-    }
+    follow(session as Session, opened);
   };
 
   /**
@@ -136,11 +141,22 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
     if (session.id !== "" && !isSessionId(session.id)) {
       throw invalid("this storage draws the ids itself: take sessions from its getSession()");
     }
-    const opened = this.#opened.get(session) ?? (await this.#sessions.open(session.id));
+    const opened = this.#opened.get(session) ?? (await this.#sessions.open([session.id]));
     this.#opened.set(session, opened);
     opened.data = session.data;
     return opened;
   }
+}
+
+/** Gives a session the keys that a login has added, and takes those that it has removed. */
+function follow(session: Session, opened: RequestSession): void {
+  const [{ data, inheritance }, before] = [opened, session.data];
+  for (const name of Object.keys(before)) if (!Object.hasOwn(data, name)) session.unset(name);
+  // These are no assignments of the app.
+  opened.inheritance = undefined;
+  for (const name of Object.keys(data))
+    if (!Object.hasOwn(before, name)) session.set(name, data[name]);
+  opened.inheritance = inheritance;
 }
 
 /** Unlike in a session from React Router's `createSession`, the id follows commits and logins. */
@@ -161,7 +177,10 @@ function sessionOf(opened: RequestSession): Session {
       values.delete(flashName(name));
       return flashed;
     },
-    set: (name, value) => void values.set(name, value),
+    set(name, value) {
+      values.set(name, value);
+      opened.inheritance?.assigned(name);
+    },
     flash: (name, value) => void values.set(flashName(name), value),
     unset(name) {
       values.delete(name);

@@ -2,6 +2,7 @@ import type { EventEmitter } from "node:events";
 import {
   Client,
   type DestroyAllResult,
+  isUnavailable,
   type Session,
   SessioncastError,
   type WriteResult,
@@ -9,16 +10,24 @@ import {
 import { wrongOption } from "../client/option-values.ts";
 import { Baseline, type Changes, type Owner } from "./baseline.ts";
 import { type CompanionCookie, Consistency, type Visit } from "./consistency.ts";
-import { markName, Namespace, ownCopy } from "./namespace.ts";
+import { markName, Namespace, notePrefix, ownCopy } from "./namespace.ts";
 import { type Part, valuesOf } from "./parts.ts";
 import { RecentMap } from "./recent-map.ts";
 import { RecentOutages } from "./recent-outages.ts";
+import { type Former, Rotations } from "./rotations.ts";
 import { sharedClient } from "./shared-client.ts";
 import { readStoreOptions, type StoreOptions, type StoreSettings } from "./store-options.ts";
 import { Turns } from "./turns.ts";
 
 /** `lost`: the sidecar could not be asked, and the policy is to go on without. */
 export type Loaded = Session | "none" | "lost";
+
+/** A login has just given the session another id. */
+export interface Replaced {
+  readonly former: Former;
+  /** What the request may read: the former values if they were a guest's, or else none. */
+  readonly shown: Former;
+}
 
 /** A session as a request wants it to be stored. */
 export interface Wanted {
@@ -27,6 +36,8 @@ export interface Wanted {
   readonly idleMs: number;
   /** As `SessionEngine.ownerOf` tells. */
   readonly owner: Owner | undefined;
+  /** Whether the parts also replace what parallel requests have saved. */
+  readonly isWhole?: boolean;
 }
 
 interface KnownEnd {
@@ -60,6 +71,7 @@ export class SessionEngine {
   /** When sessions that were used a moment ago will end. */
   readonly #ends = new RecentMap<KnownEnd>(touchesRemembered);
   readonly #turns = new Turns();
+  readonly #rotations: Rotations;
   /** The saves and logouts that wait for other nodes, by session. */
   readonly #unconfirmed = new Map<string, Promise<unknown>>();
   #outages = new RecentOutages();
@@ -82,6 +94,7 @@ export class SessionEngine {
     const canWait = "increment" in this.client;
     this.ack = settings.consistency === "all" && canWait ? { ack: "all" } : {};
     this.sessions = new Namespace(this.client, settings.prefix);
+    this.#rotations = new Rotations(this.client, this.sessions, this.ack);
     this.idleMs = settings.idleMs;
     this.#settings = settings;
     this.#events = events;
@@ -107,10 +120,23 @@ export class SessionEngine {
     return this.client.peek(this.sessions.idOf(id), ownCopy);
   }
 
-  async load(id: string, visit: Visit | undefined): Promise<Loaded> {
+  load(id: string, visit: Visit | undefined): Promise<Loaded> {
+    return this.#load(id, () => this.#read(this.sessions.idOf(id), visit));
+  }
+
+  /** The same for the id in a browser's cookie. */
+  async loadNamed(id: string, visit: Visit | undefined): Promise<Loaded | Replaced> {
+    const loaded = await this.load(id, visit);
+    const former =
+      loaded === "none" ? await this.#load(id, () => this.#rotations.find(id)) : "none";
+    if (typeof former === "string") return former === "lost" ? former : loaded;
+    return { former, shown: this.ownerOf(former) === null ? former : {} };
+  }
+
+  async #load<T>(id: string, read: () => Promise<T | undefined>): Promise<T | "none" | "lost"> {
+    if (this.sessions.idOf(id).startsWith(notePrefix)) return "none";
     const startMs = performance.now();
     try {
-      const read = () => this.#read(this.sessions.idOf(id), visit);
       const session = await this.#turns.take(id, false, read);
       this.#outages.forget(id);
       return session ?? "none";
@@ -150,17 +176,16 @@ export class SessionEngine {
   async save(baseline: Baseline, wanted: Wanted): Promise<void> {
     const { id, standing } = baseline;
     const { parts, idleMs } = wanted;
-    if (standing === "lost") {
-      if (parts.size > 0) this.#events.emit("dropped");
+    if (baseline.isUnsaved) {
+      if (standing === "lost" && parts.size > 0) this.#events.emit("dropped");
       return;
     }
     if (this.sessions.mark !== undefined) parts.set(markName, this.sessions.mark);
     const { saving } = baseline;
     const write = () => {
       if (idleMs <= 0) return this.#destroy(id);
-      return baseline.standing === "stored"
-        ? this.#change(baseline, wanted)
-        : this.#begin(baseline, wanted);
+      if (baseline.standing !== "stored") return this.#begin(baseline, wanted);
+      return wanted.isWhole ? this.#overwrite(baseline, wanted) : this.#change(baseline, wanted);
     };
     const saved = this.#write(
       id,
@@ -183,15 +208,41 @@ export class SessionEngine {
     return applied;
   }
 
-  /** Moves a session to a new id, with what parallel requests have saved. False: it has ended. */
-  async rotate(id: string, newId: string): Promise<boolean> {
+  /**
+   * Moves a session to a new id, with what parallel requests have saved. `overtaken`: another login
+   * has moved it meanwhile. `ended`: it was logged out.
+   */
+  async rotate(baseline: Baseline, newId: string): Promise<"moved" | "overtaken" | "ended"> {
     const { client, sessions } = this;
-    const write = () => client.rotate(sessions.idOf(id), sessions.idOf(newId), this.ack);
-    let isMoved = false;
-    await this.#write(id, async () => {
-      isMoved = (await this.#turns.take(id, false, write)).applied;
-    });
-    return isMoved;
+    const { id } = baseline;
+    let outcome: "moved" | "overtaken" | "ended" = "ended";
+    const write = async () => {
+      const isFirst = await this.#rotations.begin(baseline);
+      const [from, to] = [sessions.idOf(id), sessions.idOf(newId)];
+      if ((await client.rotate(from, to, this.ack)).applied) {
+        outcome = "moved";
+        // The session has moved, so the cookie has to follow whatever becomes of the note.
+        await this.#rotations.succeed(id, newId).catch(ignoreOutage);
+      } else if (isFirst) await this.#rotations.end(id);
+      else if (await this.#rotations.find(id)) outcome = "overtaken";
+    };
+    await this.#write(id, () => this.#turns.take(id, false, write));
+    return outcome;
+  }
+
+  /** Ends a session for which the framework begins another. */
+  async retire(baseline: Baseline): Promise<void> {
+    const { id, standing } = baseline;
+    if (standing === "replaced") return;
+    if (standing === "stored") await this.#write(id, () => this.#rotations.begin(baseline));
+    await this.destroy(id);
+  }
+
+  /** The same for a framework that says so only when the session has ended. */
+  retired(baseline: Baseline): Promise<void> {
+    const { id, standing } = baseline;
+    if (standing !== "stored") return Promise.resolve();
+    return this.#write(id, () => this.#rotations.begin(baseline), "dropped");
   }
 
   /** Resolves when the saves and logouts of these sessions that are under way have ended. */
@@ -206,9 +257,10 @@ export class SessionEngine {
    * is nothing to do.
    */
   touch(baseline: Baseline, idleMs: number): Promise<void> | undefined {
-    const { id, standing } = baseline;
-    if (standing === "lost" || (idleMs > 0 && this.#skipsTouch(id, idleMs))) return undefined;
-    const write = () => (idleMs <= 0 ? this.#destroy(id) : this.#touch(id, idleMs));
+    const { id } = baseline;
+    if (baseline.isUnsaved || (idleMs > 0 && this.#skipsTouch(id, idleMs))) return undefined;
+    const write = (): Promise<unknown> =>
+      idleMs <= 0 ? this.#destroy(id) : this.#touch(id, idleMs);
     return this.#write(id, () => this.#turns.take(id, false, write), "dropped");
   }
 
@@ -246,6 +298,19 @@ export class SessionEngine {
     );
     void this.#track(id, destroyed);
     await destroyed;
+  }
+
+  /** Ends a session, and those that a login has just put in its place. */
+  async logOut(id: string): Promise<void> {
+    await this.destroy(id);
+    await this.endSuccessors(id);
+  }
+
+  /** With a backing store that is down, only a note in memory can be found, which a new one is. */
+  endSuccessors(id: string): Promise<void> {
+    const ended = this.#rotations.end(id).catch(ignoreOutage);
+    void this.#track(id, ended);
+    return ended;
   }
 
   /** "Log out everywhere"; `except`: the id of a session that stays. */
@@ -314,6 +379,19 @@ export class SessionEngine {
       baseline.failed(changes);
       throw error;
     }
+    const { replaces } = baseline;
+    baseline.replaces = undefined;
+    if (replaces !== undefined) await this.#rotations.succeed(replaces, id).catch(ignoreOutage);
+  }
+
+  async #overwrite(baseline: Baseline, { parts, idleMs, owner }: Wanted): Promise<void> {
+    const { id } = baseline;
+    const options = { idleMs, owner: owner ?? undefined, ...this.ack };
+    const result = await this.client.set(this.sessions.idOf(id), valuesOf(parts), options);
+    baseline.sent(baseline.changesTo(parts, owner));
+    baseline.idleMs = idleMs;
+    this.#note(id, result);
+    this.#used(id, idleMs);
   }
 
   /** An id that frameworks draw is free; one that an app chooses may be taken, and is replaced. */
@@ -340,7 +418,10 @@ export class SessionEngine {
     const changes = baseline.changesTo(parts, owner);
     const { set, unset } = changes;
     if (set.size === 0 && unset.length === 0 && changes.owner === undefined) {
-      return this.#touch(id, idleMs);
+      const isAlive = await this.#touch(id, idleMs);
+      if (!baseline.repeatsCookie) return;
+      baseline.hasEnded = !(isAlive ?? (await this.client.get(this.sessions.idOf(id))));
+      return;
     }
     baseline.sent(changes);
     baseline.idleMs = idleMs;
@@ -351,6 +432,7 @@ export class SessionEngine {
       const isAsLong = idleMs === idleMsBefore;
       const touch = isAsLong ? undefined : this.client.touch(storedId, { idleMs, ...this.ack });
       const [result] = await Promise.all([patch, touch]);
+      baseline.hasEnded = !result.applied;
       this.#note(id, result);
       this.#used(id, idleMs);
     } catch (error) {
@@ -360,11 +442,12 @@ export class SessionEngine {
     }
   }
 
-  async #touch(id: string, idleMs: number): Promise<void> {
-    if (this.#skipsTouch(id, idleMs)) return;
+  /** Returns whether the session lives, or undefined if the sidecar was not asked. */
+  async #touch(id: string, idleMs: number): Promise<boolean | undefined> {
+    if (this.#skipsTouch(id, idleMs)) return undefined;
     this.#used(id, idleMs);
     try {
-      await this.client.touch(this.sessions.idOf(id), { idleMs });
+      return (await this.client.touch(this.sessions.idOf(id), { idleMs })).applied;
     } catch (error) {
       this.#ends.delete(id);
       throw error;
@@ -422,7 +505,6 @@ function codeOf(error: unknown): string | undefined {
   return error instanceof SessioncastError ? error.code : undefined;
 }
 
-function isUnavailable(error: unknown): boolean {
-  const code = codeOf(error);
-  return code === "SESSIONCAST_UNAVAILABLE" || code === "SESSIONCAST_TIMEOUT";
+function ignoreOutage(error: unknown): void {
+  if (!isUnavailable(error)) throw error;
 }

@@ -1,7 +1,8 @@
 import { invalid } from "../client/errors.ts";
-import { checkNames, countOption, wrongOption } from "../client/option-values.ts";
-import { cookieIn } from "./consistency.ts";
+import { checkNames, countOption, warnOnce, wrongOption } from "../client/option-values.ts";
 import { durationMsMax } from "./cookie-session.ts";
+import type { Lifetime } from "./request-session.ts";
+import type { CookieAttributes, Exchange } from "./web-exchange.ts";
 
 /** The cookie is always `HttpOnly`. */
 export interface CookieOptions {
@@ -9,6 +10,8 @@ export interface CookieOptions {
   readonly name?: string | undefined;
   /** Seconds from the login until cookie and session end. By default the cookie ends with the browser. */
   readonly maxAge?: number | undefined;
+  /** With it `maxAge` counts from the last request, so that active users stay logged in. */
+  readonly rolling?: boolean | undefined;
   /** True by default, unless NODE_ENV is "development". */
   readonly secure?: boolean | undefined;
   /** "lax" by default. */
@@ -19,37 +22,24 @@ export interface CookieOptions {
   readonly partitioned?: boolean | undefined;
 }
 
-export interface CookieAttributes {
-  readonly httpOnly: true;
-  readonly secure: boolean;
-  readonly sameSite: "lax" | "strict" | "none";
-  readonly path: string;
-  readonly maxAge?: number;
-  readonly domain?: string;
-  readonly partitioned?: boolean;
-}
-
-/** What `await cookies()` of Next.js, `event.cookies` of SvelteKit and `Astro.cookies` have in common. */
-export interface Cookies {
-  get(name: string): string | { readonly value: string } | undefined;
-  set(name: string, value: string, attributes: CookieAttributes): unknown;
-}
-
-/** The parts of a standard `Request`, and of the `Headers` of a response, that are used. */
-export interface WebRequest {
-  readonly headers: { get(name: string): string | null };
-}
-
-export interface ResponseHeaders {
-  append(name: string, value: string): unknown;
-}
-
-const optionNames = ["name", "maxAge", "secure", "sameSite", "path", "domain", "partitioned"];
+const optionNames = "name maxAge rolling secure sameSite path domain partitioned".split(" ");
+const maxAgeBounds = { min: 1, max: durationMsMax / 1000 };
+/** Browsers keep no cookie for longer. */
+const longestMaxAge = 400 * 86_400;
+/** So many logins, while no browser has ever sent the cookie, show that browsers drop it. */
+const unansweredLoginsMax = 3;
+const droppedWarning =
+  "browsers drop the session's cookie, since it is Secure and the site is used over http: serve " +
+  "it by https, or set cookie.secure to false";
 
 /** The cookie that holds the id of a session. */
 export class SessionCookie {
   readonly #name: string;
   readonly #attributes: CookieAttributes;
+  readonly #maxAge: number | undefined;
+  readonly #isRolling: boolean;
+  /** -Infinity once a browser has sent the cookie. */
+  #unansweredLogins = 0;
 
   constructor(options: CookieOptions = {}) {
     checkNames(
@@ -60,11 +50,12 @@ export class SessionCookie {
     );
     const { name = "sessioncast.id", maxAge, sameSite = "lax", path = "/", domain } = options;
     const { secure = process.env.NODE_ENV !== "development", partitioned = false } = options;
+    const { rolling = false } = options;
     check("name", name, /^[\w!#$%&'*+.^`|~-]+$/, 'a name such as "session"');
     check("sameSite", sameSite, /^(?:lax|strict|none)$/, '"lax", "strict" or "none"');
     check("path", path, /^\/[!-:=-~]*$/, 'a path such as "/"');
     if (domain !== undefined) check("domain", domain, /^[\w.-]+$/, 'a name such as "example.com"');
-    for (const [option, value] of Object.entries({ secure, partitioned })) {
+    for (const [option, value] of Object.entries({ secure, partitioned, rolling })) {
       if (typeof value !== "boolean") throw wrongOption(`cookie.${option}`, value, "true or false");
     }
     // Browsers drop such cookies without a word, and every request would start a new session.
@@ -74,56 +65,84 @@ export class SessionCookie {
     if (/^__Host-/i.test(name) && (domain !== undefined || path !== "/")) {
       throw invalid("browsers refuse a __Host- cookie with a domain or a path: leave both out");
     }
-    const bounds = { min: 1, max: durationMsMax / 1000 };
+    this.#maxAge =
+      maxAge === undefined ? undefined : countOption("cookie.maxAge", maxAge, maxAgeBounds);
+    this.#isRolling = rolling;
     this.#name = name;
     this.#attributes = {
       httpOnly: true,
       secure,
       sameSite,
       path,
-      ...(maxAge !== undefined && { maxAge: countOption("cookie.maxAge", maxAge, bounds) }),
       ...(domain !== undefined && { domain }),
       ...(partitioned && { partitioned }),
     };
   }
 
-  /** When a cookie ends that is set now, or undefined if it ends with the browser. */
-  get endMs(): number | undefined {
-    const { maxAge } = this.#attributes;
-    return maxAge === undefined ? undefined : Date.now() + maxAge * 1000;
+  /** The lifetime of a session that begins now. `own`: the `maxAge` of one login, or null for none. */
+  lifetimeFor(own?: number | null): Lifetime {
+    const isOwn = own !== undefined && own !== null;
+    const maxAge = isOwn
+      ? countOption("maxAge", own, maxAgeBounds)
+      : own === null
+        ? undefined
+        : this.#maxAge;
+    if (maxAge === undefined) return {};
+    const ms = maxAge * 1000;
+    return this.#isRolling
+      ? { idleMs: ms }
+      : { endMs: Date.now() + ms, ...(isOwn && { idleMs: ms }) };
   }
 
-  read(cookies: Cookies): string | undefined {
-    const found = cookies.get(this.#name);
-    return typeof found === "object" ? found?.value : found;
+  read(exchange: Exchange): readonly unknown[] {
+    const values = exchange.read(this.#name);
+    if (values.some(Boolean)) this.#unansweredLogins = Number.NEGATIVE_INFINITY;
+    return values;
   }
 
-  write(cookies: Cookies, id: string): void {
-    cookies.set(this.#name, id, this.#attributes);
+  /**
+   * A rolling session ends in the sidecar, and its cookie outlives it. If each response renewed the
+   * cookie, a slow one could put an old id in place of that of a login.
+   */
+  write(exchange: Exchange, id: string, { endMs, idleMs }: Lifetime): void {
+    const rolling = idleMs === undefined ? undefined : longestMaxAge;
+    const maxAge = endMs === undefined ? rolling : Math.round((endMs - Date.now()) / 1000);
+    if (this.#attributes.secure && exchange.isPlainHttp?.()) warnOnce(droppedWarning);
+    this.#removeHostOnly(exchange);
+    exchange.write?.(this.#name, id, {
+      ...this.#attributes,
+      ...(maxAge !== undefined && { maxAge }),
+    });
   }
 
-  remove(cookies: Cookies): void {
-    cookies.set(this.#name, "", { ...this.#attributes, maxAge: 0 });
+  /** Finds a dropped cookie also where the framework does not show the request. */
+  noteLogin(): void {
+    this.#unansweredLogins += 1;
+    const isDropped = this.#attributes.secure && this.#unansweredLogins >= unansweredLoginsMax;
+    if (isDropped)
+      warnOnce(`no cookie has come back after several logins. Probably ${droppedWarning}`);
   }
-}
 
-/** Returns cookies that are read from a request, and written to the headers of its response. */
-export function cookiesOf(request: WebRequest, headers: ResponseHeaders | undefined): Cookies {
-  return {
-    get: (name) => cookieIn(request.headers.get("cookie") ?? "", name),
-    set: (name, value, attributes) =>
-      headers?.append("Set-Cookie", lineOf(name, value, attributes)),
-  };
-}
+  remove(exchange: Exchange, name = this.#name): void {
+    if (name === this.#name) this.#removeHostOnly(exchange);
+    exchange.write?.(name, "", { ...this.#attributes, maxAge: 0 });
+  }
 
-function lineOf(name: string, value: string, attributes: CookieAttributes): string {
-  const { path, sameSite, maxAge, domain, secure, partitioned } = attributes;
-  const parts = [`${name}=${value}`, `Path=${path}`, "HttpOnly", `SameSite=${sameSite}`];
-  if (maxAge !== undefined) parts.push(`Max-Age=${maxAge}`);
-  if (domain !== undefined) parts.push(`Domain=${domain}`);
-  if (secure) parts.push("Secure");
-  if (partitioned) parts.push("Partitioned");
-  return parts.join("; ");
+  /** Has Next.js render the page anew, by removing a cookie that no browser has. */
+  refresh(exchange: Exchange): void {
+    try {
+      if (exchange.isNextAction) this.remove(exchange, `${this.#name}.saved`);
+    } catch {
+      // A page that is being rendered may save, though it cannot set a cookie.
+    }
+  }
+
+  /** A cookie from before the option `domain` would stay beside ours, and frameworks read only one. */
+  #removeHostOnly(exchange: Exchange): void {
+    const { domain, ...hostOnly } = this.#attributes;
+    if (domain === undefined || !exchange.read(this.#name).some(Boolean)) return;
+    exchange.write?.(this.#name, "", { ...hostOnly, maxAge: 0 });
+  }
 }
 
 function check(option: string, value: unknown, pattern: RegExp, meant: string): void {

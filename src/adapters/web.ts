@@ -1,25 +1,35 @@
 import { EventEmitter } from "node:events";
 import type { Client, DestroyAllResult } from "../client/connect.ts";
 import { invalid } from "../client/errors.ts";
-import { wrongOption } from "../client/option-values.ts";
+import { checkNames } from "../client/option-values.ts";
 import {
+  type AnyData,
   type RequestSession,
   type RequestSessionOptions,
   RequestSessions,
 } from "./request-session.ts";
+import { type CookieOptions, SessionCookie } from "./web-cookie.ts";
 import {
-  type CookieOptions,
-  type Cookies,
-  cookiesOf,
+  type Exchange,
+  exchangeOf,
+  type NodeResponse,
   type ResponseHeaders,
-  SessionCookie,
-  type WebRequest,
-} from "./web-cookie.ts";
+  type SessionSource,
+} from "./web-exchange.ts";
 
-export type { CookieOptions, Cookies } from "./web-cookie.ts";
+export type { CookieOptions } from "./web-cookie.ts";
+export type { Cookies } from "./web-exchange.ts";
 
-export interface SessioncastStoreOptions extends RequestSessionOptions {
+export interface SessioncastStoreOptions<Data = AnyData> extends RequestSessionOptions<Data> {
   readonly cookie?: CookieOptions | undefined;
+}
+
+export interface LoginOptions {
+  /**
+   * "Remember me": seconds for this login, in place of `cookie.maxAge` and `idleMs`. With null the
+   * cookie ends with the browser.
+   */
+  readonly maxAge?: number | null | undefined;
 }
 
 /** The session of one request. Its methods resolve when every node in reach has the change. */
@@ -29,8 +39,11 @@ export interface WebSession<Data extends object = Record<string, unknown>> {
   readonly data: Partial<Data>;
   /** Stores the top-level keys of `data` that this request has changed. An empty new session is not stored. */
   save(): Promise<void>;
-  /** Gives the session a new id, against session fixation, and saves it with these values added. */
-  login(values: Partial<Data>): Promise<void>;
+  /**
+   * Gives the session a new id, against session fixation, and saves it with these values added. If
+   * the option `owner` says that it was another user's, nothing of that user stays.
+   */
+  login(values: Partial<Data>, options?: LoginOptions): Promise<void>;
   /** Ends the session, empties `data` and removes the cookie. */
   logout(): Promise<void>;
 }
@@ -43,7 +56,7 @@ export class SessioncastStore<Data extends object = Record<string, unknown>> ext
   readonly #sessions: RequestSessions;
   readonly #cookie: SessionCookie;
 
-  constructor(options: SessioncastStoreOptions = {}) {
+  constructor(options: SessioncastStoreOptions<NoInfer<Data>> = {}) {
     super();
     this.#sessions = new RequestSessions("new SessioncastStore()", options, this);
     this.#cookie = new SessionCookie(options.cookie);
@@ -54,22 +67,13 @@ export class SessioncastStore<Data extends object = Record<string, unknown>> ext
   }
 
   /**
-   * Loads the session of a request, from the cookies of a framework or from a standard `Request`. The
-   * latter needs the `headers` of the response to set a cookie.
+   * Loads the session of a request. It takes the cookies of a framework, the event of SvelteKit or
+   * h3, or a request. A request needs its response, or the `Headers` of that, to set a cookie.
    */
-  async open(from: Cookies | WebRequest, headers?: ResponseHeaders): Promise<WebSession<Data>> {
-    const isRequest = typeof (from as WebRequest | undefined)?.headers?.get === "function";
-    if (!isRequest && typeof (from as Cookies | undefined)?.get !== "function") {
-      const meant = "a Request or the cookies of a framework, such as await cookies() in Next.js";
-      throw wrongOption("the first argument of open()", from, meant);
-    }
-    if (headers !== undefined && typeof headers?.append !== "function") {
-      throw wrongOption("the second argument of open()", headers, "the Headers of the response");
-    }
-    const cookies = isRequest ? cookiesOf(from as WebRequest, headers) : (from as Cookies);
-    const session = await this.#sessions.open(this.#cookie.read(cookies));
-    const writable = isRequest && headers === undefined ? undefined : cookies;
-    return new CookieSession(session, this.#cookie, writable) as WebSession as WebSession<Data>;
+  async open(from: SessionSource, to?: ResponseHeaders | NodeResponse): Promise<WebSession<Data>> {
+    const exchange = exchangeOf(from, to);
+    const session = await this.#sessions.open(this.#cookie.read(exchange));
+    return new CookieSession(session, this.#cookie, exchange) as WebSession as WebSession<Data>;
   }
 
   /**
@@ -91,14 +95,13 @@ export class SessioncastStore<Data extends object = Record<string, unknown>> ext
 class CookieSession implements WebSession {
   readonly #session: RequestSession;
   readonly #cookie: SessionCookie;
-  /** Undefined if the app has given nothing to set a cookie on. */
-  readonly #cookies: Cookies | undefined;
+  readonly #exchange: Exchange;
   #idInCookie: string | undefined;
 
-  constructor(session: RequestSession, cookie: SessionCookie, cookies: Cookies | undefined) {
+  constructor(session: RequestSession, cookie: SessionCookie, exchange: Exchange) {
     this.#session = session;
     this.#cookie = cookie;
-    this.#cookies = cookies;
+    this.#exchange = exchange;
     this.#idInCookie = session.id;
   }
 
@@ -111,45 +114,60 @@ class CookieSession implements WebSession {
   }
 
   async save(): Promise<void> {
-    if (this.id !== undefined) await this.#session.save();
-    else if (Object.keys(this.data).length > 0) await this.#saveUnderNewId(this.#writable());
+    const session = this.#session;
+    if (this.id !== undefined || session.isUnsaved) {
+      if ((await session.save()) && !session.isUnsaved) this.#cookie.refresh(this.#exchange);
+    } else if (Object.keys(this.data).length > 0) {
+      this.#checkWritable();
+      session.live(this.#cookie.lifetimeFor());
+      await session.save();
+      this.#sendId();
+    }
   }
 
-  async login(values: object): Promise<void> {
+  async login(values: object, options: LoginOptions = {}): Promise<void> {
     if (typeof values !== "object" || values === null) {
       // The value is not shown: it may be the name of a user.
       throw invalid("login() takes an object of values, such as { user: id }");
     }
-    const cookies = this.#writable();
-    await this.#session.regenerate();
+    checkNames("login()", options, ["maxAge"]);
+    const session = this.#session;
+    const lifetime = this.#cookie.lifetimeFor(options.maxAge);
+    session.check(values);
+    this.#checkWritable();
+    await session.regenerate();
+    session.live(lifetime);
     // The old id is gone, even if the save fails.
-    this.#sendId(cookies);
+    this.#sendId();
     // Unlike an assignment, this leaves the prototype alone if the values come from parsed JSON.
     Object.defineProperties(this.data, Object.getOwnPropertyDescriptors({ ...values }));
-    await this.#saveUnderNewId(cookies);
+    for (const name of Object.keys(values)) session.inheritance?.assigned(name);
+    await session.save();
+    this.#sendId();
+    this.#cookie.noteLogin();
   }
 
   async logout(): Promise<void> {
     await this.#session.destroy();
     for (const name of Object.keys(this.data)) delete this.data[name];
-    if (this.#cookies !== undefined) this.#cookie.remove(this.#cookies);
+    this.#cookie.remove(this.#exchange);
   }
 
-  async #saveUnderNewId(cookies: Cookies): Promise<void> {
-    this.#session.endAt(this.#cookie.endMs);
-    await this.#session.save();
-    this.#sendId(cookies);
-  }
-
-  #sendId(cookies: Cookies): void {
+  #sendId(): void {
     const { id } = this;
     if (id === undefined || id === this.#idInCookie) return;
-    this.#cookie.write(cookies, id);
+    this.#cookie.write(this.#exchange, id, this.#session.lifetime);
     this.#idInCookie = id;
   }
 
-  #writable(): Cookies {
-    if (this.#cookies !== undefined) return this.#cookies;
-    throw invalid("a new session needs a cookie: give open() the Headers of the response, too");
+  /** A session must not move to an id that its browser cannot be told. */
+  #checkWritable(): void {
+    const { write, checkWritable } = this.#exchange;
+    if (write === undefined) {
+      throw invalid("a new session needs a cookie: give open() the Headers of the response, too");
+    }
+    if (checkWritable !== undefined) checkWritable();
+    else if (this.id !== undefined)
+      this.#cookie.write(this.#exchange, this.id, this.#session.lifetime);
   }
 }

@@ -48,14 +48,15 @@ export async function examine(
   if (stats !== undefined) {
     const { node, cluster, state } = stats;
     const remarks = [...remarksOn(stats), ...unconfirmedRemarks(stats)];
+    const harmless = isTrial(stats) ? problems.filter(({ code }) => ofClusters.includes(code)) : [];
     if (stats.backing !== undefined)
       remarks.push(`Its backing store is ${describeBacking(stats)}.`);
     return {
       state: String(state),
       node: String(node),
       cluster: String(cluster),
-      problems,
-      remarks,
+      problems: problems.filter((problem) => !harmless.includes(problem)),
+      remarks: [...remarks, ...harmless.map(({ text }) => `Before you add a server: ${text}`)],
     };
   }
   if (!isAbsent || loaded === undefined) return { state: "unknown", problems, remarks: [] };
@@ -76,12 +77,22 @@ function settingsRemark({ entries }: LoadedConfiguration): string {
   );
 }
 
+/** A developer's first sidecar cannot avoid these warnings. */
+const ofClusters = ["no_key", "receive_buffer_small"];
+
+function isTrial(stats: Fields): boolean {
+  return isOnLoopback(stats) && presentPeers(stats).length === 0;
+}
+
+function isOnLoopback({ datagrams }: Fields): boolean {
+  return /^(?:127\.|\[::1\])/.test(String(recordOf(datagrams).address));
+}
+
 function remarksOn(stats: Fields): string[] {
   const up = presentPeers(stats).filter(isUp).length;
   if (up > 0) return [`It has ${count(up, "peer")}.`];
-  const { address } = recordOf(stats.datagrams);
   return [
-    /^(?:127\.|\[::1\])/.test(String(address))
+    isOnLoopback(stats)
       ? "It is alone. On loopback only sidecars of this machine find it (--interface)."
       : "It is alone.",
   ];

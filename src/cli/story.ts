@@ -4,12 +4,6 @@ import { formatEnd } from "./output/session-output.ts";
 import { formatPairs } from "./output/table.ts";
 import { idField, shownId } from "./short-id.ts";
 
-/** Express signs ids, and marks signed ones: `s:<id>.<signature>`, in a header as `s%3A...`. */
-export function idOfCookie(typed: string): string {
-  const [, id = typed] = /^s(?::|%3A)(.+)\.[^.]+$/i.exec(typed) ?? [];
-  return id;
-}
-
 export interface ShownStory {
   readonly id: string;
   readonly isFull: boolean;

@@ -3,7 +3,7 @@ import { type Client, createClient } from "./client.ts";
 import type { ClientOptions } from "./options.ts";
 
 export { Client, createClient } from "./client.ts";
-export { SessioncastError, type SessioncastErrorCode } from "./errors.ts";
+export { isUnavailable, SessioncastError, type SessioncastErrorCode } from "./errors.ts";
 export type { Lock } from "./locks.ts";
 export type { NearCacheOptions, NearCacheStats } from "./near-cache.ts";
 export type * from "./options.ts";

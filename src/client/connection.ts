@@ -45,6 +45,7 @@ interface Link {
   socket: Socket;
   readonly path: string;
   readonly splitter: FrameSplitter;
+  /** It begins anew when the greeting is sent, since the app may have been busy until then. */
   readonly timer: NodeJS.Timeout;
   /** Until the next try of the same attempt. */
   retryTimer: NodeJS.Timeout | undefined;
@@ -209,7 +210,10 @@ export class Connection {
     this.#endReconnecting();
     const path = this.#options.path ?? clientSocketPath();
     const noAnswer = () => unavailable(`no sidecar answers at ${path}`);
-    const timer = setTimeout(() => this.#fail(link, noAnswer), this.#options.timeoutMs);
+    // After the app has blocked the process, what the sidecar has done meanwhile is read first.
+    const judge = (stage: Link["stage"]) =>
+      void (link.stage === stage && this.#fail(link, noAnswer));
+    const timer = setTimeout(() => setImmediate(judge, link.stage), this.#options.timeoutMs);
     timer.unref();
     const splitter = new FrameSplitter(frameLimits.localFrameBytesMax);
     const socket = this.#connect(path);
@@ -242,6 +246,7 @@ export class Connection {
     const { socket } = link;
     socket.on("connect", () => {
       link.stage = "greeting";
+      link.timer.refresh();
       const greeting = new MsgpackWriter(64);
       encodeHello(greeting, helloRequestId);
       // Before any request: from the first read on.
@@ -353,6 +358,7 @@ export class Connection {
     this.#early.length = 0;
     link.stage = "ready";
     clearTimeout(link.timer);
+    this.#pending.start();
     this.#failures = 0;
     this.#flush();
     for (const waiter of this.#waiters.splice(0)) waiter.resolve();

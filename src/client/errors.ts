@@ -36,6 +36,12 @@ export class SessioncastError extends Error {
   }
 }
 
+/** Whether the sidecar, or what it needs, did not answer. An app then answers with 503. */
+export function isUnavailable(error: unknown): error is SessioncastError {
+  const code = error instanceof SessioncastError ? error.code : undefined;
+  return code === "SESSIONCAST_UNAVAILABLE" || code === "SESSIONCAST_TIMEOUT";
+}
+
 /** From a reply. A later sidecar may know codes that this client does not. */
 export function errorOfReply(reply: { code: string; message: string }): SessioncastError {
   const known = codesOfSidecar.includes(reply.code);

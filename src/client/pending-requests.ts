@@ -12,7 +12,7 @@ export interface PendingRequest<T = unknown> {
 interface Waiting extends PendingRequest {
   readonly id: number;
   /** By `performance.now`. */
-  readonly deadlineMs: number;
+  deadlineMs: number;
   /** How much longer it may take, because the sidecar waits for its peers. */
   readonly extraMs: number;
 }
@@ -45,6 +45,7 @@ export class PendingRequests {
   readonly #expired: (sentMs: number) => void;
   #lastId = trackRequestId;
   #timer: NodeJS.Timeout | undefined;
+  #isSending = false;
 
   /**
    * `emptied` is called whenever the last of the requests has been settled, `expired` after some
@@ -76,8 +77,15 @@ export class PendingRequests {
     this.#places[place] = { id, deadlineMs, extraMs, decode, resolve: resolve as never, reject };
     this.#lastId = id;
     this.#size += 1;
-    if (this.#timer === undefined) this.#watch(this.#timeoutMs);
+    if (this.#timer === undefined && this.#isSending) this.#watch(this.#timeoutMs);
     return id;
+  }
+
+  /** The time of requests runs from now on. Until then they have shared that of the attempt to connect. */
+  start(): void {
+    this.#isSending = true;
+    for (const request of this.#byAge()) request.deadlineMs = performance.now() + this.#timeoutMs;
+    if (this.#size > 0) this.#watch(this.#timeoutMs);
   }
 
   /** Undefined: none waits under this id (any more). */
@@ -92,6 +100,7 @@ export class PendingRequests {
   rejectAll(error: () => SessioncastError): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
+    this.#isSending = false;
     if (this.#size === 0) return;
     const late = [...this.#overtime.keys()].flatMap((id) => this.#remove(id) ?? []);
     const requests = [...late, ...this.#byAge()];
@@ -148,6 +157,7 @@ export class PendingRequests {
   }
 
   #expire(): void {
+    if (!this.#isSending) return;
     this.#timer = undefined;
     const nowMs = performance.now();
     let lastMs: number | undefined;

@@ -1,6 +1,6 @@
 /** `sessioncast run`: an app and its sidecar, as one process to whoever starts and stops them. */
 import { strict as assert } from "node:assert";
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -146,4 +146,15 @@ test("after SIGTERM the sidecar of the last app looks for a successor", async (c
   const successor = await cluster.add("successor").start();
   await code;
   assert.equal((await successor.stats()).sessions.count, 1);
+});
+
+test("without a cluster in its settings it is apart from a sidecar that runs", async (context) => {
+  const cluster = await ProcessCluster.open();
+  context.after(() => cluster.close());
+  const developer = await cluster.add("dev", { SESSIONCAST_CLUSTER: "default" }).start();
+  await (await developer.client()).create("of-the-developer", {});
+  const script = 'require("sessioncast").connect().then(async (c) => console.log(await c.count()))';
+  const flags = ["--socket", cluster.add("app").socket, "--port", `${cluster.port}`];
+  const argv = [binPath, "run", ...flags, "--", process.execPath, "-e", script];
+  assert.equal(String(execFileSync(process.execPath, argv, { cwd: root, stdio: "pipe" })), "0\n");
 });

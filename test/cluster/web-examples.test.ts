@@ -3,18 +3,25 @@
  * Better Auth are the real ones. The others need a bundler, so the tests call the examples as they do.
  */
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import express from "express";
+import fastify from "fastify";
+import { Hono } from "hono";
+import Koa from "koa";
 import { createStaticHandler } from "react-router";
 import { createStorage, type Driver } from "unstorage";
 import { sharedClient } from "../../src/adapters/shared-client.ts";
+import { listen } from "../support/framework-sites.ts";
+import { examplesOf } from "../support/manual-examples.ts";
 import { ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
-const page = readFileSync(join(root, "src/adapters/WEB.md"), "utf8");
-const examples = [...page.matchAll(/```js\r?\n(?:\/\/ (\S+))?(.*?)```/gs)];
+const { "outages.js": outages, "login.node.test.js": ofNode } = examplesOf("RECIPES.md");
+const examples = { ...examplesOf("WEB.md"), "outages.js": outages, "login.node.test.js": ofNode };
 const standIns = {
   "node_modules/next/headers.js": "exports.cookies = async () => globalThis.nextCookies;",
   "node_modules/next/package.json": '{ "exports": { "./headers": "./headers.js" } }',
@@ -32,8 +39,7 @@ let sidecar: SidecarProcess;
 before(async () => {
   // Beside the compiled package, where its own name leads to it.
   directory = mkdtempSync(join(root, "dist/example-"));
-  const files = examples.map(([, path = "", code = ""]) => [path, code] as const);
-  for (const [path, code] of [...files, ...Object.entries(standIns)]) {
+  for (const [path, code = ""] of Object.entries({ ...examples, ...standIns })) {
     mkdirSync(dirname(join(directory, path)), { recursive: true });
     writeFileSync(join(directory, path), code);
   }
@@ -99,8 +105,12 @@ test("SvelteKit logs in and out by form actions", async () => {
   const { handle } = await load("src/hooks.server.js");
   const { load: loadPage, actions } = await load("src/routes/+page.server.js");
   const cookies = new Map<string, string>();
+  const withCookies = (request = new Request("http://localhost/")) => {
+    request.headers.set("cookie", Array.from(cookies, (pair) => pair.join("=")).join("; "));
+    return request;
+  };
   const run = (resolve: unknown, request?: Request) =>
-    handle({ event: { cookies, locals: {}, request }, resolve });
+    handle({ event: { cookies, locals: {}, request: withCookies(request) }, resolve });
   await logInAndOut({
     user: async () => (await run(loadPage)).user,
     login: (user) => run(actions.login, post("/", "", user)),
@@ -180,6 +190,37 @@ test("Better Auth logs in and out", async () => {
   });
 });
 
+test("each framework answers 503 without a sidecar", async (t) => {
+  const { onExpress, onFastify, onKoa, onHono, as503 } = await load("outages.js");
+  const absent = sharedClient({ socket: join(directory, "none") });
+  t.after(() => absent.close());
+  const ask = () => absent.get("id").then(() => new Response());
+  const [hono, quick] = [onHono(new Hono().get("/", ask)), onFastify(fastify()).get("/", ask)];
+  const koa = onKoa(Object.assign(new Koa(), { silent: true })).use(ask);
+  const origins = [await listen(t, onExpress(express().use(ask))), await listen(t, koa.callback())];
+  const { queryRoute } = createStaticHandler([{ path: "/", loader: () => ask().catch(as503) }]);
+  const responses = await Promise.all([
+    ...origins.map((origin) => fetch(origin)),
+    hono.request("/"),
+    quick.inject("/").then(({ statusCode }: { statusCode: number }) => ({ status: statusCode })),
+    queryRoute(new Request("http://localhost/")).catch((thrown) => thrown),
+  ]);
+  assert.deepEqual(
+    responses.map(({ status }) => status),
+    [503, 503, 503, 503, 503],
+  );
+});
+
+test("a test has a sidecar of its own, though the environment names another", async () => {
+  loaded.add("login.node.test.js");
+  const count = async () => (await sidecar.client()).count();
+  const before = await count();
+  const env = { SESSIONCAST_SOCKET: sidecar.socket };
+  const output = execFileSync(process.execPath, ["login.node.test.js"], { cwd: directory, env });
+  assert.match(String(output), /pass 1/);
+  assert.equal(await count(), before);
+});
+
 test("the tests above have run every example", () => {
-  assert.deepEqual([...loaded].sort(), examples.map(([, path]) => path).sort());
+  assert.deepEqual([...loaded].sort(), Object.keys(examples).sort());
 });

@@ -269,10 +269,12 @@ test("a session whose cookie ends with the browser lives a day unused", async (t
 test("with resave a request that changed nothing writes nothing, and unset destroys", async (t) => {
   const site = await serveSite(t, { session: { unset: "destroy", resave: true } });
   await site.visit("/login");
+  // The first response shows that the cookie is not repeated.
+  await site.visit("/read");
   site.service.calls.length = 0;
   await site.visit("/read");
   await site.visit("/unset");
-  assert.deepEqual(site.service.calls, ["get", "get", "destroy"]);
+  assert.deepEqual(site.service.calls, ["get", "get", "destroy", "get"]);
   assert.equal(site.service.count(), 0);
 });
 

@@ -54,6 +54,7 @@ test("reload, options, regenerate with keys, and several saves of one request", 
   });
   assert.deepEqual(changed.json(), { user: "ada", visits: 2 });
   const written = service.calls.filter((name) => name !== "get" && name !== "touch");
-  assert.deepEqual(written, ["patch", "patch", "destroy", "create"]);
+  // The note of the old id is created before the new session, and then names it.
+  assert.deepEqual(written, ["patch", "patch", "destroy", "create", "create", "patch"]);
   assert.equal(service.count(), 1);
 });

@@ -289,18 +289,19 @@ for (const framework of frameworks) {
     const shop = await openShop(t, framework, { site });
     const pass = clockOf(t, shop);
     await shop.visit("/login/ada");
+    // A response that repeats the cookie first makes sure that no login has replaced it.
     const cost = async () => {
       shop.service.calls.length = 0;
       await shop.show();
       return shop.service.calls.join();
     };
-    assert.equal(await cost(), "get");
+    assert.equal(await cost(), "get,get");
     // The window is a twentieth of the idle time, and ten seconds at most.
     pass(9_000);
-    assert.equal(await cost(), "get");
+    assert.equal(await cost(), "get,get");
     pass(2_000);
     assert.equal(await cost(), "get,touch");
-    assert.equal(await cost(), "get");
+    assert.equal(await cost(), "get,get");
     pass(maxAge - 11_000);
     assert.deepEqual(await shop.show(), { user: "ada" });
     pass(maxAge - 11_000);

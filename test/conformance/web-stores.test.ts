@@ -6,7 +6,9 @@ import { createCookie, createSession, isSession, type SessionStorage } from "rea
 import { SessioncastStore as HonoStore, type SessionEnv } from "../../src/adapters/hono.ts";
 import { SessioncastStorage } from "../../src/adapters/react-router.ts";
 import { SessioncastStore, type SessioncastStoreOptions } from "../../src/adapters/web.ts";
+import { CookieJar } from "../support/cookie-jar.ts";
 import { openFakeClient } from "../support/fake-client.ts";
+import { listen } from "../support/framework-sites.ts";
 
 const dayMs = 86_400_000;
 
@@ -221,4 +223,104 @@ test("React Router: neither a copy nor a new id brings back a session that has e
   assert.equal(await commitSession(createSession({ user: "ada" }, first.id)), "");
   assert.deepEqual((await getSession(cookie)).data, {});
   await assert.rejects(commitSession(createSession({}, "of-the-app")), /draws the ids itself/);
+});
+
+test("a login that cannot set its cookie leaves the session as it was", async (t) => {
+  const { client } = await openFakeClient(t);
+  const store = new SessioncastStore({ client });
+  const jar = new Map<string, string>();
+  await (await store.open(jar as never)).login({ user: "ada" });
+  const id = jar.get("sessioncast.id");
+  const ofPage = { get: () => id, set: () => assert.fail("a page cannot set cookies") };
+  const immutable = Response.redirect("https://shop.test/", 302).headers;
+  for (const session of [
+    await store.open(ofPage),
+    await store.open(requestWith(`sessioncast.id=${id}`), immutable),
+  ]) {
+    await assert.rejects(session.login({ user: "bob" }));
+    assert.deepEqual((await store.open(jar as never)).data, { user: "ada" });
+  }
+});
+
+test("of several cookies with the name the live one counts, and a host's own is removed", async (t) => {
+  const { client } = await openFakeClient(t);
+  const store = new SessioncastStore({ client, cookie: { domain: "shop.test" } });
+  const dead = `sessioncast.id=${"a".repeat(48)}`;
+  const headers = new Headers();
+  await (await store.open(requestWith(dead), headers)).login({ user: "ada" });
+  const [removal = "", line = ""] = headers.getSetCookie();
+  assert.match(removal, /^sessioncast.id=; (?!.*Domain).*Max-Age=0/);
+  const live = line.split(";")[0];
+  for (const cookie of [`${dead}; ${live}`, `${live}; ${dead}`]) {
+    assert.equal((await store.open(requestWith(cookie))).data.user, "ada");
+  }
+  const { getSession, commitSession } = new SessioncastStorage({
+    client,
+    cookie: createCookie("s"),
+  });
+  const first = await getSession();
+  const own = (await commitSession(first)).split(";")[0];
+  const other = await createCookie("s").serialize("a".repeat(48));
+  assert.equal((await getSession(`${other.split(";")[0]}; ${own}`)).id, first.id);
+});
+
+test("a Secure cookie over plain http is reported, but not on localhost", async (t) => {
+  const { client } = await openFakeClient(t);
+  const warn = t.mock.method(process, "emitWarning", () => {});
+  const counts: number[] = [];
+  for (const host of ["localhost:3000", "shop.test", "shop.test"]) {
+    const request = new Request(`http://${host}/`, { headers: { "x-forwarded-proto": "http" } });
+    await (await new SessioncastStore({ client }).open(request, new Headers())).login({});
+    counts.push(warn.mock.callCount());
+  }
+  assert.deepEqual(counts, [0, 1, 1]);
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /set cookie.secure to false/);
+});
+
+test("a rolling session ends maxAge after its last request", async (t) => {
+  const cookie = { maxAge: 2 * 86_400, rolling: true };
+  const { open, pass, client } = await openBrowser(t, { cookie });
+  const users: unknown[] = [];
+  for (const days of [1.9, 1.9, 1.9, 2.1]) {
+    pass(days * dayMs);
+    users.push((await open()).data.user);
+  }
+  assert.deepEqual(users, ["ada", "ada", "ada", undefined]);
+  assert.match(await loginLine({ client, cookie }), /Max-Age=34560000/);
+});
+
+test("one login is remembered for longer than the others", async (t) => {
+  const { open, pass } = await openBrowser(t, { idleMs: "30m" });
+  await (await open()).login({ user: "ada" }, { maxAge: 30 * 86_400 });
+  pass(29 * dayMs);
+  assert.deepEqual((await open()).data, { user: "ada" });
+  await (await open()).login({ user: "ada" });
+  pass(dayMs / 24);
+  assert.deepEqual((await open()).data, {});
+});
+
+test("owner has the type of the data", async (t) => {
+  const { client } = await openFakeClient(t);
+  // @ts-expect-error: the data has no such key
+  assert(new SessioncastStore<{ user: string }>({ client, owner: (data) => data.usr }));
+  assert(new SessioncastStore<{ user: string }>({ client, owner: (data) => data.user }));
+  assert(new SessioncastStore({ client, owner: (data) => data.passport?.user }));
+});
+
+test("the request and response of Node have a session, also within an event of h3", async (t) => {
+  const { client } = await openFakeClient(t);
+  const store = new SessioncastStore({ client });
+  const origin = await listen(t, async (req, res) => {
+    res.setHeader("Set-Cookie", "theme=dark");
+    const session = await (req.url === "/h3"
+      ? store.open({ node: { req, res } })
+      : store.open(req, res));
+    await session.login({ visits: Number(session.data.visits ?? 0) + 1 });
+    res.end(JSON.stringify(session.data));
+  });
+  const jar = new CookieJar();
+  for (const [at, path] of ["/", "/h3", "/"].entries()) {
+    const { body, cookies } = await jar.visit(origin + path);
+    assert.deepEqual([body, cookies.length], [{ visits: at + 1 }, 2]);
+  }
 });

@@ -12,6 +12,7 @@ import type {
 import type { Mark } from "../../src/core/consistency/write-barrier.ts";
 import type { Doubt, Need, Resolved } from "../../src/core/reads/doubts.ts";
 import type { Change, Observer } from "../../src/core/store/change.ts";
+import { notePrefix } from "../../src/local/protocol/messages.ts";
 import type { KeyNames, StatePiece } from "../../src/local/protocol/reply-codec.ts";
 import type { HelloReply, Lease, SessionService, StateReport } from "../../src/local/service.ts";
 import { ownerName, type Value } from "../../src/session/record.ts";
@@ -242,7 +243,8 @@ export class FakeService implements SessionService {
   }
 
   count(): number {
-    return [...this.#sessions.keys()].filter((id) => this.#alive(id) !== undefined).length;
+    const ids = [...this.#sessions.keys()].filter((id) => !id.startsWith(notePrefix));
+    return ids.filter((id) => this.#alive(id) !== undefined).length;
   }
 
   stats(): Record<string, unknown> {

@@ -81,12 +81,16 @@ export interface Framework {
 
 const maxAgeDefault = 600_000;
 
-/** `/put/name/value`, `/hold/name/value`, `/remove/name`, `/login/name`, `/logout`, `/show`. */
+/** `/put/name/value`, `/hold/name/value`, `/remove/name`, `/login/name/how`, `/wait`, `/logout`, `/show`. */
 export async function act(path: string, session: SessionAccess, gate: Gate): Promise<object> {
   const [, action, name = "", value] = path.split("/");
-  if (action === "hold") await gate.pass();
+  if (action === "hold" || action === "wait" || value === "late") await gate.pass();
   if (action === "login") {
+    // Express and Fastify begin an empty session, so an app carries the cart over by itself.
+    const { cart } = value === undefined ? { cart: undefined } : session.data();
     await session.regenerate();
+    if (cart !== undefined) session.data().cart = cart;
+    if (value === "admin") session.data().role = value;
     session.data().user = name;
     await session.save();
   }

@@ -111,12 +111,23 @@ const onReactRouter: Framework = {
     const { getSession, commitSession, destroySession }: SessionStorage = storage;
     return servePages(t, async (path, request, headers, gate) => {
       const session = await getSession(request.headers.get("Cookie"));
-      const { data } = session;
-      const save = async () => {
-        for (const name of Object.keys(session.data)) session.unset(name);
-        for (const [name, value] of Object.entries(data)) session.set(name, value);
-        headers.set("Set-Cookie", await commitSession(session));
-      };
+      const data = new Proxy<Record<string, unknown>>(
+        {},
+        {
+          get: (_, name) => session.data[String(name)],
+          set(_, name, value) {
+            session.set(String(name), value);
+            return true;
+          },
+          deleteProperty(_, name) {
+            session.unset(String(name));
+            return true;
+          },
+          ownKeys: () => Object.keys(session.data),
+          getOwnPropertyDescriptor: () => ({ enumerable: true, configurable: true }),
+        },
+      );
+      const save = async () => headers.set("Set-Cookie", await commitSession(session));
       const access: SessionAccess = {
         data: () => data,
         save,
@@ -124,7 +135,7 @@ const onReactRouter: Framework = {
         destroy: async () => headers.set("Set-Cookie", await destroySession(session)),
       };
       const body = await act(path, access, gate);
-      if (path !== "/logout" && Object.keys({ ...data, ...session.data }).length > 0) await save();
+      if (path !== "/logout" && (session.id !== "" || Object.keys(data).length > 0)) await save();
       return body;
     });
   },

@@ -8,8 +8,11 @@ import { print, printError, printJson } from "../output/output.ts";
 const options = {
   ...socketOption,
   ...jsonOption,
+  prefix: { type: "string", requiresArg: true, describe: "The option prefix of the app's store" },
   except: { type: "string", requiresArg: true, describe: "The id of a session that stays" },
 } as const satisfies Record<string, Options>;
+const betterAuthIdLengthMax = 64;
+
 type Arguments = InferredOptionTypes<typeof options> & { readonly owner: string };
 
 export const logoutCommand: Command<Arguments> = {
@@ -26,13 +29,20 @@ export const logoutCommand: Command<Arguments> = {
       .options(options)
       .example("$0 logout ada", "log this user out everywhere")
       .example("$0 logout ada --except cart-1", "but for this session"),
-  handler: async ({ owner, except, json, socket }) => {
+  handler: async ({ owner, except, json, socket, prefix }) => {
     const outcome = await withClient(socket, async (client) => {
       const stays = except === undefined ? undefined : await meantId(client, except);
-      return await client.destroyAll({ owner, except: stays, ack: "all" });
+      const end = (name: string) => client.destroyAll({ owner: name, except: stays, ack: "all" });
+      const own = await end(prefix ? `${prefix}:${owner}` : owner);
+      // Better Auth's store has a prefix by default, and its ids of users are random.
+      const isOver = prefix !== undefined || own.count > 0 || owner.length > betterAuthIdLengthMax;
+      return isOver ? own : await end(`better-auth::${owner}`);
     });
     if (json) printJson(outcome);
     else print(`destroyed ${count(outcome.count, "session")}`);
+    if (outcome.count === 0 && outcome.complete && !json) {
+      printError("A store needs the option owner. If it has a prefix, name that with --prefix");
+    }
     if (outcome.complete) return;
     process.exitCode = 1;
     printError(

@@ -24,11 +24,13 @@ export const runCommand: Command<Arguments> = {
         describe: "The command of the app, with its own options",
       })
       .example("$0 run -- node app.js", "the app finds its sidecar by itself")
-      .example("$0 run --node b --socket /tmp/b.sock -- npm test", "beside another sidecar"),
+      .example("$0 run -- npm test", "apart from other sidecars, also from one that runs")
+      .example("$0 run --key-file cluster.key -- node app.js", "as a node of that cluster"),
   handler: async (argv) => {
     checkPlatform();
     const loaded = await loadFromArguments(argv);
+    const { isolated } = await import("../isolation.ts");
     const { runApp } = await import("../run-app.ts");
-    process.exitCode = await runApp(argv.app, loaded);
+    process.exitCode = await runApp(argv.app, await isolated(loaded));
   },
 };

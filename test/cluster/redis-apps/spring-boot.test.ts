@@ -1,6 +1,7 @@
 /** Spring Boot with Spring Security and Spring Session, set up by properties alone. */
 import { strict as assert } from "node:assert";
 import { eventually } from "../../support/sidecar-process.ts";
+import { startJava } from "./app-builds.ts";
 import { type AppSite, appTest } from "./app-site.ts";
 import { logIn, logOut, prepareSpring, startSpring, toLogin } from "./spring-app.ts";
 import { inParallel, Visitor } from "./visitor.ts";
@@ -59,8 +60,10 @@ appTest(
   "port",
   prepareSpring,
   async (site) => {
-    const [port = 0] = await startApps(site);
-    assert.equal(await new Visitor([port]).read("/open/queues"), "redis.internal 127.0.0.1");
+    const [server = assert.fail()] = site.servers;
+    site.write(server, "application.properties", `${site.snippets(server, "Spring Boot")[0]}`);
+    const port = await startJava(site, server, "spring-boot", "queues=true");
+    assert.equal(await new Visitor([port]).read("/open/queues"), "localhost 127.0.0.1");
     await logIn([port], "ada");
   },
 );

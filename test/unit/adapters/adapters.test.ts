@@ -4,8 +4,10 @@ import { test } from "node:test";
 import { Baseline } from "../../../src/adapters/baseline.ts";
 import { Consistency } from "../../../src/adapters/consistency.ts";
 import { cookieFrom, idleMsOf, partWithCookie } from "../../../src/adapters/cookie-session.ts";
+import { notePrefix } from "../../../src/adapters/namespace.ts";
 import { partsOf, valuesOf, withParts } from "../../../src/adapters/parts.ts";
 import { RecentMap } from "../../../src/adapters/recent-map.ts";
+import { notePrefix as hiddenPrefix } from "../../../src/local/protocol/messages.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 
 const nowMs = 1_800_000_000_000;
@@ -232,4 +234,8 @@ test("consistency needs a secret and a name that a cookie can have", () => {
     new Consistency({ consistencySecret: "s", consistencyCookie });
   assert.throws(() => named("a;b"), TypeError);
   assert.equal(named("at").cookieName, "at");
+});
+
+test("the sidecar hides the notes under the prefix that the stores use", () => {
+  assert.equal(notePrefix, hiddenPrefix);
 });

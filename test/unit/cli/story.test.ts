@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { formatStory, idOfCookie, storyJson } from "../../../src/cli/story.ts";
+import { idsOfCookie } from "../../../src/cli/cookie-ids.ts";
+import { formatStory, storyJson } from "../../../src/cli/story.ts";
 import { runCommand } from "../../support/command-line.ts";
 import { serveFake } from "../../support/local-server.ts";
 
@@ -55,6 +56,11 @@ test("ids stay short unless they are asked for whole", () => {
 });
 
 test("the cookie of an Express app leads to its session", () => {
+  const idOfCookie = (cookie: string) => idsOfCookie(cookie, undefined)[0];
+  const signature = "c2ln".repeat(10);
+  assert.equal(idOfCookie(`ImFiYyI%3D.${signature}`), "abc");
+  assert(idsOfCookie(`auth.token=abc.${signature}%3D`, undefined).includes("better-auth:abc"));
+  assert.deepEqual(idsOfCookie("abc", "shop"), ["shopabc"]);
   assert.equal(idOfCookie("s%3Aab.c_d.c2ln"), "ab.c_d");
   assert.equal(idOfCookie("s:abc.c2ln%2B"), "abc");
   for (const id of ["abc", "s-1.x", "shop:s:1.2"]) assert.equal(idOfCookie(id), id);

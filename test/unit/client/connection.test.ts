@@ -121,6 +121,7 @@ test("a request that timed out is forgotten", async () => {
     },
     () => {},
   );
+  pending.start();
   const ids: number[] = [];
   const outcomes = [1, 2, 3].map(() => {
     return new Promise((_, reject) => {
@@ -379,4 +380,14 @@ test("a process waits for the answers that it asked for", async (t) => {
   const [exitCode] = await once(child, "exit");
   assert.equal(exitCode, 0);
   assert.deepEqual(service.calls, ["create"]);
+});
+
+test("the first request does not time out because the app blocked its own process", async (t) => {
+  const { path } = await serveFake(t);
+  const timeoutMs = 1000;
+  const client = createClient({ socket: path, timeoutMs });
+  t.after(() => client.close());
+  const reading = client.get("s-1");
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, timeoutMs + 50);
+  assert.equal(await reading, undefined);
 });

@@ -8,6 +8,7 @@ import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.beans.factory.annotation.Qualifier;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.event.EventListener;
 import org.springframework.data.redis.connection.RedisConnectionFactory;
@@ -64,16 +65,18 @@ public class App {
     return http.formLogin(form -> {}).build();
   }
 
-  /** These two are the example of the manual. */
+  /** These two are the example of the manual. Nothing connects by them. */
+  @ConditionalOnProperty("queues")
   @Bean(defaultCandidate = false) static LettuceConnectionFactory queueRedis() {
-    return new LettuceConnectionFactory("redis.internal", 6379);
+    return new LettuceConnectionFactory("localhost", 1);
   }
 
+  @ConditionalOnProperty("queues")
   @Bean(defaultCandidate = false) static StringRedisTemplate queues(@Qualifier("queueRedis") RedisConnectionFactory redis) {
     return new StringRedisTemplate(redis);
   }
 
-  @Autowired @Qualifier("queues") StringRedisTemplate queues;
+  @Autowired(required = false) @Qualifier("queues") StringRedisTemplate queues;
 
   @GetMapping("/open/queues")
   String hosts() {

@@ -1,0 +1,61 @@
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { unavailable } from "../client/errors.ts";
+
+export interface TestSidecar {
+  readonly socket: string;
+  /** The socket for clients of Redis. */
+  readonly redisSocket: string;
+  /** Ends the sidecar and its sessions. It may be passed on by itself, as in `afterAll(sidecar.stop)`. */
+  readonly stop: () => Promise<void>;
+}
+
+/** The context of a test in `node:test` or Vitest. */
+export type TestContext =
+  | { after(hook: () => Promise<void>): unknown }
+  | { onTestFinished(hook: () => Promise<void>): unknown };
+
+/**
+ * Starts a sidecar that shares nothing with any other, and resolves when it is ready. Stores and
+ * clients without the option `socket` use it until it stops: with the test if that is given, by
+ * `stop`, or when this process ends.
+ */
+export async function startTestSidecar(test?: TestContext): Promise<TestSidecar> {
+  const directory = mkdtempSync(join(tmpdir(), "sessioncast-test-"));
+  const [socket, redisSocket] = [join(directory, "app.sock"), join(directory, "redis.sock")];
+  const others = Object.entries(process.env).filter(
+    ([name]) => !/^(?:SESSIONCAST_|NODE_OPT)/.test(name),
+  );
+  const env = {
+    ...Object.fromEntries(others),
+    SESSIONCAST_SOCKET: socket,
+    SESSIONCAST_LOCAL_REDIS_SOCKET: redisSocket,
+    SESSIONCAST_LOG_LEVEL: "error",
+  };
+  const program = join(__dirname, "../../src/cli/test-sidecar-process.js");
+  const child = fork(program, { env, execArgv: [], stdio: ["ignore", "ignore", "inherit", "ipc"] });
+  const ended = once(child, "exit").finally(() =>
+    rmSync(directory, { recursive: true, force: true }),
+  );
+  const isReady = await Promise.race([once(child, "message"), ended.then(() => false)]);
+  if (!isReady) throw unavailable("the sidecar of the test has not started, and has written why");
+  const before = process.env.SESSIONCAST_SOCKET;
+  process.env.SESSIONCAST_SOCKET = socket;
+  child.unref();
+  child.channel?.unref();
+  const stop = async () => {
+    if (process.env.SESSIONCAST_SOCKET === socket) {
+      if (before === undefined) delete process.env.SESSIONCAST_SOCKET;
+      else process.env.SESSIONCAST_SOCKET = before;
+    }
+    child.ref();
+    child.kill("SIGKILL");
+    await ended;
+  };
+  if (test !== undefined && "onTestFinished" in test) test.onTestFinished(stop);
+  else test?.after(stop);
+  return { socket, redisSocket, stop };
+}

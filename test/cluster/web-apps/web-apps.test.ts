@@ -1,0 +1,197 @@
+/** The examples of WEB.md and RECIPES.md in the real frameworks, on two nodes and in Chromium. */
+import assert from "node:assert/strict";
+import { execFileSync, spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer, request } from "node:http";
+import { createRequire } from "node:module";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { after, before, type TestContext, test } from "node:test";
+import { pathToFileURL } from "node:url";
+import type { Page } from "playwright-core";
+import { SessioncastStore } from "../../../src/adapters/web.ts";
+import { openBrowser, withoutBrowser } from "../../support/browser.ts";
+import { CookieJar } from "../../support/cookie-jar.ts";
+import { listen } from "../../support/framework-sites.ts";
+import { freeTcpPort } from "../../support/free-port.ts";
+import { examplesOf } from "../../support/manual-examples.ts";
+import { eventually, ProcessCluster } from "../../support/sidecar-process.ts";
+import { unlessWanted } from "../redis-apps/app-site.ts";
+import { files } from "./files.ts";
+
+const skip = unlessWanted || withoutBrowser();
+const cwd = join(tmpdir(), `sessioncast-web-${randomUUID()}`);
+const { NODE_TEST_CONTEXT: _, ...inherited } = process.env;
+const env = { ...inherited, NEXT_TELEMETRY_DISABLED: "1" };
+const run = (...argv: string[]) =>
+  execFileSync(process.execPath, argv, { cwd, env, stdio: "pipe" });
+const next = "node_modules/next/dist/bin/next";
+
+before(() => {
+  if (skip) return;
+  const examples = { ...examplesOf("WEB.md"), ...examplesOf("RECIPES.md") };
+  const ofVitest = examples["login.node.test.js"]?.replace('"node:test"', '"vitest"');
+  const all = { ...examples, ...files, "login.vitest.test.js": ofVitest };
+  for (const [path, text = ""] of Object.entries(all)) {
+    if (/^app\/(?:routes|sessions.server)/.test(path)) continue;
+    mkdirSync(dirname(join(cwd, path)), { recursive: true });
+    writeFileSync(join(cwd, path), text);
+  }
+  cpSync("test/cluster/web-apps/package.json", join(cwd, "package.json"));
+  const { dependencies } = JSON.parse(readFileSync("package.json", "utf8"));
+  const own = Object.entries(dependencies).map(([name, range]) => `${name}@${range}`);
+  execFileSync("npm", ["install", "--no-audit", "--no-fund", ...own], { cwd, stdio: "pipe" });
+  for (const part of ["package.json", "dist/cjs", "dist/src"]) {
+    cpSync(part, join(cwd, "node_modules/sessioncast", part), { recursive: true });
+  }
+});
+after(() => rmSync(cwd, { recursive: true, force: true }));
+
+/** Starts an app on each of two nodes, behind round robin. */
+async function serve(t: TestContext, ...argv: string[]) {
+  const cluster = await ProcessCluster.sealed();
+  t.after(() => cluster.close());
+  const nodes = await Promise.all(["one", "two"].map((name) => cluster.add(name).start()));
+  await cluster.converged();
+  const ports = [await freeTcpPort(), await freeTcpPort()];
+  let turn = 0;
+  const origin = await listen(t, (incoming, outgoing) => {
+    const { method, headers, url: path } = incoming;
+    const to = { host: "127.0.0.1", port: ports[turn++ % 2], method, headers, path };
+    const onward = request(to, (answer) =>
+      answer.pipe(outgoing.writeHead(answer.statusCode ?? 0, answer.rawHeaders)),
+    );
+    incoming.pipe(onward.on("error", () => outgoing.destroy()));
+  });
+  const site = {
+    origin,
+    log: "",
+    stopSidecars: () => Promise.all(nodes.map((node) => node.kill("SIGKILL"))),
+  };
+  for (const [at, { socket }] of nodes.entries()) {
+    const own = {
+      SESSIONCAST_SOCKET: socket,
+      HOST: "127.0.0.1",
+      PORT: `${ports[at]}`,
+      ORIGIN: origin,
+    };
+    const app = spawn(process.execPath, argv, {
+      cwd,
+      env: { ...env, ...own },
+      stdio: ["ignore", "ignore", "pipe"],
+    });
+    app.stderr.on("data", (text) => {
+      site.log += text;
+    });
+    t.after(() => app.kill("SIGKILL"));
+    await eventually(
+      () => fetch(`http://127.0.0.1:${ports[at]}/favicon.ico`).then(Boolean),
+      "the app listens",
+    );
+  }
+  return site;
+}
+
+async function browse(t: TestContext, origin: string): Promise<Page> {
+  const browser = await openBrowser();
+  t.after(() => browser.close());
+  const page = await browser.newPage();
+  page.setDefaultTimeout(120_000);
+  await page.goto(origin, { waitUntil: "networkidle" });
+  return page;
+}
+
+async function click(page: Page, button: string, shown: string): Promise<void> {
+  await page.click(button);
+  await page.getByText(shown, { exact: true }).waitFor();
+}
+
+async function countVisits(url: string): Promise<CookieJar> {
+  const jar = new CookieJar();
+  for (const visits of [1, 2, 3]) assert.equal((await jar.visit(url)).body, visits);
+  return jar;
+}
+
+test("Next.js shows each change at once, and answers 503 without a sidecar", {
+  skip,
+}, async (t) => {
+  run(next, "build");
+  const site = await serve(t, next, "start", "-H", "127.0.0.1");
+  const page = await browse(t, site.origin);
+  assert.match(String(await page.getAttribute("main", "data-csrf")), /^[\da-f-]{36}$/);
+  for (const books of [1, 2, 3]) await click(page, "#add", `nobody ${books}`);
+  await page.dblclick("#login");
+  await click(page, "#add", "ada 4");
+  await click(page, "#logout", "nobody 0");
+  await countVisits(`${site.origin}/api/visits`);
+  assert.doesNotMatch(site.log, /Error/);
+  await site.stopSidecars();
+  assert.equal((await fetch(site.origin)).status, 503);
+});
+
+test("SvelteKit logs in and out, and answers 503 without a sidecar", { skip }, async (t) => {
+  run("node_modules/vite/bin/vite.js", "build");
+  const site = await serve(t, "build/index.js");
+  const page = await browse(t, site.origin);
+  await click(page, "#login", "ada");
+  await click(page, "#logout", "nobody");
+  await click(page, "#login", "ada");
+  const cookie = (await page.context().cookies())
+    .map(({ name, value }) => `${name}=${value}`)
+    .join("; ");
+  await site.stopSidecars();
+  assert.equal((await fetch(site.origin, { headers: { cookie } })).status, 503);
+});
+
+for (const name of ["nest", "h3", "h3-next"]) {
+  test(`${name} counts visits, and answers 503 without a sidecar`, { skip }, async (t) => {
+    const site = await serve(t, `${name}-app.js`);
+    const jar = await countVisits(`${site.origin}/visits`);
+    await site.stopSidecars();
+    assert.equal((await jar.visit(`${site.origin}/visits`)).status, 503);
+  });
+}
+
+test("socket.io admits a user, and ends the connection at a logout elsewhere", {
+  skip,
+}, async (t) => {
+  const need = createRequire(join(cwd, "package.json"));
+  const cluster = await ProcessCluster.sealed();
+  const nodes = await Promise.all(["one", "two"].map((name) => cluster.add(name).start()));
+  await cluster.converged();
+  const [here, there = assert.fail()] = nodes.map(
+    ({ socket }) => new SessioncastStore({ socket, timeoutMs: 60_000 }),
+  );
+  const [server, port] = [createServer(), await freeTcpPort()];
+  const io = new (need("socket.io").Server)(server.listen(port, "127.0.0.1"));
+  t.after(() =>
+    Promise.all([io.close(), here?.client.close(), there.client.close(), cluster.close()]),
+  );
+  await (await import(pathToFileURL(join(cwd, "socket-sessions.js")).href)).useSessions(io, here);
+  const jar = new Map<string, string>();
+  const connect = () => {
+    const extraHeaders = { cookie: `sessioncast.id=${jar.get("sessioncast.id")}` };
+    return need("socket.io-client").io(`http://127.0.0.1:${port}`, {
+      extraHeaders,
+      forceNew: true,
+    });
+  };
+  await once(connect(), "connect_error");
+  await (await there.open(jar as never)).login({ user: "ada" });
+  const socket = connect();
+  await once(socket, "connect");
+  await Promise.all([once(socket, "disconnect"), (await there.open(jar as never)).logout()]);
+});
+
+test("the helper for tests works in Vitest and Jest", { skip }, () => {
+  run("node_modules/vitest/vitest.mjs", "run");
+  run(
+    "node_modules/jest/bin/jest.js",
+    "--testMatch",
+    "**/*.jest.test.cjs",
+    "--modulePathIgnorePatterns",
+    ".next",
+  );
+});

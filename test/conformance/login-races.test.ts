@@ -1,0 +1,95 @@
+/** A login gives a new id while other requests of the browser still have the old one. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { rotationGraceMs } from "../../src/adapters/rotations.ts";
+import type { CookieJar } from "../support/cookie-jar.ts";
+import { clockOf, openShop } from "../support/framework-shop.ts";
+import { type Framework, frameworks } from "../support/framework-sites.ts";
+import { webFrameworks } from "../support/web-sites.ts";
+
+const owner = ({ user }: { user?: string }) => user;
+
+async function withCart(t: TestContext, framework: Framework) {
+  const shop = await openShop(t, framework, { owner, site: { rolling: true } });
+  const { site, jar } = shop;
+  await shop.visit("/put/cart/book");
+  /** Returns the cookies that the response sets or clears. */
+  const cookiesOf = async (path: string, browser: CookieJar) =>
+    (await browser.visit(site.origin + path)).cookies.filter((line) => line !== "");
+  /** Resolves when the request has loaded its session, with a function that lets it end. */
+  const hold = async (path: string, browser = jar.copy()) => {
+    const arrived = site.gate.arrival();
+    const slow = cookiesOf(path, browser);
+    await arrived;
+    return () => {
+      site.gate.release();
+      return slow;
+    };
+  };
+  return { ...shop, old: jar.copy(), cookiesOf, hold };
+}
+
+for (const framework of [...frameworks, ...webFrameworks]) {
+  const { name } = framework;
+  const loggedIn = { cart: "book", user: "ada" };
+
+  test(`${name}: a request with the old id leaves the cookie alone, and the session, too`, async (t) => {
+    const shop = await withCart(t, framework);
+    const { visit, show, old, cookiesOf } = shop;
+    const pass = clockOf(t, shop);
+    await visit("/login/ada/now");
+    for (const path of ["/put/seen/1", "/show"])
+      assert.deepEqual(await cookiesOf(path, old), [], path);
+    assert.deepEqual([await show(), await visit("/show", old)], [loggedIn, { cart: "book" }]);
+    pass(rotationGraceMs + 1);
+    assert.deepEqual(await visit("/put/seen/2", old), { seen: "2" });
+    assert.deepEqual(await visit("/show", old), { seen: "2" });
+  });
+
+  test(`${name}: so does one that has loaded the session before the login`, async (t) => {
+    for (const path of ["/hold/seen/1", "/wait"]) {
+      const { visit, show, hold } = await withCart(t, framework);
+      const finish = await hold(path);
+      await visit("/login/ada/now");
+      assert.deepEqual([await finish(), await show()], [[], loggedIn], path);
+    }
+  });
+
+  test(`${name}: a double click on the login button keeps the cart`, async (t) => {
+    const { visit, jar, old, hold } = await withCart(t, framework);
+    const early = old.copy();
+    const finish = await hold("/login/ada/late", early);
+    await visit("/login/ada/now");
+    await finish();
+    await visit("/login/ada/now", old);
+    for (const browser of [jar, early, old])
+      assert.deepEqual(await visit("/show", browser), loggedIn);
+  });
+
+  test(`${name}: a logout with either id ends both`, async (t) => {
+    for (const side of ["jar", "old"] as const) {
+      const shop = await withCart(t, framework);
+      await shop.visit("/login/ada/now");
+      await shop.visit("/logout", shop[side].copy());
+      assert.deepEqual([await shop.show(), await shop.visit("/show", shop.old)], [{}, {}], side);
+      assert.deepEqual(await shop.visit("/login/eve/now", shop.old), { user: "eve" }, side);
+    }
+  });
+
+  test(`${name}: another user gets nothing of the first, with either id`, async (t) => {
+    const { visit, show, jar } = await withCart(t, framework);
+    await visit("/login/ada/admin");
+    await visit("/put/token/of-ada");
+    const stolen = jar.copy();
+    await visit("/login/bob");
+    assert.deepEqual([await show(), await visit("/show", stolen)], [{ user: "bob" }, {}]);
+    await visit("/login/eve", stolen);
+    assert.deepEqual(await visit("/show", stolen), { user: "eve" });
+  });
+
+  test(`${name}: a value that the second user is given stays, though the first had it`, async (t) => {
+    const { visit, show } = await openShop(t, framework, { owner });
+    for (const user of ["ada", "bob"]) await visit(`/login/${user}/admin`);
+    assert.deepEqual(await show(), { role: "admin", user: "bob" });
+  });
+}
