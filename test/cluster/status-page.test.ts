@@ -33,7 +33,7 @@ test("the page shows a killed node", { skip }, async (t) => {
   const page = await pageOf(t, () => one.stats());
   await page.locator("#peers").getByText("multicast", { exact: true }).waitFor();
   assert.equal(await page.locator("#name").innerText(), "one");
-  assert.match(await page.locator("#figures").innerText(), /Nodes\s+2 of 2/);
+  assert.match(await page.locator("#figures").innerText(), /Nodes up\s+2 of 2/);
   assert.match(await page.locator("#problems").innerText(), /no_key/);
   await two.kill("SIGKILL");
   await page.getByText(/^silent for/).waitFor();
@@ -83,13 +83,13 @@ test("pods have whole names and plain states, and only unreachable ones alarm", 
     .evaluateAll((names) => names.filter((name) => name.scrollWidth > name.clientWidth).length);
   assert.equal(cut, 0);
   assert.match(await page.locator("#peers").innerText(), /aaaaa\s+connected.*bbbbb\s+gone/s);
-  assert.equal(await page.locator("#verdict").innerText(), "All is well");
+  assert.equal(await page.locator("#verdict").innerText(), "Healthy");
   assert.equal(await page.locator(".critical:not(#charts *), .warning").count(), 0);
-  assert.match(await page.locator("#figures").innerText(), /Nodes\s+2 of 2/);
+  assert.match(await page.locator("#figures").innerText(), /Nodes up\s+2 of 2/);
 
   unreachable.push(pod("bbbbb", "down"), pod("ccccc", "down"));
   await page.getByText("ccccc").waitFor();
   const alarms = await page.locator("#peers .critical").allInnerTexts();
   assert.deepEqual(alarms, ["unreachable", "unreachable"]);
-  assert.match(await page.locator("#figures").innerText(), /Nodes\s+2 of 4/);
+  assert.match(await page.locator("#figures").innerText(), /Nodes up\s+2 of 4/);
 });
