@@ -1,5 +1,5 @@
-# The sidecar as an image: docker build --file config/Dockerfile --tag sessioncast .
-# How it is used: compose.yaml, kubernetes.yaml and CONTAINERS.md beside this file.
+# Build the sidecar's image with: docker build --file config/Dockerfile --tag sessioncast .
+# compose.yaml and kubernetes.yaml use it, and manual/deploying.md explains it.
 
 FROM node:24-slim AS package
 WORKDIR /package
@@ -15,8 +15,8 @@ FROM node:24-slim
 # wasmoon runs the Lua scripts of Redis clients, and ioredis talks to a backing store.
 RUN --mount=from=package,source=/package,target=/package \
     npm install --global /package/sessioncast-*.tgz wasmoon@1.16.0 ioredis@6
-# Where sidecar and apps look for the socket by themselves. A volume that is mounted here for the
-# first time has the same owner.
+# The sidecar and apps look for the socket here by default. A new volume that is mounted here
+# inherits this owner.
 RUN install --directory --owner=node --group=node --mode=0750 /run/sessioncast
 USER 1000:1000
 ENTRYPOINT ["sessioncast"]

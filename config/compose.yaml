@@ -1,34 +1,34 @@
-# Two hosts on one machine, each an app with its sidecar. First make a key that the sidecars, which
-# run as user 1000, can read:
+# This file runs two apps on one machine, each with its own sidecar. The sidecars run as user 1000.
+# First create a key that they can read, from this directory:
 #   docker compose build sidecar-1
 #   docker run --rm --user 0 --volume /etc/sessioncast:/etc/sessioncast sessioncast keygen
 #   sudo chown 1000 /etc/sessioncast/key
-# The bridge that Compose makes for them passes multicast. Between machines it does not:
-# see CONTAINERS.md.
+# The bridge network of Compose carries multicast only within one machine. For several machines,
+# see "Containers" in manual/deploying.md.
 
 x-sidecar: &sidecar
   image: sessioncast
-  # The image is in no registry: sidecar-1 builds it for both.
+  # The image is not in a registry. sidecar-1 builds it for both sidecars.
   pull_policy: never
   environment:
     SESSIONCAST_GOSSIP_INTERFACE: auto
     SESSIONCAST_GOSSIP_KEY_FILE: /run/secrets/sessioncast-key
-    # Sessions are outside the heap, for which Node would take half of the memory limit.
+    # Sessions are stored outside the heap, so the heap does not need its default half of the memory.
     NODE_OPTIONS: --max-old-space-size=256
   secrets: [sessioncast-key]
   mem_limit: 1g
-  # Sessions are secrets: they go to no disk, be it by swapping or by a core dump.
+  # Swap and core dumps are off, because they would write sessions to disk unencrypted.
   memswap_limit: 1g
   ulimits:
     core: 0
-  # It stops when another node has its sessions: gossip.handoverMs, and some time more.
+  # This must exceed gossip.handoverMs, the time allowed for handing the sessions to another node.
   stop_grace_period: 150s
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
   security_opt: [no-new-privileges]
   healthcheck:
-    # It is healthy when it has all sessions of the cluster.
+    # The sidecar is healthy when it has all sessions of the cluster.
     test: [CMD, sessioncast, health, --ready]
     timeout: 10s
     interval: 60s
@@ -36,8 +36,8 @@ x-sidecar: &sidecar
     start_interval: 1s
 
 x-app: &app
-  # Yours, with a store of sessioncast. It finds the socket in /run/sessioncast by itself, and may use
-  # it as a member of the sidecar's group.
+  # Use your app's image here. Its session store finds the socket in /run/sessioncast automatically,
+  # and group_add gives it access.
   image: shop
   group_add: ["1000"]
   restart: unless-stopped

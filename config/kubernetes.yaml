@@ -1,7 +1,7 @@
-# An app with a sidecar in each pod, for Kubernetes 1.30 or later. Put in the names of your two
-# images, and make the secret first. KUBERNETES.md beside this file explains both.
+# This manifest runs an app with a sidecar in each pod, on Kubernetes 1.30 or later. Set the two image
+# names and create the Secret before you apply it. config/manual/kubernetes.md has the steps.
 
-# The name by which sidecars find each other.
+# The sidecars find each other through this headless Service.
 apiVersion: v1
 kind: Service
 metadata:
@@ -15,7 +15,7 @@ spec:
   ports:
     - { name: gossip, port: 45883, protocol: UDP }
 ---
-# The name by which requests reach the app, in ready pods only.
+# This Service sends requests to the app, in ready pods only.
 apiVersion: v1
 kind: Service
 metadata:
@@ -51,17 +51,17 @@ spec:
     metadata:
       labels: { app: shop }
     spec:
-      # 5 s of preStop, 4 s for the app to end, 15 s for the handover, and 6 s to leave the cluster.
+      # This allows 5 s for preStop, 4 s for the app to exit, 15 s for the handover and 6 s to leave.
       terminationGracePeriodSeconds: 30
       # A Service named sessioncast would add SESSIONCAST_ variables, which the sidecar refuses.
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true
-        # Through this group the sidecar may read the key, and the app may use the socket.
+        # This group lets the sidecar read the key, and the app use the socket.
         fsGroup: 1000
         seccompProfile: { type: RuntimeDefault }
-      # The loss of one machine should not take all copies of the sessions.
+      # Pods are spread so that losing one machine does not lose every copy of the sessions.
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -75,11 +75,11 @@ spec:
           # This makes it a native sidecar, which starts before the app and stops after it.
           restartPolicy: Always
           args: [start]
-          # Settings are variables, so that probes and `kubectl exec` have them, too.
+          # Settings are environment variables, so that probes and `kubectl exec` have them, too.
           env:
             - { name: SESSIONCAST_CLUSTER, value: shop }
             - { name: SESSIONCAST_SOCKET, value: /run/sessioncast/sessioncast.sock }
-            # Every user may write to an emptyDir, but only these two containers mount it.
+            # An emptyDir is world-writable, but only these two containers mount it.
             - { name: SESSIONCAST_LOCAL_INSECURE_DIRECTORY, value: "true" }
             - { name: SESSIONCAST_GOSSIP_MODE, value: unicast }
             - { name: SESSIONCAST_GOSSIP_PEERS, value: shop-sessioncast }
@@ -87,13 +87,13 @@ spec:
             - { name: SESSIONCAST_GOSSIP_KEY_FILE, value: /run/secrets/sessioncast/key }
             # This is the usual net.core.rmem_max, which a pod cannot raise.
             - { name: SESSIONCAST_GOSSIP_RECEIVE_BUFFER_BYTES, value: "212992" }
-            # Both count from the sidecar's SIGTERM, and have to fit the grace period.
+            # Both timeouts start at the sidecar's SIGTERM, and must fit in the grace period.
             - { name: SESSIONCAST_GOSSIP_HANDOVER_MS, value: 15s }
             - { name: SESSIONCAST_LOCAL_LINGER_MS, value: 15s }
             - { name: SESSIONCAST_SESSIONS_BYTES_MAX, value: 100MiB }
           ports:
             - { name: gossip, containerPort: 45883, protocol: UDP }
-          # The app starts when this passes. It has to outlast gossip.discoveryMs and the join.
+          # The app starts when this passes. It must allow for gossip.discoveryMs plus the join.
           startupProbe:
             exec: { command: [sessioncast, health, --ready] }
             periodSeconds: 2
@@ -104,14 +104,14 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 2
-          # A restart costs this pod's copy of the sessions, so this probe is patient.
+          # A restart discards this pod's copy of the sessions, so this probe is lenient.
           livenessProbe:
             exec: { command: [sessioncast, health] }
             periodSeconds: 20
             timeoutSeconds: 10
             failureThreshold: 3
           # Probes and commands are Node processes that count against the same limit.
-          # The CPU request covers about 100 saves a second in the whole cluster; see KUBERNETES.md.
+          # The CPU request covers about 100 saves per second in the whole cluster; see manual/sizing.md.
           # A CPU limit would stall the sidecar, and with it each request of the app.
           resources:
             requests: { cpu: 100m, memory: 512Mi }
@@ -126,7 +126,7 @@ spec:
             - { name: socket, mountPath: /run/sessioncast }
             - { name: key, mountPath: /run/secrets/sessioncast, readOnly: true }
       containers:
-        # Your app. On SIGTERM it has to finish its requests and exit.
+        # This is your app. On SIGTERM it must finish its requests and exit.
         - name: app
           image: registry.example/shop:1
           env:
@@ -143,7 +143,7 @@ spec:
           resources:
             requests: { cpu: 100m, memory: 128Mi }
           securityContext:
-            # Any user but root will do.
+            # Any non-root user works.
             runAsUser: 1001
             runAsGroup: 1001
             allowPrivilegeEscalation: false

@@ -9,7 +9,7 @@ export interface KeyHolder {
 }
 
 /**
- * Which step of a change of keys is safe now, in one line; see config/KEYS.md.
+ * Says in one line which step of a key rotation is safe; see config/manual/network-and-keys.md.
  * `older`: of the keys that only open, those that this node has longer than the one that it uses,
  * as the order in its file tells. That decides only what is proposed: of a key that no node uses,
  * and all hold, both steps are safe.

@@ -15,7 +15,8 @@ export interface Edited {
 const drawKey: DrawKey = () => randomBytes(keyBytes);
 
 const heading = `# Keys of a sessioncast cluster: the same file on every node.
-# Whoever reads it can read and forge its sessions. How to change keys: config/KEYS.md.
+# Anyone who can read this file can read and forge the cluster's sessions.
+# To change keys, see config/manual/network-and-keys.md.
 `;
 
 /** Makes the text of a key file for a new cluster. */

@@ -13,7 +13,7 @@ const roundRobin = fileURLToPath(
   new URL("../../../config/nginx-round-robin.conf", import.meta.url),
 );
 const ipHash = fileURLToPath(new URL("../../../config/nginx-ip-hash.conf", import.meta.url));
-const page = fileURLToPath(new URL("../../../config/NGINX.md", import.meta.url));
+const page = fileURLToPath(new URL("../../../config/manual/deploying.md", import.meta.url));
 const skip = withoutNginx();
 
 test("behind nginx with round robin no user notices that a node dies", { skip }, async (t) => {

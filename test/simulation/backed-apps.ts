@@ -32,7 +32,7 @@ const lifetime = { idleMs: 0, absoluteMs: 0 };
 const drainMsMax = 60_000;
 const settleMs = 5_000;
 
-/** Users who come back, on nodes that have room for few of them; see config/BACKING.md. */
+/** Returning users, on nodes with memory for few of them; see config/manual/storage.md. */
 export class BackedApps {
   #operations = 0;
   /** They compete for locks, counters and codes. */

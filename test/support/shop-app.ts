@@ -62,7 +62,7 @@ app.post("/logout", (request, response, next) => {
   });
 });
 
-/** As config/NGINX.md advises for apps behind a balancer. */
+/** As config/manual/deploying.md advises for apps behind a balancer. */
 app.use((error: { code?: string }, _request: Request, response: Response, next: NextFunction) => {
   const isGone = /^SESSIONCAST_(UNAVAILABLE|TIMEOUT)$/.test(error.code ?? "");
   if (isGone && !response.headersSent) response.status(503).end();
