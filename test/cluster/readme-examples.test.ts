@@ -10,12 +10,17 @@ import { freeTcpPort } from "../support/free-port.ts";
 import { serveFake } from "../support/local-server.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
-const pages = ["README.md", "src/adapters/README.md"].map((path) =>
-  readFileSync(join(root, path), "utf8"),
-);
-const examples = pages.flatMap((page) =>
-  [...page.matchAll(/```js\n(.*?)```/gs)].map(([, code = ""]) => code),
-);
+const cases = [
+  ["README.md", "express"],
+  ["config/manual/node-frameworks.md", "express"],
+  ["config/manual/node-frameworks.md", "fastify"],
+  ["config/manual/node-frameworks.md", "koa"],
+] as const;
+
+function examplesIn(page: string): string[] {
+  const text = readFileSync(join(root, page), "utf8");
+  return [...text.matchAll(/```js\n(.*?)```/gs)].map(([, code = ""]) => code);
+}
 
 /** Beside the compiled package, where its own name leads to it. */
 function writeExample(t: TestContext, code: string): string {
@@ -38,10 +43,10 @@ async function visit(url: string, jar: CookieJar, app: ChildProcess): Promise<st
   }
 }
 
-for (const framework of ["express", "fastify", "koa"]) {
-  test(`the first example for ${framework} counts visits, over plain http`, async (t) => {
+for (const [page, framework] of cases) {
+  test(`the first example for ${framework} in ${page} counts visits, over plain http`, async (t) => {
     const name = `sessioncast/${framework}"`;
-    const example = examples.find((code) => code.includes(name));
+    const example = examplesIn(page).find((code) => code.includes(name));
     assert(example !== undefined);
     const { path } = await serveFake(t);
     const port = await freeTcpPort();

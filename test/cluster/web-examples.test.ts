@@ -1,5 +1,5 @@
 /**
- * The examples of WEB.md, saved under the names in their first lines. Hono, React Router, unstorage and
+ * The examples of web-frameworks.md, saved under the names in their first lines. Hono, React Router, unstorage and
  * Better Auth are the real ones. The others need a bundler, so the tests call the examples as they do.
  */
 import assert from "node:assert/strict";
@@ -20,8 +20,8 @@ import { examplesOf } from "../support/manual-examples.ts";
 import { ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
-const { "outages.js": outages, "login.node.test.js": ofNode } = examplesOf("RECIPES.md");
-const examples = { ...examplesOf("WEB.md"), "outages.js": outages, "login.node.test.js": ofNode };
+const { "outages.js": outages, "login.node.test.js": ofNode } = examplesOf("node-recipes.md");
+const examples = { ...examplesOf("web-frameworks.md"), "outages.js": outages, "login.node.test.js": ofNode };
 const standIns = {
   "node_modules/next/headers.js": "exports.cookies = async () => globalThis.nextCookies;",
   "node_modules/next/package.json": '{ "exports": { "./headers": "./headers.js" } }',

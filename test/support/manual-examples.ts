@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 
 /** The examples of a page about stores, by the file names in their first lines. */
 export function examplesOf(page: string): Record<string, string> {
-  const text = readFileSync(new URL(`../../../src/adapters/${page}`, import.meta.url), "utf8");
+  const text = readFileSync(new URL(`../../../config/manual/${page}`, import.meta.url), "utf8");
   const examples = text.matchAll(/```js\r?\n(?:\/\/ (\S+))?(.*?)```/gs);
   return Object.fromEntries(Array.from(examples, ([, path = "", code = ""]) => [path, code]));
 }

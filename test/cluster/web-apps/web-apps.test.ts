@@ -1,4 +1,4 @@
-/** The examples of WEB.md and RECIPES.md in the real frameworks, on two nodes and in Chromium. */
+/** The examples of web-frameworks.md and node-recipes.md in the real frameworks, on two nodes and in Chromium. */
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -31,7 +31,7 @@ const next = "node_modules/next/dist/bin/next";
 
 before(() => {
   if (skip) return;
-  const examples = { ...examplesOf("WEB.md"), ...examplesOf("RECIPES.md") };
+  const examples = { ...examplesOf("web-frameworks.md"), ...examplesOf("node-recipes.md") };
   const ofVitest = examples["login.node.test.js"]?.replace('"node:test"', '"vitest"');
   const all = { ...examples, ...files, "login.vitest.test.js": ofVitest };
   for (const [path, text = ""] of Object.entries(all)) {

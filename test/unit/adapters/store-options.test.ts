@@ -62,7 +62,7 @@ test("the owner of a session is the id of a user, and anything else is an error"
 });
 
 test("the manual has all options, and the limits as they are", () => {
-  const page = new URL("../../../../src/adapters/README.md", import.meta.url);
+  const page = new URL("../../../../config/manual/node-frameworks.md", import.meta.url);
   const text = readFileSync(page, "utf8");
   const section = text.slice(text.indexOf("## Options"), text.indexOf("## Values"));
   const options = [...section.matchAll(/^\| `(\w+)` /gm)].map(([, name]) => name);

@@ -13,7 +13,7 @@ import { limits } from "../../support/limits.ts";
 import { serveFake } from "../../support/local-server.ts";
 
 const root = fileURLToPath(new URL("../../../../", import.meta.url));
-const page = readFileSync(join(root, "src/client/README.md"), "utf8");
+const page = readFileSync(join(root, "config/manual/node-client.md"), "utf8");
 
 test("the examples on the page run, one after the other", async (t) => {
   const { path, service } = await serveFake(t);
