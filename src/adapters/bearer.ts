@@ -3,18 +3,19 @@ import { checkNames, textOption, wrongOption } from "../client/option-values.ts"
 import { settle } from "./callback.ts";
 
 /**
- * Lets only requests pass that bring a token of `client.issue` in their header `Authorization`, and
- * answers the others as RFC 6750 says. While the sidecar cannot tell, a request fails with the
- * coded error and the status 503: no client is to throw its token away for that.
+ * Options of the bearer middleware. It admits only requests whose `Authorization` header has a
+ * valid token from `client.issue`, and rejects others as RFC 6750 specifies. In an outage the
+ * request fails with a `SessioncastError` and status 503, so that callers do not discard their
+ * tokens.
  */
 export interface BearerOptions {
-  /** Names to clients what the tokens are for; "api" by default. */
+  /** The realm in the `WWW-Authenticate` header. Defaults to "api". */
   readonly realm?: string | undefined;
 }
 
-/** A request that has passed; in Koa it is `ctx.state` that has the token. */
+/** A request that the middleware has admitted. In Koa, this is the type of `ctx.state`. */
 export interface Authorized<T extends object = Record<string, unknown>> {
-  /** What belongs to the token, as `client.verify` gives it. */
+  /** The token's session, as returned by `client.verify`. */
   token?: Session<T>;
 }
 
@@ -43,7 +44,7 @@ interface KoaContext {
   set(name: string, value: string): unknown;
 }
 
-/** For Express, and for all that calls middleware as it does. */
+/** Returns Express-style middleware that requires a valid token, and sets `request.token`. */
 export function expressBearer(client: Client, options: BearerOptions = {}) {
   const gate = new Gate(client, options);
   return (
@@ -59,7 +60,7 @@ export function expressBearer(client: Client, options: BearerOptions = {}) {
   };
 }
 
-/** A hook for `onRequest`. */
+/** Returns a Fastify `onRequest` hook that requires a valid token, and sets `request.token`. */
 export function fastifyBearer(client: Client, options: BearerOptions = {}) {
   const gate = new Gate(client, options);
   return async (
@@ -72,6 +73,7 @@ export function fastifyBearer(client: Client, options: BearerOptions = {}) {
   };
 }
 
+/** Returns Koa middleware that requires a valid token, and sets `ctx.state.token`. */
 export function koaBearer(client: Client, options: BearerOptions = {}) {
   const gate = new Gate(client, options);
   return async (ctx: KoaContext, next: () => Promise<unknown>): Promise<void> => {
@@ -99,7 +101,7 @@ class Gate {
     this.#challenge = `Bearer realm="${realm}"`;
   }
 
-  /** Undefined: the request may pass, and `holder` has what belongs to its token. */
+  /** Returns the refusal to send, or undefined after setting `holder.token` for a valid token. */
   async judge(headers: Headers, holder: Authorized): Promise<Refusal | undefined> {
     const { authorization = "" } = headers;
     // Who brings no token, or proves himself otherwise, has made no error yet.

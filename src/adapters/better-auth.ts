@@ -24,8 +24,8 @@ interface Listed {
 const listPrefix = "active-sessions-";
 
 /**
- * Secondary storage for Better Auth. A session that was deleted stays deleted, whereas all other keys
- * can be written again, as the list of a user's sessions is after each logout.
+ * Returns a `secondaryStorage` for Better Auth. A deleted session stays deleted. Other keys can be
+ * written again, as Better Auth does with a user's session list after each logout.
  */
 export function sessioncastStorage(options: SessioncastStorageOptions = {}): SessioncastStorage {
   const settings = { ...options, prefix: options?.prefix ?? "better-auth:" };

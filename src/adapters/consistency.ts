@@ -3,11 +3,17 @@ import { RecentMap } from "./recent-map.ts";
 
 export interface ConsistencyOptions {
   /**
-   * A save waits for "all" nodes in reach (default), or only for the "local" sidecar. With "session"
-   * it does not wait either, but the next request of the same browser waits for the save.
+   * Whether a save waits for "all" reachable nodes (the default), or only for the "local" sidecar.
+   * With "session" it does not wait for other nodes either, but the same browser's next request
+   * waits until its node has the save.
    */
   readonly consistency?: "all" | "local" | "session" | undefined;
+  /**
+   * The secret that signs the cookie of `consistency: "session"`, the same on all servers. To
+   * rotate it, pass an array: the first secret signs, and all are accepted.
+   */
   readonly consistencySecret?: string | readonly string[] | undefined;
+  /** The name of that cookie, which must differ between stores. Defaults to "sessioncast.at". */
   readonly consistencyCookie?: string | undefined;
 }
 

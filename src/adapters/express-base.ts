@@ -8,11 +8,11 @@ import { join } from "node:path";
  * are not at hand in an app that does not use it; theirs accept these.
  */
 export interface ExpressStoreBase extends EventEmitter {
-  /** Destroys the session of a request and gives the request a new one, not stored yet. */
+  /** Destroys the request's session, and gives the request a new one that is not stored yet. */
   regenerate(request: object, callback: (error?: unknown) => void): void;
-  /** Like `get`, with a live session object. */
+  /** Like `get`, but calls back with an express-session `Session` object. */
   load<S>(id: string, callback: (error?: unknown, session?: S) => void): void;
-  /** Makes a live session object of a stored one and hangs it on the request. */
+  /** Converts a stored session to a `Session` object, and attaches it to the request. */
   createSession<S>(request: object, session: object): S;
 }
 

@@ -32,12 +32,15 @@ const sessionLike: object = Object.assign(Object.create(Session.prototype), { id
 const plainLike: object = Object.assign(Object.create(null), { ["__proto__"]: null });
 
 /**
- * A store for express-session that keeps sessions in the sidecar of this host. Each top-level key
- * of a session is an attribute of its own there, and a request saves only those that it changed.
- *
- * Emits `disconnect` and `connect` as the connection breaks and comes back, `behind`, `unavailable`
- * and `dropped` (see `SessionEngine`). Use one store for one `session()` middleware; stores may
+ * A store for express-session that keeps sessions in the local sidecar. A request saves only the
+ * top-level keys that it changed. Each `session()` middleware needs its own store, but stores can
  * share a client.
+ *
+ * It emits:
+ * - `disconnect` and `connect` when the connection to the sidecar is lost and restored;
+ * - `unavailable` when a request continues without its session;
+ * - `dropped` when a request continues although its changes could not be saved;
+ * - `behind` when, with `consistency: "session"`, an earlier write did not arrive in time.
  */
 export class SessioncastStore extends ExpressStore {
   readonly #engine: SessionEngine;
@@ -69,11 +72,14 @@ export class SessioncastStore extends ExpressStore {
     this.#sessions = new CookieSessions(this.#engine, plainLike);
   }
 
+  /** The client through which this store talks to the sidecar. */
   get client() {
     return this.#engine.client;
   }
 
-  /** `null` when there is none. What a session looks like (`S`) only the app knows. */
+  /**
+   * Calls back with the session, or with `null` if there is none. `S` is the app's session type.
+   */
   get<S = StoredSession>(id: string, callback: ResultCallback<S | null>): void {
     const copy = this.#visit === undefined ? this.#engine.copyOf(id) : undefined;
     if (copy === undefined) settle(this.#get(id, this.#visit) as Promise<S | null>, callback);
@@ -81,27 +87,31 @@ export class SessioncastStore extends ExpressStore {
   }
 
   /**
-   * Stores what has changed since the session was loaded, unless it was destroyed meanwhile. One
-   * that was not loaded begins, or replaces the one that is there.
+   * Saves the keys that changed since the session was loaded, unless it has been destroyed since.
+   * An object that did not come from this store creates a session, replacing any with the same id.
    */
   set(id: string, session: object, callback?: Callback): void {
     settleDone(() => this.#set(id, session), callback);
   }
 
+  /** Ends the session on all nodes. */
   destroy(id: string, callback?: Callback): void {
     settleDone(() => this.#engine.logOut(id), callback);
   }
 
-  /** Prolongs the session and leaves what it holds; does nothing when there is none. */
+  /**
+   * Renews the session's TTL without changing its data. Does nothing if the session does not exist.
+   */
   touch(id: string, session: object, callback?: Callback): void {
     settleDone(() => this.#sessions.touch(this.#baselineOf(id, session), session), callback);
   }
 
-  /** All sessions of this store's prefix, each with its `id`. */
+  /** Calls back with all sessions under this store's prefix, each with its `id`. */
   all<S = StoredSession>(callback: ResultCallback<(S & { id: string })[]>): void {
     settle(this.#all() as Promise<(S & { id: string })[]>, callback);
   }
 
+  /** Calls back with the number of sessions under this store's prefix. */
   length(callback: ResultCallback<number>): void {
     settle(this.#engine.sessions.count(), callback);
   }
@@ -112,8 +122,8 @@ export class SessioncastStore extends ExpressStore {
   }
 
   /**
-   * "Log out everywhere": ends all sessions that the option `owner` says are this user's, on all
-   * nodes, but for the one whose id is `except`.
+   * Logs a user out everywhere: ends the user's sessions on all nodes, apart from the one whose id
+   * is `except`. It needs the store's `owner` option.
    */
   destroyAll(
     owner: string | number,
@@ -122,15 +132,15 @@ export class SessioncastStore extends ExpressStore {
     return this.#engine.destroyAll(owner, except);
   }
 
-  /** Lets go of the client, and closes it when it is the store's own. */
+  /** Detaches the store from its client, and closes the client if the store created it. */
   close(): Promise<void> {
     return this.#engine.close();
   }
 
   /**
-   * Put around `session()`: `app.use(store.consistent(session({ store, ... })))`. If a save fails,
-   * the app's error handler then answers in place of the page. `consistency: "session"` needs it,
-   * and so do servers other than Express.
+   * Wraps the session middleware: `app.use(store.consistent(session({ store, ... })))`. If a save
+   * fails, the app's error handler can then send the response. The wrapper is required for
+   * `consistency: "session"`, and for servers other than Express.
    */
   consistent<M extends (...given: never[]) => unknown>(middleware: M): M {
     const { consistency } = this.#engine;
@@ -164,7 +174,7 @@ export class SessioncastStore extends ExpressStore {
     return outer as unknown as M;
   }
 
-  /** express-session sets this: how a new session is made for a request. */
+  /** The function that creates a request's new session. express-session sets it. */
   get generate(): Generate | undefined {
     return this.#generate;
   }
@@ -185,16 +195,19 @@ export class SessioncastStore extends ExpressStore {
   }
 
   /**
-   * What express-session itself does at a `disconnect` is to serve requests without `req.session`,
-   * on which most apps fail. What happens then is for `onUnavailable` to say, so the listeners that
-   * it adds, right after it has set `generate`, hear nothing.
+   * Adds a listener, but ignores those that express-session adds right after it sets `generate`. On
+   * `disconnect` they would serve requests without `req.session`, which breaks most apps and
+   * overrides `onUnavailable`.
    */
   override on(event: string | symbol, listener: (...given: never[]) => void): this {
     if (this.#deafTo.delete(event)) return this;
     return super.on(event, listener as (...given: unknown[]) => void);
   }
 
-  /** The new session is saved at the end of the request, though its old id has not ended. */
+  /**
+   * Gives the request a new session. It is saved at the end of the request, even if the old id
+   * could not be destroyed.
+   */
   override regenerate(request: SessionRequest, callback: Callback): void {
     const { sessionID: id = "", session } = request;
     const baseline = this.#baselineOf(id, session ?? {});

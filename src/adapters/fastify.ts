@@ -84,12 +84,14 @@ const sessionLike = {
 };
 
 /**
- * A store for `@fastify/session` that keeps sessions in the sidecar of this host. Each top-level
- * key of a session is an attribute of its own there, and a request saves only those that it
- * changed; with `rolling`, one that changed nothing costs a touch.
+ * A store for `@fastify/session` that keeps sessions in the local sidecar. A request saves only the
+ * top-level keys that it changed. With `rolling`, a request without changes only renews the TTL.
  *
- * Emits `disconnect` and `connect` as the connection breaks and comes back, `behind`, `unavailable`
- * and `dropped` (see `SessionEngine`).
+ * It emits:
+ * - `disconnect` and `connect` when the connection to the sidecar is lost and restored;
+ * - `unavailable` when a request continues without its session;
+ * - `dropped` when a request continues although its changes could not be saved;
+ * - `behind` when, with `consistency: "session"`, an earlier write did not arrive in time.
  */
 export class SessioncastStore extends EventEmitter {
   readonly #engine: SessionEngine;
@@ -107,24 +109,28 @@ export class SessioncastStore extends EventEmitter {
     this.#sessions = new CookieSessions(this.#engine, sessionLike);
   }
 
+  /** The client through which this store talks to the sidecar. */
   get client() {
     return this.#engine.client;
   }
 
-  /** `null` when there is none. What a session looks like (`S`) only the app knows. */
+  /**
+   * Calls back with the session, or with `null` if there is none. `S` is the app's session type.
+   */
   // biome-ignore lint/suspicious/noExplicitAny: the type that the plugin asks for is the app's
   get<S = any>(id: string, callback: ResultCallback<S | null>): void {
     settle(this.#get(id, this.#passage) as Promise<S | null>, callback);
   }
 
   /**
-   * Stores what has changed since the session was loaded, unless it was destroyed meanwhile. One
-   * that was not loaded begins, or replaces the one that is there.
+   * Saves the keys that changed since the session was loaded, unless it has been destroyed since.
+   * An object that did not come from this store creates a session, replacing any with the same id.
    */
   set(id: string, session: object, callback?: Callback): void {
     settleDone(() => this.#set(id, session), callback);
   }
 
+  /** Ends the session on all nodes. */
   destroy(id: string, callback?: Callback): void {
     settleDone(
       () => this.#engine.destroy(id),
@@ -133,8 +139,8 @@ export class SessioncastStore extends EventEmitter {
   }
 
   /**
-   * "Log out everywhere": ends all sessions that the option `owner` says are this user's, on all
-   * nodes, but for the one whose id is `except`.
+   * Logs a user out everywhere: ends the user's sessions on all nodes, apart from the one whose id
+   * is `except`. It needs the store's `owner` option.
    */
   destroyAll(
     owner: string | number,
@@ -143,15 +149,16 @@ export class SessioncastStore extends EventEmitter {
     return this.#engine.destroyAll(owner, except);
   }
 
-  /** Lets go of the client, and closes it when it is the store's own. */
+  /** Detaches the store from its client, and closes the client if the store created it. */
   close(): Promise<void> {
     return this.#engine.close();
   }
 
   /**
-   * Put around the plugin: `app.register(store.consistent(fastifySession), { store, ... })`. A
-   * reply then also waits for a save or logout that the app has not awaited. The other values of
-   * `consistency` need it, since the plugin does not tell its store which request it is called for.
+   * Wraps the session plugin: `app.register(store.consistent(fastifySession), { store, ... })`. A
+   * reply then also waits for a save or logout that the app did not await. The wrapper is required
+   * for `consistency: "local"` and `"session"`, because the plugin does not pass the request to its
+   * store.
    */
   consistent<P extends (...given: never[]) => unknown>(plugin: P): P {
     const outer = (app: App, options: object, done: Done) => {

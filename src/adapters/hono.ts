@@ -3,7 +3,7 @@ import type { WebRequest } from "./web-exchange.ts";
 
 export type { SessioncastStoreOptions, WebSession } from "./web.ts";
 
-/** Tells TypeScript of `c.var.session`: `new Hono<SessionEnv<{ user: string }>>()`. */
+/** Declares the type of `c.var.session`: `new Hono<SessionEnv<{ user: string }>>()`. */
 export type SessionEnv<Data extends object = Record<string, unknown>> = {
   Variables: { session: WebSession<Data> };
 };
@@ -20,7 +20,7 @@ interface Context {
 export class SessioncastStore<
   Data extends object = Record<string, unknown>,
 > extends WebStore<Data> {
-  /** Puts the session into `c.var.session`, and saves it before the response leaves. */
+  /** Sets `c.var.session`, and saves the session before the response is sent. */
   readonly middleware = async (context: Context, next: () => Promise<void>): Promise<void> => {
     const cookies: string[] = [];
     const session = await this.open(context.req.raw, { append: (_, line) => cookies.push(line) });

@@ -12,7 +12,7 @@ import type { StoreOptions } from "./store-options.ts";
 
 export type SessioncastStoreOptions = StoreOptions;
 
-/** What koa-session tells its store of a request. */
+/** The request context that koa-session passes to its store. */
 interface Circumstances {
   // biome-ignore lint/suspicious/noExplicitAny: the type of a context is the app's
   readonly ctx?: any;
@@ -51,12 +51,14 @@ const sessionLike = {
 };
 
 /**
- * A store for koa-session that keeps sessions in the sidecar of this host. Each top-level key of a
- * session is an attribute of its own there, and a request saves only those that it changed; with
- * `rolling`, one that changed nothing costs a touch.
+ * A store for koa-session that keeps sessions in the local sidecar. A request saves only the
+ * top-level keys that it changed. With `rolling`, a request without changes only renews the TTL.
  *
- * Emits `disconnect` and `connect` as the connection breaks and comes back, `behind`, `unavailable`
- * and `dropped` (see `SessionEngine`).
+ * It emits:
+ * - `disconnect` and `connect` when the connection to the sidecar is lost and restored;
+ * - `unavailable` when a request continues without its session;
+ * - `dropped` when a request continues although its changes could not be saved;
+ * - `behind` when, with `consistency: "session"`, an earlier write did not arrive in time.
  */
 export class SessioncastStore extends EventEmitter {
   readonly #engine: SessionEngine;
@@ -73,11 +75,12 @@ export class SessioncastStore extends EventEmitter {
     this.#engine = new SessionEngine(options, this);
   }
 
+  /** The client through which this store talks to the sidecar. */
   get client() {
     return this.#engine.client;
   }
 
-  /** Undefined when there is none. What a session looks like (`S`) only the app knows. */
+  /** Returns the session, or undefined if there is none. `S` is the app's session type. */
   async get<S = KoaSession>(
     key: string,
     _maxAge?: unknown,
@@ -102,8 +105,8 @@ export class SessioncastStore extends EventEmitter {
   }
 
   /**
-   * Stores what has changed since the session was loaded, unless it was destroyed meanwhile. One
-   * that was not loaded begins, or replaces the one that is there.
+   * Saves the keys that changed since the session was loaded, unless it has been destroyed since.
+   * An object that did not come from this store creates a session, replacing any with the same id.
    */
   async set(
     key: string,
@@ -129,6 +132,7 @@ export class SessioncastStore extends EventEmitter {
     this.#answer(ctx, key);
   }
 
+  /** Ends the session on all nodes. */
   async destroy(key: string, { ctx }: Circumstances = {}): Promise<void> {
     this.#visitOf(ctx);
     this.#noteMissed(ctx, key);
@@ -142,8 +146,8 @@ export class SessioncastStore extends EventEmitter {
   }
 
   /**
-   * "Log out everywhere": ends all sessions that the option `owner` says are this user's, on all
-   * nodes, but for the one whose key is `except`.
+   * Logs a user out everywhere: ends the user's sessions on all nodes, apart from the one whose id
+   * is `except`. It needs the store's `owner` option.
    */
   destroyAll(
     owner: string | number,
@@ -152,7 +156,7 @@ export class SessioncastStore extends EventEmitter {
     return this.#engine.destroyAll(owner, except);
   }
 
-  /** Lets go of the client, and closes it when it is the store's own. */
+  /** Detaches the store from its client, and closes the client if the store created it. */
   close(): Promise<void> {
     return this.#engine.close();
   }

@@ -29,6 +29,7 @@ interface CommitOptions {
 }
 
 export interface SessioncastStorageOptions<Data = AnyData> extends RequestSessionOptions<Data> {
+  /** The session cookie, from React Router's `createCookie`. */
   readonly cookie: Cookie;
 }
 
@@ -49,10 +50,14 @@ export interface Session<Data = AnyData, Flash = Data> {
 }
 
 /**
- * React Router's `SessionStorage`. `createSessionStorage` would not do as its base: that keeps the id
- * of a session that has ended, and does not tell which request a save belongs to.
+ * A `SessionStorage` for React Router. Its functions can be destructured.
  *
- * The functions may be taken out of the object. Emits `unavailable` and `dropped` (see `SessionEngine`).
+ * With `onUnavailable: "no-session"`, it emits:
+ * - `unavailable` when a request continues without its session;
+ * - `dropped` when a request continues although its changes could not be saved.
+ *
+ * It is not built on `createSessionStorage`, which reuses the id of an ended session and does not
+ * say which request a save belongs to.
  */
 export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitter {
   readonly #sessions: RequestSessions;
@@ -68,10 +73,12 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
     }
   }
 
+  /** The client through which this store talks to the sidecar. */
   get client(): Client {
     return this.#sessions.engine.client;
   }
 
+  /** Returns the session that the `Cookie` header names, or an empty one if there is none. */
   readonly getSession = async (
     cookieHeader?: string | null,
     options?: object,
@@ -88,8 +95,9 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
   };
 
   /**
-   * Saves what this request has changed, and returns the value for `Set-Cookie`. That is empty, and
-   * so ignored by browsers, if the session has ended: its id must not replace that of a later login.
+   * Saves this request's changes, and returns the value for `Set-Cookie`. If the session has ended,
+   * it returns an empty string, which browsers ignore, so that the cookie of a later login
+   * survives.
    */
   readonly commitSession = async (
     session: Session<Data, Flash>,
@@ -112,6 +120,7 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
     return hasEnded ? "" : this.#cookie.serialize(id, options);
   };
 
+  /** Ends the session, and returns a `Set-Cookie` value that removes the cookie. */
   readonly destroySession = async (
     session: Session<Data, Flash>,
     options?: CommitOptions,
@@ -120,7 +129,9 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
     return this.#cookie.serialize("", { ...options, maxAge: undefined, expires: new Date(0) });
   };
 
-  /** Gives the session a new id, against session fixation. Call it at a login, and commit then. */
+  /**
+   * Gives the session a new id to prevent session fixation. Call it at login, then `commitSession`.
+   */
   readonly regenerateSession = async (session: Session<Data, Flash>): Promise<void> => {
     const opened = await this.#openedOf(session);
     await opened.regenerate();
@@ -128,8 +139,8 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
   };
 
   /**
-   * "Log out everywhere": ends all sessions that the option `owner` says are this user's, on all
-   * nodes, but for the one whose id is `except`.
+   * Logs a user out everywhere: ends the user's sessions on all nodes, apart from the one whose id
+   * is `except`. It needs the store's `owner` option.
    */
   readonly destroyAll = (
     owner: string | number,

@@ -21,8 +21,8 @@ export interface RequestSessionOptions<Values = AnyData>
   extends SharedOptions,
     Pick<StoreOptions, "idleMs" | "onUnavailable"> {
   /**
-   * Returns the user of a session, or nothing for a guest. With it `destroyAll` finds a user's
-   * sessions, and a login of another user keeps nothing of the first.
+   * Returns the id of a session's user, or nothing for a guest. It lets `destroyAll` find a user's
+   * sessions, and makes a login as another user discard the previous user's data.
    */
   readonly owner?: OwnerOf<string extends keyof Values ? AnyData : Partial<Values>> | undefined;
 }

@@ -9,7 +9,9 @@ export interface SharedOptions
     StoreOptions,
     "socket" | "timeoutMs" | "nearCache" | "tokenPrefix" | "client" | "prefix"
   > {
-  /** A save waits for "all" nodes in reach (default), or only for the "local" sidecar. */
+  /**
+   * Whether a save waits for "all" reachable nodes (the default), or only for the "local" sidecar.
+   */
   readonly consistency?: "all" | "local" | undefined;
 }
 

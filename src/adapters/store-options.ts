@@ -11,26 +11,29 @@ import {
 import type { ConsistencyOptions } from "./consistency.ts";
 import { durationMsMax } from "./cookie-session.ts";
 
-/** Options that the stores of all frameworks have, besides those of their client. */
+/** Options of the Express, Fastify and Koa stores, including those of their client. */
 export interface StoreOptions extends ClientOptions, ConsistencyOptions {
-  /** A client to share; the store does not close it, and the client's options are its own then. */
+  /**
+   * An existing client to use. The store does not close it, and ignores client options such as
+   * `socket` and `timeoutMs`.
+   */
   readonly client?: Client | undefined;
-  /** Put before each session id; several apps may then share one cluster. Empty by default. */
+  /** A prefix for session ids, so that several apps can share a cluster. Empty by default. */
   readonly prefix?: string | undefined;
   /**
-   * How long an unused session lives whose cookie does not say: milliseconds, or a text such as
-   * "30m"; 0: for ever. One day by default.
+   * The idle timeout of a session whose cookie has no lifetime: milliseconds, or a string such as
+   * "30m". 0 means no limit. Defaults to one day.
    */
   readonly idleMs?: Duration | undefined;
   /**
-   * When the sidecar cannot be reached or does not answer in time: the request fails with the coded
-   * error (default), or goes on with an empty session that is not saved and leaves the browser's
-   * cookie as it is. Destroying a session fails with either.
+   * Decides what happens if the sidecar does not answer. With "error" (the default), the request
+   * fails with a `SessioncastError`. With "no-session", it continues with an empty session that is
+   * not saved, and the browser keeps its cookie. Destroying a session fails with either setting.
    */
   readonly onUnavailable?: "error" | "no-session" | undefined;
   /**
-   * Whose a session is, for `destroyAll`: the user's id, or nothing while nobody has logged in. For
-   * instance `(session) => session.passport?.user`.
+   * Returns the id of a session's user, or nothing for a guest. `destroyAll` needs it. Example:
+   * `(session) => session.passport?.user`.
    */
   // biome-ignore lint/suspicious/noExplicitAny: what a session looks like only the app knows
   readonly owner?: ((session: any) => string | number | null | undefined) | undefined;

@@ -6,10 +6,14 @@ import { join } from "node:path";
 import { unavailable } from "../client/errors.ts";
 
 export interface TestSidecar {
+  /** The path of the socket for sessioncast's client and stores. */
   readonly socket: string;
-  /** The socket for clients of Redis. */
+  /** The path of the socket for Redis clients. */
   readonly redisSocket: string;
-  /** Ends the sidecar and its sessions. It may be passed on by itself, as in `afterAll(sidecar.stop)`. */
+  /**
+   * Stops the sidecar and discards its sessions. It needs no `this`: `afterAll(sidecar.stop)`
+   * works.
+   */
   readonly stop: () => Promise<void>;
 }
 
@@ -19,9 +23,9 @@ export type TestContext =
   | { onTestFinished(hook: () => Promise<void>): unknown };
 
 /**
- * Starts a sidecar that shares nothing with any other, and resolves when it is ready. Stores and
- * clients without the option `socket` use it until it stops: with the test if that is given, by
- * `stop`, or when this process ends.
+ * Starts an isolated sidecar, and resolves when it is ready. Stores and clients use it unless they
+ * have a `socket` option. It stops when the given test ends, `stop` is called, or this process
+ * exits.
  */
 export async function startTestSidecar(test?: TestContext): Promise<TestSidecar> {
   const directory = mkdtempSync(join(tmpdir(), "sessioncast-test-"));

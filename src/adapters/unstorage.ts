@@ -5,13 +5,13 @@ import { type SharedOptions, sharedEngine } from "./shared-engine.ts";
 import type { StoreOptions } from "./store-options.ts";
 
 export interface SessioncastDriverOptions extends SharedOptions, Pick<StoreOptions, "idleMs"> {
-  /** Seconds that an item lives after a write. By default it lives until it is unused for `idleMs`. */
+  /** Seconds from an item's last write until it expires. Without it, `idleMs` applies. */
   readonly ttl?: number | undefined;
   /** Lets a removed key be written again, as caches need. A slow request can then undo a logout. */
   readonly reuseKeys?: boolean | undefined;
 }
 
-/** The parts of unstorage's `Driver` that this one has. */
+/** The subset of unstorage's `Driver` that this driver implements. */
 export interface SessioncastDriver {
   readonly name: string;
   readonly options: SessioncastDriverOptions;
@@ -29,7 +29,7 @@ const droppedWarning =
   `${place} has dropped a write to a removed key, so that a slow request cannot undo a logout: ` +
   "if these keys are not ids of sessions, set reuseKeys to true";
 
-/** A driver for unstorage, in which Astro and Nuxt keep their sessions. */
+/** Returns an unstorage driver, which Astro and Nuxt can use for their sessions. */
 export function sessioncastDriver(options: SessioncastDriverOptions = {}): SessioncastDriver {
   // Nitro also passes the name under which it has loaded the driver.
   const withPrefix = { ...options, driver: undefined, prefix: options?.prefix ?? "unstorage:" };

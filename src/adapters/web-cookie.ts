@@ -8,11 +8,14 @@ import type { CookieAttributes, Exchange } from "./web-exchange.ts";
 export interface CookieOptions {
   /** "sessioncast.id" by default. */
   readonly name?: string | undefined;
-  /** Seconds from the login until cookie and session end. By default the cookie ends with the browser. */
+  /**
+   * Seconds from login until the cookie and the session expire. By default the cookie lasts until
+   * the browser closes.
+   */
   readonly maxAge?: number | undefined;
-  /** With it `maxAge` counts from the last request, so that active users stay logged in. */
+  /** Counts `maxAge` from the last request, so that active users stay logged in. */
   readonly rolling?: boolean | undefined;
-  /** True by default, unless NODE_ENV is "development". */
+  /** Sends the cookie only over HTTPS. Defaults to true, unless NODE_ENV is "development". */
   readonly secure?: boolean | undefined;
   /** "lax" by default. */
   readonly sameSite?: "lax" | "strict" | "none" | undefined;

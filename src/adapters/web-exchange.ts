@@ -12,7 +12,10 @@ export interface CookieAttributes {
   readonly partitioned?: boolean;
 }
 
-/** What `await cookies()` of Next.js, `event.cookies` of SvelteKit and `Astro.cookies` have in common. */
+/**
+ * A cookies object, such as Next.js's `await cookies()`, SvelteKit's `event.cookies` or
+ * `Astro.cookies`.
+ */
 export interface Cookies {
   get(name: string): string | { readonly value: string } | undefined;
   set(name: string, value: string, attributes: CookieAttributes): unknown;

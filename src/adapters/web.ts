@@ -21,27 +21,32 @@ export type { CookieOptions } from "./web-cookie.ts";
 export type { Cookies } from "./web-exchange.ts";
 
 export interface SessioncastStoreOptions<Data = AnyData> extends RequestSessionOptions<Data> {
+  /** The name and attributes of the session cookie. */
   readonly cookie?: CookieOptions | undefined;
 }
 
 export interface LoginOptions {
   /**
-   * "Remember me": seconds for this login, in place of `cookie.maxAge` and `idleMs`. With null the
-   * cookie ends with the browser.
+   * The lifetime of this login in seconds, for "remember me". It overrides `cookie.maxAge` and
+   * `idleMs`. With null, the cookie lasts until the browser closes.
    */
   readonly maxAge?: number | null | undefined;
 }
 
-/** The session of one request. Its methods resolve when every node in reach has the change. */
+/**
+ * The session of one request. By default its methods resolve once all reachable nodes have the
+ * change.
+ */
 export interface WebSession<Data extends object = Record<string, unknown>> {
-  /** Undefined until the session is stored. */
+  /** The session id, or undefined until the session is first stored. */
   readonly id: string | undefined;
+  /** The session's values. Call `save()` after changing them, unless Hono's middleware does so. */
   readonly data: Partial<Data>;
   /** Stores the top-level keys of `data` that this request has changed. An empty new session is not stored. */
   save(): Promise<void>;
   /**
-   * Gives the session a new id, against session fixation, and saves it with these values added. If
-   * the option `owner` says that it was another user's, nothing of that user stays.
+   * Gives the session a new id to prevent session fixation, adds these values and saves. If the
+   * `owner` option shows that the session belonged to another user, that user's data is discarded.
    */
   login(values: Partial<Data>, options?: LoginOptions): Promise<void>;
   /** Ends the session, empties `data` and removes the cookie. */
@@ -49,8 +54,11 @@ export interface WebSession<Data extends object = Record<string, unknown>> {
 }
 
 /**
- * Sessions for frameworks that have no store interface, such as Next.js and SvelteKit. Emits
- * `unavailable` and `dropped` (see `SessionEngine`).
+ * A session store for frameworks without a store interface, such as Next.js and SvelteKit.
+ *
+ * With `onUnavailable: "no-session"`, it emits:
+ * - `unavailable` when a request continues without its session;
+ * - `dropped` when a request continues although its changes could not be saved.
  */
 export class SessioncastStore<Data extends object = Record<string, unknown>> extends EventEmitter {
   readonly #sessions: RequestSessions;
@@ -62,13 +70,15 @@ export class SessioncastStore<Data extends object = Record<string, unknown>> ext
     this.#cookie = new SessionCookie(options.cookie);
   }
 
+  /** The client through which this store talks to the sidecar. */
   get client(): Client {
     return this.#sessions.engine.client;
   }
 
   /**
-   * Loads the session of a request. It takes the cookies of a framework, the event of SvelteKit or
-   * h3, or a request. A request needs its response, or the `Headers` of that, to set a cookie.
+   * Returns the session of a request. Pass a framework's cookies object, a SvelteKit or h3 event,
+   * or a request. With a request, also pass the response or its `Headers`, so that a cookie can be
+   * set.
    */
   async open(from: SessionSource, to?: ResponseHeaders | NodeResponse): Promise<WebSession<Data>> {
     const exchange = exchangeOf(from, to);
@@ -77,8 +87,8 @@ export class SessioncastStore<Data extends object = Record<string, unknown>> ext
   }
 
   /**
-   * "Log out everywhere": ends all sessions that the option `owner` says are this user's, on all
-   * nodes, but for the one whose id is `except`.
+   * Logs a user out everywhere: ends the user's sessions on all nodes, apart from the one whose id
+   * is `except`. It needs the store's `owner` option.
    */
   destroyAll(
     owner: string | number,

@@ -90,10 +90,11 @@ const noOptions = {};
 const getNames = ["atLeast", "mutable"];
 
 /**
- * Sessions, as the sidecar of this host holds them. Methods reject with a `SessioncastError`.
+ * Reads and writes sessions through the local sidecar. Methods reject with a `SessioncastError`.
+ * Plain writes do not wait for other nodes unless you pass `ack`.
  *
- * Emits `connect` when the sidecar has answered, and `disconnect` when the connection broke or the
- * first attempt failed; in between the client tries again by itself.
+ * Emits `connect` when the sidecar answers, and `disconnect` when the connection is lost or the
+ * first attempt fails. The client reconnects automatically.
  */
 export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   readonly #connection: Connection;
@@ -125,24 +126,25 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     });
   }
 
-  /** How the near cache does; undefined: there is none. */
+  /** The near cache's statistics, or undefined if the client has no near cache. */
   get nearCacheStats(): NearCacheStats | undefined {
     return this.#near?.stats;
   }
 
-  /** Resolves when the sidecar has answered; rejects when the attempt to reach it fails. */
+  /** Resolves when the sidecar answers, and rejects if the connection attempt fails. */
   ready(): Promise<void> {
     return this.#connection.ready();
   }
 
-  /** Rejects with SESSIONCAST_CONFLICT while a session of this id is alive. */
+  /** Creates a session. Rejects with SESSIONCAST_CONFLICT if a live session has this id. */
   async create(id: string, attributes: object, options: CreateOptions = {}): Promise<WriteResult> {
     return this.#store(Verb.create, { id, attributes, options });
   }
 
   /**
-   * Undefined: there is none (any more). Rejects with SESSIONCAST_BEHIND when the write that
-   * `atLeast` names has neither arrived at this node in time nor could be fetched.
+   * Returns the session, or undefined if it does not exist or has expired. Does not reset the idle
+   * timeout. Rejects with SESSIONCAST_BEHIND if this node cannot get the write named by `atLeast`
+   * in time.
    */
   get<T extends object = Record<string, unknown>>(
     id: string,
@@ -159,7 +161,9 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     }
   }
 
-  /** What `get` would give without asking the sidecar, at once; undefined: it would ask. */
+  /**
+   * Returns the session from the near cache, or undefined if `get` would have to ask the sidecar.
+   */
   peek<T extends object = Record<string, unknown>>(
     id: string,
     { atLeast, mutable = false }: GetOptions = noOptions,
@@ -169,8 +173,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   }
 
   /**
-   * Replaces all attributes, or starts the session. Not applied: a session of this id was
-   * destroyed, and stays so; only `create` starts it anew.
+   * Replaces all attributes, or creates the session. If the session was destroyed, nothing is
+   * stored and `applied` is false: only `create` can reuse its id.
    */
   async set(id: string, attributes: object, options: SessionOptions = {}): Promise<WriteResult> {
     const result = await this.#store(Verb.set, { id, attributes, options });
@@ -183,7 +187,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     return this.#write([id], encodePatch, patch, patch.set);
   }
 
-  /** Counts as a use of the session. */
+  /** Resets the session's idle timeout, and changes it if `idleMs` is given. */
   async touch(id: string, options: TouchOptions = {}): Promise<WriteResult> {
     const touch = touchRequest(id, options, this.#timeoutMs);
     // A copy shows an end that is too early then, and is not used beyond it.
@@ -191,7 +195,10 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     return this.#write(changed, encodeTouch, touch);
   }
 
-  /** Also ends one that has yet to arrive here. Not applied: this node knew of no such session. */
+  /**
+   * Ends a session on all nodes, even if it has not reached this node yet. `applied` is false if
+   * this node did not know the session.
+   */
   async destroy(id: string, options: AckOptions = {}): Promise<WriteResult> {
     requireId(id);
     const destroy = { id, ack: ackRequest("destroy()", options, this.#timeoutMs) };
@@ -199,9 +206,9 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   }
 
   /**
-   * Moves a session to another id: whoever knew the old one has nothing any more, the defence
-   * against session fixation at a login. Not applied: none has arrived here, and one on its way
-   * stays as it is. Rejects with SESSIONCAST_CONFLICT while a session of the new id is alive.
+   * Moves a session to a new id and invalidates the old one. Call it at login to prevent session
+   * fixation. If the session has not reached this node, it is unchanged and `applied` is false.
+   * Rejects with SESSIONCAST_CONFLICT if a live session has the new id.
    */
   async rotate(id: string, newId: string, options: AckOptions = {}): Promise<WriteResult> {
     requireId(id);
@@ -211,8 +218,9 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   }
 
   /**
-   * "Log out everywhere": ends all sessions of an owner, or all but one, also those on their way.
-   * Rejects with SESSIONCAST_UNAVAILABLE while the sidecar, just started, does not know them all.
+   * Logs a user out everywhere: ends all sessions of `owner` other than `except`, including those
+   * that have not reached this node yet. Rejects with SESSIONCAST_UNAVAILABLE while a sidecar that
+   * has just started is still fetching sessions.
    */
   async destroyAll(options: DestroyAllOptions): Promise<DestroyAllResult> {
     const request = destroyAllRequest(options, this.#timeoutMs);
@@ -227,8 +235,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   }
 
   /**
-   * Adds to a whole number in a session, atomically in the cluster, and returns the sum. A missing
-   * attribute counts as 0, and a missing session is started.
+   * Adds to an integer attribute, atomically across the cluster, and returns the new value. A
+   * missing attribute counts as 0, and a missing session is created.
    */
   async increment(id: string, name: string, options: IncrementOptions = {}): Promise<number> {
     const request = incrementRequest(id, name, options);
@@ -236,7 +244,10 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     return this.#atomically(id, encode, decodeCountReply);
   }
 
-  /** Returns a session and destroys it. Of all callers in the cluster, only one gets it. */
+  /**
+   * Returns a session and destroys it, atomically across the cluster. Only one caller gets the
+   * session, and the others get undefined.
+   */
   async take<T extends object = Record<string, unknown>>(
     id: string,
   ): Promise<Session<T> | undefined> {
@@ -245,15 +256,16 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     return this.#atomically(id, encode, (reader) => decodeSession(id, reader) as Session<T>);
   }
 
-  /** Takes a lock for the whole cluster. Undefined: another holder has it. */
+  /** Acquires a cluster-wide lock and returns it, or returns undefined if it is already held. */
   lock(name: string, options: LockOptions = {}): Promise<Lock | undefined> {
     return acquireLock(this.#sendLock, name, options);
   }
 
   /**
-   * Waits for a lock, runs `work`, and releases the lock. It is extended for as long as the work
-   * takes; `signal` aborts if it is lost all the same. Rejects with SESSIONCAST_CONFLICT if it is
-   * not to be had, and with SESSIONCAST_UNCERTAIN if it was lost before the work was done.
+   * Waits for a lock, runs `work`, releases the lock, and returns the result of `work`. The lock is
+   * extended while `work` runs, and `signal` aborts if it is lost anyway. Rejects with
+   * SESSIONCAST_CONFLICT if the lock is still held after `waitMs`, and with SESSIONCAST_UNCERTAIN
+   * if it was lost before `work` finished.
    */
   withLock<T>(
     name: string,
@@ -264,38 +276,45 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   }
 
   /**
-   * Returns a new random token, for which `verify` gives the attributes until `lifetime` is over
-   * (0: until it is revoked), however often it is used.
+   * Returns a new random bearer token with these attributes. It is valid for `lifetime`, however
+   * often it is used. A lifetime of 0 means until it is revoked.
    */
   issue(attributes: object, lifetime: Duration, options: TokenOptions = {}): Promise<string> {
     return this.#tokens.issue(attributes, lifetime, options);
   }
 
-  /** What belongs to a token; undefined: it is unknown, over or revoked. */
+  /** Returns the token's session, or undefined if the token is unknown, expired or revoked. */
   verify<T extends object = Record<string, unknown>>(
     token: string,
   ): Promise<Session<T> | undefined> {
     return this.#tokens.verify(token);
   }
 
-  /** Returns a new token for the same attributes; undefined: the old one did not count any more. */
+  /**
+   * Returns a new token with the same attributes, or undefined if the old one is no longer valid.
+   * The old token stays valid for `graceMs`.
+   */
   renew(token: string, lifetime: Duration, options: RenewOptions = {}) {
     return this.#tokens.renew(token, lifetime, options);
   }
 
+  /** Invalidates a token. By default it waits for all reachable nodes. */
   revoke(token: string, options: AckOptions = {}): Promise<WriteResult> {
     return this.#tokens.revoke(token, options);
   }
 
   /**
-   * Tells of changes of sessions, also of those that arrive from other nodes, until it is closed or
-   * the client is. When the connection breaks it is set up again, and `missed` is told.
+   * Reports changes to sessions, made on any node, until the watch or the client is closed. After a
+   * reconnect the watch resumes, and first reports `missed`.
    */
   async watch(options: WatchOptions, listener: (event: SessionEvent) => void): Promise<Watch> {
     return this.#watches.add(this.#connection, watchedPrefix(options, listener), listener);
   }
 
-  /** A page of the sessions of this node, in the order of their ids. Rejects as `destroyAll`. */
+  /**
+   * Returns a page of this node's sessions, sorted by id. Rejects with SESSIONCAST_UNAVAILABLE
+   * while a sidecar that has just started is still fetching sessions.
+   */
   async list(options: ListOptions = {}): Promise<SessionList> {
     const request = listRequest(options);
     const page = await this.#connection.request(
@@ -309,7 +328,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     return page.cursor === "" ? { sessions } : { sessions, cursor: page.cursor };
   }
 
-  /** How many sessions are alive. Rejects as `destroyAll` does. */
+  /** Returns the number of live sessions. Rejects in the same cases as `list`. */
   count(): Promise<number> {
     return this.#connection.request(
       (writer, requestId) => encodePlain(writer, requestId, Verb.count),
@@ -317,7 +336,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     );
   }
 
-  /** What the sidecar counts about itself; the keys depend on its version. */
+  /** Returns the sidecar's statistics. The keys depend on its version. */
   stats(): Promise<Record<string, unknown>> {
     return this.#connection.request(
       (writer, requestId) => encodePlain(writer, requestId, Verb.stats),
@@ -326,8 +345,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   }
 
   /**
-   * Has the sidecar read its key file again, as SIGHUP does. Rejects with SESSIONCAST_KEYS, and a
-   * text for whoever runs it, when the file cannot be used; the keys are as they were then.
+   * Makes the sidecar reload its key file, as SIGHUP does, and returns the keys' fingerprints. If
+   * the file is unusable, it rejects with SESSIONCAST_KEYS and the sidecar keeps its previous keys.
    */
   async reloadKeys(): Promise<KeyNames> {
     const { uses, opens } = await this.#connection.request(
@@ -337,6 +356,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     return { uses: String(uses), opens: Array.isArray(opens) ? opens.map(String) : [] };
   }
 
+  /** Resolves when the sidecar has answered an empty request. */
   ping(): Promise<void> {
     return this.#connection.request(
       (writer, requestId) => encodePlain(writer, requestId, Verb.ping),
@@ -344,7 +364,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
     );
   }
 
-  /** Who the sidecar is, and what state it is in now. */
+  /** Returns the sidecar's identity, version and current state. */
   async hello(): Promise<SidecarInfo> {
     const report = await this.#connection.request(encodeHello, decodeReport);
     return {
@@ -358,8 +378,8 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   }
 
   /**
-   * Rejects what is in flight with SESSIONCAST_CLOSED, and resolves when `disconnect` has been
-   * told. Calling it again does no harm.
+   * Closes the connection, and rejects pending requests with SESSIONCAST_CLOSED. Resolves after
+   * `disconnect` has been emitted. It is safe to call more than once.
    */
   close(): Promise<void> {
     this.#closing ??= new Promise((resolve) => {
@@ -468,7 +488,7 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
   }
 }
 
-/** Does not connect before it is used. For adapters, which are made before the app runs. */
+/** Returns a client that connects on first use, for apps that may start before their sidecar. */
 export function createClient(options: ClientOptions = {}): Client {
   checkNames("the client", options, clientOptionNames);
   return new Client(options);

@@ -11,8 +11,9 @@ export type { Session } from "./session.ts";
 export type { SessionEvent, Watch } from "./watches.ts";
 
 /**
- * Connects to the sidecar of this host. Rejects with SESSIONCAST_UNAVAILABLE when none answers
- * within `timeoutMs`, and with SESSIONCAST_PROTOCOL when one answers that speaks another version.
+ * Returns a client that is connected to the local sidecar. Rejects with SESSIONCAST_UNAVAILABLE if
+ * no sidecar answers within `timeoutMs`, and with SESSIONCAST_PROTOCOL if its protocol version is
+ * incompatible.
  */
 export async function connect(options: ClientOptions = {}): Promise<Client> {
   const client = createClient(options);

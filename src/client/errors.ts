@@ -2,25 +2,27 @@ import { traceOf } from "../base/error-trace.ts";
 import { ErrorCode } from "../local/protocol/messages.ts";
 
 /**
- * - `SESSIONCAST_INVALID`: an argument is not allowed, or a value cannot be packed or unpacked;
- * - `SESSIONCAST_CONFLICT`: `create` of a session that is alive, `rotate` to one, or `ifStamp` of a
- *   session that was written since;
- * - `SESSIONCAST_TOO_LARGE`: the session, or what was to be sent, is too large;
- * - `SESSIONCAST_BEHIND`: the write that `atLeast` names did not come in time;
- * - `SESSIONCAST_FORBIDDEN`: this is the stats socket, which tells of no sessions;
- * - `SESSIONCAST_KEYS`: the key file cannot be used, and the keys are as they were;
- * - `SESSIONCAST_PROTOCOL`: client and sidecar do not understand each other;
- * - `SESSIONCAST_UNAVAILABLE`: no sidecar, or the connection broke. A write may have been done;
- * - `SESSIONCAST_TIMEOUT`: no answer in time. A write may have been done, or be done yet;
- * - `SESSIONCAST_NOT_DONE`: an atomic call has changed nothing, and may be repeated;
- * - `SESSIONCAST_UNCERTAIN`: an atomic call may or may not have been done;
+ * - `SESSIONCAST_INVALID`: an argument is invalid, or a value cannot be encoded or decoded.
+ * - `SESSIONCAST_CONFLICT`: `create` or `rotate` found a live session, there is a later write than
+ *   `ifStamp`, or `withLock` timed out waiting.
+ * - `SESSIONCAST_TOO_LARGE`: the session or the request exceeds a limit.
+ * - `SESSIONCAST_BEHIND`: the write named by `atLeast` did not arrive in time.
+ * - `SESSIONCAST_FORBIDDEN`: this is the monitoring socket, which gives no access to sessions.
+ * - `SESSIONCAST_KEYS`: the key file is unusable, and the sidecar keeps its previous keys.
+ * - `SESSIONCAST_PROTOCOL`: client and sidecar are incompatible.
+ * - `SESSIONCAST_UNAVAILABLE`: no sidecar answers, it cannot answer yet, or the connection was
+ *   lost. A write may have taken effect.
+ * - `SESSIONCAST_TIMEOUT`: no reply came in time. A write may have taken effect, or may still do
+ *   so.
+ * - `SESSIONCAST_NOT_DONE`: an atomic call changed nothing, and is safe to retry.
+ * - `SESSIONCAST_UNCERTAIN`: an atomic call may or may not have taken effect.
  * - `SESSIONCAST_CLOSED`: `close()` was called.
  */
 export type SessioncastErrorCode = ErrorCode | "SESSIONCAST_TIMEOUT" | "SESSIONCAST_CLOSED";
 
 const codesOfSidecar: readonly string[] = Object.values(ErrorCode);
 
-/** What every method of the client rejects with. Messages never hold session ids or values. */
+/** The error that client methods reject with. Messages never contain session ids or values. */
 export class SessioncastError extends Error {
   override name = "SessioncastError";
   readonly code: SessioncastErrorCode;
@@ -36,7 +38,9 @@ export class SessioncastError extends Error {
   }
 }
 
-/** Whether the sidecar, or what it needs, did not answer. An app then answers with 503. */
+/**
+ * Returns true if the sidecar, or a service that it needs, did not answer. Respond with 503 then.
+ */
 export function isUnavailable(error: unknown): error is SessioncastError {
   const code = error instanceof SessioncastError ? error.code : undefined;
   return code === "SESSIONCAST_UNAVAILABLE" || code === "SESSIONCAST_TIMEOUT";

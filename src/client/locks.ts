@@ -11,11 +11,17 @@ import { requireText } from "./request-arguments.ts";
 import { packAttributes } from "./values.ts";
 
 export interface Lock {
-  /** Aborts when the lock has run out or was released, by the clock of this process. */
+  /** Aborts when the lock is released or lost, or expires by this process's clock. */
   readonly signal: AbortSignal;
-  /** Lets the lock last this long from now, or as long as at first. False: it is lost already. */
+  /**
+   * Resets the lock's TTL to `ttlMs`, by default its original TTL. Returns true on success, or
+   * false if the lock is already lost.
+   */
   extend(ttlMs?: Duration): Promise<boolean>;
-  /** False: the lock was lost or released before. Another holder's lock stays as it is. */
+  /**
+   * Releases the lock. Returns true on success, or false if it was already lost or released. It
+   * never affects another holder's lock.
+   */
   release(): Promise<boolean>;
 }
 
@@ -24,7 +30,7 @@ type Send = (request: Omit<LockRequest, "requestId">) => Promise<boolean>;
 const idPrefix = "lock:";
 const ttlBounds = { min: 1, max: limits.timerMsMax };
 
-/** Returns undefined if another holder has kept the lock for all of `waitMs`. */
+/** Returns the lock, or undefined if it is still held after `waitMs`. */
 export async function acquireLock(
   send: Send,
   name: string,

@@ -5,13 +5,17 @@ import { checkNames, countOption, type Size, sizeOption } from "./option-values.
 import { decodeSession, type Session } from "./session.ts";
 
 export interface NearCacheOptions {
-  /** How many sessions at most. */
+  /** The maximum number of cached sessions. */
   readonly maxCount: number;
-  /** Their octets at most, as the sidecar sends them. */
+  /**
+   * The cache's maximum size, based on the sessions' encoded size: bytes, or a string such as
+   * "50MB".
+   */
   readonly maxBytes: Size;
 }
 
 export interface NearCacheStats {
+  /** Reads that the cache answered. */
   readonly hits: number;
   /** Reads that the sidecar answered. */
   readonly misses: number;

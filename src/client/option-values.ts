@@ -7,9 +7,9 @@ import { invalid, type SessioncastError } from "./errors.ts";
 import { limits } from "./limits.ts";
 
 /**
- * Options as people type them, of the client and of the frameworks' stores. What was never of use
- * throws and names the option, what came and what is meant. What an older version ignored while the
- * app ran is warned of, once, so that the app goes on running.
+ * Validates the options of the client and the stores. A value that never worked throws an error
+ * that names the option, the value and the expected form. Input that an earlier release ignored
+ * causes one warning instead, so that existing apps keep running.
  */
 
 /** Of `ClientOptions`, for those who have others besides. */
@@ -20,10 +20,10 @@ export const clientOptionNames: readonly string[] = [
   "tokenPrefix",
 ];
 
-/** A number of milliseconds, or a text: `"1000"`, `"30m"`, `"1.5 hours"`. */
+/** A number of milliseconds, or a string such as `"1000"`, `"30m"` or `"1.5 hours"`. */
 export type Duration = number | string;
 
-/** A number of octets, or a text: `"64MB"`. */
+/** A number of bytes, or a string such as `"64MB"`. */
 export type Size = number | string;
 
 export interface Bounds {
@@ -34,7 +34,7 @@ export interface Bounds {
 const anyDuration: Bounds = { min: 0, max: protocolLimits.durationMsMax };
 const shownCharactersMax = 40;
 
-/** What other libraries call what is ours under another name. */
+/** Option names of other libraries, mapped to ours for "did you mean" hints. */
 const namesElsewhere: Readonly<Record<string, string>> = {
   ttl: "idleMs",
   maxAge: "idleMs",
@@ -61,7 +61,7 @@ export function countOption(name: string, value: unknown, bounds: Bounds): numbe
   throw wrongOption(name, value, `a whole number from ${bounds.min} to ${bounds.max}`);
 }
 
-/** Returns octets. */
+/** Returns a number of bytes. */
 export function sizeOption(name: string, value: unknown): number {
   const bytes = asNumber(value, parseSize);
   if (isWithin(bytes, { min: 1, max: Number.MAX_SAFE_INTEGER })) return bytes;

@@ -4,156 +4,167 @@ import type { NearCacheOptions } from "./near-cache.ts";
 import type { Duration } from "./option-values.ts";
 
 export interface ClientOptions {
-  /** Path of the sidecar's Unix socket; by default where sidecars listen by default. */
+  /** The path of the sidecar's Unix socket. Defaults to SESSIONCAST_SOCKET, or else is detected. */
   readonly socket?: string | undefined;
-  /** How long a request may take before it rejects; 1000 by default. */
+  /** The timeout of each request. Defaults to 1000 ms. */
   readonly timeoutMs?: Duration | undefined;
-  /** Keeps copies of sessions in this process, and freezes what `get` returns. Off by default. */
+  /** Caches sessions in this process. `get` then returns frozen objects. Off by default. */
   readonly nearCache?: NearCacheOptions | undefined;
-  /** Of the ids of tokens: apps that share a cluster take each other's tokens if it is the same. */
+  /**
+   * The prefix of token ids. Defaults to "token:". Apps that share a cluster and use the same
+   * prefix accept each other's tokens.
+   */
   readonly tokenPrefix?: string | undefined;
 }
 
-/** 0: no limit. Left out: the sidecar's default, or unchanged. */
+/**
+ * 0 means no limit. If omitted, a new session gets the sidecar's default, and an existing one keeps
+ * its value.
+ */
 export interface LifetimeOptions {
-  /** How long the session lives unused. */
+  /** The idle timeout: the session expires after this long without a write or `touch`. */
   readonly idleMs?: Duration | undefined;
-  /** How long it lives at most. */
+  /** The maximum lifetime, counted from the session's creation. */
   readonly absoluteMs?: Duration | undefined;
 }
 
 /** Without `owner`, a new session has no owner and an existing one keeps its owner. */
 export interface OwnerOptions {
-  /** The user whose session it is, for `list` and `destroyAll`: 1 to 255 bytes of UTF-8. */
+  /** The session's user, for `list` and `destroyAll`: 1 to 255 bytes of UTF-8. */
   readonly owner?: string | undefined;
 }
 
-/** Writes are acknowledged when the local sidecar has them, unless more is asked for. */
+/** By default a write resolves once the local sidecar has it, without waiting for other nodes. */
 export interface AckOptions {
   /**
-   * Wait until so many other nodes have the write, or "all" that are in reach, or only the "local"
-   * sidecar. Calls for tokens wait for all by default.
+   * Which nodes must have the write before the call resolves: a number of other nodes, "all"
+   * reachable nodes, or only the "local" sidecar. Defaults to "local", and to "all" for tokens.
    */
   readonly ack?: number | "all" | "local" | undefined;
   /**
-   * But no longer than this; 500 by default, and less than the client's `timeoutMs`. With "all" it
-   * bounds only the time for which the write waits to be sent.
+   * The longest wait for `ack`, which must be less than the client's `timeoutMs`. Defaults to 500
+   * ms, or half of `timeoutMs` if that is less. With "all", it limits only the wait to send the
+   * write.
    */
   readonly ackTimeoutMs?: Duration | undefined;
 }
 
-/** Of `issue`. */
+/** Options of `issue`. */
 export interface TokenOptions extends OwnerOptions, AckOptions {}
 
 export interface RenewOptions extends AckOptions {
-  /** How long the old token still counts, for requests under way; 30 seconds by default. */
+  /** How long the old token stays valid, for requests in flight. Defaults to 30 seconds. */
   readonly graceMs?: Duration | undefined;
 }
 
-/** Of `create` and `set`. */
+/** Options of `create` and `set`. */
 export interface SessionOptions extends LifetimeOptions, OwnerOptions, AckOptions {}
 
 export interface AtomicOptions {
-  /** Checks and writes in one step for the whole cluster, and waits for all nodes. */
+  /** Checks and writes in one step across the cluster, and waits for all reachable nodes. */
   readonly atomic?: boolean | undefined;
 }
 
 export interface CreateOptions extends SessionOptions, AtomicOptions {}
 
-/** The lifetime is that of the session, if this call starts it. */
+/** Options of `increment`. The lifetime applies only if the call creates the session. */
 export interface IncrementOptions extends LifetimeOptions {
-  /** A whole number, which may be 0 or negative; 1 by default. */
+  /** The integer to add, which may be 0 or negative. Defaults to 1. */
   readonly by?: number | undefined;
 }
 
 export interface LockOptions {
   /** How long the lock lasts unless it is extended; 10 seconds by default. */
   readonly ttlMs?: Duration | undefined;
-  /** How long to wait for a lock that is taken: by default `lock` does not, `withLock` 10 seconds. */
+  /** How long to wait for a held lock. Defaults to 0 for `lock`, and 10 seconds for `withLock`. */
   readonly waitMs?: Duration | undefined;
 }
 
 export interface TouchOptions extends AckOptions {
-  /** How long the session lives unused from now on. */
+  /** The session's new idle timeout. */
   readonly idleMs?: Duration | undefined;
 }
 
 export interface WriteResult {
-  /** Whether there was such a session; of create and set: whether it is now stored. */
+  /** Whether the session existed. For `create` and `set`, whether it is now stored. */
   readonly applied: boolean;
   /**
-   * Only where `set` has stored nothing: a session of this id was destroyed, and stays so, that a
-   * slow request cannot undo a logout. `create` starts it anew.
+   * Present if `set` stored nothing because the session was destroyed. This keeps a slow request
+   * from undoing a logout. Use `create` to reuse the id.
    */
   readonly reason?: "destroyed";
-  /** Names this write, for `atLeast`; undefined: nothing had to be written. */
+  /** Identifies this write, for `atLeast`. It is undefined if nothing had to be written. */
   readonly stamp: string | undefined;
   /**
-   * With `ack`: how many other nodes have the write. Fewer than asked for when the time was over
-   * first; the write goes on its way all the same.
+   * The number of other nodes that have the write, if `ack` asked to wait for them. It is lower
+   * than requested if the wait timed out, but replication continues.
    */
   readonly confirmations: number | undefined;
 }
 
 export interface GetOptions {
-  /** The stamp of an earlier write, on whatever node: what is returned includes it. */
+  /** The stamp of an earlier write on any node. The result will include that write. */
   readonly atLeast?: string | undefined;
-  /** With a near cache: an object of the caller's own, that may be changed. */
+  /** With a near cache, returns a private copy that you may modify instead of a frozen object. */
   readonly mutable?: boolean | undefined;
 }
 
 export interface PatchOptions extends AckOptions, AtomicOptions {
+  /** The attributes to add or replace. */
   readonly set?: object | undefined;
+  /** The names of the attributes to remove. */
   readonly unset?: readonly string[] | string | undefined;
-  /** From now on the session is this user's; null: nobody's. */
+  /** The session's new owner, or null to remove the owner. */
   readonly owner?: string | null | undefined;
   /**
-   * The stamp that the session was read with: rejects with SESSIONCAST_CONFLICT, and writes
-   * nothing, when this node knows of a later write. Without `atomic`, writes of other nodes at the
-   * same moment are merged as ever.
+   * The stamp from an earlier read. If this node knows of a later write, the call writes nothing
+   * and rejects with SESSIONCAST_CONFLICT. Without `atomic`, concurrent writes on other nodes are
+   * not detected, and are merged as usual.
    */
   readonly ifStamp?: string | undefined;
 }
 
 export interface ListOptions {
-  /** Of the session ids wanted. */
+  /** Lists only sessions whose id starts with this prefix. */
   readonly prefix?: string | undefined;
-  /** Only sessions of this user. */
+  /** Lists only this user's sessions. */
   readonly owner?: string | undefined;
-  /** How many at most: 1 to 1000, which is the default. */
+  /** The page size, from 1 to 1000. Defaults to 1000. */
   readonly limit?: number | undefined;
-  /** From the page before. */
+  /** The `cursor` of the previous page. */
   readonly cursor?: string | undefined;
 }
 
 export interface SessionList {
   readonly sessions: readonly { readonly id: string; readonly expiresAt: number | undefined }[];
-  /** For the next page, which may be short or empty; left out: this was the last. */
+  /** Pass this to `list` for the next page, which may be short or empty. The last page has none. */
   readonly cursor?: string;
 }
 
 export interface DestroyAllOptions {
   readonly owner: string;
-  /** The id of a session that stays. */
+  /** The id of a session to keep. */
   readonly except?: string | undefined;
-  /** With "all" the call waits until every node in reach has ended the sessions. */
+  /** With "all", the call waits until all reachable nodes have ended the sessions. */
   readonly ack?: "all" | "local" | undefined;
 }
 
 export interface DestroyAllResult {
-  /** Without those that had yet to arrive on this node: they end when they do. */
+  /**
+   * The number of sessions ended here. Others are not counted, and end when they reach this node.
+   */
   readonly count: number;
-  /** Of the last of the destroys; undefined: there was nothing to destroy. */
+  /** The stamp of the last removal, or undefined if there was nothing to destroy. */
   readonly stamp: string | undefined;
   /**
-   * False: this node knows of sessions that it does not hold, for lack of room or since they are
-   * still on their way, and cannot tell whether some of them are this owner's.
+   * Whether this node could check every session. It is false if the node knows of sessions that it
+   * does not hold, because of its memory limit or because they have not arrived yet.
    */
   readonly complete: boolean;
 }
 
 export interface WatchOptions {
-  /** Of the session ids wanted; all by default. */
+  /** Reports only sessions whose id starts with this prefix. By default all are reported. */
   readonly prefix?: string | undefined;
 }
 

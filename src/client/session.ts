@@ -6,15 +6,15 @@ import { setOwn, unpackValue } from "./values.ts";
 export interface Session<T extends object = Record<string, unknown>> {
   readonly id: string;
   readonly attributes: T;
-  /** Names the latest write that this session holds; equal stamps mean equal content. */
+  /** Identifies the session's latest write. Equal stamps mean equal content. */
   readonly stamp: string;
-  /** Milliseconds since 1970; undefined: never. */
+  /** The expiry time in milliseconds since 1970, or undefined if the session never expires. */
   readonly expiresAt: number | undefined;
-  /** Whose session it is; undefined: nobody's. */
+  /** The session's user, or undefined if it has none. */
   readonly owner: string | undefined;
 }
 
-/** Undefined: there is no such session. */
+/** Returns the session, or undefined if the reply says that it does not exist. */
 export function decodeSession(id: string, reader: MsgpackReader): Session | undefined {
   const attributes: Record<string, unknown> = {};
   const reply = decodeGetReply(reader, (name, buffer, start, end) => {

@@ -8,17 +8,17 @@ import { SessioncastError } from "./errors.ts";
 import { limits } from "./limits.ts";
 
 /**
- * What became of a session, by a client of whatever node. `missed`: there was more than could be
- * told, because the connection broke or this process was too slow; `id` is empty then.
+ * A change to a session on any node. The type `missed`, with an empty `id`, means that events were
+ * lost because the connection broke or this process was too slow.
  */
 export interface SessionEvent {
   readonly type: "created" | "changed" | "destroyed" | "expired" | "missed";
   readonly id: string;
 }
 
-/** Keeps the process alive until it is closed, or the client is. */
+/** A subscription to changes. It keeps the process alive until it or its client is closed. */
 export interface Watch {
-  /** No event comes after it has resolved. */
+  /** Stops the watch. No event is delivered after this resolves. */
   close(): Promise<void>;
 }
 
