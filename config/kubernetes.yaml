@@ -111,7 +111,7 @@ spec:
             timeoutSeconds: 10
             failureThreshold: 3
           # Probes and commands are Node processes that count against the same limit.
-          # The CPU request covers about 100 saves per second in the whole cluster; see manual/sizing.md.
+          # The CPU request covers about 100 saves per second in the whole cluster; see manual/kubernetes.md.
           # A CPU limit would stall the sidecar, and with it each request of the app.
           resources:
             requests: { cpu: 100m, memory: 512Mi }
