@@ -78,7 +78,9 @@ test("with the manual's settings, PHP serves users in memory during an outage", 
   const node = await site.add({ SESSIONCAST_LOCAL_REDIS_SOCKET: socket }).start();
   await site.reaches(node);
   const [, ini = ""] =
-    /With phpredis.*?```ini\n(.*?)```/s.exec(readFileSync("src/local/redis/APPS.md", "utf8")) ?? [];
+    /With phpredis.*?```ini\n(.*?)```/s.exec(
+      readFileSync("config/manual/redis-clients.md", "utf8"),
+    ) ?? [];
   writeFileSync(join(directory, "php.ini"), ini.replace("/run/sessioncast/redis.sock", socket));
   const page = '<?php if (session_start()) echo ++$_SESSION["n"]; else http_response_code(503);';
   writeFileSync(join(directory, "index.php"), page);

@@ -300,7 +300,10 @@ describe("session libraries made for Redis", () => {
   });
 
   test("the manual names these libraries and no others", () => {
-    const page = readFileSync(new URL("../../../src/local/redis/APPS.md", import.meta.url), "utf8");
+    const page = readFileSync(
+      new URL("../../../config/manual/redis-clients.md", import.meta.url),
+      "utf8",
+    );
     const [, list = ""] = /\nThe tests use ([^.]*)\./.exec(page) ?? [];
     const named = list.replaceAll("\n", " ").split("; ");
     assert.deepEqual(named.sort(), subjects.map(({ name }) => name).sort());

@@ -65,7 +65,7 @@ test("without the package known scripts run, and others name what to install", a
 });
 
 test("the image and the manual install the version of Lua that the sidecar accepts", () => {
-  for (const file of ["config/Dockerfile", "src/local/redis/README.md"]) {
+  for (const file of ["config/Dockerfile", "config/manual/reference/redis-commands.md"]) {
     const named = readFileSync(join(ownCheckout, file), "utf8").match(/wasmoon@[\d.]*\d/g);
     assert.deepEqual(new Set(named), new Set([luaPackage]), file);
   }

@@ -21,7 +21,7 @@ const meetMs = 3_000;
 
 /**
  * Tells by what has happened to datagrams and processes, and not by what nodes believe, where the
- * promises of config/CONSISTENCY.md end.
+ * promises of config/manual/guarantees.md end.
  */
 export class InReach {
   readonly #shell: InReachShell;

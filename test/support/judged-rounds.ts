@@ -1,4 +1,4 @@
-/** Judges promises of config/CONSISTENCY.md that hold only while the nodes are in reach. */
+/** Judges promises of config/manual/guarantees.md that hold only while the nodes are in reach. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { inspect, isDeepStrictEqual } from "node:util";

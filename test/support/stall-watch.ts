@@ -3,7 +3,7 @@ import { connect, type Socket } from "node:net";
 import type { RedisSite } from "./redis-site.ts";
 import { eventually, type SidecarProcess } from "./sidecar-process.ts";
 
-/** By config/CONSISTENCY.md a node is out of reach if it reads no datagram for this long. */
+/** By config/manual/guarantees.md a node is out of reach if it reads no datagram for this long. */
 const stallMs = 150;
 /** The manual gives nodes 3 s to find each other. After a mere stall they need much less. */
 const aftermathMs = 1_000;

@@ -30,7 +30,7 @@ export function withoutPorcupine(): string | false {
   return status === 0 ? false : "Go is not installed, or cannot fetch Porcupine";
 }
 
-/** What a judge has found. The excuses are those of config/CONSISTENCY.md for nodes out of reach. */
+/** A judge's findings. config/manual/guarantees.md names the excuses for unreachable nodes. */
 export interface Verdict {
   /** The answers that were held to the whole promise. */
   readonly judged: readonly Operation[];

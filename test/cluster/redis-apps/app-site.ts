@@ -100,11 +100,11 @@ export class AppSite {
     await cluster.converged();
   }
 
-  /** The blocks of code under a heading of APPS.md, with the socket and the port of this server. */
+  /** Returns the code blocks under a heading of redis-clients.md, with this server's addresses. */
   snippets({ socket, port }: Server, heading: string): string[] {
-    const page = readFileSync("src/local/redis/APPS.md", "utf8");
+    const page = readFileSync("config/manual/redis-clients.md", "utf8");
     const section = page.split(/^## /m).find((text) => text.startsWith(`${heading}\n`));
-    assert(section !== undefined, `APPS.md has the heading ${heading}`);
+    assert(section !== undefined, `redis-clients.md has the heading ${heading}`);
     return [...section.matchAll(/^```\w*\n(.*?)^```/gms)].map(([, code = ""]) =>
       code.replaceAll("6379", String(port)).replaceAll("/run/sessioncast/redis.sock", socket),
     );

@@ -1,4 +1,4 @@
-/** Whole apps move from Redis to sidecars and back, by the steps and commands of MIGRATION.md. */
+/** Whole apps move from Redis to sidecars and back, by the steps of migrating-from-redis.md. */
 import { strict as assert } from "node:assert";
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -94,8 +94,9 @@ class Users {
 /** Runs the page's command for a direction and a way. It rejects unless the exit code is 0. */
 async function runMove(direction: string, way: Way, redis: AppSite, ours: AppSite): Promise<void> {
   const [old, own] = [redis.servers[0] as Server, ours.servers[0] as Server];
-  const page = readFileSync("config/MIGRATION.md", "utf8");
-  const line = new RegExp(`npx sessioncast (${direction} .*)`).exec(page)?.[1] ?? "";
+  const page = readFileSync("config/manual/migrating-from-redis.md", "utf8");
+  // The URL must follow at once, because the page shows `import --check` first.
+  const line = new RegExp(`npx sessioncast (${direction} redis:.*)`).exec(page)?.[1] ?? "";
   const sidecar = way === "socket" ? own.socket : `redis://127.0.0.1:${own.port}`;
   const words = line
     .replace("redis.internal:6379", `127.0.0.1:${old.port}`)

@@ -263,10 +263,10 @@ test("the manual lists all commands and no others", async (t) => {
     return String(item.items[0]).toUpperCase();
   });
   const page = readFileSync(
-    new URL("../../../../../src/local/redis/README.md", import.meta.url),
+    new URL("../../../../../config/manual/reference/redis-commands.md", import.meta.url),
     "utf8",
   );
-  const [, list = ""] = page.split("The commands are:");
+  const [, list = ""] = /^## Supported commands\n(.*?)^## /ms.exec(page) ?? [];
   const listed = [...list.matchAll(/`([A-Z_ ]+)`/g)].flatMap(([, names = ""]) => names.split(" "));
   assert.deepEqual(listed.sort(), served.sort());
 });
@@ -290,12 +290,12 @@ test("a scan shows every key once, however small its pages are", async (t) => {
   assert.match(String(await client.ask("SCAN", "999")), /^-ERR this scan is too old/);
 });
 
-for (const [backlogBytesMax, bytes] of [
+for (const [unsentBytesMax, bytes] of [
   [1_000, 500_000],
   [100_000, 2_000],
 ] as const) {
   test(`replies of ${bytes} bytes wait for who does not read, and all arrive`, async (t) => {
-    const { server } = await serveRedis(t, { backlogBytesMax });
+    const { server } = await serveRedis(t, { unsentBytesMax });
     const client = await connected(t, server.path);
     await client.ask("SET", "large", "x".repeat(bytes));
     const reads = Array.from({ length: 100 }, () => encodeCommand(["GET", "large"]));
