@@ -93,7 +93,7 @@ class Gate {
 
   constructor(client: Client, options: BearerOptions) {
     const isClient = typeof client?.verify === "function";
-    if (!isClient) throw wrongOption("the first argument", client, "a client, as of connect()");
+    if (!isClient) throw wrongOption("the first argument", client, "a client from connect()");
     checkNames("the middleware for tokens", options, ["realm"]);
     const realm = textOption("realm", options.realm ?? "api");
     if (!/^[ !#-[\]-~]*$/.test(realm)) throw wrongOption("realm", realm, 'ASCII without " and \\');

@@ -68,7 +68,8 @@ export class Consistency {
     if (secrets.length === 0 || secrets.includes("")) {
       throw new TypeError('consistency: "session" needs a consistencySecret');
     }
-    if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name)) throw new TypeError("consistencyCookie is no name");
+    if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name))
+      throw new TypeError("consistencyCookie is not a valid cookie name");
     this.#keys = secrets.map(keyFrom);
     this.cookieName = name;
   }

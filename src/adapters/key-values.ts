@@ -53,7 +53,7 @@ export class KeyValues {
 
   /** Returns false if the write was dropped. */
   async set(key: string, value: string, options: SetOptions): Promise<boolean> {
-    if (typeof value !== "string") throw wrongOption("the value", value, "a text");
+    if (typeof value !== "string") throw wrongOption("the value", value, "a string");
     const engine = this.#engine;
     const id = this.#idOf(key);
     const ttlMs = ttlMsOf(options.ttl);
@@ -96,7 +96,7 @@ export class KeyValues {
 
   /** A key that cannot be an id, or could be taken for a digest, is stored under its digest. */
   #idOf(key: string): string {
-    if (typeof key !== "string") throw wrongOption("the key", key, "a text");
+    if (typeof key !== "string") throw wrongOption("the key", key, "a string");
     const fits = Buffer.byteLength(this.#engine.sessions.idOf(key)) <= idBytesMax;
     if (fits && key !== "" && key.isWellFormed() && !key.startsWith(digestMark)) return key;
     return digestMark + createHash("sha256").update(key, "utf16le").digest("base64url");

@@ -42,7 +42,7 @@ export function partsOf(session: object, own: object, make: PartMaker = partOf):
   for (const [name, value] of Object.entries(session)) {
     const part = madeBy(make, name, value);
     if (part === undefined) continue;
-    if (name in own) throw invalid(`"${name}" is a name that sessions have for themselves`);
+    if (name in own) throw invalid(`"${name}" is reserved by the session: use another key`);
     parts.set(name, part);
   }
   return parts;
@@ -52,7 +52,7 @@ function madeBy(make: PartMaker, name: string, value: unknown): Part | undefined
   try {
     return make(name, value);
   } catch (cause) {
-    const why = "JSON has no large integers, and nothing that contains itself";
+    const why = "JSON supports neither BigInt nor circular references";
     throw invalid(`"${name}" cannot be stored: ${why}`, cause);
   }
 }

@@ -69,7 +69,7 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
     this.#sessions = new RequestSessions("new SessioncastStorage()", options, this);
     this.#cookie = options.cookie;
     if (typeof options.cookie?.serialize !== "function") {
-      throw wrongOption("cookie", options.cookie, "what createCookie() of React Router returns");
+      throw wrongOption("cookie", options.cookie, "a cookie from React Router's createCookie()");
     }
   }
 
@@ -108,7 +108,7 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
     if (session.id !== "" && opened.id === undefined) return "";
     const { maxAge, expires = this.#cookie.expires } = options ?? {};
     const endMs = typeof maxAge === "number" ? Date.now() + maxAge * 1000 : expires?.getTime();
-    if (Number.isNaN(endMs)) throw wrongOption("the end of the cookie", endMs, "a valid time");
+    if (Number.isNaN(endMs)) throw wrongOption("the expiry of the cookie", endMs, "a valid time");
     if (endMs !== undefined && endMs <= Date.now()) return this.destroySession(session, options);
     const { inheritance } = opened;
     opened.live({ endMs });
@@ -150,7 +150,7 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
   /** A session from `createSession`, or from before a hot reload, has not been opened by this storage. */
   async #openedOf(session: Session<Data, Flash>): Promise<RequestSession> {
     if (session.id !== "" && !isSessionId(session.id)) {
-      throw invalid("this storage draws the ids itself: take sessions from its getSession()");
+      throw invalid("this storage generates its own ids: take sessions from its getSession()");
     }
     const opened = this.#opened.get(session) ?? (await this.#sessions.open([session.id]));
     this.#opened.set(session, opened);

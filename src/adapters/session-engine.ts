@@ -166,7 +166,7 @@ export class SessionEngine {
     if (typeof owner === "string" || typeof owner === "number" || typeof owner === "bigint") {
       return this.sessions.ownerOf(String(owner));
     }
-    throw wrongOption("what owner() returns", owner, "the id of a user, or nothing");
+    throw wrongOption("the result of owner()", owner, "the id of a user, or nothing");
   }
 
   /**

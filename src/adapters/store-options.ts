@@ -72,7 +72,7 @@ export function readStoreOptions(options: StoreOptions): StoreSettings {
   const { client, owner, prefix, idleMs, onUnavailable, consistency } = options;
   // Also one of another copy of this package; those of other databases have no such method.
   if (client && typeof client.patch !== "function") {
-    throw wrongOption("client", client, "what connect() of sessioncast resolves with");
+    throw wrongOption("client", client, "a sessioncast client, as from await connect()");
   }
   if (owner && typeof owner !== "function") {
     throw wrongOption("owner", owner, "a function, such as (session) => session.userId");
@@ -82,7 +82,7 @@ export function readStoreOptions(options: StoreOptions): StoreSettings {
   );
   if (client && clientOptions.length > 0) {
     const names = clientOptions.map(([name]) => name).join(" and ");
-    warnOnce(`${place} has a client, so that ${names} means nothing: tell connect()`);
+    warnOnce(`${place} ignores ${names} because it has a client: pass client options to connect()`);
   }
   return {
     client,

@@ -45,7 +45,7 @@ export async function startTestSidecar(test?: TestContext): Promise<TestSidecar>
     rmSync(directory, { recursive: true, force: true }),
   );
   const isReady = await Promise.race([once(child, "message"), ended.then(() => false)]);
-  if (!isReady) throw unavailable("the sidecar of the test has not started, and has written why");
+  if (!isReady) throw unavailable("the test sidecar failed to start: see its output on stderr");
   const before = process.env.SESSIONCAST_SOCKET;
   process.env.SESSIONCAST_SOCKET = socket;
   child.unref();

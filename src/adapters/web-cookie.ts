@@ -49,7 +49,7 @@ export class SessionCookie {
       "cookie",
       options,
       optionNames,
-      `it is always httpOnly, and has ${optionNames.join(", ")}`,
+      `the cookie is always httpOnly, and valid options are ${optionNames.join(", ")}`,
     );
     const { name = "sessioncast.id", maxAge, sameSite = "lax", path = "/", domain } = options;
     const { secure = process.env.NODE_ENV !== "development", partitioned = false } = options;

@@ -174,7 +174,7 @@ class CookieSession implements WebSession {
   #checkWritable(): void {
     const { write, checkWritable } = this.#exchange;
     if (write === undefined) {
-      throw invalid("a new session needs a cookie: give open() the Headers of the response, too");
+      throw invalid("a new session needs a cookie: also pass the response's Headers to open()");
     }
     if (checkWritable !== undefined) checkWritable();
     else if (this.id !== undefined)

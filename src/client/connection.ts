@@ -126,7 +126,8 @@ export class Connection {
     return new Promise((resolve, reject) => {
       if (this.#closed) throw closedError();
       const unsent = this.#writer.position + (this.#link?.socket.writableLength ?? 0);
-      if (unsent > limits.clientBacklogBytesMax) throw unavailable("the sidecar does not keep up");
+      if (unsent > limits.clientBacklogBytesMax)
+        throw unavailable("the sidecar is not reading requests fast enough");
       const requestId = this.#pending.add(decode, resolve, reject, extraMs);
       const start = this.#writer.position;
       encode(this.#writer, requestId);
@@ -135,7 +136,7 @@ export class Connection {
         this.#pending.take(requestId);
         throw new SessioncastError(
           "SESSIONCAST_TOO_LARGE",
-          `a request has at most ${frameLimits.localFrameBytesMax} bytes`,
+          `the request exceeds the limit of ${frameLimits.localFrameBytesMax} bytes`,
         );
       }
       if (!this.isReady) this.#early.push(() => encode(this.#writer, requestId));

@@ -71,5 +71,5 @@ export function timedOut(timeoutMs: number): SessioncastError {
 }
 
 export function malformedReply(): SessioncastError {
-  return new SessioncastError(ErrorCode.protocol, "the sidecar sent a reply that makes no sense");
+  return new SessioncastError(ErrorCode.protocol, "the sidecar sent a malformed reply");
 }

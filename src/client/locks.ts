@@ -56,16 +56,14 @@ export async function runLocked<T>(
   work: (signal: AbortSignal) => T,
   options: LockOptions,
 ): Promise<Awaited<T>> {
-  if (typeof work !== "function") throw wrongOption("the work of withLock()", work, "a function");
+  if (typeof work !== "function")
+    throw wrongOption("the second argument of withLock()", work, "a function");
   checkNames("withLock()", options, ["ttlMs", "waitMs"]);
   const ttlMs = ttlOf(options);
   const waitMs = options.waitMs ?? limits.lockWaitMsDefault;
   const lock = await acquireLock(send, name, { ttlMs, waitMs });
   if (lock === undefined) {
-    throw new SessioncastError(
-      ErrorCode.conflict,
-      "another holder kept the lock for all of waitMs",
-    );
+    throw new SessioncastError(ErrorCode.conflict, "the lock was still held after waitMs");
   }
   // If an extension or the release fails, the lock runs out by itself, and its signal says so.
   const timer = setInterval(() => lock.extend().catch(() => {}), ttlMs / 3).unref();
@@ -79,7 +77,10 @@ export async function runLocked<T>(
     wasHeld = await lock.release().catch(() => hasTimeLeft);
   }
   if (wasHeld) return result;
-  throw new SessioncastError(ErrorCode.uncertain, "the work is done, but its lock was lost before");
+  throw new SessioncastError(
+    ErrorCode.uncertain,
+    "the function finished, but lost its lock while it ran",
+  );
 }
 
 class HeldLock implements Lock {

@@ -52,7 +52,7 @@ export function durationOption(name: string, value: unknown, bounds: Bounds = an
     if (isWithin(durationMs, bounds)) return durationMs;
   }
   const { min, max } = bounds;
-  throw wrongOption(name, value, `${min} to ${max} milliseconds, or a text such as "30m"`);
+  throw wrongOption(name, value, `${min} to ${max} milliseconds, or a string such as "30m"`);
 }
 
 export function countOption(name: string, value: unknown, bounds: Bounds): number {
@@ -65,12 +65,12 @@ export function countOption(name: string, value: unknown, bounds: Bounds): numbe
 export function sizeOption(name: string, value: unknown): number {
   const bytes = asNumber(value, parseSize);
   if (isWithin(bytes, { min: 1, max: Number.MAX_SAFE_INTEGER })) return bytes;
-  throw wrongOption(name, value, 'a number of octets above 0, or a text such as "64MB"');
+  throw wrongOption(name, value, 'a number of bytes above 0, or a string such as "64MB"');
 }
 
 export function textOption(name: string, value: unknown): string {
   if (typeof value === "string") return value;
-  throw wrongOption(name, value, "a text");
+  throw wrongOption(name, value, "a string");
 }
 
 /** The first choice is the default, and counts for what is none of them, of which this warns. */
@@ -82,7 +82,7 @@ export function choiceOption<C extends string>(
   const choice = choices.find((each) => each === (value ?? choices[0]));
   if (choice !== undefined) return choice;
   const meant = choices.map((each) => `"${each}"`).join(" or ");
-  warnOnce(`${name} is ${shown(value)}, which means nothing: write ${meant}`);
+  warnOnce(`${name} is ${shown(value)}, which is invalid and ignored: use ${meant}`);
   return choices[0];
 }
 
@@ -101,12 +101,12 @@ export function checkNames(
   }
   if (typeof options !== "object") {
     // Not shown: it may be the id of a session.
-    warnOnce(`${place} takes its options in an object; a ${typeof options} does nothing there`);
+    warnOnce(`${place} takes its options in an object; a ${typeof options} is ignored`);
     return;
   }
   for (const name in options) {
     if (known.includes(name) || Reflect.get(options, name) === undefined) continue;
-    const remedy = rightName(name, known) ?? otherwise ?? `it has ${known.join(", ")}`;
+    const remedy = rightName(name, known) ?? otherwise ?? `valid options are ${known.join(", ")}`;
     warnOnce(`${place} has no option ${shown(name)}: ${remedy}`);
   }
 }
@@ -129,9 +129,7 @@ function rightName(name: string, known: readonly string[]): string | undefined {
   const nearest = nearestName(name, known);
   const isNear = nameDistance(name, nearest) <= name.length / 2;
   const right = elsewhere && known.includes(elsewhere) ? elsewhere : isNear ? nearest : undefined;
-  return right?.endsWith("Ms")
-    ? `write ${right}, such as 60000 or "1m"`
-    : right && `write ${right}`;
+  return right?.endsWith("Ms") ? `use ${right}, such as 60000 or "1m"` : right && `use ${right}`;
 }
 
 /** A number as it is or as text; `parse` reads texts that have a unit. */
@@ -153,5 +151,5 @@ export function shown(value: unknown): string {
   }
   if (typeof value === "function") return "a function";
   if (typeof value !== "object" || value === null) return String(value);
-  return Array.isArray(value) ? "a list" : "an object";
+  return Array.isArray(value) ? "an array" : "an object";
 }

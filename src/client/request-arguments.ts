@@ -64,7 +64,7 @@ export function patchRequest(
   clientTimeoutMs: number,
 ): Parameters<typeof encodePatch>[2] {
   requireId(id);
-  checkNames("patch()", changes, patchNames, "write { set: { name: value }, unset: [name] }");
+  checkNames("patch()", changes, patchNames, "use { set: { name: value }, unset: [name] }");
   const { set = {}, unset = [], owner, ifStamp } = changes;
   const packed = packAttributes(set);
   const removed = [unset, packed.absent].flat();
@@ -158,7 +158,9 @@ function ackOf({ ack, ackTimeoutMs }: AckOptions, clientTimeoutMs: number): Writ
   const bounds = { min: 1, max: limits.confirmMsMax };
   const timeoutMs = durationOption("ackTimeoutMs", ackTimeoutMs ?? defaultMs, bounds);
   if (timeoutMs < clientTimeoutMs) return { peers, timeoutMs };
-  throw invalid("ackTimeoutMs is not below the timeoutMs of the client: raise that");
+  throw invalid(
+    "ackTimeoutMs has to be less than the client's timeoutMs: lower it, or raise timeoutMs",
+  );
 }
 
 function peersOf(ack: unknown): number {
@@ -185,7 +187,7 @@ export function requireId(id: unknown): void {
 /** Of what it is instead only the kind is told: that may be the id of a session. */
 export function requireText(what: string, text: unknown): void {
   if (typeof text !== "string") {
-    throw invalid(`${what} is of the type ${typeof text}, but has to be a text`);
+    throw invalid(`${what} is of type ${typeof text}, but has to be a string`);
   }
   // That has no UTF-8: it would be stored as another character.
   if (!text.isWellFormed()) throw invalid(`${what} was cut in the middle of a character`);
@@ -194,7 +196,7 @@ export function requireText(what: string, text: unknown): void {
 function requireOwner(owner: unknown): void {
   if (owner === undefined || owner === null) return;
   requireText("owner", owner);
-  if (owner === "") throw invalid("owner is an empty text");
+  if (owner === "") throw invalid("owner is an empty string");
 }
 
 function durationOf(name: string, value: unknown): number | undefined {

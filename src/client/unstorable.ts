@@ -8,7 +8,9 @@ import { limits } from "./limits.ts";
 export function unstorableIn(value: unknown, depth = 0): string | undefined {
   switch (typeof value) {
     case "string":
-      return value.isWellFormed() ? undefined : "a text that was cut in the middle of a character";
+      return value.isWellFormed()
+        ? undefined
+        : "a string that was cut in the middle of a character";
     case "function":
       return "a function";
     case "symbol":
@@ -22,7 +24,7 @@ export function unstorableIn(value: unknown, depth = 0): string | undefined {
 
 function inObject(value: object, depth: number): string | undefined {
   if (depth >= limits.valueDepthMax) {
-    return `itself, or lists and objects in more than ${limits.valueDepthMax} levels`;
+    return `a circular reference, or nesting deeper than ${limits.valueDepthMax} levels`;
   }
   if (Array.isArray(value)) return inItems(value, depth + 1);
   if (isPlain(value)) return inFields(value as Fields, depth + 1);
@@ -60,7 +62,7 @@ export function hiddenIn(value: object): string | undefined {
   if (hasFields && !isNative) return undefined;
   if (types.isPromise(value)) return "a promise; await it first";
   const name = value.constructor.name || "a class";
-  return `an instance of ${name}, whose content is not in its fields`;
+  return `an instance of ${name}, whose state is private or internal`;
 }
 
 /** Also an object of another realm, such as that in which Jest runs tests. */

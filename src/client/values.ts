@@ -93,7 +93,7 @@ export function unpackValue(name: string, buffer: Buffer, start: number, end: nu
 }
 
 function notValue(name: string, cause?: unknown): SessioncastError {
-  return invalid(`the attribute ${shown(name)} holds bytes that are no value`, cause);
+  return invalid(`the attribute ${shown(name)} holds data that cannot be decoded`, cause);
 }
 
 /** Where the text begins if the value is one, of less than 256 octets; 0: it is not. */
@@ -126,11 +126,12 @@ export function setOwn(target: Record<string, unknown>, name: string, value: unk
 
 /** Half a character has no UTF-8: it would be stored as another name. */
 export function requireName(name: string): void {
-  if (!name.isWellFormed()) throw invalid("the name of an attribute ends within a character");
+  if (!name.isWellFormed())
+    throw invalid("the name of an attribute was cut in the middle of a character");
   if (name.length <= nameLengthSure) return;
   const bytes = Buffer.byteLength(name);
   if (bytes <= limits.attributeNameBytesMax) return;
-  const allowed = `an attribute may have ${limits.attributeNameBytesMax}`;
+  const allowed = `the limit for attribute names is ${limits.attributeNameBytesMax}`;
   throw invalid(`the name ${shown(name)} has ${bytes} bytes; ${allowed}`);
 }
 
@@ -142,14 +143,14 @@ function packValue(name: string, value: unknown): Uint8Array {
     found = unstorableIn(value);
     if (found === undefined) bytes = packr.pack(value);
   } catch (cause) {
-    throw invalid(`the attribute ${shown(name)} has a value that cannot be packed`, cause);
+    throw invalid(`the attribute ${shown(name)} has a value that cannot be encoded`, cause);
   }
   if (bytes === undefined) {
     throw invalid(`the attribute ${shown(name)} cannot be stored: it holds ${found}`);
   }
   const isReadable = typeof value !== "object" || isValue(bytes, 0, bytes.length);
   if (isReadable) return bytes;
-  throw invalid(`the attribute ${shown(name)} has a value that could not be unpacked again`);
+  throw invalid(`the attribute ${shown(name)} has a value that could not be decoded again`);
 }
 
 /** The sidecar does not say which attribute takes the room that a session does not have. */
@@ -158,6 +159,6 @@ export function withLargest(error: unknown, attributes: readonly PackedAttribute
   const [largest] = [...attributes].sort((a, b) => b.bytes.length - a.bytes.length);
   if (!isTooLarge || largest === undefined) return error;
   const which = `the largest is ${shown(largest.name)} with ${largest.bytes.length} bytes`;
-  const message = `${error.message}; of the ${attributes.length} attributes given ${which}`;
+  const message = `${error.message}; of the ${attributes.length} attributes given, ${which}`;
   return new SessioncastError(error.code, message);
 }

@@ -66,7 +66,7 @@ test("unstorage: a dropped write and wrong options are reported", async (t) => {
   await storage.setItem("key", 2);
   assert.match(String(warn.mock.calls[0]?.arguments[0]), /set reuseKeys to true/);
   sessioncastDriver({ client, driver: "sessioncast/unstorage", base: "shop" } as object);
-  assert.match(String(warn.mock.calls[1]?.arguments[0]), /no option "base": write prefix/);
+  assert.match(String(warn.mock.calls[1]?.arguments[0]), /no option "base": use prefix/);
   assert.throws(() => sessioncastDriver({ client, ttl: -1 }), /ttl is -1/);
   assert.throws(() => sessioncastDriver({ client, reuseKeys: "no" as never }), /true or false/);
 });

@@ -68,7 +68,7 @@ test("options and arguments that cannot work are named, with a remedy", async (t
   await assert.rejects(store.open(requestWith(""), new Response() as never), /Headers/);
   const session = await store.open(requestWith(""));
   await assert.rejects(session.login("ada" as never), /takes an object/);
-  await assert.rejects(session.login({ user: "ada" }), /give open\(\) the Headers/);
+  await assert.rejects(session.login({ user: "ada" }), /Headers to open\(\)/);
   assert.equal(service.count(), 0);
 });
 
@@ -222,7 +222,7 @@ test("React Router: neither a copy nor a new id brings back a session that has e
   assert.deepEqual((await getSession(await commitSession(renewer))).data, {});
   assert.equal(await commitSession(createSession({ user: "ada" }, first.id)), "");
   assert.deepEqual((await getSession(cookie)).data, {});
-  await assert.rejects(commitSession(createSession({}, "of-the-app")), /draws the ids itself/);
+  await assert.rejects(commitSession(createSession({}, "of-the-app")), /generates its own ids/);
 });
 
 test("a login that cannot set its cookie leaves the session as it was", async (t) => {

@@ -165,7 +165,10 @@ test("what JSON makes of a value is what is compared and stored", () => {
   assert.deepEqual(valuesOf(parts), JSON.parse(JSON.stringify(of)));
   const { set, unset } = new Baseline("s", "stored", { parts }).changesTo(partsOf({ ...of }, {}));
   assert.deepEqual([set.size, unset.length], [0, 0]);
-  const isNamed = { code: "SESSIONCAST_INVALID", message: /^"large" cannot be stored: JSON has/ };
+  const isNamed = {
+    code: "SESSIONCAST_INVALID",
+    message: /^"large" cannot be stored: JSON supports/,
+  };
   assert.throws(() => partsOf({ large: 1n }, {}), isNamed);
 });
 

@@ -27,7 +27,10 @@ test("what never worked is refused at once, by its name", (t) => {
   const wrong: readonly (readonly [object, RegExp])[] = [
     [{ idleMs: -1 }, /^idleMs is -1, but has to be/],
     [{ idleMs: Number.NaN }, /^idleMs is NaN, but has to be/],
-    [{ client: { get: () => undefined } }, /^client is an object, but has to be what connect\(\)/],
+    [
+      { client: { get: () => undefined } },
+      /^client is an object, but has to be a sessioncast client/,
+    ],
     [{ client: Promise.resolve() }, /^client is an object/],
     [{ owner: "user" }, /^owner is "user", but has to be a function/],
   ];
@@ -45,11 +48,11 @@ test("what means nothing is warned of, with the name that is right", async (t) =
     open(t, { client, timeoutMs: 5 });
   });
   assert.deepEqual(warnings, [
-    'new SessioncastStore() has no option "ttl": write idleMs, such as 60000 or "1m"',
-    'new SessioncastStore() has no option "socketPath": write socket',
-    'onUnavailable is "nosession", which means nothing: write "error" or "no-session"',
-    'consistency is "sesion", which means nothing: write "all" or "local" or "session"',
-    "new SessioncastStore() has a client, so that timeoutMs means nothing: tell connect()",
+    'new SessioncastStore() has no option "ttl": use idleMs, such as 60000 or "1m"',
+    'new SessioncastStore() has no option "socketPath": use socket',
+    'onUnavailable is "nosession", which is invalid and ignored: use "error" or "no-session"',
+    'consistency is "sesion", which is invalid and ignored: use "all" or "local" or "session"',
+    "new SessioncastStore() ignores timeoutMs because it has a client: pass client options to connect()",
   ]);
 });
 
@@ -58,7 +61,10 @@ test("the owner of a session is the id of a user, and anything else is an error"
   assert.deepEqual(["ada", 7, 7n].map(ownerOf), ["ada", "7", "7"]);
   assert.deepEqual([undefined, null, "", false].map(ownerOf), [null, null, null, null]);
   assert.equal(open(t, {}).ownerOf({}), undefined);
-  assert.throws(() => ownerOf({ id: 7 }), /^SessioncastError: what owner\(\) returns is an object/);
+  assert.throws(
+    () => ownerOf({ id: 7 }),
+    /^SessioncastError: the result of owner\(\) is an object/,
+  );
 });
 
 test("the manual has all options, and the limits as they are", () => {

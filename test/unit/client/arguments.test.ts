@@ -37,7 +37,7 @@ test("what cannot be meant is refused with its name", async (t) => {
   const listener = () => {};
   const wrong: readonly (readonly [() => unknown, RegExp])[] = [
     [() => createClient({ timeoutMs: 0 }), /^timeoutMs is 0, but has to be 1 to 2147483647 mill/],
-    [() => createClient({ socket: untyped(5) }), /^socket is 5, but has to be a text$/],
+    [() => createClient({ socket: untyped(5) }), /^socket is 5, but has to be a string$/],
     [() => createClient({ nearCache: untyped({ maxCount: 5 }) }), /^nearCache.maxBytes is undef/],
     [() => client.create("s", {}, { idleMs: -1 }), /^idleMs is -1, but has to be 0 to 3153/],
     [() => client.set("s", {}, { absoluteMs: Number.NaN }), /^absoluteMs is NaN, but has to be/],
@@ -45,14 +45,14 @@ test("what cannot be meant is refused with its name", async (t) => {
     [() => client.touch("s", { ack: 0 }), /^ack is 0, but has to be a whole number from 1 to 256/],
     [() => client.touch("s", { ack: 1, ackTimeoutMs: "1h" }), /^ackTimeoutMs is "1h", but has/],
     [() => client.list({ limit: 1_001 }), /^limit is 1001, but .* whole number from 1 to 1000$/],
-    [() => client.list({ owner: "" }), /^owner is an empty text$/],
+    [() => client.list({ owner: "" }), /^owner is an empty string$/],
     [() => client.get("s", { atLeast: "5" }), /^atLeast is not a stamp that an earlier write/],
     [() => client.patch("s", { ifStamp: "5" }), /^ifStamp is not a stamp/],
-    [() => client.get(untyped(5)), /^the session id is of the type number, but has to be a text$/],
+    [() => client.get(untyped(5)), /^the session id is of type number, but has to be a string$/],
     [() => client.rotate("s", "a\ud83d"), /^the session id was cut in the middle of a character$/],
     [() => client.watch({ prefix: "" }, untyped(undefined)), /^listener is undefined, but has to/],
     [() => client.watch(untyped(null), listener), /^watch\(\) takes an object of options$/],
-    [() => client.destroyAll(untyped({})), /^owner is of the type undefined, but has to be a t/],
+    [() => client.destroyAll(untyped({})), /^owner is of type undefined, but has to be a s/],
   ];
   for (const [ask, message] of wrong) {
     await assert.rejects(async () => ask(), { code: "SESSIONCAST_INVALID", message });
@@ -73,14 +73,14 @@ test("what was ignored so far still is, and is warned of with the right name", a
   assert.deepEqual((await client.get("s"))?.attributes, { a: 1 });
   assert.equal((await client.get("s"))?.expiresAt, service.nowMs + 1_800_000);
   assert.deepEqual(warnings, [
-    'the client has no option "timeout": write timeoutMs, such as 60000 or "1m"',
-    'the client has no option "ttl": it has socket, timeoutMs, nearCache, tokenPrefix',
-    'create() has no option "idle": write idleMs, such as 60000 or "1m"',
-    'create() has no option "ttl": write idleMs, such as 60000 or "1m"',
-    'patch() has no option "a": write { set: { name: value }, unset: [name] }',
-    'get() has no option "atleast": write atLeast',
-    "touch() takes its options in an object; a number does nothing there",
-    'destroy() has no option "owner": it has ack, ackTimeoutMs',
+    'the client has no option "timeout": use timeoutMs, such as 60000 or "1m"',
+    'the client has no option "ttl": valid options are socket, timeoutMs, nearCache, tokenPrefix',
+    'create() has no option "idle": use idleMs, such as 60000 or "1m"',
+    'create() has no option "ttl": use idleMs, such as 60000 or "1m"',
+    'patch() has no option "a": use { set: { name: value }, unset: [name] }',
+    'get() has no option "atleast": use atLeast',
+    "touch() takes its options in an object; a number is ignored",
+    'destroy() has no option "owner": valid options are ack, ackTimeoutMs',
   ]);
 });
 
@@ -100,7 +100,7 @@ test("a value that could not come back as it was is refused with its attribute",
   const { client } = await connected(t);
   const cycle: Record<string, unknown> = {};
   cycle.self = cycle;
-  const hidden = (name: string) => `an instance of ${name}, whose content is not in its fields`;
+  const hidden = (name: string) => `an instance of ${name}, whose state is private or internal`;
   const wrong: readonly (readonly [unknown, string])[] = [
     [Promise.resolve(1), "a promise; await it first"],
     [new Account(), hidden("Account")],
@@ -112,8 +112,8 @@ test("a value that could not come back as it was is refused with its attribute",
     [new (class Names extends Map<string, number> {})([["a", 1]]), hidden("Names")],
     [() => 1, "a function"],
     [Symbol("s"), "a symbol"],
-    ["cut \ud83d", "a text that was cut in the middle of a character"],
-    [cycle, `itself, or lists and objects in more than ${limits.valueDepthMax} levels`],
+    ["cut \ud83d", "a string that was cut in the middle of a character"],
+    [cycle, `a circular reference, or nesting deeper than ${limits.valueDepthMax} levels`],
   ];
   for (const [value, found] of wrong) {
     const message = `the attribute "cart" cannot be stored: it holds ${found}`;
@@ -130,7 +130,7 @@ test("a value that could not come back as it was is refused with its attribute",
     }
   }
   const key = { cart: { "\ud83d": 1 } };
-  await assert.rejects(client.set("s", key), /it holds a text that was cut in the middle/);
+  await assert.rejects(client.set("s", key), /it holds a string that was cut in the middle/);
   assert.equal(await client.get("s"), undefined);
 });
 
@@ -165,19 +165,19 @@ test("what is too large is refused with the name of the attribute and the limit"
     [
       () => client.create("s", { ...small, photo: Buffer.alloc(1_100_000) }),
       "TOO_LARGE",
-      "a session has at most 1048576 bytes; " +
-        'of the 2 attributes given the largest is "photo" with 1100005 bytes',
+      "the session exceeds the limit of 1048576 bytes; " +
+        'of the 2 attributes given, the largest is "photo" with 1100005 bytes',
     ],
     [
       () => client.patch("s", { set: { ...small, photo: Buffer.alloc(3_000_000) } }),
       "TOO_LARGE",
-      "a request has at most 2097152 bytes; " +
-        'of the 2 attributes given the largest is "photo" with 3000005 bytes',
+      "the request exceeds the limit of 2097152 bytes; " +
+        'of the 2 attributes given, the largest is "photo" with 3000005 bytes',
     ],
     [
       () => client.set("s", { [name]: 1 }),
       "INVALID",
-      `the name "${"n".repeat(40)}..." has 300 bytes; an attribute may have 255`,
+      `the name "${"n".repeat(40)}..." has 300 bytes; the limit for attribute names is 255`,
     ],
   ];
   for (const [write, code, message] of wrong) {

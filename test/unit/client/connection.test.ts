@@ -310,7 +310,7 @@ test("a reply that makes no sense rejects its request", async (t) => {
 
 test("a client too many is told why", async (t) => {
   const { path } = await serveFake(t, { clientsMax: 0 });
-  await assert.rejects(connect({ socket: path, timeoutMs: hour }), /as many clients/);
+  await assert.rejects(connect({ socket: path, timeoutMs: hour }), /limit of connections/);
 });
 
 test("what a sidecar does not take is bounded", async (t) => {
@@ -324,7 +324,7 @@ test("what a sidecar does not take is bounded", async (t) => {
   const rejected = await Promise.any(
     writes.map((write) => write.then(() => assert.fail(), String)),
   );
-  assert.match(rejected, /does not keep up/);
+  assert.match(rejected, /is not reading requests fast enough/);
   await client.close();
   const outcomes = await Promise.allSettled(writes);
   assert.ok(outcomes.every((outcome) => outcome.status === "rejected"));

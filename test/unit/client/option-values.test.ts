@@ -20,7 +20,7 @@ test("a time may be a number, the same as text, or have a unit", () => {
 });
 
 test("what is no time is refused with its name, what came and what is meant", () => {
-  const meant = 'but has to be 0 to 315360000000 milliseconds, or a text such as "30m"';
+  const meant = 'but has to be 0 to 315360000000 milliseconds, or a string such as "30m"';
   const wrong: readonly (readonly [unknown, string])[] = [
     [-1, "-1"],
     ["-1", '"-1"'],
@@ -33,7 +33,7 @@ test("what is no time is refused with its name, what came and what is meant", ()
     [true, "true"],
     [10n, "10"],
     [{ secret: "s" }, "an object"],
-    [["s"], "a list"],
+    [["s"], "an array"],
     [() => 1, "a function"],
     ["x".repeat(50), `"${"x".repeat(40)}..."`],
   ];
@@ -42,7 +42,7 @@ test("what is no time is refused with its name, what came and what is meant", ()
   }
   assert.throws(
     () => durationOption("timeoutMs", 0, { min: 1, max: 10 }),
-    invalid('timeoutMs is 0, but has to be 1 to 10 milliseconds, or a text such as "30m"'),
+    invalid('timeoutMs is 0, but has to be 1 to 10 milliseconds, or a string such as "30m"'),
   );
 });
 
@@ -63,10 +63,10 @@ test("counts and texts are understood or refused likewise", () => {
   const sizes = [64, "64", "64 kB", "1.5MB"].map((value) => sizeOption("maxBytes", value));
   assert.deepEqual(sizes, [64, 64, 65_536, 1_572_864]);
   const message =
-    'maxBytes is 0, but has to be a number of octets above 0, or a text such as "64MB"';
+    'maxBytes is 0, but has to be a number of bytes above 0, or a string such as "64MB"';
   assert.throws(() => sizeOption("maxBytes", 0), invalid(message));
   assert.equal(textOption("prefix", ""), "");
-  assert.throws(() => textOption("prefix", 5), invalid("prefix is 5, but has to be a text"));
+  assert.throws(() => textOption("prefix", 5), invalid("prefix is 5, but has to be a string"));
 });
 
 test("a choice that is none is warned of once, and the default counts", async () => {
@@ -78,7 +78,7 @@ test("a choice that is none is warned of once, and the default counts", async ()
     }
   });
   assert.deepEqual(warnings, [
-    'onUnavailable is "nosession", which means nothing: write "error" or "no-session"',
+    'onUnavailable is "nosession", which is invalid and ignored: use "error" or "no-session"',
   ]);
 });
 
@@ -91,12 +91,12 @@ test("an option that does nothing is warned of once, with the right name", async
     checkNames("open()", Object("/run/s.sock").valueOf(), known);
   });
   assert.deepEqual(warnings, [
-    'open() has no option "ttl": write idleMs, such as 60000 or "1m"',
-    'open() has no option "socketPath": write socket',
-    'open() has no option "timeout": write timeoutMs, such as 60000 or "1m"',
-    'open() has no option "idle": write idleMs, such as 60000 or "1m"',
-    'open() has no option "Prefix": write prefix',
-    'open() has no option "colour": it has socket, timeoutMs, idleMs, prefix',
-    "open() takes its options in an object; a string does nothing there",
+    'open() has no option "ttl": use idleMs, such as 60000 or "1m"',
+    'open() has no option "socketPath": use socket',
+    'open() has no option "timeout": use timeoutMs, such as 60000 or "1m"',
+    'open() has no option "idle": use idleMs, such as 60000 or "1m"',
+    'open() has no option "Prefix": use prefix',
+    'open() has no option "colour": valid options are socket, timeoutMs, idleMs, prefix',
+    "open() takes its options in an object; a string is ignored",
   ]);
 });

@@ -112,7 +112,7 @@ test("without a sidecar nobody says that a token does not count", async (t) => {
   await assert.rejects(client.verify(token), { code: "SESSIONCAST_UNAVAILABLE" });
   await assert.rejects(client.renew(token, "1h"), { code: "SESSIONCAST_UNAVAILABLE" });
   const wrong = undefined as never;
-  await assert.rejects(client.verify(wrong), /^SessioncastError: the token is of the type undef/);
+  await assert.rejects(client.verify(wrong), /^SessioncastError: the token is of type undef/);
   await assert.rejects(
     client.issue({}, wrong),
     /^SessioncastError: lifetime is undefined, but has/,
