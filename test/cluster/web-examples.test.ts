@@ -21,7 +21,11 @@ import { ProcessCluster, type SidecarProcess } from "../support/sidecar-process.
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const { "outages.js": outages, "login.node.test.js": ofNode } = examplesOf("node-recipes.md");
-const examples = { ...examplesOf("web-frameworks.md"), "outages.js": outages, "login.node.test.js": ofNode };
+const examples = {
+  ...examplesOf("web-frameworks.md"),
+  "outages.js": outages,
+  "login.node.test.js": ofNode,
+};
 const standIns = {
   "node_modules/next/headers.js": "exports.cookies = async () => globalThis.nextCookies;",
   "node_modules/next/package.json": '{ "exports": { "./headers": "./headers.js" } }',
