@@ -1,16 +1,17 @@
 import type { Stamp } from "../../session/stamp.ts";
 
 /**
- * What a command needs to know of a record. A stamp stands for a read that includes that write.
+ * The kind of access that a command needs to a record. A stamp means a read that must include that
+ * write.
  * - `create` has a random id, so a peer that merely may know more sessions is not asked.
- * - `create` and `save` replace the whole record, so they go on while the backing store is down.
+ * - `create` and `save` replace the whole record, so they proceed while the backing store is down.
  * - `linked` is a record that another one refers to, so peers are asked if it is not here.
  */
 export type Need = "read" | "create" | "save" | "linked" | Stamp;
 
 /**
- * The reasons for which memory may not answer, each with what a client is told if it stays. The
- * comments say who is asked, and what removes the doubt.
+ * The reasons why a command may not be answered from memory, each with the message that the client
+ * gets if the doubt cannot be resolved. The comments say who is asked, and what resolves the doubt.
  */
 export const doubts = {
   /** Nobody is asked. */
@@ -26,7 +27,7 @@ export const doubts = {
   /** All peers, until one has the record or none does. */
   maybe_elsewhere: "peers that may have the session have not answered in time",
   /** The writer first, until the write shows or the writer has answered. */
-  write_missing: "the write asked for has not arrived at this node in time",
+  write_missing: "the requested write has not arrived at this node in time",
   /** The backing store. While it is down, a copy will do that lacks no known write. */
   cache_stale: "the backing store has not answered",
 } as const;

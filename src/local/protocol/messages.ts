@@ -54,7 +54,7 @@ export const Option = { ack: 1, ifStamp: 2, owner: 3, ackAll: 4, atomic: 5 } as 
 /** A sidecar names this among the `features` of hello if it has `ackAll` and the atomic requests. */
 export const consistencyFeature = "consistency";
 
-/** The stores keep short notes of logins under this prefix. Lists, counts and watches leave them out. */
+/** The stores keep short notes of logins under this prefix. Lists, counts and watches skip them. */
 export const notePrefix = "sessioncast.replaced:";
 
 /** The events that a watch reports. `missed`: there were more than the client took in. */
@@ -81,69 +81,75 @@ export type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode];
 
 /** The reasons to refuse a request or a connection. Each has a counter, a code and a sentence. */
 export const refusals = {
-  oversizeFrame: [ErrorCode.protocol, "a frame is larger than the protocol allows"],
-  malformedFrame: [ErrorCode.protocol, "a frame is not a well-formed request"],
+  oversizeFrame: [ErrorCode.protocol, "the frame exceeds the size limit of the protocol"],
+  malformedFrame: [ErrorCode.protocol, "the frame is not a well-formed request"],
   helloMissing: [ErrorCode.protocol, "the first request of a connection must be hello"],
   versionUnknown: [ErrorCode.protocol, "client and sidecar have no version in common"],
-  verbUnknown: [ErrorCode.protocol, "this sidecar does not know the verb"],
+  verbUnknown: [ErrorCode.protocol, "this sidecar does not support the verb of the request"],
   verbForbidden: [ErrorCode.forbidden, "not allowed on the stats socket"],
   idInvalid: [
     ErrorCode.invalid,
-    `a session id has 1 to ${protocolLimits.sessionIdBytesMax} bytes of UTF-8`,
+    `the session id must be 1 to ${protocolLimits.sessionIdBytesMax} bytes of UTF-8`,
   ],
   nameInvalid: [
     ErrorCode.invalid,
-    `the name of an attribute has 1 to ${protocolLimits.attributeNameBytesMax} bytes of UTF-8`,
+    `an attribute name must be 1 to ${protocolLimits.attributeNameBytesMax} bytes of UTF-8`,
   ],
-  nameRepeated: [ErrorCode.invalid, "a request names an attribute twice"],
-  numberInvalid: [ErrorCode.invalid, "a time is whole milliseconds from 0 up to ten years"],
+  nameRepeated: [ErrorCode.invalid, "the request names an attribute twice"],
+  numberInvalid: [
+    ErrorCode.invalid,
+    "a duration must be a whole number of milliseconds, from 0 to ten years",
+  ],
   ownerInvalid: [
     ErrorCode.invalid,
-    `an owner has 1 to ${protocolLimits.ownerBytesMax} bytes of UTF-8`,
+    `the owner must be 1 to ${protocolLimits.ownerBytesMax} bytes of UTF-8`,
   ],
   optionInvalid: [ErrorCode.invalid, "unknown or repeated option for this write"],
   ackInvalid: [
     ErrorCode.invalid,
-    `an ack is a number of peers, 1 to ${protocolLimits.peersMax}, and 1 to ${protocolLimits.confirmMsMax} ms`,
+    `an ack needs 1 to ${protocolLimits.peersMax} peers and a timeout of 1 to ${protocolLimits.confirmMsMax} ms`,
   ],
-  stampInvalid: [ErrorCode.invalid, "a stamp is what an earlier write was answered with"],
+  stampInvalid: [ErrorCode.invalid, "the stamp must be one that an earlier write returned"],
   listInvalid: [
     ErrorCode.invalid,
-    `a list takes a prefix, a limit of 1 to ${limits.listPageMax}, and a cursor`,
+    `invalid prefix, cursor or limit for list; the limit must be 1 to ${limits.listPageMax}`,
   ],
   watchInvalid: [
     ErrorCode.invalid,
-    `a watch takes a prefix; a connection has up to ${limits.watchesPerClientMax} of them`,
+    `the prefix is invalid, or the connection exceeds the limit of ${limits.watchesPerClientMax} watches`,
   ],
   trackInvalid: [
     ErrorCode.invalid,
-    `up to ${limits.trackedPerClientMax} sessions are tracked for a connection`,
+    `a connection can track at most ${limits.trackedPerClientMax} sessions`,
   ],
   attributesTooMany: [
     ErrorCode.tooLarge,
-    `a session has at most ${protocolLimits.attributesPerSessionMax} attributes`,
+    `the session exceeds the limit of ${protocolLimits.attributesPerSessionMax} attributes`,
   ],
   sessionTooLarge: [
     ErrorCode.tooLarge,
-    `a session has at most ${protocolLimits.sessionBytesMax} bytes`,
+    `the session exceeds the limit of ${protocolLimits.sessionBytesMax} bytes`,
   ],
-  replyTooLarge: [ErrorCode.tooLarge, "the answer does not fit a frame"],
-  sessionExists: [ErrorCode.conflict, "a session of this id is alive"],
+  replyTooLarge: [ErrorCode.tooLarge, "the reply exceeds the size limit of a frame"],
+  sessionExists: [ErrorCode.conflict, "a session with this id already exists"],
   sessionChanged: [ErrorCode.conflict, "another write came first: the stamp is not the latest"],
-  acksTooMany: [ErrorCode.unavailable, "the write is stored, but too many wait for their peers"],
+  acksTooMany: [
+    ErrorCode.unavailable,
+    "the write is stored, but too many writes are waiting for confirmation by peers",
+  ],
   stillJoining: [ErrorCode.unavailable, "the sidecar cannot tell yet: it is not ready"],
   peersSilent: [ErrorCode.unavailable, "the sidecar cannot tell: its peers have not answered"],
-  writeNotHere: [ErrorCode.behind, "the write asked for has not arrived at this node in time"],
-  keysRefused: [ErrorCode.keys, "the key file cannot be used; the keys are as they were"],
-  stateRefused: [ErrorCode.conflict, "this state cannot be taken over"],
-  clientsTooMany: [ErrorCode.unavailable, "the sidecar has as many clients as it accepts"],
+  writeNotHere: [ErrorCode.behind, "the requested write has not arrived at this node in time"],
+  keysRefused: [ErrorCode.keys, "the key file cannot be used; the keys are unchanged"],
+  stateRefused: [ErrorCode.conflict, "this state cannot be imported"],
+  clientsTooMany: [ErrorCode.unavailable, "the sidecar has reached its limit of connections"],
   counterInvalid: [
     ErrorCode.invalid,
     "a counter, its step and their sum must be whole numbers between -2^53 and 2^53",
   ],
   lockInvalid: [
     ErrorCode.invalid,
-    `a lock has a holder of 1 to ${protocolLimits.ownerBytesMax} bytes, and lasts 1 ms to ten years`,
+    `a lock needs a holder of 1 to ${protocolLimits.ownerBytesMax} bytes and a TTL of 1 ms to ten years`,
   ],
   leaseMissing: [
     ErrorCode.notDone,
@@ -151,7 +157,7 @@ export const refusals = {
   ],
   outcomeUncertain: [
     ErrorCode.uncertain,
-    "the write may or may not count, since the other nodes have not confirmed it in time",
+    "the write may or may not take effect, since the other nodes have not confirmed it in time",
   ],
   backingUnavailable: [
     ErrorCode.unavailable,

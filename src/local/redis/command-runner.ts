@@ -340,7 +340,10 @@ export class CommandRunner {
       if (command.isAboutAll && !this.#service.knowsAll()) reply.refuse("stillJoining");
       else if (backing && isRefusedWrite(backing, command)) reply.refuse("backlogFull");
       else if (backing && command.isAboutAll && storedListings.has(command.name)) {
-        reply.refuse("notSupported", "ERR with a backing store, not in MULTI or a script");
+        reply.refuse(
+          "notSupported",
+          "ERR with a backing store, this command is not allowed in MULTI or a script",
+        );
       } else command.run(call);
       calls.end(startMs);
       return undefined;

@@ -25,7 +25,7 @@ export const refusals = {
   scriptUnknown:
     "ERR this script needs Lua, which the sidecar lacks; run `npm install wasmoon@1.16.0` " +
     "where sessioncast is installed (with --global if it is global)",
-  scriptTooLong: `ERR a script has ${limits.scriptBytesMax} bytes at most`,
+  scriptTooLong: `ERR the script exceeds the limit of ${limits.scriptBytesMax} bytes`,
   scriptTooSlow:
     `ERR the script was ended after ${limits.scriptStepsMax} steps or ${limits.scriptMsMax} ms, ` +
     "and its writes until then stay; let it do less in one call",
@@ -36,11 +36,11 @@ export const refusals = {
   keyUndeclared:
     "ERR the script uses a key that this node had to fetch first, and its writes until then " +
     "stay; pass every key in KEYS",
-  keyInvalid: `ERR a key has ${protocolLimits.redisKeyBytesMax} bytes at most`,
+  keyInvalid: `ERR the key exceeds the limit of ${protocolLimits.redisKeyBytesMax} bytes`,
   pageMissing: "ERR a part of this key was evicted; try again, or delete the key",
-  tooLarge: `ERR a value with its name and header has ${protocolLimits.sessionBytesMax} bytes at most`,
-  messageTooLarge: `ERR a message with its channel has ${protocolLimits.messageBytesMax} bytes at most`,
-  channelsTooMany: `ERR the channels have ${limits.redisCountedChannelsBytesMax} bytes at most`,
+  tooLarge: `ERR the value with its name and header exceeds the limit of ${protocolLimits.sessionBytesMax} bytes`,
+  messageTooLarge: `ERR the message with its channel exceeds the limit of ${protocolLimits.messageBytesMax} bytes`,
+  channelsTooMany: `ERR the channel names exceed the limit of ${limits.redisCountedChannelsBytesMax} bytes`,
   cursorUnknown: "ERR this scan is too old; start again with cursor 0",
   keysTooMany: `ERR there are more than ${limits.redisKeysMax} keys; use SCAN`,
   partlyDone: "ERR only the first part of this command was done",
@@ -56,7 +56,7 @@ export const refusals = {
   watchInMulti: "ERR WATCH inside MULTI is not allowed",
   withoutMulti: "ERR EXEC without MULTI",
   transactionAborted: "EXECABORT Transaction discarded because of previous errors.",
-  queueTooLong: `ERR the commands in MULTI have ${limits.redisQueueBytesMax} bytes at most`,
+  queueTooLong: `ERR the commands in MULTI exceed the limit of ${limits.redisQueueBytesMax} bytes`,
   wrongPassword: "WRONGPASS invalid username-password pair or user is disabled.",
   passwordMissing: "NOAUTH Authentication required.",
   passwordLate: "ERR no password was given in time",

@@ -64,7 +64,10 @@ const pubsub: Run = (call) => {
   client.connection.defer();
   if (channels.count(named, (counts) => answer(() => show(counts)))) return;
   answer(() =>
-    reply.refuse("notSupported", "ERR subscribers are not counted while a node is of 0.2.0"),
+    reply.refuse(
+      "notSupported",
+      "ERR subscribers cannot be counted while a node runs version 0.2.0",
+    ),
   );
 };
 

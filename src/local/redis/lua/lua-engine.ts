@@ -137,7 +137,7 @@ export class LuaEngine {
           : this.#vm.stringAt(state, index);
       bytes += word.length;
       if (bytes > limits.redisCommandBytesMax || index > limits.redisArgumentsMax) {
-        return errorReply("ERR the command of the script is longer than a client may send");
+        return errorReply("ERR a command of the script exceeds the size limit of a request");
       }
       words.push(word);
     }

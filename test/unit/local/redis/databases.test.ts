@@ -45,7 +45,7 @@ test("a key above the limit is missing, and cannot be made", async (t) => {
     ["SADD", key, 1],
     ["MSET", "a", 1, key, 1],
   ]) {
-    assert.match(String(await one(...write)), /^-ERR a key has 16384 bytes at most/);
+    assert.match(String(await one(...write)), /^-ERR the key exceeds the limit of 16384 bytes/);
   }
   assert.equal(await one("DBSIZE"), ":0");
 });
