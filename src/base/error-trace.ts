@@ -13,7 +13,7 @@ export function traceOf(error: unknown): string {
   return [head.join(" "), ...framesOf(error)].join("\n");
 }
 
-/** Names are set by whoever throws; one that is no name of a class is left out. */
+/** Anyone who throws can set the name, so a name that is not a class name is omitted. */
 function kindOf(error: Error): string {
   // Their words are ours, and constant.
   if (error instanceof AssertionError) return String(error);

@@ -1,4 +1,6 @@
-/** The counters of the core, as shown by `stats`. They only grow; every refusal is counted. */
+/**
+ * The counters of the core, as shown by `stats`. They never decrease, and every refusal is counted.
+ */
 export class Counters {
   readonly stream = {
     deltasSent: 0,
@@ -55,7 +57,9 @@ export class Counters {
   };
   readonly reconcile = {
     rounds: 0,
-    /** Slices of the trie compared while this node had a backlog to send. */
+    /**
+     * Slices of the trie that were compared while this node was behind with sending its changes.
+     */
     slices: 0,
     roundsPutOff: 0,
     refills: 0,
@@ -94,7 +98,7 @@ export class Counters {
     /** How often a peer was found far slower than the others, and the requests that measured peers. */
     peersSlow: 0,
     echoes: 0,
-    /** How often this node stood still for so long that it may have been left out. */
+    /** How often this node was paused for so long that it may have been left out. */
     pauses: 0,
     /** Sessions that were asked of peers because this node may have missed a write. */
     remoteReads: 0,
@@ -210,9 +214,11 @@ export class Counters {
   };
   readonly store = {
     evicted: 0,
-    /** Those of the evicted sessions that nobody had come back for. */
+    /** Evicted sessions whose user had never returned. */
     evictedOneVisit: 0,
-    /** Those that were of returning users, locks, and keys of Redis that are no known sessions. */
+    /**
+     * Evicted sessions of returning users, locks, and Redis keys that are not known to be sessions.
+     */
     evictedUsers: 0,
     evictedLocks: 0,
     evictedKeys: 0,

@@ -45,7 +45,7 @@ export interface IntakeHooks {
   backing(): IntakeBacking | undefined;
 }
 
-/** What the backlog of a backing store is told; see `Backing`. */
+/** The events that intake reports to the backlog of a backing store; see `Backing`. */
 export interface IntakeBacking {
   readonly fullness: number;
   streamed(peer: Peer, record: StoredRecord, delta: SessionDelta, now: Now): void;
@@ -54,9 +54,9 @@ export interface IntakeBacking {
 }
 
 /**
- * Merges what peers write, unless it is stamped too far in the future. A write to a session of
- * which only a stub is here is not kept: a partial record cannot be served, and fetching the whole
- * record for each write elsewhere would evict the sessions that clients here use.
+ * Merges the writes of peers, unless they are stamped too far in the future. A write is not kept if
+ * this node has only a stub of its session: a partial record cannot be served, and fetching the
+ * whole record for every remote write would evict the sessions that local clients use.
  */
 export class Intake {
   readonly #codec: DeltaCodec;
@@ -113,9 +113,9 @@ export class Intake {
   }
 
   /**
-   * Returns a delta with the same effect here as the one that the peer has made the difference of.
-   * Undefined: its base is not here. No part of it is merged then, since its floor alone would
-   * leave an empty session.
+   * Rebuilds from a difference a delta that has the same effect here as the peer's original.
+   * Returns undefined if the base is not here. No part of it is merged then, since its floor alone
+   * would leave an empty session.
    */
   #rebuild(
     sent: SessionDelta,

@@ -4,8 +4,8 @@ import type { BootId, Frame } from "../protocol/frames.ts";
 export type Address = string;
 
 /**
- * The only way out of the core: the core requests something, and the shell around it does it.
- * Frames must be encoded within the call, since their bytes may lie in memory that is reused.
+ * The core's only output: the core requests an action, and the I/O layer around it performs it.
+ * Frames must be encoded during the call, since their bytes may be in memory that is reused.
  */
 export interface Outbox {
   /** Sends one datagram to the whole group, if there is one, and by unicast to each of `copies`. */
@@ -18,7 +18,7 @@ export interface Outbox {
   /** The largest datagram that leaves this host in one piece. */
   readonly datagramBytesMax: number;
   /** Bytes that were handed over and that the network has not taken yet. */
-  readonly backlogBytes: number;
+  readonly sendQueueBytes: number;
 }
 
 /** An outbox that knows how many datagrams one to the group becomes, and how large it may be. */

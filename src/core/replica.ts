@@ -62,9 +62,9 @@ export interface ReplicaOptions extends StoreOptions, MembershipOptions {
   readonly rateBytesPerSecondMax?: number;
   /** With it, this node is a cache of all sessions. */
   readonly backingStore?: BackingStore | undefined;
-  /** False: this node sends whole values only. */
+  /** If false, this node sends only whole values. */
   readonly differences?: boolean;
-  /** False: each renewal is sent at once. */
+  /** If false, each renewal is sent at once. */
   readonly deferRenewals?: boolean;
 }
 
@@ -87,11 +87,11 @@ type Hooks = Omit<StoreHooks & IntakeHooks, "backing"> &
 
 /**
  * One node of the cluster, as a pure state machine. Datagrams, commands and the time go in;
- * datagrams and events come out through the outbox. It never waits, never throws on a peer's bytes,
- * and replays exactly from the same inputs.
+ * datagrams and events come out through the outbox. It never blocks, never throws on a peer's
+ * bytes, and behaves identically for the same inputs.
  *
- * The shell around it passes in the time that `time` tells at that moment. It calls `tick` once
- * after each batch of `receive` and command calls, and again no later than `deadline`.
+ * The caller passes in the current time as read from `time`. It calls `tick` once after each batch
+ * of `receive` and command calls, and again no later than `deadline`.
  */
 export class Replica {
   readonly counters = new Counters();
@@ -137,7 +137,9 @@ export class Replica {
   readonly #agreement: TimeAgreement;
   readonly #dispatch: Dispatch;
   #now: Now = { monotonicMs: 0, wallMs: 0 };
-  /** Until when `tickWrites` may stand in for `tick`; undefined: not computed since the last one. */
+  /**
+   * Until when `tickWrites` may replace `tick`, or undefined if not computed since the last tick.
+   */
   #routineUntilMs: number | undefined = Number.NEGATIVE_INFINITY;
 
   /** Makes the parts in the order of their dependencies. Callbacks may use parts made later. */
@@ -300,7 +302,7 @@ export class Replica {
     return seeds.areConfigured && !isCalm;
   }
 
-  /** The process stood still for `pauseMsMin` or longer. Call it before any other input. */
+  /** Reports a pause of the process of `pauseMsMin` or longer. Call it before any other input. */
   resumed(pausedMs: number, now: Now): void {
     this.counters.consistency.pauses += 1;
     this.#routineUntilMs = Number.NEGATIVE_INFINITY;
@@ -332,9 +334,9 @@ export class Replica {
   }
 
   /**
-   * Stands in for `tick` after a turn in which only datagrams came and sessions were written. It
-   * visits just the parts that send and confirm writes, and returns the deadline. Undefined: it has
-   * done nothing, since other parts may have work.
+   * A cheaper `tick` for a turn in which only datagrams arrived and sessions were written. It runs
+   * just the parts that send and confirm writes. Returns the next deadline, or undefined if it did
+   * nothing because other parts may have work.
    */
   tickWrites(now: Now): number | undefined {
     const { monotonicMs } = now;
@@ -521,7 +523,7 @@ export class Replica {
       fetches: this.fetcher.waiting,
       fetchWaiters: this.fetcher.waiters,
       absences: this.fetcher.absent,
-      messageBytes: this.messages.backlogBytes,
+      messageBytes: this.messages.queuedBytes,
     };
   }
 

@@ -4,12 +4,12 @@ import { limits } from "./store/limits.ts";
 import type { Store } from "./store/store.ts";
 
 /**
- * How long tombstones are kept. They count in the digest, so nodes that forgot them at different
- * times would differ for good. Each node therefore keeps them for the longest time that its own
- * configuration or a peer that is up asks for. Heartbeats tell the configured time and not the one
- * in force, or a long time would keep itself alive among nodes that have heard of it. The time
- * falls again once the node that asked for it has been away for a while: a restart must not cost
- * the tombstones that it will ask for again.
+ * Decides how long tombstones are kept. They count in the digest, so nodes that dropped them at
+ * different times would never agree. Each node therefore uses the longest retention that it or any
+ * peer that is up has configured. Heartbeats carry the configured value, not the effective one, or
+ * a long retention would keep circulating among the nodes that have heard of it. The retention
+ * falls only after the node that asked for it has been away for a while, so that its restart loses
+ * no tombstones.
  */
 export class Retention {
   readonly #store: Store;

@@ -1,4 +1,4 @@
-/** Tells the datagrams of everyday operation, after which most parts have nothing to do. */
+/** Recognizes the datagrams of routine operation, after which most of a tick can be skipped. */
 import { type Datagram, Tag } from "../protocol/frames.ts";
 import type { Peer } from "./membership/peer.ts";
 

@@ -6,7 +6,10 @@ import { Retention } from "./retention.ts";
 import type { Store } from "./store/store.ts";
 import type { Gaps } from "./stream/gaps.ts";
 
-/** The work that all nodes do at the same time, once in each slot of the expiry schedule. */
+/**
+ * The periodic cleanup that all nodes run at the same time, once in each slot of the expiry
+ * schedule.
+ */
 export class Sweep {
   readonly #store: Store;
   readonly #restoration: Restoration;

@@ -21,7 +21,10 @@ function setGrowth(): void {
   setFlagsFromString(`--heap-growing-percent=${growingPercent(oldBytes)}`);
 }
 
-/** 0: V8 chooses, which leaves a large heap enough room. */
+/**
+ * Returns by how many percent the heap may grow. With 0, V8 chooses, which is enough for a large
+ * heap.
+ */
 export function growingPercent(oldBytes: number): number {
   const { heapHeadroomBytes } = limits;
   return oldBytes > 2 * heapHeadroomBytes ? 0 : Math.round((100 * heapHeadroomBytes) / oldBytes);

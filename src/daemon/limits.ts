@@ -20,7 +20,7 @@ export const limits = {
   unreachedGapMs: 25_000,
   /** ...and if its clock is no further from ours than this, or it may be a recording. */
   recordingMs: 60_000,
-  /** Above this share of what there is room for, sessions are about to leave the node. */
+  /** Above this share of the store's limit, sessions are about to be evicted. */
   nearlyFullShare: 0.9,
   /** A node that starts more often than this within the given time is failing. */
   startsMax: 4,
@@ -68,7 +68,7 @@ export const limits = {
   stubsMaxMin: 65_536,
   trackedMaxMin: 16_384,
   storeBytesMin: 4_194_304,
-  /** Packed records have references of 32 bits, and not more room. */
+  /** Packed records have 32-bit references, which cannot address more than this. */
   storeBytesMax: 30_000_000_000,
   /** How many exports and imports may be under way at once; the oldest ends. */
   stateJobsMax: 4,

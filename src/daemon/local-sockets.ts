@@ -79,7 +79,7 @@ async function open(
     clientsMax: Math.max(1, Math.min(socketLimits.localClientsMax, files)),
     heldBytesMax: socketLimits.localHeldBytesMax / sharers,
     // One client has to be paused before it holds all that there is, or it would be dropped.
-    backlogBytesMax: socketLimits.localBacklogBytesMax / sharers,
+    unsentBytesMax: socketLimits.localUnsentBytesMax / sharers,
   };
   const apps = await startServer({
     ...forApps,

@@ -26,7 +26,7 @@ import {
   watchSockets,
 } from "./local-sockets.ts";
 import type { Log } from "./log.ts";
-import { boundMemory, memoryRoom, processMemory } from "./memory-room.ts";
+import { boundMemory, memoryBudget, processMemory } from "./memory-budget.ts";
 import { guardNetwork } from "./network-guard.ts";
 import { NodeKeys, reloadNodeKeys } from "./node-keys.ts";
 import { Preload } from "./preload.ts";
@@ -52,8 +52,8 @@ export interface Sidecar extends LocalSocketPaths {
 }
 
 /**
- * Puts the rooms together and runs them. The local socket comes first: who finds another sidecar
- * there must not have met the cluster.
+ * Connects the parts of a node and runs them. The local socket is opened first, so that a sidecar
+ * that finds another one there stops before it has contacted the cluster.
  */
 export async function startSidecar(options: {
   readonly configuration: Configuration;
@@ -64,7 +64,7 @@ export async function startSidecar(options: {
 }): Promise<Sidecar> {
   const { configuration, credentialsDirectory, log, conditions = [] } = options;
   const node = resolveNodeName(configuration.node, hostname());
-  const { gossip, cluster, local } = configuration;
+  const { gossip, cluster, local, sessions } = configuration;
   const chosen = chooseUplink(gossip);
   const keys = gossip.keyFile ? new NodeKeys(gossip.keyFile, credentialsDirectory) : undefined;
   const warnings = new Warnings(log);
@@ -79,8 +79,8 @@ export async function startSidecar(options: {
   const disk = makeSessionDisk(configuration, driver, keys, log);
   const teller = new StoryTeller(driver, { name: node, boot });
   const onEvent = eventHandler({ teller, disk, link }, log);
-  const room = boundMemory(driver.replica.store.memory, configuration.sessions, link !== undefined);
-  if (room.hasHeadroom) keepHeapHeadroom();
+  const budget = boundMemory(driver.replica.store.memory, sessions, link !== undefined);
+  if (budget.hasHeadroom) keepHeapHeadroom();
   const about = { version: readVersion(), node, cluster };
   const sockets: LocalSockets = { apps: undefined, stats: undefined, redis: undefined };
   const sources: StatsSources = {
@@ -106,9 +106,9 @@ export async function startSidecar(options: {
     stats: () => collectStats(sources),
     reloadKeys,
     ...new StateJobs(driver, cluster, keys),
-    preload: new Preload(driver, node, configuration.sessions.tombstonesMax).ask,
+    preload: new Preload(driver, node, sessions.tombstonesMax).ask,
   });
-  const paths = await openLocalSockets(sockets, { ...room, local, service, log });
+  const paths = await openLocalSockets(sockets, { ...budget, local, service, log });
   disk?.open();
   await link?.start(driver);
   await driver.open().catch(async (error) => {
@@ -117,7 +117,7 @@ export async function startSidecar(options: {
     await disk?.close();
     throw error;
   });
-  warnings.watch(() => [...room.warnings, ...ofNetwork, ...faultWarnings(configuration)]);
+  warnings.watch(() => [...budget.warnings, ...ofNetwork, ...faultWarnings(configuration)]);
   watchSockets(warnings, sockets);
   warnings.watch(() => disk?.look() ?? []);
   watchConditions(warnings, driver, node, configuration, link);
@@ -204,7 +204,7 @@ function driverOptions(
       countMax: sessions.countMax,
       tombstonesMax: sessions.tombstonesMax,
       tombstoneRetentionMs: sessions.tombstoneRetentionMs,
-      stubsMax: memoryRoom(processMemory(), sessions).stubsMax,
+      stubsMax: memoryBudget(processMemory(), sessions).stubsMax,
       classify: classifier({ logoutRules: local.redisLogoutRules, evictLast: sessions.evictLast }),
       mode: gossip.mode,
       seeds: gossip.peers,

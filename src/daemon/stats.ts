@@ -78,7 +78,7 @@ export function collectStats(sources: StatsSources): Record<string, unknown> {
     pacing: {
       ...replica.pacing(now.wallMs),
       ...counters("pacing"),
-      backlogBytes: driver.backlogBytes,
+      backlogBytes: driver.sendQueueBytes,
     },
     naks: counters("naks"),
     confirmations: counters("confirmations"),
@@ -163,14 +163,14 @@ function describeSockets({ apps, stats, redis }: LocalSockets): Record<string, u
     statsClients: stats?.clients ?? 0,
     watching: apps?.watching ?? 0,
     tracked: apps?.tracked ?? 0,
-    backlogBytes: apps?.backlogBytes ?? 0,
+    backlogBytes: apps?.heldBytes ?? 0,
     /** Of both sockets. */
     ...apps?.counters,
     ...(redis && {
       redis: {
         clients: redis.clients,
         unauthenticated: redis.unauthenticated,
-        backlogBytes: redis.backlogBytes,
+        backlogBytes: redis.heldBytes,
         indexBytes: redis.databases.indexes.bytes,
         ...redis.counters,
         refusedCommands: redis.refused.counts,
@@ -206,7 +206,7 @@ function describePeer(peer: Peer, now: Now): Record<string, unknown> {
     /** Of what this node sent lately, the share that it missed. */
     missedShare: Math.round(peer.feedback.share * 1_000) / 1_000,
     /** Whether it misses so much that it is left to anti-entropy. */
-    lags: peer.feedback.leftOut,
+    lags: peer.feedback.isLaggard,
     /** Whether the writes of this node wait for it. */
     isAwaited: isAwaited(peer),
     /** Whether it is left out for being far slower than the others. */

@@ -24,7 +24,7 @@ export interface Content extends Version {
 }
 
 /** A key cannot be moved, but others can. The message is the reason. */
-export class LeftOut extends Error {}
+export class NotMoved extends Error {}
 
 /** A key has changed or moved while it was being copied, or these keys cannot go together. */
 export class Conflict extends Error {}
@@ -56,7 +56,7 @@ export class KeyAccess {
     await this.ask([["UNWATCH"], ["WATCH", ...keys]]);
   }
 
-  async read(keys: readonly Buffer[]): Promise<(Content | LeftOut | undefined)[]> {
+  async read(keys: readonly Buffer[]): Promise<(Content | NotMoved | undefined)[]> {
     const types = await this.#typesOf(keys);
     const commands = keys.flatMap((key, at): Command[] => {
       const type = types[at] as string;
@@ -69,8 +69,8 @@ export class KeyAccess {
     });
     const replies = await this.ask(commands);
     const contents = types.map((type) => {
-      if (type === "msgpack") return new LeftOut("of the native socket; export those to a file");
-      if (!isMovable(type)) return type === "none" ? undefined : new LeftOut(`of type ${type}`);
+      if (type === "msgpack") return new NotMoved("of the native socket; export those to a file");
+      if (!isMovable(type)) return type === "none" ? undefined : new NotMoved(`of type ${type}`);
       const [value, leftMs] = replies.splice(0, 2) as [Buffer | Buffer[] | null, number];
       const texts = [value ?? []].flat().map((bytes) => bytes.toString("latin1"));
       if (texts.length === 0 || leftMs === -2) throw new Conflict();
@@ -80,13 +80,13 @@ export class KeyAccess {
     });
     const check = async (content: (typeof contents)[number], at: number) =>
       (await this.#hasFieldTtls(keys[at] as Buffer, content))
-        ? new LeftOut(`with ${expiringFields}, which a sidecar would keep for ever`)
+        ? new NotMoved(`with ${expiringFields}, which a sidecar would keep for ever`)
         : content;
     return await Promise.all(contents.map(check));
   }
 
-  async #hasFieldTtls(key: Buffer, content: Content | LeftOut | undefined): Promise<boolean> {
-    if (!this.#mayHaveFieldTtls || content instanceof LeftOut || content?.type !== "hash") {
+  async #hasFieldTtls(key: Buffer, content: Content | NotMoved | undefined): Promise<boolean> {
+    if (!this.#mayHaveFieldTtls || content instanceof NotMoved || content?.type !== "hash") {
       return false;
     }
     const fields = Array.from(content.items.keys(), (name) => Buffer.from(name, "latin1"));
@@ -111,8 +111,8 @@ export class KeyAccess {
    * Makes the changes in one transaction, and returns the keys that it has refused. A collection is
    * changed in place, since a sidecar takes the deletion of a session for a logout.
    */
-  async write(changes: readonly Change[]): Promise<Map<Buffer, LeftOut>> {
-    const refused = new Map<Buffer, LeftOut>();
+  async write(changes: readonly Change[]): Promise<Map<Buffer, NotMoved>> {
+    const refused = new Map<Buffer, NotMoved>();
     if (changes.length === 0) return refused;
     const commands = changes.flatMap(({ key, before, after }): Command[] => {
       const isReplaced = before !== undefined && before.type !== after?.type;
@@ -123,7 +123,7 @@ export class KeyAccess {
     if (!Array.isArray(replies)) throw new Conflict();
     for (const [at, reply] of replies.entries()) {
       if (!(reply instanceof Error)) continue;
-      refused.set(commands[at]?.[1] as Buffer, new LeftOut(`refused: ${reasonOf(reply)}`));
+      refused.set(commands[at]?.[1] as Buffer, new NotMoved(`refused: ${reasonOf(reply)}`));
     }
     return refused;
   }
@@ -153,7 +153,7 @@ export class KeyAccess {
     if (redirect?.isAsk === false) this.#node = redirect;
     if (/^(?:MOVED|ASK|TRYAGAIN|CROSSSLOT|WRONGTYPE) /.test(reason)) return new Conflict();
     return reason.startsWith("ERR ")
-      ? new LeftOut(`refused: ${reason}`)
+      ? new NotMoved(`refused: ${reason}`)
       : this.#endpoint.failure(error);
   }
 }

@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import type { Redis } from "ioredis";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import type { Endpoint } from "./endpoint.ts";
-import { type Change, type Command, Conflict, KeyAccess, LeftOut } from "./key-access.ts";
+import { type Change, type Command, Conflict, KeyAccess, NotMoved } from "./key-access.ts";
 import { limits } from "./limits.ts";
 import { merge, type Outcome, type Version } from "./three-way.ts";
 
@@ -30,12 +30,12 @@ export interface Summary {
   /** How many of the kept keys the target has deleted, or lost. */
   deleted: number;
   /** The number of keys for each reason. */
-  readonly leftOut: Map<string, number>;
+  readonly notMoved: Map<string, number>;
 }
 
 export async function moveKeys(move: Move): Promise<Summary> {
   const counts = { copied: 0, removed: 0, prolonged: 0, unchanged: 0, kept: 0 };
-  const summary: Summary = { counts, deleted: 0, leftOut: new Map() };
+  const summary: Summary = { counts, deleted: 0, notMoved: new Map() };
   try {
     const databases =
       move.database === undefined ? await databasesOf(move, summary) : [move.database];
@@ -53,7 +53,7 @@ async function databasesOf(move: Move, summary: Summary): Promise<number[]> {
   const databases = new Set([0]);
   for (const [database, keys] of await move.redis.databases()) {
     if (database <= notesDatabase) databases.add(database);
-    else summary.leftOut.set(`in database ${database}, above 15`, keys);
+    else summary.notMoved.set(`in database ${database}, above 15`, keys);
   }
   const notes = await move.sidecar.connect(notesDatabase);
   for (let database = 1; database <= notesDatabase; database++) {
@@ -142,11 +142,11 @@ class Mover {
     try {
       await this.#moveTogether(keys);
     } catch (error) {
-      if (!(error instanceof Conflict || error instanceof LeftOut)) throw error;
+      if (!(error instanceof Conflict || error instanceof NotMoved)) throw error;
       if (keys.length > 1) for (const key of keys) await this.move([key]);
-      else if (error instanceof LeftOut) this.#leaveOut(error.message);
+      else if (error instanceof NotMoved) this.#countNotMoved(error.message);
       else if (tries < limits.migrationTriesMax) await this.move(keys, tries + 1);
-      else this.#leaveOut("changing all the time");
+      else this.#countNotMoved("changing all the time");
     }
   }
 
@@ -154,11 +154,11 @@ class Mover {
     const bases = await this.#notes.get(keys);
     await this.#to.watch(keys);
     const [sources, targets] = [await this.#from.read(keys), await this.#to.read(keys)];
-    const leftOut: LeftOut[] = [];
+    const notMoved: NotMoved[] = [];
     const steps = keys.flatMap((key, at): (Change & { outcome: Outcome })[] => {
       const [source, target, base] = [sources[at], targets[at], bases[at]];
-      if (source instanceof LeftOut) leftOut.push(source);
-      else if (target instanceof LeftOut) leftOut.push(target);
+      if (source instanceof NotMoved) notMoved.push(source);
+      else if (target instanceof NotMoved) notMoved.push(target);
       else {
         const outcome = merge({ source, target, base }, Date.now());
         return [{ key, before: target, after: source, outcome }];
@@ -168,16 +168,16 @@ class Mover {
     const taken = steps.filter(({ outcome }) => outcome !== "kept");
     const refused = await this.#to.write(taken.filter(({ outcome }) => outcome !== "unchanged"));
     await this.#notes.set(taken.filter(({ key }) => !refused.has(key)));
-    for (const { message } of [...leftOut, ...refused.values()]) this.#leaveOut(message);
+    for (const { message } of [...notMoved, ...refused.values()]) this.#countNotMoved(message);
     for (const { key, before, outcome } of steps) {
       if (!refused.has(key)) this.#summary.counts[outcome] += 1;
       if (outcome === "kept" && before === undefined) this.#summary.deleted += 1;
     }
   }
 
-  #leaveOut(reason: string): void {
-    const { leftOut } = this.#summary;
-    leftOut.set(reason, (leftOut.get(reason) ?? 0) + 1);
+  #countNotMoved(reason: string): void {
+    const { notMoved } = this.#summary;
+    notMoved.set(reason, (notMoved.get(reason) ?? 0) + 1);
   }
 }
 
@@ -214,7 +214,7 @@ class Notes {
 
   #nameOf(key: Buffer): Buffer {
     if (this.#prefix.length + key.length > protocolLimits.redisKeyBytesMax)
-      throw new LeftOut("too long");
+      throw new NotMoved("too long");
     return Buffer.concat([this.#prefix, key]);
   }
 }

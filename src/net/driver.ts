@@ -194,7 +194,7 @@ export class Driver implements Outbox {
     return this.#uplink?.datagramBytesMax ?? protocolLimits.datagramBytesUsual;
   }
 
-  get backlogBytes(): number {
+  get sendQueueBytes(): number {
     return this.#uplink?.queuedBytes ?? 0;
   }
 
@@ -255,7 +255,7 @@ export class Driver implements Outbox {
 
   /** The kernel takes nearly every datagram at once. */
   #sent(): void {
-    if (this.backlogBytes > 0) this.#codec.letGo();
+    if (this.sendQueueBytes > 0) this.#codec.letGo();
   }
 
   #receive(bytes: Buffer, source: Address | undefined, via: Via): void {

@@ -8,7 +8,7 @@ import type { DatagramCodec, Reject } from "../wire/datagram-codec.ts";
 import type { Header } from "../wire/header.ts";
 import { tailOf } from "../wire/sent-tails.ts";
 import { limits } from "./limits.ts";
-import { Probation } from "./probation.ts";
+import { UnprovenThrottle } from "./unproven-throttle.ts";
 
 /** The replica, as the gate uses it. */
 export interface Receiver {
@@ -30,7 +30,7 @@ export interface Receiver {
 /**
  * Why a datagram was dropped. `portless`: it came from port 0. `other_network`: see `Origins`.
  * `strayed`: it came from another address than the one where its sender has answered. `unanswered`:
- * its boot is heard but never answers; see `Probation`. `not_ours`: it has this node's boot id, but
+ * its boot is heard but never answers; see `UnprovenThrottle`. `not_ours`: it has this node's boot id, but
  * this node has not sent it. `twins_throttled`: it may come from a second process with the same
  * boot id, but there were too many such datagrams to check this one.
  */
@@ -70,22 +70,22 @@ export class Gate {
   readonly #codec: DatagramCodec;
   readonly #receiver: Receiver;
   readonly #twins = new TokenBucket(limits.twinOpensPerSecond / 1_000, limits.twinOpensPerSecond);
-  readonly #probation: Probation;
+  readonly #unproven: UnprovenThrottle;
 
   constructor(codec: DatagramCodec, receiver: Receiver, prng: Prng) {
     this.#codec = codec;
     this.#receiver = receiver;
-    this.#probation = new Probation(prng);
+    this.#unproven = new UnprovenThrottle(prng);
   }
 
   /** The sizes of what is kept about unknown senders, for `stats`. */
   get buffers(): Record<string, number> {
-    return { ...this.#codec.buffers, probations: this.#probation.size };
+    return { ...this.#codec.buffers, probations: this.#unproven.size };
   }
 
   /** The process stood still. */
   resumed(): void {
-    this.#probation.resumed();
+    this.#unproven.resumed();
   }
 
   /** `source`: undefined if nobody can be answered there. */
@@ -103,7 +103,7 @@ export class Gate {
     }
     if (peers.isStrayed(boot, source)) return this.#refuse("strayed");
     const isUnproven = !peers.hasProven(boot);
-    if (isUnproven && !this.#probation.admits(boot, source, now.monotonicMs)) {
+    if (isUnproven && !this.#unproven.admits(boot, source, now.monotonicMs)) {
       return this.#refuse("unanswered");
     }
     const opened = codec.open(bytes, header, source, now.monotonicMs);
@@ -111,7 +111,7 @@ export class Gate {
       if (opened.reject === "boots_throttled") peers.overlookedMs = now.monotonicMs;
       return this.#refuse(opened.reject, source);
     }
-    if (isUnproven) this.#probation.opened(boot, source, now.monotonicMs);
+    if (isUnproven) this.#unproven.opened(boot, source, now.monotonicMs);
     this.#receiver.receive(opened.datagram, source, now, via);
     return "taken";
   }

@@ -1,8 +1,8 @@
 export const limits = {
   /** Of a boot that is ignored, one datagram is opened in this time; so many a second of all. */
-  probationGlimpseMs: 100,
-  probationGlimpsesPerSecond: 100,
-  probationsMax: 4_096,
+  unprovenGlimpseMs: 100,
+  unprovenGlimpsesPerSecond: 100,
+  unprovenBootsMax: 4_096,
   /** How many datagrams a second are opened only to see whether two processes share a boot id. */
   twinOpensPerSecond: 100,
   /** Above this many bytes waiting for the kernel, any datagram is dropped unsent. */

@@ -24,7 +24,7 @@ export class SeedResolver {
 
   /**
    * Returns the addresses of a peer, or undefined if the lookup fails. This node's own address is
-   * left out, since one list may serve all nodes.
+   * omitted, since one list may serve all nodes.
    */
   async resolve(peer: string, own: Address): Promise<Address[] | undefined> {
     try {

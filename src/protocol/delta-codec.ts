@@ -4,8 +4,8 @@ import type { Stamp } from "../session/stamp.ts";
 import type { DifferenceCodec } from "./difference-codec.ts";
 
 /**
- * How the core reads, merges and packs deltas without knowing their layout: the `wire` room
- * implements this interface, and the `daemon` room passes the implementation in.
+ * The interface through which the core reads, merges and packs deltas without knowing their layout.
+ * `wire/` implements it, and `daemon/` passes the implementation in.
  */
 export interface DeltaCodec {
   readonly differences: DifferenceCodec;

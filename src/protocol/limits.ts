@@ -23,9 +23,9 @@ export const limits = {
   /** Keys that one node holds at one time. */
   keysMax: 8,
   /** A boot that has not proved that it lives is heard for this time, then ignored for... */
-  probationMs: 3_000,
+  unprovenHeardMs: 3_000,
   /** ...half to one and a half times this, and so on. */
-  probationRestMs: 3_000,
+  unprovenRestMs: 3_000,
   frameHeaderBytes: 3,
 
   // Sessions.
@@ -107,7 +107,7 @@ export const limits = {
   barrierMsMax: 200,
   /** A node that is itself the slow one waits this long for a silent peer. */
   slowBarrierMsMax: 1_500,
-  /** A node that stood still for this long may have been left out. */
+  /** A node that was paused for this long may have been left out. */
   pauseMsMin: 150,
   /** How long a node that is behind waits for its peers. */
   readRepairMsMax: 3_000,

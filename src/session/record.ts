@@ -146,7 +146,7 @@ export function deltaSince(
   for (const attribute of state.attributes) {
     if (isFresh(attribute.stamp, since)) attributes.push(attribute);
   }
-  // A start that leaves room for those of other nodes has an earlier floor without a writer.
+  // A create that keeps concurrent creates of other nodes has an earlier floor without a writer.
   const isOfStart = isFresh(life.stamp, since) && floor.time > 0 && floor.tag === 0;
   return {
     id: state.id,

@@ -1,6 +1,6 @@
 import { Buffer, isUtf8 } from "node:buffer";
 
-/** A native method of Buffer that its type declarations leave out; half the cost of `toString`. */
+/** A native method of Buffer that its type declarations omit; half the cost of `toString`. */
 interface NativeBuffer extends Buffer {
   latin1Slice(start: number, end: number): string;
 }

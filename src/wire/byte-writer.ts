@@ -1,6 +1,6 @@
 import { assert } from "../base/assert.ts";
 
-/** A native method of Buffer that its type declarations leave out; half the cost of `write`. */
+/** A native method of Buffer that its type declarations omit; half the cost of `write`. */
 interface NativeBuffer extends Buffer {
   latin1Write(text: string, offset: number, length: number): number;
 }

@@ -14,7 +14,7 @@ import {
 import { type Stamp, zeroStamp } from "../session/stamp.ts";
 import { Apart, blockAt, Flag, StampBit, u32At } from "./delta-layout.ts";
 
-/** Native methods of Buffer that its type declarations leave out; half the cost of `toString`. */
+/** Native methods of Buffer that its type declarations omit; half the cost of `toString`. */
 interface NativeBuffer extends Buffer {
   latin1Slice(start: number, end: number): string;
   utf8Slice(start: number, end: number): string;

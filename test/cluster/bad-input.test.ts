@@ -27,7 +27,7 @@ test("clients that send rubbish harm nobody and are counted", async () => {
   }
 });
 
-test("peers that send rubbish harm nobody and are counted", async () => {
+test("malformed datagrams are dropped and counted", async () => {
   const cluster = await ProcessCluster.open();
   try {
     const [one, two] = [cluster.add("one"), cluster.add("two")];

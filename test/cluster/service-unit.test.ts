@@ -9,7 +9,7 @@ import { test } from "node:test";
 import { type Client, connect } from "../../src/client/connect.ts";
 import { configurationKeys, schema } from "../../src/configuration/configuration-schema.ts";
 import { environmentName } from "../../src/configuration/configuration-sources.ts";
-import { memoryRoom } from "../../src/daemon/memory-room.ts";
+import { memoryBudget } from "../../src/daemon/memory-budget.ts";
 import { freeUdpPort } from "../support/free-port.ts";
 import { binPath, eventually } from "../support/sidecar-process.ts";
 import { bytesOf, environmentOf, settingOf, settingsOf } from "../support/unit-file.ts";
@@ -68,7 +68,7 @@ test("the memory of the unit fits the default of sessions.bytesMax", () => {
   const heapBytes = Number(heapMiB) * 1_024 ** 2;
   const totalBytes = bytesOf(settingOf(service, "MemoryMax"));
   const stubsMax = schema["sessions.stubsMax"].default;
-  const room = memoryRoom({ heapBytes, totalBytes, freeBytes: totalBytes }, { stubsMax });
+  const room = memoryBudget({ heapBytes, totalBytes, freeBytes: totalBytes }, { stubsMax });
   assert(room.storeBytes >= schema["sessions.bytesMax"].default);
   assert.equal(room.stubsMax, stubsMax);
 });

@@ -22,13 +22,13 @@ interface Pace {
   readonly kind: "at once" | "slowly" | "never";
   readonly prng: Prng;
   /** Small, where little is enough to be too much. */
-  readonly backlogBytesMax: number;
+  readonly unsentBytesMax: number;
 }
 
 function paceOf(octet: number): Pace {
   const prng = new Prng(octet);
-  if (octet === 0) return { kind: "at once", prng, backlogBytesMax: limits.localBacklogBytesMax };
-  return { kind: octet < 192 ? "slowly" : "never", prng, backlogBytesMax: 1 << prng.below(11) };
+  if (octet === 0) return { kind: "at once", prng, unsentBytesMax: limits.localUnsentBytesMax };
+  return { kind: octet < 192 ? "slowly" : "never", prng, unsentBytesMax: 1 << prng.below(11) };
 }
 
 function streamOf(input: Uint8Array): Uint8Array {
@@ -45,7 +45,7 @@ class Scene {
 
   constructor(pace: Pace) {
     this.pace = pace;
-    const { kind, backlogBytesMax } = pace;
+    const { kind, unsentBytesMax } = pace;
     this.socket = new FakeSocket(kind === "at once", (octets) => this.#checkWrite(octets));
     this.#lone.settle();
     this.#waits = new ReplicaService(this.#lone);
@@ -53,9 +53,9 @@ class Scene {
       path: "",
       service: this.#waits.service,
       counters: this.counters,
-      backlogBytesMax,
+      unsentBytesMax,
       // Who never reads is cut off soon; who does, however slowly, is never waited for in vain.
-      backlogMsMax: kind === "never" ? 1 : limits.localBacklogMsMax,
+      stalledMsMax: kind === "never" ? 1 : limits.localStalledMsMax,
       log: (event) => {
         this.isRefused ||= event === "client_refused";
       },
@@ -119,13 +119,13 @@ class Scene {
   async #turn(): Promise<void> {
     await turn();
     const { socket, pace } = this;
-    if (socket.writableLength <= pace.backlogBytesMax || !socket.writable) return;
+    if (socket.writableLength <= pace.unsentBytesMax || !socket.writable) return;
     assert(socket.isPaused(), "who has much to read is not read from");
   }
 
   /** Nothing for who has too much to read already; else as much as has room, and one reply more. */
   #checkWrite(octets: Buffer): void {
-    const room = this.pace.backlogBytesMax - this.socket.writableLength;
+    const room = this.pace.unsentBytesMax - this.socket.writableLength;
     assert(room >= 0, "who has too much to read is told nothing");
     const replies = plainFrames(octets, limits.localFrameBytesMax).filter(
       (body) => body !== undefined && !headOf(body).isEvent,

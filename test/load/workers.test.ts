@@ -13,7 +13,7 @@ import { eventually, ProcessCluster } from "../support/sidecar-process.ts";
 const workerPath = fileURLToPath(new URL("../support/worker-client.js", import.meta.url));
 const times = 50;
 /** For whoever does not read: as much as has room, and one frame more. */
-const backlogBytesMax = limits.localBacklogBytesMax + limits.localFrameBytesMax;
+const unsentBytesMax = limits.localUnsentBytesMax + limits.localFrameBytesMax;
 const ping = frameOf([1_000, Verb.ping]);
 
 /** Of a connection that has nothing else to be told. */
@@ -75,8 +75,8 @@ test("thousands of connections, and one that does not read, disturb nobody", asy
     ({ local } = await sidecar.stats());
     return local.clientsPaused === 1;
   }, "it is paused");
-  assert(Number(local.backlogBytes) > limits.localBacklogBytesMax, "it has too much to read");
-  assert(Number(local.backlogBytes) <= backlogBytesMax, `${local.backlogBytes} octets wait`);
+  assert(Number(local.backlogBytes) > limits.localUnsentBytesMax, "it has too much to read");
+  assert(Number(local.backlogBytes) <= unsentBytesMax, `${local.backlogBytes} octets wait`);
   // Each of the others is answered while the one is waited for, and when it is gone.
   await Promise.all(sockets.slice(1).map(answer));
   for (let index = 0; index < 500; index++) {
@@ -109,7 +109,7 @@ test("a watcher that reads nothing is dropped, and another hears of everything",
     const results = await Promise.all(ids.map((id) => client.create(id, {})));
     assert(results.every(({ applied }) => applied));
     const { local } = await sidecar.stats();
-    assert(Number(local.backlogBytes) <= backlogBytesMax, `${local.backlogBytes} octets wait`);
+    assert(Number(local.backlogBytes) <= unsentBytesMax, `${local.backlogBytes} octets wait`);
   };
   // What it does not read is more than fits its socket, by far.
   while (written.length < 50_000) await writeMore();

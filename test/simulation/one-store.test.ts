@@ -95,7 +95,7 @@ test("a node that stood still meets a newcomer that it had only just heard", () 
   newcomer.crash();
   newcomer.start();
   cluster.until(() => paused.life?.replica.peers.get(newcomer.life?.boot ?? "") !== undefined);
-  const wakeMs = cluster.nowMs + limits.probationMs + 100;
+  const wakeMs = cluster.nowMs + limits.unprovenHeardMs + 100;
   paused.inbox.pause(wakeMs);
   cluster.cut(paused, newcomer);
   cluster.until(() => newcomer.life?.replica.phase === "ready");

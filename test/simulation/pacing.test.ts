@@ -74,7 +74,8 @@ test("one laggard costs the others less than a tenth of their goodput", () => {
   assert(slowed.goodput >= 0.9 * goodput, `${slowed.goodput} instead of ${goodput}`);
   const [writer] = cluster.nodes;
   assert(writer);
-  const laggards = () => [...writer.replica.peers.all()].filter(({ feedback }) => feedback.leftOut);
+  const laggards = () =>
+    [...writer.replica.peers.all()].filter(({ feedback }) => feedback.isLaggard);
   assert.deepEqual([laggards().length, writer.replica.counters.pacing.laggards], [1, 1]);
   const repairs = writer.replica.counters.naks.repairsUnicast;
   cluster.linked = () => true;

@@ -460,7 +460,7 @@ export class SimNode implements Outbox {
   rejoin(): void {}
 
   /** The network of the simulation takes everything. */
-  readonly backlogBytes = 0;
+  readonly sendQueueBytes = 0;
 
   get datagramBytesMax(): number {
     return this.#world.options.wide !== null ? limits.datagramBytesMax : limits.datagramBytesUsual;

@@ -69,5 +69,5 @@ export function checkGate({ buffers }: Gate, check: HeldCheck): void {
   const { subKeys = 0, failedHosts = 0, probations = 0 } = buffers;
   check("sub-keys", subKeys, limits.subKeysMax);
   check("hosts from which seals failed", failedHosts, limits.failedHostsMax);
-  check("terms of those who never answer", probations, limits.probationsMax);
+  check("terms of those who never answer", probations, limits.unprovenBootsMax);
 }

@@ -16,7 +16,7 @@ export class RecordingOutbox implements GroupOutbox {
   rejoins = 0;
 
   /** What the network has not taken, as the test says. */
-  backlogBytes = 0;
+  sendQueueBytes = 0;
   fanOut = 1;
   datagramBytes: number = limits.datagramBytesUsual;
   datagramBytesMax: number = limits.datagramBytesUsual;

@@ -83,7 +83,7 @@ export class RefusedFlood {
 
   /** Recordings that were opened lately, again when their boots have had time to answer. */
   #afterTerms(): void {
-    for (let passed = 0; passed <= limits.probationMs; passed += 500) {
+    for (let passed = 0; passed <= limits.unprovenHeardMs; passed += 500) {
       this.#pass(500);
       this.#keepUp();
     }

@@ -356,7 +356,7 @@ export class VirtualNode implements Outbox {
   rejoin(): void {}
 
   /** What the network has not taken, as the test says. */
-  backlogBytes = 0;
+  sendQueueBytes = 0;
 
   get datagramBytesMax(): number {
     return this.#cluster.datagramBytesMax;

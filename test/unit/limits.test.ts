@@ -114,7 +114,7 @@ test("timeouts are in the order that the protocol needs", () => {
     "hosts whose seals fail leave trials to others, however many they are",
   );
   assert(
-    limits.probationMs > 4 * limits.heartbeatMs,
+    limits.unprovenHeardMs > 4 * limits.heartbeatMs,
     "who is heard for the first time says its name, and is pinged, several times in its term",
   );
   assert(

@@ -4,17 +4,18 @@ import type { StoredRecord } from "../store/stored-record.ts";
 import { limits } from "./limits.ts";
 
 /**
- * Why the whole memory is compared with the backing store:
- * - `joined`: it came from peers, and some of it may be in their backlogs;
- * - `stale`: it may lack writes;
- * - `unstored`: it came from a disk, a file or a node without this backing store, or that has lost writes.
+ * The reason to compare all records in memory with the backing store:
+ * - `joined`: they came from peers, and some may still be in those peers' backlogs;
+ * - `stale`: they may lack writes;
+ * - `unstored`: they came from a disk, a file or a node without this backing store, or the backing
+ *   store has lost writes.
  */
 export type AuditReason = "joined" | "stale" | "unstored";
 
 /**
- * Walks through all records, so that each is saved once. That also brings what the backing store has
- * more, and costs a read for a record that is there already. Any record that the walk has not passed
- * may be the only copy.
+ * Walks through all records in memory and saves each once to the backing store. A save also fetches
+ * any newer state, and costs one read if the record is already stored. Until the walk has passed a
+ * record, the copy in memory may be the only one.
  */
 export class Audit {
   readonly #store: Store;
@@ -53,12 +54,14 @@ export class Audit {
     return leaf >= this.#leaf && !this.#spared.has(row);
   }
 
-  /** Otherwise each miss would add to the backlog, as long as the backing store refuses saves. */
+  /** Exempts a record from the audit. Otherwise each miss would add to the backlog while saves fail. */
   spare({ row }: StoredRecord): void {
     if (this.isOpen && row > 0) this.#spared.add(row);
   }
 
-  /** The row has another record now, or one with more. Undefined: all may have. */
+  /**
+   * Ends the exemption of a row whose record was replaced or has grown. Without a row, ends all.
+   */
   doubt(row?: number): void {
     if (row === undefined) this.#spared.clear();
     else this.#spared.delete(row);

@@ -1,7 +1,7 @@
 /**
- * All that the core knows of a backing store: a place that keeps one record for each id, and merges
- * into it. Requests may be slow, fail, or be carried out more than once. Blocks are those of
- * `DeltaCodec`, with whole records.
+ * The core's interface to a backing store: a place that keeps one record for each id and merges
+ * writes into it. Requests may be slow, fail, or run more than once. Blocks are in the format of
+ * `DeltaCodec` and contain whole records.
  */
 import type { Value } from "../../session/record.ts";
 
@@ -47,7 +47,10 @@ export interface BackingReply {
   readonly failed: readonly string[] | "all";
   /** After a save, the ids whose records it has changed. */
   readonly written?: readonly string[];
-  /** After a scan, where to go on; empty: nowhere; undefined: the given cursor is not valid. */
+  /**
+   * The cursor for the next scan. It is empty at the end, and undefined if the given one was
+   * invalid.
+   */
   readonly cursor?: string | undefined;
   /** After a scan, about how many keys the store has in all, and how many were looked at. */
   readonly total?: number;

@@ -35,9 +35,10 @@ export interface BackingParts extends CacheParts {
 const nothingSaved = { stored: 0, released: undefined, savedTime: 0 };
 
 /**
- * Makes the store a write-behind, read-through cache of a backing store. A session is what the two
- * hold, merged. Every node keeps every write until it is stored, so the backing store and any one
- * node that has missed nothing have all of it. No stubs are kept, and no digests compared.
+ * Turns the in-memory store into a write-behind, read-through cache of a backing store. The state
+ * of a session is the merge of both copies. Every node keeps each write until it is saved, so the
+ * backing store plus any one node that has missed nothing holds every write. In this mode nodes
+ * keep no stubs and compare no digests.
  */
 export class Backing implements StoreBacking, Stewardship {
   readonly backlog = new Backlog();
@@ -138,7 +139,10 @@ export class Backing implements StoreBacking, Stewardship {
     return this.#validity.isValid(id) && !this.#reads.isReading(id);
   }
 
-  /** Calls back at once or later; false: nobody can tell. `anew`: even what is valid is read. */
+  /**
+   * Calls `done`, at once or later: with false if the state is unknown. `anew` reloads even a valid
+   * id.
+   */
   load(id: string, anew: boolean, done: (isLoaded: boolean, nowMs: number) => void): void {
     const end = (isValid: boolean) => done(isValid || this.#makeDo(id), this.#now.monotonicMs);
     if (!anew && this.isValid(id)) end(true);
@@ -170,8 +174,8 @@ export class Backing implements StoreBacking, Stewardship {
   }
 
   /**
-   * Whether a login may go on although its record could not be read. If the rest of the backing store
-   * answers, the last part of the backlog is kept for the keys that it takes.
+   * Whether a login may proceed although its record could not be read. If other shards of the
+   * backing store answer, the last part of the backlog is reserved for their keys.
    */
   get takesBlindWrites(): boolean {
     return !this.isReachable || this.fullness < limits.backlogFullForBlindWrites;
@@ -320,7 +324,7 @@ export class Backing implements StoreBacking, Stewardship {
     const { messages } = this.#parts;
     const copies = this.#cache.takeShared(now);
     if (!this.#hasAllWrites()) return;
-    if (messages.backlogBytes > limits.backingCopiesBytesMax) return;
+    if (messages.queuedBytes > limits.backingCopiesBytesMax) return;
     messages.publish(backingChannel, encodeNotice(copies), now.monotonicMs);
     messages.tick(now.monotonicMs);
   }
@@ -366,7 +370,9 @@ export class Backing implements StoreBacking, Stewardship {
     for (const ofPeer of this.#ofPeers.values()) ofPeer.mayHoldMissed(takenOverTime(this.#now));
   }
 
-  /** What was loaded during the join may lack what a donor has saved before it gave that range. */
+  /**
+   * Records loaded during the join may lack writes that a donor saved before it sent their range.
+   */
   #joined(nowMs: number): void {
     this.#validity.expire(nowMs);
     if (!this.#hasUnsoundDonor) return;
@@ -386,7 +392,10 @@ export class Backing implements StoreBacking, Stewardship {
     if (record.place === "none") this.leaving(record);
   }
 
-  /** The backing store has not answered. What is usable is served, and not asked for each time. */
+  /**
+   * Falls back to a usable copy when the backing store has not answered, without retrying each
+   * time.
+   */
   #makeDo(id: string): boolean {
     const nowMs = this.#now.monotonicMs;
     this.suspectUnseenWrites();

@@ -14,9 +14,9 @@ interface Entry {
 }
 
 /**
- * The records with changes that may not be in the backing store yet. The LRU passes over them. One
- * that has to leave the store all the same, because it ends or nothing else can, is spilled: a copy
- * stays here, and is given to peers like a record of the store.
+ * The records whose changes may not be in the backing store yet. Eviction skips them. If one must
+ * leave the store anyway, because it ends or nothing else can be evicted, it is spilled: a copy
+ * stays here and is served to peers like any other record.
  */
 export class Backlog {
   /** The charge of the records, and of their entries. */

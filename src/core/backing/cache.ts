@@ -23,8 +23,9 @@ export interface CacheParts {
 }
 
 /**
- * Takes records of the backing store into memory, and passes them on. Behind round robin a user who
- * comes back goes to all nodes, so one of them reads the record and the others get copies.
+ * Loads records from the backing store into memory and forwards them to peers. Behind a round-robin
+ * load balancer a returning user reaches every node, so one node reads the record and the others
+ * get copies.
  */
 export class Cache {
   readonly #parts: CacheParts;
@@ -42,8 +43,8 @@ export class Cache {
   }
 
   /**
-   * Merges what the backing store had of this id after `mark`; undefined: nothing that is not here.
-   * Returns whether the id is valid now.
+   * Merges the record that the backing store had for this id after `mark`. `stored` is undefined if
+   * it had nothing that this node lacks. Returns whether the id is now valid.
    */
   take(id: string, stored: SessionDelta | undefined, mark: Mark, now: Now): boolean {
     const isComplete = this.#validity.isComplete(id, mark);
@@ -91,7 +92,7 @@ export class Cache {
     if (records === undefined) counters.stream.badBlocks += 1;
     for (const record of records ?? []) {
       const { id } = record;
-      const atMs = mayValidate ? this.#validity.momentOf(id, sinceTime, now) : undefined;
+      const atMs = mayValidate ? this.#validity.validationTimeOf(id, sinceTime, now) : undefined;
       if (atMs === undefined && !store.has(id)) continue;
       if (!this.#merge(id, record, now) || atMs === undefined) continue;
       counters.backing.copiesTaken += 1;
@@ -105,7 +106,7 @@ export class Cache {
     this.#validity.validate(id, atMs);
   }
 
-  /** False: the record is from the future, or too large for this node. */
+  /** Returns false if the record is stamped in the future, or is too large for this node. */
   #merge(id: string, stored: SessionDelta | undefined, now: Now, mayEnd = true): boolean {
     const { store, clock, hooks } = this.#parts;
     const spilled = this.#backlog.spilled(id);

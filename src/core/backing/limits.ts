@@ -31,7 +31,10 @@ export const limits = {
   /** An audit adds so many records or bytes to a round. */
   backingAuditPerRound: 1_024,
   backingAuditBytesPerRound: 1_048_576,
-  /** The backlog may take this share of the room for sessions, with so many bytes for each entry. */
+  /**
+   * The backlog may use this share of the memory limit for sessions; each entry costs this many
+   * bytes.
+   */
   backlogShare: 0.5,
   backlogEntryBytes: 200,
   /** From this share of its bound it takes no logins for a shard that is down while others are up. */

@@ -6,9 +6,10 @@ import { deadlinesOf, isBefore } from "../store/lifetime.ts";
 const noHash = { high: 0, low: 0 };
 
 /**
- * Merges a delta into a record that is kept beyond its end, as those of a backing store are. A
- * record that had ended when the delta's life began is dropped first, since all nodes had forgotten
- * it by then. Returns the result, which may be `state` itself, and whether anything has changed.
+ * Merges a delta into a record that may be kept after it has expired, as in a backing store. If the
+ * record had expired before the delta's life began, it is dropped first, since all nodes had
+ * forgotten it by then. Returns the result, which may be `state` itself, and whether anything
+ * changed.
  */
 export function mergeStored(
   state: SessionState | undefined,

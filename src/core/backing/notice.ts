@@ -1,6 +1,6 @@
 /**
- * What nodes with a backing store tell each other. These are messages on a channel of their own, so
- * they arrive in order and at most once; see PROTOCOL.md.
+ * The channel on which nodes with a backing store exchange notices. Like all messages, these arrive
+ * in order and at most once; see PROTOCOL.md.
  */
 export const backingChannel = Uint8Array.from("\0backing", (text) => text.charCodeAt(0));
 
@@ -53,7 +53,7 @@ export function encodeNotice(message: Notice | Copies): Uint8Array {
   return bytes;
 }
 
-/** Undefined: it is no such message. This never throws. */
+/** Returns the decoded message, or undefined if the bytes are not one. It never throws. */
 export function decodeNotice(bytes: Uint8Array): Notice | Copies | undefined {
   if (bytes.length <= copiesHeadBytes) return undefined;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);

@@ -5,7 +5,7 @@ import type { Peer } from "../membership/peer.ts";
 import type { Backlog } from "./backlog.ts";
 import type { Notice } from "./notice.ts";
 
-/** What a peer's backlog needs of this node. */
+/** The parts of this node that `PeerBacklog` uses. */
 export interface Stewardship {
   readonly backlog: Backlog;
   /** This node is to save the record in the peer's place. */
@@ -22,16 +22,16 @@ export function takenOverTime({ wallMs }: Now): number {
 }
 
 /**
- * The writes of one peer that it has yet to save. Those that have arrived are pinned until its notice
- * says that they are stored, and are taken over if that does not come.
+ * Tracks the writes that one peer has not yet saved to the backing store. Writes that arrived here
+ * are pinned until the peer reports them saved. If no report comes, this node saves them itself.
  *
- * Those that were lost on the way form a gap. While the peer has not saved them it still holds them,
- * so reads ask it (see `Freshness`). Once it has, any record here may be stale. This takes the place
- * of anti-entropy, which cannot compare caches.
+ * Writes that were lost in transit form a gap. Until the peer has saved them it still holds them,
+ * so reads ask it (see `Freshness`). After that, any record here may be stale. This replaces
+ * anti-entropy, which cannot compare caches.
  *
- * The peer may also hold missed writes of others, who cannot be asked, or writes that it has given up
- * sending. These have no numbers, so such a gap is one in time, and ends when the peer has saved all
- * that it held at that time.
+ * The peer may also hold missed writes of unreachable nodes, or writes that it gave up sending.
+ * These have no sequence numbers, so such a gap is defined by a time: it closes when the peer has
+ * saved everything that it held at that time.
  */
 export class PeerBacklog {
   notice: Notice | undefined;
@@ -46,7 +46,7 @@ export class PeerBacklog {
   #gapTime = 0;
   #isJudged = true;
   #isInReach = false;
-  /** What the last look has seen of the stream. */
+  /** The state of the peer's stream at the last check. */
   #losses = 0;
   #contiguous = 0;
 

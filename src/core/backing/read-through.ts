@@ -13,7 +13,9 @@ interface Read {
   tries: number;
 }
 
-/** Reads records from the backing store: the misses of one turn together, and each id once. */
+/**
+ * Reads cache misses from the backing store, in one batch for each turn and without duplicate ids.
+ */
 export class ReadThrough {
   readonly #store: Store;
   readonly #requests: Requests;

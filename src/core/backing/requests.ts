@@ -13,7 +13,9 @@ type Answered = (answer: Answer, now: Now) => void;
 
 const failure: Answer = { records: [], failed: "all" };
 
-/** Pairs the requests to the backing store with their replies. Each gets exactly one answer. */
+/**
+ * Matches requests to the backing store with their replies. Each request is answered exactly once.
+ */
 export class Requests {
   /** Whether the backing store is thought to answer. If not, requests fail at once. */
   isReachable = false;

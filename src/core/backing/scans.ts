@@ -11,7 +11,7 @@ import type { WriteBehind } from "./write-behind.ts";
 export interface ScanQuery {
   /** With an owner, the records that have or had this owner. */
   readonly owner: Value | undefined;
-  /** That of the page before, or empty at the start. */
+  /** The cursor that the previous page returned, or empty at the start. */
   readonly cursor: string;
   readonly count: number;
   /** If given, each record is taken into memory, and this is called while it is surely there. */
@@ -27,7 +27,7 @@ export interface ScanPage {
   readonly cursor: string;
   /** About which share of the backing store the page has covered. */
   readonly share: number;
-  /** How many records it leaves out, since they cannot be read. */
+  /** The number of records that were skipped because they cannot be read. */
   readonly unreadable: number;
   /** With `isKept`, how many records were not in memory, or do not fit it. */
   readonly missing: number;
@@ -43,7 +43,9 @@ interface ScanParts {
   readonly cache: Cache;
 }
 
-/** Answers questions about all sessions from the backing store, once that has the whole backlog. */
+/**
+ * Runs queries over all sessions against the backing store, after saving the whole backlog to it.
+ */
 export class Scans {
   readonly #parts: ScanParts;
 

@@ -11,11 +11,11 @@ import { limits } from "./limits.ts";
 const justAfterMs = 0.001;
 
 /**
- * Knows for which ids the memory of this node has all that the backing store has. It keeps when each
- * was last validated against the store; from then on the stream keeps it up to date. An id is
- * - *valid* if that was lately,
- * - *usable* if it was longer ago, but no write is known to be lost since. It is validated before
- *   it is used, and served as it is if the backing store cannot be reached,
+ * Tracks for which ids this node's memory is as current as the backing store. It records when each
+ * id was last validated against the store; from then on the stream keeps it up to date. An id is
+ * - *valid* if it was validated recently;
+ * - *usable* if that was longer ago but no write is known to be lost since. It is validated again
+ *   before use, or served as it is if the backing store is unreachable;
  * - otherwise *stale* or unknown, and never served.
  */
 export class Validity {
@@ -23,7 +23,7 @@ export class Validity {
   /** The times of validation: of sessions by their rows, and of tombstones and misses by their ids. */
   #ofRows = new Float64Array(1_024);
   readonly #ofOthers = new BoundedMap<string, number>(limits.backingMissesMax);
-  /** What was validated up to the first time is stale, and up to the second only usable. */
+  /** Records validated up to the first time are stale, and up to the second only usable. */
   #staleMs = 0;
   #dueMs = 0;
   /** This node has missed the writes before its start. */
@@ -64,7 +64,7 @@ export class Validity {
     this.expire(this.#staleMs);
   }
 
-  /** What was validated up to this time is to be validated again. */
+  /** Requires records that were validated up to this time to be validated again. */
   expire(atMs: number): void {
     this.#dueMs = Math.max(this.#dueMs, atMs + 2 * justAfterMs);
   }
@@ -97,10 +97,11 @@ export class Validity {
   }
 
   /**
-   * Of which moment a state counts as validated that was complete at this stamp time. It may have
-   * come long after that. Undefined: this node may lack writes to the record since.
+   * Returns the time at which a state counts as validated, given that it was complete at stamp time
+   * `time`; it may have arrived much later. Returns undefined if this node may lack later writes to
+   * the record.
    */
-  momentOf(id: string, time: number, { monotonicMs, wallMs }: Now): number | undefined {
+  validationTimeOf(id: string, time: number, { monotonicMs, wallMs }: Now): number | undefined {
     const ageMs = Math.max(0, Math.floor(wallMs - stampWallMs(time)));
     const atMs = this.mark(monotonicMs).atMs - ageMs;
     const hasLeft = time <= (this.#leftTimes[this.#store.leafOf(id)] as number);
@@ -113,7 +114,7 @@ export class Validity {
       const missedMs = this.#ofOthers.get(id);
       if (missedMs !== undefined) this.#setRow(row, missedMs);
     }
-    const atMs = life && floor && this.momentOf(id, floor.time, now);
+    const atMs = life && floor && this.validationTimeOf(id, floor.time, now);
     if (atMs !== undefined) this.validate(id, atMs);
   }
 

@@ -38,12 +38,14 @@ interface Round {
 }
 
 /**
- * Saves records in rounds. A round has all that have changed since the last one began, so a record
- * is written once however often it changed. What fails goes into the next round.
+ * Saves changed records to the backing store in rounds. A round covers all records changed since
+ * the previous one began, so a record is written once however often it changed. Failed saves are
+ * retried in the next round.
  *
- * A record is released once it is saved, so that a shard that is down fills the backlog with its own
- * keys only. A peer of 0.2.0 that has missed a write asks for it until `stored` moves. While there is
- * one, the writes of this node stay pinned until a round has no failure.
+ * Each record is unpinned as soon as it is saved, so a shard that is down fills the backlog only
+ * with its own keys. A 0.2.0 peer that has missed a write asks for it until `stored` advances.
+ * While there is such a peer, this node's writes stay pinned until a round completes without
+ * failure.
  */
 export class WriteBehind {
   /** The backing store has all that this node's stream has carried up to this number. */
@@ -62,10 +64,10 @@ export class WriteBehind {
   readonly #packer: DeltaPacker;
   /** The ids that this node has pinned, each with whether peers may lack what it saves. */
   readonly #pinned = new Map<string, boolean>();
-  /** Those of them that clients of this node have written. */
+  /** The subset that was written by clients of this node. */
   readonly #own = new Set<string>();
   #dirty = new Set<string>();
-  /** What a failure has left over. It comes last in the next round, and so holds up nothing new. */
+  /** Ids whose save failed. They come last in the next round, so that they delay no new write. */
   #retries = new Set<string>();
   #waiters: Round["waiters"] = [];
   #round: Round | undefined;

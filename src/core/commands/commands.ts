@@ -7,7 +7,7 @@ export interface NamedValue {
   readonly value: Value;
 }
 
-/** Milliseconds; undefined: the configured default (create) or unchanged (set); 0: no limit. */
+/** In milliseconds. 0 means no limit; undefined means the default (create) or no change (set). */
 export interface Lifetime {
   readonly idleMs: number | undefined;
   readonly absoluteMs: number | undefined;
@@ -16,7 +16,7 @@ export interface Lifetime {
 export interface Ending {
   /** The client's writes wait for all peers, so a session that is made later is spared. */
   readonly isConfirmed?: boolean;
-  /** It is a lock or a cache key, whose tombstone gives way to those of logouts. */
+  /** Whether it is a lock or a cache key, whose tombstone is dropped before those of logouts. */
   readonly isMinor?: boolean;
   /** Its content lives on under another id. */
   readonly isRenamed?: boolean;
@@ -50,7 +50,7 @@ export interface WriteOutcome {
   readonly refusal: Refusal | undefined;
 }
 
-/** The peers that a write waits for. With "all", `timeoutMs` bounds only this node's backlog. */
+/** The peers that a write waits for. With "all", `timeoutMs` limits only the wait to be sent. */
 export interface Ack {
   readonly peers: number | "all";
   readonly timeoutMs: number;
@@ -58,7 +58,7 @@ export interface Ack {
 
 export interface DestroyedAll {
   readonly count: number;
-  /** The stamp of the last destroy; undefined: no session was destroyed. */
+  /** The stamp of the last destroy, or undefined if no session was destroyed. */
   readonly stamp: Stamp | undefined;
   /**
    * Whether this node holds every session that it knows of. If not, the owner may have more
@@ -71,7 +71,7 @@ export interface DestroyedAll {
 
 export interface ListQuery {
   readonly prefix: string;
-  /** Undefined: sessions of any owner. */
+  /** If undefined, sessions of any owner match. */
   readonly owner: Value | undefined;
   readonly limit: number;
   /** The cursor of the page before; empty: from the start. */

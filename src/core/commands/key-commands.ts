@@ -25,7 +25,7 @@ import { settledTime, shedRemovals } from "./shed-removals.ts";
 /** A record with its stamps. It is valid until that record is written. */
 export interface Held {
   readonly record: StoredRecord;
-  /** False: it was destroyed or has expired, or its create has not arrived. */
+  /** False if the record was destroyed or has expired, or if its create has not arrived. */
   readonly isVisible: boolean;
   /** By the machine's clock; 0: never. */
   readonly expiresAtMs: number;
@@ -44,20 +44,20 @@ export interface Edit {
   readonly keeps: "all" | "concurrent" | "none";
   /** A value of undefined removes an attribute. */
   readonly attributes: readonly { readonly name: string; readonly value: Value | undefined }[];
-  /** The exact end by the machine's clock; 0: never; undefined: as it is. */
+  /** The exact expiry time on the host's clock. 0 means never; undefined keeps the current one. */
   readonly expiresAtMs: number | undefined;
   /** Whether the configured absolute lifetime does not apply. */
   readonly isUnlimited?: true;
-  /** Whether it may be deferred or left out if it changes no value; see `Renewals`. */
+  /** Whether the write may be deferred or skipped if it changes no value; see `Renewals`. */
   readonly mayRenew?: boolean;
   /** The attribute with a time of access, whose change is a renewal, too. */
   readonly accessName?: string | undefined;
 }
 
 /**
- * The commands on which the keys of Redis are built. They differ from `Sessions` in that a record
- * has a deadline and no idle time. Such an expiry has no touch window on any release, so the record
- * ends at the same moment on all nodes, and no use moves that.
+ * The primitive commands on which Redis keys are built. Unlike in `Sessions`, a record has a fixed
+ * deadline and no idle timeout. No release applies a touch window to such a deadline, so the record
+ * expires at the same moment on all nodes, and using it does not extend it.
  */
 export class KeyCommands {
   readonly #store: Store;

@@ -26,20 +26,20 @@ interface OwnerEnd {
 }
 
 /**
- * Remembers destroys of sessions that have not arrived here. Most such ids belong to no session
- * (old cookies, bots), so no peer is told: a tombstone for each would cost every node memory for a
- * day. To ask the peers first would cost a round trip, and would miss a session that is still on
- * its way. If the session arrives after all, it was on its way or beyond a partition, and is
- * destroyed for the whole cluster.
+ * Remembers destroy commands for sessions that this node does not have. Most such ids belong to no
+ * session (old cookies, bots), so peers are not told: a tombstone for each would cost every node
+ * memory for a day. Asking the peers first would cost a round trip, and would miss a session that
+ * is still in transit. If the session does arrive later, from the network or after a partition, it
+ * is destroyed in the whole cluster.
  *
- * Only sessions that were started before the destroy are ended. Where clocks differ, a session may
- * be stamped later than a destroy that followed it. An id hardly ever comes twice, so for ids the
- * whole difference that accepted clocks can have counts as before. Owners log in again at once, so
- * for owners the stamps are taken literally. A client whose writes wait for all peers has seen every
- * earlier session, unless there is a partition. Its destroy ends only what is older by that whole
- * difference, and so never a lock or a cache entry that is made again.
+ * Only sessions created before the destroy are ended. With clock skew, a session may be stamped
+ * later than a destroy that followed it. Ids are almost never reused, so for an id anything within
+ * the largest accepted skew counts as earlier. Owners log in again at once, so for an owner the
+ * stamps are compared exactly. A client whose writes wait for all peers has seen every earlier
+ * session, unless there is a partition. Its destroy ends only records that are older by the whole
+ * skew, and so never a lock or cache entry that was created again.
  *
- * Only the latest destroys are remembered, and only in this process. Their times are kept by the
+ * Only the most recent destroys are remembered, and only in this process. Their times use the
  * monotonic clock, since the wall clock may be corrected before the session arrives.
  */
 export class PendingDestroys {

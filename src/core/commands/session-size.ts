@@ -19,8 +19,8 @@ export function sizeOf(attributes: readonly Attribute[]): Size {
 }
 
 /**
- * The size that a session has once `changes` are merged into it, or an upper bound that is within all
- * limits: most sessions are far from them, and their attributes need not be looked at.
+ * Returns the size of a session after `changes` are merged into it, or an upper bound if that is
+ * within all limits. Most sessions are far below the limits, so their attributes need not be read.
  */
 export function sizeAfter(held: StoredRecord, changes: readonly Attribute[]): Size {
   const size = sizeOf(changes);

@@ -78,8 +78,8 @@ export interface SessionHooks {
 }
 
 /**
- * Executes the commands of this node's clients. Each write takes one stamp, is merged into the
- * store like a delta from a peer, and is then due to be sent. No command waits for anything.
+ * Executes the commands of this node's clients. Each write gets one stamp, is merged into the store
+ * like a delta from a peer, and is then queued for sending. No command blocks.
  */
 export class Sessions {
   /** Counts the writes that are more than a touch, so that a caller can tell if it made one. */

@@ -10,10 +10,10 @@ export function settledTime(wallMs: number): number {
 }
 
 /**
- * Returns a floor that drops the oldest marks of removed attributes, if they have piled up, and adds
- * what has to stay to `changes`. That gets the stamp of the floor, which is so old that every
- * concurrent write beats it. Writes beyond a partition may be older, so it waits for the end of one
- * as long as it can.
+ * Returns a floor that drops the oldest markers of removed attributes once too many have piled up,
+ * and adds the attributes that must survive it to `changes`. These get the stamp of the floor,
+ * which is old enough to lose against every concurrent write. Writes on the other side of a
+ * partition may be older still, so during a partition this is put off for as long as possible.
  */
 export function shedRemovals(
   record: StoredRecord,

@@ -42,17 +42,17 @@ interface Term {
 }
 
 /**
- * Grants leases while this node is the coordinator of its view. It inherits no state. Instead it grants
- * nothing until each member has consented, which a member does once it sees the same coordinator
- * and uses no earlier lease. The leases of a member that is silent run out.
+ * Grants leases while this node is the coordinator of its view. A new coordinator inherits no
+ * state. Instead it grants nothing until every member has consented, which a member does once it
+ * sees the same coordinator and uses no earlier lease. The leases of a silent member expire.
  *
- * With a minimum of nodes it also needs a recent consent of so many, like the lease of a leader in
- * Raft. A member consents to one coordinator at a time, so two that do not see each other cannot
- * both count on it. Consents are renewed only while leases are wanted.
+ * With `nodesMin`, it also needs recent consent from that many nodes, like a leader lease in Raft.
+ * A member consents to one coordinator at a time, so two coordinators that cannot see each other
+ * cannot both count it. Consent is renewed only while leases are requested.
  *
- * A holder gives its lease back when all have its write, so the next one can read from memory.
- * Where that is in doubt, grants are cautious for a while: their holders ask all peers first. If
- * it is known who has missed the write, only theirs are.
+ * A holder releases its lease when all nodes have its write, so the next holder can read from
+ * memory. If that is in doubt, grants are "cautious" for a while: their holders read from all peers
+ * first. If it is known which nodes missed the write, only their grants are cautious.
  */
 export class Coordinator {
   dueMs = Number.POSITIVE_INFINITY;

@@ -5,9 +5,9 @@ import type { SlowPeers } from "../latency/slow-peers.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 
-/** Who takes part in leases, as one node sees it. */
+/** One node's view of the members that take part in leases. */
 export interface View {
-  /** Undefined: no member is ready. */
+  /** The coordinator's boot id, or undefined if no member is ready. */
   readonly coordinator: BootId | undefined;
   readonly peers: readonly Peer[];
   /** When silence may change this view. */
@@ -22,13 +22,14 @@ interface Elector {
 }
 
 /**
- * The coordinator is the oldest ready member, since boot ids begin with their time. One that most
- * members find slow or cut off is passed over, as with CheckQuorum in etcd, unless all are. Nodes
- * that know no reports would not follow that choice.
+ * Elects the coordinator: the oldest ready member, which boot ids show since they begin with the
+ * start time. A member that most others report as slow or cut off is skipped, as with CheckQuorum
+ * in etcd, unless that applies to all. Nodes that do not support reports would not follow that
+ * choice.
  *
- * A peer drops out a little before the failure detector calls it down, and also if this node hears
- * nobody, so that the failover has a fixed bound. One that others vouch for stays in, unless most
- * members have found it cut off, which takes as long as a lease lasts.
+ * A peer leaves the view shortly before the failure detector declares it down, and also when this
+ * node hears nobody, so that failover takes a bounded time. A peer that others vouch for stays in
+ * the view unless most members report it cut off, which takes as long as a lease lasts.
  */
 export function viewOf(self: Elector, nowMs: number): View {
   const { reports } = self.slowPeers;

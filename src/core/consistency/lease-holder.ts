@@ -30,12 +30,12 @@ export interface HeldLease extends WantedLease {
 }
 
 /**
- * Gets leases from the coordinator, and gives them back. Commands on the same keys share one, since
- * a node runs them one after another anyway. A lease is not kept for later: if this node died, its
- * keys would be blocked until it had run out.
+ * Acquires leases from the coordinator and releases them. Commands on the same keys share a lease,
+ * since a node runs them one after another anyway. Leases are not cached for later use: if this
+ * node died, their keys would be blocked until they expired.
  *
- * Its time counts from the request, by this node's clock, so it ends here before it ends at the
- * coordinator (Gray and Cheriton 1989).
+ * A lease is timed from its request, on this node's clock, so it expires here before it expires at
+ * the coordinator (Gray and Cheriton 1989).
  */
 export class LeaseHolder {
   dueMs = Number.POSITIVE_INFINITY;
@@ -61,7 +61,9 @@ export class LeaseHolder {
     this.#counters = counters.leases;
   }
 
-  /** Calls back at once or later. Undefined: no lease came in time, or too many are wanted. */
+  /**
+   * Calls `done`, at once or later: without a lease if none came in time or too many are requested.
+   */
   acquire(slots: readonly number[], nowMs: number, done: (lease?: HeldLease) => void): void {
     const key = slots.join();
     const latest = this.#byKey.get(key);

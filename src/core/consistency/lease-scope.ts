@@ -1,6 +1,6 @@
 import { limits } from "../../protocol/limits.ts";
 
-/** What a lease is for: a whole record by its id, or one field or member of it. */
+/** The scope of a lease: a whole record by its id, or one field or member of it. */
 export type LeaseScope = string | { readonly id: string; readonly item: string };
 
 export function idsOfScopes(scopes: readonly LeaseScope[]): string[] {
@@ -8,9 +8,10 @@ export function idsOfScopes(scopes: readonly LeaseScope[]): string[] {
 }
 
 /**
- * A lease on an item takes the item's slot, and shares that of its record, like an intention lock.
- * A shared slot is named twice, so a coordinator that knows no sharing takes it as exclusive. If the
- * slots are too many, the lease is for whole records, or for all.
+ * Returns the slots that a lease must lock. A lease on an item locks the item's slot exclusively
+ * and its record's slot shared, like an intention lock. A shared slot is listed twice, so a
+ * coordinator without support for sharing treats it as exclusive. If there are too many slots, the
+ * lease covers whole records, or everything.
  */
 export function slotsOf(
   scopes: readonly LeaseScope[],

@@ -12,8 +12,9 @@ export interface LeaseEntry extends WantedLease {
 }
 
 /**
- * The leases that a coordinator has granted or queued. A lease takes all its slots at once, in the
- * order of arrival, so there is neither deadlock nor starvation. One without slots takes all.
+ * The leases that a coordinator has granted or queued. A lease locks all its slots at once, in
+ * order of arrival, so there is neither deadlock nor starvation. A lease without slots locks
+ * everything.
  */
 export class LeaseTable {
   readonly #entries = new Map<string, LeaseEntry>();

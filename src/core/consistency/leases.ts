@@ -49,14 +49,15 @@ interface LeaseParts {
 }
 
 /**
- * Makes conditional commands atomic in the cluster: a node takes a lease on their keys, runs them
- * on its own copy, and gives the lease back when the write is confirmed. No command is forwarded,
- * and there is no log. A key's slot is its leaf in the digest trie.
+ * Makes conditional commands atomic across the cluster: a node takes a lease on their keys, runs
+ * them on its own copy, and releases the lease when the write is confirmed. No command is
+ * forwarded, and there is no log. A key's slot is its leaf in the digest trie.
  *
- * With `nodesMin`, a command is certain only if so many nodes have it. If that is a majority, the
- * cautious reads under the next coordinator meet one of them. A command also runs only if so many
- * have answered a read lately, so they cannot have gone on without this node. Otherwise its write,
- * though never confirmed, would replace theirs when a partition heals.
+ * With `nodesMin`, a command's outcome is certain only once that many nodes have its write. If they
+ * are a majority, the cautious reads under the next coordinator reach at least one of them. A
+ * command also runs only if that many nodes have recently answered a read, which shows that they
+ * have not moved on without this node. Otherwise its unconfirmed write would overwrite theirs when
+ * a partition heals.
  */
 export class Leases {
   readonly #parts: LeaseParts;
@@ -97,7 +98,9 @@ export class Leases {
     );
   }
 
-  /** Takes a lease on at least one key. Calls back at once or later; undefined: there is none. */
+  /**
+   * Takes a lease on at least one key. Calls `done`, at once or later: without a lease on failure.
+   */
   acquire(scopes: readonly LeaseScope[], nowMs: number, done: (lease?: KeyLease) => void): void {
     const { peers, store, evidence, phase } = this.#parts;
     if (!evidence.hasMinimum) {
@@ -199,7 +202,7 @@ export class Leases {
   #replicate(nowMs: number, done: Replicated): void {
     const { barrier, nodesMin, peers } = this.#parts;
     const since = barrier.mark;
-    // A lease has run out before its writes are given up for waiting in the backlog.
+    // A write that is still waiting to be sent is given up only after its lease has expired.
     barrier.wait(
       { peers: "all", timeoutMs: limits.leaseMs },
       nowMs,

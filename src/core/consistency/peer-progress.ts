@@ -1,7 +1,7 @@
 import { backOffMs } from "../../base/back-off.ts";
 import { limits } from "./limits.ts";
 
-/** How far a peer has come in this node's stream; see `WriteBarrier`. */
+/** Tracks how much of this node's stream one peer has confirmed; see `WriteBarrier`. */
 export class PeerProgress {
   /** `warned`: writes still wait for it, but it is told that they do not. */
   state: "awaited" | "warned" | "left_out" = "awaited";
@@ -13,7 +13,7 @@ export class PeerProgress {
   askedMs = Number.NEGATIVE_INFINITY;
   tries = 0;
   timedOutMs = Number.NEGATIVE_INFINITY;
-  /** When it has last asked while it was left out, and so will learn of that without reminders. */
+  /** When the peer last asked while it was left out. A peer that asks needs no reminders. */
   inquiredMs = Number.NEGATIVE_INFINITY;
   /** The smoothed time that its confirmations take. */
   #roundTripMs = 0;

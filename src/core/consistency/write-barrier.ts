@@ -38,25 +38,30 @@ interface Barrier {
   /** How long it waits for a peer. */
   timeoutMs: number;
   readonly giveUpMs: number;
-  /** Undefined: one of the writes may have been evicted before it was sent. */
+  /**
+   * The peers that hold the writes, or undefined if one may have been evicted before it was sent.
+   */
   holders: Set<Peer> | undefined;
   readonly waiters: Replicated[];
 }
 
 /**
- * Lets writes wait until every peer in reach has them, so that reads can stay local: write to all,
- * read from one, as in Hermes (Katsarakis et al. 2020). The question rides on the last datagram of
- * a turn, and peers confirm cumulatively. Nobody would miss a lost last datagram soon, so it is
- * repeated after a few round-trip times (a tail loss probe, RFC 8985).
+ * Delays the reply to a write until every reachable peer has it, so that reads can stay local:
+ * write to all, read from one, as in Hermes (Katsarakis et al. 2020). The request for confirmation
+ * is added to the last datagram of a turn, and peers confirm cumulatively. The loss of that last
+ * datagram would go unnoticed for a while, so it is resent after a few round-trip times (a tail
+ * loss probe, RFC 8985).
  *
- * A peer that does not confirm in time is left out, like a replica that falls out of Kafka's
- * in-sync set. It is told so a little earlier, to stop it answering from memory before any write
- * is answered without it. It is awaited again once it has caught up and answers promptly.
- * A peer that `SlowPeers` finds slow is left out in the same way, for as long as that lasts.
+ * A peer that does not confirm in time is left out: writes stop waiting for it, as for a replica
+ * that drops out of Kafka's in-sync set. It is warned shortly before, so that it stops answering
+ * from memory before any write completes without it. It is awaited again once it has caught up and
+ * answers promptly. A peer that `SlowPeers` finds slow is left out in the same way while it stays
+ * slow.
  *
- * A peer that confirms a write may have given it up, or have only a stub of its session. It then
- * knows that, and asks before it answers. So it releases the write, but is no holder. Holders may be
- * too few, never too many. A write can also wait for a number of holders, which leaves nobody out.
+ * A peer may confirm a write that it has given up on, or of whose session it has only a stub. It
+ * knows this, and asks its peers before it answers a read. So it unblocks the write, but does not
+ * count as a holder. Holders may be undercounted, never overcounted. A write can also wait for a
+ * given number of holders, in which case no peer is left out.
  */
 export class WriteBarrier {
   readonly #peers: PeerTable;
@@ -129,7 +134,10 @@ export class WriteBarrier {
     return this.#countingWaiters;
   }
 
-  /** The first number that the next flush is to ask about; undefined: nobody waits for it. */
+  /**
+   * The first number for which the next flush requests confirmation, or undefined if no write
+   * waits.
+   */
   get confirmFrom(): number | undefined {
     return this.#unsent.length === 0 ? undefined : this.#settled() + 1;
   }
@@ -143,7 +151,7 @@ export class WriteBarrier {
     return this.#thisTurn === undefined ? this.#dueMs : Number.NEGATIVE_INFINITY;
   }
 
-  /** Peers are not to blame for the time in which this node stood still. */
+  /** Restarts the timeouts after a pause of this node, which is not the fault of its peers. */
   resumed(nowMs: number): void {
     for (const barrier of this.#sent) barrier.sentMs = nowMs;
   }

@@ -1,8 +1,9 @@
 import { limits } from "./limits.ts";
 
 /**
- * The time that late replies have taken. It fades, as in the flap damping of BGP (RFC 2439). A node
- * that crashes passes it on to its next boot, so a crash loop counts like repeated pauses.
+ * A peer's penalty: the accumulated time of its late replies. It decays, as in BGP flap damping
+ * (RFC 2439). The next boot of a crashed node inherits it, so a crash loop counts like repeated
+ * pauses.
  */
 export class Penalty {
   /** When the last reply was late, and since when they have been so again and again. */

@@ -10,9 +10,10 @@ import { limits } from "./limits.ts";
 export type Trouble = "slow" | "cutOff";
 
 /**
- * Tells the peers which members this node finds slow or cut off, and collects what they find. A node
- * cannot measure its own pauses or losses well, and one node's complaint may be its own fault. So
- * what most of the others say counts for elections, and tells a node that it is the slow one.
+ * Reports to peers which members this node finds slow or cut off, and collects their reports. A
+ * node cannot measure its own pauses or packet loss well, and a single complaint may be the
+ * reporter's own fault. So the majority's view is used in elections, and tells a node that it is
+ * the slow one.
  */
 export class Reports {
   readonly #self: BootId;

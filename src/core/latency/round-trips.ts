@@ -2,11 +2,14 @@ import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { limits } from "./limits.ts";
 
 /**
- * Measures how long one peer takes to answer. A wait lasts from the first echo request without a
- * reply until a reply to that or a later one, so loss shows as delay.
+ * Measures the response time of one peer. A sample runs from the first unanswered echo request to
+ * the reply to that or any later request, so packet loss shows as delay.
  */
 export class RoundTrips {
-  /** The smoothed time in which it confirms writes; undefined: none has waited for it. */
+  /**
+   * The smoothed time that the peer takes to confirm writes, or undefined if none has waited for
+   * it.
+   */
   confirmMs: number | undefined;
   /** When there was last a sign of trouble, and when it was last asked. */
   doubtedMs = Number.NEGATIVE_INFINITY;
@@ -82,7 +85,9 @@ export class RoundTrips {
     return sampleMs;
   }
 
-  /** This node stood still, so what is being timed says nothing about the peer. */
+  /**
+   * Discards the running measurement after a pause of this node: it says nothing about the peer.
+   */
   discard(pausedMs: number): void {
     this.#timed = 0;
     // A stall from before still counts, unless the peer has had the time to recover.

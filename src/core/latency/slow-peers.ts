@@ -16,15 +16,16 @@ interface Parts {
 }
 
 /**
- * Finds the peers that are far slower than the rest, so that nobody waits for them, like the outlier
- * detection of Envoy. It sets `Peer.isSlow` and `Peer.isCutOff`.
+ * Finds peers that are far slower than the rest, so that no node waits for them, like Envoy's
+ * outlier detection. It sets `Peer.isSlow` and `Peer.isCutOff`.
  *
- * A healthy cluster sends nothing for this. Any sign of trouble with a peer costs one echo request,
- * and a late reply puts the peer under watch. The best peer is then asked as often, as a control: if
- * that is late, too, the fault is this node's or everybody's, and nobody is left out.
+ * In a healthy cluster this sends nothing. Any sign of trouble with a peer triggers one echo
+ * request, and after a late reply the peer is monitored. The fastest peer is then probed equally
+ * often, as a control: if it is late too, the fault is local or cluster-wide, and no peer is left
+ * out.
  *
- * A node that is the slow one waits longer for its peers, as in Lifeguard (Dadgar et al. 2018). If it
- * left them out, they would have to ask it before each read.
+ * A node that is itself slow waits longer for its peers, as in Lifeguard (Dadgar et al. 2018). If
+ * it left them out, they would have to ask it before each read.
  */
 export class SlowPeers {
   readonly reports: Reports;
@@ -158,7 +159,7 @@ export class SlowPeers {
     const sound = 1 + all.filter((peer) => isSound(peer) && !slow.includes(peer)).length;
     const nodes = sound + slow.length;
     const most = Math.min(Math.ceil(nodes / 2) - 1, nodes - this.#parts.nodesMin);
-    // Those that are slow already come first, so that two do not take turns.
+    // Peers that are already slow come first, so that two do not alternate.
     slow.sort((one, other) => Number(other.isSlow) - Number(one.isSlow));
     return slow.slice(0, Math.max(0, most));
   }

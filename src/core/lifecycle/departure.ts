@@ -6,11 +6,11 @@ import { Handover, type Linger } from "./handover.ts";
 import { limits } from "./limits.ts";
 
 /**
- * How a node leaves. First it hands over the sessions that only it holds, and goes on serving its
- * clients (see `Handover`). Once the clients are gone, their last writes may still be lost on the
- * way, and nobody could ask this node for them again. So it stays and answers until every peer
- * reports the same digest. That wait is bounded, since under load digests may never be equal at one
- * moment.
+ * Runs a node's graceful shutdown. First the node hands over the sessions that only it holds, while
+ * it keeps serving its clients (see `Handover`). After the clients are gone, their last writes may
+ * still be lost in transit, with no node left to resend them. So the node keeps answering until
+ * every peer reports the same digest. That wait has a time limit, since under load the digests may
+ * never all be equal at once.
  */
 export class Departure {
   readonly #handover: Handover;

@@ -17,14 +17,13 @@ export interface Linger {
 }
 
 /**
- * Decides when a node that was told to stop may leave. Sessions that only it holds would be lost,
- * so it waits for a successor: a ready peer that stays and has everything that this node has. In a
- * rolling restart all peers may be joining at that moment, with this node as their only source. If
- * all nodes are told to stop at once, one of them waits a little for the first that is started
- * again.
+ * Decides when a stopping node may leave. Sessions that only it holds would be lost, so it waits
+ * for a successor: a ready peer that is staying and has everything that this node has. In a rolling
+ * restart all peers may be joining at that moment, with this node as their only source. If all
+ * nodes are stopped at once, one of them waits briefly for the first to restart.
  *
- * A node may linger first. Its apps get the same signal, and have requests to finish. And the pod
- * that replaces it may not have started yet.
+ * A node may linger before that: its apps get the same signal and have requests to finish, and the
+ * pod that replaces it may not have started yet.
  */
 export class Handover {
   readonly #self: BootId;
@@ -33,7 +32,7 @@ export class Handover {
   #begunMs = Number.POSITIVE_INFINITY;
   #toldMs = Number.NEGATIVE_INFINITY;
   #dueMs = Number.POSITIVE_INFINITY;
-  /** The record count of each ready peer when it last grew, and since when it has stood still. */
+  /** The record count of each ready peer when it last grew, and the time of that. */
   readonly #progress = new Map<Peer, { count: number; sinceMs: number }>();
   /** Set until the apps have left, or their time is over. */
   #linger: Linger | undefined;
@@ -117,7 +116,7 @@ export class Handover {
    * waiting would change nothing.
    */
   #mayBecomeSuccessor(peer: Peer, nowMs: number): boolean {
-    if (!peer.wasUp) return nowMs < peer.enteredMs + protocolLimits.probationMs;
+    if (!peer.wasUp) return nowMs < peer.enteredMs + protocolLimits.unprovenHeardMs;
     if (peer.state !== "up") return nowMs < peer.lastHeardMs + limits.successorMs;
     if (peer.phase !== "ready") return true;
     const known = this.#progress.get(peer);

@@ -26,23 +26,23 @@ interface Node {
 }
 
 /**
- * How a node that starts becomes ready. It asks who is there and pulls the whole state from the
- * nodes that have it, while it applies live deltas from the first moment. The trie is cut into
- * ranges, which wait in a queue. Each donor gets a few at a time, so all give at once, each at its
- * own pace. What a donor did not finish returns to the queue, and another one gives it. The donors
- * need not hold the same: anti-entropy finds later what they differ in.
+ * Takes a starting node to the ready phase. The node discovers its peers and pulls the whole state
+ * from those that have it (the donors), while it applies live deltas from the start. The trie is
+ * split into ranges, which wait in a queue. Each donor gets a few at a time, so all send in
+ * parallel, each at its own pace. A range that a donor does not finish returns to the queue for
+ * another donor. Donors need not hold identical state: anti-entropy finds the differences later.
  *
- * A node that has most of the state already, from its disk, pulls nothing here. It compares
- * digests with the others, as after a partition, and asks only for what differs. It is ready once
- * its digest has been equal to that of a complete node. Where so much is written that digests are
- * hardly ever equal, it pulls everything after a while, like any other node.
+ * A node that has restored most of the state from disk pulls nothing here. It compares digests, as
+ * after a partition, and requests only the differences. It is ready once its digest has matched
+ * that of a complete node. If the write rate is so high that digests rarely match, it falls back to
+ * pulling everything after a while.
  *
- * If no complete node is left, the joining nodes give each other what they have: so the sessions
- * that the last full node gave away before its restart are not lost. A node that hears of no
- * sessions starts alone, once `Evidence` allows it. One that hears of sessions and cannot get them
- * goes on trying, and reports it. That has no time limit, since ready means that a node can answer
- * for every session. If it gave up, it would deny sessions that its peers have, and those would be
- * lost when the peers restart.
+ * If no complete node is left, the joining nodes exchange what they have, so sessions that the last
+ * complete node handed out before its restart are not lost. A node that hears of no sessions starts
+ * alone, once `Evidence` allows it. A node that hears of sessions but cannot get them keeps trying,
+ * and reports this. There is no time limit, since ready means that a node can answer for every
+ * session. If it gave up, it would deny sessions that its peers have, and those would be lost when
+ * the peers restart.
  */
 export class Join {
   readonly #store: Store;
@@ -117,7 +117,7 @@ export class Join {
     return this.#restoration.isOpen || this.#evidence.doubts() !== undefined;
   }
 
-  /** What the join did not get, or undefined if nothing is known to be missing. */
+  /** The records that the join missed, or undefined if none are known to be missing. */
   get shortfall(): Shortfall | undefined {
     return this.#shortfall;
   }
@@ -181,7 +181,7 @@ export class Join {
       // The donors may lack writes that these peers have answered.
       for (const peer of peers.up()) if (!peer.isEnrolled) peer.sync.lost();
     }
-    // What is read from the disk need not be pulled.
+    // Records that are being read from disk need not be pulled.
     const isReading = this.#restoration.isOpen;
     if (!isReading && !this.#compares(peers, nowMs)) this.#pullFrom(donors, parts, nowMs);
     const unreachable = unreachableAmong(peers, this.#startedWallMs, nowMs);

@@ -25,9 +25,9 @@ export const limits = {
   handoverTellMs: 10_000,
   /** A peer that left no longer ago than this may be starting again. */
   successorMs: 5_000,
-  /** A ready peer whose record count has stood still for this long will not get more. */
+  /** A ready peer whose record count has not grown for this long will not get more. */
   successorStallsMs: 10_000,
-  /** Who was not heard for longer than heartbeats take may be gone. */
+  /** A peer that has been silent for longer than a heartbeat interval may be gone. */
   successorSilentMs: 600,
   /** How long a node waits for a successor, unless the configuration says otherwise. */
   handoverMsDefault: 120_000,

@@ -5,9 +5,8 @@ const cutLevel = 2;
 export const joinRangeCount = 16 ** cutLevel;
 
 /**
- * Ranges of the trie that are still to be pulled, from any peer that has them. A range under way is
- * neither in the queue nor done: it returns when its transfer fails, and is done when that
- * completes.
+ * The ranges of the trie that remain to be pulled, from any peer that has them. A range in transfer
+ * is neither queued nor done: it is queued again if the transfer fails, and done when it completes.
  */
 export class RangeQueue {
   readonly #waiting: TrieRange[];

@@ -18,13 +18,13 @@ interface Parts extends Pick<IntakeHooks, "arrived"> {
 }
 
 /**
- * Takes back the state that this node had before it was started. It is merged like that of a peer,
- * in any order. But each delta is merged as of the time at which it was written: what has expired
- * since may have been used later, which only a delta to come tells. So nothing is forgotten before
- * all of it was read.
+ * Restores the state that this node had before its restart. The deltas are merged like a peer's, in
+ * any order, but each as of the time when it was written: a session that seems expired may have
+ * been extended by a delta that is yet to be read. So no record expires until everything has been
+ * read.
  *
- * Peers may have ended or changed these sessions meanwhile. So as long as this node joins, it
- * answers for none of them without asking a peer.
+ * Peers may have destroyed or changed these sessions in the meantime. So while this node is
+ * joining, it asks a peer before it answers for any of them.
  */
 export class Restoration {
   readonly #parts: Parts;
@@ -55,8 +55,8 @@ export class Restoration {
   }
 
   /**
-   * Lets the time run on that these sessions followed when they were last written. What clients
-   * have written since the start moves with it, so it comes before `take`.
+   * Resumes the time that these sessions followed when they were last written. Writes of clients
+   * since the start are shifted with it, so call it before `take`.
    */
   goOn(last: Written, now: Now): void {
     this.#parts.followTime(this.#parts.time.since(last, now) - now.wallMs, now);
@@ -80,7 +80,7 @@ export class Restoration {
     return this.#untilMs;
   }
 
-  /** Merges a block that was written at this time. False: it is no valid block. */
+  /** Merges a block that was written at this time. Returns false if the block is invalid. */
   take(block: Uint8Array, writtenMs: number, now: Now): boolean {
     const deltas = this.#parts.codec.open(block);
     if (deltas === undefined) return false;
@@ -100,9 +100,8 @@ export class Restoration {
   }
 
   /**
-   * Merges a block that comes while this node runs. Nothing was written in the future: where it
-   * says so, the clock of whoever wrote it was ahead. Returns its deltas; undefined: it is no valid
-   * one.
+   * Merges a block that arrives while this node runs. If it is dated in the future, its writer's
+   * clock was ahead. Returns the number of its deltas, or undefined if the block is invalid.
    */
   bring(block: Uint8Array, writtenMs: number, now: Now): number | undefined {
     const deltas = this.#parts.codec.open(block);

@@ -2,8 +2,8 @@ import { limits } from "../membership/limits.ts";
 import type { Peer } from "../membership/peer.ts";
 
 /**
- * What a join did not get because its donor went away. The figure is an estimate, from the number
- * of records in that donor's last heartbeat.
+ * Estimates how many records a join missed because its donor went away, from the record count in
+ * that donor's last heartbeat.
  */
 export class Shortfall {
   readonly donor: Peer;

@@ -29,13 +29,13 @@ interface Parts {
 }
 
 /**
- * Compares who should be there with who is. Addresses come from the configured names and from the
- * member lists of peers. Either kind is only greeted: whoever answers has to prove that it lives,
- * like any other peer.
+ * Compares the nodes that are expected with those that are up. Addresses come from the configured
+ * names and from the member lists of peers. An address is only greeted: the node that answers must
+ * prove that it is alive, like any other peer.
  *
- * Silence cannot tell a dead member from one behind a partition. So a member that fell silent
- * without leaving counts as unreachable until it is back, another node has its name or address, the
- * configured names have dropped its address, or the peer table forgets it.
+ * A dead member and one behind a partition are equally silent. So a member that fell silent without
+ * leaving counts as unreachable until it returns, another node takes its name or address, the
+ * configured names no longer resolve to its address, or the peer table forgets it.
  */
 export class Discovery {
   readonly seeds: Seeds;
@@ -119,7 +119,7 @@ export class Discovery {
     }
   }
 
-  /** What peers are told. Other rumours are not passed on, so that they die out. */
+  /** Returns the member list for peers. It omits unconfirmed rumours, so that they die out. */
   list(): Member[] {
     const rumoured = [...this.#rumours.values()].map(({ member }) => member);
     return [...this.#members(), ...rumoured.filter((member) => this.#isConfirmed(member))];

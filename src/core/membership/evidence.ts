@@ -21,13 +21,13 @@ export interface Doubts {
 }
 
 /**
- * Decides whether a joining node knows enough of the cluster to become ready. Silence is no proof
- * that there are no sessions. A ready member settles the question, since it lists all others. A
- * joining member does not: two new pods may have found each other and none of the old ones.
+ * Decides whether a joining node knows enough about the cluster to become ready. Silence does not
+ * prove that there are no sessions. A ready member settles the question, since it lists all others.
+ * A joining member does not: two new pods may have found each other but none of the old ones.
  *
- * Without a ready member, a node waits while it or a peer has doubts. Peers report only their own
- * doubts, so the nodes of a first deploy cannot wait for each other in a circle. The wait is
- * bounded, because a listed node may never come.
+ * Without a ready member, a node waits while it or a peer suspects that there are more nodes. Peers
+ * report only their own doubts, so the nodes of a first deploy cannot wait for each other in a
+ * cycle. The wait has a time limit, because a listed node may never start.
  */
 export class Evidence {
   readonly #peers: PeerTable;
@@ -76,7 +76,9 @@ export class Evidence {
     }
   }
 
-  /** What this node waits for, or has waited for in vain. Undefined if there is nothing. */
+  /**
+   * Returns what this node waits for, or has waited for in vain, or undefined if there is nothing.
+   */
   doubts(): Doubts | undefined {
     if (this.#state === "found") return undefined;
     const discovery = this.#discovery;

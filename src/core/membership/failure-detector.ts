@@ -16,15 +16,15 @@ import type { PeerTable } from "./peer-table.ts";
 
 /**
  * Decides which peers are down. A silent peer is pinged. If it stays silent it is suspected: the
- * group is told, so that the peer can refute it, and a few others are asked whether they reach it
- * (the indirect pings of SWIM, Das et al. 2002). A peer that another node hears stays up, shown as
- * `vouched`. One for which nobody vouches is down. This verdict is local: no other node is told,
- * and no data depends on it. A boot id serves as SWIM's incarnation: a peer that was declared down
- * by mistake proves that it lives.
+ * group is told, so that the peer can refute it, and a few others are asked whether they can reach
+ * it (the indirect pings of SWIM, Das et al. 2002). A peer that another node hears stays up, shown
+ * as `vouched`; otherwise it is down. This verdict is local: no other node is told, and no data
+ * depends on it. The boot id serves as SWIM's incarnation: a peer that was wrongly declared down
+ * proves that it is alive.
  *
- * The detector also considers that the silence may be its own fault. A process that was suspended
- * has heard nobody. A node that hears none of several peers is more likely cut off than the only
- * survivor (the local health of Lifeguard, Dadgar et al. 2018), so it waits longer for them.
+ * The detector also allows for the fault being local. A suspended process has heard nobody. A node
+ * that hears none of several peers is more likely cut off than the only survivor (the local health
+ * of Lifeguard, Dadgar et al. 2018), so it waits longer for them.
  */
 export class FailureDetector {
   readonly #self: BootId;
@@ -121,8 +121,8 @@ export class FailureDetector {
   }
 
   /**
-   * A peer hears the one that this node suspects. False: it is not suspected, or the nonce is
-   * wrong.
+   * Handles a peer's report that it hears a suspect. Returns false if that node is not suspected,
+   * or the nonce is wrong.
    */
   onVouch(voucher: Peer, { boot, nonce }: Vouch, nowMs: number): boolean {
     const peer = this.#peers.get(boot);

@@ -13,12 +13,12 @@ interface Seed {
 }
 
 /**
- * Makes this node known to peers that its multicast may not reach. These are the addresses that
- * `Discovery` finds; peers that are down, which may think the same of this node; and peers that
- * seem not to know it, because they neither greet nor answer, or greet again and again. Each gets a
- * heartbeat by unicast that asks for one in return, at growing intervals. A peer that has never
- * proved its address gets none. One whose multicast was missing is also called by name in the
- * group, since its address may have changed.
+ * Announces this node to peers that its multicast may not reach: addresses that `Discovery` finds;
+ * peers that are down, which may think the same of this node; and peers that seem not to know this
+ * node, because they neither greet nor answer, or keep greeting. Each gets a greeting, a unicast
+ * heartbeat that asks for one in return, at growing intervals. A peer that has never proved its
+ * address gets none. A peer whose multicast was missing is also called by name in the group, since
+ * its address may have changed.
  */
 export class Greeter {
   readonly #outbox: Outbox;
@@ -130,8 +130,8 @@ export class Greeter {
 }
 
 /**
- * A peer that greets knows this node. One that greets again has not heard the answer and may soon
- * forget this node, so it is greeted until it answers.
+ * A peer that sends a greeting knows this node. If it sends another, it has missed the answer and
+ * may soon forget this node, so it is greeted until it answers.
  */
 function noteAnswer(reachability: Reachability, { hello }: Heartbeat): void {
   if (hello) {

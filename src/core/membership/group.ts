@@ -10,14 +10,14 @@ import type { PeerTable } from "./peer-table.ts";
 export type GossipMode = "multicast" | "unicast";
 
 /**
- * Defines what "to the group" means. In multicast mode it is one multicast, and a unicast copy to
- * each peer that asked for copies because multicast does not reach it. In unicast mode it is a copy
- * to each peer that is up. A datagram is encoded once, however many peers get it. It is as large as
- * the narrowest path passes: a second stream of smaller datagrams would need numbers and repairs of
- * its own.
+ * Sends a datagram to all peers ("the group"). In multicast mode that is one multicast, plus a
+ * unicast copy to each peer that asked for copies because multicast does not reach it. In unicast
+ * mode it is a copy to each peer that is up. A datagram is encoded once for all peers. Its size is
+ * limited by the smallest path MTU, since a second stream of smaller datagrams would need its own
+ * sequence numbers and repairs.
  *
- * The core decides this and not the sockets, so that the simulator also covers networks where
- * multicast fails in part or altogether.
+ * This logic is in the core, not in the socket layer, so that the simulator also covers networks
+ * where multicast fails partly or completely.
  */
 export class Group implements GroupOutbox {
   readonly #mode: GossipMode;
@@ -53,8 +53,8 @@ export class Group implements GroupOutbox {
     return this.#outbox.datagramBytesMax;
   }
 
-  get backlogBytes(): number {
-    return this.#outbox.backlogBytes;
+  get sendQueueBytes(): number {
+    return this.#outbox.sendQueueBytes;
   }
 
   get fanOut(): number {

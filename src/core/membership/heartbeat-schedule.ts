@@ -3,9 +3,10 @@ import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { limits } from "./limits.ts";
 
 /**
- * Schedules heartbeats: twice a second, and after data at growing intervals. A receiver notices the
- * loss of the last datagram only by the number in the next heartbeat. So the first heartbeat
- * follows soon, and the later ones cover its own loss (the ambient and heartbeat SPMs of PGM).
+ * Schedules heartbeats: twice a second, and at growing intervals after data was sent. A receiver
+ * detects the loss of the last datagram only from the sequence number in the next heartbeat. So the
+ * first heartbeat follows quickly, and later ones cover its own loss (the ambient and heartbeat
+ * SPMs of PGM).
  */
 export class HeartbeatSchedule {
   readonly #prng: Prng;

@@ -3,7 +3,7 @@ import type { BootId } from "../../protocol/frames.ts";
 /** This boot id comes before all others, so a list that follows it begins at its start. */
 export const listStart: BootId = "0".repeat(24);
 
-/** How far this node has come in asking one peer for its members, since that peer came up. */
+/** The state of this node's requests for one peer's member list, since that peer came up. */
 export class ListRequest {
   readonly upSinceMs: number;
   dueMs: number;
@@ -14,7 +14,7 @@ export class ListRequest {
   after: BootId = listStart;
   /** Whether a whole list has come. */
   isAnswered = false;
-  /** What the peer said last; see `Members`. */
+  /** The flag in the peer's last answer; see `Members`. */
   isSearching = false;
 
   constructor(nowMs: number) {

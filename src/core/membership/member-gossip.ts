@@ -12,12 +12,12 @@ import type { Peer } from "./peer.ts";
 import type { PeerTable } from "./peer-table.ts";
 
 /**
- * Exchanges member lists, as the push/pull of memberlist does. A node asks each peer that comes up
- * for its members, and greets those that are new to it. Nothing has to be broadcast: of two nodes
- * that have a peer in common, the later one finds the earlier in that peer's list.
+ * Exchanges member lists, like the push/pull of HashiCorp's memberlist. A node asks each peer that
+ * comes up for its members, and greets those that it does not know. No broadcast is needed: when
+ * two nodes have a peer in common, the later one finds the earlier in that peer's list.
  *
- * A peer is asked again soon while it lists somebody who is not up here. Otherwise a node asks
- * about one peer in `membersEveryMs`, however many there are.
+ * A peer is asked again soon while it lists a member that is not up here. Otherwise a node asks
+ * roughly one peer every `membersEveryMs`, whatever the size of the cluster.
  */
 export class MemberGossip {
   readonly #peers: PeerTable;
@@ -54,7 +54,7 @@ export class MemberGossip {
     }
   }
 
-  /** Answers with one page of the list. Whoever asks understands the answer. */
+  /** Answers with one page of the list. Any peer that asks supports the answer's frame. */
   onAsk(peer: Peer, { nonce, after }: AskMembers, isSearching: boolean): void {
     const rest = this.#discovery.list().filter(({ boot }) => boot > after && boot !== peer.boot);
     rest.sort((left, right) => (left.boot < right.boot ? -1 : 1));

@@ -30,8 +30,8 @@ export interface MembershipOptions extends EvidenceOptions {
 }
 
 /**
- * The parts of membership: the table of peers, discovery, failure detection, and the search for
- * paths to peers.
+ * Connects the parts of membership: the peer table, discovery, failure detection, and the search
+ * for network paths to peers.
  */
 export class Membership {
   readonly peers: PeerTable;
@@ -66,7 +66,10 @@ export class Membership {
     this.evidence = new Evidence(peers, this.discovery, options);
   }
 
-  /** Registers a datagram with its peer. Undefined: it is not new, or the peer table is full. */
+  /**
+   * Returns the peer that sent a datagram, or undefined if that is not new or the peer table is
+   * full.
+   */
   hear(datagram: Datagram, source: Address, via: Via, nowMs: number): Peer | undefined {
     const known = this.peers.get(datagram.boot);
     if (known !== undefined && !this.#isFresh(known, datagram, via, nowMs)) return undefined;

@@ -8,14 +8,15 @@ import type { PeerTable } from "./peer-table.ts";
 import type { PathFault, Via } from "./reachability.ts";
 
 /**
- * Finds peers that are up but whose multicast does not arrive here: a switch forgot this port, a
- * router is in between, or an interface is wrong. This node then asks the peer for a unicast copy
- * of all that it sends to the group, again and again until the peer's multicast has come for a
- * while. The peer grants a lease, so a node that dies or forgets to ask costs it nothing. Each node
- * judges by what it hears itself, so a fault in one direction needs no special case.
+ * Finds peers that are up but whose multicast does not arrive here, because a switch forgot this
+ * port, a router is in between, or the interface is wrong. This node then keeps asking the peer for
+ * unicast copies of everything that it sends to the group, until the peer's multicast has been
+ * arriving for a while. The peer sends copies only for a limited time after each request, so a node
+ * that dies or stops asking costs it nothing. Each node judges by what it hears itself, so a
+ * one-way fault needs no special case.
  *
- * Every node multicasts twice a second, so silence soon shows. Unicast tells that the peer lives:
- * after a little silence it is pinged, and the ack arrives.
+ * Every node multicasts twice a second, so silence is noticed quickly. Unicast shows that the peer
+ * is alive: after a short silence it is pinged, and its ack arrives.
  */
 export class MulticastMonitor {
   readonly #outbox: Outbox;

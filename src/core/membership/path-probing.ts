@@ -20,15 +20,15 @@ const sizes = [
 const probeFixedBytes = protocolLimits.frameHeaderBytes + 8 + protocolLimits.frameHeaderBytes + 9;
 
 /**
- * Measures how large a datagram reaches each peer, without help from the routers in between (RFC
- * 8899): a path drops silently what is too large for it. A probe is a padded ping, which is
- * answered like any other if it arrives. A peer that comes up gets only the smallest datagrams
- * until its first answer, one round trip later.
+ * Measures the largest datagram that reaches each peer (the path MTU) without help from routers
+ * (RFC 8899), since a path may silently drop datagrams that are too large. A probe is a padded
+ * ping, answered like any other if it arrives. A peer that comes up gets only the smallest
+ * datagrams until its first answer, one round trip later.
  *
- * A path is checked again when large datagrams seem to be lost. The size goes down only after
- * several tries in which smaller probes were answered and larger ones were not, so loss alone
- * changes nothing. An idle cluster sends no probes, except to peers behind a narrow path, which may
- * widen.
+ * A path is probed again when large datagrams seem to be lost. The size is reduced only after
+ * several tries in which smaller probes were answered and larger ones were not, so random loss
+ * changes nothing. An idle cluster sends no probes, except to peers with a small path MTU, which
+ * may grow.
  */
 export class PathProbing {
   readonly #prng: Prng;
@@ -69,7 +69,7 @@ export class PathProbing {
         const { datagramBytes } = path;
         this.#settle(peer, nowMs);
         if (path.datagramBytes >= datagramBytes) continue;
-        // What has become narrow may be this node's own link, and with it the paths to all.
+        // The MTU may have shrunk on this node's own link, and so on the paths to all peers.
         for (const other of peers.up()) other.path.doubt(nowMs);
       }
     }

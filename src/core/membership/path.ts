@@ -1,7 +1,7 @@
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { limits } from "./limits.ts";
 
-/** The size of datagrams that reaches one peer, as far as it is known; see `PathProbing`. */
+/** The largest datagram size known to reach one peer; see `PathProbing`. */
 export class Path {
   /** This size passes. Until the first check is over, larger ones may pass as well. */
   datagramBytes: number = protocolLimits.datagramBytesMin;
@@ -10,7 +10,7 @@ export class Path {
   readonly probes = new Map<number, number>();
   /** The largest probe that was answered in this check; 0: none was. */
   answeredBytes = 0;
-  /** How many tries the running check has made; undefined: no check is running. */
+  /** The number of tries of the running check, or undefined if no check is running. */
   tries: number | undefined = 0;
   dueMs = Number.NEGATIVE_INFINITY;
   checkedMs = Number.NEGATIVE_INFINITY;

@@ -13,14 +13,14 @@ import type { Via } from "./reachability.ts";
 import { SuspicionState } from "./suspicion-state.ts";
 
 /**
- * All peers that this node has heard. A peer is up, and what it sends counts, only once it has told
- * its name and answered a ping with a fresh nonce: datagrams of a dead boot, late or replayed,
+ * All peers that this node has heard from. A peer is up, and its data is accepted, only once it has
+ * sent its name and answered a ping with a fresh nonce: late or replayed datagrams of a dead boot
  * prove nothing. The same proof brings back a peer that was down or had left.
  *
- * Another boot id under a known name is a restart: the former boot is doubted at once and soon
- * forgotten. This proof decides which boot is the present one, not the clocks that dated them. If
- * the former boot proves that it lives after all, two nodes share a name. Both stay, since the data
- * of both is good, and the operator is told.
+ * A new boot id under a known name means a restart: the former boot is suspected at once and soon
+ * forgotten. The ping decides which boot is current, not the times in the boot ids. If the former
+ * boot proves to be alive after all, two nodes share a name. Both stay, since the data of both is
+ * valid, and the operator is warned.
  */
 export class PeerTable {
   readonly #self: { readonly boot: BootId; readonly name: string };
@@ -45,7 +45,7 @@ export class PeerTable {
     this.#counters = counters;
   }
 
-  /** Registers a datagram of this boot. Undefined: the table is full. */
+  /** Registers a datagram of this boot. Returns its peer, or undefined if the table is full. */
   hear(boot: BootId, address: Address, nowMs: number): Peer | undefined {
     const peer = this.#peers.get(boot) ?? this.#enter(boot, address, nowMs);
     if (peer === undefined) return undefined;
@@ -97,8 +97,8 @@ export class PeerTable {
   }
 
   /**
-   * Takes over what the peer's heartbeat says of it. False: there is a later one, or it is from
-   * before the proof that the peer lives.
+   * Updates the peer from its heartbeat. Returns false if a later one has arrived, or if it
+   * predates the proof that the peer is alive.
    */
   introduce(peer: Peer, heartbeat: Heartbeat, nowMs: number): boolean {
     if (peer.replay.taken < peer.toldAt) return false;
@@ -314,9 +314,9 @@ export class PeerTable {
   }
 
   /**
-   * Makes room by forgetting a peer that is not up. Peers that were up before stay longest. Of the
-   * others the host with most of them loses the one that was heard longest ago: so recordings of
-   * many dead boots displace each other, and no new node elsewhere. False: all peers are up.
+   * Makes room by forgetting a peer that is not up. Peers that were once up stay longest. Among the
+   * others, the host with most of them loses its least recently heard one, so that replays of many
+   * dead boots displace each other and not a new node elsewhere. Returns false if all peers are up.
    */
   #dropAbsent(): boolean {
     const crowds = new Map<string, number>();

@@ -92,7 +92,7 @@ export class Peer {
   /** How many leaves were listed to it record by record, and since when they are counted. */
   leavesTold = 0;
   leavesToldSinceMs = Number.NEGATIVE_INFINITY;
-  /** When a node with a backlog compares the next slice with the peer, and which one. */
+  /** When and which slice to compare next with the peer, while this node is behind with sending. */
   nextSliceMs = Number.NEGATIVE_INFINITY;
   slice = 0;
   /** How many transfers of a join it refused or failed in a row, and when it may be asked again. */

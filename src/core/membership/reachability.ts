@@ -2,8 +2,9 @@
 export type Via = "multicast" | "unicast";
 
 /**
- * Why multicast is missing. `never_any`: none of any peer has ever arrived. `stopped`: it arrived
- * once and stopped for all peers. `not_this_peer`: only this peer's does not arrive.
+ * Why a peer's multicast is missing. `never_any`: no multicast has ever arrived from any peer.
+ * `stopped`: it used to arrive and has stopped for all peers. `not_this_peer`: only this peer's
+ * does not arrive.
  */
 export type PathFault = "never_any" | "stopped" | "not_this_peer";
 
@@ -24,7 +25,7 @@ export class Reachability {
   silentSinceMs = Number.NEGATIVE_INFINITY;
   /** Since when its multicast has come without a gap; Infinity: it does not come. */
   multicastSinceMs = Number.POSITIVE_INFINITY;
-  /** Why its multicast does not arrive though it is up; undefined: it does arrive. */
+  /** Why the peer's multicast does not arrive although it is up, or undefined if it does arrive. */
   fault: PathFault | undefined;
   /** When to ask it for copies again. */
   askDueMs = Number.POSITIVE_INFINITY;

@@ -5,8 +5,8 @@ import { limits } from "./limits.ts";
 import type { Via } from "./reachability.ts";
 
 /**
- * `copy`: it came before by the other path, which only says that both paths work. `stale`: it was
- * sent long before others of its boot that have arrived.
+ * `copy`: the datagram already came by the other path (multicast or unicast), which only shows that
+ * both work. `stale`: it was sent long before other datagrams of its boot that have arrived.
  */
 export type Novelty = "fresh" | "copy" | "replayed" | "stale";
 
@@ -18,13 +18,13 @@ const wordBits = 32;
 const wordCount = protocolLimits.replayWindow / wordBits + 1;
 
 /**
- * Tells which datagrams of one boot have been received, by their counters. A multicast and its
- * unicast copy share a counter, so each path has a window of its own.
+ * Detects replayed datagrams of one boot by their counters. A multicast and its unicast copy share
+ * a counter, so each path has its own window.
  *
- * Counters do not bound the age of a datagram that was held back, since an idle node sends only two
- * a second. So each datagram is also compared with the newest one, by the sender's own clock. This
- * asks for no agreement of clocks: a node whose clock is an hour off is heard, and a datagram that
- * was held back for long is not.
+ * Counters do not limit the age of a delayed datagram, since an idle node sends only two a second.
+ * So each datagram's time is also compared with that of the newest one, both on the sender's clock.
+ * This needs no synchronized clocks: a node whose clock is an hour off is accepted, and a datagram
+ * that was delayed for long is not.
  */
 export class ReplayWindow {
   readonly #seen = { multicast: new Window(), unicast: new Window() };
@@ -89,7 +89,7 @@ class Window {
     return ((this.#words[wordOf(counter)] ?? 0) & bitOf(counter)) !== 0;
   }
 
-  /** False: the counter had been added, or is too old to tell. */
+  /** Adds the counter. Returns false if it was added before, or is too old to tell. */
   add(counter: number): boolean {
     if (this.has(counter)) return false;
     if (counter > this.#top) this.#advance(counter);

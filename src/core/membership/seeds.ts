@@ -10,8 +10,8 @@ interface Lookup {
 }
 
 /**
- * The configured peers, and the addresses to which they resolve. The shell does the lookups. Each
- * name has its own, so one that hangs or fails does not hold up the others.
+ * The configured peers and the addresses that they resolve to. DNS lookups run outside the core,
+ * one for each name, so a lookup that hangs or fails does not block the others.
  */
 export class Seeds {
   readonly #lookups = new Map<string, Lookup>();

@@ -20,8 +20,8 @@ export function encodeMessage(channel: Uint8Array, text: Uint8Array): Uint8Array
 }
 
 /**
- * Puts the messages of one peer together. The place in its stream only moves forward, so no message
- * is delivered twice or after a later one, whatever the network does.
+ * Reassembles the published messages of one peer. The position in its stream only moves forward, so
+ * no message is delivered twice or out of order, whatever the network does.
  */
 export class IncomingMessages {
   /** The offset of the next byte that is needed. */
@@ -29,7 +29,10 @@ export class IncomingMessages {
   /** Pieces that have overtaken a missing one. */
   #ahead: Pick<Publish, "offset" | "bytes">[] = [];
   readonly #head = new Uint8Array(headBytes);
-  /** What is being filled: the head, or the rest of a message. Undefined: the head was invalid. */
+  /**
+   * The buffer being filled: the head or the rest of a message. It is undefined after an invalid
+   * head.
+   */
   #target: Uint8Array | undefined = this.#head;
   #filled = 0;
 

@@ -1,7 +1,7 @@
 export const limits = {
   /** How much may wait for a peer, and for how long. Beyond that the oldest messages are given up. */
-  messageBacklogBytesMax: 16_777_216,
-  messageBacklogMax: 65_536,
+  messageQueueBytesMax: 16_777_216,
+  messageQueueMax: 65_536,
   messageMsMax: 5_000,
   /** How much is sent to a peer before it answers, and how many pieces it keeps behind a gap. */
   messageWindowBytes: 32_768,

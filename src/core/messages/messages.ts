@@ -20,11 +20,12 @@ interface Waiter {
 }
 
 /**
- * Brings published messages to the peers that are up: each at most once, and in the order in which
- * they were published here. They are no state, so nothing but their own retries repairs them.
+ * Delivers published messages to the peers that are up: at most once each, and in the order of
+ * publication. Messages are not replicated state, so only their own retries make up for loss.
  *
- * They need an order, which the stream of deltas does not have. A message often says "look at this
- * key", so it leaves only when the peers have the writes before it.
+ * They have a separate stream because they need an order, which the stream of deltas lacks. A
+ * message often means "look at this key", so it is sent only once the peers have the writes that
+ * preceded it.
  */
 export class Messages {
   readonly questions: Questions;
@@ -117,7 +118,7 @@ export class Messages {
   }
 
   /** The bytes of the messages that wait for the slowest peer. */
-  get backlogBytes(): number {
+  get queuedBytes(): number {
     const acknowledged = [...this.#outgoing.values()].map(({ acknowledged }) => acknowledged);
     return this.#end - Math.min(this.#end, ...acknowledged);
   }

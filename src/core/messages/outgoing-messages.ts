@@ -56,8 +56,8 @@ export class OutgoingMessages {
     }
     this.giveUp(
       ({ start, number }) =>
-        newest.end - start > limits.messageBacklogBytesMax ||
-        newest.number - number >= limits.messageBacklogMax,
+        newest.end - start > limits.messageQueueBytesMax ||
+        newest.number - number >= limits.messageQueueMax,
     );
   }
 

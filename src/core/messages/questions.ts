@@ -30,7 +30,7 @@ interface Parts {
   send(text: Uint8Array, nowMs: number): void;
 }
 
-/** Asks all peers for what only they know, such as the number of their subscribers. */
+/** Asks all peers for information that only they have, such as the number of their subscribers. */
 export class Questions {
   readonly #parts: Parts;
   readonly #open = new Map<number, Open>();

@@ -5,8 +5,8 @@ import type { Outbox } from "../outbox.ts";
 import { limits } from "./limits.ts";
 
 /**
- * What a node has of a session: the record, dead or alive; the knowledge that there is one, without
- * room for it; nothing.
+ * A node's knowledge of a session. `held`: it has the record, alive or destroyed. `evicted`: it
+ * knows that a record exists, but had no room for it. `absent`: it knows nothing.
  */
 export type Holding = "held" | "evicted" | "absent";
 
@@ -18,9 +18,9 @@ export interface Question {
 }
 
 /**
- * Asks all peers what they have of a session, because an operator wants to know. No command of an
- * app waits for it. It asks with the frames of fetches, so that nodes of all versions answer; what
- * they send of the session is merged like anything else.
+ * Asks all peers what they hold of a session, for an operator's diagnosis. No command of an app
+ * waits for it. It uses the frames of a fetch, so that nodes of all versions answer, and any state
+ * that they send is merged as usual.
  */
 export class Census {
   readonly #prng: Prng;
@@ -32,7 +32,7 @@ export class Census {
     this.#outbox = outbox;
   }
 
-  /** Undefined: too many questions are open. */
+  /** Opens a question about the session. Returns undefined if too many are open. */
   open(id: string): Question | undefined {
     if (this.#questions.size >= limits.censusesMax) return undefined;
     const question = { nonce: this.#prng.uint32(), id, answers: new Map<Peer, Holding>() };
@@ -51,7 +51,7 @@ export class Census {
     this.#questions.delete(nonce);
   }
 
-  /** False: nothing that is still asked has this nonce. */
+  /** Records a peer's answer. Returns false if no pending question has this nonce. */
   onAnswer(peer: Peer, nonce: number, holding: Holding): boolean {
     const question = this.#questions.get(nonce);
     question?.answers.set(peer, holding);

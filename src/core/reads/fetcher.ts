@@ -32,7 +32,7 @@ interface Fetch {
   /** The nonce that answers carry. */
   nonce: number;
   readonly id: string;
-  /** The write that the state must include; undefined: any state will do. */
+  /** The write that the state must include, or undefined if any state will do. */
   readonly write: Stamp | undefined;
   readonly key: string;
   readonly waiters: ((isKnown: boolean) => void)[];
@@ -53,17 +53,17 @@ interface Fetch {
 }
 
 /**
- * Asks peers for single sessions for which this node cannot answer by itself. The client's command
- * waits meanwhile. If nobody can tell, the client gets an error and never "no session", which
- * would log users out at every deploy. `doubts.ts` lists the occasions.
+ * Fetches single sessions from peers when this node cannot answer by itself, while the client's
+ * command waits. If no peer can tell, the client gets an error and never "no session", which would
+ * log users out at every deploy. `doubts.ts` lists the cases.
  *
- * One question serves all clients that wait for a session. It ends when the session is found, or
- * when a complete node says that there is none. A question for a write ends with a state that
- * includes the write, or with the answer of the node that wrote it. Stamps do not arrive in order,
- * so a later one does not show that an earlier write has come; but the writer's own state includes
- * all that it wrote. Where a stub or a part is here, there was a session, so only all peers
- * together can say that it is gone. Questions are limited in number, and absences are remembered
- * for a moment.
+ * One fetch serves all clients that wait for a session. It ends when the session is found, or when
+ * a complete node says that it does not exist. A fetch for a given write ends with a state that
+ * includes the write, or with the answer of the node that made it. Writes arrive in any order, so a
+ * later stamp does not show that an earlier write has arrived; but the writer's own state includes
+ * all its writes. If a stub or a partial record is here, the session did exist, so it counts as
+ * gone only if all peers say so. The number of fetches is limited, and negative answers are cached
+ * briefly.
  */
 export class Fetcher {
   readonly #parts: Parts;
@@ -72,7 +72,7 @@ export class Fetcher {
   readonly #counters: Counters;
   readonly #byNonce = new Map<number, Fetch>();
   readonly #byKey = new Map<string, Fetch>();
-  /** What clients ask for must not become a flood on the network. */
+  /** Keeps the requests of clients from flooding the network. */
   readonly #rateLimit = new TokenBucket(
     limits.fetchAsksPerSecondMax / 1_000,
     limits.fetchAsksPerSecondMax,
@@ -106,8 +106,8 @@ export class Fetcher {
   }
 
   /**
-   * The fetch that an answer with this nonce belongs to; undefined: nothing that is still asked.
-   * Call it before the answer is merged, since merging may change the nonce.
+   * Returns the pending fetch with this nonce, or undefined if there is none. Call it before the
+   * answer is merged, since merging may change the nonce.
    */
   asked(nonce: number): Fetch | undefined {
     return this.#byNonce.get(nonce);
@@ -318,8 +318,8 @@ export class Fetcher {
   }
 
   /**
-   * Whether there was such a session and no peer that is up has it. A node that is cut off from all
-   * others cannot tell. What became of a write only its writer can tell, which may not be up.
+   * Whether the session existed and no peer that is up has it. A node that is cut off from all
+   * others cannot know this. Only its writer, which may not be up, knows what became of a write.
    */
   #isGone(fetch: Fetch): boolean {
     if (!this.#parts.store.needsFetch(fetch.id)) return false;

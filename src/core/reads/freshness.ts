@@ -26,21 +26,21 @@ interface FreshnessParts {
 }
 
 /**
- * The receiving side of `WriteBarrier`: confirms the peers' writes once a turn, and knows whether
- * this node may answer from its memory. It may not while it is behind a peer, which means that
- * - the peer's writes do not wait for it,
- * - writes that the peer has answered are still being repaired,
- * - repair has given some up, and anti-entropy has not brought them yet, or
- * - this node joins, and the peer has answered writes before.
+ * The receiving side of `WriteBarrier`: confirms the writes of peers once per turn, and tracks
+ * whether this node may answer from memory. It may not while it is behind a peer, which means that
+ * - the peer's writes do not wait for this node,
+ * - writes that the peer has acknowledged to its clients are still being repaired,
+ * - repair has given up on some of them, and anti-entropy has not brought them yet, or
+ * - this node is joining, and the peer has acknowledged writes before.
  *
- * A node that stood still may have been left out without hearing of it, so it asks each peer first,
- * also those that have started or come back meanwhile.
- * One that joins first meets the members: their writes do not wait for it, nor its own for them.
- * A peer that does not answer in time is out of reach. The others stand in for it until
- * anti-entropy has had its time, since they were awaited.
+ * A node that was paused may have been left out without noticing, so it first asks every peer,
+ * including those that started or returned in the meantime. A joining node first contacts the
+ * members: until then their writes do not wait for it, nor its writes for them. A peer that does
+ * not answer in time counts as unreachable. The other peers answer in its place until anti-entropy
+ * has had time to run, since its writes waited for them.
  */
 export class Freshness {
-  /** The peers to ask before a command runs; undefined: that is not known yet. */
+  /** The peers to ask before a command runs, or undefined while they are not known yet. */
   sources: readonly Peer[] | undefined = [];
   dueMs = Number.POSITIVE_INFINITY;
   readonly #peers: PeerTable;
@@ -181,7 +181,7 @@ export class Freshness {
     return nowMs < this.#self.evidence.introducedMs(limits.meetingMs);
   }
 
-  /** The time of a suspended machine has stood still, and follows that of its peers soon. */
+  /** The time of a suspended host has stopped, and will soon follow that of its peers. */
   #awaitsTimeOf({ state, sync }: Peer, nowMs: number): boolean {
     return (
       state === "up" && sync.isUnsure && nowMs < this.#resumedMs + protocolLimits.timeStubbornMs

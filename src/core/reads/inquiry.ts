@@ -1,8 +1,8 @@
 import { limits } from "./limits.ts";
 
 /**
- * This node's question to one peer whether it is still awaited; see `Freshness`. The answers also
- * show whether the peer is in reach, and whether it is slow.
+ * Asks one peer whether its writes still wait for this node; see `Freshness`. The answers also show
+ * whether the peer is reachable, and whether it is slow.
  */
 export class Inquiry {
   #nonce = 0;

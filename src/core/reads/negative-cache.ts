@@ -2,8 +2,8 @@ import { BoundedMap } from "../../base/bounded-map.ts";
 import { limits } from "./limits.ts";
 
 /**
- * The ids of sessions that do not exist, as a complete node said a moment ago. A session that was
- * created since comes by the stream, as it does to any complete node.
+ * Caches the ids that a complete node has just reported as not existing. If such a session is
+ * created later, it arrives by the stream, as on any complete node.
  */
 export class NegativeCache {
   /** When each id is forgotten, the earliest first. */

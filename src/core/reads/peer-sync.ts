@@ -3,11 +3,12 @@ import { limits } from "../../protocol/limits.ts";
 import type { IncomingStream } from "../stream/incoming-stream.ts";
 
 /**
- * How this node stands to one peer. Other parts report events to it, and ask three questions:
- * - `isAhead`: the peer may have answered writes that this node lacks. Its COMMIT frames tell.
- * - `mayKnowMore` and `mayLack`: after a separation each side may have sessions that the other
- *   lacks, until their digests are equal. While clients write, digests hardly ever are. Then a round
- *   of anti-entropy in which nothing old was transferred is enough.
+ * Tracks how far this node is in sync with one peer. Other parts report events to it, and ask:
+ * - `isAhead`: the peer may have acknowledged writes that this node lacks, as its COMMIT frames
+ *   show.
+ * - `mayKnowMore` and `mayLack`: after a partition each side may have sessions that the other
+ *   lacks, until their digests are equal. While clients write, digests rarely are, so a round of
+ *   anti-entropy that transfers no old data is also enough.
  */
 export class PeerSync {
   readonly #incoming: IncomingStream;
@@ -140,7 +141,7 @@ export class PeerSync {
     this.#round.hasGiven = true;
   }
 
-  /** This node stood still. */
+  /** Records that this node was paused. */
   paused(pausedMs: number): void {
     this.#pausedMs += pausedMs;
   }

@@ -22,9 +22,9 @@ interface Batch {
 }
 
 /**
- * Merges the peers' copies of sessions before commands run on them. One batch is under way at a
- * time, so the peers set the pace and commands keep their order. It uses transfers, since sessions
- * of kilobytes do not fit the answer to a FETCH.
+ * Fetches the peers' copies of sessions and merges them before commands run on them. One batch is
+ * in flight at a time, so the peers set the pace and commands keep their order. It uses transfers,
+ * since a session of several kilobytes does not fit the answer to a FETCH.
  */
 export class ReadRepair {
   readonly #store: Store;
@@ -50,7 +50,7 @@ export class ReadRepair {
     return this.isIdle ? Number.POSITIVE_INFINITY : this.#dueMs;
   }
 
-  /** Calls back later. False: a peer in reach has not given its copy in time. */
+  /** Calls `done` later: with false if a reachable peer has not sent its copy in time. */
   read(id: string, done: (isFresh: boolean) => void): void {
     const range = { level: 8, prefix: this.#store.records.hashOf(id).high >>> 0 };
     this.#queue.push({ range, done });
@@ -61,7 +61,7 @@ export class ReadRepair {
     if (this.#batch !== undefined) this.#batch.beganMs = nowMs;
   }
 
-  /** `sources`: the peers to ask; undefined: reads wait until that is known. */
+  /** `sources` are the peers to ask. While it is undefined, reads wait. */
   tick(sources: readonly Peer[] | undefined, nowMs: number): void {
     this.#dueMs = nowMs + limits.questionRetryMs;
     while (sources !== undefined && !this.isIdle) {

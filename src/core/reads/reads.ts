@@ -27,8 +27,8 @@ interface Parts {
 }
 
 /**
- * Decides whether memory may answer a command, and asks peers and the backing store if it may not.
- * Every command passes `check`. Only one with a doubt goes on to `resolve`.
+ * Decides whether a command may be answered from memory, and otherwise asks peers and the backing
+ * store. Every command passes `check`; only those with a doubt go on to `resolve`.
  */
 export class Reads {
   readonly #parts: Parts;

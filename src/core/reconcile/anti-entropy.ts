@@ -36,20 +36,20 @@ interface Difference {
 }
 
 /**
- * Finds by comparing digests whatever deltas and repair have missed. Every heartbeat carries the
- * root of its sender's trie. If a peer's root differs for longer than repair needs, a round walks
- * the trie: each side answers a list of hashes with its own hashes one level below, for the nodes
- * that differ. At the leaves the records are listed, and each side pulls from the other the records
- * that differ. No side keeps any state of a round: an answer follows from the digest message and
- * the own trie alone. A lost datagram ends the round, and the next heartbeat begins another.
+ * Compares digests to find whatever the stream and its repairs have missed. Every heartbeat carries
+ * the root hash of its sender's trie. If a peer's root differs for longer than repair needs, a
+ * round walks down the trie: each side answers a list of hashes with its own hashes one level
+ * below, for the nodes that differ. At the leaves the records are listed, and each side pulls those
+ * that differ. Rounds are stateless: an answer depends only on the digest message and the local
+ * trie. A lost datagram ends the round, and the next heartbeat begins another.
  *
- * A node that writes more than its rate allows differs from its peers until it has caught up. Full
- * rounds would carry that backlog past the rate limit, again and again, and slow down local reads.
- * So such a node compares only a sixteenth of the trie at a time, and skips leaves with unsent
- * changes.
+ * A node that writes faster than its rate limit differs from its peers until it has caught up. Full
+ * rounds would repeatedly transfer its unsent changes past the rate limit, and slow down local
+ * reads. So such a node compares only a sixteenth of the trie at a time, and skips leaves with
+ * unsent changes.
  *
- * After Demers et al. 1987 ("Epidemic Algorithms for Replicated Database Maintenance"), with the
- * trees of Dynamo (2007).
+ * Based on Demers et al. 1987 ("Epidemic Algorithms for Replicated Database Maintenance"), with the
+ * Merkle trees of Dynamo (2007).
  */
 export class AntiEntropy {
   readonly #store: Store;

@@ -9,8 +9,8 @@ export interface TransferBlock {
 const kinds: readonly TransferBlock["kind"][] = ["records", "stubs"];
 /** The head of each block: its kind as u8 and its length as u32. */
 const headBytes = 5;
-/** Room for a block of the usual size and the chunks that come with its end. */
-const roomBytes = 4 * limits.transferBlockBytes;
+/** The buffer holds a block of the usual size and the chunks that arrive with its end. */
+const bufferBytes = 4 * limits.transferBlockBytes;
 
 export function framed({ kind, bytes }: TransferBlock): Uint8Array {
   const framedBytes = new Uint8Array(headBytes + bytes.length);
@@ -25,7 +25,7 @@ export function framed({ kind, bytes }: TransferBlock): Uint8Array {
  * bytes go through one buffer, which saves an allocation per chunk.
  */
 export class BlockAssembler {
-  #buffer = new Uint8Array(roomBytes);
+  #buffer = new Uint8Array(bufferBytes);
   #start = 0;
   #end = 0;
 
@@ -36,7 +36,7 @@ export class BlockAssembler {
     this.#end += piece.length;
   }
 
-  /** The blocks that are complete, as views; undefined: the bytes are no valid transfer. */
+  /** Returns views of the complete blocks, or undefined if the bytes are not a valid transfer. */
   take(): TransferBlock[] | undefined {
     const blocks: TransferBlock[] = [];
     while (this.#end - this.#start >= headBytes) {

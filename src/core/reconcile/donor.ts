@@ -15,7 +15,9 @@ import { limits } from "./limits.ts";
 import { OutgoingTransfer } from "./outgoing-transfer.ts";
 
 export interface DonorHooks {
-  /** Whoever asks while this node reads its disk would take a part of that for all. */
+  /**
+   * Whether this node is still reading its disk, so that a peer would mistake a part for the whole.
+   */
   isEarly(): boolean;
   /** A joining node would miss the answered writes that this one still lacks. */
   isCatchingUp(nowMs: number): boolean;
@@ -71,7 +73,9 @@ export class Donor {
     this.#serve(peer, transfer, first, nowMs);
   }
 
-  /** False: there is no such transfer, or the credit is for chunks that were never sent. */
+  /**
+   * Returns false if there is no such transfer, or the credit is for chunks that were never sent.
+   */
   onCredit(peer: Peer, credit: Credit, nowMs: number): boolean {
     const key = keyOf(peer, credit.transfer);
     if (credit.window === 0) return this.#transfers.delete(key);
@@ -128,7 +132,7 @@ export class Donor {
     return new OutgoingTransfer(want.transfer, want.ranges, source, monotonicMs);
   }
 
-  /** False: the credit is for chunks that were never sent. */
+  /** Returns false if the credit is for chunks that were never sent. */
   #serve(peer: Peer, transfer: OutgoingTransfer, credit: Credit, nowMs: number): boolean {
     const chunks = transfer.credited(credit, peer.path, nowMs);
     if (chunks === "unasked") return false;

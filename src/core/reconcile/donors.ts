@@ -4,9 +4,9 @@ import type { PeerTable } from "../membership/peer-table.ts";
 import { limits } from "./limits.ts";
 
 /**
- * Peers that can give the whole state, the fullest first. A peer with far fewer records than
- * another does not have everything, whatever it says: it has evicted some, or was separated for a
- * time. If every full donor failed last time, use smaller ones.
+ * Returns the peers that can supply the whole state, those with most records first. A peer with far
+ * fewer records than another is incomplete, whatever it claims: it has evicted some, or was
+ * partitioned for a time. If every full donor failed last time, smaller ones are used.
  */
 export function donorsAmong(peers: PeerTable): Peer[] {
   const donors = withRecords(peers).filter(({ phase }) => phase === "ready");
@@ -22,8 +22,8 @@ export function partsAmong(peers: PeerTable): Peer[] {
 }
 
 /**
- * Peers that are heard and seem to have sessions but do not answer: there may be a firewall in one
- * direction. Recordings of dead nodes look alike, but are older than this node's start.
+ * Returns the peers that are heard and seem to have sessions but do not answer, as behind a one-way
+ * firewall. Replayed datagrams of dead nodes look the same, but are older than this node's start.
  */
 export function unreachableAmong(peers: PeerTable, sinceWallMs: number, nowMs: number): Peer[] {
   return [...peers.all()].filter(

@@ -5,8 +5,8 @@ import { BlockAssembler, type TransferBlock } from "./block-assembler.ts";
 import { limits } from "./limits.ts";
 
 /**
- * `surplus`: the chunk came before, or was not credited. The blocks are views that are valid until
- * the next chunk is added.
+ * The result of adding a chunk. `surplus`: it is a duplicate, or no credit was given for it. The
+ * blocks are views that are valid until the next chunk is added.
  */
 export type Progress =
   | { readonly state: "running"; readonly blocks: readonly TransferBlock[] }

@@ -8,7 +8,7 @@ import type { Store } from "../store/store.ts";
 const leafBytes = 3;
 const recordBytes = 10;
 
-/** Lists the records and stubs of a leaf; undefined: it has none, or more than is worth telling. */
+/** Lists the records and stubs of a leaf. Returns undefined if it has none, or too many to list. */
 export function digestOfLeaf(store: Store, leaf: number): LeafDigest | undefined {
   const known = [...store.recordsOfLeaf(leaf), ...store.stubs.ofLeaf(leaf)];
   if (known.length === 0 || known.length > limits.leafRecordsMax) return undefined;

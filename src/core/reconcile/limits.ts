@@ -34,6 +34,8 @@ export const limits = {
   /** How many parts are remembered for each peer, and how many are taken of one frame. */
   vainPullsMax: 256,
   vainPullsPerFrame: 16,
-  /** How often a node with a backlog compares a sixteenth of the trie with each peer. */
+  /**
+   * How often a node that is behind with sending compares a sixteenth of the trie with each peer.
+   */
   sliceEveryMs: 2_000,
 } as const;

@@ -20,17 +20,17 @@ interface SentChunk {
 }
 
 /**
- * The chunks to send after a credit. `unasked`: the credit is for chunks that were never sent.
- * `outgrown`: a missing chunk no longer passes the path, and the chunks after it continue where it
- * ends.
+ * The chunks to send after a credit. `unasked`: the credit refers to chunks that were never sent.
+ * `outgrown`: a lost chunk now exceeds the path MTU, and cannot be cut anew because later chunks
+ * continue where it ends.
  */
 export type Credited = readonly Chunk[] | "unasked" | "outgrown";
 
 /**
- * The donor's side of a transfer: the records and stubs of some ranges as one stream of bytes, made
- * while it is sent and cut into chunks. The receiver sets the pace: nothing is sent beyond the
- * window of its last credit, and a chunk is kept until a credit covers it. So a transfer costs the
- * donor one window of memory and no timer.
+ * The donor's side of a transfer: the records and stubs of some ranges as one byte stream,
+ * generated while it is sent and cut into chunks. The receiver sets the pace: nothing is sent
+ * beyond the window of its last credit, and a chunk is kept until a credit acknowledges it. So a
+ * transfer costs the donor one window of memory and no timer.
  */
 export class OutgoingTransfer {
   readonly id: number;
@@ -71,7 +71,7 @@ export class OutgoingTransfer {
     return chunks;
   }
 
-  /** Undefined: a missing chunk no longer passes the path. */
+  /** Returns the chunks to resend, or undefined if one of them now exceeds the path MTU. */
   #resend(credit: Credit, path: Path, nowMs: number): Chunk[] | undefined {
     const chunks: Chunk[] = [];
     for (const index of this.#lost(credit)) {

@@ -11,15 +11,18 @@ import { endOfTransfer, IncomingTransfer } from "./incoming-transfer.ts";
 import { limits } from "./limits.ts";
 
 export interface PullerHooks {
-  /** Merges blocks of this peer. Undefined: one is invalid, or the peer follows another time. */
+  /**
+   * Merges this peer's blocks. Returns undefined if one is invalid, or the peer follows another
+   * time.
+   */
   received(peer: Peer, blocks: readonly TransferBlock[]): Taken | undefined;
   ended(transfer: IncomingTransfer, completed: boolean): void;
 }
 
 /**
- * Pulls ranges of records from peers: one transfer per peer at a time, and few in all. Ranges that
- * are found while one runs wait for its end. The transfers of a join are long and do not block
- * others: as many others may run beside them.
+ * Pulls ranges of records from peers, with one transfer per peer at a time and a small limit
+ * overall. Ranges requested during a transfer wait for its end. The transfers of a join take long,
+ * so they have a separate limit of the same size and do not block others.
  */
 export class Puller {
   readonly #prng: Prng;
@@ -41,9 +44,8 @@ export class Puller {
   }
 
   /**
-   * Asks for these ranges, now or when the transfers under way leave room. A range that waits
-   * already is not added again. One that is under way is, since it may have changed behind the
-   * transfer.
+   * Requests these ranges, now or when a transfer may start. A range that is already queued is not
+   * added again. One that is in transfer is, since it may have changed after it was read.
    */
   pull(peer: Peer, ranges: readonly TrieRange[], nowMs: number): void {
     if (ranges.length === 0) return;
@@ -52,7 +54,7 @@ export class Puller {
       const key = keyOf(range);
       if (waiting.has(key)) continue;
       if (waiting.size < limits.rangesWaitingMax) waiting.set(key, range);
-      // A range that finds no room here is found again by the next round.
+      // A range that is dropped here is found again by the next round.
       else this.#counters.reconcile.rangesDropped += 1;
     }
     this.#waiting.set(peer, waiting);
@@ -113,7 +115,7 @@ export class Puller {
     return count;
   }
 
-  /** False: the chunk belongs to no transfer from this peer, or was not due. */
+  /** Returns false if the chunk belongs to no transfer from this peer, or was not expected. */
   onChunk(peer: Peer, chunk: Chunk, nowMs: number): boolean {
     this.#counters.reconcile.chunksReceived += 1;
     const transfer = this.#transfers.get(chunk.transfer);
@@ -146,7 +148,9 @@ export class Puller {
     return true;
   }
 
-  /** The donor refuses the transfer, or ends it. False: there is no such transfer. */
+  /**
+   * Handles the donor's refusal or abort of a transfer. Returns false if there is no such transfer.
+   */
   onRefused(peer: Peer, id: number, nowMs: number): boolean {
     const transfer = this.#transfers.get(id);
     if (transfer?.peer !== peer) return false;

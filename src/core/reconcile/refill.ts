@@ -22,12 +22,12 @@ interface Pass {
 }
 
 /**
- * Pulls the records of stubs once there is room for them: stubs that a joining node took over from
- * a full donor, and records that were evicted in a peak that is over. Refilling begins well below
- * the limit and ends just before it (see store/capacity.ts), so that a node does not go to and fro
- * there. Nothing tells which of the records a peer holds, so each leaf with stubs is pulled once,
- * and again only after a change. So an idle cluster comes to rest, and a record that nobody has any
- * more is asked for once a minute at most.
+ * Replaces stubs with their records once there is room again: stubs that a joining node got from a
+ * full donor, and stubs of records that were evicted during a past peak. Refilling starts well
+ * below the memory limit and stops just short of it (see store/capacity.ts), so that a node does
+ * not alternate between evicting and refilling. It is unknown which records a peer holds, so each
+ * leaf with stubs is pulled once, and again only after a change. So an idle cluster goes quiet, and
+ * a record that no node has any more is requested at most once a minute.
  */
 export class Refill {
   readonly #store: Store;

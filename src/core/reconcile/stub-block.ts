@@ -21,7 +21,7 @@ export function packStubs(stubs: readonly Stub[]): Uint8Array {
   return block;
 }
 
-/** Undefined: the bytes are no block of stubs. */
+/** Returns the stubs in a block, or undefined if the block is invalid. */
 export function readStubs(block: Uint8Array): Stub[] | undefined {
   if (block.length % stubBytes !== 0) return undefined;
   const view = new DataView(block.buffer, block.byteOffset, block.length);

@@ -15,10 +15,10 @@ interface Pull {
 }
 
 /**
- * Notices that reconciliation with a peer gets nowhere: the same part of the state is asked for in
- * round after round, and does not change here. Digests cannot show this, since those of nodes that
- * are written to are hardly ever equal at one moment. Writes that are merely on their way are
- * another part each time.
+ * Detects that reconciliation with a peer makes no progress: the same part of the state is
+ * requested round after round and does not change here. Digests cannot show this, since under
+ * writes they are rarely equal anyway. Writes that are merely in transit affect a different part
+ * each time.
  */
 export class VainPulls {
   /** The requests by level and prefix, the latest last. */

@@ -21,7 +21,7 @@ import type { StoredRecord } from "../store/stored-record.ts";
 import type { OutgoingStream } from "../stream/outgoing-stream.ts";
 import { limits } from "./limits.ts";
 
-/** What a renewal changes: the end of a record, an attribute with a time of access, or both. */
+/** The changes of a renewal: the expiry of a record, an attribute with an access time, or both. */
 export interface Renewal {
   readonly expiry?: Expiry | undefined;
   readonly access?: Attribute | undefined;
@@ -49,13 +49,13 @@ export function isFarFromEnd(leftMs: number, ttlMs: number): boolean {
 }
 
 /**
- * Collects the writes that only prolong a session, and sends them together before the next
- * heartbeat, which wakes the peers anyway. Until then they stay outside the store. So the digests of
- * all nodes stay equal, and a disk or a backing store gets one batch, too.
+ * Batches renewals, the writes that only extend a session's lifetime, and sends them before the
+ * next heartbeat, which wakes the peers anyway. Until then they stay outside the store. So the
+ * digests of all nodes stay equal, and the disk or backing store also gets them in one batch.
  *
- * A peer knows nothing of a deferred renewal, and its clock may be behind. Its next write has to win
- * all the same. So a renewal is stamped as early as it can be: further in the past than clocks
- * differ, or directly after the stamp that it replaces.
+ * A peer does not know of a deferred renewal, and its clock may be behind, yet its next write must
+ * win. So a renewal is stamped as early as possible: further in the past than clocks can differ, or
+ * directly after the stamp that it replaces.
  */
 export class Renewals {
   readonly #parts: Parts;
@@ -68,10 +68,12 @@ export class Renewals {
     this.#counters = counters.stream;
   }
 
-  /** A stream with a backlog merges the writes to each record, and this queue would only grow. */
+  /**
+   * A stream that is behind merges the writes to each record, whereas this queue would only grow.
+   */
   get isOpen(): boolean {
     const { stream, defersRenewals } = this.#parts;
-    return !this.#isSuspended && !stream.hasBacklog && defersRenewals();
+    return !this.#isSuspended && !stream.hasLeftovers && defersRenewals();
   }
 
   get size(): number {
@@ -93,7 +95,10 @@ export class Renewals {
     }
   }
 
-  /** What is deferred for a live record, as far as no later write has replaced it. */
+  /**
+   * Returns the deferred renewal of a live record, without the parts that later writes have
+   * replaced.
+   */
   of(record: StoredRecord): Renewal | undefined {
     const deferred = this.#deferred.size > 0 ? this.#deferred.get(record.id) : undefined;
     if (deferred === undefined || !isOfLife(deferred, record)) return undefined;
@@ -125,7 +130,10 @@ export class Renewals {
     return true;
   }
 
-  /** Defers the same end under another stamp; see `Sessions.visited`. False: it has to be written. */
+  /**
+   * Defers the same expiry under another stamp; see `Sessions.visited`. Returns false if it must be
+   * written now.
+   */
   noteReturn(record: StoredRecord, expiry: Expiry): boolean {
     if (!this.isOpen) return false;
     this.#defer(record, { expiry });
@@ -172,9 +180,10 @@ export class Renewals {
   }
 
   /**
-   * If the replaced stamp is recent, only its tag grows, by the time since. So renewals of several
-   * nodes keep their order, and any write that has seen the replaced one has a later time. Undefined:
-   * the tag has no room, or the session is in its first visit, which returning.ts tells by stamps.
+   * Returns the stamp for a renewal. If the replaced stamp is recent, only its tag grows, by the
+   * time elapsed. So renewals of several nodes keep their order, and any write that has seen the
+   * replaced one has a later time. Returns undefined if the tag would overflow, or if the session
+   * is in its first visit, which returning.ts detects by stamps.
    */
   #stampAfter({ life }: StoredRecord, replaced: Stamp, wallMs: number): Stamp | undefined {
     const own = this.#parts.tag;

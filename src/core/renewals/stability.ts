@@ -22,11 +22,12 @@ interface Parts {
 }
 
 /**
- * Knows which records are stable, which means that every peer has their content. Only then may a save
- * of the same content be answered without the peers: otherwise the next request could miss it.
+ * Tracks which records are stable, meaning that every peer has their content. Only then may a save
+ * of unchanged content be acknowledged without waiting for peers; otherwise the next request could
+ * miss that content.
  *
- * A change is stable once each peer has shown this node's digest, or once repair and anti-entropy
- * have had their time. A slow peer does not count, since it asks before it reads.
+ * A change is stable once every peer has reported the same digest as this node, or once repair and
+ * anti-entropy have had time to run. Slow peers do not count, since they ask before they read.
  */
 export class Stability {
   readonly #parts: Parts;
@@ -61,7 +62,10 @@ export class Stability {
     }
   }
 
-  /** All peers have what was merged here before this time. Undefined: one may lack anything. */
+  /**
+   * Returns a time such that all peers have everything merged here before it, or undefined if a
+   * peer may lack anything.
+   */
   #provenMs(nowMs: number): number | undefined {
     let equalMs = Number.POSITIVE_INFINITY;
     for (const peer of this.#parts.peers.all()) {

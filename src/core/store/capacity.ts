@@ -26,7 +26,7 @@ export interface StoreMemory {
   readonly countMax: number;
 }
 
-/** What the store does for its capacity. */
+/** The operations of the store that `StoreCapacity` needs for eviction. */
 export interface Leavers {
   read(row: number): StoredRecord;
   /** The record has to leave the store. It is in no order of use any more. */
@@ -39,18 +39,15 @@ export interface Leavers {
 
 /** Records that no client here asks for are taken in up to this share of the limits... */
 const fullShare = 0.97;
-/**
- * ...and evicted ones are fetched again only below this share. The gap keeps a node from going to
- * and fro.
- */
+/** ...and evicted records are fetched again only below this share. The gap prevents oscillation. */
 const roomyShare = 0.8;
 
 /**
- * Decides whether there is room for a record. Sessions are bounded by bytes and by count, and
- * `Segments` says which of them leave.
+ * Enforces the limits of the store. Sessions are limited by bytes and by count, and `Segments`
+ * chooses which to evict.
  *
- * Tombstones have bounds of their own. Both share the memory that there is: tombstones take half of it
- * at most, or what sessions may not take anyway.
+ * Tombstones have their own limits. Both share the available memory: tombstones take at most half
+ * of it, or the part that sessions may not use anyway.
  */
 export class StoreCapacity implements StoreMemory {
   readonly #bounds: CapacityBounds;
@@ -119,7 +116,10 @@ export class StoreCapacity implements StoreMemory {
     if (isHalfFull) this.#segments.of(row).use(row);
   }
 
-  /** Somebody has come back for a session. False: it was protected already. */
+  /**
+   * Ends the probation of a session whose user has returned. Returns false if it was not on
+   * probation.
+   */
   protect(row: number): boolean {
     const { isProbation, promoted } = this.#segments.of(row);
     if (!isProbation) return false;
@@ -237,7 +237,10 @@ export class StoreCapacity implements StoreMemory {
     while (this.#packed.isFull) this.#evictOldest(this.#ofRows(segment, isLoaded), record);
   }
 
-  /** Evicts records that have lost their room to the other kind, or to a lower limit. */
+  /**
+   * Evicts records whose memory was taken by the other kind (sessions or tombstones), or by a lower
+   * limit.
+   */
   #makeRoom(): void {
     const { tombstonesMax } = this.#bounds;
     const deadBytesMax = this.#tombstoneBytesMax();

@@ -4,19 +4,19 @@ import { compareStamps } from "../../session/stamp.ts";
 import type { StoredRecord } from "./stored-record.ts";
 
 /**
- * A change of a session here. `touched`: it was used or restamped, and its content is the same.
- * `evicted`: it lives on elsewhere.
+ * The kind of change to a session on this node. `touched`: it was used or restamped, and its
+ * content is the same. `evicted`: it still exists elsewhere.
  */
 export type Change = "created" | "changed" | "touched" | "destroyed" | "expired" | "evicted";
 
 /**
- * Called at each change, in the same turn. It must not change the store. `state`: the session as
- * it is, or as it was before its end; undefined: its content is not here, or has not changed. `end`: the
- * life of its tombstone.
+ * Called for each change, in the same turn. It must not modify the store. `state` is the session as
+ * it is now, or as it was before it ended; it is undefined if the content is not here or has not
+ * changed. `end` is the life of its tombstone.
  */
 export type Observer = (id: string, change: Change, state?: StoredRecord, end?: Life) => void;
 
-/** How clients see the result of a merge; undefined: they cannot see it. */
+/** Returns the change that clients see after a merge, or undefined if they see none. */
 export function changeOf({ life }: StoredRecord, merged: Merged, before: Life): Change | undefined {
   // Only a create brings a later life, maybe after an end that has not been swept yet.
   if (life.alive) {

@@ -15,10 +15,10 @@ const nodeCount = 69_905;
 const pendingMax = 128;
 
 /**
- * Sums up what this node knows: a tree of XOR sums over record fingerprints, with radix 16 and five
- * levels, by the first hex digits of the hashed session id. Two nodes compare their roots, then the
- * children of the nodes that differ. So finding differences costs as much as there are differences,
- * however many sessions there are (Merkle 1987; the incrementally kept XOR sums are Riak's TicTac
+ * A Merkle tree over all that this node knows: XOR sums of record fingerprints, with radix 16 and
+ * five levels, indexed by the first hex digits of the hashed session id. Two nodes compare their
+ * roots, then the children of the tree nodes that differ. So the cost grows with the number of
+ * differences, not of sessions (Merkle 1987; the incrementally updated XOR sums are Riak's TicTac
  * trees).
  */
 export class DigestTrie {

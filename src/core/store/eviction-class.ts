@@ -1,17 +1,17 @@
 import type { StoredRecord } from "./stored-record.ts";
 
 /**
- * What a record is, which decides when it leaves a full node; see segments.ts.
+ * The class of a record, which decides when a full node evicts it; see segments.ts.
  *
- * - `session`: it is among the last to go once somebody has come back for it.
- * - `kept`: the same from its start, since it may be needed long after its only write.
- * - `lock`: its loss would let a second holder in.
- * - A number: any other key of this database, as those of a cache are.
+ * - `session`: among the last to be evicted once its user has returned.
+ * - `kept`: the same from its creation, since it may be needed long after its only write.
+ * - `lock`: evicting it would admit a second holder.
+ * - A number: any other key of that database, such as a cache entry.
  */
 export type EvictionClass = "session" | "kept" | "lock" | number;
 
 /**
- * It looks at nothing but the record, so that all nodes agree, in whatever way and order they have
- * got it. It is called at each change.
+ * Classifies a record after each change. It may look only at the record, so that all nodes agree,
+ * however and in whatever order they received it.
  */
 export type Classifier = (record: StoredRecord) => EvictionClass;

@@ -8,10 +8,10 @@ import type { StoredRecord } from "./stored-record.ts";
 const { sweptPerTurnMax } = limits;
 
 /**
- * Schedules when the records of a store are forgotten. A million sessions that started together end
- * together, and clients must not wait until all of them are forgotten. So expired records are taken
- * out in parts, with a turn of the event loop after each. No digests are compared until this is
- * done, since nodes get on at different speeds.
+ * Schedules the removal of expired records. A million sessions created together also expire
+ * together, and clients must not wait until all are removed. So they are removed in batches, with a
+ * turn of the event loop after each. No digests are compared until this is done, since nodes
+ * progress at different speeds.
  */
 export class ExpiryQueue {
   readonly #records: Records;

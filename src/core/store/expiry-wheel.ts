@@ -2,10 +2,10 @@ import { limits } from "../../protocol/limits.ts";
 import { Field, type RecordRows } from "./record-rows.ts";
 
 /**
- * A timing wheel of sessions that may have to be forgotten. Its slots follow the wall clock, so
- * that all nodes drop a record from their digests together. A session waits in one slot at a time.
- * When its end moves further away it stays there, and is scheduled anew when the slot comes up. The
- * sessions of a slot are a linked list through their rows.
+ * A timing wheel of sessions that may be due to expire. Its slots follow the wall clock, so that
+ * all nodes drop a record from their digests together. A session is in one slot at a time. When its
+ * lifetime is extended it stays there, and is rescheduled when the slot comes up. The sessions of a
+ * slot form a linked list through their rows.
  */
 export class ExpiryWheel {
   readonly #rows: RecordRows;

@@ -6,13 +6,14 @@ import { measureBytes } from "./stored-record.ts";
 type Append = (change: SessionDelta | Block) => void;
 
 /**
- * Passes the changes of a store on to the disk. A change is packed once, by the stream of the node
- * that made it, and the journals of all nodes get that block.
+ * Passes the changes of a store on to the disk. A change is encoded once, by the stream of the node
+ * that made it, and the journals of all nodes reuse that block.
  *
- * A block serves only if each of its deltas is a change as it was merged here. The journal must hold
- * no delta that was refused. It holds no difference either: disk/FORMAT.md promises that blocks can
- * be read in any order and that a damaged one costs only itself, and a lost base would cost all later
- * saves. Nor does it wait for the pace of the stream. In these cases it gets single deltas.
+ * A block can be reused only if each of its deltas is exactly a change that was merged here. The
+ * journal must hold no refused delta. It holds no difference either: disk/FORMAT.md promises that
+ * blocks can be read in any order and that damage to one affects no other, whereas a lost base
+ * would invalidate all later saves. Nor does the journal wait for the stream's rate limit. In these
+ * cases it gets individual deltas.
  */
 export class Journal {
   #append: Append | undefined;

@@ -17,11 +17,11 @@ export interface Chain {
 }
 
 /**
- * A hash table of numbers, in the order of the digest trie's leaves. It uses the hash that the
- * digest needs anyway, and also tells the trie what a leaf has. It is made of linked lists through
- * the items. Each list holds items of one leaf only, and the number of lists is a power of two,
- * equally many for each leaf. A part that grows moves a thousandth of the items, so no write waits
- * until millions have moved.
+ * A hash table of numbers, ordered like the leaves of the digest trie. It reuses the hash that the
+ * digest needs anyway, and can list the items of a leaf. Buckets are linked lists through the
+ * items. Each holds items of one leaf only, and their number is a power of two, the same for each
+ * leaf. The table grows in parts of a thousandth of the items, so no write waits for millions to be
+ * rehashed.
  */
 export class LeafTable {
   readonly #chain: Chain;

@@ -3,10 +3,10 @@ import type { Expiry, SessionDelta, SessionHead, SessionState } from "../../sess
 import { stampWallMs } from "../../session/stamp.ts";
 
 /**
- * The window by which a session's deadline may lag. A touch is replicated only when it moves the
- * deadline by more than that. So any copy of the deadline may lag behind uses elsewhere, and every
- * node adds the window: none ends a session before its idle time has passed since its last use
- * anywhere.
+ * Returns the touch window: how far a session's replicated deadline may lag. A touch is replicated
+ * only when it moves the deadline by more than this. So any copy of the deadline may lag behind
+ * uses on other nodes, and every node adds the window: none expires a session before its idle time
+ * has passed since its last use anywhere.
  */
 export function touchWindowMs(idleMs: number): number {
   const window = Math.max(limits.touchWindowMsMin, idleMs / limits.touchWindowIdleDivisor);
@@ -18,7 +18,7 @@ export function touchSlackMs(idleMs: number): number {
   return Math.min(touchWindowMs(idleMs), limits.touchWindowMsMin) / limits.touchWindowIdleShare;
 }
 
-/** What decides when a live session ends; see `Life` and `Expiry`. */
+/** The fields that decide when a live session expires; see `Life` and `Expiry`. */
 export interface Deadlines {
   readonly idleMs: number;
   readonly idleDeadlineMs: number;
@@ -31,8 +31,9 @@ export function visibleUntilMs(deadlines: Deadlines): number {
 }
 
 /**
- * When the session ends, as clients are told: its idle time after the latest use that this node
- * knows of, replicated or local. Because of the window it may end a little later. 0: never.
+ * Returns the expiry time reported to clients, or 0 for never: the idle time after the latest use
+ * that this node knows of, replicated or local. Because of the touch window, the session may expire
+ * a little later.
  */
 export function expiresAtMs(deadlines: Deadlines, ownDeadlineMs: number | undefined): number {
   const idleEnd = Math.max(deadlines.idleDeadlineMs, ownDeadlineMs ?? 0);
@@ -55,8 +56,9 @@ export function deadlinesOf({ life, expiry }: SessionHead): Deadlines {
 }
 
 /**
- * When the record itself may be forgotten, in milliseconds since 1970; 0: never. This depends on
- * replicated fields only, so that all nodes forget together and their digests stay equal.
+ * Returns when the record itself may be removed, in milliseconds since 1970, or 0 for never. This
+ * depends only on replicated fields, so that all nodes remove it together and their digests stay
+ * equal.
  */
 export function forgetAtMs(state: SessionState, tombstoneRetentionMs: number): number {
   if (state.life.alive) return visibleUntilMs(deadlinesOf(state));
@@ -72,8 +74,8 @@ export function tombstoneEndMs(time: number, tombstoneRetentionMs: number): numb
 }
 
 /**
- * The latest end that a live record can have once this delta is merged; 0: never; undefined: the
- * delta does not move the end.
+ * Returns the latest time at which a live record can expire once this delta is merged, 0 for never,
+ * or undefined if the delta does not change the expiry.
  */
 export function latestEndMs({ expiry }: SessionDelta): number | undefined {
   return expiry === undefined ? undefined : idleEndMs(expiry);

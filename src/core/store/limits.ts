@@ -1,7 +1,8 @@
 export const limits = {
   /**
-   * The share of the room that new sessions and other keys keep against returning users, and of a
-   * database that its new keys keep. Locks go last as long as they take no more of the room either.
+   * The share of the capacity that is reserved for new sessions and other keys against returning
+   * users, and the share of a database that is reserved for its new keys. Locks are evicted last as
+   * long as they take no more than this share either.
    */
   probationShare: 0.1,
   /** How long the retention of a peer that has gone still counts: it may just be restarting. */

@@ -6,9 +6,9 @@ import type { PackedSessions } from "./packed-sessions.ts";
 import type { StoredRecord } from "./stored-record.ts";
 
 /**
- * The live sessions of this node, in the order of their ids, byte by byte, and by owner. What is
- * packed tells the order, so a session is entered after it was packed, and taken out before that
- * changes.
+ * Indexes the live sessions of this node by id, in byte order, and by owner. The sort keys are read
+ * from the packed records, so a session is added after it is packed, and removed before its packed
+ * form changes.
  */
 export class LiveSessions {
   readonly #sessions: PackedSessions;

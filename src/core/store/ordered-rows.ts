@@ -20,11 +20,11 @@ interface Block {
 }
 
 /**
- * Rows in the order of texts that are stored elsewhere, byte by byte; no two texts are the same.
- * The rows lie outside the heap in sorted blocks, so a change costs a binary search and a short
- * shift. To read a text means to wait for memory. So the search looks at keys, and at texts only
- * where keys are the same (Graefe and Larson 2001, "B-Tree Indexes and CPU Caches"). So does the
- * search for the block.
+ * A sorted index of rows, by unique byte strings that are stored elsewhere. The rows are kept
+ * outside the heap in sorted blocks, so a change costs a binary search and a short shift. Reading a
+ * string means a CPU cache miss. So the search, both for the block and within it, compares short
+ * keys first, and strings only where the keys are equal (Graefe and Larson 2001, "B-Tree Indexes
+ * and CPU Caches").
  */
 export class OrderedRows {
   readonly #textOf: (row: number) => Uint8Array;

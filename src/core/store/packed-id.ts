@@ -1,6 +1,6 @@
 /**
- * Compares an id with that of a packed record, without making a string of the latter. `at`: where
- * the byte with the length of the packed id stands; its UTF-8 follows.
+ * Compares an id with that of a packed record, without decoding the latter. `at` is the offset of
+ * the packed id's length byte, which its UTF-8 bytes follow.
  */
 export function isPackedId(
   bytes: Uint8Array,

@@ -19,9 +19,9 @@ const distanceMax = secondsMark - 1;
 const prefetchedBytes = 128;
 
 /**
- * All sessions that were not destroyed, packed outside the heap. A record is packed like a delta of
- * its whole state on the wire, so the one codec serves both, and what is sent may be copied. Beside
- * it a row has what only this node knows.
+ * All sessions that were not destroyed, packed outside the heap. A record is packed in the wire
+ * format of a delta with its whole state, so one codec serves both, and sending it can be a plain
+ * copy. Data that is not replicated is kept in the record's row.
  */
 export class PackedSessions implements RecordSource {
   readonly rows = new RecordRows();

@@ -7,13 +7,14 @@ import { isPackedId } from "./packed-id.ts";
 import { contentAt, entriesOf, RecordPages } from "./record-pages.ts";
 import { type RecordSource, StoredRecord } from "./stored-record.ts";
 
-/** What a tombstone takes in the table, on average. */
+/** The average bytes that a tombstone takes in the hash table. */
 const tableBytes = 6;
 
 /**
- * The records of destroyed sessions, packed outside the heap. There may be a day's logouts of a
- * busy site, so they have no rows: they are only found by their ids, and forgotten in about the
- * order in which they came. For that each page knows when the first of its sessions was destroyed.
+ * The records of destroyed sessions, packed outside the heap. They may be a whole day's logouts of
+ * a busy site, so they have no rows: they are only looked up by id, and removed in roughly the
+ * order of arrival. For that, each page stores the earliest time at which one of its sessions was
+ * destroyed.
  */
 export class PackedTombstones implements RecordSource {
   readonly #pages: RecordPages;

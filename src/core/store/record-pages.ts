@@ -17,8 +17,8 @@ const flagMark = 0x4000;
 const unitsMax = 0x3fff;
 
 /**
- * An entry gets a 128th more room than it needs, and stays while a 64th at most is unused. So a large
- * record does not move when a small value in it changes its size.
+ * An entry is allocated 1/128 more bytes than it needs, and stays in place while at most 1/64 is
+ * unused. So a large record does not move when a small value in it changes size.
  */
 const slackShift = 7;
 
@@ -43,15 +43,14 @@ export interface Page {
 }
 
 /**
- * Memory outside the heap for entries of any size, each with a link: 32 bits for whoever owns the
- * entry. The entries lie one behind the other in pages. A removed one leaves a hole, and an entry
- * that changes its size moves to the end. Where there are many holes, the entries of the pages with
- * the most of them move to the end as well, some in each call, until holes are a fifth of what is
- * held (Rosenblum and Ousterhout 1992, "The Design and Implementation of a Log-Structured File
- * System"). An empty page is free. So the pages take at most a quarter more than what they hold,
- * whatever the sizes are.
+ * An allocator outside the heap for entries of any size, each with a link: 32 bits that its owner
+ * may use. Entries are appended to pages. A removed entry leaves a hole, and one that changes size
+ * moves to the end. When there are many holes, the pages with the most are compacted by moving
+ * their entries to the end, a few in each call, until holes are a fifth of what is held (Rosenblum
+ * and Ousterhout 1992, "The Design and Implementation of a Log-Structured File System"). An empty
+ * page is freed. So the pages take at most a quarter more than their content, whatever the sizes.
  *
- * Entries are referred to by numbers of 32 bits; 0 refers to none.
+ * Entries are referenced by 32-bit numbers; 0 means none.
  */
 export class RecordPages {
   readonly #pages: (Page | undefined)[] = [];
@@ -135,7 +134,7 @@ export class RecordPages {
       isShared ? unitsMax : Number.POSITIVE_INFINITY,
     );
     const bytes = units * unitBytes;
-    const page = isShared ? this.#roomFor(bytes) : this.#open(bytes);
+    const page = isShared ? this.#pageFor(bytes) : this.#open(bytes);
     const start = page.end;
     content.writeTo(page.bytes, start + headerBytes);
     page.words[start >>> 2] = link;
@@ -144,7 +143,7 @@ export class RecordPages {
     return referenceTo(page, start);
   }
 
-  /** Writes another content in the same place; false: it needs an entry of another size. */
+  /** Overwrites an entry in place. Returns false if the content needs an entry of another size. */
   rewrite(reference: number, hasFlag: boolean, content: Content): boolean {
     const page = this.pageOf(reference);
     const start = startOf(reference);
@@ -188,7 +187,7 @@ export class RecordPages {
       const start = this.#cleanedTo;
       const marks = sizeAndMarks(page, start);
       const bytes = sizeOf(page, marks);
-      const target = this.#roomFor(bytes);
+      const target = this.#pageFor(bytes);
       const from = referenceTo(page, start);
       const to = referenceTo(target, target.end);
       target.bytes.set(page.bytes.subarray(start, start + bytes), target.end);
@@ -207,7 +206,7 @@ export class RecordPages {
     }
   }
 
-  /** The page with the largest share of holes among some; undefined: no other page has any. */
+  /** Returns the most fragmented of a sample of pages, or undefined if no other page has holes. */
   #mostlyHoles(): Page | undefined {
     let found: Page | undefined;
     this.#cleanedTo = 0;
@@ -221,7 +220,7 @@ export class RecordPages {
     return found;
   }
 
-  #roomFor(bytes: number): Page {
+  #pageFor(bytes: number): Page {
     const current = this.#current;
     if (current !== undefined && current.end + bytes <= current.bytes.length) return current;
     this.#current = this.#open(pageBytes);

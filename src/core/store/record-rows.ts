@@ -39,15 +39,15 @@ interface ChunkUse {
 export const rowBytes = fieldCount * 4;
 
 /**
- * For each session a row of integers of 32 bits: its places in the structures of the store. They
- * lie outside the heap, in chunks, so that growing copies nothing. A row keeps its number while the
- * packed record moves. Rows are numbered from 1.
+ * One row of 32-bit integers for each session, with its positions in the store's data structures.
+ * Rows are kept outside the heap in chunks, so that growing copies nothing. A row keeps its number
+ * when the packed record moves. Rows are numbered from 1.
  */
 export class RecordRows {
   /** A chunk without rows in use has no memory. */
   readonly #chunks: Int32Array[] = [];
   readonly #uses: ChunkUse[] = [];
-  /** The chunks that have room. Rows are taken from the last. */
+  /** The chunks that have free rows. Rows are taken from the last. */
   readonly #roomy: ChunkUse[] = [];
   #spare: ChunkUse | undefined;
   #size = 0;

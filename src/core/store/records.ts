@@ -10,9 +10,9 @@ import { compareHashes } from "./stubs.ts";
 import { Tombstones } from "./tombstones.ts";
 
 /**
- * All records of a store, dead or alive, packed outside the heap. Whoever looks for one gets a
- * `StoredRecord` of their own. That of a record with changes that were not sent yet is held, and
- * everybody gets this one: so all changes until then are sent together.
+ * All records of a store, alive or destroyed, packed outside the heap. Each lookup returns a new
+ * `StoredRecord`, except for a record with unsent changes: its object is held and shared by all
+ * callers, so that all its changes are sent together.
  */
 export class Records {
   readonly sessions: PackedSessions;
@@ -180,7 +180,9 @@ export class Records {
     this.#justHeld[this.#justHeldCount++] = record;
   }
 
-  /** What was not sent in this turn waits without values, or is lost if it has left the store. */
+  /**
+   * Records not sent in this turn drop their written values, or all content if they left the store.
+   */
   endTurn(): void {
     for (; this.#justHeldCount > 0; this.#justHeldCount--) {
       const at = this.#justHeldCount - 1;

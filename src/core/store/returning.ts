@@ -1,7 +1,7 @@
 /**
- * Tells a session that somebody has come back for from one that a single request has made, as each
- * request of a crawler does. That request may write several times, but on one node and within a
- * moment. The stamps show this, so all nodes agree, also after a restart or a join.
+ * Distinguishes a session whose user has returned from one that a single request created, as every
+ * request of a crawler does. Such a request may write several times, but on one node and within a
+ * moment. The stamps show this, so all nodes agree, even after a restart or a join.
  */
 import { limits } from "../../protocol/limits.ts";
 import type { SessionDelta, SessionState } from "../../session/record.ts";

@@ -4,7 +4,7 @@ import { limits } from "./limits.ts";
 import type { RecordRows } from "./record-rows.ts";
 import { numberOfOrder, UseOrder } from "./use-order.ts";
 
-/** The records of one class that somebody has come back for, or those of the others. */
+/** One LRU list of a class: either its records on probation, or those that were used again. */
 export class Segment extends UseOrder {
   readonly holds: "sessions" | "locks" | "keys";
   /** Where a record goes when somebody comes back for it. */
@@ -33,21 +33,21 @@ export function countEviction(counters: Counters["store"], { holds, isProbation 
 export interface Shortage {
   readonly of: "bytes" | "size";
   readonly max: number;
-  /** Where the record goes; undefined: the bound has fallen. */
+  /** The segment that the record enters, or undefined if the limit was lowered. */
   readonly target: Segment | undefined;
-  /** What it adds there. */
+  /** The amount that the record adds to that segment. */
   readonly added: number;
   /** Whether it comes from a backing store, where whatever it evicts is safe. */
   readonly isLoaded: boolean;
 }
 
 /**
- * Decides who gives way in a full store. Sessions, and the other keys of each database, have a
- * segmented LRU each (Karedla, Love and Wherry 1994): a record is on probation until somebody comes
- * back for it, and those on probation leave first, so that a crawler evicts only its own.
+ * Chooses what a full store evicts. Sessions, and the other keys of each database, each have a
+ * segmented LRU (Karedla, Love and Wherry 1994): a record is on probation until it is used again,
+ * and records on probation are evicted first, so that a crawler evicts only its own sessions.
  *
- * Returning users and locks go last. The rest keeps a share of the room against them, or no new user
- * could come back and no counter could count.
+ * Returning users and locks are evicted last. A share of the capacity is reserved for the rest, or
+ * no new user's session would survive until the next visit, and no counter could count.
  */
 export class Segments {
   readonly #rows: RecordRows;
@@ -55,7 +55,7 @@ export class Segments {
   readonly #users: Segment;
   readonly #visitors: Segment;
   readonly #locks: Segment;
-  /** The probation of each database that has had a key, by its number and as a list. */
+  /** The probation segment of each database that has had a key, by its number and as a list. */
   readonly #byDatabase: (Segment | undefined)[] = [];
   readonly #databases: Segment[] = [];
   #size = 0;
@@ -102,7 +102,9 @@ export class Segments {
     this.#bytes -= bytes;
   }
 
-  /** Those that have records, in the order in which they stand in for one that cannot give. */
+  /**
+   * The non-empty segments, in the order in which they are tried if the chosen one cannot evict.
+   */
   get substitutes(): Segment[] {
     const keys = [...this.#databases, ...this.#databases.map(({ promoted }) => promoted)];
     return [...keys, this.#visitors, this.#users, this.#locks].filter(({ size }) => size > 0);
@@ -115,7 +117,7 @@ export class Segments {
     const visitors = amountOf(this.#visitors, of);
     const locks = amountOf(this.#locks, of);
     const share = max * limits.probationShare;
-    // Whatever is small and set with NX looks like a lock, and a cache may have many of those.
+    // Any small key that is set with NX looks like a lock, and a cache may have many of those.
     const surplusLocks = locks > share ? locks : 0;
     const keys = amountOf(this, of) - users - visitors - locks + surplusLocks;
     const rest = keys + visitors;
@@ -123,7 +125,7 @@ export class Segments {
     const isKey = target?.holds === "keys";
     const restAfter = isKey || target === this.#visitors ? rest + added : rest;
     if (users > 0 && restAfter <= share) return this.#users;
-    // In front of a backing store users always fill the room, and a large key must still fit.
+    // With a backing store, returning users always fill the store, and a large key must still fit.
     if (isKey && shortage.isLoaded && users > rest) return this.#users;
     if (visitors >= keys) return this.#visitors;
     const largest = this.#largestDatabase(of);
@@ -142,7 +144,7 @@ export class Segments {
     return giving.size > 0 && ![this.#users, target, target.promoted].includes(giving);
   }
 
-  /** The probation of the database that holds the most; undefined: all are empty. */
+  /** Returns the probation segment of the largest database, or undefined if all are empty. */
   #largestDatabase(of: Shortage["of"]): Segment | undefined {
     let largest: Segment | undefined;
     let most = 0;

@@ -46,7 +46,7 @@ export interface Spilled {
   state: SessionState;
 }
 
-/** What a store that is the cache of a backing store tells it; see core/backing/. */
+/** The store's interface to the backing store whose cache it is; see core/backing/. */
 export interface StoreBacking {
   readonly backlog: {
     spilled(id: string): SessionState | undefined;
@@ -68,15 +68,15 @@ export interface StoreBacking {
 export interface StoreHooks {
   /** A record was evicted, and at most a stub of it is left. */
   evicted(id: string): void;
-  /** Undefined: the store is no cache. */
+  /** Returns undefined if there is no backing store. */
   backing(): StoreBacking | undefined;
 }
 
 /**
- * All sessions that this node knows. Live ones are bounded by memory and by count; see
- * `StoreCapacity`. Destroyed ones stay as tombstones with bounds of their own:
- * without its tombstone a session would come back by a late update. A record without room leaves a
- * stub. Every change updates the digest.
+ * All sessions that this node knows. Live ones are limited by memory and by count; see
+ * `StoreCapacity`. Destroyed ones remain as tombstones, with their own limits, since otherwise a
+ * late update would revive them. A record for which there is no room leaves a stub. Every change
+ * updates the digest.
  */
 export class Store {
   readonly trie = new DigestTrie();
@@ -88,7 +88,7 @@ export class Store {
   readonly #expiryQueue: ExpiryQueue;
   readonly journal = new Journal();
   readonly #hooks: StoreHooks;
-  /** Undefined: nobody observes changes, and they cost nothing. */
+  /** Without an observer, reporting changes costs nothing. */
   #observer: Observer | undefined;
   #isLoading = false;
   #changedTime = Number.POSITIVE_INFINITY;
@@ -203,9 +203,10 @@ export class Store {
   }
 
   /**
-   * Merges a delta of a client or a peer; a stub of the session gives way to the record. `found`:
-   * the record, if it was found already; if anything has changed since, it is sought again.
-   * `isWrite`: a client here made it. Undefined: the record is past its end, and was not taken in.
+   * Merges a delta from a client or a peer; the record replaces any stub of the session. `found` is
+   * the record if the caller has looked it up; it is looked up again if anything has changed since.
+   * `isWrite` marks a write of a local client. Returns the record and whether it changed, or
+   * undefined if it has expired and was not stored.
    */
   apply(
     delta: SessionDelta,
@@ -379,7 +380,8 @@ export class Store {
 
   /**
    * Keeps a stub of a whole record for which there is no room. A stub copies the fingerprint of the
-   * last full record seen. Returns whether that is new; undefined: there was no room for a stub.
+   * last full record seen. Returns whether the stub is new, or undefined if there was no room for
+   * it.
    */
   storeAsStub(whole: SessionDelta, wallMs: number): boolean | undefined {
     const record = this.#recordOf(whole);
@@ -399,9 +401,9 @@ export class Store {
   }
 
   /**
-   * Merges a peer's stub, unless there is a record here, which says more. `isJoining`: that record
-   * may be older than what the peer has evicted. Returns whether the stub was new; undefined: there
-   * was no room for it.
+   * Merges a peer's stub, unless this node has the record itself. With `isJoining`, that record may
+   * be older than the one that the peer evicted. Returns whether the stub is new, or undefined if
+   * there was no room for it.
    */
   mergeStub(stub: Stub, wallMs: number, isJoining = false): boolean | undefined {
     if (this.backing !== undefined) return false;

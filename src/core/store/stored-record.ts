@@ -20,15 +20,17 @@ import { hasReturned, isOfLaterVisit } from "./returning.ts";
 
 /** A table of packed records. */
 export interface RecordSource {
-  /** Opens the record as it is now, until the next call; undefined: it has left. */
+  /**
+   * Returns a reader that is valid until the next call, or undefined if the record has left the
+   * store.
+   */
   openRecord(record: StoredRecord): RecordReader | undefined;
 }
 
 /**
- * One session as it is worked on. Life, floor, expiry and some sums are copies, which are valid until
- * the record changes. The attributes stay packed, and are read from the store whenever somebody asks.
- * Only if the session has changes that were not sent yet, everybody gets the same object; see
- * records.ts.
+ * A view of one packed session. Life, floor, expiry and some totals are copies, valid until the
+ * record changes. The attributes stay packed, and are read from the store on each access. Callers
+ * share one object only while the session has unsent changes; see records.ts.
  */
 export class StoredRecord implements SessionState, MergeTarget {
   readonly id: string;
@@ -49,17 +51,19 @@ export class StoredRecord implements SessionState, MergeTarget {
   ownDeadlineMs: number | undefined = undefined;
   /** Whether there was only a stub before, so that writes of this node itself may be missing. */
   gaveUp = false;
-  /** The stamp time of this node's first unsent change; undefined: all changes were sent. */
+  /** The stamp time of this node's first unsent change, or undefined if all changes were sent. */
   dirtySince: number | undefined = undefined;
   /** The stamp time at which it became dirty, which is later than that of a backdated change. */
   queuedTime = 0;
-  /** False: it has left the store, and its attributes were not kept. */
+  /** False if the record has left the store and its attributes were not kept. */
   hasContent = true;
   /** The attributes of a client's write, if it was the last change and made in this turn. */
   written: readonly Attribute[] | undefined = undefined;
   /** Whether everybody gets this object. */
   isHeld = false;
-  /** Where the attributes are packed; undefined: it is not in the store, and has its own. */
+  /**
+   * Where the attributes are packed, or undefined if the record is outside the store and owns them.
+   */
   #source: RecordSource | undefined = undefined;
   #own: Attribute[] | undefined = undefined;
   /** The sums over packed attributes. */
@@ -268,7 +272,7 @@ interface Sized {
   readonly attributes: readonly Omit<Attribute, "stamp">[];
 }
 
-/** What a record takes beside its texts, its row and its places in the indexes included. */
+/** The fixed bytes of a record besides its strings, including its row and its index entries. */
 const recordBytes = 92;
 const attributeOverheadBytes = 8;
 /** The holes between packed records take from none to a fifth of their memory. */

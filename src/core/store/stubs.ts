@@ -59,11 +59,11 @@ const columnNames = ["idHigh", "idLow", "high", "low", "end", "bytes", "version"
 type Columns = Readonly<Record<(typeof columnNames)[number], Int32Array>>;
 
 /**
- * The stubs of a node without room: one for each record that it evicted or never took in. A stub
- * counts in the digest like its record, so the digest says what a node knows and not what it holds.
- * Otherwise anti-entropy would bring an evicted record back and evict another for it, for ever.
+ * The stubs of a full node: one for each record that it evicted or had no room for. A stub counts
+ * in the digest like its record, so the digest covers what a node knows, not what it holds.
+ * Otherwise anti-entropy would endlessly fetch an evicted record and evict another for it.
  *
- * A stub is known by its hashed id alone and takes 32 bytes, in columns of integers instead of
+ * A stub is identified by its hashed id alone and takes 32 bytes, in columns of integers instead of
  * objects. The rows form a hash table of linked lists, in the order of the trie's leaves.
  */
 export class Stubs {

@@ -7,8 +7,8 @@ import { PackedTombstones } from "./packed-tombstones.ts";
 import type { StoredRecord } from "./stored-record.ts";
 
 /**
- * All tombstones, in two tables. Locks and cache keys are deleted far more often than users log out,
- * and must not push out what keeps those logged out.
+ * All tombstones, in two tables. Locks and cache keys are deleted far more often than users log
+ * out, and their tombstones must not displace those that keep users logged out.
  */
 export class Tombstones {
   readonly #logouts: PackedTombstones;

@@ -11,8 +11,8 @@ export function numberOfOrder(rows: RecordRows, row: number): number {
 }
 
 /**
- * Sessions in the order of their last use, the oldest first: a linked list through their rows, with
- * the sum of what is charged for them.
+ * An LRU list of sessions, least recently used first: a linked list through their rows, with the
+ * total memory charged for them.
  */
 export class UseOrder {
   readonly #rows: RecordRows;

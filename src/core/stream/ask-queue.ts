@@ -1,4 +1,4 @@
-/** Sequence numbers to ask for, each with the time when; first in, first out. */
+/** A FIFO queue of missing sequence numbers, each with the time at which to request it. */
 export class AskQueue {
   #items: { readonly sequence: number; readonly dueMs: number }[] = [];
   #head = 0;

@@ -20,10 +20,11 @@ interface Queue {
 }
 
 /**
- * Pulls the whole records of differences that could not be used: after a lost datagram, or after
- * two nodes have changed one value at once. The sender's record includes the write, or has replaced
- * it. Until it is here, the number of the difference counts as not arrived, so this node does not
- * confirm it. A record that does not come in time is left to anti-entropy, like a lost datagram.
+ * Pulls the whole record when a difference cannot be applied because its base is missing: after a
+ * lost datagram, or after two nodes changed one value at once. The sender's record includes the
+ * write, or a later one that replaced it. Until the record arrives, the difference's sequence
+ * number counts as missing, so this node does not confirm it. A record that does not arrive in time
+ * is left to anti-entropy, like a lost datagram.
  */
 export class BaseMisses {
   readonly #store: Store;

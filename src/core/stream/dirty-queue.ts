@@ -3,22 +3,22 @@ import { limits } from "./limits.ts";
 
 /**
  * The records with unsent changes, in the order in which they became dirty. Each is queued once,
- * apart from entries of records that were sent in another's block, which are skipped. So the queue
- * is about as long as the store, which is bounded, however long the wait.
+ * apart from leftover entries of records that were sent in another record's block, which are
+ * skipped. So the queue never grows much beyond the size of the store, however long sending takes.
  */
 export class DirtyQueue {
-  /** Undefined: the record was taken. */
+  /** An entry is undefined once its record has been taken. */
   #records: (StoredRecord | undefined)[] = [];
   #head = 0;
   #sweepAt: number = limits.dirtyRecordsMin;
 
-  /** Appends a record. True: the queue has become so long that it should be swept. */
+  /** Appends a record. Returns true if the queue has become so long that it should be swept. */
   push(record: StoredRecord): boolean {
     this.#records.push(record);
     return this.size >= this.#sweepAt;
   }
 
-  /** The record that has waited longest; undefined: none waits. */
+  /** The record that has waited longest, or undefined if the queue is empty. */
   get first(): StoredRecord | undefined {
     let record = this.#records[this.#head];
     while (record !== undefined && record.dirtySince === undefined) {

@@ -9,10 +9,10 @@ const excessDeviations = 4;
 const baseDecay = 0.5;
 
 /**
- * How well one peer receives this node's stream, judged by its NAKs: the share of numbers that it
- * misses. Only the first request for a number counts, since a lost repair is requested again. First
- * requests come in the order of the numbers, so the highest one so far tells them from repeated
- * ones.
+ * Estimates one peer's loss rate on this node's stream from its NAKs: the share of sequence numbers
+ * that it misses. Only the first request for a number counts, since a lost repair is requested
+ * again. First requests come in ascending order, so the highest number so far distinguishes them
+ * from repeats.
  */
 export class Feedback {
   #askedUpTo = 0;
@@ -22,7 +22,7 @@ export class Feedback {
   #baseUntilMs = Number.POSITIVE_INFINITY;
   /** The share of numbers that it missed in the last interval. */
   share = 0;
-  /** Its share before the cut that is on trial; undefined: that cut was not made for this peer. */
+  /** The peer's loss before the rate cut on trial, or undefined if that cut was not made for it. */
   shareBeforeCut: number | undefined;
   /** Since when it alone has lost much; Infinity: it does not. */
   outlierSinceMs = Number.POSITIVE_INFINITY;
@@ -31,9 +31,9 @@ export class Feedback {
   }
 
   /** It gets no repairs until then, or for longer if it goes on losing. */
-  leftOutUntilMs = Number.NEGATIVE_INFINITY;
+  laggardUntilMs = Number.NEGATIVE_INFINITY;
   /** Whether it gets no repairs, and its loss does not count. */
-  leftOut = false;
+  isLaggard = false;
 
   /** The peer requests these numbers; `sequence`: the highest that was sent. */
   note(ranges: readonly SequenceRange[], sequence: number): void {

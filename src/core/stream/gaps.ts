@@ -4,7 +4,10 @@ import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
 
-/** Asks peers for the missing numbers of their streams, and reports what was given up. */
+/**
+ * Requests the missing sequence numbers of the peers' streams, and reports those that were given
+ * up.
+ */
 export class Gaps {
   readonly #peers: PeerTable;
   readonly #outbox: Outbox;

@@ -6,16 +6,16 @@ import { AskQueue } from "./ask-queue.ts";
 import { limits } from "./limits.ts";
 
 /**
- * Tells which sequence numbers of one peer's stream have arrived. Deltas are applied as they come,
- * in any order, so this is no queue: it only knows what is missing, and when to ask for it.
+ * Tracks which sequence numbers of one peer's stream have arrived. Deltas are applied as they come,
+ * in any order, so nothing is buffered here: it only knows what is missing, and when to request it.
  *
- * The stream starts for us at the first number that we hear of. Earlier numbers are never asked for
- * (NORM's SYNC_CURRENT): the join and anti-entropy bring their content. A gap that was asked for
- * too often is left to anti-entropy as well.
+ * For this node the stream starts at the first number that it hears of. Earlier numbers are never
+ * requested (NORM's SYNC_CURRENT): the join and anti-entropy bring their content. A gap that was
+ * requested too often is also left to anti-entropy.
  *
- * There is one queue of requests for each try. All waits of one try are equally long, apart from a
- * little jitter. So each queue is nearly in the order of time, and a thousand gaps cost no more to
- * keep than one.
+ * There is one queue of requests for each attempt. All waits of one attempt are equally long, apart
+ * from a little jitter. So each queue is nearly sorted by time, and a thousand gaps cost no more to
+ * schedule than one.
  */
 export class IncomingStream {
   /** The lowest number that has arrived while its content has not; see `BaseMisses`. */
@@ -43,7 +43,7 @@ export class IncomingStream {
     this.#prng = prng;
   }
 
-  /** A number arrived. False: it had arrived before. */
+  /** Records the arrival of a number. Returns false if it had arrived before. */
   accept(sequence: number, nowMs: number): boolean {
     if (this.#highest < 0) {
       this.#baseline = sequence;
@@ -85,9 +85,9 @@ export class IncomingStream {
   }
 
   /**
-   * The peer is verified now. Its stream is taken in from here on, and the numbers noted so far are
-   * asked for as if they were lost. True: the stream starts for us later than for its sender, and
-   * the earlier part will not be asked for.
+   * Starts accepting the stream once the peer is verified. The numbers noted so far are requested
+   * as if they were lost. Returns true if the stream began before them, since that part will not be
+   * requested.
    */
   open(nowMs: number): boolean {
     if (this.#notedHighest < 0) return false;
@@ -129,7 +129,10 @@ export class IncomingStream {
     this.#highest = Math.max(this.#highest, sequence);
   }
 
-  /** The peer cannot repeat anything below this number. False: nothing below it is missing. */
+  /**
+   * Gives up the numbers below this one, which the peer cannot resend. Returns false if none were
+   * missing.
+   */
   forget(oldest: number): boolean {
     this.#oldest = Math.max(this.#oldest, oldest);
     const missing = this.#missing.size;
@@ -255,7 +258,7 @@ export class IncomingStream {
 
 const nothing: readonly SequenceRange[] = [];
 
-/** False: there is no room for another range. */
+/** Adds the number to the ranges. Returns false if there is no room for another range. */
 function extend(ranges: { first: number; count: number }[], sequence: number): boolean {
   const last = ranges.at(-1);
   if (last !== undefined && last.first + last.count === sequence) {

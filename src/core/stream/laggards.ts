@@ -12,13 +12,13 @@ const outlierShare = 0.2;
 /** ...while the others lose less than this one... */
 const othersShareMax = 0.01;
 /** ...gets no repairs, until it has lost less than this share for a while. */
-const leftOutShare = 0.05;
+const laggardShare = 0.05;
 
 /**
- * Keeps one slow receiver from slowing down all others. A receiver that alone loses much of the
- * stream has no influence on the rate and gets few repairs, from the first moment. If that lasts,
- * it gets none: it is told that the numbers are gone, and fetches what it lacks by anti-entropy, at
- * its own pace.
+ * Keeps one lossy receiver from slowing down all others. A receiver that alone loses much of the
+ * stream immediately stops affecting the send rate, and gets few repairs. If that lasts, it becomes
+ * a laggard and gets none: it is told that the numbers are gone, and fetches what it lacks by
+ * anti-entropy, at its own pace.
  */
 export class Laggards {
   readonly #counters: Counters;
@@ -29,11 +29,11 @@ export class Laggards {
 
   /** Returns the receivers whose loss counts. Their shares are of the time since `startMs`. */
   sortOut(receivers: readonly Receiver[], startMs: number, nowMs: number): readonly Receiver[] {
-    const served = receivers.filter(({ feedback }) => !feedback.leftOut);
+    const served = receivers.filter(({ feedback }) => !feedback.isLaggard);
     return receivers.filter((receiver) => {
       const { feedback } = receiver;
-      if (feedback.leftOut) {
-        if (feedback.share > leftOutShare) feedback.leftOutUntilMs = nowMs + limits.laggardMs;
+      if (feedback.isLaggard) {
+        if (feedback.share > laggardShare) feedback.laggardUntilMs = nowMs + limits.laggardMs;
         return false;
       }
       if (!isOutlier(receiver, served)) {
@@ -41,7 +41,7 @@ export class Laggards {
         return true;
       }
       feedback.outlierSinceMs = Math.min(feedback.outlierSinceMs, startMs);
-      if (nowMs >= feedback.outlierSinceMs + limits.laggardMs) this.#leaveOut(receiver, nowMs);
+      if (nowMs >= feedback.outlierSinceMs + limits.laggardMs) this.#markLaggard(receiver, nowMs);
       return false;
     });
   }
@@ -49,13 +49,13 @@ export class Laggards {
   /** Serves a receiver again that has lost little for a while, even if little was sent. */
   takeBack(receivers: readonly Receiver[], nowMs: number): void {
     for (const { feedback } of receivers) {
-      if (nowMs >= feedback.leftOutUntilMs) feedback.leftOut = false;
+      if (nowMs >= feedback.laggardUntilMs) feedback.isLaggard = false;
     }
   }
 
-  #leaveOut({ feedback }: Receiver, nowMs: number): void {
-    feedback.leftOut = true;
-    feedback.leftOutUntilMs = nowMs + limits.laggardMs;
+  #markLaggard({ feedback }: Receiver, nowMs: number): void {
+    feedback.isLaggard = true;
+    feedback.laggardUntilMs = nowMs + limits.laggardMs;
     feedback.outlierSinceMs = Number.POSITIVE_INFINITY;
     this.#counters.pacing.laggards += 1;
   }

@@ -50,7 +50,7 @@ interface Train {
 export interface RecordKeeper {
   hold(record: StoredRecord): void;
   release(record: StoredRecord): void;
-  /** Those that are left wait without their values. */
+  /** Records that are still unsent drop their written values. */
   endTurn(): void;
 }
 
@@ -78,15 +78,16 @@ export interface Requester {
  * This node's numbered stream of deltas to the group.
  *
  * Unsent changes are a set of dirty records, not a queue of messages. A record remembers the stamp
- * of its first unsent change, and its state is read when a block is packed, just before it is sent.
- * So a second write to the same attribute costs nothing, and overload merges deltas instead of
- * growing queues. There is one flush at the end of each turn of the event loop: a lone write leaves
- * at once, and under load turns get longer and datagrams fuller by themselves.
+ * of its first unsent change, and its state is read when a block is packed, just before sending. So
+ * a second write to the same attribute costs nothing, and overload merges deltas instead of growing
+ * queues. There is one flush at the end of each turn of the event loop: a single write is sent at
+ * once, and under load turns get longer and datagrams fuller by themselves.
  *
- * Repair follows NORM (RFC 5740) and PGM (RFC 3208) in outline. A receiver that misses a number
- * asks the sender by unicast. The first request is answered by unicast. A second one shortly after
- * shows that the loss was shared, and is answered by one multicast; further ones are ignored for a
- * moment. A repair that the rate does not allow is not queued, since the receiver asks again.
+ * Repair broadly follows NORM (RFC 5740) and PGM (RFC 3208). A receiver that misses a number asks
+ * the sender by unicast. The first request is answered by unicast. A second one shortly after shows
+ * that several receivers lost the datagram, and is answered by one multicast; further ones are
+ * ignored for a moment. A repair that exceeds the rate limit is not queued, since the receiver asks
+ * again.
  */
 export class OutgoingStream {
   readonly #self: Sender;
@@ -156,8 +157,8 @@ export class OutgoingStream {
     return this.#train !== undefined || this.#hasUnpacked();
   }
 
-  /** Whether the last flush has left something over. */
-  get hasBacklog(): boolean {
+  /** Whether the last flush could not send everything. */
+  get hasLeftovers(): boolean {
     return this.#behindSinceMs < Number.POSITIVE_INFINITY;
   }
 
@@ -193,7 +194,7 @@ export class OutgoingStream {
     return this.#dirty.size;
   }
 
-  /** The stamp time of the oldest unsent change; undefined: there is none. */
+  /** The stamp time of the oldest unsent change, or undefined if there is none. */
   get oldestDirty(): number | undefined {
     return this.#deltas.length > 0 ? 0 : this.#dirty.first?.dirtySince;
   }
@@ -213,7 +214,7 @@ export class OutgoingStream {
       Math.max(1, fanOut) * Math.max(1, datagramBytes / protocolLimits.datagramBytesUsual);
     this.#resumeMs = Number.NEGATIVE_INFINITY;
     for (let slice = limits.sendSliceDatagramsMax; slice > 0 && this.pending; slice -= share) {
-      if (this.#outbox.backlogBytes > limits.sendQueuePauseBytes) {
+      if (this.#outbox.sendQueueBytes > limits.sendQueuePauseBytes) {
         this.#counters.pacing.backlogPauses += 1;
         this.#resumeMs = nowMs + limits.sendQueueLookMs;
         break;
@@ -230,7 +231,7 @@ export class OutgoingStream {
     return this.#sequence > before;
   }
 
-  /** Asks the group about these numbers, unless the last flush had room for the question. */
+  /** Asks the group to confirm these numbers, unless the request went out with the last flush. */
   askToConfirm(first: number, last: number): void {
     if (last > this.#askedUpTo) this.#outbox.multicast([confirmOf(first, last)]);
     this.#askedUpTo = Math.max(this.#askedUpTo, last);
@@ -278,7 +279,7 @@ export class OutgoingStream {
     if (train.index === count) this.#train = undefined;
   }
 
-  /** Undefined: nothing is left to be sent. */
+  /** Returns undefined if nothing is left to send. */
   #nextTrain(): Train | undefined {
     const { datagramBytes } = this.#outbox;
     const blockBytesMax = blockBytesOf(datagramBytes);
@@ -315,7 +316,7 @@ export class OutgoingStream {
     }
   }
 
-  /** Packs a group of records. What one block cannot hold follows in a block of its own. */
+  /** Packs a group of records. Those that do not fit one block follow in another. */
   #packTogether(group: Set<StoredRecord>): void {
     for (const record of group) {
       // A receiver that lacked a base would take one record without the other.
@@ -326,7 +327,7 @@ export class OutgoingStream {
     }
   }
 
-  /** Adds the unsent changes of a record to the block. False: there is no room. */
+  /** Adds the unsent changes of a record to the block. Returns false if they do not fit. */
   #pack(record: StoredRecord, bytesMax: number): boolean {
     if (!record.hasContent) return !this.#isWanted(record);
     // A peer that confirms a replaced change must have what has replaced it.
@@ -371,7 +372,7 @@ export class OutgoingStream {
     }
     const { address, feedback } = requester;
     feedback.note(nak.ranges, this.#sequence);
-    if (feedback.leftOut) {
+    if (feedback.isLaggard) {
       const asked = Math.max(...nak.ranges.map(({ first, count }) => first + count));
       this.#miss(address, Math.min(asked, this.#sequence + 1));
       return;
@@ -397,7 +398,9 @@ export class OutgoingStream {
     this.#outbox.unicast(address, [{ tag: Tag.nakMiss, oldest }]);
   }
 
-  /** False: the ring no longer holds the number, or the path to the peer cannot take it. */
+  /**
+   * Returns false if the ring no longer holds the number, or the frame exceeds the peer's path MTU.
+   */
   #repairOne(sequence: number, requester: Requester, nowMs: number): boolean {
     const { address, feedback, path } = requester;
     const sent = this.#ring.get(sequence);
@@ -414,9 +417,9 @@ export class OutgoingStream {
     const bytes = datagramBytesOf(sent.frame);
     const fits = bytes <= path.datagramBytes;
     if (!fits && path.isKnown) return false;
-    const full = this.#outbox.backlogBytes > limits.sendQueuePauseBytes;
+    const full = this.#outbox.sendQueueBytes > limits.sendQueuePauseBytes;
     if (!fits || full || !this.#pacer.mayRepair(feedback.isOutlier, nowMs)) {
-      // The next request may find room. An answer that waited here would only come later.
+      // The next request may be within the limits. Queuing the repair here would only delay it.
       this.#counters.naks.repairsDeferred += 1;
       return true;
     }

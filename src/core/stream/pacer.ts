@@ -22,9 +22,9 @@ const repairShare = 0.5;
 const outlierShare = 0.1;
 
 /**
- * Limits how fast numbered frames leave this node. All of them take from one token bucket, and each
- * unicast copy is charged; repairs also take from a bucket of their own. Everything else
- * (heartbeats, NAKs, pings, digests, transfers) is not limited here. It is little, or paced by its
+ * Limits the rate at which numbered frames leave this node. They all draw on one token bucket, and
+ * each unicast copy is charged; repairs also draw on a bucket of their own. Other traffic
+ * (heartbeats, NAKs, pings, digests, transfers) is not limited here: it is small or paced by its
  * receiver, and the cluster could not recover without it.
  */
 export class Pacer {

@@ -26,15 +26,16 @@ interface Trial {
 }
 
 /**
- * Adapts the rate to the loss that receivers report: additive increase, multiplicative decrease.
- * The receiver that loses most counts, apart from laggards. The share of numbers that anybody
- * misses does not: it grows with the cluster, and would cut the rate of a large one for nothing.
+ * Adapts the send rate to the loss that receivers report: additive increase, multiplicative
+ * decrease. It follows the receiver with the highest loss, apart from laggards. It does not use the
+ * share of numbers that any receiver misses, since that grows with the cluster and would needlessly
+ * cut the rate of a large one.
  *
- * Not all loss is caused by the rate. A bad cable loses a tenth at any rate, and a rate that
- * followed it would end at nothing. So each cut is a trial. If the rate was the cause, the loss
- * must fall with it. If it does not, the cut is undone, and this loss becomes the receiver's base:
- * from then on only what exceeds it counts. A base expires after a while, and is found again by
- * another trial, which costs half a second at a lower rate.
+ * Not all loss is congestion. A bad cable loses a tenth at any rate, and following it would drive
+ * the rate to zero. So each cut is a trial: if congestion was the cause, the loss must fall. If it
+ * does not, the cut is undone and this loss becomes the receiver's baseline, above which loss
+ * counts from then on. A baseline expires after a while and is found again by another trial, which
+ * costs half a second at a lower rate.
  */
 export class RateControl {
   readonly #pacer: Pacer;

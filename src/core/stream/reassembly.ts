@@ -9,8 +9,8 @@ interface Partial {
 }
 
 /**
- * Puts the fragmented blocks of one peer together again. Its memory is bounded. A block that makes
- * no progress is dropped, and anti-entropy brings its content.
+ * Reassembles the fragmented blocks of one peer, in bounded memory. A block that makes no progress
+ * is dropped, and anti-entropy brings its content.
  */
 export class Reassembly {
   readonly #partials = new Map<number, Partial>();

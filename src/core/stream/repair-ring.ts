@@ -5,7 +5,7 @@ import { limits } from "./limits.ts";
 
 const frameOverheadBytes = 100;
 
-/** A frame that was sent, as long as the ring holds it. */
+/** A sent frame, valid for as long as the ring holds it. */
 export class SentFrame {
   /** When it was last sent again; -Infinity: it never was. */
   repairedAtMs = Number.NEGATIVE_INFINITY;
@@ -46,13 +46,12 @@ export class SentFrame {
 }
 
 /**
- * The frames sent lately, by sequence number, for peers that missed them. The ring is bounded by
- * their number and by their bytes.
+ * A ring buffer of recently sent frames, by sequence number, for resending to peers that missed
+ * them. It is limited by count and by bytes.
  *
- * Everything that is sent passes through here, so the bytes are copied into pages that are reused.
- * Buffers of their own would live until the next full garbage collection, and beyond a certain
- * amount of them V8 pauses again and again. Pages are made when they are first needed, so a quiet
- * node has few.
+ * Everything that is sent passes through here, so the bytes are copied into reused pages. Separate
+ * buffers would live until the next full garbage collection, and beyond a certain amount of them V8
+ * pauses repeatedly. Pages are allocated on first use, so a quiet node has few.
  */
 export class RepairRing {
   readonly #slots: SentFrame[] = [];

@@ -8,7 +8,9 @@ import type { StoredRecord } from "../store/stored-record.ts";
 import { hasValue, inOrderOf, versionOf } from "./difference-base.ts";
 import { limits } from "./limits.ts";
 
-/** What the peers are taken to have of the attributes that unsent writes have replaced. */
+/**
+ * The old values of attributes that unsent writes have replaced. Peers are assumed to have them.
+ */
 interface Base {
   readonly attributes: Attribute[];
   /** Whether these were all of the record, so that no names have to be sent. */
@@ -17,12 +19,12 @@ interface Base {
 }
 
 /**
- * Packs the blocks of the stream, with differences in place of attributes where that saves much.
- * Session libraries save all of a session when little or nothing has changed.
+ * Packs the blocks of the stream, with differences in place of whole attributes where that saves
+ * many bytes. Session libraries save the whole session even when little or nothing has changed.
  *
- * What a write replaces is kept until the write is sent, and serves as the base. The sender does
- * not know who has it: a peer that does not pulls the record; see `BaseMisses`. So any choice of a
- * base is correct, and a delta without one goes whole.
+ * The value that a write replaces is kept until the write is sent, and serves as the base. The
+ * sender does not know which peers have the base: one that lacks it pulls the record; see
+ * `BaseMisses`. So any base is correct, and a delta without one is sent whole.
  */
 export class StreamPacker {
   readonly #makesDifferences: () => boolean;

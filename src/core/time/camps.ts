@@ -21,8 +21,9 @@ export interface Camp {
 }
 
 /**
- * Groups nodes by the time that they follow. The time of the first camp is the one to be followed
- * by all. All nodes come to the same order, since it depends only on what heartbeats tell.
+ * Groups nodes into camps by the time that they follow. All nodes are to adopt the time of the
+ * first camp. Every node computes the same order, since it depends only on the content of
+ * heartbeats.
  */
 export function campsOf(voters: readonly Voter[]): Camp[] {
   const sorted = [...voters].sort((left, right) => left.aheadMs - right.aheadMs);
@@ -46,9 +47,9 @@ function campOf(members: readonly Voter[]): Camp {
 }
 
 /**
- * The camp with more joined nodes comes first, then the one with more nodes. Of two alike it is the
- * one with far more sessions, since those would have to be stamped anew; else the one with the
- * later time, since hosts without a clock are behind.
+ * Orders camps by their number of joined nodes, then of all nodes. On a tie, a camp with far more
+ * sessions comes first, since those would have to be restamped; otherwise the one with the later
+ * time, since hosts without a hardware clock are behind.
  */
 function compareCamps(left: Camp, right: Camp): number {
   const bySize = right.joined - left.joined || right.members.length - left.members.length;

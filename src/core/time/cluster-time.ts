@@ -12,25 +12,25 @@ export interface Written {
 const slewShare = 0.01;
 const yearMs = 31_557_600_000;
 /**
- * A machine that shows a time outside this range has no clock: stamps begin in 2020 and end in
+ * A host time outside this range means that its clock is not set: stamps begin in 2020 and end in
  * 2089.
  */
 const earliestMs = stampEpochMs + 86_400_000;
 const latestMs = stampEpochMs + 60 * yearMs;
 
 /**
- * The time that this node follows, which is the cluster's. Sessions need durations and an order of
- * writes, which all nodes measure alike; they do not need the true date. So the time begins with
- * what the machine's clock shows, and runs on with the monotonic clock. After that only peers can
- * move it; see `TimeAgreement`. No clock that is wrong or is set can end a session, or keep a write
- * from others. After a restart a node uses its host's clock.
+ * The cluster's time, as this node follows it. Sessions need durations and an order of writes that
+ * all nodes measure alike; they do not need the true date. So the time starts from the host's clock
+ * and then advances with the monotonic clock. After that only peers can adjust it; see
+ * `TimeAgreement`. A host clock that is wrong or is reset can neither expire a session nor make
+ * peers refuse a write. After a restart a node uses its host's clock.
  *
- * The cluster's time may differ from the true date as long as the cluster runs. A slow correction
- * would let the sides of a partition run apart, and they would hold the same sessions with
- * different ends.
+ * The cluster's time may differ from the true date for as long as the cluster runs. Correcting it
+ * gradually would let the sides of a partition drift apart, and they would hold the same sessions
+ * with different expiry times.
  */
 export class ClusterTime {
-  /** The difference to the monotonic clock; undefined: no time was asked for yet. */
+  /** The offset from the monotonic clock, or undefined until the time is first read. */
   #offsetMs: number | undefined;
   #seenMs = 0;
   #owedMs = 0;
@@ -63,9 +63,9 @@ export class ClusterTime {
   }
 
   /**
-   * What the time would be now if it had run on since then, by the clock of the machine. It has not
-   * gone back, whatever that clock shows; and a machine without a clock does not tell how long it
-   * was off.
+   * Returns the time as it would be now if it had kept running since it was written, measured by
+   * the host's clock. It never goes back, whatever that clock shows, and does not advance if the
+   * host's clock is not set.
    */
   since({ wallMs, machineMs }: Written, now: Now): number {
     const shownMs = now.wallMs + this.#machineAheadMs;

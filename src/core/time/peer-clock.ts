@@ -5,11 +5,11 @@ import { stampWallMs } from "../../session/stamp.ts";
 import { limits } from "./limits.ts";
 
 /**
- * The time that a peer follows, as its heartbeats tell. A heartbeat that was delayed makes the peer
- * look late, never early, and a full buffer on the way may delay all of them alike. So the latest
- * time counts. An earlier one counts if it came with the answer to a ping, which was not under way
- * for longer than the answer took. If it is only a little earlier, or from a node that has never
- * answered with its time, it counts when it is the latest for long.
+ * Estimates the time that a peer follows, from its heartbeats. A delayed heartbeat makes the peer's
+ * clock look behind, never ahead, and a full buffer on the path may delay all of them equally. So
+ * the sample furthest ahead counts. A lower sample counts if it came with the answer to a ping,
+ * whose delay is at most the round trip. If it is only slightly lower, or the peer has never
+ * answered with its time, it counts once it has been the highest for a long while.
  */
 export class PeerClock {
   /** Its time less our monotonic clock. */
@@ -58,7 +58,10 @@ export class PeerClock {
     return this.#nonce;
   }
 
-  /** The heartbeat that comes with the answer was not under way for longer. False: not asked. */
+  /**
+   * Handles the answer to a ping, whose round trip limits the delay of the heartbeat that comes
+   * with it. Returns false if no ping had this nonce.
+   */
   answered(nonce: number, monotonicMs: number): boolean {
     if (nonce !== this.#nonce) return false;
     if (this.#isAsked) {
@@ -101,7 +104,9 @@ export class PeerClock {
     this.#offsetMs = Math.max(this.#offsetMs, leastMs);
   }
 
-  /** How far it is ahead of our time; undefined: it has not told its time yet. */
+  /**
+   * Returns how far the peer is ahead of this node's time, or undefined if that is not known yet.
+   */
   aheadMs({ monotonicMs, wallMs }: Now): number | undefined {
     if (this.#offsetMs === Number.NEGATIVE_INFINITY) return undefined;
     return this.#offsetMs + monotonicMs - wallMs;

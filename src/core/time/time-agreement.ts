@@ -17,7 +17,7 @@ import { type ClusterTime, isPlausible } from "./cluster-time.ts";
 import { limits } from "./limits.ts";
 
 /**
- * Nodes move to another time by a multiple of this. So all nodes of a camp give the same new
+ * Nodes shift their time by multiples of this, so that all nodes of a camp compute the same new
  * stamps.
  */
 const strideMs = 125;
@@ -35,14 +35,14 @@ interface Self {
 }
 
 /**
- * Keeps the nodes of a cluster at one time. A node that starts takes over the time of the nodes
- * that are there. When nodes that have run apart meet, one side goes over to the other's time. Each
- * node computes from heartbeats which side that is, without a vote. Until then neither side takes
- * in what the other wrote.
+ * Keeps all nodes of a cluster on the same time. A starting node adopts the time of the running
+ * nodes. When two groups whose times have diverged meet, one adopts the other's time. Each node
+ * computes which one from heartbeats, without a vote. Until then neither side accepts the other's
+ * writes.
  *
- * What the side that moves has stamped since they parted moves with its time: sessions last as long
- * as they should, the order of writes stays, and a logout made there stays one. What both sides had
- * before keeps its stamps, or old copies would beat later writes.
+ * The side that moves also shifts the stamps that it has issued since they parted. So sessions keep
+ * their lifetimes, writes keep their order, and logouts stay in effect. Older stamps, which both
+ * sides share, stay as they are, or old copies would win over later writes.
  */
 export class TimeAgreement {
   readonly #self: Self;
@@ -89,7 +89,7 @@ export class TimeAgreement {
     return this.#settle(now);
   }
 
-  /** The process stood still. If the machine's clock has jumped, its host was suspended. */
+  /** Handles a pause of the process. If the host's clock has jumped, the host was suspended. */
   resumed({ wallMs }: Now): void {
     if (this.#self.time.machineSetMs === wallMs) this.#suspendedTime = this.#clock.time;
   }
@@ -211,10 +211,10 @@ export class TimeAgreement {
   }
 
   /**
-   * Records that were stamped until this time keep their stamps, since the others have them as
-   * well. These are none if the two sides have never met, and all if their times differ by no more
-   * than peers accept anyway. What this node had before a restart was shared, too. But no stamp may
-   * stay further ahead than they accept.
+   * Returns the time up to which records keep their stamps, since the other side has them too. That
+   * covers none if the two sides have never met, and all if their times differ by no more than
+   * peers accept anyway. Records from before a restart were shared as well. But no stamp may stay
+   * further ahead than peers accept.
    */
   #keptUntilMs({ members }: Pick<Camp, "members">, byMs: number, wallMs: number): number {
     const sharedMs = Math.max(0, ...members.map(({ clock }) => clock?.sharedUntilMs ?? 0));

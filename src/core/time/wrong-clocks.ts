@@ -6,15 +6,15 @@ import type { ClusterTime } from "./cluster-time.ts";
 
 /** A machine whose clock an operator should set. */
 export interface WrongClock {
-  /** Undefined: this node. */
+  /** The host's peer, or undefined for this node. */
   readonly peer: Peer | undefined;
   /** How far it is ahead of what the machines of the cluster show. */
   readonly aheadMs: number;
 }
 
 /**
- * The machines whose clock differs from the median. Of two in the middle the one nearer to the time
- * of the cluster counts. The median itself need not be the true time.
+ * Returns the hosts whose clock differs from the median. With two middle values, the one nearer to
+ * the cluster's time is used. The median itself need not be the true time.
  */
 export function wrongClocks(time: ClusterTime, peers: PeerTable, now: Now): WrongClock[] {
   const shown: WrongClock[] = [{ peer: undefined, aheadMs: time.machineAheadMs }];

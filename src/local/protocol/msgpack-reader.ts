@@ -12,7 +12,7 @@ import type { Value } from "../../session/record.ts";
  * nothing by a claimed size, and reads a value straight into the string that the store keeps.
  */
 
-/** Native methods of Buffer that its type declarations leave out; half the cost of `toString`. */
+/** Native methods of Buffer that its type declarations omit; half the cost of `toString`. */
 interface NativeBuffer extends Buffer {
   latin1Slice(start: number, end: number): string;
   utf8Slice(start: number, end: number): string;

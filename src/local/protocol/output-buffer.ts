@@ -1,7 +1,7 @@
 import type { Value } from "../../session/record.ts";
 import { borrow, giveBack, isPooled } from "./buffer-pool.ts";
 
-/** Native methods of Buffer that its type declarations leave out; half the cost of `toString`. */
+/** Native methods of Buffer that its type declarations omit; half the cost of `toString`. */
 interface NativeBuffer extends Buffer {
   latin1Write(text: string, offset: number, length: number): number;
   utf8Write(text: string, offset: number, length: number): number;

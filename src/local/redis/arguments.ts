@@ -2,7 +2,7 @@ import { isUtf8 } from "node:buffer";
 import type { Value } from "../../session/record.ts";
 import { bytesTag, headerBytesOf, textTag } from "./stored-value.ts";
 
-/** Native methods of Buffer that its type declarations leave out; half the cost of `toString`. */
+/** Native methods of Buffer that its type declarations omit; half the cost of `toString`. */
 interface NativeBuffer extends Buffer {
   latin1Slice(start: number, end: number): string;
   utf8Slice(start: number, end: number): string;

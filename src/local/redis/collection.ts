@@ -186,7 +186,7 @@ export class Collection {
     const grownBytes = bytes - bytesOf(name, holder?.get(name));
     const stays = holder !== undefined && (grownBytes <= 0 || this.#fits(holder, grownBytes));
     if (!stays) holder?.set(name, undefined);
-    (stays ? holder : this.#roomFor(name, bytes)).set(name, packed);
+    (stays ? holder : this.#pageFor(name, bytes)).set(name, packed);
     this.#hasAdded = true;
     return holder === undefined;
   }
@@ -296,7 +296,7 @@ export class Collection {
     return page.load(this.#keys.nowMs()).bytes + bytes <= protocolLimits.sessionBytesMax;
   }
 
-  #roomFor(name: string, bytes: number): Page {
+  #pageFor(name: string, bytes: number): Page {
     const nowMs = this.#keys.nowMs();
     const top = this.#top;
     if (top.load(nowMs).count < protocolLimits.attributesPerSessionMax && this.#fits(top, bytes))

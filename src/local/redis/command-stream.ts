@@ -85,9 +85,9 @@ export class CommandStream {
     }
     if (!this.#isOwn || this.#end + chunk.length > this.#buffer.length) {
       const needed = unread + chunk.length;
-      const room = Buffer.allocUnsafe(needed + Math.min(needed, limits.redisInputSpareBytesMax));
-      this.#buffer.copy(room, 0, this.#base, this.#end);
-      this.#buffer = room;
+      const grown = Buffer.allocUnsafe(needed + Math.min(needed, limits.redisInputSpareBytesMax));
+      this.#buffer.copy(grown, 0, this.#base, this.#end);
+      this.#buffer = grown;
       this.#isOwn = true;
       this.#isAscii = false;
       this.#position -= this.#base;

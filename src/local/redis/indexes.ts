@@ -18,7 +18,7 @@ export class IndexPending extends Error {
 
 export interface IndexCounters {
   indexesBuilt: number;
-  /** Those that were dropped for want of room. */
+  /** The number of indexes that were dropped for lack of room. */
   indexesEvicted: number;
 }
 
@@ -212,7 +212,7 @@ export class Indexes {
     const isDone = !index.hasUnread && cached.unmarked === undefined;
     if (isDone || this.#bytes <= this.#bytesMax) this.#queue.delete(cached);
     if (!isDone) this.#queue.add(cached);
-    // They run before the cache is trimmed, so that also an index without room serves them.
+    // They run before the cache is trimmed, so that even an index that does not fit serves them.
     if (!index.hasUnread) for (const done of waiters.splice(0)) done(!this.#isStale(cached));
   }
 

@@ -54,7 +54,7 @@ export class SortedItems {
     return rank;
   }
 
-  /** A copy of the items from one rank up to another, which is left out. */
+  /** Returns a copy of the items from rank `start` up to, but not including, `end`. */
   slice(start: number, end: number): Item[] {
     const items: Item[] = [];
     let first = 0;

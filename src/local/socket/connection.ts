@@ -45,8 +45,8 @@ export interface ConnectionContext {
   /** With more clients than this, all wait for their turn and get their replies in a burst. */
   readonly directClientsMax: number;
   readonly requestsPerTurnMax: number;
-  readonly backlogBytesMax: number;
-  readonly backlogMsMax: number;
+  readonly unsentBytesMax: number;
+  readonly stalledMsMax: number;
   log(event: string, fields: LogFields): void;
 }
 
@@ -225,7 +225,7 @@ export class Connection {
   }
 
   #hasRoom(): boolean {
-    return this.#unsentBytes() <= this.#context.backlogBytesMax;
+    return this.#unsentBytes() <= this.#context.unsentBytesMax;
   }
 
   #isBatching(): boolean {
@@ -277,10 +277,12 @@ export class Connection {
     this.#continue(this.#isYielding);
   }
 
-  /** Runs requests until the budget or the room is used up, and returns their cost. */
+  /**
+   * Runs requests until the budget is spent or the output buffer is full, and returns their cost.
+   */
   #run(budget: number): number {
-    const { output, backlogBytesMax } = this.#context;
-    const roomBytes = backlogBytesMax - this.#unsentBytes();
+    const { output, unsentBytesMax } = this.#context;
+    const roomBytes = unsentBytesMax - this.#unsentBytes();
     let spent = 0;
     this.#isYielding = true;
     this.#isRunning = this.#isServing = true;
@@ -366,7 +368,7 @@ export class Connection {
     }
     if (!wasBehind) {
       this.behindSinceMs = performance.now();
-      this.#socket.setTimeout(this.#context.backlogMsMax);
+      this.#socket.setTimeout(this.#context.stalledMsMax);
     }
     this.#context.connections.grew(unsentBytes);
   }

@@ -3,9 +3,9 @@ export const limits = {
   lingerQuietMs: 1_000,
   localClientsMax: 4_096,
   /** Above this many bytes of unread replies, a client's requests are no longer read either. */
-  localBacklogBytesMax: 16_777_216,
+  localUnsentBytesMax: 16_777_216,
   /** A client that has something to read and takes nothing of it for this long is dropped. */
-  localBacklogMsMax: 10_000,
+  localStalledMsMax: 10_000,
   /**
    * Requests, replies and events that wait, of all clients of a socket together. Above this the
    * client that holds most is dropped. Together with those of the stats socket, this is the
@@ -19,7 +19,7 @@ export const limits = {
   localPlacesReserved: 16,
   localShortStayMsMax: 5_000,
   /** Connections that may wait to be accepted, if net.core.somaxconn allows as many. */
-  localBacklogMax: 4_096,
+  localAcceptQueueMax: 4_096,
   /** How long a refused connection stays open, so that its client can read why. */
   localRefusalLingerMs: 1_000,
   /** How long a server that closes waits for replies that wait for peers. */
@@ -52,7 +52,7 @@ export const limits = {
   /** How many requests are decoded ahead, so that their sessions are looked up together. */
   localRequestsAheadMax: 24,
   /** How many connections the kernel holds until the sidecar accepts them. */
-  localPortBacklog: 4_096,
+  localPortAcceptQueueMax: 4_096,
   /** With more replies than this, they leave before others are made, so that their memory does. */
   redisBurstBytesMax: 49_152,
 } as const;

@@ -31,7 +31,7 @@ export class LoopbackPort {
       // A client that has ended its side still gets the replies that are due.
       const server = createServer({ allowHalfOpen: true, noDelay: true }, onConnection);
       try {
-        server.listen({ host: address, port, backlog: limits.localPortBacklog });
+        server.listen({ host: address, port, backlog: limits.localPortAcceptQueueMax });
         await once(server, "listening");
       } catch (cause) {
         const { code = "unknown" } = cause as NodeJS.ErrnoException;

@@ -161,7 +161,7 @@ function listen(
       done();
     });
     // The file is made within `listen`.
-    makeWithMode(access.mode, () => server.listen(ownName, limits.localBacklogMax));
+    makeWithMode(access.mode, () => server.listen(ownName, limits.localAcceptQueueMax));
   });
 }
 

@@ -24,8 +24,8 @@ export interface SocketOptions {
   readonly clientsMax?: number;
   readonly directClientsMax?: number;
   readonly requestsPerTurnMax?: number;
-  readonly backlogBytesMax?: number;
-  readonly backlogMsMax?: number;
+  readonly unsentBytesMax?: number;
+  readonly stalledMsMax?: number;
   readonly heldBytesMax?: number;
   readonly socketLookMs?: number;
 }
@@ -58,8 +58,8 @@ export abstract class SocketServer<Counters extends SocketCounters> {
       turns: new TurnQueue(undefined, () => burst.send()),
       directClientsMax: options.directClientsMax ?? Number.POSITIVE_INFINITY,
       requestsPerTurnMax: options.requestsPerTurnMax ?? limits.localRequestsPerTurnMax,
-      backlogBytesMax: options.backlogBytesMax ?? limits.localBacklogBytesMax,
-      backlogMsMax: options.backlogMsMax ?? limits.localBacklogMsMax,
+      unsentBytesMax: options.unsentBytesMax ?? limits.localUnsentBytesMax,
+      stalledMsMax: options.stalledMsMax ?? limits.localStalledMsMax,
       log: (event, fields) => options.log?.(event, { socket: options.path, ...fields }),
     };
   }
@@ -100,7 +100,7 @@ export abstract class SocketServer<Counters extends SocketCounters> {
   }
 
   /** The bytes of requests, replies and events that wait, of all clients together. */
-  get backlogBytes(): number {
+  get heldBytes(): number {
     return this.connections.heldBytes;
   }
 

@@ -21,7 +21,7 @@ test("this node comes first, then the others by name", () => {
   });
 });
 
-test("who has left, and former starts of who is there, have no say", () => {
+test("departed nodes and earlier boots do not count as key holders", () => {
   const peers = [
     peer("app-1", "down"),
     peer("app-2", "up"),

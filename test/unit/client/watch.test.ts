@@ -86,7 +86,7 @@ test("after a break the watch goes on, and says that something may be missing", 
 });
 
 test("a watcher that does not read is told how much it missed: something", async (t) => {
-  const { path, service, server } = await serveFake(t, { backlogBytesMax: 50_000 });
+  const { path, service, server } = await serveFake(t, { unsentBytesMax: 50_000 });
   const raw = await RawClient.greet(t, path);
   await raw.ask([2, 14, ""]);
   await raw.ask([3, 3, "large", { a: Buffer.alloc(100_000) }, null, null]);

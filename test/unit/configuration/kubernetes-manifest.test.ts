@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { parseSize } from "../../../src/base/size.ts";
 import { loadConfiguration } from "../../../src/configuration/configuration.ts";
-import { memoryRoom } from "../../../src/daemon/memory-room.ts";
+import { memoryBudget } from "../../../src/daemon/memory-budget.ts";
 import {
   deployment,
   environmentOf,
@@ -42,7 +42,7 @@ test("the memory limit has room for all sessions beside two probes and a command
   const limitBytes = parseSize(`${sidecarSpec.resources.limits.memory}B`) ?? 0;
   const totalBytes = limitBytes - 128 * 1_048_576;
   const memory = { heapBytes: limitBytes / 2, totalBytes, freeBytes: totalBytes };
-  ok(memoryRoom(memory, sessions).storeBytes >= sessions.bytesMax);
+  ok(memoryBudget(memory, sessions).storeBytes >= sessions.bytesMax);
 });
 
 test("the sidecar has the user and the program of the image", () => {

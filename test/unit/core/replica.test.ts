@@ -76,7 +76,7 @@ test("a joiner that is refused asks again after a pause, not at the speed of the
   assert.equal(wants, 3, "at 0, 200 and 600 ms");
 });
 
-test("what grew on two sides of a partition beyond any single write reaches a joiner", () => {
+test("a session that grew beyond any single write on both sides of a partition reaches a joiner", () => {
   const cluster = new VirtualCluster({ seed: 1, nodes: 3 });
   cluster.node(0).start();
   cluster.node(1).start();
@@ -242,7 +242,7 @@ test("a peer's delta is applied when it arrives, and only once", () => {
   assert.equal(lone.replica.counters.stream.duplicates, 1);
 });
 
-test("what is missing of a peer's stream is asked for, of that start and by unicast", () => {
+test("gaps in a peer's stream are requested from that boot by unicast", () => {
   const lone = new LoneReplica();
   lone.settle();
   lone.receive(peerHeartbeat({ sequence: 0 }));
@@ -267,7 +267,7 @@ test("a loss that the sender can no longer repair starts a round of anti-entropy
   assert.deepEqual([naks.missesReceived, naks.sequencesLost, reconcile.rounds], [1, 2, 1]);
 });
 
-test("what a peer owed when it left is counted apart from what repair gave up", () => {
+test("gaps of a departed peer are counted apart from those that repair gave up", () => {
   const lone = withReadyPeer();
   lone.receive(peerHeartbeat({ sequence: 1 }));
   lone.receiveDeltas(4, created("four", lone.peerTime));
@@ -352,7 +352,7 @@ test("rounds with a peer that bring nothing new become rarer, and never stop", (
   assert((pauses.at(-1) ?? 0) >= limits.roundEveryMsMax - 2_000);
 });
 
-test("what was in the way of rounds is over: the next one comes soon", () => {
+test("the next round starts soon after the obstacle to rounds has gone", () => {
   const lone = new LoneReplica();
   lone.settle();
   /** Until one has just begun, and the next is far. */
@@ -658,7 +658,7 @@ test("a node leaves after a second though a peer never comes to hold the same", 
   assert.equal(lone.replica.hasLeft, true);
 });
 
-test("what a node wrote just before it left is with its peers, though much was lost", () => {
+test("the last writes of a departing node reach its peers despite heavy loss", () => {
   for (let seed = 1; seed <= 10; seed++) {
     const cluster = new VirtualCluster({ seed, nodes: 3, faults: { loss: 0.3 } });
     cluster.startAll();

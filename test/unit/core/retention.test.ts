@@ -28,7 +28,7 @@ function tombstonesOf(nodes: VirtualCluster): number[] {
   return nodes.live.map(({ replica }) => replica.store.tombstoneCount);
 }
 
-test("all remember for as long as the one that does for longest", () => {
+test("all nodes keep tombstones for the longest retention of any node", () => {
   const nodes = cluster();
   destroyOn(nodes.node(0), nodes);
   for (let passedMs = 0; passedMs < 60_000; passedMs += 1_000) {
@@ -51,7 +51,7 @@ test("a node that comes takes what it would have forgotten", () => {
   assert.deepEqual(tombstonesOf(nodes), [1, 1, 1]);
 });
 
-test("what others had forgotten comes back with the one that has not", () => {
+test("tombstones that others had dropped return with a node that kept them", () => {
   const nodes = cluster();
   nodes.linked = (from, to) => (from === 2) === (to === 2);
   destroyOn(nodes.node(2), nodes);
@@ -74,7 +74,7 @@ test("when it has gone the others forget together, after the time of a restart",
   assert(nodes.converged);
 });
 
-test("one that is restarted in time costs no tombstone", () => {
+test("a node that restarts in time causes no loss of tombstones", () => {
   const nodes = cluster();
   destroyOn(nodes.node(0), nodes);
   for (let times = 0; times < 3; times++) {

@@ -48,7 +48,7 @@ test("peers are sent all of it, so that nothing is left to repair", () => {
   assert.deepEqual(sent, [held && wholeDelta(held)]);
 });
 
-test("what was destroyed or has ended before does not", () => {
+test("content that was destroyed or expired before does not stay", () => {
   const lone = withReadyPeer();
   const session = late(lone);
   start(lone);

@@ -6,7 +6,7 @@ import { parse } from "yaml";
 import { parseDuration } from "../../../src/base/duration.ts";
 import { parseSize } from "../../../src/base/size.ts";
 import { loadConfiguration } from "../../../src/configuration/configuration.ts";
-import { memoryRoom } from "../../../src/daemon/memory-room.ts";
+import { memoryBudget } from "../../../src/daemon/memory-budget.ts";
 
 interface Service {
   readonly image: string;
@@ -46,7 +46,7 @@ test("sidecars in containers are configured as their file says", () => {
     const heapBytes = Number(heapMebi) * 1_048_576;
     const totalBytes = parseSize(service.mem_limit ?? "") ?? 0;
     const memory = { heapBytes, totalBytes, freeBytes: totalBytes };
-    const { storeBytes, stubsMax } = memoryRoom(memory, sessions);
+    const { storeBytes, stubsMax } = memoryBudget(memory, sessions);
     ok(storeBytes >= sessions.bytesMax, "there is no room for all sessions");
     equal(stubsMax, sessions.stubsMax);
   }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
-import { Probation } from "../../../src/net/probation.ts";
+import { UnprovenThrottle } from "../../../src/net/unproven-throttle.ts";
 import { type BootId, Tag } from "../../../src/protocol/frames.ts";
 import { GuardedReplica, Sender } from "../../support/guarded-replica.ts";
 import { limits } from "../../support/limits.ts";
@@ -99,10 +99,10 @@ test("a boot that never answers is opened for a term, then hardly for a while", 
   const node = new GuardedReplica();
   const recording = new Recording(bootOf(0));
   const send = () => node.take(recording.next(node), "multicast", attacker);
-  const shortestMs = 0.5 * limits.probationRestMs;
+  const shortestMs = 0.5 * limits.unprovenRestMs;
   for (let terms = 0; terms < 6; terms++) {
     assert.equal(send(), "taken");
-    node.lone.nowMs += limits.probationMs - 1;
+    node.lone.nowMs += limits.unprovenHeardMs - 1;
     assert.equal(send(), "taken");
     node.lone.nowMs += 1;
     assert.equal(send(), "taken", "a glimpse");
@@ -121,7 +121,7 @@ test("a boot that never answers is opened for a term, then hardly for a while", 
     node.lone.nowMs += 2 * shortestMs + 1;
     // What is not authentic begins no term.
     assert.equal(node.take(forged, "multicast", attacker), "bad_seal");
-    node.lone.nowMs += limits.probationMs;
+    node.lone.nowMs += limits.unprovenHeardMs;
   }
   assert.equal(node.gate.rejects.unanswered, 6 * 5);
 });
@@ -131,27 +131,27 @@ test("what is sparse is opened in a rest as well, whoever floods beside", () => 
   const recordings = Array.from({ length: 20 }, (_, index) => new Recording(bootOf(index)));
   const send = (recording: Recording) => node.take(recording.next(node), "multicast", attacker);
   for (const recording of recordings) send(recording);
-  node.lone.nowMs += limits.probationMs;
+  node.lone.nowMs += limits.unprovenHeardMs;
   let taken = 0;
-  const restMs = 0.5 * limits.probationRestMs;
+  const restMs = 0.5 * limits.unprovenRestMs;
   for (let passed = 0; passed < restMs; passed += 10) {
     for (const recording of recordings) if (send(recording) === "taken") taken += 1;
     node.lone.nowMs += 10;
   }
-  const most = limits.probationGlimpsesPerSecond * (1 + restMs / 1_000);
+  const most = limits.unprovenGlimpsesPerSecond * (1 + restMs / 1_000);
   assert(taken > most / 2 && taken <= most, `${taken} of ${most}`);
 });
 
 test("rests are of different length, so that two that live do not miss each other in turns", () => {
   const lengths = new Set<number>();
   for (let boot = 0; boot < 5; boot++) {
-    const probation = new Probation(new Prng(boot));
-    probation.opened(bootOf(0), attacker, 0);
-    let rested = limits.probationMs;
-    const isAdmitted = () => probation.admits(bootOf(0), attacker, rested);
+    const throttle = new UnprovenThrottle(new Prng(boot));
+    throttle.opened(bootOf(0), attacker, 0);
+    let rested = limits.unprovenHeardMs;
+    const isAdmitted = () => throttle.admits(bootOf(0), attacker, rested);
     while (!(isAdmitted() && isAdmitted())) rested += 10;
-    assert(rested >= limits.probationMs + 0.5 * limits.probationRestMs);
-    assert(rested <= limits.probationMs + 1.5 * limits.probationRestMs + 10);
+    assert(rested >= limits.unprovenHeardMs + 0.5 * limits.unprovenRestMs);
+    assert(rested <= limits.unprovenHeardMs + 1.5 * limits.unprovenRestMs + 10);
     lengths.add(rested);
   }
   assert(lengths.size > 3, "each has drawn its own");
@@ -160,7 +160,7 @@ test("rests are of different length, so that two that live do not miss each othe
 test("who was sent on in vain by somebody else is heard from where it is", () => {
   const node = new GuardedReplica();
   const seal = () => joiner.seal(node.lone.peerTime, peerHeartbeat({ name: "joiner" }));
-  for (let passed = 0; passed < limits.probationMs; passed += 500) {
+  for (let passed = 0; passed < limits.unprovenHeardMs; passed += 500) {
     node.take(seal(), "multicast", attacker);
     node.lone.pass(500);
   }
@@ -178,7 +178,7 @@ test("one that has once shown that it lives is asked again whenever it is heard"
   node.meet(peer);
   node.lone.pass(limits.downAfterMs + limits.vouchForMs);
   assert.equal(stateOf(node, peer), "down");
-  for (let passed = 0; passed < 3 * limits.probationMs; passed += 500) {
+  for (let passed = 0; passed < 3 * limits.unprovenHeardMs; passed += 500) {
     assert.equal(node.take(seal()), "taken");
     node.lone.pass(500);
   }

@@ -35,7 +35,7 @@ test("nothing that a flood leaves behind is ever more than its limit", () => {
   // A flood that does not fill these shows nothing of their bounds.
   assert.equal(most.get("sub-keys"), limits.subKeysMax);
   assert.equal(most.get("hosts from which seals failed"), limits.failedHostsMax);
-  assert.equal(most.get("terms of those who never answer"), limits.probationsMax);
+  assert.equal(most.get("terms of those who never answer"), limits.unprovenBootsMax);
   assert.equal(most.get("peers"), limits.peersMax);
   assert.equal(lone.replica.store.recordCount, 0);
 });

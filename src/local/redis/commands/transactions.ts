@@ -59,8 +59,8 @@ function isChanged({ client }: Call): boolean {
 }
 
 /**
- * Throws `IndexPending` while the transaction can still wait. It does so once for each command, since
- * an index without room may be gone again when the lease is there.
+ * Throws `IndexPending` while the transaction can still wait. It does so once for each command,
+ * since an index that does not fit the cache may be gone again by the time the lease is granted.
  */
 function prepareIndexes({ client: { transaction }, keyspace }: Call): void {
   while (transaction !== undefined && transaction.prepared < transaction.queue.length) {

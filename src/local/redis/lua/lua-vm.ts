@@ -72,7 +72,7 @@ interface Runtime {
   free(address: number): void;
 }
 
-/** The types of Node leave it out. */
+/** Node's type declarations omit WebAssembly. */
 declare const WebAssembly: {
   Module: { new (bytes: Buffer): object; imports(module: object): { name: string }[] };
   Instance: new (module: object, imports: object) => { exports: unknown };

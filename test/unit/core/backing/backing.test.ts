@@ -69,7 +69,7 @@ test("notices do not count as messages of clients", async (t) => {
   assert.deepEqual(counted(), { published: 1, received: 0, givenUp: 0 });
 });
 
-test("what all nodes have evicted is read once, for all, and leaves no stub", async (t) => {
+test("a record that all nodes evicted is read once for all of them, and leaves no stub", async (t) => {
   const { one, two, backing, cluster, flood, isHeld } = backed(t);
   await one("HSET", "user", "name", "ada");
   await flood();

@@ -458,7 +458,7 @@ test("concurrent writes to different attributes on different nodes all survive",
   assert.deepEqual(peer.values("s"), { a: "2", b: "2" });
 });
 
-test("what is due to be sent is what the write changed, and nothing else", () => {
+test("only the changes of a write are queued for sending", () => {
   const node = new Node(9);
   node.create("s", { a: "1" });
   node.wallMs += 1;

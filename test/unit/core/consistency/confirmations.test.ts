@@ -173,7 +173,7 @@ function listening(): LoneReplica {
   return lone;
 }
 
-test("what has arrived is confirmed, what has not or was never heard of is not", () => {
+test("received numbers are confirmed, missing and unknown ones are not", () => {
   const lone = listening();
   lone.receiveDeltas(11, created("a", lone.peerTime));
   assert.equal(confirms(lone, 11, 11), true);
@@ -185,7 +185,7 @@ test("what has arrived is confirmed, what has not or was never heard of is not",
   assert.equal(confirms(lone, 11, 13), true);
 });
 
-test("what was given up is not confirmed", () => {
+test("numbers that repair gave up are not confirmed", () => {
   const lone = listening();
   lone.receiveDeltas(13, created("c", lone.peerTime));
   lone.receive({ tag: Tag.nakMiss, oldest: 13 });

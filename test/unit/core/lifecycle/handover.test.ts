@@ -64,7 +64,7 @@ test("a node may leave at once when a peer that is ready has everything", () => 
   assert.equal(stopping.leftBehind, false);
 });
 
-test("who only knows of sessions is no successor, and who takes them over is waited for", () => {
+test("a peer with only stubs is no successor, and a peer that is taking over is awaited", () => {
   const stopping = new Stopping();
   stopping.peer("3", { ...stopping.same, count: 10, stubs: sessions - 10 });
   stopping.peer("4", { count: 20, phase: "joining" });

@@ -102,7 +102,7 @@ test("three donors at a time give all ranges, each once", () => {
   assert.equal(isOnce(joining.leavesGiven()), true);
 });
 
-test("what a silent donor was asked for another gives, and nothing else again", () => {
+test("only the ranges of a silent donor are requested again from another", () => {
   const joining = new Joining();
   for (const digit of ["1", "2"]) joining.peer(digit, { count: records });
   let wants = 0;
@@ -140,7 +140,7 @@ test("few records make one transfer", () => {
   assert.equal(onlyOf([...joining.given.values()].flat()).ranges.length, 256);
 });
 
-test("who has much less than another is no donor, unless the other fails", () => {
+test("a peer with far fewer records is no donor, unless the fuller one fails", () => {
   const joining = new Joining();
   joining.peer("1", { count: 800 });
   joining.peer("2", { count: 1_000 });
@@ -160,7 +160,7 @@ test("without a complete node those that join give what they have, each all of i
   for (const digit of ["1", "2"]) assert.equal(isOnce(joining.leavesGiven(digit)), true, digit);
 });
 
-test("what a complete node gave before it died is not asked of those that join", () => {
+test("ranges from a complete node that died are not requested from joining nodes", () => {
   const joining = new Joining();
   joining.peer("1", { count: records });
   joining.pass(30, () => "give");
@@ -171,7 +171,7 @@ test("what a complete node gave before it died is not asked of those that join",
   assert.equal(isOnce(joining.leavesGiven()), true);
 });
 
-test("what a joining node gave is asked of a complete one that comes up in time", () => {
+test("ranges from a joining node are requested again from a complete one that comes up in time", () => {
   const joining = new Joining();
   joining.peer("1", { count: 9_000, phase: "joining" });
   let wants = 0;
@@ -236,7 +236,7 @@ test("old recordings and empty nodes keep no node from being ready", () => {
   assert.equal(unanswered(1_000, { count: 0 }).replica.phase, "ready");
 });
 
-test("what a donor gives that is refused for its clock is asked for again", () => {
+test("records refused for the donor's clock are requested again", () => {
   const joining = new Joining();
   joining.peer("1", { count: records });
   const ahead = stampTimeOf(startWallMs + 3_600_000);

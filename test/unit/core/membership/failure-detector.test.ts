@@ -61,7 +61,7 @@ test("a suspected peer that is heard again is suspected no more", () => {
   assert.deepEqual(node.told, ["peer_up", "peer_suspected", "peer_heard_again"]);
 });
 
-test("who is suspected refutes it to the group and to the one who said so", () => {
+test("a suspected node refutes the suspicion to the group and to its reporter", () => {
   const node = new Neighbours();
   const peer = node.beat("app-1", 100, 0);
   const suspect = { tag: Tag.suspect, boot: bootAt(1) };
@@ -74,7 +74,7 @@ test("who is suspected refutes it to the group and to the one who said so", () =
   assert.equal(node.counters.membership.refutations, 2);
 });
 
-test("what another has just told the group is not told again", () => {
+test("a node does not repeat an announcement that another has just made", () => {
   const node = new Neighbours();
   node.beat("app-1", 100, 0);
   const other = node.beat("app-2", 200, 0);
@@ -113,7 +113,7 @@ test("a vouch that nobody asked for does not count", () => {
   assert.equal(peer.suspicion.vouchedMs, Number.NEGATIVE_INFINITY);
 });
 
-test("who hears the peer vouches for it at once", () => {
+test("a node that hears the suspect vouches for it at once", () => {
   const node = new Neighbours();
   node.beat("app-1", 100, 1_000);
   const asker = node.beat("app-2", 200, 1_000);
@@ -122,7 +122,7 @@ test("who hears the peer vouches for it at once", () => {
   assert.deepEqual(sentTo(node, "app-2:200"), [{ tag: Tag.vouch, nonce: 7, boot: bootAt(100) }]);
 });
 
-test("who does not pings it, and vouches once it answers", () => {
+test("a node that does not hear the suspect pings it, and vouches once it answers", () => {
   const node = new Neighbours();
   node.beat("app-1", 100, 0);
   const asker = node.beat("app-2", 200, 1_000);
@@ -173,7 +173,7 @@ test("a node that hears none of several peers takes its time before it blames th
   assert.equal(node.failureDetector.isolated, false);
 });
 
-test("whoever is heard first after an isolation does not make the others dead", () => {
+test("hearing the first peer after an isolation does not mark the others down", () => {
   const node = new Neighbours();
   const late = node.beat("app-1", 100, 0);
   node.beat("app-2", 200, 0);
@@ -186,7 +186,7 @@ test("whoever is heard first after an isolation does not make the others dead", 
   assert.equal(late.state, "down");
 });
 
-test("one that still hears somebody is not isolated", () => {
+test("a node that still hears a peer is not isolated", () => {
   const node = new Neighbours();
   const peer = node.beat("app-1", 100, 0);
   node.beat("app-2", 200, 0);

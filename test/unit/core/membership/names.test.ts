@@ -99,7 +99,7 @@ test("so may nodes and clusters, in the configuration and as peers", () => {
   }
 });
 
-test("what peers write under such names is merged and passed on", () => {
+test("writes of peers under such names are merged and passed on", () => {
   const lone = withReadyPeer();
   for (const [index, id] of names.entries()) {
     const delta = created(id, lone.peerTime);

@@ -24,7 +24,7 @@ function proofsAsked(table: Neighbours, nowMs: number): { to: string; nonce: num
   });
 }
 
-test("who says its name and answers a ping is up, with what it said of itself", () => {
+test("a peer that sends its name and answers a ping is up, with the details that it sent", () => {
   const table = new Neighbours();
   const peer = late(table, "app-1", 100, 0);
   assert.equal(peer.state, "unproven");
@@ -39,7 +39,7 @@ test("who says its name and answers a ping is up, with what it said of itself", 
   assert.equal(table.peers.get(bootAt(100)), peer);
 });
 
-test("who has not said its name is asked for nothing until it does", () => {
+test("a peer gets no requests until it has sent its name", () => {
   const table = new Neighbours();
   const peer = table.peers.hear(bootAt(100), "app-1:100", 0);
   assert(peer !== undefined);
@@ -111,7 +111,7 @@ test("a nonce is drawn anew after a while, so that none can be answered late", (
   assert.equal(table.peers.onAck(peer, next, limits.freshMs + 101), true);
 });
 
-test("one that goes is heard to the end, and is not up", () => {
+test("a departing peer is heard to the end, but is not up", () => {
   const table = new Neighbours();
   const brief = table.beat("app-1", 100, 0, "leaving");
   assert.deepEqual([brief.state, brief.trusted], ["unproven", true]);
@@ -127,7 +127,7 @@ test("one that goes is heard to the end, and is not up", () => {
   assert.equal(old.trusted, false);
 });
 
-test("whose address another boot answers from is gone, whatever that one is called", () => {
+test("a peer is gone once another boot of any name answers from its address", () => {
   const table = new Neighbours();
   const former = table.beat("container-1", 100, 0);
   const next = table.peers.hear(bootAt(200), former.address, 10);
@@ -141,7 +141,7 @@ test("whose address another boot answers from is gone, whatever that one is call
   assert.deepEqual(table.names, ["container-2 200"]);
 });
 
-test("who never proves that it lives is forgotten soon", () => {
+test("a peer that never proves to be alive is soon forgotten", () => {
   const table = new Neighbours();
   late(table, "app-1", 100, 0);
   table.peers.tick(limits.peerForgetUnprovenMs - 1);
@@ -205,7 +205,7 @@ test("a peer that says good-bye has left and is told once", () => {
   assert.deepEqual(table.told, ["peer_up", "peer_left"]);
 });
 
-test("one that is down is forgotten after an hour", () => {
+test("a peer that is down is forgotten after an hour", () => {
   const table = new Neighbours();
   table.peers.markDown(table.beat("app-1", 100, 0));
   table.beat("app-2", 101, limits.peerForgetMs - 1);
@@ -215,7 +215,7 @@ test("one that is down is forgotten after an hour", () => {
   assert.deepEqual(table.names, ["app-2 101"]);
 });
 
-test("one that has left is forgotten after a minute", () => {
+test("a peer that has left is forgotten after a minute", () => {
   const table = new Neighbours();
   table.peers.leave(table.beat("app-1", 100, 0));
   table.peers.tick(200);
@@ -226,7 +226,7 @@ test("one that has left is forgotten after a minute", () => {
   assert.deepEqual(table.names, []);
 });
 
-test("one that has left and lives on is up again, and is told", () => {
+test("a peer that has left but is still alive is up again, and is reported", () => {
   const table = new Neighbours();
   const peer = table.beat("app-1", 100, 0);
   table.peers.leave(peer);

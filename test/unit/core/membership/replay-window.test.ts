@@ -22,7 +22,7 @@ test("a counter is fresh once", () => {
   }
 });
 
-test("what came by one way is a copy by the other, and that once", () => {
+test("a datagram received on one path counts once as a copy on the other", () => {
   const window = new ReplayWindow();
   assert.equal(window.take(dated(7, 0), "unicast"), "fresh");
   assert.equal(window.isReplayed(7, "multicast"), false);
@@ -31,7 +31,7 @@ test("what came by one way is a copy by the other, and that once", () => {
   assert.equal(window.take(dated(7, 0), "unicast"), "replayed");
 });
 
-test("one way that is far ahead makes nothing old by the other", () => {
+test("a path that is far ahead does not outdate datagrams on the other", () => {
   const window = new ReplayWindow();
   window.take(dated(1, 0), "multicast");
   window.take(dated(50_000, 0), "unicast");
@@ -46,7 +46,7 @@ test("a counter just within the window is told apart, and below it all count as 
   assert.equal(window.take(dated(1, 0), via), "replayed");
 });
 
-test("what was seen a window ago is forgotten with its counter, not taken for a new one", () => {
+test("a datagram older than the window is forgotten, but not accepted as new", () => {
   for (const step of [1, 31, 32, 33, replayWindow - 1, replayWindow, 10 * replayWindow]) {
     const window = new ReplayWindow();
     for (let counter = 1; counter <= replayWindow; counter++) window.take(dated(counter, 0), via);
@@ -86,7 +86,7 @@ test("a datagram that was held back is stale by its sender's own clock", () => {
   assert.equal(window.take(dated(7, 1_000 * ms), via), "fresh");
 });
 
-test("what comes under a counter that was used for something else is told from a replay", () => {
+test("other content under a used counter is distinguished from a replay", () => {
   const window = new ReplayWindow();
   window.take(dated(5, 0, 77), "multicast");
   assert.equal(window.isOther(5, 77), false);

@@ -103,11 +103,11 @@ test("a dead peer delays publishers once, and its successor gets only new messag
   assert.equal(nodes[0].replica.buffers.messageBytes, 0);
 });
 
-test("what waits for a silent peer is bounded, and the newest messages reach it later", () => {
-  const large = "x".repeat(limits.messageBacklogBytesMax / 8);
+test("the queue for a silent peer is bounded, and the newest messages reach it later", () => {
+  const large = "x".repeat(limits.messageQueueBytesMax / 8);
   for (const [text, count, kept] of [
     [large, 9, 7],
-    ["", limits.messageBacklogMax + 2, limits.messageBacklogMax],
+    ["", limits.messageQueueMax + 2, limits.messageQueueMax],
   ] as const) {
     const { cluster, nodes, start, heard, counters } = messageCluster();
     nodes[2].kill();
@@ -116,7 +116,7 @@ test("what waits for a silent peer is bounded, and the newest messages reach it 
     for (let number = 0; number < count; number++) start(`${number} ${text}`);
     nodes[0].wake();
     cluster.advance(300);
-    assert(Number(nodes[0].replica.buffers.messageBytes) <= limits.messageBacklogBytesMax);
+    assert(Number(nodes[0].replica.buffers.messageBytes) <= limits.messageQueueBytesMax);
     cluster.linked = () => true;
     assert(cluster.advanceUntil(() => !nodes[0].replica.messages.pending, 4_000));
     assert.deepEqual([heard[1]?.length, counters.givenUp], [kept, count - kept]);

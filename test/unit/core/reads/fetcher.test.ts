@@ -87,14 +87,14 @@ test("the answer of the writer settles it, even when the write no longer shows",
   assert.equal(lone.replica.store.has("s"), true);
 });
 
-test("that the writer has nothing settles it, too", () => {
+test("a negative answer from the writer also ends the fetch", () => {
   const lone = withReadyPeer();
   const { nonce } = fetch(lone, { time: lone.peerTime, tag: peerTag });
   lone.receive({ tag: Tag.absent, nonce });
   assert.equal(ended(lone), true);
 });
 
-test("what another peer has or has not settles nothing unless the write shows", () => {
+test("another peer's answer ends the fetch only if it includes the write", () => {
   const lone = withReadyPeer();
   const write = { time: lone.peerTime, tag: 2 };
   assert.notEqual(write.tag, peerTag);
@@ -205,7 +205,7 @@ test("a joining node remembers for a moment what a complete one denied, and asks
   assert.equal(readAbsent(lone, "nobody"), true, "it may have been created meanwhile");
 });
 
-test("what a joining node denies is forgotten as soon as it hears of it", () => {
+test("a joining node drops a cached absence as soon as it hears of the session", () => {
   const lone = joiningWithPeer();
   readAbsent(lone, "s");
   lone.receiveDeltas(1, created("s", lone.peerTime));
@@ -213,7 +213,7 @@ test("what a joining node denies is forgotten as soon as it hears of it", () => 
   assert.notEqual(lone.replica.sessions.get("s", lone.now), undefined);
 });
 
-test("what a ready node with far less than another has not is not taken for absent", () => {
+test("a miss on a ready node with far fewer records does not prove absence", () => {
   const lone = joiningWithPeer();
   const [small, address] = ["2".repeat(24), "peer:2"];
   const heartbeat = peerHeartbeat({ name: "small", count: 5, phase: "ready" });
@@ -232,7 +232,7 @@ test("what a ready node with far less than another has not is not taken for abse
   assert.equal(ended(lone), true);
 });
 
-test("what another joining node has not is not taken for absent", () => {
+test("a miss on another joining node does not prove absence", () => {
   const lone = joiningWithPeer();
   lone.receive(peerHeartbeat({ count: 10, phase: "joining" }));
   readAbsent(lone, "nobody");

@@ -35,7 +35,7 @@ test("of a leaf in which one record differs only that one is named", () => {
   assert.deepEqual(rangesAhead(mine, mine), []);
 });
 
-test("what one side lacks is ahead on the other side only", () => {
+test("a record that one side lacks counts as ahead only on the other side", () => {
   const mine = leafOf(record(1, 1), record(2, 1));
   const theirs = leafOf(record(1, 1), record(2, 1), record(3, 1));
   assert.deepEqual(rangesAhead(theirs, mine), [{ level: 8, prefix: 0xabcd0003 }]);

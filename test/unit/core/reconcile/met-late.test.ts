@@ -34,7 +34,7 @@ function joinApart(cluster: VirtualCluster): void {
   assert(cluster.advanceUntil(() => cluster.ready, 5_000));
 }
 
-test("what a new start wrote before a node heard of it comes soon after", () => {
+test("writes that a new boot made before it was discovered arrive soon after", () => {
   const cluster = twoOfThree();
   joinApart(cluster);
   write(cluster, 2, "early");
@@ -44,7 +44,7 @@ test("what a new start wrote before a node heard of it comes soon after", () => 
   assert(cluster.advanceUntil(() => holds(cluster, 0, "early"), soonMs));
 });
 
-test("what a peer wrote before a node that has joined heard of it comes soon after", () => {
+test("writes that a peer made before a joined node discovered it arrive soon after", () => {
   const cluster = twoOfThree();
   joinApart(cluster);
   write(cluster, 0, "early");

@@ -274,7 +274,7 @@ test("a transfer that nobody credits any more makes room for another", () => {
   assert.deepEqual(link.ends, [true]);
 });
 
-test("one transfer a peer and few in all are under way at once, and the rest waits", () => {
+test("concurrent transfers are limited per peer and overall, and the rest are queued", () => {
   const link = new Link();
   link.puller.pull(link.donorPeer, [], 0);
   assert.deepEqual([link.puller.active, link.outbox.length], [false, 0]);
@@ -288,7 +288,7 @@ test("one transfer a peer and few in all are under way at once, and the rest wai
   assert.equal(asked.length, limits.transferIncomingMax);
 });
 
-test("what is pulled while the node joins does not wait for the transfers of the join", () => {
+test("other pulls during a join do not wait for the transfers of the join", () => {
   const link = new Link();
   link.fill(2_000);
   link.puller.join(link.donorPeer, [wholeTrie], 0);
@@ -314,7 +314,7 @@ test("more ranges than one want names are asked for one want after the other", (
   assert.equal(link.puller.isPulling(link.donorPeer), false);
 });
 
-test("what waits is bounded and counted, and given up when a transfer fails", () => {
+test("queued ranges are bounded and counted, and dropped when a transfer fails", () => {
   const link = new Link();
   const leaves = Array.from({ length: 20_000 }, (_, prefix) => ({ level: 4, prefix }));
   link.puller.pull(link.donorPeer, leaves, 0);

@@ -35,7 +35,7 @@ test("the journal gets a block as the peer has packed it", () => {
   assert.deepEqual(noted, [Buffer.from(blockOf(deltas))]);
 });
 
-test("it gets no delta that is known or refused, and all others of that block", () => {
+test("the journal gets all deltas of a block except known and refused ones", () => {
   const { lone, noted, login } = journaling();
   const future = created("future", lone.peerTime + dayMs * stampsPerMs);
   lone.receiveDeltas(1, login("a"), login("a"), login("b"));
@@ -97,11 +97,11 @@ test("the journal gets the whole value of a save that is sent as a difference", 
 
 test("the journal does not wait for a stream that is held up", () => {
   const { lone, noted, save, sent } = journaling();
-  lone.outbox.backlogBytes = limits.sendQueuePauseBytes + 1;
+  lone.outbox.sendQueueBytes = limits.sendQueuePauseBytes + 1;
   save("early");
   lone.tick();
   assert.deepEqual([noted, sent()], [["early"], []]);
-  lone.outbox.backlogBytes = 0;
+  lone.outbox.sendQueueBytes = 0;
   save("late");
   lone.tick();
   assert.deepEqual([noted, sent().length], [["early", "late"], 1]);

@@ -52,7 +52,7 @@ test("users who have only read on one node stay on all, and on one that joins", 
   assert.equal(heldBy(2), 100);
 });
 
-test("who logs in during a flood and follows the redirect stays, though users fill the room", (t) => {
+test("a user who logs in during a flood and follows the redirect is kept, though users fill the store", (t) => {
   const { cluster, sides, crawl, heldBy } = smallCluster(t);
   const { service } = sides[0];
   for (let index = 0; index < room; index++) {
@@ -120,11 +120,11 @@ test("a new session that is evicted at once is not sent with the attributes of t
   }
   const { node } = sides[0];
   node.wake();
-  node.backlogBytes = Number.POSITIVE_INFINITY;
+  node.sendQueueBytes = Number.POSITIVE_INFINITY;
   for (const id of ["first", "second"]) create(id);
   assert(!node.replica.store.has("first"));
   node.wake();
-  node.backlogBytes = 0;
+  node.sendQueueBytes = 0;
   cluster.advance(10);
   const { replica, now } = sides[1].node;
   for (const id of ["first", "second"]) {

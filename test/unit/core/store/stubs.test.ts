@@ -48,7 +48,7 @@ function ended(lone: LoneReplica): boolean | undefined {
 
 const rootOf = ({ replica }: LoneReplica) => ({ ...replica.store.trie.root });
 
-test("what is evicted is not known to be absent, and counts in the digest", () => {
+test("an evicted record does not count as absent, and stays in the digest", () => {
   const lone = withStub();
   assert.notEqual(lone.replica.reads.check("old"), undefined);
   assert.equal(lone.replica.reads.check("never heard of"), undefined);
@@ -58,7 +58,7 @@ test("what is evicted is not known to be absent, and counts in the digest", () =
   assert.deepEqual(rootOf(lone), rootOf(roomy));
 });
 
-test("what peers do with a session that has no room here is told all the same", () => {
+test("changes by peers are reported even for a session that has no room here", () => {
   const lone = withStub();
   const told: string[] = [];
   lone.replica.store.observe((id, change) => told.push(`${id} ${change}`));
@@ -112,7 +112,7 @@ test("a session that is fetched is there again, and another had to go", () => {
   assert.deepEqual(rootOf(lone), before);
 });
 
-test("all peers that are up together say that a session is gone, and then it is", () => {
+test("a session counts as gone once all peers that are up say so", () => {
   const lone = withStub();
   lone.receive({ tag: Tag.evicted, nonce: asked(lone) });
   assert.equal(ended(lone), true);
@@ -136,7 +136,7 @@ test("a session is not gone while a peer that is up has not answered", () => {
   assert.equal(lone.replica.store.has("old"), true);
 });
 
-test("who lacked a session before it came may have it since, though it found no room here", () => {
+test("a peer that lacked a session may have it after it arrived, though it found no room here", () => {
   const large = { bytesMax: 4_000, values: ["v".repeat(5_000)] };
   const many = { countMax: 2, values: ["v", "v", "v"] };
   for (const { values, ...room } of [large, many]) {
@@ -185,7 +185,7 @@ test("a node that sees nobody does not claim that a session is gone", () => {
   assert.equal(lone.replica.store.stubs.size, 1);
 });
 
-test("one without peers knows that a session it evicted is gone", () => {
+test("a node without peers knows that a session it evicted is gone", () => {
   const lone = new LoneReplica({ countMax: 1 });
   lone.settle();
   for (const id of ["old", "new"]) {
@@ -196,7 +196,7 @@ test("one without peers knows that a session it evicted is gone", () => {
   assert.equal(lone.replica.reads.check("old"), undefined);
 });
 
-test("what is too large for this node is not said to be absent", () => {
+test("a session too large for this node is not reported as absent", () => {
   const lone = new LoneReplica({ bytesMax: 4_000 });
   lone.settle();
   lone.receive(peerHeartbeat());
@@ -209,7 +209,7 @@ test("what is too large for this node is not said to be absent", () => {
   assert.equal(ended(lone), false);
 });
 
-test("who has a session gives it, who knows of it says so, who does not says that as well", () => {
+test("a fetch is answered with the session, with word of its stub, or with its absence", () => {
   const lone = withStub();
   for (const [nonce, id] of ["a", "old", "never heard of"].entries()) {
     lone.receive({ tag: Tag.fetch, nonce, id });
@@ -316,7 +316,7 @@ function joiningWithOlder(): LoneReplica {
   return lone;
 }
 
-test("who joins with an older state than a donor evicted asks all before it shows that", () => {
+test("a joiner whose record is older than a donor's stub asks all peers before serving it", () => {
   const lone = joiningWithOlder();
   assert.notEqual(lone.replica.reads.check("old"), undefined);
   // A further write does not bring what is missing.

@@ -45,7 +45,7 @@ test("a peer that has sent nothing yet has baseline 0, and its first number is n
   assert.equal(stream.missingCount, 0);
 });
 
-test("what was sent before the baseline and arrives late is news", () => {
+test("a late frame from before the baseline counts as new", () => {
   assert.equal(started(10).accept(7, 0), true);
 });
 
@@ -85,7 +85,7 @@ test("a heartbeat that arrives late takes nothing back", () => {
   assert.deepEqual([stream.highest, stream.missingCount], [11, 0]);
 });
 
-test("what only came out of order is not asked for", () => {
+test("frames that are merely reordered are not requested", () => {
   const stream = started();
   stream.accept(13, 0);
   assert.equal(stream.accept(12, 1), true);
@@ -137,7 +137,7 @@ test("a repaired number is not asked for again", () => {
   assert.deepEqual(ranges, [{ first: 12, count: 1 }]);
 });
 
-test("what the sender can no longer repair is given up at once", () => {
+test("numbers that the sender can no longer repair are given up at once", () => {
   const stream = started();
   stream.accept(20, 0);
   stream.forget(15);
@@ -146,7 +146,7 @@ test("what the sender can no longer repair is given up at once", () => {
   assert.deepEqual(stream.takeDue(stream.dueMs), [{ first: 15, count: 5 }]);
 });
 
-test("what the sender can no longer repair is not asked for when announced later", () => {
+test("numbers that the sender can no longer repair are not requested when announced later", () => {
   const stream = started();
   stream.accept(12, 0);
   stream.forget(100);
@@ -211,7 +211,7 @@ test("of numbers noted before their sender is known, the lowest of late starts t
   assert.equal(recorded.missingCount, 1);
 });
 
-test("what was announced before any number came does not start the stream", () => {
+test("an announcement before the first frame does not start the stream", () => {
   const stream = new IncomingStream(new Prng(1));
   stream.noteAnnounced(7);
   for (const sequence of [9, 6, 8]) stream.note(sequence);

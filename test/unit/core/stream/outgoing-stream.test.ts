@@ -222,7 +222,7 @@ test("a second one to ask much later is answered by unicast", () => {
   );
 });
 
-test("one who asks again while the answer travels is not answered twice", () => {
+test("a request repeated while the repair is in flight is not answered twice", () => {
   const sender = new Sender();
   sender.send(1);
   sender.repair("peer:1", 100, one);
@@ -252,7 +252,7 @@ test("after a multicast nobody is answered for a moment, and then by multicast a
   );
 });
 
-test("what the ring no longer holds is answered by a miss that names the oldest left", () => {
+test("a request for a frame no longer in the ring gets a miss that names the oldest one left", () => {
   const sender = new Sender();
   sender.send(limits.repairRingDatagramsMax + 5);
   sender.repair("peer:1", 100, [{ first: 3, count: 4 }]);
@@ -283,7 +283,7 @@ test("a NAK for the stream of a former start is counted and not answered", () =>
   assert.equal(sender.counters.naks.foreignBoot, 1);
 });
 
-test("what changed together leaves in one block, also across the end of a datagram", () => {
+test("changes made together are sent in one block, even across the end of a datagram", () => {
   for (const size of [10, 600, 3_000]) {
     const sender = new Sender();
     sender.write("before", "a", "x".repeat(900));

@@ -131,7 +131,7 @@ test("deltas leave at the rate, in the order in which they were written, none lo
   assert.deepEqual(paced.ids, ids);
 });
 
-test("what waits is merged: of many writes to a session the last one leaves", () => {
+test("queued writes to a session are merged, and only the last is sent", () => {
   const paced = new Paced(limits.rateBytesPerSecondMin);
   paced.writeMany(200);
   paced.pass(100);
@@ -186,14 +186,14 @@ test("while the network takes nothing, deltas and repairs wait, and go on when i
   paced.write("first");
   paced.pass(0);
   paced.outbox.takeSent();
-  paced.outbox.backlogBytes = limits.sendQueuePauseBytes + 1;
+  paced.outbox.sendQueueBytes = limits.sendQueuePauseBytes + 1;
   paced.write("s");
   paced.pass(100);
   paced.repair(1, 1);
   assert.deepEqual(paced.outbox.takeSent(), []);
   assert(paced.counters.pacing.backlogPauses > 0);
   assert.equal(paced.counters.naks.repairsDeferred, 1);
-  paced.outbox.backlogBytes = limits.sendQueuePauseBytes;
+  paced.outbox.sendQueueBytes = limits.sendQueuePauseBytes;
   paced.pass(limits.sendQueueLookMs);
   assert.deepEqual(paced.ids, ["s"]);
 });
@@ -233,13 +233,13 @@ test("an ask that was put off is answered when it comes again", () => {
   assert(paced.outbox.takeSent().length > 0);
 });
 
-test("who is left out is told at once that nothing will be repeated", () => {
+test("a laggard is told at once that nothing will be resent", () => {
   const paced = new Paced(1e12);
   paced.writeMany(5);
   paced.pass(0);
   paced.outbox.takeSent();
   const requester = { address: "peer:1", feedback: new Feedback(), path: knownPath() };
-  requester.feedback.leftOut = true;
+  requester.feedback.isLaggard = true;
   const ranges = [
     { first: 3, count: 1 },
     { first: 1, count: 1 },
@@ -268,7 +268,7 @@ test("only the first ask for a number counts as loss", () => {
   assert.equal(feedback.share, 0.16);
 });
 
-test("what changed together and does not fit one block leaves in several", () => {
+test("changes made together that exceed one block are sent in several", () => {
   const paced = new Paced(1e12);
   const most = "v".repeat(limits.sessionBytesMax - 100);
   const records = ["a", "b", "c"].map((id) => paced.write(id, most));

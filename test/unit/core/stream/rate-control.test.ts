@@ -76,7 +76,7 @@ test("a base is looked into again after its time", () => {
   assert(sender.counters.pacing.cuts > cuts);
 });
 
-test("what few datagrams lose changes nothing", () => {
+test("loss in a small sample of datagrams does not change the rate", () => {
   const sender = new PacedSender(5 * mega, ["a"]);
   sender.offeredBytesPerSecond = 30_000;
   sender.link(0).loss = 0.3;
@@ -92,13 +92,13 @@ test("the rate never falls below its floor", () => {
   between(sender.pacer.rate, limits.rateBytesPerSecondMin, 4 * limits.rateBytesPerSecondMin);
 });
 
-test("who alone loses much does not slow the others, and is left out when that lasts", () => {
+test("a single lossy receiver does not slow the others, and becomes a laggard if that lasts", () => {
   const sender = new PacedSender(10 * mega, ["a", "b", "slow"]);
   sender.link(2).bytesPerSecond = 1 * mega;
   sender.run(limits.laggardMs - 1_000);
-  assert.equal(sender.link(2).feedback.leftOut, false);
+  assert.equal(sender.link(2).feedback.isLaggard, false);
   sender.run(2_000);
-  assert.equal(sender.link(2).feedback.leftOut, true);
+  assert.equal(sender.link(2).feedback.isLaggard, true);
   between(sender.goodput(sender.link(0), 10_000), 9.5 * mega, 10.5 * mega);
   assert.equal(sender.counters.pacing.cuts, 0);
   assert.equal(sender.counters.pacing.laggards, 1);
@@ -110,19 +110,19 @@ test("a laggard that keeps up again is served again", () => {
   sender.run(8_000);
   sender.link(2).bytesPerSecond = 100 * mega;
   sender.run(limits.laggardMs - 1_000);
-  assert.equal(sender.link(2).feedback.leftOut, true);
+  assert.equal(sender.link(2).feedback.isLaggard, true);
   sender.run(2_000);
-  assert.equal(sender.link(2).feedback.leftOut, false);
+  assert.equal(sender.link(2).feedback.isLaggard, false);
 });
 
 test("a laggard is served again when there is little to lose", () => {
   const sender = new PacedSender(10 * mega, ["a", "b", "slow"]);
   sender.link(2).loss = 0.5;
   sender.run(8_000);
-  assert.equal(sender.link(2).feedback.leftOut, true);
+  assert.equal(sender.link(2).feedback.isLaggard, true);
   sender.offeredBytesPerSecond = 10_000;
   sender.run(limits.laggardMs + limits.rateJudgeMsMax * 3);
-  assert.equal(sender.link(2).feedback.leftOut, false);
+  assert.equal(sender.link(2).feedback.isLaggard, false);
 });
 
 test("when all lose much, or there is but one receiver, nobody is a laggard", () => {

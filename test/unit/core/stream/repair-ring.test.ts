@@ -23,7 +23,7 @@ test("an empty ring holds nothing, and its oldest is the number that comes first
   );
 });
 
-test("what was pushed is found by its number, as never repaired", () => {
+test("a pushed frame is found by its number, marked as never repaired", () => {
   const ring = new RepairRing();
   for (let sequence = 1; sequence <= 3; sequence++) ring.push(frame(sequence));
   const sent = ring.get(2);

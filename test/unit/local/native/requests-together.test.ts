@@ -85,7 +85,7 @@ test("what is behind bytes that are no request is not done", async (t) => {
 });
 
 test("a frame above the limit is refused once what came before it has been read", async (t) => {
-  const { path, server } = await serveFake(t, { backlogBytesMax: 100_000 });
+  const { path, server } = await serveFake(t, { unsentBytesMax: 100_000 });
   const client = await RawClient.greet(t, path);
   await client.ask([2, Verb.create, "large", { a: Buffer.alloc(500_000) }, null, null]);
   const oversize = Buffer.alloc(4);

@@ -297,8 +297,8 @@ test("names of the language are names like any other", async (t) => {
 test("a client that does not read is paused, then dropped, and others are served", async (t) => {
   const dropped: string[] = [];
   const { path, server } = await serveFake(t, {
-    backlogBytesMax: 100_000,
-    backlogMsMax: 20,
+    unsentBytesMax: 100_000,
+    stalledMsMax: 20,
     log: (event) => dropped.push(event),
   });
   const reader = await RawClient.greet(t, path);
@@ -316,7 +316,7 @@ test("a client that does not read is paused, then dropped, and others are served
 });
 
 test("a paused client that reads on gets everything, in order and unharmed", async (t) => {
-  const { path, server } = await serveFake(t, { backlogBytesMax: 100_000 });
+  const { path, server } = await serveFake(t, { unsentBytesMax: 100_000 });
   const client = await RawClient.greet(t, path);
   const neighbour = await RawClient.greet(t, path);
   const large = Buffer.alloc(500_000, "a");

@@ -40,7 +40,7 @@ test("who reads slowly is told of a change before any reply to what it asks late
 });
 
 test("one that has been paused is told first what it missed, then answered", async (t) => {
-  const { path, service, server } = await serveFake(t, { backlogBytesMax: 100_000 });
+  const { path, service, server } = await serveFake(t, { unsentBytesMax: 100_000 });
   const client = await RawClient.greet(t, path);
   await client.ask([2, 16, 100]);
   await client.ask([3, 3, "large", { a: Buffer.alloc(500_000) }, null, null]);
@@ -60,8 +60,8 @@ test("one that has been paused is told first what it missed, then answered", asy
 });
 
 test("a watcher that does not read is dropped, and others go on", async (t) => {
-  const backlogBytesMax = 100_000;
-  const { path, service, server } = await serveFake(t, { backlogBytesMax, backlogMsMax: 20 });
+  const unsentBytesMax = 100_000;
+  const { path, service, server } = await serveFake(t, { unsentBytesMax, stalledMsMax: 20 });
   const client = await RawClient.greet(t, path);
   const reader = await RawClient.greet(t, path);
   for (const each of [client, reader]) await each.ask([2, 14, ""]);
@@ -79,7 +79,7 @@ test("a watcher that does not read is dropped, and others go on", async (t) => {
     }
     // A hundred events more than there was room for, and no more than that.
     const { length } = frameOf([2, 2, ids.slice(-100).map((id) => [2, id])]);
-    assert.ok(server.backlogBytes <= backlogBytesMax + length, `${server.backlogBytes}`);
+    assert.ok(server.heldBytes <= unsentBytesMax + length, `${server.heldBytes}`);
   }
   // Its watch goes with the socket, a moment after the client has.
   await until(() => server.clients === 1 && server.watching === 1);
@@ -119,7 +119,7 @@ test("replies that were due in one turn leave in one write", async (t) => {
 });
 
 test("who does not read has replies that waited for peers made later, and truly", async (t) => {
-  const { path, service, server } = await serveFake(t, { backlogBytesMax: 100_000 });
+  const { path, service, server } = await serveFake(t, { unsentBytesMax: 100_000 });
   const client = await RawClient.greet(t, path);
   const ids = numbers(20).map((index) => `late-${index}`);
   for (const id of ids) {

@@ -29,8 +29,8 @@ test("the protocol page names every verb, every code and the right limits", () =
   assert.ok(words.includes(`1 to ${limits.sessionIdBytesMax} bytes`));
   assert.ok(words.includes(`at most ${limits.attributesPerSessionMax}`));
   assert.ok(words.includes(`\`limit\` is 1 to ${limits.listPageMax}`));
-  assert.ok(words.includes(`${limits.localBacklogBytesMax / 1_048_576} MiB`));
-  assert.ok(words.includes(`${limits.localBacklogMsMax / 1_000} seconds`));
+  assert.ok(words.includes(`${limits.localUnsentBytesMax / 1_048_576} MiB`));
+  assert.ok(words.includes(`${limits.localStalledMsMax / 1_000} seconds`));
 });
 
 /** The page on tokens is for clients in other languages, which have to do as this one does. */

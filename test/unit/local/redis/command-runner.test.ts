@@ -10,7 +10,7 @@ import { LoneReplica } from "../../../support/lone-replica.ts";
 import { ReplicaService } from "../../../support/replica-service.ts";
 import { eventually } from "../../../support/sidecar-process.ts";
 
-function connected(options: { isLocal?: boolean; backlogBytesMax?: number } = {}) {
+function connected(options: { isLocal?: boolean; unsentBytesMax?: number } = {}) {
   const lone = new LoneReplica();
   lone.settle();
   const barriers: ((peers: number) => void)[] = [];
@@ -47,7 +47,7 @@ test("pipelined commands run while their replies are held in order, up to QUIT",
 });
 
 test("held replies cause backpressure, which ends with them", async () => {
-  const { service, barriers, send, replies } = connected({ backlogBytesMax: 10 });
+  const { service, barriers, send, replies } = connected({ unsentBytesMax: 10 });
   send("SET a 0123456789", "GET a", "SET b 1");
   await turn();
   assert.equal(service.count(), 1);

@@ -60,8 +60,8 @@ async function serve(t: TestContext, protocol: Protocol, bounds = {}) {
         ids.some((id) => unknown.has(id)) ? fetches.push(done) : done(),
     },
     log: (_, { reason }) => reasons.push(reason),
-    backlogBytesMax: 100_000,
-    backlogMsMax: 600_000,
+    unsentBytesMax: 100_000,
+    stalledMsMax: 600_000,
     ...bounds,
   });
   t.after(() => server.close());
@@ -144,19 +144,19 @@ function slowAndGreedy(protocol: Protocol): void {
     const slow = await open(...times(20, get("large")), get("login"));
     await until(() => server.counters.clientsPaused === 1);
     assert.deepEqual(await readToEnd(await open(get("login"))), ["login"]);
-    assert(server.backlogBytes < 700_000, `${server.backlogBytes} bytes wait`);
+    assert(server.heldBytes < 700_000, `${server.heldBytes} bytes wait`);
     assert.deepEqual(await readToEnd(slow), [...Array(20).fill("large"), "login"]);
   });
 
   test("a client that never reads is dropped", async (t) => {
-    const { server, open, reasons } = await serve(t, protocol, { backlogMsMax: 20 });
+    const { server, open, reasons } = await serve(t, protocol, { stalledMsMax: 20 });
     await open(...times(5, get("large")));
     await until(() => server.counters.clientsDropped === 1 && server.clients === 0);
     assert.deepEqual(reasons, ["does not read"]);
   });
 
   test("the client that holds most is dropped when all together hold too much", async (t) => {
-    const bounds = { backlogBytesMax: 8_000_000, heldBytesMax: 4_000_000 };
+    const bounds = { unsentBytesMax: 8_000_000, heldBytesMax: 4_000_000 };
     const { server, open, reasons } = await serve(t, protocol, bounds);
     const modest = await open();
     await open(...times(20, get("large")));

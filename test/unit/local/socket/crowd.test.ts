@@ -69,7 +69,7 @@ test("who holds most of what all may hold together goes first, and is named", as
   last.send(...[10, 11, 12].map((requestId) => frameOf([requestId, 2, "large"])));
   await until(() => server.counters.clientsDropped === 1);
   await until(() => server.clients === 3);
-  assert(server.backlogBytes <= heldBytesMax, `${server.backlogBytes} octets wait`);
+  assert(server.heldBytes <= heldBytesMax, `${server.heldBytes} octets wait`);
   assert.equal(server.counters.clientsCrowdedOut, 1);
   const [[event, { backlogBytes = 0, ...fields }] = ["", {}]] = lines;
   assert.equal(event, "client_dropped");

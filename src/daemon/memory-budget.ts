@@ -16,8 +16,8 @@ export interface ProcessMemory {
   readonly freeBytes: number;
 }
 
-/** What of that there is for sessions and what is remembered of them. */
-export interface MemoryRoom {
+/** How that memory is divided among sessions and the data that is kept about them. */
+export interface MemoryBudget {
   /** For sessions and tombstones together, as the store charges them. */
   readonly storeBytes: number;
   readonly stubsMax: number;
@@ -41,20 +41,20 @@ export function boundMemory(
   store: StoreMemory,
   sessions: Configuration["sessions"],
   hasBridge = false,
-): MemoryRoom & { readonly warnings: readonly Warning[] } {
+): MemoryBudget & { readonly warnings: readonly Warning[] } {
   const memory = processMemory();
   // The bridge to a backing store shares the container, and there are no stubs then.
   const left = { ...memory, totalBytes: memory.totalBytes - limits.bridgeBytes };
-  const room = hasBridge ? memoryRoom(left, { stubsMax: 0 }) : memoryRoom(memory, sessions);
-  store.memoryMax = room.storeBytes;
-  return { ...room, warnings: memoryWarnings(memory, room, sessions) };
+  const budget = hasBridge ? memoryBudget(left, { stubsMax: 0 }) : memoryBudget(memory, sessions);
+  store.memoryMax = budget.storeBytes;
+  return { ...budget, warnings: memoryWarnings(memory, budget, sessions) };
 }
 
 /** Only lists of copies and indexes are in the heap; sessions, tombstones and stubs lie outside. */
-export function memoryRoom(
+export function memoryBudget(
   { heapBytes, totalBytes }: ProcessMemory,
   { stubsMax }: Pick<Configuration["sessions"], "stubsMax">,
-): MemoryRoom {
+): MemoryBudget {
   const heap = Math.min(heapBytes, limits.heapBytesMax, heapBudget(totalBytes));
   const spare = (heap - limits.heapBytesMin) * (1 - limits.indexHeapShare);
   const tracked = Math.floor(spare / limits.trackedBytes);
@@ -62,11 +62,11 @@ export function memoryRoom(
   // Stubs are worth less than the sessions that there would be room for instead.
   const shared = outside - limits.storeBytesBeforeStubs;
   const stubs = Math.max(limits.stubsMaxMin, Math.floor(shared / 3 / limits.stubBytes));
-  const stubsRoom = Math.min(stubsMax, stubs);
-  const storeBytes = outside - stubsRoom * limits.stubBytes;
+  const stubsKept = Math.min(stubsMax, stubs);
+  const storeBytes = outside - stubsKept * limits.stubBytes;
   return {
     storeBytes: Math.min(limits.storeBytesMax, Math.max(limits.storeBytesMin, storeBytes)),
-    stubsMax: stubsRoom,
+    stubsMax: stubsKept,
     trackedMax: Math.min(nativeLimits.trackedMax, Math.max(limits.trackedMaxMin, tracked)),
     indexBytesMax: Math.floor(heap * limits.indexHeapShare),
     hasHeadroom: heap >= limits.heapBytesMin,
@@ -86,7 +86,7 @@ const mebi = 1_048_576;
 
 export function memoryWarnings(
   { totalBytes, freeBytes }: ProcessMemory,
-  { storeBytes }: MemoryRoom,
+  { storeBytes }: MemoryBudget,
   { bytesMax }: Pick<Configuration["sessions"], "bytesMax">,
 ): Warning[] {
   const inMebi = (bytes: number) => `${Math.floor(bytes / mebi)} MiB`;

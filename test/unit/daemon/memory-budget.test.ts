@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { schema } from "../../../src/configuration/configuration-schema.ts";
-import { memoryRoom, memoryWarnings } from "../../../src/daemon/memory-room.ts";
+import { memoryBudget, memoryWarnings } from "../../../src/daemon/memory-budget.ts";
 import { limits } from "../../support/limits.ts";
 
 const mebi = 1_048_576;
@@ -14,7 +14,7 @@ const defaults = {
 function given(heap: number, total: number, free = total) {
   const [heapBytes = 0, totalBytes = 0, freeBytes = 0] = [heap, total, free].map((b) => b * mebi);
   const memory = { heapBytes, totalBytes, freeBytes };
-  const room = memoryRoom(memory, defaults);
+  const room = memoryBudget(memory, defaults);
   return { room, warnings: memoryWarnings(memory, room, defaults).map(({ text }) => text) };
 }
 

@@ -27,13 +27,13 @@ interface Term {
  *
  * Terms are kept by boot and host, so that nobody else can use up those of the boot itself.
  */
-export class Probation {
+export class UnprovenThrottle {
   readonly #prng: Prng;
   /** The terms in the order in which they began. */
-  readonly #terms = new BoundedMap<string, Term>(limits.probationsMax);
+  readonly #terms = new BoundedMap<string, Term>(limits.unprovenBootsMax);
   readonly #glimpses = new TokenBucket(
-    limits.probationGlimpsesPerSecond / 1_000,
-    limits.probationGlimpsesPerSecond,
+    limits.unprovenGlimpsesPerSecond / 1_000,
+    limits.unprovenGlimpsesPerSecond,
   );
 
   constructor(prng: Prng) {
@@ -54,7 +54,7 @@ export class Probation {
     const term = this.#terms.get(nameOf(boot, source));
     if (term === undefined || nowMs < term.endMs || nowMs >= term.restedMs) return true;
     if (nowMs < term.glimpseMs || !this.#glimpses.tryTake(nowMs)) return false;
-    term.glimpseMs = nowMs + limits.probationGlimpseMs;
+    term.glimpseMs = nowMs + limits.unprovenGlimpseMs;
     return true;
   }
 
@@ -66,8 +66,8 @@ export class Probation {
     const name = nameOf(boot, source);
     const term = this.#terms.get(name);
     if (term !== undefined && nowMs < term.restedMs) return;
-    const endMs = nowMs + protocolLimits.probationMs;
-    const restedMs = endMs + protocolLimits.probationRestMs * (0.5 + this.#prng.fraction());
+    const endMs = nowMs + protocolLimits.unprovenHeardMs;
+    const restedMs = endMs + protocolLimits.unprovenRestMs * (0.5 + this.#prng.fraction());
     this.#terms.set(name, { endMs, restedMs, glimpseMs: endMs });
   }
 }
