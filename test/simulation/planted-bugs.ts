@@ -122,7 +122,7 @@ const dataModel: readonly PlantedBug[] = [
   {
     name: "a logout counts only where the session has arrived",
     file: "core/commands/sessions.js",
-    find: "this.#pendingDestroys.endSession(id, isConfirmed, now);",
+    find: "this.#pendingDestroys.endSession(id, ending.isConfirmed === true, now);",
     replace: "{}",
     why: "who logs out on another node than he logged in on, and soon, stays logged in",
   },
@@ -962,7 +962,7 @@ const oneStore: readonly PlantedBug[] = [
   {
     name: "one store: leases on one key are granted together",
     file: "core/consistency/lease-table.js",
-    find: "!entry.slots.some((slot) => taken.has(slot))",
+    find: "slots.every(isFree)",
     replace: "true",
     why: "two nodes give out the same lock",
     seeds: "consistency",
