@@ -49,7 +49,7 @@ function whyNot(stats: Fields, sessions: number): string {
   const all = up.map(({ node, phase, records, stubs }) => {
     if (phase !== "ready") return `${node} is ${phase}, and has ${numberOf(records)} so far`;
     const lacking = numberOf(stubs);
-    if (lacking > 0) return `${node} has no room for ${count(lacking, "session")}`;
+    if (lacking > 0) return `${node} has evicted ${count(lacking, "session")}`;
     return `${node} may lack some, and compares`;
   });
   return `${count(sessions, "session")} are here; ${all.join("; ")}`;

@@ -64,7 +64,7 @@ export async function examine(
   const findings = await checkStart(loaded);
   problems.push(...findings.map(problemOf));
   const isStartable = !findings.some(({ code }) => code.startsWith("E_"));
-  const remarks = isStartable ? ["Nothing keeps a sidecar from starting."] : [];
+  const remarks = isStartable ? ["Nothing prevents a sidecar from starting."] : [];
   return { state: "unknown", problems, remarks: [...remarks, settingsRemark(loaded)] };
 }
 
@@ -72,8 +72,8 @@ function settingsRemark({ entries }: LoadedConfiguration): string {
   const own = entries.filter(({ origin }) => origin !== "default").map(({ key }) => key);
   const settings = own.length === 0 ? "the defaults" : `your ${own.join(", ")}`;
   return (
-    `This was judged with ${settings}, as this user. A service has its own settings and user: ` +
-    "journalctl --unit sessioncast shows why it ended."
+    `Checked with ${settings}, as the current user. A service has its own settings and user: ` +
+    "journalctl --unit sessioncast shows why it exited."
   );
 }
 
@@ -93,8 +93,8 @@ function remarksOn(stats: Fields): string[] {
   if (up > 0) return [`It has ${count(up, "peer")}.`];
   return [
     isOnLoopback(stats)
-      ? "It is alone. On loopback only sidecars of this machine find it (--interface)."
-      : "It is alone.",
+      ? "It has no peers. On loopback, only sidecars on this machine can find it (see --interface)."
+      : "It has no peers.",
   ];
 }
 
@@ -102,7 +102,7 @@ function unconfirmedRemarks({ consistency }: Fields): string[] {
   const { writes, unconfirmed } = recordOf(consistency);
   if (numberOf(unconfirmed) === 0) return [];
   const all = count(numberOf(writes), "write");
-  return [`Since its start it has answered ${unconfirmed} of ${all} unconfirmed by some peer.`];
+  return [`Since startup, ${unconfirmed} of ${all} returned before every peer had confirmed.`];
 }
 
 const columnsMax = 100;

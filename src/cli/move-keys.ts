@@ -13,21 +13,29 @@ import { Progress } from "./output/progress.ts";
 import { UsageError } from "./usage-error.ts";
 
 export const moveOptions = {
-  match: { type: "string", requiresArg: true, describe: "With a URL: only keys like this pattern" },
+  match: {
+    type: "string",
+    requiresArg: true,
+    describe: "With a URL: copy only keys that match this pattern",
+  },
   fresh: {
     type: "boolean",
-    describe: "With a URL: forget earlier runs, as the target was emptied",
+    describe: "With a URL: ignore earlier runs; use it after emptying the target",
   },
-  "password-file": { type: "string", requiresArg: true, describe: "With a URL: its password" },
+  "password-file": {
+    type: "string",
+    requiresArg: true,
+    describe: "With a URL: file that holds the Redis password",
+  },
   "ca-file": {
     type: "string",
     requiresArg: true,
-    describe: "With a URL: the certificate of a private authority, in PEM",
+    describe: "With a URL: certificate of a private CA, in PEM",
   },
   "redis-socket": {
     type: "string",
     requiresArg: true,
-    describe: "With a URL: the sidecar's socket for clients of Redis, or the URL of its port",
+    describe: "With a URL: the sidecar's Redis socket, or the URL of its Redis port",
   },
 } as const satisfies Record<string, Options>;
 
@@ -99,7 +107,7 @@ export async function runMove(
         "the last run. If it was emptied or has lost its data, run the command again with --fresh",
     );
   }
-  for (const [reason, keys] of summary.leftOut) {
+  for (const [reason, keys] of summary.notMoved) {
     printError(`sessioncast: left out ${count(keys, "key")} ${reason}`);
     process.exitCode = 1;
   }

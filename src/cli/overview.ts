@@ -28,7 +28,7 @@ export function formatOverview(stats: Fields): string {
     ...(shown.length === 0 ? [] : ["", formatPeers(shown, table)]),
     ...(more === 0 ? [] : [`and ${more} more: sessioncast peers`]),
     "",
-    "All that is counted: sessioncast stats --all",
+    "All counters: sessioncast stats --all",
   ].join("\n");
 }
 
@@ -42,7 +42,7 @@ export function formatHeading(
   noun = "warning",
 ): string {
   const faults = textsOf(warnings).length;
-  const trouble = faults === 0 ? "nothing is wrong" : `${count(faults, noun)}:`;
+  const trouble = faults === 0 ? "no problems found" : `${count(faults, noun)}:`;
   const what = states[String(state)] ?? `is ${state}`;
   return printable(`${node} of cluster ${cluster} ${what}; ${trouble}`);
 }
@@ -67,7 +67,7 @@ function figures(stats: Fields, peers: readonly Fields[]): (readonly [string, st
   const sessions = recordOf(stats.sessions);
   const [bytes, bytesMax] = [sessions.bytes, sessions.bytesMax].map(numberOf).map(formatSize);
   const stubs = numberOf(sessions.stubs);
-  const elsewhere = stubs === 0 ? "" : `, and ${stubs} for which there is no room here`;
+  const elsewhere = stubs === 0 ? "" : `, and ${stubs} evicted from this node`;
   return [
     ["sessions", `${numberOf(sessions.count)}, in ${bytes} of ${bytesMax}${elsewhere}`],
     ...(stats.backing === undefined ? [] : [["backing", describeBacking(stats)] as const]),

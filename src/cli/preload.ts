@@ -78,7 +78,7 @@ function nodesIn({ own, answers, isUnderstood }: Report, isLoading: boolean): No
   const full = [own, ...answers].find(({ state }) => isLoading && state === "full");
   if (full === undefined) return [own, ...answers];
   throw failure(
-    `${full.node} has no room for all sessions`,
+    `${full.node} does not have enough memory for all sessions`,
     "Keep the backing store, or raise sessions.bytesMax and run the command again",
   );
 }

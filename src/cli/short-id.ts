@@ -7,7 +7,7 @@ export const fullOption = {
   full: {
     type: "boolean",
     default: false,
-    describe: "Show whole ids; whoever knows one can use the session",
+    describe: "Show full session ids; anyone who has an id can use the session",
   },
 } as const satisfies Record<string, Options>;
 

@@ -38,8 +38,8 @@ export function formatStory(story: Fields, shown: ShownStory): string {
     ["ends", created === undefined ? undefined : end],
     ["held by", state === "alive" ? names("held") : undefined],
     ["backing store", storedWords[String(story.stored)]],
-    ["no room on", names("evicted")],
-    ["no answer of", names("silent")],
+    ["evicted on", names("evicted")],
+    ["no reply from", names("silent")],
   ];
   const told = lines.flatMap(([title, text]) =>
     text === undefined ? [] : [[title, text] as const],
@@ -59,20 +59,20 @@ function headingOf(story: Fields, shown: ShownStory): string {
   const where = by ?? "a node that has stopped";
   switch (state) {
     case "alive":
-      return `${id} lives`;
+      return `${id} is active`;
     case "expired":
       return atMs === undefined ? `${id} has expired just now` : `${id} expired ${when}`;
     case "destroyed":
       return typeof movedTo === "string"
         ? `${id} got a new id ${when} on ${where}, as at a login: ${shownId(movedTo, isFull)}`
-        : `${id} was destroyed ${when} on ${where}: by a logout or a command, or by a change of ` +
-            "its id, if that session has ended, too";
+        : `${id} was destroyed ${when} on ${where}: by a logout, a command, or a move to a ` +
+            "new id that has since ended too";
     default:
       if (story.stored === "silent") return `no node knows ${id}: it may be in the backing store`;
-      if (silent !== "") return `no node in reach knows ${id}: it may live on ${silent}`;
+      if (silent !== "") return `no reachable node knows ${id}: it may be on ${silent}`;
       return (
         `no node has heard of ${id} since ${formatTime(numberOf(sinceMs), nowMs)}: it ended ` +
-        `before, or there was none. From then on ${node} remembers`
+        `earlier or never existed. That is as far back as ${node} remembers`
       );
   }
 }

@@ -9,87 +9,155 @@ type Row = readonly [path: string, name: string, help: string];
 const counters: readonly Row[] = [
   ["stream.deltasSent", "updates_sent", "Session updates sent to peers."],
   ["stream.deltasReceived", "updates_received", "Session updates received from peers."],
-  ["stream.deltasApplied", "updates_applied", "Received updates that were news to this node."],
-  ["stream.renewalsDeferred", "renewals_deferred", "Renewals that were left to the next batch."],
-  ["stream.differenceBytesSaved", "difference_saved_bytes", "Bytes that differences have saved."],
-  ["stream.baseMisses", "difference_misses", "Received differences whose base was not here."],
+  ["stream.deltasApplied", "updates_applied", "Received updates that changed this node's data."],
+  ["stream.renewalsDeferred", "renewals_deferred", "TTL renewals deferred to the next batch."],
+  [
+    "stream.differenceBytesSaved",
+    "difference_saved_bytes",
+    "Bytes saved by sending differences instead of whole values.",
+  ],
+  ["stream.baseMisses", "difference_misses", "Received differences whose base value was missing."],
   ["datagrams.sent", "datagrams_sent", "Datagrams sent."],
   ["datagrams.received", "datagrams_received", "Datagrams received."],
   ["datagrams.bytesSent", "datagram_sent_bytes", "Bytes of datagrams sent."],
   ["datagrams.bytesReceived", "datagram_received_bytes", "Bytes of datagrams received."],
-  ["datagrams.queueDropped", "datagrams_unsent", "Datagrams that the network did not take."],
-  ["datagrams.sendErrors", "send_errors", "Datagrams that the system refused to send."],
-  ["naks.sequencesAsked", "repairs_asked", "Lost datagrams that were asked for again."],
-  ["naks.sequencesLost", "repairs_failed", "Lost datagrams left to the comparison of digests."],
-  ["naks.repairsUnicast", "repairs_sent_unicast", "Datagrams sent again to one peer."],
-  ["naks.repairsMulticast", "repairs_sent_multicast", "Datagrams sent again to all peers."],
-  ["pacing.cuts", "rate_cuts", "How often the node slowed down for receivers."],
-  ["reconcile.rounds", "comparisons", "Comparisons of digests with a peer."],
-  ["reconcile.recordsReceived", "records_repaired", "Records received through comparisons."],
-  ["reconcile.transfersFailed", "transfers_failed", "Transfers of records that failed."],
-  ["reconcile.fetches", "fetches", "Single sessions asked of peers for a client."],
-  ["reconcile.fetchesFailed", "fetches_failed", "Such questions that nobody could answer."],
+  ["datagrams.queueDropped", "datagrams_unsent", "Datagrams dropped from the send queue."],
+  ["datagrams.sendErrors", "send_errors", "Datagrams that the operating system refused to send."],
+  ["naks.sequencesAsked", "repairs_asked", "Lost datagrams that this node requested again."],
+  ["naks.sequencesLost", "repairs_failed", "Lost datagrams that were left to anti-entropy repair."],
+  ["naks.repairsUnicast", "repairs_sent_unicast", "Datagrams retransmitted to one peer."],
+  ["naks.repairsMulticast", "repairs_sent_multicast", "Datagrams retransmitted to all peers."],
+  ["pacing.cuts", "rate_cuts", "Times the send rate was lowered for slow receivers."],
+  ["reconcile.rounds", "comparisons", "Anti-entropy rounds (digest comparisons with a peer)."],
+  [
+    "reconcile.recordsReceived",
+    "records_repaired",
+    "Records received through anti-entropy repair.",
+  ],
+  ["reconcile.transfersFailed", "transfers_failed", "Failed bulk transfers of records."],
+  ["reconcile.fetches", "fetches", "Sessions fetched from peers for a client."],
+  ["reconcile.fetchesFailed", "fetches_failed", "Fetches that no peer could answer."],
   ["consistency.writes", "writes_awaited", "Writes that waited for all peers."],
-  ["consistency.unconfirmed", "writes_unconfirmed", "Such writes answered without some peer."],
-  ["consistency.remoteReads", "remote_reads", "Sessions asked of peers while behind them."],
-  ["leases.acquired", "leases_acquired", "Leases taken for conditional commands."],
-  ["leases.timedOut", "leases_timed_out", "Conditional commands that got no lease in time."],
+  [
+    "consistency.unconfirmed",
+    "writes_unconfirmed",
+    "Writes that returned before every peer had confirmed.",
+  ],
+  [
+    "consistency.remoteReads",
+    "remote_reads",
+    "Sessions read from peers because this node may be behind.",
+  ],
+  ["leases.acquired", "leases_acquired", "Leases acquired for conditional commands."],
+  [
+    "leases.timedOut",
+    "leases_timed_out",
+    "Conditional commands that timed out waiting for a lease.",
+  ],
   ["leases.uncertain", "leases_uncertain", "Conditional commands with an uncertain outcome."],
-  ["messages.published", "messages_published", "Messages that clients of this node published."],
-  ["messages.givenUp", "messages_given_up", "Such messages that a peer may have missed, per peer."],
-  ["store.expired", "sessions_expired", "Sessions that reached their end."],
-  ["store.evicted", "sessions_evicted", "Sessions that left this node for lack of room."],
-  ["store.evictedOneVisit", "sessions_evicted_one_visit", "Those that nobody had come back for."],
-  ["store.evictedUsers", "sessions_evicted_users", "Those that were of returning users."],
-  ["store.evictedLocks", "sessions_evicted_locks", "Those that were locks, or looked like them."],
-  ["store.evictedKeys", "sessions_evicted_keys", "Those that were other keys, as of a cache."],
-  ["store.tombstonesDropped", "tombstones_dropped", "Destroyed sessions forgotten too early."],
+  [
+    "messages.published",
+    "messages_published",
+    "Pub/sub messages published by this node's clients.",
+  ],
+  [
+    "messages.givenUp",
+    "messages_given_up",
+    "Pub/sub messages that a peer may have missed, per peer.",
+  ],
+  ["store.expired", "sessions_expired", "Sessions that expired."],
+  ["store.evicted", "sessions_evicted", "Sessions and keys evicted from this node."],
+  ["store.evictedOneVisit", "sessions_evicted_one_visit", "Evictions after a single visit."],
+  ["store.evictedUsers", "sessions_evicted_users", "Evicted sessions of returning users."],
+  ["store.evictedLocks", "sessions_evicted_locks", "Evicted locks and keys that look like locks."],
+  [
+    "store.evictedKeys",
+    "sessions_evicted_keys",
+    "Evicted Redis keys of other kinds, such as cache entries.",
+  ],
+  [
+    "store.tombstonesDropped",
+    "tombstones_dropped",
+    "Tombstones dropped before their retention ended.",
+  ],
   ["backing.hits", "backing_hits", "Commands that did not wait for the backing store."],
-  ["backing.misses", "backing_misses", "Commands that did."],
-  ["backing.reads", "backing_reads", "Sessions asked of the backing store."],
-  ["backing.readsFailed", "backing_reads_failed", "Those that it did not give."],
+  ["backing.misses", "backing_misses", "Commands that waited for the backing store."],
+  ["backing.reads", "backing_reads", "Sessions requested from the backing store."],
+  ["backing.readsFailed", "backing_reads_failed", "Failed reads from the backing store."],
   ["backing.writes", "backing_writes", "Sessions written to the backing store."],
-  ["backing.writesFailed", "backing_writes_failed", "Writes that have to be repeated."],
-  ["backing.invalidations", "backing_invalidations", "How often the node had missed writes."],
-  ["backing.rollbacks", "backing_rollbacks", "How often the backing store has gone back in time."],
-  ["membership.suspicions", "peer_suspicions", "How often a peer was silent for a moment."],
-  ["local.requests", "requests", "Requests of local clients."],
-  ["local.clientsDropped", "clients_dropped", "Local clients dropped, as they did not read."],
+  [
+    "backing.writesFailed",
+    "backing_writes_failed",
+    "Failed writes to the backing store, which are retried.",
+  ],
+  [
+    "backing.invalidations",
+    "backing_invalidations",
+    "Times the cache was invalidated after missed writes.",
+  ],
+  ["backing.rollbacks", "backing_rollbacks", "Times the backing store lost recent writes."],
+  ["membership.suspicions", "peer_suspicions", "Times a peer briefly stopped responding."],
+  ["local.requests", "requests", "Requests from local clients."],
+  [
+    "local.clientsDropped",
+    "clients_dropped",
+    "Local clients disconnected for not reading replies.",
+  ],
 ];
 
 const gauges: readonly Row[] = [
-  ["sessions.count", "sessions", "Sessions that this node holds."],
-  ["sessions.bytes", "session_bytes", "Memory of these sessions, as they are charged."],
-  ["sessions.bytesMax", "session_bytes_limit", "Room for sessions."],
-  ["sessions.stubs", "session_stubs", "Sessions for which there is no room here."],
-  ["sessions.tombstones", "tombstones", "Destroyed sessions that the node remembers."],
-  ["backing.isReachable", "backing_up", "Whether the backing store answers."],
+  ["sessions.count", "sessions", "Sessions in this node's memory."],
+  ["sessions.bytes", "session_bytes", "Memory used by sessions, as counted against the limit."],
+  ["sessions.bytesMax", "session_bytes_limit", "Memory limit for sessions."],
+  ["sessions.stubs", "session_stubs", "Sessions that this node knows of but has evicted."],
+  ["sessions.tombstones", "tombstones", "Deleted sessions that this node remembers."],
+  ["backing.isReachable", "backing_up", "1 if the backing store responds."],
   [
     "backing.shardsDown",
     "backing_shards_down",
-    "Primaries of the backing store that do not answer.",
+    "Primaries of the backing store that do not respond.",
   ],
-  ["backing.backlog", "backing_backlog", "Sessions with changes that wait to be stored."],
-  ["backing.backlogBytes", "backing_backlog_bytes", "Memory of these sessions."],
-  ["backing.backlogBytesMax", "backing_backlog_bytes_limit", "Beyond this, writes are refused."],
+  ["backing.backlog", "backing_backlog", "Changed sessions not yet written to the backing store."],
+  [
+    "backing.backlogBytes",
+    "backing_backlog_bytes",
+    "Memory used by the backing store's write backlog.",
+  ],
+  [
+    "backing.backlogBytesMax",
+    "backing_backlog_bytes_limit",
+    "Backlog size at which writes are refused.",
+  ],
   ["disk.bytes", "disk_bytes", "Size of the files in sessions.directory."],
-  ["pacing.dirtyRecords", "updates_waiting", "Sessions with changes that wait to be sent."],
-  ["pacing.rateBytesPerSecond", "send_rate_bytes", "Bytes that may be sent in a second."],
-  ["local.clients", "clients", "Local clients that are connected."],
-  ["memory.residentBytes", "resident_memory_bytes", "Memory of the sidecar."],
-  ["memory.heapUsedBytes", "heap_used_bytes", "Used part of the heap of the sidecar."],
+  ["pacing.dirtyRecords", "updates_waiting", "Changed sessions not yet sent to peers."],
+  ["pacing.rateBytesPerSecond", "send_rate_bytes", "Current send rate limit, in bytes per second."],
+  ["local.clients", "clients", "Connected local clients."],
+  ["memory.residentBytes", "resident_memory_bytes", "Resident memory of the sidecar."],
+  ["memory.heapUsedBytes", "heap_used_bytes", "JavaScript heap used by the sidecar."],
 ];
 
 /** Prometheus has times in seconds. */
 const secondCounters: readonly Row[] = [
-  ["pacing.limitedMs", "send_limited_seconds", "Time in which the rate kept changes waiting."],
+  [
+    "pacing.limitedMs",
+    "send_limited_seconds",
+    "Time during which the send rate limit delayed changes.",
+  ],
 ];
 const secondGauges: readonly Row[] = [
-  ["uptimeMs", "uptime_seconds", "Time since the start of the sidecar."],
-  ["pacing.lagMs", "replication_lag_seconds", "How long the oldest unsent change has waited."],
-  ["backing.lagMs", "backing_lag_seconds", "How long the oldest unstored change has waited."],
-  ["disk.pendingMs", "disk_lag_seconds", "How long the oldest change has waited for the disk."],
-  ["clock.machineAheadMs", "clock_offset_seconds", "How far this machine's clock is ahead."],
+  ["uptimeMs", "uptime_seconds", "Time since the sidecar started."],
+  ["pacing.lagMs", "replication_lag_seconds", "Age of the oldest change not yet sent to peers."],
+  [
+    "backing.lagMs",
+    "backing_lag_seconds",
+    "Age of the oldest change not yet in the backing store.",
+  ],
+  ["disk.pendingMs", "disk_lag_seconds", "Age of the oldest change not yet written to disk."],
+  [
+    "clock.machineAheadMs",
+    "clock_offset_seconds",
+    "How far the host's clock is ahead of cluster time.",
+  ],
 ];
 
 /** The paths begin in `waits`. */
@@ -99,13 +167,13 @@ const histograms: readonly Row[] = [
   ["leases", "lease_wait_seconds", "How long conditional commands waited, their lease included."],
 ];
 
-/** What is worth an alarm or a line on a dashboard; `stats --json` has all that is counted. */
+/** Returns the metrics for alerts and dashboards; `stats --json` has all counters. */
 export function metricsOf({ stats, problems }: Report): Family[] {
   const codes = new Map(problems.map(({ code, severity }) => [code, severity]));
-  const up = gauge("up", "Whether the sidecar answers.", [{ value: stats === undefined ? 0 : 1 }]);
+  const up = gauge("up", "1 if the sidecar responds.", [{ value: stats === undefined ? 0 : 1 }]);
   const warnings = gauge(
     "warning",
-    "1 for each kind of problem that there is now, as sessioncast doctor tells it.",
+    "1 for each active warning or error that sessioncast doctor reports.",
     [...codes].map(([code, severity]) => ({ labels: { code, severity }, value: 1 })),
   );
   if (stats === undefined) return [up, warnings];
@@ -122,8 +190,8 @@ export function metricsOf({ stats, problems }: Report): Family[] {
   return [
     up,
     warnings,
-    gauge("build_info", "Which sidecar this is.", [{ labels, value: 1 }]),
-    gauge("ready", "Whether the node has all sessions.", [{ value: state === "ready" ? 1 : 0 }]),
+    gauge("build_info", "Always 1; the labels identify the sidecar.", [{ labels, value: 1 }]),
+    gauge("ready", "1 if the node is ready.", [{ value: state === "ready" ? 1 : 0 }]),
     ...from(gauges, "gauge"),
     ...from(secondGauges, "gauge", 1e-3),
     ...from(counters, "counter"),
@@ -166,13 +234,13 @@ function ofProcess({ cpuMicros, eventLoopDelayMs, datagrams }: Fields): Family[]
     {
       name: "sessioncast_cpu_seconds",
       type: "counter",
-      help: "Processor time of the sidecar.",
+      help: "CPU time used by the sidecar.",
       samples: [{ value: numberOf(cpuMicros) / 1e6 }],
     },
     {
       name: "sessioncast_event_loop_delay_seconds",
       type: "summary",
-      help: "How late work was done since the start.",
+      help: "Event loop delay since startup.",
       samples: Object.entries(quantiles).map(([name, quantile]) => {
         return { labels: { quantile }, value: numberOf(delays[name]) / 1e3 };
       }),
@@ -180,7 +248,7 @@ function ofProcess({ cpuMicros, eventLoopDelayMs, datagrams }: Fields): Family[]
     {
       name: "sessioncast_datagrams_rejected",
       type: "counter",
-      help: "Datagrams that the node refused.",
+      help: "Datagrams that this node rejected, by reason.",
       samples: rejected.map(([reason, count]) => ({ labels: { reason }, value: numberOf(count) })),
     },
   ];
@@ -201,14 +269,14 @@ function ofPeers(stats: Fields): Family[] {
     return gauge(`peer_${name}`, help, samples);
   };
   return [
-    each("up", "Whether this node hears the peer.", ({ state }) => (state === "up" ? 1 : 0)),
-    each("multicast", "Whether the peer's multicast arrives here.", (peer) => {
+    each("up", "1 if the peer is up.", ({ state }) => (state === "up" ? 1 : 0)),
+    each("multicast", "1 if the peer's multicast arrives here.", (peer) => {
       return isUp(peer) && peer.multicast === true ? 1 : 0;
     }),
-    each("missed_ratio", "Share of what this node sent lately that the peer missed.", (peer) => {
+    each("missed_ratio", "Fraction of recent datagrams that the peer missed.", (peer) => {
       return numberOf(peer.missedShare);
     }),
-    each("slow", "Whether writes go on without the peer because it is slow.", (peer) => {
+    each("slow", "1 if writes do not wait for the peer because it is slow.", (peer) => {
       return peer.isSlow === true ? 1 : 0;
     }),
     gauge(
@@ -220,7 +288,7 @@ function ofPeers(stats: Fields): Family[] {
           : [],
       ),
     ),
-    each("sessions_equal", "Whether the peer has the same sessions at this moment.", (peer) => {
+    each("sessions_equal", "1 if the peer has the same digest or uses a backing store.", (peer) => {
       return peer.digest === stats.digest || peer.isBacked === true ? 1 : 0;
     }),
     gauge(

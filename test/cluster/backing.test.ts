@@ -57,7 +57,7 @@ test("new sidecars answer for all that earlier ones have stored", { skip }, asyn
   assert.equal((await node.stats()).sessions.count, 0);
 
   const why = await runCommand(["why", "user-2", "--socket", node.socket]);
-  assert.match(why.stdout, /lives[\s\S]*backing store +has it/);
+  assert.match(why.stdout, /is active[\s\S]*backing store +has it/);
   assert.equal(
     (await patiently(() => client.rotate("user-4", "moved", { ack: "all" }))).applied,
     true,

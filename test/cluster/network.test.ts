@@ -176,10 +176,10 @@ test("a host that is cut off from several knows that it is", { skip }, async (t)
     peers.map(({ state }) => state),
     ["suspected", "suspected"],
   );
-  assert.match(warnings.join(), /no peer is heard/);
+  assert.match(warnings.join(), /no peer is reachable/);
   place.lab.heal();
   await eventually(async () => standings(await alone.stats(), "up") === 2, "it hears them again");
-  assert.doesNotMatch((await alone.stats()).warnings.join(), /no peer is heard/);
+  assert.doesNotMatch((await alone.stats()).warnings.join(), /no peer is reachable/);
   assert.doesNotMatch(alone.log, /peer_down/);
 });
 

@@ -58,7 +58,7 @@ test("a crowd of bots does not push out a session in use, and somebody is told",
   }
   const stats = await node?.stats();
   assert((stats?.store.evicted ?? 0) > 0);
-  assert.match(String(stats?.warnings), /no room/);
+  assert.match(String(stats?.warnings), /were evicted here/);
 });
 
 test("a lone client that asks for more than may wait is paused, and gets all of it", async (t) => {

@@ -14,7 +14,10 @@ test("any node tells what became of a session, and which nodes hold it", async (
   await client.create("first", { user: "ada" });
   await cluster.converged(1);
   await (await two.client()).patch("first", { set: { visits: 1 } });
-  await told("first", /^first lives\ncreated .*on one\nwritten .*on two\n.*held by +two, one\n/s);
+  await told(
+    "first",
+    /^first is active\ncreated .*on one\nwritten .*on two\n.*held by +two, one\n/s,
+  );
   await client.create("short", {}, { idleMs: 1 });
   await client.rotate("first", "second");
   await told("first", /^first got a new id .* on one, as at a login: second\n/);

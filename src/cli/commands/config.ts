@@ -15,13 +15,13 @@ const options = { ...configurationOptions, ...jsonOption };
 export const configCommand: Command<ConfigurationArguments & { readonly json: boolean }> = {
   command: "config",
   options,
-  describe: "Show each configuration key, its value and where it came from",
+  describe: "Show every setting with its value and source",
   builder: (yargs: Argv) =>
     yargs
       .options(options)
-      .example("$0 config", "what start would use")
-      .example("$0 config --config sessioncast.json", "with a file; finds its mistakes too")
-      .example("$0 config --json", "the same for scripts"),
+      .example("$0 config", "show the settings that start would use")
+      .example("$0 config --config sessioncast.json", "validate a file and show the result")
+      .example("$0 config --json", "print JSON for scripts"),
   handler: async (argv) => {
     const { entries } = await loadFromArguments(argv);
     if (argv.json) {

@@ -4,9 +4,9 @@ import { checkPlatform } from "../platform.ts";
 export const demoCommand: Command<object> = {
   command: "demo",
   options: {},
-  describe: "Watch three sidecars on this machine replicate, lose a node and recover",
+  describe: "Run three local sidecars, kill one, and watch the cluster recover",
   builder: (yargs) =>
-    yargs.example("$0 demo", "takes some seconds; touches nothing outside a temporary directory"),
+    yargs.example("$0 demo", "takes a few seconds and writes only to a temporary directory"),
   handler: async () => {
     checkPlatform();
     const { runDemo } = await import("../demo/run-demo.ts");

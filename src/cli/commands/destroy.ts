@@ -16,13 +16,13 @@ export const destroyCommand: Command<Arguments> = {
   command: "destroy <id>",
   synonyms: ["delete", "del", "remove", "rm"],
   options,
-  describe: "End a session on all nodes (exit code 1 when there was none)",
+  describe: "Delete a session on all nodes (exit code 1 if not found)",
   builder: (yargs) =>
     yargs
       .positional("id", idPositional)
       .options(options)
       .example("$0 destroy cart-1", "log this visitor out")
-      .example("$0 destroy 3kQz…9f04ab", "an id as list shows it"),
+      .example("$0 destroy 3kQz…9f04ab", "use a shortened id from list"),
   handler: async ({ id: typed, json, full, socket }) => {
     const { id, destroyed } = await withClient(socket, async (client) => {
       const id = await meantId(client, typed);

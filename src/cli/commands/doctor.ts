@@ -13,13 +13,16 @@ export const doctorCommand: Command<ConfigurationArguments & { readonly json: bo
   command: "doctor",
   synonyms: ["check", "diagnose"],
   options,
-  describe: "Say what is wrong with the local node and what to do, the worst first",
+  describe: "List the local node's problems and their fixes, worst first",
   builder: (yargs: Argv) =>
     yargs
       .options(options)
-      .example("$0 doctor", "exit code 0 only if all is well")
-      .example("$0 doctor --config sessioncast.json", "without a sidecar: what a start would meet")
-      .example("$0 doctor --json", "the same for scripts"),
+      .example("$0 doctor", "exit code 0 only if there are no problems")
+      .example(
+        "$0 doctor --config sessioncast.json",
+        "if no sidecar runs, check that one could start",
+      )
+      .example("$0 doctor --json", "print JSON for scripts"),
   handler: async (argv) => {
     const { examine, formatExamination } = await import("../examination.ts");
     const { print, printJson } = await import("../output/output.ts");

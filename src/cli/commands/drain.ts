@@ -9,19 +9,19 @@ const options = {
     type: "string",
     requiresArg: true,
     default: "2m",
-    describe: "Fail when no other node has all sessions after this time, such as 90s or 10m",
+    describe: "Fail after this time, such as 90s or 10m; 0 checks once",
   },
 } as const satisfies Record<string, Options>;
 
 export const drainCommand: Command<InferredOptionTypes<typeof options>> = {
   command: "drain",
   options,
-  describe: "Wait until another node has all sessions of this one, and say that it may stop",
+  describe: "Wait until this node can stop without losing sessions",
   builder: (yargs) =>
     yargs
       .options(options)
-      .example("$0 drain && systemctl stop sessioncast", "before a host is taken away")
-      .example("$0 drain --timeout 0", "whether this node may be stopped now"),
+      .example("$0 drain && systemctl stop sessioncast", "before you remove a host")
+      .example("$0 drain --timeout 0", "check whether it is safe to stop now"),
   handler: async ({ socket, timeout }) => {
     const { drain } = await import("../drain.ts");
     const { print } = await import("../output/output.ts");

@@ -19,17 +19,16 @@ type Arguments = InferredOptionTypes<typeof options> & { readonly file?: string 
 export const exportCommand: Command<Arguments> = {
   command: "export [file]",
   options,
-  describe: "Write all sessions to a file, sealed with the cluster's key, or all keys to a Redis",
+  describe: "Export all sessions to an encrypted file, or all Redis keys to a Redis server",
   builder: (yargs) =>
     yargs
       .positional("file", {
         type: "string",
-        describe:
-          "The file, which is replaced once all is there; - is stdout; or redis://host:port/0",
+        describe: "File (replaced when complete), - for stdout, or redis://host:port/0",
       })
       .options(options)
-      .example("$0 export backup.sessions", "what sessioncast import takes back")
-      .example("$0 export | ssh new-1 sessioncast import -", "moves sessions to another host"),
+      .example("$0 export backup.sessions", "make a backup for sessioncast import")
+      .example("$0 export | ssh new-1 sessioncast import -", "copy sessions to another host"),
   handler: async (given) => {
     const { file: named, socket } = given;
     if (named !== undefined && isUrl(named)) return await runMove("export", named, given);
@@ -101,7 +100,7 @@ function unwritable(path: string, cause: unknown): unknown {
   return new OperatorError(
     "E_EXPORT_FILE",
     `${path} cannot be written (${String(cause.code)})`,
-    "Name a file where there is room and this user may write",
+    "Choose a path that has free space and is writable by this user",
     { cause },
   );
 }

@@ -11,19 +11,19 @@ const options = {
     type: "string",
     requiresArg: true,
     default: "127.0.0.1",
-    describe: "Address to listen at; beyond loopback anybody on the network can read it",
+    describe: "Address to listen on; there is no authentication",
   },
 } as const satisfies Record<string, Options>;
 
 export const exporterCommand: Command<InferredOptionTypes<typeof options>> = {
   command: "exporter",
   options,
-  describe: "Serve a status page for people and metrics for Prometheus, until Ctrl-C",
+  describe: "Serve the status page and Prometheus metrics over HTTP",
   builder: (yargs) =>
     yargs
       .options(options)
-      .example("$0 exporter", "the page is at http://localhost:9464")
-      .example("$0 exporter --socket /run/shop/stats.sock", "through a socket for monitoring"),
+      .example("$0 exporter", "serve them at http://localhost:9464")
+      .example("$0 exporter --socket /run/shop/stats.sock", "use the stats socket"),
   handler: async ({ socket, host, port }) => {
     if (!/^\d{1,5}$/.test(port) || Number(port) > 65_535) {
       throw new UsageError(`--port "${port}" is no TCP port`);

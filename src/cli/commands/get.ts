@@ -16,14 +16,14 @@ export const getCommand: Command<Arguments> = {
   command: "get <id>",
   synonyms: ["show"],
   options,
-  describe: "Show a session (exit code 1 when there is none)",
+  describe: "Show a session (exit code 1 if not found)",
   builder: (yargs) =>
     yargs
       .positional("id", idPositional)
       .options(options)
-      .example("$0 get cart-1", "its attributes and when it ends")
-      .example("$0 get cart-1 --json", "the same for scripts")
-      .example("$0 get 3kQz…9f04ab", "an id as list shows it"),
+      .example("$0 get cart-1", "show its attributes and expiry")
+      .example("$0 get cart-1 --json", "print JSON for scripts")
+      .example("$0 get 3kQz…9f04ab", "use a shortened id from list"),
   handler: async ({ id, json, full, socket }) => {
     const session = await withClient(socket, async (client) =>
       client.get(await meantId(client, id)),

@@ -5,19 +5,19 @@ import { isHealthy } from "../health-probe.ts";
 
 const options = {
   ...socketOption,
-  ready: { type: "boolean", default: false, describe: "Ask whether it has all sessions, too" },
+  ready: { type: "boolean", default: false, describe: "Also require the node to be ready" },
 } as const satisfies Record<string, Options>;
 
 export const healthCommand: Command<InferredOptionTypes<typeof options>> = {
   command: "health",
   synonyms: ["alive"],
   options,
-  describe: "For probes: exit code 0 if the local sidecar answers, else 1, and no output",
+  describe: "Silent health check: exit code 0 if the sidecar responds, else 1",
   builder: (yargs) =>
     yargs
       .options(options)
-      .example("$0 health", "whether to start it anew (livenessProbe, HEALTHCHECK)")
-      .example("$0 health --ready", "whether it can answer for every session (readinessProbe)"),
+      .example("$0 health", "liveness check (livenessProbe, HEALTHCHECK)")
+      .example("$0 health --ready", "readiness check (readinessProbe)"),
   handler: async ({ socket, ready }) => {
     if (!(await isHealthy(socket, ready))) process.exitCode = 1;
   },

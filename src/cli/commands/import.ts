@@ -16,12 +16,12 @@ const options = {
   ...moveOptions,
   check: {
     type: "boolean",
-    describe: "With a URL: change nothing, and show what would move (exit code 1 if not all)",
+    describe: "With a URL: dry run (exit code 1 if some keys cannot be imported)",
   },
   "even-old": {
     type: "boolean",
     default: false,
-    describe: "Take a file that is older than what nodes remember of logouts",
+    describe: "Accept a file older than the tombstone retention; this may undo logouts",
   },
 } as const satisfies Record<string, Options>;
 type Arguments = InferredOptionTypes<typeof options> & { readonly file: string };
@@ -29,19 +29,21 @@ type Arguments = InferredOptionTypes<typeof options> & { readonly file: string }
 export const importCommand: Command<Arguments> = {
   command: "import <file>",
   options,
-  describe:
-    "Merge the sessions of a file or a Redis into the cluster (exit code 1 if some are lost)",
+  describe: "Import sessions from a file or a Redis server (exit code 1 if incomplete)",
   builder: (yargs) =>
     yargs
       .positional("file", {
         type: "string",
         demandOption: true,
-        describe: "What sessioncast export has written; - is stdin; or redis://host:port",
+        describe: "File from sessioncast export, - for stdin, or redis://host:port",
       })
       .options(options)
-      .example("$0 import backup.sessions", "sessions that have changed since stay as they are")
-      .example("$0 import --check redis://redis.internal", "what fits, and the memory it needs")
-      .example("$0 import redis://redis.internal", "again and again, until no app uses it"),
+      .example("$0 import backup.sessions", "restore a backup; newer changes are kept")
+      .example(
+        "$0 import --check redis://redis.internal",
+        "show what can be imported and the memory needed",
+      )
+      .example("$0 import redis://redis.internal", "repeat until no app uses that Redis"),
   handler: async (given) => {
     const { file, evenOld, socket } = given;
     if (isUrl(file)) {

@@ -7,9 +7,17 @@ import { print } from "../output/output.ts";
 import { UsageError } from "../usage-error.ts";
 
 const options = {
-  add: { type: "boolean", describe: "First step of a change: one key more, which only opens" },
-  use: { type: "string", requiresArg: true, describe: "Second step: this key seals from now on" },
-  retire: { type: "string", requiresArg: true, describe: "Third step: this key goes" },
+  add: { type: "boolean", describe: "Rotation step 1: add a key that only decrypts" },
+  use: {
+    type: "string",
+    requiresArg: true,
+    describe: "Step 2: encrypt with this key (a fingerprint)",
+  },
+  retire: {
+    type: "string",
+    requiresArg: true,
+    describe: "Step 3: remove this key (a fingerprint)",
+  },
 } as const satisfies Record<string, Options>;
 
 type Arguments = InferredOptionTypes<typeof options> & { readonly file?: string | undefined };
@@ -17,18 +25,18 @@ type Arguments = InferredOptionTypes<typeof options> & { readonly file?: string 
 export const keygenCommand: Command<Arguments> = {
   command: "keygen [file]",
   options,
-  describe: "Write a file of keys for a new cluster, or change the keys in it step by step",
+  describe: "Create the key file for a new cluster, or rotate its keys",
   builder: (yargs) =>
     yargs
       .positional("file", {
         type: "string",
-        describe: "The key file; /etc/sessioncast/key if none",
+        describe: "Key file (default: /etc/sessioncast/key)",
       })
       .options(options)
       .conflicts({ add: ["use", "retire"], use: "retire" })
-      .example("$0 keygen", "keys for a new cluster; copy the file to all nodes")
-      .example("$0 keygen --add", "a new key beside the old one, see sessioncast keys")
-      .example("$0 keygen --use 1a2b3c4d", "once all nodes hold it")
+      .example("$0 keygen", "create a key file, then copy it to all nodes")
+      .example("$0 keygen --add", "add a new key; see sessioncast keys")
+      .example("$0 keygen --use 1a2b3c4d", "once all nodes have the new key")
       .example("$0 keygen --retire 5e6f7a8b", "once all nodes use the new one"),
   handler: async (argv) => {
     const { defaultKeyFile } = await import("../../keys/key-file.ts");

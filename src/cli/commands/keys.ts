@@ -16,16 +16,16 @@ type Arguments = InferredOptionTypes<typeof options> & { readonly action?: strin
 export const keysCommand: Command<Arguments> = {
   command: "keys [action]",
   options,
-  describe: "Show which keys each node holds, and which step of changing them is safe now",
+  describe: "Show each node's encryption keys and the next safe rotation step",
   builder: (yargs) =>
     yargs
       .positional("action", {
         choices: ["reload"],
-        describe: "Have the sidecar read its key file again, as SIGHUP does",
+        describe: "Make the sidecar reload its key file, as SIGHUP does",
       })
       .options(options)
-      .example("$0 keys", "one line for each node, by fingerprint, and the next step")
-      .example("$0 keys reload", "after the file was changed; a wrong one changes nothing"),
+      .example("$0 keys", "show key fingerprints by node, and the next step")
+      .example("$0 keys reload", "after editing the file; an invalid file is ignored"),
   handler: async ({ action, json, socket }) => {
     await withClient(socket, (client) => (action === undefined ? show : reload)(client, json));
   },

@@ -18,7 +18,7 @@ const options = {
     type: "string",
     requiresArg: true,
     default: "",
-    describe: "Only ids that begin with this",
+    describe: "Only ids with this prefix",
   },
   owner: {
     type: "string",
@@ -29,7 +29,7 @@ const options = {
     type: "string",
     requiresArg: true,
     default: String(limitDefault),
-    describe: "Show at most this many",
+    describe: "Maximum number of sessions to show",
   },
   ...fullOption,
 } as const satisfies Record<string, Options>;
@@ -38,14 +38,14 @@ export const listCommand: Command<InferredOptionTypes<typeof options>> = {
   command: "list",
   synonyms: ["ls"],
   options,
-  describe: "List sessions that the local sidecar holds",
+  describe: "List the sessions in the local sidecar's memory",
   builder: (yargs) =>
     yargs
       .options(options)
-      .example("$0 list --limit 10", "ten of them")
-      .example("$0 list --prefix cart- --full", "whole ids that begin with cart-")
-      .example("$0 list --owner ada", "the sessions of a user")
-      .example("$0 list --json", "ids and times for scripts; with --full whole ids"),
+      .example("$0 list --limit 10", "show ten sessions")
+      .example("$0 list --prefix cart- --full", "show full ids that start with cart-")
+      .example("$0 list --owner ada", "show one user's sessions")
+      .example("$0 list --json", "print JSON; add --full for full ids"),
   handler: async (argv) => {
     const limit = parseLimit(argv.limit);
     const { listing, total } = await withClient(argv.socket, async (client) => ({

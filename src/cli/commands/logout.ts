@@ -8,8 +8,8 @@ import { print, printError, printJson } from "../output/output.ts";
 const options = {
   ...socketOption,
   ...jsonOption,
-  prefix: { type: "string", requiresArg: true, describe: "The option prefix of the app's store" },
-  except: { type: "string", requiresArg: true, describe: "The id of a session that stays" },
+  prefix: { type: "string", requiresArg: true, describe: "The prefix that the app's store uses" },
+  except: { type: "string", requiresArg: true, describe: "Id of a session to keep" },
 } as const satisfies Record<string, Options>;
 const betterAuthIdLengthMax = 64;
 
@@ -18,17 +18,17 @@ type Arguments = InferredOptionTypes<typeof options> & { readonly owner: string 
 export const logoutCommand: Command<Arguments> = {
   command: "logout <owner>",
   options,
-  describe: "End all sessions of an owner on all nodes (exit code 1 when some may be left)",
+  describe: "Delete all of a user's sessions on all nodes (exit code 1 if some may remain)",
   builder: (yargs) =>
     yargs
       .positional("owner", {
         type: "string",
         demandOption: true,
-        describe: "The user that the app named as the owner of sessions",
+        describe: "The user, as the app sets it in the owner option",
       })
       .options(options)
       .example("$0 logout ada", "log this user out everywhere")
-      .example("$0 logout ada --except cart-1", "but for this session"),
+      .example("$0 logout ada --except cart-1", "keep this one session"),
   handler: async ({ owner, except, json, socket, prefix }) => {
     const outcome = await withClient(socket, async (client) => {
       const stays = except === undefined ? undefined : await meantId(client, except);
@@ -47,7 +47,7 @@ export const logoutCommand: Command<Arguments> = {
     process.exitCode = 1;
     printError(
       "sessioncast: this node does not hold all sessions that it knows of, and cannot tell whose " +
-        "they are. Run it on a node that has room for all (stubs 0 in stats), or again in a moment",
+        "they are. Run it on a node with no evicted sessions (stubs 0 in stats), or retry",
     );
   },
 };

@@ -7,12 +7,12 @@ const options = socketOption satisfies Record<string, Options>;
 export const metricsCommand: Command<InferredOptionTypes<typeof options>> = {
   command: "metrics",
   options,
-  describe: "Print numbers for Prometheus, in the OpenMetrics format",
+  describe: "Print Prometheus metrics in the OpenMetrics format",
   builder: (yargs) =>
     yargs
       .options(options)
-      .example("$0 metrics", "sessioncast_up is 0 if no sidecar answers")
-      .example("$0 metrics | grep peer_up", "a few of them"),
+      .example("$0 metrics", "sessioncast_up is 0 if the sidecar does not respond")
+      .example("$0 metrics | grep peer_up", "show one metric"),
   handler: async ({ socket }) => {
     const { metricsOf } = await import("../../monitor/metrics.ts");
     const { formatMetrics } = await import("../../monitor/open-metrics.ts");

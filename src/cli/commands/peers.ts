@@ -10,7 +10,7 @@ import { formatPeers, peerTroubles } from "../output/peer-table.ts";
 const options = {
   ...socketOption,
   ...jsonOption,
-  all: { type: "boolean", default: false, describe: "Show all that is known of each" },
+  all: { type: "boolean", default: false, describe: "Show every field of each peer" },
 } as const satisfies Record<string, Options>;
 
 const columnsMax = 100;
@@ -23,8 +23,8 @@ export const peersCommand: Command<InferredOptionTypes<typeof options>> = {
   builder: (yargs) =>
     yargs
       .options(options)
-      .example("$0 peers", "one line for each node, and what is wrong between it and this one")
-      .example("$0 peers --json", "all that is known of each, for scripts"),
+      .example("$0 peers", "show each peer and any connection problems")
+      .example("$0 peers --json", "print every field as JSON"),
   handler: async ({ socket, json, all }) => {
     const stats = await withClient(socket, async (client) => ({ ...(await client.stats()) }));
     const peers = presentPeers(stats);

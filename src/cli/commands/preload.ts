@@ -5,12 +5,12 @@ import { readDuration } from "../duration.ts";
 
 const options = {
   ...socketOption,
-  check: { type: "boolean", default: false, describe: "Only say whether the sessions would fit" },
+  check: { type: "boolean", default: false, describe: "Only check that the sessions would fit" },
   timeout: {
     type: "string",
     requiresArg: true,
     default: "1m",
-    describe: "Fail when no node has made progress for this time",
+    describe: "Fail if no node makes progress for this long",
   },
 } as const satisfies Record<string, Options>;
 
@@ -21,8 +21,8 @@ export const preloadCommand: Command<InferredOptionTypes<typeof options>> = {
   builder: (yargs) =>
     yargs
       .options(options)
-      .example("$0 preload", "on one node; then restart each node without backing.url")
-      .example("$0 preload --check", "how much memory each node would need"),
+      .example("$0 preload", "run on one node, then restart each node without backing.url")
+      .example("$0 preload --check", "check that each node has enough memory"),
   handler: async ({ socket, check, timeout }) => {
     const { preload } = await import("../preload.ts");
     await preload(socket, check, readDuration(timeout));

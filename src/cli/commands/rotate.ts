@@ -19,13 +19,13 @@ export const rotateCommand: Command<Arguments> = {
   command: "rotate <id> <newId>",
   synonyms: ["rename", "mv"],
   options,
-  describe: "Move a session to a new id; the old one ends (exit code 1 when there was none)",
+  describe: "Give a session a new id and invalidate the old one (exit code 1 if not found)",
   builder: (yargs) =>
     yargs
       .positional("id", idPositional)
-      .positional("newId", { ...idPositional, describe: "The id that it has from now on" })
+      .positional("newId", { ...idPositional, describe: "The new session id" })
       .options(options)
-      .example("$0 rotate cart-1 cart-2", "whoever knew cart-1 has nothing any more"),
+      .example("$0 rotate cart-1 cart-2", "cart-1 stops working"),
   handler: async ({ id: typed, newId, json, full, socket }) => {
     const { id, applied } = await withClient(socket, async (client) => {
       const id = await meantId(client, typed);

@@ -13,7 +13,7 @@ export const runCommand: Command<Arguments> = {
   synonyms: ["exec"],
   options: configurationOptions,
   runsAnother: true,
-  describe: "Run an app with a sidecar of its own, and end with the app's exit code",
+  describe: "Run an app with its own sidecar, and exit with the app's exit code",
   builder: (yargs) =>
     yargs
       .options(configurationOptions)
@@ -21,11 +21,11 @@ export const runCommand: Command<Arguments> = {
         type: "string",
         array: true,
         demandOption: true,
-        describe: "The command of the app, with its own options",
+        describe: "The app's command and arguments",
       })
-      .example("$0 run -- node app.js", "the app finds its sidecar by itself")
-      .example("$0 run -- npm test", "apart from other sidecars, also from one that runs")
-      .example("$0 run --key-file cluster.key -- node app.js", "as a node of that cluster"),
+      .example("$0 run -- node app.js", "the app finds the sidecar automatically")
+      .example("$0 run -- npm test", "isolated from any other running sidecar")
+      .example("$0 run --key-file cluster.key -- node app.js", "join that cluster"),
   handler: async (argv) => {
     checkPlatform();
     const loaded = await loadFromArguments(argv);

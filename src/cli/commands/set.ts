@@ -16,12 +16,12 @@ const options = {
   idle: {
     type: "string",
     requiresArg: true,
-    describe: "End the session when unused this long: 500ms, 30s, 30m, 12h, 7d; 0: never",
+    describe: "Idle timeout, such as 500ms, 30s, 30m, 12h or 7d; 0 means never",
   },
   owner: {
     type: "string",
     requiresArg: true,
-    describe: "The user whose session it is, for list --owner and logout",
+    describe: "The session's user, for list --owner and logout",
   },
 } as const satisfies Record<string, Options>;
 
@@ -34,7 +34,7 @@ export const setCommand: Command<Arguments> = {
   command: "set <id> <attributes..>",
   synonyms: ["put"],
   options,
-  describe: "Change attributes of a session; starts it when there is none",
+  describe: "Set attributes of a session, creating it if needed",
   builder: (yargs) =>
     yargs
       .positional("id", idPositional)
@@ -42,11 +42,11 @@ export const setCommand: Command<Arguments> = {
         type: "string",
         array: true,
         demandOption: true,
-        describe: "name=value; a value that is JSON is stored as such, any other as text",
+        describe: "name=value; the value is parsed as JSON if possible, else stored as a string",
       })
       .options(options)
-      .example("$0 set cart-1 name=ada visits=3", "a text and a number")
-      .example(`$0 set cart-1 'items=["tea"]' --idle 12h`, "a list; unused for 12 h it ends"),
+      .example("$0 set cart-1 name=ada visits=3", "set a string and a number")
+      .example(`$0 set cart-1 'items=["tea"]' --idle 12h`, "set a list and a 12-hour idle timeout"),
   handler: async (argv) => {
     const attributes = parseAssignments(argv.attributes);
     const idleMs = argv.idle === undefined ? undefined : readDuration(argv.idle);

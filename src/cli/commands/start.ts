@@ -15,9 +15,9 @@ export const startCommand: Command<ConfigurationArguments> = {
   builder: (yargs: Argv) =>
     yargs
       .options(configurationOptions)
-      .example("$0 start", "one node; more on this machine need their own --node and --socket")
-      .example("$0 start --node b --socket /tmp/b.sock", "a second node beside it")
-      .example("$0 start --config /etc/sessioncast.json", "as a service"),
+      .example("$0 start", "start one node with the defaults")
+      .example("$0 start --node b --socket /tmp/b.sock", "start a second node on this machine")
+      .example("$0 start --config /etc/sessioncast.json", "start with a configuration file"),
   handler: async (argv) => {
     checkPlatform();
     const loaded = await loadFromArguments(argv);

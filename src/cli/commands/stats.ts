@@ -11,22 +11,22 @@ import { watch } from "../watch.ts";
 const options = {
   ...socketOption,
   ...jsonOption,
-  all: { type: "boolean", default: false, describe: "Show all that is counted" },
-  watch: { type: "boolean", default: false, describe: "Print again every second, until Ctrl-C" },
+  all: { type: "boolean", default: false, describe: "Show all counters" },
+  watch: { type: "boolean", default: false, describe: "Refresh every second until Ctrl-C" },
 } as const satisfies Record<string, Options>;
 
 export const statsCommand: Command<InferredOptionTypes<typeof options>> = {
   command: "stats",
   synonyms: ["status", "info"],
   options,
-  describe: "Show whether the local sidecar and its cluster are well, on one screen",
+  describe: "Show a one-screen summary of the local node and its cluster",
   builder: (yargs) =>
     yargs
       .options(options)
-      .example("$0 stats", "what is wrong, who is there, how much is held")
-      .example("$0 stats --all", "all counters")
-      .example("$0 stats --watch", "again every second")
-      .example("$0 stats --json | jq .digest", "one line of JSON for scripts"),
+      .example("$0 stats", "show warnings, memory use and peers")
+      .example("$0 stats --all", "show all counters")
+      .example("$0 stats --watch", "refresh every second")
+      .example("$0 stats --json | jq .digest", "print one line of JSON for scripts"),
   handler: async (argv) => {
     await withClient(argv.socket, async (client) => {
       const ask = async () => format({ ...(await client.stats()) }, argv);

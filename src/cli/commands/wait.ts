@@ -9,19 +9,19 @@ const options = {
   timeout: {
     type: "string",
     requiresArg: true,
-    describe: "Fail when it is not ready after this time, such as 90s or 10m; never otherwise",
+    describe: "Fail after this time, such as 90s or 10m (default: wait forever)",
   },
   pid: {
     type: "string",
     requiresArg: true,
-    describe: "Process of the sidecar; fail as soon as it has ended",
+    describe: "Process id of the sidecar; fail as soon as it exits",
   },
 } as const satisfies Record<string, Options>;
 
 export const waitCommand: Command<InferredOptionTypes<typeof options>> = {
   command: "wait",
   options,
-  describe: "Wait until the local sidecar is ready: it has all sessions of the cluster then",
+  describe: "Wait until the local sidecar is ready, with all sessions of the cluster",
   builder: (yargs) =>
     yargs
       .options(options)

@@ -8,12 +8,12 @@ import { untilLeft } from "../watch.ts";
 
 const options = {
   ...socketOption,
-  json: { type: "boolean", default: false, describe: "Print a line of JSON for each" },
+  json: { type: "boolean", default: false, describe: "Print one line of JSON per event" },
   prefix: {
     type: "string",
     requiresArg: true,
     default: "",
-    describe: "Only ids that begin with this",
+    describe: "Only ids with this prefix",
   },
   ...fullOption,
 } as const satisfies Record<string, Options>;
@@ -22,12 +22,12 @@ export const watchCommand: Command<InferredOptionTypes<typeof options>> = {
   command: "watch",
   synonyms: ["tail", "monitor"],
   options,
-  describe: "Show sessions as they are created, changed, destroyed and expire, until Ctrl-C",
+  describe: "Print session events (create, change, destroy, expire) until Ctrl-C",
   builder: (yargs) =>
     yargs
       .options(options)
-      .example("$0 watch --prefix cart-", "those that begin with cart-")
-      .example("$0 watch --json", "a line of JSON for each; with --full whole ids"),
+      .example("$0 watch --prefix cart-", "watch ids that start with cart-")
+      .example("$0 watch --json", "print JSON; add --full for full ids"),
   handler: async ({ socket, prefix, json, full }) => {
     const show = (event: SessionEvent) => {
       if (json) printJson(eventJson(event, full));

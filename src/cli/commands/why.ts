@@ -7,20 +7,20 @@ const options = {
   ...socketOption,
   ...jsonOption,
   ...fullOption,
-  prefix: { type: "string", requiresArg: true, describe: "The option prefix of the app's store" },
+  prefix: { type: "string", requiresArg: true, describe: "The prefix that the app's store uses" },
 } as const satisfies Record<string, Options>;
 type Arguments = InferredOptionTypes<typeof options> & { readonly id: string };
 
 export const whyCommand: Command<Arguments> = {
   command: "why <id>",
   options,
-  describe: "Tell what became of a session, as far as the nodes remember",
+  describe: "Show a session's history, such as why a user was logged out",
   builder: (yargs) =>
     yargs
       .positional("id", { ...idPositional, describe: "The session id, or its cookie" })
       .options(options)
-      .example("$0 why 3kQzT0aXv2", "why a user was logged out")
-      .example("$0 why s%3A3kQzT0aXv2.c2lnbmF0dXJl", "by the cookie of an Express app"),
+      .example("$0 why 3kQzT0aXv2", "look up a session id")
+      .example("$0 why s%3A3kQzT0aXv2.c2lnbmF0dXJl", "look up an Express cookie"),
   handler: async ({ id, socket, json, full, prefix }) => {
     const { askStory } = await import("../../client/operator-reports.ts");
     const { idsOfCookie } = await import("../cookie-ids.ts");
@@ -34,7 +34,7 @@ export const whyCommand: Command<Arguments> = {
     if (json) printJson(storyJson(story, meant, full));
     else print(formatStory(story, { id: meant, isFull: full, nowMs: Date.now() }));
     if (!json && story.state === "unknown") {
-      printError("If the store or the keys of Redis have a prefix, name it with --prefix");
+      printError("An id includes the prefix of its store or Redis key. Pass that with --prefix");
     }
   },
 };

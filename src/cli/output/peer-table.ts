@@ -41,10 +41,10 @@ export function peerTroubles(peers: readonly Fields[], columnsMax: number): read
   return peers.flatMap((peer) => {
     const share = Math.round(100 * numberOf(peer.missedShare));
     const troubles = [
-      peer.state === "down" && "not heard any more: if it does not come back, start its sidecar",
+      peer.state === "down" && "not responding: if it does not come back, start its sidecar",
       peer.multicastFault && `its multicast does not arrive: ${peer.multicastFault}`,
       peer.isSlow && "far slower than the others, so writes do not wait for it",
-      peer.lags && `misses ${share} % of what it is sent: give it more processor time`,
+      peer.lags && `misses ${share} % of the datagrams sent to it: give it more CPU`,
     ];
     const told = troubles.filter((trouble) => typeof trouble === "string");
     return told.flatMap((trouble) => wrap(printable(`${peer.node}: ${trouble}`), columnsMax));

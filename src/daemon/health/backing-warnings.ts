@@ -31,7 +31,7 @@ export class BackingWarnings {
     const { error = "no answer in time", evictsBy, unreadable, shardsDown } = link.status;
     const percent = Math.round(100 * backing.fullness);
     const lagMs = backing.lagMs(nowMs);
-    const waiting = `${backing.backlog.size} changed sessions wait, in ${percent} % of their room`;
+    const waiting = `${backing.backlog.size} changed sessions are queued (${percent} % of the limit)`;
     const isFailing = this.#failures.lasts(readsFailed + writesFailed, nowMs);
     if (!backing.isReachable) {
       warn(

@@ -10,14 +10,14 @@ export function clockWarnings({ time, peers }: Replica, now: Now): Warning[] {
     const whose = peer === undefined ? "this machine's clock" : `the clock of ${peer.name}`;
     const text =
       `${whose} is ${distance(aheadMs)} those of the others; set it, for instance with: ` +
-      "timedatectl set-ntp true (sessions go by a time that the nodes agree on)";
+      "timedatectl set-ntp true (sessions use a time that the nodes agree on)";
     return { code: "clock_wrong", text, about: [peer?.name ?? ""] };
   });
   for (const { clock, name } of peers.up()) {
     if (now.monotonicMs < clock.apartSinceMs + 2 * limits.timeStubbornMs) continue;
     const text =
-      `${name} goes by a time that is ${distance(clock.aheadMs(now) ?? 0)} ours, and does not ` +
-      "take ours over: it gets none of our writes, nor we any of its; update it, or set its clock";
+      `${name} uses a time that is ${distance(clock.aheadMs(now) ?? 0)} ours, and does not ` +
+      "adopt ours, so no writes pass in either direction: update it, or set its clock";
     warnings.push({ code: "peer_time_apart", text, about: [name] });
   }
   return warnings;

@@ -24,7 +24,7 @@ export class ConsistencyWarnings {
     if (this.#remoteReads.lasts(consistency.remoteReads, nowMs)) {
       const text =
         `${consistency.remoteReads} commands had to ask peers first, since this node may have ` +
-        "missed writes: look for a node that is short of processor time, or loses datagrams";
+        "missed writes: look for a node that is short of CPU, or loses datagrams";
       warnings.push({ code: "reads_remote", text });
     }
     if (this.#messages.lasts(messages.givenUp, nowMs)) {
@@ -53,7 +53,7 @@ function unconfirmedWrites({ counters, peers }: Node, nowMs: number): Warning {
   const cause =
     about.length === 0
       ? "all peers had them: see whether this node writes more than it can send (pacing.lagMs)"
-      : `${about.join(", ")} had them: look at processor time and the network there`;
+      : `${about.join(", ")} had them: check the CPU and the network there`;
   const text = `${counters.consistency.unconfirmed} writes were answered before ${cause}`;
   return { code: "writes_unconfirmed", text, about };
 }

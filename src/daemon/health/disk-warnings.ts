@@ -17,13 +17,13 @@ export interface DiskTrouble {
 }
 
 const remedies: Readonly<Record<string, string>> = {
-  ENOSPC: "make room there",
-  EDQUOT: "make room there, or raise the quota",
+  ENOSPC: "free disk space there",
+  EDQUOT: "free disk space there, or raise the quota",
   EROFS: "mount its file system so that it can be written",
   EACCES: "give this user write access",
   EPERM: "give this user write access",
   EIO: "replace the device, which fails",
-  SLOW: "put it on a faster device, as this one does not take the changes as they come",
+  SLOW: "move it to a faster device; this one cannot keep up",
 };
 
 export function diskWarnings(

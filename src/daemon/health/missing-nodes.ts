@@ -59,16 +59,14 @@ function isDead({ state, lastHeardMs }: Peer, present: readonly Peer[], nowMs: n
 
 function deadWarning(about: readonly string[]): Warning {
   const text =
-    `${about.join(", ")}: not heard any more, and no other node has come instead: start it, or ` +
-    "say in gossip.nodesExpected how many nodes there should be";
+    `${about.join(", ")}: not responding, and no other node has replaced it: start it, or ` +
+    "set gossip.nodesExpected to the intended number of nodes";
   return { code: "nodes_missing", text, about };
 }
 
 function missingWarning(expected: number, nodes: number, about: readonly string[]): Warning {
   const whose = about.length === 0 ? "the others" : about.join(", ");
-  const text =
-    `${nodes} of ${expected} nodes are there: start ${whose}, or change what ` +
-    "gossip.nodesExpected says";
+  const text = `${nodes} of ${expected} nodes are up: start ${whose}, or change gossip.nodesExpected`;
   return { code: "nodes_missing", text, about };
 }
 

@@ -31,8 +31,8 @@ export function narrowWarnings(peers: Iterable<Peer>): Warning[] {
   if (behind.length === 0) return [];
   const sizes = behind.map(({ name, path }) => `${name} ${path.datagramBytes}`).join(", ");
   const text =
-    `datagrams to all nodes are smaller than ${limits.datagramBytesUsual} octets, as the path to ` +
-    `some passes no larger ones: ${sizes}; raise the MTU on the way there`;
+    `datagrams to all nodes are smaller than ${limits.datagramBytesUsual} bytes, as the path to ` +
+    `some drops larger ones: ${sizes}; raise the MTU on the way there`;
   return [{ code: "path_narrow", text, about: behind.map(({ name }) => name) }];
 }
 
@@ -44,7 +44,7 @@ export function unheardWarnings(peers: Iterable<Peer>, nowMs: number): Warning[]
   if (deaf.length === 0) return [];
   const about = deaf.map(({ name }) => name);
   const text =
-    `${about.join(", ")}: copies by unicast, since this node's multicast does not arrive there: ` +
+    `${about.join(", ")}: using unicast, since this node's multicast does not arrive there: ` +
     "look at the switch, and at firewalls on the way";
   return [{ code: "multicast_unheard", text, about }];
 }
@@ -58,7 +58,7 @@ export function pathWarnings(peers: Iterable<Peer>): Warning[] {
   }
   return [...names].map(([fault, about]) => ({
     code: "multicast_lost",
-    text: `${about.join(", ")}: copies by unicast, since ${pathFaultWords[fault]}`,
+    text: `${about.join(", ")}: using unicast, since ${pathFaultWords[fault]}`,
     about,
   }));
 }

@@ -15,7 +15,7 @@ export function standingOf({ state, suspicion, lastHeardMs }: Peer): Standing {
 export function membershipWarnings(replica: Replica, ownName: string): Warning[] {
   const warnings: Warning[] = [];
   if (replica.membership.failureDetector.isolated && replica.discovery.unreachable().length > 0) {
-    const text = "no peer is heard: look at this node's own network";
+    const text = "no peer is reachable: check this node's own network";
     warnings.push({ code: "isolated", text });
   }
   const up = [...replica.peers.all()].filter(({ state }) => state === "up");

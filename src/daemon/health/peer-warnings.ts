@@ -18,21 +18,21 @@ const troubles: readonly Trouble[] = [
     code: "peer_unreached",
     has: isUnreached,
     text: (peers) =>
-      `${peers}: heard, but does not answer as if it heard this node: let firewalls between the ` +
+      `${peers}: its traffic arrives, but it does not receive this node's: let firewalls between the ` +
       "two pass UDP in both directions, and to both addresses, not only to the group",
   },
   {
     code: "peer_vouched",
     has: (peer) => standingOf(peer) === "vouched",
     text: (peers) =>
-      `${peers}: lives, as others hear it, but nothing of it arrives here: look at the network ` +
+      `${peers}: reachable by other nodes, but its traffic does not arrive here: check the network ` +
       "between the two",
   },
   {
     code: "peer_lags",
-    has: ({ state, feedback }) => state === "up" && feedback.leftOut,
+    has: ({ state, feedback }) => state === "up" && feedback.isLaggard,
     text: (peers) =>
-      `${peers}: misses much of what others get, and is seconds behind: give it more CPU or ` +
+      `${peers}: loses many datagrams and is seconds behind: give it more CPU or ` +
       "receive buffer",
   },
   {
@@ -40,9 +40,9 @@ const troubles: readonly Trouble[] = [
     has: ({ state, phase, vainPulls }, { monotonicMs }) =>
       state === "up" && phase === "ready" && vainPulls.lasts(monotonicMs),
     text: (peers) =>
-      `${peers}: holds other sessions than this node, and comparing does not mend it: look in ` +
+      `${peers}: has different sessions than this node, and repair does not fix it: look in ` +
       "stats of both for clocks that are apart (clockOffsetMs), transfers that fail " +
-      "(transfersFailed) and a store at its limits; a node that restarts takes all sessions anew",
+      "(transfersFailed) and a store at its limits; a restarted node loads all sessions again",
   },
   {
     code: "boot_shared",

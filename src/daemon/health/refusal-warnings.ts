@@ -11,7 +11,7 @@ const remedies: Readonly<Record<Cause, string>> = {
     "as sessioncast does not have them, and an app may take them for done: keep that part of the " +
     "app, such as its queues, on Redis",
   options:
-    "for options or arguments that sessioncast does not know: mend the call, or keep that part " +
+    "for options or arguments that sessioncast does not know: fix the call, or keep that part " +
     "of the app on Redis",
   limit:
     "for a limit that stats --all names under redis.refusals: ask for less, or keep that part " +

@@ -24,7 +24,7 @@ export class Restarts {
     if (often.length === 0) return [];
     const minutes = limits.startsWithinMs / 60_000;
     const starts = often.map(([name, count]) => `${name} (${count} times)`).join(", ");
-    const text = `started again and again within ${minutes} minutes: ${starts}; see its log`;
+    const text = `restarted repeatedly within ${minutes} minutes: ${starts}; see its log`;
     return [{ code: "peer_restarts", text, about: often.map(([name]) => name) }];
   }
 }

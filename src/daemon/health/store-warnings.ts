@@ -14,8 +14,8 @@ export function fullnessWarnings(
   if (share < limits.nearlyFullShare || store.stubs.size > 0) return [];
   const which = size / countMax === share ? "countMax" : "bytesMax";
   const text =
-    `${size} sessions take ${Math.floor(share * 100)} % of their room, and beyond it some ` +
-    `leave this node: raise sessions.${which}, and its memory with it`;
+    `${size} sessions use ${Math.floor(share * 100)} % of the limit, and eviction starts at ` +
+    `100 %: raise sessions.${which}, and the node's memory with it`;
   return [{ code: "sessions_nearly_full", text }];
 }
 
@@ -27,7 +27,7 @@ export function storeWarnings({ store, counters }: Pick<Replica, "store" | "coun
   if (counters.store.evicted > 0) {
     const what = counters.store.evictedKeys > 0 ? "sessions or keys" : "sessions";
     const text =
-      `${size} ${what} have no room here, and are asked of peers when they are read; ` +
+      `${size} ${what} were evicted here, and are fetched from peers when read; ` +
       describeEvicted(counters.store, bytes);
     warnings.push({ code: "sessions_evicted", text });
   }

@@ -25,7 +25,7 @@ test("a node without warnings is well: exit code 0", async (t) => {
   const path = await sidecarWith(t, { peers, warnings: [], warningCodes: [] });
   const { code, stdout, stderr } = await runCommand(["doctor", "--socket", path]);
   assert.equal(stderr, "");
-  assert.equal(stdout, "app-1 of cluster shop is ready; nothing is wrong\nIt has 1 peer.\n");
+  assert.equal(stdout, "app-1 of cluster shop is ready; no problems found\nIt has 1 peer.\n");
   assert.equal(code, 0);
 });
 
@@ -65,7 +65,7 @@ test("without a sidecar all that keeps one from starting is told, and nothing ma
   const codes = [...stdout.matchAll(/\((\w+)\)$/gm)].map(([, found]) => found);
   assert.deepEqual(codes, ["SESSIONCAST_UNAVAILABLE", "E_KEY_FILE", "E_INTERFACE"]);
   const { stdout: startable } = await runCommand(["doctor", ...socket, ...port]);
-  assert.match(startable, /\(no_key\)\n\nNothing keeps a sidecar from starting\./);
+  assert.match(startable, /\(no_key\)\n\nNothing prevents a sidecar from starting\./);
   assert(!existsSync(directory));
 });
 

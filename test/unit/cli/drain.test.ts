@@ -29,7 +29,7 @@ const obstacles = [
     [{ ...successor, phase: "joining", records: 1, hasAll: false }],
     /app-2 is joining, and has 1 so far/,
   ],
-  [[{ ...successor, stubs: 2, hasAll: false }], /app-2 has no room for 2 sessions/],
+  [[{ ...successor, stubs: 2, hasAll: false }], /app-2 has evicted 2 sessions/],
   [[{ ...successor, hasAll: false }], /app-2 may lack some/],
   [[{ node: "app-2", state: "up", phase: "ready" }], /this sidecar still runs version 0\.1\.0/],
 ] as const;

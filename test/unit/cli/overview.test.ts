@@ -34,7 +34,7 @@ test("it says whether all is well, what is held and who is there", () => {
   assert.equal(
     formatOverview(stats),
     [
-      "a of cluster shop is ready; nothing is wrong",
+      "a of cluster shop is ready; no problems found",
       "",
       "sessions  3, in 64 MiB of 256 MiB",
       "memory    100 MiB",
@@ -46,7 +46,7 @@ test("it says whether all is well, what is held and who is there", () => {
       "c     down   -         100 ms ago",
       "b     up     the same  100 ms ago",
       "",
-      "All that is counted: sessioncast stats --all",
+      "All counters: sessioncast stats --all",
     ].join("\n"),
   );
 });
@@ -100,7 +100,7 @@ test("what is wrong with a peer is told below, with what to do", () => {
   const lines = peerTroubles([{ ...far, missedShare: 0.25 }, peer("c", "down")], 100);
   assert.deepEqual(lines, [
     "b: its multicast does not arrive: no multicast arrives",
-    "b: misses 25 % of what it is sent: give it more processor time",
-    "c: not heard any more: if it does not come back, start its sidecar",
+    "b: misses 25 % of the datagrams sent to it: give it more CPU",
+    "c: not responding: if it does not come back, start its sidecar",
   ]);
 });

@@ -22,13 +22,13 @@ test("a session that lives is told with its nodes", () => {
   assert.equal(
     formatStory(story, shown),
     [
-      "s-1 lives",
+      "s-1 is active",
       "created     2026-01-02T02:04:05Z (1h ago), on app-1",
       "written     2026-01-02T03:04:04Z (1 s ago), on a node that has stopped",
       "used        2026-01-02T03:04:05Z (0 ms ago)",
       "ends        in 1m",
       "held by     app-1, app-2",
-      "no room on  app-3",
+      "evicted on  app-3",
     ].join("\n"),
   );
 });

@@ -10,7 +10,7 @@ const together = { concurrency: 4 };
 
 const verbs = [
   ..."start run wait drain health doctor stats metrics exporter peers get set destroy".split(" "),
-  ..."rotate list logout why watch keygen keys config demo".split(" "),
+  ..."rotate list logout why watch export import preload keygen keys config demo".split(" "),
 ];
 
 describe("help", together, () => {

@@ -95,7 +95,7 @@ test("a node without room for all sessions says so until it has them again", () 
     replica.sessions.create(id, [{ name: "a", value: "x" }], lifetime, cluster.now);
   cluster.node(1).wake();
   assert.deepEqual(watched.pass(5 * minute), ["warn sessions_evicted"]);
-  assert.match(watched.texts.join(), /^\d+ sessions have no room here/);
+  assert.match(watched.texts.join(), /^\d+ sessions were evicted here/);
   for (const id of ids.slice(0, 25)) replica.sessions.destroy(id, cluster.now);
   cluster.node(1).wake();
   assert.deepEqual(watched.pass(5 * minute), ["info sessions_evicted_over"]);
@@ -116,7 +116,7 @@ test("a node that is nearly full says so until there is room or it is full", () 
   assert.deepEqual(watched.pass(minute), []);
   create(89, 90);
   assert.deepEqual(watched.pass(minute), ["warn sessions_nearly_full"]);
-  assert.match(watched.texts.join(), /^90 sessions take 90 % of their room.*sessions\.countMax/);
+  assert.match(watched.texts.join(), /^90 sessions use 90 % of the limit.*sessions\.countMax/);
   replica.sessions.destroy("s-0", cluster.now);
   assert.deepEqual(watched.pass(minute), ["info sessions_nearly_full_over"]);
 });

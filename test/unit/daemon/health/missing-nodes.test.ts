@@ -39,7 +39,7 @@ function told(there: Surroundings): string[] {
 test("fewer nodes than expected are a warning after some time, with those that were there", () => {
   const peers = [peer("app-2"), peer("app-3", "down"), peer("app-4", "unproven")];
   assert.deepEqual(told(surroundings(3, peers)), [
-    "nodes_missing: 2 of 3 nodes are there: start app-3, or change what gossip.nodesExpected says",
+    "nodes_missing: 2 of 3 nodes are up: start app-3, or change gossip.nodesExpected",
   ]);
   assert.deepEqual(told(surroundings(2, peers)), []);
 });
@@ -47,7 +47,7 @@ test("fewer nodes than expected are a warning after some time, with those that w
 test("without a number, a node that died is missed until it or another one comes", () => {
   const dead = peer("app-3", "down");
   const others = [peer("app-2"), peer("app-4", "left")];
-  const text = /^nodes_missing: app-3: not heard any more, and no other node has come instead/;
+  const text = /^nodes_missing: app-3: not responding, and no other node has replaced it/;
   assert.match(told(surroundings(0, [dead, ...others])).join(), text);
   assert.deepEqual(told(surroundings(0, [dead, ...others, peer("app-3")])), []);
   const later = new Peer("01".repeat(12), "10.0.0.1:1", 1, new Prng(1));
@@ -69,7 +69,7 @@ test("a node that restarts is not missed, and each absence is timed anew", () =>
 
 test("a node that meets nobody is told of an interface that looks wrong", () => {
   const [missing, wrong] = told(surroundings(3, [], "127.0.0.1:1"));
-  assert.match(missing ?? "", /^nodes_missing: 1 of 3 nodes are there: start the others/);
+  assert.match(missing ?? "", /^nodes_missing: 1 of 3 nodes are up: start the others/);
   assert.match(wrong ?? "", /^interface_wrong: this node is on loopback.*--interface eth0$/);
   const [bridge, ...others] = told(surroundings(0, [], "172.17.0.1:1"));
   assert.match(

@@ -31,7 +31,7 @@ for (const fault of faults) {
       multicastFault: words[fault],
       getsCopies: false,
     });
-    const text = `app-1: copies by unicast, since ${words[fault]}`;
+    const text = `app-1: using unicast, since ${words[fault]}`;
     const warning = { code: "multicast_lost", text, about: ["app-1"] };
     assert.deepEqual(pathWarnings([peer("app-1", fault)]), [warning]);
   });
@@ -61,7 +61,7 @@ test("who hears this node by copies only is a warning, unless neither hears the 
   const [warning, ...others] = unheardWarnings([asker, deaf, peer("app-3")], 9_999);
   assert.deepEqual(others, []);
   assert.deepEqual(warning?.about, ["app-1"]);
-  assert.match(warning?.text ?? "", /^app-1: copies by unicast, since this node's multicast/);
+  assert.match(warning?.text ?? "", /^app-1: using unicast, since this node's multicast/);
   assert.deepEqual(unheardWarnings([asker], 10_000), []);
 });
 
@@ -75,7 +75,7 @@ test("peers of one fault share a warning, and who is not there is in none", () =
   ];
   const texts = pathWarnings(peers).map(({ text }) => text);
   assert.deepEqual(texts, [
-    `app-1, app-3: copies by unicast, since ${words.stopped}`,
-    `app-2: copies by unicast, since ${words.not_this_peer}`,
+    `app-1, app-3: using unicast, since ${words.stopped}`,
+    `app-2: using unicast, since ${words.not_this_peer}`,
   ]);
 });

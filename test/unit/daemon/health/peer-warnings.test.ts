@@ -34,7 +34,10 @@ for (const mode of ["multicast", "unicast"] as const) {
     const { cluster, watched } = started(2, 0, oneWay, mode);
     assert.deepEqual(watched.pass(minute), ["warn peer_unreached"]);
     for (let times = 0; times < 100; times++) {
-      assert.match(watched.texts.join(), /^node-1 \(node:1\): heard, but does not answer/);
+      assert.match(
+        watched.texts.join(),
+        /^node-1 \(node:1\): its traffic arrives, but it does not/,
+      );
       assert.deepEqual(watched.pass(3_000), []);
     }
     cluster.linked = allWays;
