@@ -1,4 +1,4 @@
-# Alarms for Prometheus. How to use them: OPERATION.md beside this file, which also lists the codes.
+# Alert rules for Prometheus. Setup: manual/operating.md. Codes: manual/reference/warnings.md.
 groups:
   - name: sessioncast
     rules:
@@ -8,15 +8,15 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "No sidecar answers on {{ $labels.instance }}, so its app has no sessions"
-          description: "Run sessioncast doctor there: it says what keeps the sidecar from running."
+          summary: "The sidecar on {{ $labels.instance }} is down, so its app has no sessions"
+          description: "Run sessioncast doctor there: it shows why the sidecar is not running."
       - alert: SessioncastExporterDown
         expr: up{job="sessioncast"} == 0
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "Nothing is known of the sidecar on {{ $labels.instance }}"
+          summary: "The sessioncast exporter on {{ $labels.instance }} is down"
           description: "Start sessioncast exporter there."
       - alert: SessioncastNotReady
         expr: sessioncast_ready == 0
@@ -24,14 +24,14 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The node on {{ $labels.instance }} does not get all sessions"
+          summary: "The node on {{ $labels.instance }} is not ready"
           description: "Run sessioncast doctor there. Do not restart other nodes until it is ready."
       - alert: SessioncastRestarts
         expr: resets(sessioncast_uptime_seconds[10m]) > 3
         labels:
           severity: critical
         annotations:
-          summary: "The sidecar on {{ $labels.instance }} starts again and again"
+          summary: "The sidecar on {{ $labels.instance }} keeps restarting"
           description: "Read its log: journalctl --unit sessioncast"
       - alert: SessioncastProblem
         expr: sessioncast_warning{severity="critical", code!~"[A-Z].*"} == 1
@@ -40,7 +40,7 @@ groups:
           severity: critical
         annotations:
           summary: "sessioncast on {{ $labels.instance }}: {{ $labels.code }}"
-          description: "Run sessioncast doctor there: it says what is wrong and what to do."
+          description: "Run sessioncast doctor there: it shows the cause and the fix."
       - alert: SessioncastWarning
         expr: sessioncast_warning{severity="warning"} == 1
         for: 15m
@@ -48,7 +48,7 @@ groups:
           severity: warning
         annotations:
           summary: "sessioncast on {{ $labels.instance }}: {{ $labels.code }}"
-          description: "Run sessioncast doctor there: it says what is wrong and what to do."
+          description: "Run sessioncast doctor there: it shows the cause and the fix."
       - alert: SessioncastLate
         expr: sessioncast_replication_lag_seconds > 5
         for: 5m

@@ -52,11 +52,11 @@ export async function main(argv: readonly string[]): Promise<void> {
 
 const columnsMax = 100;
 
-/** Adds to `commands` what is known of each. */
-function createParser(commands: CommandWords[]) {
+/** Returns the parser, and appends the definition of each command to `commands`. */
+export function createParser(commands: CommandWords[]) {
   const parser = yargs()
     .scriptName("sessioncast")
-    .usage("$0 <command>\n\nSession replication between app servers, without a server.")
+    .usage("$0 <command>\n\nReplicates sessions between app servers, with no central store.")
     .version(readVersion())
     .alias({ help: "h", version: "v" })
     .locale("en")

@@ -59,7 +59,7 @@ test("every limit is obeyed somewhere", () => {
 });
 
 test("every warning has a line in the manual", () => {
-  const path = "config/OPERATION.md";
+  const path = "config/manual/reference/warnings.md";
   none(warningsAreExplained({ path, text: readText(path) }, sources));
 });
 

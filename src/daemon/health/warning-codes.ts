@@ -77,7 +77,8 @@ export type WarningCode = (typeof critical)[number] | (typeof lesser)[number];
 
 export type Severity = "critical" | "warning";
 
-const worstFirst: readonly WarningCode[] = [...critical, ...lesser];
+/** All codes, the worst first. */
+export const warningCodes: readonly WarningCode[] = [...critical, ...lesser];
 const critics: ReadonlySet<string> = new Set(critical);
 
 /** `code` may also be an upper-case error code, which is critical because no sidecar answers. */
@@ -90,5 +91,5 @@ export function compareWarnings(
   left: { readonly code: WarningCode },
   right: { readonly code: WarningCode },
 ): number {
-  return worstFirst.indexOf(left.code) - worstFirst.indexOf(right.code);
+  return warningCodes.indexOf(left.code) - warningCodes.indexOf(right.code);
 }

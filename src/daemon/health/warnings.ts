@@ -35,7 +35,8 @@ interface Known {
  * warning does not fill the log.
  *
  * To add one: its code in `warning-codes.ts`, then
- * `warnings.watch(() => (isWrong ? [{ code, text }] : []))`, and a line in config/OPERATION.md.
+ * `warnings.watch(() => (isWrong ? [{ code, text }] : []))`, and a row in
+ * config/manual/reference/warnings.md.
  */
 export class Warnings {
   readonly #log: Log;

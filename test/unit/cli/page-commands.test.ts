@@ -7,7 +7,9 @@ import { fileURLToPath } from "node:url";
 import { runCommand } from "../../support/command-line.ts";
 
 const root = fileURLToPath(new URL("../../../../", import.meta.url));
-const manual = readdirSync(join(root, "config")).filter((name) => name.endsWith(".md"));
+const manual = readdirSync(join(root, "config"), { recursive: true, encoding: "utf8" }).filter(
+  (name) => name.endsWith(".md"),
+);
 const pages = [
   "README.md",
   "README.zh-CN.md",
@@ -18,13 +20,15 @@ const pages = [
 /** `sessioncast` and its words, from blocks for a shell and from code within sentences. */
 function commandsOf(page: string): string[][] {
   const text = readFileSync(join(root, page), "utf8");
-  const code = [...text.matchAll(/```sh\n(.*?)```|`([^`\n]+)`/gs)].map(
+  const code = [...text.matchAll(/```(?:sh|console)\n(.*?)```|`([^`\n]+)`/gs)].map(
     (found) => found[1] ?? found[2],
   );
   const lines = code.flatMap((each = "") => each.split(/\n|&&|[;&](?=\s)/));
   return lines.flatMap((line) => {
     const [, words] =
-      /^(?:npx |docker exec \S+ )?sessioncast ([a-z].*?)(?:\s#.*| -- .*)?$/.exec(line.trim()) ?? [];
+      /^(?:\$ )?(?:npx |docker exec \S+ )?sessioncast ([a-z].*?)(?:\s#.*| -- .*)?$/.exec(
+        line.trim(),
+      ) ?? [];
     return words === undefined ? [] : [words.trim().split(/\s+/)];
   });
 }

@@ -23,7 +23,7 @@ describe("defaults", () => {
   });
 
   test("the page of keys has a row with the default of each key, and no other row", () => {
-    const page = readFileSync(new URL("README.md", shipped), "utf8");
+    const page = readFileSync(new URL("manual/reference/configuration.md", shipped), "utf8");
     const rows = [...page.matchAll(/^\| `([^`]+)` *\|[^|]*\| ([^|]*?) *\|/gm)];
     assert.deepEqual(
       rows.map(([, key]) => key),
