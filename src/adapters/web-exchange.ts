@@ -71,11 +71,12 @@ export function exchangeOf(from: SessionSource, to?: ResponseHeaders | NodeRespo
   const given = Object(from);
   if (isWebRequest(given.req) && given.res?.headers) return ofRequest(given.req, given.res.headers);
   if (given.node?.req) return ofRequest(given.node.req, given.node.res);
+  // This check comes first, since the request of proxy.js throws when its `request` is read.
+  if (given.headers && typeof given.headers === "object") return ofRequest(given, to);
   if (isWebRequest(given.request) && typeof given.cookies?.set === "function") {
     const { read, isPlainHttp } = ofRequest(given.request, undefined);
     return { ...ofCookies(given.cookies), read, ...(isPlainHttp && { isPlainHttp }) };
   }
-  if (given.headers && typeof given.headers === "object") return ofRequest(given, to);
   if (typeof given.get === "function") return ofCookies(given);
   const meant =
     "a request, an event, or the cookies of a framework, such as await cookies() in Next.js";
@@ -90,7 +91,8 @@ function ofCookies(cookies: Cookies): Exchange {
   return {
     read: (name) => [cookies.get(name)].map((one) => (typeof one === "object" ? one?.value : one)),
     write: (name, value, attributes) => cookies.set(name, value, attributes),
-    isNextAction: "getAll" in cookies && Symbol.iterator in cookies,
+    // Of the frameworks, only Next.js has both methods.
+    isNextAction: "getAll" in cookies && "has" in cookies,
   };
 }
 
