@@ -18,20 +18,21 @@ const idleMs = 600_000;
 const joinMs = 15_000;
 const replicateMs = 5_000;
 const stopMs = 5_000;
+const users = Array.from({ length: 100 }, (_, at) => `user-${at}`);
 const sessionsWhileAway = 200;
 
 /** In order; each builds on those before it. The writer is node a. */
 export const demoSteps: readonly DemoStep[] = [
-  { name: "start three sidecars", run: startAll },
-  { name: "write a session through a", run: writeThroughFirst },
-  { name: "read it through c", run: readThroughLast },
-  { name: "write two attributes at once, through b and c", run: writeConcurrently },
-  { name: "kill the writer a with SIGKILL", run: killWriter },
-  { name: "the session is still there", run: readFromSurvivors },
-  { name: "write on without a", run: writeWithoutFirst },
+  { name: "start sidecars a, b and c", run: startAll },
+  { name: `log in ${users.length} users on a`, run: logInOnFirst },
+  { name: "write on a, read on c", run: readThroughLast },
+  { name: "write on b and c at once", run: writeConcurrently },
+  { name: "kill a with SIGKILL", run: killWriter },
+  { name: "nobody is logged out", run: readFromSurvivors },
+  { name: "go on without a", run: writeWithoutFirst },
   { name: "restart a", run: restartWriter },
-  { name: "read through a what was written while it was away", run: readThroughRestarted },
-  { name: "stop all three with SIGTERM", run: stopAll },
+  { name: "read on a what it has missed", run: readThroughRestarted },
+  { name: "stop all with SIGTERM", run: stopAll },
 ];
 
 async function startAll(cluster: DemoCluster): Promise<StepResult> {
@@ -41,15 +42,16 @@ async function startAll(cluster: DemoCluster): Promise<StepResult> {
     what: "not every node was ready with two peers",
     holds: (all) => all.every(({ state, peers }) => state === "ready" && livePeers(peers) === 2),
   });
-  const processes = cluster.nodes.map(({ name, pid }) => `${name} is process ${pid}`).join(", ");
-  return { detail: `${processes}; each sees the two others` };
+  return { detail: "each sees the other two" };
 }
 
-async function writeThroughFirst({ nodes: [a] }: DemoCluster): Promise<StepResult> {
+async function logInOnFirst({ nodes: [a] }: DemoCluster): Promise<StepResult> {
   const client = await a.client();
   const startedAtMs = performance.now();
-  await client.create(sessionId, { user: "ada", items: ["tea"], visits: 1 }, { idleMs });
-  return { detail: "user=ada visits=1", tookMs: performance.now() - startedAtMs };
+  const options = { idleMs, ack: "all" } as const;
+  await client.create(sessionId, { user: "ada", items: ["tea"], visits: 1 }, options);
+  await Promise.all(users.map((user) => client.create(`demo-${user}`, { user }, options)));
+  return { detail: "b and c have confirmed", tookMs: performance.now() - startedAtMs };
 }
 
 async function readThroughLast(
@@ -64,7 +66,7 @@ async function readThroughLast(
   expect(applied, "a has lost it");
   await untilAttribute({ node: c, name: "visits", value: 2, signal });
   const tookMs = performance.now() - startedAtMs;
-  return { detail: "visits=2 was written through a and read through c", tookMs };
+  return { detail: "visits=2", tookMs };
 }
 
 async function writeConcurrently(
@@ -90,7 +92,7 @@ async function writeConcurrently(
 async function killWriter({ nodes: [a] }: DemoCluster): Promise<StepResult> {
   const ending = await a.stop("SIGKILL", stopMs);
   expect(ending === "SIGKILL", `it ended with ${ending}`);
-  return { detail: "it could say no goodbye" };
+  return { detail: "its memory is gone" };
 }
 
 async function readFromSurvivors({ nodes: [, b, c] }: DemoCluster): Promise<StepResult> {
@@ -98,9 +100,14 @@ async function readFromSurvivors({ nodes: [, b, c] }: DemoCluster): Promise<Step
   for (const node of [b, c]) {
     const { user, visits, colour, size } = await attributesOn(node);
     const isWhole = user === "ada" && visits === 2 && colour === "blue" && size === 42;
-    expect(isWhole, `node ${node.name} does not hold it whole`);
+    expect(isWhole, `node ${node.name} has lost part of a session`);
+    const client = await node.client();
+    const sessions = await Promise.all(users.map((each) => client.get(`demo-${each}`)));
+    const kept = sessions.filter((session, at) => session?.attributes.user === users[at]).length;
+    expect(kept === users.length, `node ${node.name} has only ${kept} users`);
   }
-  return { detail: "whole, on b and on c", tookMs: performance.now() - startedAtMs };
+  const detail = `b and c each have all ${users.length} users`;
+  return { detail, tookMs: performance.now() - startedAtMs };
 }
 
 async function writeWithoutFirst({ nodes: [, b, c] }: DemoCluster): Promise<StepResult> {
@@ -115,20 +122,19 @@ async function writeWithoutFirst({ nodes: [, b, c] }: DemoCluster): Promise<Step
 async function restartWriter(cluster: DemoCluster): Promise<StepResult> {
   const [a] = cluster.nodes;
   a.start();
-  const held = sessionsWhileAway + 1;
-  let digest = "";
+  const held = users.length + sessionsWhileAway + 1;
   await cluster.untilAll({
     deadlineMs: joinMs,
     what: `not every node was ready with ${held} sessions and one digest`,
     holds: (all) => {
-      digest = all[0]?.digest ?? "";
+      const digest = all[0]?.digest;
       return all.every(
         (stats) =>
           stats.state === "ready" && stats.digest === digest && stats.sessions.count === held,
       );
     },
   });
-  return { detail: `process ${a.pid}; ${held} sessions and digest ${digest} on all three` };
+  return { detail: `all three have the same ${held} sessions` };
 }
 
 async function readThroughRestarted({ nodes: [a] }: DemoCluster): Promise<StepResult> {
@@ -144,7 +150,7 @@ async function stopAll(cluster: DemoCluster): Promise<StepResult> {
     endings.every((ending) => ending === 0),
     `exit codes ${endings.join(", ")}`,
   );
-  return { detail: "all left the cluster and exited with 0" };
+  return { detail: "all exited with 0" };
 }
 
 async function attributesOn(node: DemoNode): Promise<Readonly<Record<string, unknown>>> {

@@ -38,7 +38,7 @@ async function runSteps(cluster: DemoCluster, signal: AbortSignal): Promise<void
     await runStep({ step, number: index + 1, cluster, signal });
   }
   print(
-    `all ${demoSteps.length} steps held, in ${formatDuration(performance.now() - startedAtMs)}`,
+    `all ${demoSteps.length} steps passed in ${formatDuration(performance.now() - startedAtMs)}`,
   );
 }
 
@@ -65,7 +65,7 @@ async function runStep(run: {
     }
     throw new OperatorError(
       "E_DEMO_STEP",
-      `step ${run.number} of the demo, "${step.name}", did not hold: ${messageOf(error)}`,
+      `step ${run.number} of the demo, "${step.name}", failed: ${messageOf(error)}`,
       "See what the sidecars wrote above; an interface without multicast is the usual cause",
       { cause: error },
     );
