@@ -124,7 +124,7 @@ async function cpu(size: number, options: EverydayOptions, closers: Closers, pri
     }
   }
   const of = (name: string) => costs[name] ?? [];
-  print(`${size} nodes, µs of CPU for a page`);
+  print(`${size} nodes, µs of CPU for a request`);
   for (const name of ["bare read", "bare save"]) print(`  ${name}: ${withSpread(of(name))}`);
   for (const [kind] of kinds) {
     const unit = kind === "read" || kind === "idle" ? "bare read" : "bare save";
@@ -135,12 +135,15 @@ async function cpu(size: number, options: EverydayOptions, closers: Closers, pri
   return { nodes: size, micros: costs };
 }
 
-/** The app and its sidecar are on one host. All other nodes and Redis are 1 ms away from it. */
-async function latency(size: number, options: EverydayOptions, closers: Closers, print: Print) {
+/** The app and its sidecar are on one host. All other nodes and Redis are `delayMs` away from it. */
+async function latency(
+  delayMs: number,
+  ...[size, options, closers, print]: Parameters<typeof cpu>
+) {
   const lab = new NetworkLab(size);
   closers.push(() => lab.remove());
   const [near, far] = lab.hosts as [LabHost, LabHost];
-  await lab.delay(near, 1);
+  if (delayMs > 0) await lab.delay(near, delayMs);
   const site = await startSite(size, options, { hosts: lab.hosts });
   closers.push(() => site.close());
   const server = await RedisProcess.start({ port, hosts: { own: far, master: far } });
@@ -150,20 +153,21 @@ async function latency(size: number, options: EverydayOptions, closers: Closers,
   const [program = "", ...argv] = [...near.prefix, process.execPath, pathOf("everyday-pages")];
   const { stdout } = await promisify(execFile)(program, [...argv, JSON.stringify(timing)]);
   const medians: Record<string, number[]> = JSON.parse(stdout);
-  print(`${size} nodes, ms for a page between zones, ours : Redis`);
+  print(`${size} nodes, ${delayMs} ms each way; ms for a request, ours : Redis`);
   for (const [kind, ms] of Object.entries(medians)) {
-    print(`  ${kind}: ${ms.map((each) => each.toFixed(1)).join(" : ")}`);
+    print(`  ${kind}: ${ms.map((each) => each.toFixed(2)).join(" : ")}`);
   }
-  return { nodes: size, ms: medians };
+  return { nodes: size, delayMs, ms: medians };
 }
 
 /** What a page costs at the rate of a real site, at which no batch hides a wake-up. */
 export async function benchEveryday(options: EverydayOptions, print: Print): Promise<unknown[]> {
   const lack = withoutDelay();
   if (lack) print(`no latencies: ${lack}`);
+  const latencies = lack || options.isBacked ? [] : [1, 0].map((ms) => latency.bind(null, ms));
   const results = [];
   for (const size of options.nodes) {
-    for (const measure of lack || options.isBacked ? [cpu] : [cpu, latency]) {
+    for (const measure of [cpu, ...latencies]) {
       const closers: Closers = [];
       try {
         results.push(await measure(size, options, closers, print));
