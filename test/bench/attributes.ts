@@ -26,8 +26,11 @@ const shapes = [
 ] as const;
 
 /**
- * The processor time of two sealed nodes for changing one attribute of about 100 bytes, in small and
- * in large sessions. It stands in the middle, and each update changes its size.
+ * The processor time of two sealed nodes for changing one attribute of about 100 bytes, in small
+ * and in large sessions. It stands in the middle, and each update changes its size.
+ *
+ * Other values of 384 bytes or more are neither read nor moved, but each name and stamp is passed
+ * over. So the cost grows with the number of attributes, and hardly with their size.
  */
 export async function benchAttributes(
   options: AttributesOptions,

@@ -97,7 +97,12 @@ async function check(client: Client, index: number): Promise<void> {
   if (session?.attributes.index !== index) throw new Error(`session ${index} is lost`);
 }
 
-/** Far more sessions than three sidecars have room for, beside three that hold only those in use. */
+/**
+ * Far more sessions than three sidecars have room for, beside three that hold only those in use.
+ *
+ * To open, merge and seal a record, bridge and engine need about as much CPU as the three sidecars
+ * need for a write. A miss passes between processes six times, and a GET of Redis twice.
+ */
 export async function benchBacking(options: BackingOptions, print: Print): Promise<unknown[]> {
   const reason = withoutRedis();
   if (reason) {

@@ -55,6 +55,10 @@ const crowd = (commands: Buffer[]): Shape => ({ commands, connections: inFlight,
 /**
  * What it costs that sealed nodes are one store, through the Redis socket: beside a Redis that
  * waits for as many replicas, and beside nodes whose writes do not wait.
+ *
+ * All nodes share the cores, so larger clusters mostly show the wait for those. A client that waits
+ * for its batch lets the writer and its peer work in turns, where unconfirmed writes keep both
+ * busy.
  */
 export async function benchConsistency(
   options: ConsistencyOptions,

@@ -32,7 +32,13 @@ export interface DiskResult {
 const value = "v".repeat(200);
 const lifetime = { idleMs: 86_400_000 };
 
-/** What it costs to keep sessions of 200 bytes on disk, and what it brings after a restart. */
+/**
+ * What it costs to keep sessions of 200 bytes on disk, and what it brings after a restart.
+ *
+ * Most of a restart goes into ordering ids, merging and writing records, and little into
+ * decrypting. A save goes to the journal whole, even if it is a small difference on the network, so
+ * that a damaged block costs only itself.
+ */
 export async function benchDisk(
   options: DiskOptions,
   print: (line: string) => void,

@@ -45,6 +45,9 @@ class Stopwatch {
  * are read at random, and a tenth more that were made for two seconds end. The same keys and values
  * go into a Redis. What both take before the first tenth is there does not count, since it is much
  * the same for any number of sessions.
+ *
+ * The process may keep more after many sessions have ended at once, since the allocator does not
+ * return all of their memory.
  */
 export async function benchMemory(
   { sessions }: MemoryOptions,

@@ -28,6 +28,9 @@ type Ask = () => Promise<number> | number;
 /**
  * The socket for clients of Redis beside a real Redis: the same clients, sessions and commands, in
  * turns. Nothing is written to disk, and no peer takes what is written.
+ *
+ * Writes are slower than those of this Redis because a sidecar replicates them. It sends also while
+ * it knows no peer, since peers confirm a write by the number of its datagram.
  */
 export async function benchRedis(
   options: RedisOptions,

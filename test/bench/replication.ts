@@ -33,8 +33,12 @@ export type Run = BareRun;
  * Sealed sidecars on loopback, one process that writes (see patch-load.ts). Each update sets one
  * 100-byte attribute of one of 200 000 sessions through the first node; a run ends when every node
  * has applied every update. The sessions take turns, so that no update overtakes another of its
- * session and is conflated with it, also where the writer is faster than the receivers.
- * Runs take turns with those of a bare pipeline: the machine is not the same from minute to minute.
+ * session and is conflated with it, also where the writer is faster than the receivers. Runs take
+ * turns with those of a bare pipeline: the machine is not the same from minute to minute.
+ *
+ * No single step limits an update: merging and packing are the smaller part, and the rest is
+ * sockets, the local protocol and the event loop. Loopback passes datagrams of 8192 bytes, as jumbo
+ * frames do. With the usual 1372 bytes a receiver needs about a third more time for each update.
  */
 export async function benchReplication(
   options: ReplicationOptions,

@@ -13,7 +13,12 @@ export interface SealingResult {
   readonly plainReceiverCpuMicrosPerUpdate: number;
 }
 
-/** The load of `replication` on a cluster with keys and on one without, in turns. */
+/**
+ * The load of `replication` on a cluster with keys and on one without, in turns.
+ *
+ * Node needs a new cipher and five calls for each datagram, which is nearly all the cost of
+ * sealing. ChaCha20-Poly1305 is no faster.
+ */
 export async function benchSealing(
   options: { readonly repeats: number; readonly updates: number },
   print: (line: string) => void,
