@@ -1,17 +1,24 @@
-/** The prefixes that our stores put before ids by default. */
-const storePrefixes = ["", "unstorage:", "better-auth:"];
+/** The prefixes that our stores, connect-redis and PHP put before ids by default. */
+const storePrefixes = ["", "unstorage:", "better-auth:", "sess:", "PHPREDIS_SESSION:"];
+/** The indexed repository keeps a session's hash after its end, so its key `expires` comes first. */
+const springPrefixes = ["spring:session:sessions:expires:", "spring:session:sessions:"];
 
 /**
- * The ids that a text may stand for, the likeliest first. It is an id, or the cookie of one of our
- * stores, with or without its name. `prefix`: the option of the app's store.
+ * The ids that a text may stand for, the likeliest first. It is an id, or a session cookie with or
+ * without its name. `prefix` is the one that the app's store puts before its ids.
  */
 export function idsOfCookie(typed: string, prefix: string | undefined): string[] {
   const values = [typed, typed.replace(/^[\w.-]+=(?=[^=])/, "")].map(decoded);
+  // Spring Session sends a UUID in base64.
+  const ofSpring = values.map(fromBase64).find((id) => /^[\da-f-]{36}$/.test(id));
+  if (ofSpring !== undefined) {
+    return (prefix === undefined ? springPrefixes : [prefix]).map((each) => each + ofSpring);
+  }
   const ids = values.flatMap((value) => {
     // Express marks a signed id with `s:`. All stores put the signature behind a dot.
     const unsigned = /^(?:s:)?(.+)\.[^.]{20,}$/.exec(value)?.[1] ?? /^s:(.+)\./.exec(value)?.[1];
     // React Router stores JSON in base64.
-    const ofRouter = /^"(\w+)"$/.exec(Buffer.from(unsigned ?? value, "base64").toString())?.[1];
+    const ofRouter = /^"(\w+)"$/.exec(fromBase64(unsigned ?? value))?.[1];
     return [ofRouter ?? [], unsigned ?? [], value].flat();
   });
   const prefixes = prefix === undefined ? storePrefixes : [prefix];
@@ -20,6 +27,10 @@ export function idsOfCookie(typed: string, prefix: string | undefined): string[]
 }
 
 const idBytesMax = 255;
+
+function fromBase64(text: string): string {
+  return Buffer.from(text, "base64").toString();
+}
 
 function decoded(text: string): string {
   try {

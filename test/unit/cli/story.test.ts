@@ -66,6 +66,17 @@ test("the cookie of an Express app leads to its session", () => {
   for (const id of ["abc", "s-1.x", "shop:s:1.2"]) assert.equal(idOfCookie(id), id);
 });
 
+test("the cookies of Spring, PHP and connect-redis lead to their Redis keys", () => {
+  const id = "1f0e4c7a-9b1d-4c55-8a77-2d3e4f5a6b7c";
+  assert.deepEqual(idsOfCookie(`SESSION=${btoa(id)}`, undefined), [
+    `spring:session:sessions:expires:${id}`,
+    `spring:session:sessions:${id}`,
+  ]);
+  assert.deepEqual(idsOfCookie(btoa(id), "shop:sessions:"), [`shop:sessions:${id}`]);
+  assert(idsOfCookie("PHPSESSID=abc", undefined).includes("PHPREDIS_SESSION:abc"));
+  assert(idsOfCookie("s%3Aabc.c2ln", undefined).includes("sess:abc"));
+});
+
 test("the command asks the sidecar", async (t) => {
   const { path, service } = await serveFake(t);
   service.story = { state: "expired", ended: { atMs: hourAgo } };
