@@ -64,7 +64,7 @@ test("new sidecars answer for all that earlier ones have stored", { skip }, asyn
   );
   await assert.rejects(
     patiently(() => client.create("user-6", {}, { atomic: true })),
-    /alive/,
+    /already exists/,
   );
   const ended = await client.destroyAll({ owner: "owner-1", except: "user-1", ack: "all" });
   assert.deepEqual([ended.count, ended.complete], [149, true]);

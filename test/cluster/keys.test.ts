@@ -218,7 +218,7 @@ test("a reload of a broken file keeps the old keys and says so", async (t) => {
   const at = ["--socket", one.socket];
   const refused = await runCommand(["keys", "reload", ...at]);
   assert.equal(refused.code, 1);
-  assert.match(refused.stderr, /line 6 of the key file .*\(SESSIONCAST_KEYS\)\n$/);
+  assert.match(refused.stderr, /line 7 of the key file .*\(SESSIONCAST_KEYS\)\n$/);
   one.signal("SIGHUP");
   await eventually(() => one.log.split("keys_not_reloaded").length === 3, "both are logged");
   for (const words of [refused.stderr, one.log]) assert.ok(!words.includes(secret.slice(0, 12)));

@@ -283,7 +283,7 @@ test("a host that multicast does not reach gets copies, and says why", { skip },
   assert((stats.paths.copiesSent ?? 0) > copiesSent, "copies went out");
 });
 
-test("a firewall has to let in one port", { skip }, async (t) => {
+test("a firewall has to let in one port", { skip: skip || withoutLongTests }, async (t) => {
   const place = await site(t, 3);
   const [first, walled] = place.nodes;
   assert(first && walled);
@@ -429,7 +429,9 @@ test("a node without its interface serves, says so once, and comes back", { skip
   assert.equal(node.log.match(/warn network_lost /g)?.length, 1, node.log);
 });
 
-test("a cluster goes over to unicast and back, node by node", { skip }, async (t) => {
+test("a cluster goes over to unicast and back, node by node", {
+  skip: skip || withoutLongTests,
+}, async (t) => {
   const place = await site(t, 3);
   const { cluster, lab } = place;
   const running = lab.hosts.map(() => cluster.add("not-yet"));

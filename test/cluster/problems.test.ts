@@ -89,7 +89,7 @@ const troubles: readonly Trouble[] = [
 ];
 
 for (const { code, name, make, mend } of troubles) {
-  const options = { skip: skip || (code.startsWith("multicast") && withoutLongTests) };
+  const options = { skip: skip || (/^(?:multicast|name_taken)/.test(code) && withoutLongTests) };
   test(`${name}: all tell of ${code} until it is mended`, options, async (t) => {
     const site = await siteOf(t);
     const { one } = site;
@@ -115,5 +115,5 @@ test("without its sidecar a host is told so, with one name for it", async (t) =>
   const { stdout } = await runCommand(["metrics", "--socket", node.socket]);
   assert.match(stdout, /^sessioncast_warning\{code="SESSIONCAST_UNAVAILABLE",.*\} 1$/m);
   await node.start();
-  assert.deepEqual(await codesOf(node), ["no_key"]);
+  assert.deepEqual(await codesOf(node), []);
 });

@@ -123,7 +123,7 @@ async function writeBesideDead(site: RedisSite, stalls: StallWatch): Promise<voi
     right.every((most, index) => Number(counts[index]) <= most);
   await expectInReach(stalls, count, right, isLess);
   const { stdout } = await runCommand(["doctor", "--socket", survivor.socket]);
-  assert.match(stdout, /answered 2 of 2 writes unconfirmed/);
+  assert.match(stdout, /2 of 2 writes returned before every peer had confirmed/);
 }
 
 test("a dead peer delays writes once, and doctor shows them as unconfirmed", (context) =>

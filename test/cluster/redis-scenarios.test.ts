@@ -256,7 +256,10 @@ test("any bytes come back as they were, and one byte too many changes nothing", 
     const isSame = (await site.settled("GET", key)).map((found) => found === value);
     assert.deepEqual(isSame, [true, true], `${value.length} bytes`);
   }
-  assert.match(String(await one.ask("SET", key, `${largest}x`, "EX", "1800")), /^-ERR .* at most$/);
+  assert.match(
+    String(await one.ask("SET", key, `${largest}x`, "EX", "1800")),
+    /^-ERR .* exceeds the limit of \d+ bytes$/,
+  );
   const isKept = (await site.settled("GET", key)).map((found) => found === largest);
   assert.deepEqual(isKept, [true, true]);
 });

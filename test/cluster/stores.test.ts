@@ -191,7 +191,9 @@ for (const framework of frameworks) {
     const visits = 300;
     for (let count = 0; count < visits; count += 1) await visit(one, "/show", jar);
     const { local } = await one.sidecar.stats();
-    const touches = Number(local.requests) - Number(before.local.requests) - visits - 1;
+    // A response that renews the cookie reads again, to see that no login has replaced the id.
+    const reads = 2 * visits;
+    const touches = Number(local.requests) - Number(before.local.requests) - reads - 1;
     const windows = (windowMs: number) => 1 + Math.floor((performance.now() - startMs) / windowMs);
     assert(touches >= 0 && touches <= windows(adapterWindowMs), `${touches} touches`);
     const [{ id = "" } = {}] = (await client.list()).sessions;

@@ -7,12 +7,15 @@ import { after, before, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { type Client, createClient } from "../../src/client/connect.ts";
 import { readVersion } from "../../src/daemon/version.ts";
+import { backedSite, patiently } from "../support/backed-site.ts";
 import { DiskSite } from "../support/disk-site.ts";
+import { startRedis } from "../support/engine-server.ts";
 import { freeUdpPort } from "../support/free-port.ts";
 import { expectInReach, isRefusal, judgeRounds, refusedOr } from "../support/judged-rounds.ts";
 import { withoutLongTests } from "../support/long-tests.ts";
 import { buildRelease, withoutCommit } from "../support/old-release.ts";
 import { RedisClient } from "../support/redis-client.ts";
+import { withoutRedis } from "../support/redis-process.ts";
 import type { RedisReply } from "../support/redis-replies.ts";
 import { RedisSite } from "../support/redis-site.ts";
 import { binPath, eventually, type SidecarProcess } from "../support/sidecar-process.ts";
@@ -296,6 +299,27 @@ test("keys of Redis in the directories of 0.1.0 are found through their database
   await restart(binPath);
   await assertStored(b, "old", "new");
   assert.equal(await ask(b, 1, "DBSIZE"), ":0");
+});
+
+test("a backing store opens whole after an upgrade, and after its rollback", {
+  skip: skip || withoutRedis() || withoutLongTests,
+}, async (context) => {
+  const site = await backedSite(context, (await startRedis(context)).url);
+  const expected = new Map<string, object | undefined>();
+  for (const [turn, bin] of [previousBin, binPath, previousBin, binPath].entries()) {
+    const client = await (await Object.assign(site.add(), { bin }).start()).client();
+    for (const [id, attributes] of expected) {
+      assert.deepEqual((await patiently(() => client.get(id)))?.attributes, attributes, id);
+    }
+    for (let user = 0; user < 50; user++) {
+      const id = `${turn}-${user}`;
+      await patiently(() => client.create(id, { user }));
+      if (user % 5 === 0) await client.destroy(id);
+      expected.set(id, user % 5 === 0 ? undefined : { user });
+    }
+    await site.stored();
+    await site.killAll();
+  }
 });
 
 test("a node says that a peer of 0.1.0 has to be updated", { skip }, async (context) => {

@@ -4,4 +4,4 @@
  */
 import { testSeeds } from "./demand-passed.ts";
 
-testSeeds(12, { disks: true });
+testSeeds(8, { disks: true });

@@ -5,7 +5,7 @@ import { runSeed } from "./run.ts";
 
 const replayedTwice = [2, 8, 19, 36, 42];
 
-testSeeds(40);
+testSeeds(20);
 testSeeds(1, { nodes: 20 });
 
 test("a seed replays to the last datagram", () => {

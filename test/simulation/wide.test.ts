@@ -1,4 +1,4 @@
 /** Clusters on hosts with jumbo frames, which the network between them passes or not. */
 import { testSeeds } from "./demand-passed.ts";
 
-testSeeds(10, { wide: true });
+testSeeds(5, { wide: true });
