@@ -1,4 +1,4 @@
-/** The archive of `npm run bundle`, unpacked outside the checkout and run with an empty PATH. */
+/** The archive of `npm run bundle`, unpacked outside the checkout and run offline with an empty PATH. */
 import { strict as assert } from "node:assert";
 import { execFile } from "node:child_process";
 import {
@@ -20,6 +20,7 @@ import { Redis } from "ioredis";
 import { backedSite } from "../support/backed-site.ts";
 import { freeTcpPort, freeUdpPort } from "../support/free-port.ts";
 import { withoutLongTests } from "../support/long-tests.ts";
+import { type LabHost, NetworkLab, withoutLab } from "../support/network-lab.ts";
 import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
 import { eventually } from "../support/sidecar-process.ts";
 import { settingOf, settingsOf } from "../support/unit-file.ts";
@@ -52,22 +53,37 @@ async function install(): Promise<void> {
   symlinkSync("../link", command);
 }
 
+/** Returns a host that has only loopback, or undefined if this machine cannot make one. */
+function offlineHost(t: TestContext): LabHost | undefined {
+  const reason = withoutLab();
+  if (reason) return void t.diagnostic(`the nodes keep this machine's network: ${reason}`);
+  const lab = new NetworkLab(0);
+  t.after(() => lab.remove());
+  const offline = lab.addHost();
+  lab.unplug(offline);
+  return { ...offline, address: "127.0.0.1" };
+}
+
 async function runTwoNodes(t: TestContext): Promise<void> {
+  const offline = offlineHost(t);
   const port = await freeTcpPort();
-  const store = await RedisProcess.start({ port });
+  const store = await RedisProcess.start({
+    port,
+    ...(offline && { hosts: { own: offline, master: offline } }),
+  });
   t.after(() => store.close());
   const { cluster, keys, reaches, stored } = await backedSite(t, "");
   const start = async (id: string) => {
     const path = join(cluster.directory, `${id}.redis`);
     const environment = {
       ...keys.environment(id),
-      PATH: "",
       SESSIONCAST_BACKING_URL: `redis://127.0.0.1:${port}`,
       SESSIONCAST_GOSSIP_HANDOVER_MS: "0",
       SESSIONCAST_LOCAL_REDIS_SOCKET: path,
     };
     // The shell ignores the further arguments, which name the checkout's program.
-    const node = cluster.add(id, environment, ["/bin/sh", "-c", 'exec "$0" start', command]);
+    const launch = ["/bin/sh", "-c", 'PATH= exec "$0" start', command];
+    const node = cluster.add(id, environment, [...(offline?.prefix ?? []), ...launch]);
     await reaches(await node.start());
     const redis = new Redis({ path, retryStrategy: () => null });
     t.after(() => redis.disconnect());
