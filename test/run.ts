@@ -1,7 +1,7 @@
 /**
- * Runs the compiled tests of some rooms: `node dist/test/run.js [room...] [--grep pattern]`.
- * Without a room it runs those that answer soon, and with `all` every one; `all --rest` leaves out
- * what has just run without a room.
+ * Runs the compiled tests of some layers: `node dist/test/run.js [layer...] [--grep pattern]`.
+ * Without a layer it runs those that answer soon, and with `all` every one; `all --rest` leaves out
+ * what has just run without a layer.
  *
  * Not `node --test`: a folder as its argument works on Node 20 and fails on 22, a quoted glob the
  * other way round. And not one `run()` for all files: its time limit ends a file that hangs on Node
@@ -18,8 +18,8 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { bundleSidecar } from "./support/sidecar-bundle.ts";
 
-const quickRooms = ["tidy", "unit", "property", "conformance"];
-const slowRooms = ["fuzz", "simulation", "cluster", "load"];
+const quickLayers = ["tidy", "unit", "property", "conformance"];
+const slowLayers = ["fuzz", "simulation", "cluster", "load"];
 const compiledFolder = dirname(fileURLToPath(import.meta.url));
 const sourceFolder = join(compiledFolder, "..", "..", "test");
 /** So many files run at a time on two cores. Those of real clusters wait for half of their time. */
@@ -55,12 +55,12 @@ interface TestEvent {
 }
 
 /** A compiled test whose source is gone is a leftover of an earlier build and does not count. */
-function testFilesOf(room: string): string[] {
-  const folder = join(compiledFolder, room);
+function testFilesOf(layer: string): string[] {
+  const folder = join(compiledFolder, layer);
   if (!existsSync(folder)) return [];
   return readdirSync(folder, { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".test.js"))
-    .filter((name) => existsSync(join(sourceFolder, room, name.replace(/\.js$/, ".ts"))))
+    .filter((name) => existsSync(join(sourceFolder, layer, name.replace(/\.js$/, ".ts"))))
     .sort()
     .map((name) => join(folder, name));
 }
@@ -131,10 +131,10 @@ async function* eventsOfFiles(files: readonly string[], atOnce: number, grep: st
 }
 
 /** Real clusters run last and by themselves, because work beside them would starve their nodes. */
-async function* eventsOf(rooms: readonly string[], grep: string | undefined, tally: Tally) {
-  const isCluster = (room: string) => /^(?:cluster|load)/.test(room);
+async function* eventsOf(layers: readonly string[], grep: string | undefined, tally: Tally) {
+  const isCluster = (layer: string) => /^(?:cluster|load)/.test(layer);
   for (const kind of ["computing", "cluster"] as const) {
-    const some = rooms.filter((room) => isCluster(room) === (kind === "cluster"));
+    const some = layers.filter((layer) => isCluster(layer) === (kind === "cluster"));
     const files = some.flatMap(testFilesOf);
     if (kind === "cluster" && files.length > 0) process.env.SIDECAR_BUNDLE = await bundleSidecar();
     for await (const { file, event } of eventsOfFiles(files, concurrency[kind], grep)) {
@@ -153,11 +153,11 @@ async function main(): Promise<void> {
     allowPositionals: true,
     options: { grep: { type: "string" }, rest: { type: "boolean", default: false } },
   });
-  const all = values.rest ? slowRooms : [...quickRooms, ...slowRooms];
-  const asked = positionals.flatMap((room) => (room === "all" ? all : room));
-  const rooms = asked.length > 0 ? [...new Set(asked)] : quickRooms;
+  const all = values.rest ? slowLayers : [...quickLayers, ...slowLayers];
+  const asked = positionals.flatMap((layer) => (layer === "all" ? all : layer));
+  const layers = asked.length > 0 ? [...new Set(asked)] : quickLayers;
   const tally: Tally = { passed: 0, failed: 0, skipped: 0 };
-  const events = Readable.from(eventsOf(rooms, values.grep, tally));
+  const events = Readable.from(eventsOf(layers, values.grep, tally));
   for await (const text of events.compose(new spec())) process.stdout.write(text);
   const { passed, failed, skipped } = tally;
   // A run in which nothing was tried has shown nothing, so it does not count as a success.

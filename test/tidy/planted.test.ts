@@ -1,8 +1,8 @@
 /** A rule that cannot fail proves nothing: each meets a planted fault, and a look-alike of it. */
 import { equal } from "node:assert/strict";
 import { test } from "node:test";
-import { importCircles, roomDoors } from "./door-rules.ts";
-import { oneFileOwnsTheTimers, pureRoomsStayPure } from "./purity-rules.ts";
+import { importCircles, importsAreAllowed } from "./import-rules.ts";
+import { oneFileOwnsTheTimers, pureFoldersStayPure } from "./purity-rules.ts";
 import type { SourceRule } from "./rule.ts";
 import { assertionsTellNoState } from "./secret-rules.ts";
 import { propertiesAreSeeded } from "./seed-rules.ts";
@@ -22,8 +22,8 @@ function plant(name: string, rule: SourceRule, faults: readonly Plant[], fine: r
 }
 
 plant(
-  "a door that does not exist is noticed",
-  roomDoors,
+  "a forbidden import is noticed",
+  importsAreAllowed,
   [
     ["src/base/prng.ts", 'import { limits } from "../protocol/limits.ts";'],
     ["src/session/stamp.ts", 'import type { Frame } from "../protocol/frames.ts";'],
@@ -70,8 +70,8 @@ plant(
 );
 
 plant(
-  "a clock, chance or process in a pure room is noticed",
-  pureRoomsStayPure,
+  "a clock, chance or process in a pure folder is noticed",
+  pureFoldersStayPure,
   [
     ["src/core/replica.ts", "const at = Date.now();"],
     ["src/core/replica.ts", "const at = new Date();"],

@@ -30,8 +30,8 @@ export function report(violations: readonly Violation[]): string {
   return violations.map(({ path, line, fact }) => `${path}:${line} ${fact}`).join("\n");
 }
 
-/** `src/net/driver.ts` is in room `net`; undefined for what is not in a room of `src`. */
-export function roomOf(path: string): string | undefined {
-  const [top, room, ...rest] = path.split("/");
-  return top === "src" && rest.length > 0 ? room : undefined;
+/** `src/net/driver.ts` is in folder `net`; undefined for what is not in a folder of `src`. */
+export function folderOf(path: string): string | undefined {
+  const [top, folder, ...rest] = path.split("/");
+  return top === "src" && rest.length > 0 ? folder : undefined;
 }

@@ -1,4 +1,4 @@
-import { roomOf, type SourceRule, type Violation, violationsOf } from "./rule.ts";
+import { folderOf, type SourceRule, type Violation, violationsOf } from "./rule.ts";
 import { lineAt, scanSource } from "./source-text.ts";
 
 const assertions = "src/base/assert.ts";
@@ -10,7 +10,7 @@ const plainText = /^\s*" *"\s*$/;
 
 /** What fails is printed: an assertion that told of a session would give its secrets away. */
 export const assertionsTellNoState: SourceRule = (path, text) => {
-  if (roomOf(path) === undefined || path === assertions) return [];
+  if (folderOf(path) === undefined || path === assertions) return [];
   const { code } = scanSource(text);
   const violations: Violation[] = [];
   for (const match of code.matchAll(calls)) {

@@ -20,7 +20,7 @@ export const filesAreNamedAfterTheirContent: SourceRule = (path) => {
   return empty || !kebabCase.test(stem) ? [{ path, line: 1, fact }] : [];
 };
 
-/** A file that only passes on the exports of others hides which room is being entered. */
+/** A file that only passes on the exports of others hides which folder is really imported. */
 export const noBarrels: SourceRule = (path, text) => {
   if (!isScript(path)) return [];
   const { code } = scanSource(text);

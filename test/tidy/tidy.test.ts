@@ -2,9 +2,9 @@
 import { deepEqual, fail } from "node:assert/strict";
 import { test } from "node:test";
 import { limits } from "../../src/protocol/limits.ts";
-import { importCircles, roomDoors } from "./door-rules.ts";
+import { importCircles, importsAreAllowed } from "./import-rules.ts";
 import { linksLead } from "./link-rules.ts";
-import { oneFileOwnsTheTimers, pureRoomsStayPure } from "./purity-rules.ts";
+import { oneFileOwnsTheTimers, pureFoldersStayPure } from "./purity-rules.ts";
 import {
   changelogNamesVersion,
   deadLimits,
@@ -24,8 +24,8 @@ import { filesAreNamedAfterTheirContent, noBarrels, nothingLeftBehind } from "./
 import { exists, packedFiles, readText, repositoryFiles, sourceFiles } from "./tree.ts";
 
 const sourceRules: readonly (readonly [string, SourceRule])[] = [
-  ["a room imports only through its doors", roomDoors],
-  ["pure rooms know no clock, chance, process or promise", pureRoomsStayPure],
+  ["a folder imports only what the table allows", importsAreAllowed],
+  ["pure folders know no clock, chance, process or promise", pureFoldersStayPure],
   ["one file owns the timers of the network", oneFileOwnsTheTimers],
   ["assertions tell no state", assertionsTellNoState],
   ["property tests have a fixed seed", propertiesAreSeeded],

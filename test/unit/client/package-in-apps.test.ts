@@ -14,7 +14,7 @@ const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as
   readonly exports: Readonly<Record<string, string | { readonly default: string }>>;
 };
 /** All that is code: `sessioncast`, `sessioncast/express` and the others. */
-const doors = Object.entries(manifest.exports)
+const entryPoints = Object.entries(manifest.exports)
   .filter(([, target]) => typeof target === "object")
   .map(([name]) => `sessioncast${name.slice(1)}`);
 
@@ -28,7 +28,7 @@ function runNode(...words: readonly string[]) {
 
 describe("apps in either format", () => {
   test("a loader that knows only CommonJS, as that of Jest, can load all of it", () => {
-    const script = `for (const door of ${JSON.stringify(doors)}) require(door)`;
+    const script = `for (const entry of ${JSON.stringify(entryPoints)}) require(entry)`;
     const { status, stderr } = runNode("--no-experimental-require-module", "-e", script);
     deepEqual({ status, stderr }, { status: 0, stderr: "" });
   });
@@ -36,16 +36,16 @@ describe("apps in either format", () => {
   test("import and require give the same classes, so instanceof holds between them", () => {
     const script = `
       (async () => {
-        for (const door of ${JSON.stringify(doors)}) {
-          const [imported, required] = [await import(door), require(door)];
+        for (const entry of ${JSON.stringify(entryPoints)}) {
+          const [imported, required] = [await import(entry), require(entry)];
           const names = Object.keys(required);
-          console.log(door, names.length > 0 && names.every((n) => imported[n] === required[n]));
+          console.log(entry, names.length > 0 && names.every((n) => imported[n] === required[n]));
         }
       })();`;
     const { stdout } = runNode("-e", script);
     deepEqual(
       stdout.trim().split("\n"),
-      doors.map((door) => `${door} true`),
+      entryPoints.map((entry) => `${entry} true`),
     );
   });
 });
@@ -83,8 +83,8 @@ describe("where it cannot run, it says why and what to do", () => {
   });
 
   test("an app on an old Node", () => {
-    for (const door of doors) {
-      const { status, stderr } = runNode("--import", node18, "-e", `require("${door}")`);
+    for (const entry of entryPoints) {
+      const { status, stderr } = runNode("--import", node18, "-e", `require("${entry}")`);
       equal(status, 1);
       equal(stderr.split("\n").filter((line) => line.includes(fact)).length, 1, stderr);
       doesNotMatch(stderr, /^ +at /m);

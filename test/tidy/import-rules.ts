@@ -1,54 +1,58 @@
 import { builtinModules } from "node:module";
 import { posix } from "node:path";
-import { roomOf, type SourceRule, type Violation } from "./rule.ts";
+import { folderOf, type SourceRule, type Violation } from "./rule.ts";
 import { importsOf, lineAt } from "./source-text.ts";
 import type { SourceFile } from "./tree.ts";
 
-interface Door {
-  /** Rooms, or folders and files in them. */
-  readonly rooms: readonly string[];
+interface Allowed {
+  /** Folders, or folders and files in them. */
+  readonly folders: readonly string[];
   readonly packages: readonly string[];
   readonly builtins: readonly string[] | "any";
 }
 
-const pureRooms = ["base", "session", "protocol"];
+const pureFolders = ["base", "session", "protocol"];
 
-/** Which room may import from which, and from where outside. A room is always open to itself. */
-const doors: Readonly<Record<string, Door>> = {
-  base: { rooms: [], packages: [], builtins: [] },
-  session: { rooms: ["base"], packages: [], builtins: [] },
-  protocol: { rooms: ["base", "session"], packages: [], builtins: [] },
-  core: { rooms: pureRooms, packages: [], builtins: [] },
-  wire: { rooms: pureRooms, packages: [], builtins: ["node:crypto", "node:buffer", "node:zlib"] },
+/** What each folder of src may import, besides its own files. */
+const allowedImports: Readonly<Record<string, Allowed>> = {
+  base: { folders: [], packages: [], builtins: [] },
+  session: { folders: ["base"], packages: [], builtins: [] },
+  protocol: { folders: ["base", "session"], packages: [], builtins: [] },
+  core: { folders: pureFolders, packages: [], builtins: [] },
+  wire: {
+    folders: pureFolders,
+    packages: [],
+    builtins: ["node:crypto", "node:buffer", "node:zlib"],
+  },
   net: {
-    rooms: [...pureRooms, "core", "wire"],
+    folders: [...pureFolders, "core", "wire"],
     packages: [],
     builtins: ["node:dgram", "node:dns", "node:os", "node:fs"],
   },
-  disk: { rooms: [...pureRooms, "core", "wire"], packages: [], builtins: "any" },
-  files: { rooms: ["base"], packages: [], builtins: "any" },
-  local: { rooms: [...pureRooms, "core", "files"], packages: ["wasmoon"], builtins: "any" },
-  keys: { rooms: [...pureRooms, "wire", "files"], packages: [], builtins: "any" },
-  engine: { rooms: [], packages: ["ioredis"], builtins: ["node:tls"] },
+  disk: { folders: [...pureFolders, "core", "wire"], packages: [], builtins: "any" },
+  files: { folders: ["base"], packages: [], builtins: "any" },
+  local: { folders: [...pureFolders, "core", "files"], packages: ["wasmoon"], builtins: "any" },
+  keys: { folders: [...pureFolders, "wire", "files"], packages: [], builtins: "any" },
+  engine: { folders: [], packages: ["ioredis"], builtins: ["node:tls"] },
   backing: {
-    rooms: [...pureRooms, "core", "wire", "engine"],
+    folders: [...pureFolders, "core", "wire", "engine"],
     packages: ["ioredis"],
     builtins: "any",
   },
   configuration: {
-    rooms: [...pureRooms, "engine/engine-url.ts", "core", "net", "files", "keys"],
+    folders: [...pureFolders, "engine/engine-url.ts", "core", "net", "files", "keys"],
     packages: [],
     builtins: "any",
   },
   client: {
-    rooms: [...pureRooms, "files", "local/protocol", "local/socket/socket-path.ts"],
+    folders: [...pureFolders, "files", "local/protocol", "local/socket/socket-path.ts"],
     packages: ["lru-cache", "msgpackr"],
     builtins: "any",
   },
-  adapters: { rooms: ["client", "base"], packages: ["express-session"], builtins: "any" },
+  adapters: { folders: ["client", "base"], packages: ["express-session"], builtins: "any" },
   daemon: {
-    rooms: [
-      ...pureRooms,
+    folders: [
+      ...pureFolders,
       "core",
       "wire",
       "net",
@@ -64,18 +68,18 @@ const doors: Readonly<Record<string, Door>> = {
     builtins: "any",
   },
   monitor: {
-    rooms: ["client", "daemon", "base", "local", "protocol"],
+    folders: ["client", "daemon", "base", "local", "protocol"],
     packages: [],
     builtins: "any",
   },
   migration: {
     // A check before the move has to know the sidecar's commands and the size of its records.
-    rooms: ["base", "protocol", "engine", "local/redis", "core/store/stored-record.ts"],
+    folders: ["base", "protocol", "engine", "local/redis", "core/store/stored-record.ts"],
     packages: ["ioredis"],
     builtins: "any",
   },
   cli: {
-    rooms: [
+    folders: [
       "migration",
       "engine",
       "client",
@@ -105,7 +109,7 @@ const packageOwners: ReadonlyMap<string, string> = new Map([
  * client. The exporter and the bridge are processes of their own.
  */
 const streamModules = ["node:net", "node:tls", "node:http", "node:https", "node:http2"];
-const streamRooms = ["local", "client", "monitor", "engine"];
+const streamFolders = ["local", "client", "monitor", "engine"];
 
 /** `@scope/name/part` and `name/part` belong to the packages `@scope/name` and `name`. */
 function packageOf(specifier: string): string {
@@ -113,51 +117,58 @@ function packageOf(specifier: string): string {
   return parts.slice(0, specifier.startsWith("@") ? 2 : 1).join("/");
 }
 
-function judgeRelative(path: string, room: string, door: Door, specifier: string) {
+function judgeRelative(path: string, folder: string, allowed: Allowed, specifier: string) {
   if (!specifier.endsWith(".ts")) return `relative import "${specifier}" does not end in .ts`;
   const target = posix.join(posix.dirname(path), specifier);
-  const targetRoom = roomOf(target);
-  if (targetRoom === undefined) return `imports ${target}, which is in no room of src`;
-  if ([room, ...door.rooms].some((open) => `${target}/`.startsWith(`src/${open}/`)))
+  const targetFolder = folderOf(target);
+  if (targetFolder === undefined) return `imports ${target}, which is in no folder of src`;
+  if ([folder, ...allowed.folders].some((open) => `${target}/`.startsWith(`src/${open}/`)))
     return undefined;
-  return `room ${room} has no door to ${targetRoom} (${specifier})`;
+  return `folder ${folder} must not import from ${targetFolder} (${specifier})`;
 }
 
-function judgeBuiltin(room: string, door: Door, specifier: string): string | undefined {
+function judgeBuiltin(folder: string, allowed: Allowed, specifier: string): string | undefined {
   if (!specifier.startsWith("node:")) return `write "node:${specifier}"`;
-  if (streamModules.includes(specifier) && !streamRooms.includes(room)) {
-    return `room ${room} must not import ${specifier}; only ${streamRooms.join(" and ")} may`;
+  if (streamModules.includes(specifier) && !streamFolders.includes(folder)) {
+    return `folder ${folder} must not import ${specifier}; only ${streamFolders.join(" and ")} may`;
   }
-  if (door.builtins === "any" || door.builtins.includes(specifier)) return undefined;
-  return `room ${room} must not import ${specifier}`;
+  if (allowed.builtins === "any" || allowed.builtins.includes(specifier)) return undefined;
+  return `folder ${folder} must not import ${specifier}`;
 }
 
-function judge(path: string, room: string, door: Door, specifier: string): string | undefined {
-  if (specifier.startsWith(".")) return judgeRelative(path, room, door, specifier);
+function judge(
+  path: string,
+  folder: string,
+  allowed: Allowed,
+  specifier: string,
+): string | undefined {
+  if (specifier.startsWith(".")) return judgeRelative(path, folder, allowed, specifier);
   if (specifier.startsWith("node:") || builtinModules.includes(specifier)) {
-    return judgeBuiltin(room, door, specifier);
+    return judgeBuiltin(folder, allowed, specifier);
   }
   const owner = packageOwners.get(packageOf(specifier)) ?? path;
   if (owner !== path) return `only ${owner} may import package ${packageOf(specifier)}`;
-  if (door.packages.includes(packageOf(specifier))) return undefined;
-  return `room ${room} must not import package ${packageOf(specifier)}`;
+  if (allowed.packages.includes(packageOf(specifier))) return undefined;
+  return `folder ${folder} must not import package ${packageOf(specifier)}`;
 }
 
-/** Type-only imports count as well: a type that a room knows is knowledge that it has. */
-export const roomDoors: SourceRule = (path, text) => {
+/** Type-only imports count as well, because they also couple two folders. */
+export const importsAreAllowed: SourceRule = (path, text) => {
   if (!path.startsWith("src/") || !path.endsWith(".ts")) return [];
-  const room = roomOf(path);
-  const door = room === undefined ? undefined : doors[room];
-  if (room === undefined || door === undefined) {
-    return [{ path, line: 1, fact: "is in no room that the table of doors knows" }];
+  const folder = folderOf(path);
+  const allowed = folder === undefined ? undefined : allowedImports[folder];
+  if (folder === undefined || allowed === undefined) {
+    return [
+      { path, line: 1, fact: "is in a folder that has no entry in the table of allowed imports" },
+    ];
   }
   const violations: Violation[] = [];
   for (const { specifier, offset } of importsOf(text)) {
     const line = lineAt(text, offset);
     const fact =
       specifier === undefined
-        ? "imports a computed target, which no door can watch"
-        : judge(path, room, door, specifier);
+        ? "imports a computed target, which cannot be checked"
+        : judge(path, folder, allowed, specifier);
     if (fact !== undefined) violations.push({ path, line, fact });
   }
   return violations;
