@@ -10,7 +10,7 @@ const springPrefixes = ["spring:session:sessions:expires:", "spring:session:sess
 export function idsOfCookie(typed: string, prefix: string | undefined): string[] {
   const values = [typed, typed.replace(/^[\w.-]+=(?=[^=])/, "")].map(decoded);
   // Spring Session sends a UUID in base64.
-  const ofSpring = values.map(fromBase64).find((id) => /^[\da-f-]{36}$/.test(id));
+  const ofSpring = values.map(fromBase64).find(isUuid);
   if (ofSpring !== undefined) {
     return (prefix === undefined ? springPrefixes : [prefix]).map((each) => each + ofSpring);
   }
@@ -21,12 +21,17 @@ export function idsOfCookie(typed: string, prefix: string | undefined): string[]
     const ofRouter = /^"(\w+)"$/.exec(fromBase64(unsigned ?? value))?.[1];
     return [ofRouter ?? [], unsigned ?? [], value].flat();
   });
-  const prefixes = prefix === undefined ? storePrefixes : [prefix];
+  const usualPrefixes = ids.some(isUuid) ? [...storePrefixes, ...springPrefixes] : storePrefixes;
+  const prefixes = prefix === undefined ? usualPrefixes : [prefix];
   const all = prefixes.flatMap((each) => [...ids, typed].map((id) => each + id));
   return [...new Set(all)].filter((id, at) => at === 0 || Buffer.byteLength(id) <= idBytesMax);
 }
 
 const idBytesMax = 255;
+
+function isUuid(text: string): boolean {
+  return /^[\da-f-]{36}$/.test(text);
+}
 
 function fromBase64(text: string): string {
   return Buffer.from(text, "base64").toString();

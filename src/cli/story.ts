@@ -62,11 +62,15 @@ function headingOf(story: Fields, shown: ShownStory): string {
       return `${id} is active`;
     case "expired":
       return atMs === undefined ? `${id} has expired just now` : `${id} expired ${when}`;
-    case "destroyed":
-      return typeof movedTo === "string"
-        ? `${id} got a new id ${when} on ${where}, as at a login: ${shownId(movedTo, isFull)}`
-        : `${id} was destroyed ${when} on ${where}: by a logout, a command, or a move to a ` +
-            "new id that has since ended too";
+    case "destroyed": {
+      const moved = `${id} got a new id ${when} on ${where}, as at a login`;
+      if (typeof movedTo === "string") return `${moved}: ${shownId(movedTo, isFull)}`;
+      if (story.isRenamed === true) return moved;
+      return (
+        `${id} was destroyed ${when} on ${where}: by a logout, a command, or a move to a ` +
+        "new id that has since ended too"
+      );
+    }
     default:
       if (story.stored === "silent") return `no node knows ${id}: it may be in the backing store`;
       if (silent !== "") return `no reachable node knows ${id}: it may be on ${silent}`;

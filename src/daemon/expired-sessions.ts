@@ -1,3 +1,4 @@
+import { deadlinesOf, visibleUntilMs } from "../core/store/lifetime.ts";
 import { hashId } from "../session/fingerprint.ts";
 import { isFixed, type SessionState } from "../session/record.ts";
 import type { Stamp } from "../session/stamp.ts";
@@ -24,6 +25,7 @@ export class ExpiredSessions {
   readonly #max: number;
   #table = new Float64Array(0);
   #noted = 0;
+  #forgottenMs = 0;
 
   constructor(max: number = limits.expiredSessionsMax) {
     this.#max = max;
@@ -33,13 +35,18 @@ export class ExpiredSessions {
     return Math.min(this.#noted, this.#max);
   }
 
-  note({ id, life, expiry }: SessionState, endedMs: number): void {
+  /** A session on disk or in the backing store may be found long after it has expired. */
+  note(state: SessionState, foundMs: number): void {
+    const { id, life, expiry } = state;
+    const endedMs = Math.min(visibleUntilMs(deadlinesOf(state)) || foundMs, foundMs);
     if (this.#noted === 0) this.#table = new Float64Array(columns * this.#max);
     const { time, tag } = life.stamp;
     const usedMs = isFixed(expiry)
       ? stampWallMs(expiry.stamp.time)
       : Math.max(0, expiry.idleDeadlineMs - expiry.idleMs);
-    this.#table.set([keyOf(id), endedMs, usedMs, time, tag], columns * (this.#noted % this.#max));
+    const at = columns * (this.#noted % this.#max);
+    this.#forgottenMs = Math.max(this.#forgottenMs, this.#table[at + 1] ?? 0);
+    this.#table.set([keyOf(id), endedMs, usedMs, time, tag], at);
     this.#noted += 1;
   }
 
@@ -55,10 +62,9 @@ export class ExpiredSessions {
     return undefined;
   }
 
-  /** Since when none was forgotten; 0: since the start. */
+  /** No session that expired after this time has been forgotten. It is 0 until one is. */
   get sinceMs(): number {
-    if (this.#noted <= this.#max) return 0;
-    return this.#table[columns * (this.#noted % this.#max) + 1] ?? 0;
+    return this.#forgottenMs;
   }
 }
 

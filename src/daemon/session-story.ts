@@ -8,7 +8,7 @@ import type { Observer } from "../core/store/change.ts";
 import { deadlinesOf, expiresAtMs, isVisible } from "../core/store/lifetime.ts";
 import type { Driver } from "../net/driver.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
-import type { SessionState } from "../session/record.ts";
+import { isRenamedEnd, type SessionState } from "../session/record.ts";
 import { compareStamps, type Stamp, stampWallMs, tagOf } from "../session/stamp.ts";
 import { ExpiredSessions } from "./expired-sessions.ts";
 import { limits } from "./limits.ts";
@@ -30,6 +30,8 @@ export interface SessionStory {
   readonly ended?: Mark;
   /** The session that it has become, under another id. */
   readonly movedTo?: string | undefined;
+  /** A Redis client has moved it to another key, which its tombstone does not name. */
+  readonly isRenamed?: true;
   /** What the backing store has of it, if there is one. */
   readonly stored?: "held" | "absent" | "silent";
   /** The names of the nodes that have this of it, and of those that are silent or unreachable. */
@@ -148,7 +150,10 @@ export class StoryTeller {
       };
     }
     const { life, newest, expiry, ownDeadlineMs = 0 } = record;
-    if (!life.alive) return { state: "destroyed", ended: this.#markOf(life.stamp) };
+    if (!life.alive) {
+      const ended = this.#markOf(life.stamp);
+      return { state: "destroyed", ended, ...(isRenamedEnd(life) && { isRenamed: true }) };
+    }
     const isOver = !isVisible(record, this.#driver.now().wallMs);
     const written = this.#markOf(newest);
     const usedMs = Math.max(expiry.idleDeadlineMs, ownDeadlineMs) - expiry.idleMs;

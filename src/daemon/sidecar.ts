@@ -144,7 +144,7 @@ function eventHandler(
 ) {
   return (event: CoreEvent): void => {
     if (event.event === "ready") link?.judgeOldContent();
-    if (event.event === "peer_up") teller.met(event.peer);
+    if (event.event === "peer_up" || event.event === "peer_restarted") teller.met(event.peer);
     if (event.event === "time_followed" && event.records > 0) disk?.renew();
     disk?.noteMembers();
     logCoreEvent(log, event, disk?.isKeeping);

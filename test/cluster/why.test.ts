@@ -1,5 +1,9 @@
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { join } from "node:path";
 import { test } from "node:test";
 import { runCommand } from "../support/command-line.ts";
+import { RedisClient } from "../support/redis-client.ts";
 import { eventually, ProcessCluster } from "../support/sidecar-process.ts";
 
 test("any node tells what became of a session, and which nodes hold it", async (t) => {
@@ -28,4 +32,29 @@ test("any node tells what became of a session, and which nodes hold it", async (
   // What is replicated outlives the node that did it.
   await one.kill("SIGKILL");
   await told("second", /^second was destroyed .* on one: /);
+  await one.start();
+  await (await one.client()).create("third", {});
+  await told("third", /^third is active\ncreated .*on one\n/);
+});
+
+test("a Spring session that a login has renamed is not taken for a logout", async (t) => {
+  const cluster = await ProcessCluster.open();
+  t.after(() => cluster.close());
+  const path = join(cluster.directory, "redis.sock");
+  await cluster.add("one", { SESSIONCAST_LOCAL_REDIS_SOCKET: path }).start();
+  const two = await cluster.add("two").start();
+  const redis = await RedisClient.connect(path);
+  t.after(() => redis.close());
+  const why = async (...words: string[]) =>
+    (await runCommand(["why", ...words, "--socket", two.socket])).stdout;
+  const [before, after] = [randomUUID(), randomUUID()];
+  const keyOf = (id: string) => `spring:session:sessions:${id}`;
+  await redis.ask("HSET", keyOf(before), "creationTime", "1");
+  await redis.ask("RENAME", keyOf(before), keyOf(after));
+  await cluster.converged(1);
+  assert.match(await why(btoa(before)), /got a new id .* on one, as at a login\n/);
+  assert.equal(JSON.parse(await why(before, "--json")).isRenamed, true);
+  await redis.ask("DEL", keyOf(after));
+  await cluster.converged(0);
+  assert.match(await why(after), /was destroyed .* on one: /);
 });

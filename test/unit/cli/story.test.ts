@@ -73,6 +73,9 @@ test("the cookies of Spring, PHP and connect-redis lead to their Redis keys", ()
     `spring:session:sessions:${id}`,
   ]);
   assert.deepEqual(idsOfCookie(btoa(id), "shop:sessions:"), [`shop:sessions:${id}`]);
+  const ofPlainId = idsOfCookie(id, undefined);
+  assert.equal(ofPlainId[0], id);
+  assert(ofPlainId.includes(`spring:session:sessions:${id}`));
   assert(idsOfCookie("PHPSESSID=abc", undefined).includes("PHPREDIS_SESSION:abc"));
   assert(idsOfCookie("s%3Aabc.c2ln", undefined).includes("sess:abc"));
 });
