@@ -2,7 +2,7 @@ import type { LoadedConfiguration } from "../configuration/configuration.ts";
 import { describeBacking } from "../monitor/backing-figures.ts";
 import { isUp, presentPeers } from "../monitor/present-peers.ts";
 import { askReport, type Problem, problemOf, problemOfError } from "../monitor/problems.ts";
-import { codeOf } from "../monitor/remedies.ts";
+import { codeOf, isServiceDown } from "../monitor/remedies.ts";
 import { type Fields, numberOf, recordOf } from "../monitor/report-fields.ts";
 import { withClient } from "./client-session.ts";
 import { count, printable } from "./output/format.ts";
@@ -35,11 +35,11 @@ export async function examine(
     return undefined;
   });
   const socket = loaded === undefined ? givenSocket : loaded.configuration.local.socket;
-  let isAbsent = false;
+  let absence: Error | undefined;
   const report = await askReport(() =>
     withClient(socket || undefined, (client) => client.stats()).catch((error: unknown) => {
       // Without a reason of the system somebody listens there, and is stopped or busy.
-      isAbsent = isPassing(error) && codeOf(error.cause) !== undefined;
+      if (isPassing(error) && codeOf(error.cause) !== undefined) absence = error;
       throw error;
     }),
   );
@@ -59,17 +59,20 @@ export async function examine(
       remarks: [...remarks, ...harmless.map(({ text }) => `Before you add a server: ${text}`)],
     };
   }
-  if (!isAbsent || loaded === undefined) return { state: "unknown", problems, remarks: [] };
+  const unchecked = { state: "unknown", problems, remarks: [] };
+  if (absence === undefined || loaded === undefined) return unchecked;
+  const own = loaded.entries.filter(({ origin }) => origin !== "default").map(({ key }) => key);
+  // The service has its own settings, so findings about the defaults would mislead.
+  if (own.length === 0 && isServiceDown(absence)) return unchecked;
   const { checkStart } = await import("../daemon/start-check.ts");
   const findings = await checkStart(loaded);
   problems.push(...findings.map(problemOf));
   const isStartable = !findings.some(({ code }) => code.startsWith("E_"));
   const remarks = isStartable ? ["Nothing prevents a sidecar from starting."] : [];
-  return { state: "unknown", problems, remarks: [...remarks, settingsRemark(loaded)] };
+  return { state: "unknown", problems, remarks: [...remarks, settingsRemark(own)] };
 }
 
-function settingsRemark({ entries }: LoadedConfiguration): string {
-  const own = entries.filter(({ origin }) => origin !== "default").map(({ key }) => key);
+function settingsRemark(own: readonly string[]): string {
   const settings = own.length === 0 ? "the defaults" : `your ${own.join(", ")}`;
   return (
     `Checked with ${settings}, as the current user. A service has its own settings and user: ` +

@@ -44,7 +44,20 @@ export function remedyOf(error: CodedError): string | undefined {
   }
   if (error.message.includes("backing store")) return "See sessioncast doctor";
   if (error.code !== "SESSIONCAST_UNAVAILABLE") return remedies.get(error.code);
+  if (isServiceDown(error)) {
+    return "journalctl --unit sessioncast shows why the service stopped; then run systemctl start sessioncast";
+  }
   return remediesOfSilence.get(codeOf(error.cause)) ?? remedyOfAbsence();
+}
+
+/** Where the manual installs the systemd unit. */
+const unitFile = "/etc/systemd/system/sessioncast.service";
+
+/** Whether the systemd service is installed, and nobody listens on a default socket path. */
+export function isServiceDown({ cause }: Error): boolean {
+  if (!(cause instanceof Error && "address" in cause)) return false;
+  const isAbsent = codeOf(cause) === "ENOENT" || codeOf(cause) === "ECONNREFUSED";
+  return isAbsent && socketCandidates().includes(String(cause.address)) && existsSync(unitFile);
 }
 
 export function codeOf(cause: unknown): string | undefined {

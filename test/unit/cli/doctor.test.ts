@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -79,4 +80,26 @@ test("what is in the way of the socket is told, and left alone", async (t) => {
   const ofRedis = await runCommand(["doctor", ...other], { SESSIONCAST_LOCAL_REDIS_SOCKET: file });
   assert.match(ofRedis.stdout, /or set\s+local\.redisSocket to another path \(E_SOCKET_FILE\)/);
   assert(existsSync(file));
+});
+
+test("where the systemd service is down, its journal is named and no defaults are judged", {
+  skip:
+    spawnSync("unshare", ["--mount", "test", "-d", "/etc/systemd"]).status !== 0 &&
+    "this needs a mount namespace, and so root",
+}, async (t) => {
+  const install = `mount -t tmpfs none /run && mount -t tmpfs none /etc/systemd &&
+    mkdir /etc/systemd/system && touch /etc/systemd/system/sessioncast.service && exec "$@"`;
+  const onServer = async (...words: string[]) => {
+    const prefix = ["unshare", "--mount", "sh", "-c", install, "sh"];
+    const { stdout, stderr } = await runCommand(words, { TMPDIR: folder(t) }, prefix);
+    return `${stdout}${stderr}`.replace(/\s+/g, " ");
+  };
+  const remedy = /journalctl --unit sessioncast .* systemctl start sessioncast/;
+  assert.match(await onServer("stats"), remedy);
+  const told = await onServer("doctor");
+  assert.match(told, remedy);
+  assert.doesNotMatch(told, /no_key|Nothing prevents/);
+  const port = String(await freeUdpPort());
+  assert.match(await onServer("doctor", "--port", port), /Checked with your gossip\.port/);
+  assert.match(await onServer("stats", "--socket", "/run/other.sock"), /Run sessioncast start/);
 });
