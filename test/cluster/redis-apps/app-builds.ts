@@ -42,6 +42,13 @@ export function buildJava(name: string): string | undefined {
   );
 }
 
+/** Compiles a class of the manual for the app `name` on one server. */
+export function addJavaClass(site: AppSite, server: Server, name: string, source: string): void {
+  const file = site.write(server, "Example.java", source);
+  const paths = ["-cp", `${built}/${name}/lib/*`, "-d", `${server.home}/classes`];
+  execFileSync("javac", ["-proc:none", ...paths, file], { stdio: "pipe", encoding: "utf8" });
+}
+
 /** Starts what `buildJava` has made, and returns its port, which is in the property server.port. */
 export async function startJava(
   site: AppSite,
@@ -54,6 +61,6 @@ export async function startJava(
   return await site.start(server, port, [
     ...["java", "-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"],
     ...[...all, ...properties].map((property) => `-D${property}`),
-    ...["-cp", `${built}/${name}:${built}/${name}/lib/*`, "shop.App"],
+    ...["-cp", `${built}/${name}:${built}/${name}/lib/*:${server.home}/classes`, "shop.App"],
   ]);
 }

@@ -1,7 +1,7 @@
 /** Spring Boot with Spring Security and Spring Session, set up by properties alone. */
 import { strict as assert } from "node:assert";
 import { eventually } from "../../support/sidecar-process.ts";
-import { startJava } from "./app-builds.ts";
+import { addJavaClass, startJava } from "./app-builds.ts";
 import { type AppSite, appTest } from "./app-site.ts";
 import { logIn, logOut, prepareSpring, startSpring, toLogin } from "./spring-app.ts";
 import { inParallel, Visitor } from "./visitor.ts";
@@ -65,6 +65,24 @@ appTest(
     const port = await startJava(site, server, "spring-boot", "queues=true");
     assert.equal(await new Visitor([port]).read("/open/queues"), "localhost 127.0.0.1");
     await logIn([port], "ada");
+  },
+);
+
+appTest(
+  "Spring Boot answers 503 while its sidecar is down",
+  "port",
+  prepareSpring,
+  async (site) => {
+    const [server = assert.fail()] = site.servers;
+    addJavaClass(site, server, "spring-boot", `${site.snippets(server, "Spring Boot")[5]}`);
+    const visitor = await logIn([await startSpring(site, server, 4)], "ada");
+    const [node] = site.cluster.nodes;
+    if (node !== undefined) {
+      await node.kill();
+      assert.equal(await visitor.read("/me"), 503);
+      await node.start();
+    }
+    await eventually(async () => (await visitor.read("/me")) === "ada", "the user is still there");
   },
 );
 
