@@ -125,6 +125,7 @@ test("Next.js shows each change at once, and answers 503 without a sidecar", {
   await page.dblclick("#login");
   await click(page, "#add", "ada 4");
   await click(page, "#logout", "nobody 0");
+  assert.match(await (await fetch(`${site.origin}/account`)).text(), /<p>nobody<\/p>/);
   await countVisits(`${site.origin}/api/visits`);
   assert.doesNotMatch(site.log, /Error/);
   await site.stopSidecars();
