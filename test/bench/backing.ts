@@ -265,8 +265,10 @@ async function verify(site: Site, redis: Redis, { sizes, logins }: BackingOption
   for (const size of sizes) {
     await pipelined(Math.min(size, logins), 2 * inFlight, (at) => check(client, size - 1 - at));
   }
-  // The other two keys are the engine's notes and that of the direct reads.
-  const lost = Math.max(...sizes) + 2 - (await redis.dbsize());
+  let lost = Math.max(...sizes);
+  for await (const records of redis.scanStream({ match: "sc:*:r:*", count: 10_000 })) {
+    lost -= records.length;
+  }
   print(
     `after all sidecars were killed, a new one finds every login, and the engine lacks ${lost} sessions`,
   );
