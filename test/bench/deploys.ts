@@ -12,6 +12,8 @@ export interface DeployOptions {
   readonly checkout: string | undefined;
   /** The deploys to run. Without it all run. */
   readonly numbers: readonly number[] | undefined;
+  /** Whether the apps keep their sessions in a Redis, for comparison. */
+  readonly onRedis: boolean;
 }
 
 type DeployResult = Deploy & Tally & { readonly seconds: number };
@@ -29,7 +31,7 @@ const quickLoad: Settings = {
 
 /** Deploys pods under logins and logouts. Sets the exit code to 1 if any user would notice. */
 export async function benchDeploys(
-  { quick, checkout, numbers }: DeployOptions,
+  { quick, checkout, numbers, onRedis }: DeployOptions,
   print: Print,
 ): Promise<DeployResult[]> {
   const plan = (quick ? quickPlan : fullPlan)
@@ -50,7 +52,7 @@ export async function benchDeploys(
   const large = plan.filter(([first]) => first?.replicas === 8);
   const results: DeployResult[] = [];
   for (const some of [large, plan.filter((series) => !large.includes(series))]) {
-    const runs = some.map((series) => runSeries(series, settings, print));
+    const runs = some.map((series) => runSeries(series, settings, onRedis, print));
     results.push(...(await allFinished(runs)).flat());
   }
   const sum = new Tally();
@@ -62,11 +64,17 @@ export async function benchDeploys(
   return results;
 }
 
-async function runSeries(series: readonly Deploy[], settings: Settings, print: Print) {
+async function runSeries(
+  series: readonly Deploy[],
+  settings: Settings,
+  onRedis: boolean,
+  print: Print,
+) {
   const cluster = new PodCluster(settings);
   const visitors = new Visitors(cluster, settings);
   const results: DeployResult[] = [];
   try {
+    if (onRedis) await cluster.useRedis();
     for (const deploy of series) {
       await cluster.scale(deploy.replicas);
       if (results.length === 0) await visitors.populate(settings.idleUsers);

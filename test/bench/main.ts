@@ -29,9 +29,10 @@ import { benchSlowNode } from "./slow-node.ts";
  * `replication --loss 0.1` holds a cluster that loses a tenth of all datagrams against one that
  * loses none; `memory` and `reconcile` take `--sessions 10000000`; `overload --seconds 30` offers
  * ten times what may be sent, for so long. `deploys` takes `--checkout DIRECTORY` to run the
- * sidecar of another built checkout, and `--deploys 4,5` to run only those. `consistency` compares
- * its reads with those of a `--checkout`, and `pages` all its pages. `pages` also takes
- * `--libraries php,express`, `--sizes 300,8192`, `--saves 1,10`, `--pairs 5` and `--disks`.
+ * sidecar of another built checkout, `--deploys 4,5` to run only those, and `--redis` to keep the
+ * sessions in a Redis. `consistency` compares its reads with those of a `--checkout`, and `pages`
+ * all its pages. `pages` also takes `--libraries php,express`, `--sizes 300,8192`, `--saves 1,10`,
+ * `--pairs 5` and `--disks`.
  * `slow-node` takes `--faults deaf,distant`, `--nodes`, `--pairs` and `--checkout`, and
  * `everyday` takes `--nodes`, `--pairs`, `--seconds`, `--checkout`, `--disks` and `--backing`.
  */
@@ -51,6 +52,7 @@ const { values, positionals } = parseArgs({
     sizes: { type: "string" },
     saves: { type: "string" },
     pairs: { type: "string" },
+    redis: { type: "boolean" },
     disks: { type: "boolean" },
     backing: { type: "boolean" },
   },
@@ -184,7 +186,12 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
     ),
   deploys: () =>
     benchDeploys(
-      { quick, checkout: values.checkout, numbers: values.deploys?.split(",").map(Number) },
+      {
+        quick,
+        checkout: values.checkout,
+        numbers: values.deploys?.split(",").map(Number),
+        onRedis: values.redis === true,
+      },
       print,
     ),
   disk: () =>

@@ -1,6 +1,6 @@
 /**
- * The Express app of a pod: `pod-app.js SOCKET [TIMEOUT]`. Unlike shop-app.ts it has the store's
- * default consistency, so that it hides nothing that a sidecar lacks.
+ * The Express app of a pod: `pod-app.js SOCKET [TIMEOUT [REDIS_URL]]`. Unlike shop-app.ts it has
+ * the store's default consistency, so that it hides nothing that a sidecar lacks.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import express, { type NextFunction, type Request, type Response } from "express";
@@ -17,8 +17,16 @@ declare module "express-session" {
   }
 }
 
-const [socketPath, timeout] = process.argv.slice(2);
-const store = new SessioncastStore(timeout ? { timeoutMs: Number(timeout) } : {});
+async function storeInRedis(url: string) {
+  const [{ RedisStore }, { createClient }] = [await import("connect-redis"), await import("redis")];
+  const client = await createClient({ url }).connect();
+  return Object.assign(new RedisStore({ client }), { close: () => client.close() });
+}
+
+const [socketPath, timeout, redisUrl] = process.argv.slice(2);
+const store = redisUrl
+  ? await storeInRedis(redisUrl)
+  : new SessioncastStore(timeout ? { timeoutMs: Number(timeout) } : {});
 const prng = new Prng(1);
 const app = express();
 app.use(

@@ -10,6 +10,7 @@ import { Container, imagePath, type Sandbox } from "./pod-container.ts";
 import { PodDns } from "./pod-dns.ts";
 import { adaptKey, ownCheckout } from "./pod-image.ts";
 import { makeVolumes } from "./pod-volumes.ts";
+import { RedisProcess } from "./redis-process.ts";
 
 /** Returns the reason why this machine cannot run pods, or false if it can. */
 export async function withoutPods(): Promise<string | false> {
@@ -36,7 +37,8 @@ export class PodCluster {
   /** Whether failing lookups of pods made from now on time out, instead of failing at once. */
   lookupsHang = false;
   readonly #keyFile = join(this.#directory, "key");
-  readonly #options: PodOptions;
+  #options: PodOptions;
+  #redis: RedisProcess | undefined;
   readonly #removed: Pod[] = [];
   #turn = 0;
 
@@ -47,6 +49,13 @@ export class PodCluster {
 
   get log(): string {
     return [...this.#removed, ...this.pods].map((pod) => pod.log).join("");
+  }
+
+  /** Starts a Redis on a host of its own, for the apps of all pods that are added from now on. */
+  async useRedis(): Promise<void> {
+    const own = this.lab.addHost();
+    this.#redis = await RedisProcess.start({ port: 6379, hosts: { own, master: own } });
+    this.#options = { ...this.#options, redisUrl: `redis://${own.address}` };
   }
 
   /** Chooses the pod for a request by round robin. */
@@ -113,6 +122,7 @@ export class PodCluster {
 
   async close(): Promise<void> {
     await Promise.all(this.pods.map((pod) => pod.kill()));
+    await this.#redis?.close();
     this.dns.close();
     this.lab.remove();
     rmSync(this.#directory, { recursive: true, force: true });

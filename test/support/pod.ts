@@ -18,6 +18,8 @@ export interface PodOptions {
   readonly probesInProcess?: boolean;
   /** Replaces the default time limit of the app's store, for a machine that may be slow. */
   readonly storeTimeoutMs?: number | undefined;
+  /** The app keeps its sessions in this Redis, and leaves its sidecar unused. */
+  readonly redisUrl?: string;
 }
 
 /**
@@ -132,8 +134,9 @@ export class Pod implements Site {
 
   async #startApp(): Promise<void> {
     const script = `${imagePath}/dist/test/support/pod-app.js`;
-    const timeout = String(this.#options.storeTimeoutMs ?? "");
-    const app = this.#appContainer.run(script, `${web.mountPath}/http`, timeout);
+    const { storeTimeoutMs = "", redisUrl = "" } = this.#options;
+    const socket = `${web.mountPath}/http`;
+    const app = this.#appContainer.run(script, socket, String(storeTimeoutMs), redisUrl);
     this.#app = app;
     await eventually(() => {
       assert(app.running, `the app has not started:\n${this.log}`);
