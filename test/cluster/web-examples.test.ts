@@ -21,8 +21,10 @@ import { ProcessCluster, type SidecarProcess } from "../support/sidecar-process.
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const { "outages.js": outages, "login.node.test.js": ofNode } = examplesOf("node-recipes.md");
+// Node cannot import JSX. The test in web-apps/ builds and fetches that page with Next.js.
+const { "app/account/page.js": _, ...ofFrameworks } = examplesOf("web-frameworks.md");
 const examples = {
-  ...examplesOf("web-frameworks.md"),
+  ...ofFrameworks,
   "outages.js": outages,
   "login.node.test.js": ofNode,
 };
