@@ -76,7 +76,7 @@ export class RequestSessions {
       if (loaded === "none") continue;
       if ("former" in loaded) {
         const { session: data } = withParts(loaded.shown, reserved);
-        found = { named, baseline: new Baseline(id, "replaced"), data, former: loaded.former };
+        found = { named, baseline: new Baseline(id, "replaced"), data, former: loaded.shown };
       } else if (!isOver(loaded)) {
         const { session: data, parts } = withParts(loaded.attributes, reserved);
         const own = loaded.attributes[idleName];
@@ -197,8 +197,10 @@ export class RequestSession {
       this.#baseline?.standing === "replaced" ? this.#recall(this.#baseline) : this.#baseline;
     const next = absent();
     const outcome = old?.standing === "stored" ? await engine.rotate(old, next.id) : "overtaken";
+    const owner = old?.owner ?? (old && engine.ownerOf(valuesOf(old.parts)));
     if (
       old === undefined ||
+      (outcome === "overtaken" && owner !== null) ||
       old.standing === "absent" ||
       old.standing === "lost" ||
       outcome === "ended"
@@ -208,7 +210,6 @@ export class RequestSession {
       for (const name of Object.keys(this.data)) if (!set.has(name)) delete this.data[name];
       return;
     }
-    const owner = old.owner ?? engine.ownerOf(valuesOf(old.parts));
     if (owner) this.inheritance = new Inheritance(old, owner);
     this.inheritance?.watch(this.data);
     this.#named = this.#named.filter((id) => id !== old.id);

@@ -93,3 +93,19 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.deepEqual(await show(), { role: "admin", user: "bob" });
   });
 }
+
+for (const framework of webFrameworks) {
+  const { name } = framework;
+
+  test(`${name}: the id from before a password change cannot become a session of its user`, async (t) => {
+    for (const timing of ["/renew", "/renew/slow/late"]) {
+      const { visit, jar, hold } = await withCart(t, framework);
+      await visit("/login/ada/admin");
+      const copy = jar.copy();
+      const finish = timing === "/renew" ? undefined : await hold(timing, copy);
+      await visit("/login/ada");
+      await (finish?.() ?? visit(timing, copy));
+      assert.deepEqual(await visit("/show", copy), {}, timing);
+    }
+  });
+}

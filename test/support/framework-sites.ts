@@ -94,6 +94,7 @@ export async function act(path: string, session: SessionAccess, gate: Gate): Pro
     session.data().user = name;
     await session.save();
   }
+  if (action === "renew") await session.regenerate();
   if (action === "logout") await session.destroy();
   if (action === "remove") delete session.data()[name];
   if (action === "push") (session.data()[name] as unknown[]).push(value);
