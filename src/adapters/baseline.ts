@@ -14,9 +14,17 @@ export interface Changes {
  * - `stored`: it was loaded or saved, and the baseline knows what it held;
  * - `absent`: it was not loaded, so that to save it begins a session;
  * - `lost`: it could not be loaded, and what the request holds instead must not be saved;
- * - `replaced`: a login has just given it another id, and nothing is saved under this one.
+ * - `replaced`: the request's id is in grace (see `Rotations`), so nothing is saved and no cookie set.
  */
 export type Standing = "stored" | "absent" | "lost" | "replaced";
+
+export interface Regeneration {
+  /** The id that was replaced. */
+  readonly from: string;
+  /** Whether the request saved the old session first, as logouts do to remove its user. */
+  readonly isAfterSave: boolean;
+  isConcluded: boolean;
+}
 
 /** No JSON text is empty, so this differs from each. */
 const distrusted = new Json("");
@@ -34,8 +42,12 @@ export class Baseline {
   idleMs: number | undefined;
   /** Settles when the saves that this request has begun are over. */
   saving: Promise<unknown> | undefined;
-  /** The id that a login has replaced by this one, until `Rotations` knows of that. */
-  replaces: string | undefined;
+  /** Set if this request has begun the session in place of another one. */
+  regenerated: Regeneration | undefined;
+  /** Whether this request has asked for a save. */
+  wasSaved = false;
+  /** The expiry of the cookie that the request was given, if it has one. */
+  cookieEndMs: number | undefined;
   /** Whether the response would repeat the cookie, so that a save has to find out `hasEnded`. */
   repeatsCookie = false;
   /** A save has found that the session is gone. */
@@ -83,6 +95,10 @@ export class Baseline {
   under(id: string): Baseline {
     const known = { parts: this.parts, idleMs: this.idleMs, owner: this.#owner ?? undefined };
     return new Baseline(id, this.standing, known);
+  }
+
+  has(name: string): boolean {
+    return this.#parts.has(name);
   }
 
   /** Whether the attribute is stored as it is now, or says the same. */

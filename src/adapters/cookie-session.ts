@@ -156,6 +156,11 @@ function holds(one: Fields, other: Fields): boolean {
   return true;
 }
 
+/** When a session's cookie expires, or undefined if it lasts until the browser closes. */
+export function cookieEndOf(session: object): number | undefined {
+  return timeOf(cookieOf(session).expires);
+}
+
 function cookieOf(session: object): CookieData {
   return "cookie" in session && isObject(session.cookie) ? session.cookie : {};
 }

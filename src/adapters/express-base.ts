@@ -25,7 +25,7 @@ export interface ExpressCookie {
 interface ExpressSession {
   readonly Store: new () => ExpressStoreBase;
   readonly Cookie: new (options?: object) => ExpressCookie;
-  readonly Session: { readonly prototype: object };
+  readonly Session: { readonly prototype: { readonly touch: unknown } };
 }
 
 /**

@@ -28,6 +28,7 @@ type Generate = (request: SessionRequest) => void;
 const { Store: ExpressStore, Cookie, Session } = loadExpressSession();
 /** What session objects have, besides their methods. */
 const sessionLike: object = Object.assign(Object.create(Session.prototype), { id: "", req: null });
+const { touch: renewCookie } = Session.prototype;
 /** The one name that not even a plain object can hold. */
 const plainLike: object = Object.assign(Object.create(null), { ["__proto__"]: null });
 
@@ -53,6 +54,8 @@ export class SessioncastStore extends ExpressStore {
   readonly #ended = new WeakMap<object, HttpResponse>();
   /** The request that express-session is being called for at this moment. */
   #visit: Visit | undefined;
+  /** The replaced id for which express-session is being told at this moment that it has no session. */
+  #replacedId: string | undefined;
   #generate: Generate | undefined;
   /** Whether each response repeats the cookie. That is assumed until one has shown otherwise. */
   #isRolling = true;
@@ -69,7 +72,7 @@ export class SessioncastStore extends ExpressStore {
   constructor(options: SessioncastStoreOptions = {}) {
     super();
     this.#engine = new SessionEngine(options, this);
-    this.#sessions = new CookieSessions(this.#engine, plainLike);
+    this.#sessions = new CookieSessions(this.#engine, plainLike, renewsCookie);
   }
 
   /** The client through which this store talks to the sidecar. */
@@ -77,13 +80,28 @@ export class SessioncastStore extends ExpressStore {
     return this.#engine.client;
   }
 
+  /** The `prefix` option: the client and the command line see it before each session id. */
+  get prefix(): string {
+    return this.#engine.sessions.prefix;
+  }
+
   /**
    * Calls back with the session, or with `null` if there is none. `S` is the app's session type.
    */
   get<S = StoredSession>(id: string, callback: ResultCallback<S | null>): void {
     const copy = this.#visit === undefined ? this.#engine.copyOf(id) : undefined;
-    if (copy === undefined) settle(this.#get(id, this.#visit) as Promise<S | null>, callback);
-    else settleSoon(() => this.#given(this.#sessions.take(id, copy)) as S, callback);
+    const give: ResultCallback<LoadedSession | "none" | "replaced"> = (error, loaded) => {
+      if (loaded === undefined) return callback(error);
+      if (typeof loaded === "object") return callback(null, this.#given(loaded) as S);
+      this.#replacedId = loaded === "replaced" ? id : undefined;
+      try {
+        callback(null, null);
+      } finally {
+        this.#replacedId = undefined;
+      }
+    };
+    if (copy === undefined) settle(this.#sessions.load(id, this.#visit), give);
+    else settleSoon(() => this.#sessions.take(id, copy), give);
   }
 
   /**
@@ -144,11 +162,9 @@ export class SessioncastStore extends ExpressStore {
    */
   consistent<M extends (...given: never[]) => unknown>(middleware: M): M {
     const { consistency } = this.#engine;
-    const inner = middleware as unknown as Middleware;
+    const inner = this.#guarded(middleware as unknown as Middleware);
     if (consistency === undefined) {
-      return this.#engine.ack.ack === undefined
-        ? middleware
-        : (this.#confirmed(inner) as unknown as M);
+      return (this.#engine.ack.ack ? this.#confirmed(inner) : inner) as unknown as M;
     }
     const outer: Middleware = (request: SessionRequest, response, next) => {
       const visit = consistency.visit(request.headers.cookie);
@@ -188,7 +204,10 @@ export class SessioncastStore extends ExpressStore {
       const asked = request.session ? undefined : request.sessionID;
       generate?.(request);
       const { session, sessionID: id = "" } = request;
-      if (session) this.#baselines.set(session, new Baseline(id, "absent"));
+      const isReplaced = asked !== undefined && asked === this.#replacedId;
+      const baseline = new Baseline(id, isReplaced ? "replaced" : "absent");
+      if (session) this.#baselines.set(session, baseline);
+      if (isReplaced) this.#guardCookie(request, request.res, baseline);
       if (asked) this.#engine.missed(asked, id);
       this.#holdUnwrapped(request);
     };
@@ -215,7 +234,7 @@ export class SessioncastStore extends ExpressStore {
       this.#generate?.(request);
       const { session: renewed, sessionID: newId = "" } = request;
       if (error) this.#engine.renewedInVain(id, newId);
-      else if (renewed) this.#baselineOf(newId, renewed).replaces = id;
+      else if (renewed) this.#baselines.set(renewed, this.#engine.successorOf(baseline, newId));
       callback(error);
     };
     settleDone(() => this.#engine.retire(baseline), renew);
@@ -224,7 +243,7 @@ export class SessioncastStore extends ExpressStore {
   override createSession<S>(request: SessionRequest, session: object): S {
     this.#requireVisit(request);
     const baseline = this.#baselines.get(session);
-    if (baseline?.isUnsaved) this.#lend(request, session as StoredSession);
+    if (baseline?.standing === "lost") this.#lend(request, session as StoredSession);
     if (baseline !== undefined) this.#guardCookie(request, request.res, baseline);
     // A live session has no room for the names of its own methods. What is stored there stays.
     for (const name of Object.keys(session)) {
@@ -238,6 +257,16 @@ export class SessioncastStore extends ExpressStore {
     return live;
   }
 
+  /** Outside Express a request does not lead to its response, so only the wrapper can guard that. */
+  #guarded(inner: Middleware): Middleware {
+    return (request, response, next) =>
+      inner(request, response, (error) => {
+        const baseline = request.session && this.#baselines.get(request.session);
+        if (baseline && request.res === undefined) this.#guardCookie(request, response, baseline);
+        next(error);
+      });
+  }
+
   #confirmed(inner: Middleware): Middleware {
     const isWorthSaving = (each: object) => this.#isChanged(each) || this.#repeatsCookie(each);
     const at: SessionAtEnd = { ...this.#ending, isWorthSaving };
@@ -246,8 +275,6 @@ export class SessioncastStore extends ExpressStore {
       if (typeof response.cork !== "function") return inner(request, response, next);
       this.#held.add(request);
       return inner(request, response, (error) => {
-        const baseline = request.session && this.#baselines.get(request.session);
-        if (baseline && request.res === undefined) this.#guardCookie(request, response, baseline);
         this.#hold(request, response, next);
         saveBeforeEnd(request, response, { ...at, hold: (act) => act() }, next);
         next(error);
@@ -316,13 +343,10 @@ export class SessioncastStore extends ExpressStore {
     return baseline !== undefined && this.#sessions.isChanged(baseline, session);
   }
 
-  async #get(id: string, visit: Visit | undefined): Promise<StoredSession | null> {
-    const loaded = await this.#sessions.load(id, visit);
-    return loaded === undefined ? null : this.#given(loaded);
-  }
-
   #given({ session = { cookie: {} }, baseline }: LoadedSession): StoredSession {
     this.#baselines.set(session, baseline);
+    const values = oidcValuesOf(session);
+    if (values !== undefined) this.#baselines.set(values, baseline);
     return session;
   }
 
@@ -331,6 +355,7 @@ export class SessioncastStore extends ExpressStore {
     this.#baselines.set(session, baseline);
     try {
       await this.#sessions.save(baseline, session);
+      await this.#engine.conclude(baseline, session);
     } catch (error) {
       // express-session would send the page, and so tell of a login that has not happened.
       const response = this.#ended.get(session);
@@ -340,7 +365,8 @@ export class SessioncastStore extends ExpressStore {
   }
 
   #baselineOf(id: string, session: object): Baseline {
-    const baseline = this.#baselines.get(session);
+    const baseline =
+      this.#baselines.get(session) ?? this.#baselines.get(oidcValuesOf(session) ?? {});
     return baseline?.id === id ? baseline : new Baseline(id, "absent");
   }
 
@@ -368,10 +394,25 @@ export class SessioncastStore extends ExpressStore {
   async #all(): Promise<(StoredSession & { id: string })[]> {
     const all: (StoredSession & { id: string })[] = [];
     for await (const each of this.#engine.sessions.each()) {
-      all.push({ ...this.#sessions.take(each.id, each).session, id: each.id });
+      const taken = this.#sessions.take(each.id, each);
+      if (taken !== "none") all.push({ ...taken.session, id: each.id });
     }
     return all;
   }
+}
+
+/** Apps replace `session.touch` so that a request, such as a poll, does not prolong the session. */
+function renewsCookie(session: object): boolean {
+  return (Reflect.get(session, "touch") ?? renewCookie) === renewCookie;
+}
+
+/**
+ * express-openid-connect saves a new object each time, in which only `data` is the one that it has
+ * loaded. Taking that for a new session would let a slow request undo a logout.
+ */
+function oidcValuesOf(session: object): object | undefined {
+  const { header, data } = session as StoredSession;
+  return header && data && typeof data === "object" ? data : undefined;
 }
 
 /** It goes where the session's cookie goes, and ends with the browser. */

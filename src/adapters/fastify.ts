@@ -5,7 +5,16 @@ import { type Callback, type ResultCallback, settle, settleDone } from "./callba
 import type { Visit } from "./consistency.ts";
 import type { StoredSession } from "./cookie-session.ts";
 import { CookieSessions } from "./cookie-sessions.ts";
-import { cookiesWithout } from "./outdated-cookie.ts";
+import {
+  generationOf,
+  isMovable,
+  metadataName,
+  moveTo,
+  sessionGone,
+} from "./fastify-generations.ts";
+import { limits } from "./limits.ts";
+import { cookiesExcept } from "./outdated-cookie.ts";
+import { RecentMap } from "./recent-map.ts";
 import { SessionEngine } from "./session-engine.ts";
 import type { StoreOptions } from "./store-options.ts";
 
@@ -44,8 +53,8 @@ interface Passage {
   /** Undefined: consistency is not `session`. */
   readonly visit: Visit | undefined;
   /** The session that was asked for and is not here. */
-  missed: string | undefined;
-  /** The session that the browser has named, if it is here or was just replaced. */
+  missed: { readonly id: string; readonly isReplaced: boolean } | undefined;
+  /** The session that the request began with, unless that is a new one. */
   baseline: Baseline | undefined;
   id: string | undefined;
   /** The cookie of its session. */
@@ -55,6 +64,7 @@ interface Passage {
 interface Ending {
   readonly id: string;
   readonly error: unknown;
+  readonly wasLive: boolean;
   /** Whether the plugin has begun another session in its place, so that it was no logout. */
   isRenewed: boolean;
 }
@@ -98,6 +108,8 @@ export class SessioncastStore extends EventEmitter {
   readonly #sessions: CookieSessions;
   readonly #baselines = new WeakMap<object, Baseline>();
   readonly #passages = new WeakMap<object, Passage>();
+  /** The ids that the plugin has drawn for requests with a replaced id. Nothing is stored there. */
+  readonly #standIns = new RecentMap<true>(limits.sessionsRemembered);
   /** The request that the plugin is being called for at this moment. */
   #passage: Passage | undefined;
   /** The session whose end, or whose error, the plugin is being told of at this moment. */
@@ -112,6 +124,11 @@ export class SessioncastStore extends EventEmitter {
   /** The client through which this store talks to the sidecar. */
   get client() {
     return this.#engine.client;
+  }
+
+  /** The `prefix` option: the client and the command line see it before each session id. */
+  get prefix(): string {
+    return this.#engine.sessions.prefix;
   }
 
   /**
@@ -130,11 +147,23 @@ export class SessioncastStore extends EventEmitter {
     settleDone(() => this.#set(id, session), callback);
   }
 
+  /**
+   * Saves or regenerates a session that was loaded, for `@fastify/session` 11.2 and later. Fails
+   * with the code `ENOENT` if the session has ended, or no longer has this generation.
+   */
+  compareAndSet(
+    id: string,
+    generation: string | undefined,
+    session: object,
+    callback?: Callback,
+  ): void {
+    settleDone(() => this.#compareAndSet(id, generation, session), callback);
+  }
+
   /** Ends the session on all nodes. */
   destroy(id: string, callback?: Callback): void {
-    settleDone(
-      () => this.#engine.destroy(id),
-      (error) => this.#tellEnd(id, error, callback),
+    settle(this.#engine.destroy(id), (error, wasLive = false) =>
+      this.#tellEnd({ id, error, wasLive, isRenewed: false }, callback),
     );
   }
 
@@ -161,17 +190,21 @@ export class SessioncastStore extends EventEmitter {
    * store.
    */
   consistent<P extends (...given: never[]) => unknown>(plugin: P): P {
-    const outer = (app: App, options: object, done: Done) => {
+    const outer = (app: App, options: { cookieName?: string }, done: Done) => {
       app.addHook("onRequest", (request, _reply, next) => this.#enter(request, next));
       app.register(plugin, options);
       app.after(() => {
         app.addHook("onRequest", (request, _reply, next) => this.#entered(request, next));
         app.addHook("onSend", (request, reply, _payload, next) => {
           const firstId = this.#passages.get(request)?.id;
-          this.#leave(request, reply);
-          const saving = this.#engine.unconfirmed(firstId, request.session?.sessionId);
+          const { session } = request;
+          this.#leave(request, reply, options.cookieName || "sessionId");
+          const baseline = session && this.#baselines.get(session);
+          const ending =
+            baseline?.regenerated && this.#engine.conclude(baseline, valuesIn(session));
+          const saving = this.#engine.unconfirmed(firstId, session?.sessionId) ?? ending;
           if (saving === undefined) next();
-          else settle(saving, () => next());
+          else settle(Promise.allSettled([saving, ending]), () => next());
         });
       });
       done();
@@ -182,8 +215,8 @@ export class SessioncastStore extends EventEmitter {
 
   async #get(id: string, passage: Passage | undefined): Promise<StoredSession | null> {
     const loaded = await this.#sessions.load(id, passage?.visit);
-    if (loaded === undefined) {
-      if (passage !== undefined) passage.missed = id;
+    if (typeof loaded === "string") {
+      if (passage !== undefined) passage.missed = { id, isReplaced: loaded === "replaced" };
       return null;
     }
     const { baseline, session = { cookie: {} } } = loaded;
@@ -197,34 +230,72 @@ export class SessioncastStore extends EventEmitter {
 
   async #set(id: string, session: object): Promise<void> {
     const ended = this.#baselines.has(session) ? undefined : this.#ended;
-    const found = this.#baselines.get(session) ?? carriedBy(session);
-    const baseline = ended === undefined && found?.id === id ? found : new Baseline(id, "absent");
-    this.#baselines.set(session, baseline);
-    if (ended !== undefined) await this.#renew(ended, found, baseline);
-    await this.#sessions.save(baseline, session);
+    if (ended !== undefined) return this.#renew(ended, id, session);
+    if (isRegenerated(session, id)) return this.#regenerate(new Baseline(id, "absent"), session);
+    await this.#save(this.#baselineOf(id, session) ?? new Baseline(id, "absent"), session);
+  }
+
+  async #compareAndSet(id: string, generation: unknown, session: object): Promise<void> {
+    const isUnchanged = generation === id && generationOf(session, id) === id && isMovable(session);
+    const known = isUnchanged ? this.#baselineOf(id, session) : undefined;
+    if (known !== undefined) {
+      await this.#save(known, session);
+      if (known.hasEnded) throw sessionGone();
+      return;
+    }
+    const loaded = this.#standIns.get(id)
+      ? { session: undefined, baseline: new Baseline(id, "replaced") }
+      : await this.#sessions.load(id, undefined);
+    if (typeof loaded === "string") throw sessionGone();
+    if (loaded.session && generationOf(loaded.session, id) !== generation) throw sessionGone();
+    if (isRegenerated(session, id)) return this.#regenerate(loaded.baseline, session);
+    await this.#sessions.save(loaded.baseline, session, true);
+    if (loaded.baseline.hasEnded) throw sessionGone();
+  }
+
+  /** Since 11.2 the plugin regenerates by saving another generation. */
+  async #regenerate(old: Baseline, session: object): Promise<void> {
+    const newId = String(generationOf(session, old.id));
+    await this.#engine.retire(old);
+    moveTo(session, newId);
+    await this.#save(this.#engine.successorOf(old, newId), session);
   }
 
   /**
-   * `regenerate` destroys a session and stores another one as soon as it hears of that, whether it
-   * has failed or not. The new one carries what was known of the old, and may have the same id.
+   * Before 11.2 it destroys a session, and stores another one as soon as it hears of that, whether
+   * it has failed or not.
    */
-  async #renew(ended: Ending, old: Baseline | undefined, renewed: Baseline): Promise<void> {
+  async #renew(ended: Ending, newId: string, session: object): Promise<void> {
     ended.isRenewed = true;
-    if (ended.error) this.#engine.renewedInVain(ended.id, renewed.id);
-    else if (old?.id === ended.id) {
-      renewed.replaces = old.id;
-      await this.#engine.retired(old);
+    if (ended.error) {
+      this.#engine.renewedInVain(ended.id, newId);
+      return this.#save(new Baseline(newId, "absent"), session);
     }
+    const old = new Baseline(ended.id, ended.wasLive ? "stored" : "absent");
+    const next = this.#engine.successorOf(old, newId);
+    this.#baselines.set(session, next);
+    if (ended.wasLive) await this.#engine.retired(ended.id);
+    await this.#save(next, session);
   }
 
-  #tellEnd(id: string, error: unknown, callback: Callback | undefined): void {
-    const ended = { id, error, isRenewed: false };
+  #save(baseline: Baseline, session: object): Promise<void> {
+    this.#baselines.set(session, baseline);
+    const isImplied = generationOf(session, "") === baseline.id;
+    return this.#sessions.save(baseline, isImplied ? valuesIn(session) : session);
+  }
+
+  #baselineOf(id: string, session: object): Baseline | undefined {
+    const found = this.#baselines.get(session) ?? carriedBy(session);
+    return found?.id === id ? found : undefined;
+  }
+
+  #tellEnd(ended: Ending, callback: Callback | undefined): void {
     this.#ended = ended;
     try {
-      callback?.(error);
+      callback?.(ended.error);
     } finally {
       this.#ended = undefined;
-      if (!ended.isRenewed && !error) this.#engine.endSuccessors(id).catch(() => {});
+      if (!ended.isRenewed && !ended.error) this.#engine.endRelatives(ended.id).catch(() => {});
     }
   }
 
@@ -241,8 +312,16 @@ export class SessioncastStore extends EventEmitter {
   }
 
   #entered(request: Request, next: Done): void {
-    const { missed, id } = this.#see(request) ?? {};
-    if (missed !== undefined && id !== undefined) this.#engine.missed(missed, id);
+    const passage = this.#see(request);
+    const { missed, id } = passage ?? {};
+    if (passage && missed && id !== undefined && request.session) {
+      this.#engine.missed(missed.id, id);
+      if (missed.isReplaced) {
+        passage.baseline = new Baseline(id, "replaced");
+        this.#baselines.set(request.session, passage.baseline);
+        this.#standIns.set(id, true);
+      }
+    }
     next();
   }
 
@@ -258,10 +337,10 @@ export class SessioncastStore extends EventEmitter {
   }
 
   /** The companion cookie goes where the session's goes, and ends with the browser. */
-  #leave(request: Request, reply: Reply): void {
+  #leave(request: Request, reply: Reply, cookieName: string): void {
     const { visit, id, baseline, cookie: sessionCookie } = this.#see(request) ?? {};
-    if (baseline?.isOutdated) {
-      const others = cookiesWithout(reply, baseline.id);
+    if (baseline?.isOutdated && request.session?.sessionId === baseline.id) {
+      const others = cookiesExcept(reply, [cookieName]);
       reply.removeHeader("set-cookie");
       if (others.length > 0) reply.header("set-cookie", others);
     }
@@ -271,6 +350,16 @@ export class SessioncastStore extends EventEmitter {
     const options = { ...sessionCookie, httpOnly: true, signed: false, expires, maxAge: undefined };
     reply.setCookie(cookie.name, cookie.value, options);
   }
+}
+
+function isRegenerated(session: object, id: string): boolean {
+  return generationOf(session, id) !== id && isMovable(session);
+}
+
+/** A generation that equals the record's id is not stored, since it would show the id as a value. */
+function valuesIn(session: object | null | undefined): object {
+  const { [metadataName]: _implied, ...values } = session as StoredSession;
+  return values;
 }
 
 function carriedBy(session: object): Baseline | undefined {

@@ -1,42 +1,73 @@
+import type { Session } from "../client/connect.ts";
 import type { Baseline, Owner } from "./baseline.ts";
 import { partOf } from "./parts.ts";
 
-/** What a login has carried over from a session that had a user. None of it may reach another user. */
+/** The attribute that names the last user of a session whose user the app has removed. */
+export const formerOwnerName = "sessioncast.formerOwner";
+
+const inspectKey = Symbol.for("nodejs.util.inspect.custom");
+
+/**
+ * Tells the values that a request has loaded from those that it has assigned, so that a user
+ * inherits nothing from another. Comparing values is not enough: an app sets `needsCode = true` for
+ * each user, and removing that as the previous user's would skip the second factor. So loaded
+ * values are accessor properties, and an assignment turns one into a plain property.
+ */
 export class Inheritance {
-  readonly #before: Baseline;
-  readonly #owner: string;
-  readonly #assigned = new Set<string>();
+  /** The user whose values the session holds, or undefined if it never had one. */
+  lastOwner: string | undefined;
+  readonly #loaded: Baseline;
 
-  /** `before`: the session as it was stored. */
-  constructor(before: Baseline, owner: string) {
-    this.#before = before.under(before.id);
-    this.#owner = owner;
+  constructor(baseline: Baseline, lastOwner: string | undefined) {
+    this.#loaded = baseline.under(baseline.id);
+    this.lastOwner = lastOwner;
   }
 
-  /** The app has given this value anew, though it may equal that of the former user. */
-  assigned(name: string): void {
-    this.#assigned.add(name);
-  }
-
-  /** Notices assignments to the keys that the object has now. */
+  /** Call this before the app gets the data. */
   watch(data: object): void {
-    for (const [name, first] of Object.entries(data)) {
-      let value: unknown = first;
-      const set = (given: unknown) => {
-        value = given;
-        this.assigned(name);
-      };
-      if (this.#before.parts.has(name))
-        Object.defineProperty(data, name, { get: () => value, set });
+    for (const [name, value] of Object.entries(data)) {
+      Object.defineProperty(data, name, {
+        get: () => value,
+        set: (given: unknown) => assign(data, name, given),
+      });
     }
+    // Without this, `console.log` would print "[Getter/Setter]" for each value.
+    if (!(inspectKey in data)) Object.defineProperty(data, inspectKey, { value: plainCopy });
   }
 
-  /** Returns the keys that must go if the session is this owner's now, or undefined if all may stay. */
-  forfeited(data: object, owner: Owner | undefined): string[] | undefined {
-    if (!owner || owner === this.#owner) return undefined;
-    return Object.keys(data).filter((name) => {
-      const part = partOf(name, Reflect.get(data, name));
-      return !this.#assigned.has(name) && part !== undefined && this.#before.holds(name, part);
+  /** Removes the values that this request has neither assigned nor changed, and returns them. */
+  strip(data: object): Record<string, unknown> {
+    const inherited = Object.entries(data).filter(([name, value]) => {
+      if (Object.getOwnPropertyDescriptor(data, name)?.get === undefined) return false;
+      const part = partOf(name, value);
+      return part !== undefined && this.#loaded.holds(name, part);
     });
+    for (const [name] of inherited) Reflect.deleteProperty(data, name);
+    return Object.fromEntries(inherited);
   }
+
+  /** Strips the data if the session now belongs to another user, and returns whether it does. */
+  handOver(data: object, owner: Owner | undefined): boolean {
+    if (!owner) return false;
+    const isOther = this.lastOwner !== undefined && this.lastOwner !== owner;
+    this.lastOwner = owner;
+    if (isOther) this.strip(data);
+    return isOther;
+  }
+}
+
+/** `ownerNow` is what the `owner` option returns for the session's values. */
+export function lastOwnerOf(stored: Session, ownerNow: Owner | undefined): string | undefined {
+  const former = stored.attributes[formerOwnerName];
+  return ownerNow ?? stored.owner ?? (typeof former === "string" ? former : undefined);
+}
+
+/** Unlike `data[name] = value`, this is safe for the name `__proto__`. */
+export function assign(data: object, name: string, value: unknown): void {
+  const plain = { value, writable: true, enumerable: true, configurable: true };
+  Object.defineProperty(data, name, plain);
+}
+
+function plainCopy(this: object): object {
+  return { ...this };
 }

@@ -68,8 +68,8 @@ export class KeyValues {
     return true;
   }
 
-  remove(key: string): Promise<void> {
-    return this.#engine.destroy(this.#idOf(key));
+  async remove(key: string): Promise<void> {
+    await this.#engine.destroy(this.#idOf(key));
   }
 
   /** Returns a value and removes it. Of all callers in the cluster, only one gets it. */

@@ -1,10 +1,11 @@
 import { EventEmitter } from "node:events";
-import type { DestroyAllResult } from "../client/connect.ts";
+import type { DestroyAllResult, Session } from "../client/connect.ts";
 import { Baseline } from "./baseline.ts";
+import { settle } from "./callback.ts";
 import type { Visit } from "./consistency.ts";
 import { asDuration } from "./cookie-session.ts";
 import { beforeHeaders } from "./express-requests.ts";
-import { Inheritance } from "./inheritance.ts";
+import { formerOwnerName, Inheritance, lastOwnerOf } from "./inheritance.ts";
 import { cookiesWithout } from "./outdated-cookie.ts";
 import { partsOf, withParts } from "./parts.ts";
 import { SessionEngine } from "./session-engine.ts";
@@ -30,6 +31,19 @@ interface KoaSession {
   [attribute: string]: unknown;
 }
 
+/** What the store knows of one request. */
+interface Passage {
+  readonly visit: Visit | undefined;
+  /** The sessions that it works on, by key. */
+  readonly baselines: Map<string, Baseline>;
+  /** The key that the browser has sent, if it has no session here. */
+  missed?: { readonly key: string; readonly isReplaced: boolean };
+  /** The session that `regenerate` has ended, until the next one is saved. */
+  retired?: Baseline | undefined;
+  inheritance?: Inheritance;
+  isGuarded?: boolean;
+}
+
 const graceMsMax = 1_000;
 /** The end is the sidecar's to know: it moves with every use. */
 const endName = "_expire";
@@ -48,6 +62,7 @@ const sessionLike = {
   regenerate: undefined,
   manuallyCommit: undefined,
   commit: undefined,
+  [formerOwnerName]: undefined,
 };
 
 /**
@@ -62,13 +77,7 @@ const sessionLike = {
  */
 export class SessioncastStore extends EventEmitter {
   readonly #engine: SessionEngine;
-  /** By context: what it knows of the sessions that it works on. */
-  readonly #baselines = new WeakMap<object, Map<string, Baseline>>();
-  readonly #visits = new WeakMap<object, Visit>();
-  /** By context: the session that was asked for and is not here. */
-  readonly #missed = new WeakMap<object, string>();
-  /** By context: the key that `regenerate` has ended, and what the next session has of its user. */
-  readonly #renewals = new WeakMap<object, { key: string; inheritance?: Inheritance }>();
+  readonly #passages = new WeakMap<object, Passage>();
 
   constructor(options: SessioncastStoreOptions = {}) {
     super();
@@ -80,27 +89,36 @@ export class SessioncastStore extends EventEmitter {
     return this.#engine.client;
   }
 
+  /** The `prefix` option: the client and the command line see it before each session id. */
+  get prefix(): string {
+    return this.#engine.sessions.prefix;
+  }
+
   /** Returns the session, or undefined if there is none. `S` is the app's session type. */
   async get<S = KoaSession>(
     key: string,
     _maxAge?: unknown,
     { ctx }: Circumstances = {},
   ): Promise<S | undefined> {
-    const loaded = await this.#engine.loadNamed(key, this.#visitOf(ctx));
+    const passage = this.#passageOf(ctx);
+    const loaded = await this.#engine.loadNamed(key, passage.visit);
     this.#answer(ctx, key);
-    if (loaded === "none" && ctx) this.#missed.set(ctx, key);
-    if (loaded === "none" || loaded === "lost") {
-      this.#remember(ctx, new Baseline(key, loaded === "none" ? "absent" : "lost"));
-      return loaded === "none" ? undefined : ({} as S);
+    if (loaded !== "none" && loaded !== "lost") this.#guardCookie(ctx, passage);
+    if (loaded === "lost") {
+      passage.baselines.set(key, new Baseline(key, "lost"));
+      return {} as S;
     }
-    if ("former" in loaded) {
-      this.#guardCookie(ctx, new Baseline(key, "replaced"));
-      return withEnd(withParts(loaded.shown, sessionLike).session, undefined) as S;
+    if (typeof loaded === "string") {
+      passage.baselines.delete(key);
+      passage.missed = { key, isReplaced: loaded === "replaced" };
+      return undefined;
     }
     const { session, parts } = withParts(loaded.attributes, sessionLike);
     for (const name of parts.keys()) if (!isTakenOver(name)) parts.delete(name);
-    const idleMs = this.#idleMsOf(session);
-    this.#guardCookie(ctx, this.#engine.baselineOf(key, loaded, parts, idleMs));
+    const baseline = this.#engine.baselineOf(key, loaded, parts, this.#idleMsOf(session));
+    baseline.repeatsCookie = passage.isGuarded === true;
+    passage.baselines.set(key, baseline);
+    this.#watch(ctx, passage, baseline, loaded, session);
     return withEnd(session, loaded.expiresAt) as S;
   }
 
@@ -114,34 +132,41 @@ export class SessioncastStore extends EventEmitter {
     maxAge?: unknown,
     { ctx }: Circumstances = {},
   ): Promise<void> {
-    this.#visitOf(ctx);
-    this.#noteMissed(ctx, key);
-    const renewal = ctx && this.#renewals.get(ctx);
-    const baseline = this.#baselineOf(ctx, key) ?? new Baseline(key, "absent");
-    if (baseline.standing === "absent") baseline.replaces = renewal?.key;
-    this.#remember(ctx, baseline);
-    const parts = partsOf(session, sessionLike);
+    const passage = this.#passageOf(ctx);
+    const { retired, inheritance } = passage;
+    if (retired !== undefined) {
+      passage.retired = undefined;
+      const successor = this.#engine.successorOf(retired, key);
+      passage.baselines.set(key, successor);
+      this.#concludeAtEnd(ctx, successor);
+      // koa-session leaves the old key here, and apps pass it as `except` to `destroyAll`.
+      Object.defineProperty(ctx.session, "externalKey", { value: key, configurable: true });
+    }
+    const baseline = this.#baselineOf(passage, key);
     const owner = this.#engine.ownerOf(session);
+    const isWhole = inheritance?.handOver(ctx.session ?? {}, owner) === true;
+    const parts = partsOf(session, sessionLike);
     parts.delete(endName);
-    for (const name of renewal?.inheritance?.forfeited(session, owner) ?? []) {
-      if (!name.startsWith("_") && parts.delete(name)) delete ctx.session[name];
+    for (const name of isWhole ? parts.keys() : []) {
+      if (!ownNames.includes(name) && !Object.hasOwn(ctx.session, name)) parts.delete(name);
     }
     if (baseline.standing === "lost") for (const name of ownNames) parts.delete(name);
-    const idleMs = this.#idleMsOf(session, maxAge);
-    await this.#engine.save(baseline, { parts, idleMs, owner });
+    const [idleMs, lastOwner] = [this.#idleMsOf(session, maxAge), inheritance?.lastOwner];
+    await this.#engine.save(baseline, { parts, idleMs, owner, lastOwner, isWhole });
     this.#answer(ctx, key);
   }
 
   /** Ends the session on all nodes. */
   async destroy(key: string, { ctx }: Circumstances = {}): Promise<void> {
-    this.#visitOf(ctx);
-    this.#noteMissed(ctx, key);
+    const passage = this.#passageOf(ctx);
+    const baseline = this.#baselineOf(passage, key);
     // `regenerate` keeps the session object, whereas a logout has set it to null.
-    const renewed = ctx?.session && this.#baselineOf(ctx, key);
-    if (renewed) await this.#retire(ctx, renewed);
-    else await this.#engine.logOut(key);
+    if (ctx?.session) {
+      await this.#engine.retire(baseline);
+      passage.retired = baseline;
+    } else await this.#engine.logOut(key);
     // What this request stores under the same key from now on is a new session.
-    this.#remember(ctx, new Baseline(key, "absent"));
+    passage.baselines.set(key, new Baseline(key, "absent"));
     this.#answer(ctx, key);
   }
 
@@ -161,28 +186,70 @@ export class SessioncastStore extends EventEmitter {
     return this.#engine.close();
   }
 
-  async #retire(ctx: { session: object }, baseline: Baseline): Promise<void> {
-    const { id: key, owner } = baseline;
-    const inheritance = owner === null ? undefined : new Inheritance(baseline, owner);
-    await this.#engine.retire(baseline);
-    inheritance?.watch(ctx.session);
-    this.#renewals.set(ctx, { key, ...(inheritance && { inheritance }) });
+  /** koa-session makes the session object after `get`, so it is watched when the app first reads it. */
+  #watch(
+    ctx: object | undefined,
+    passage: Passage,
+    baseline: Baseline,
+    stored: Session,
+    values: object,
+  ): void {
+    const owner = this.#engine.ownerOf(values);
+    if (owner === undefined || ctx === undefined || passage.inheritance !== undefined) return;
+    if (Object.hasOwn(ctx, "session") || !("session" in ctx)) return;
+    const inheritance = new Inheritance(baseline, lastOwnerOf(stored, owner));
+    passage.inheritance = inheritance;
+    const plain = (): object => (Reflect.deleteProperty(ctx, "session") ? ctx : {});
+    const get = () => {
+      const session: object = Reflect.get(plain(), "session");
+      if (inheritance.lastOwner !== undefined) inheritance.watch(session);
+      return session;
+    };
+    const set = (session: unknown) => void Reflect.set(plain(), "session", session);
+    Object.defineProperty(ctx, "session", { get, set, configurable: true });
   }
 
   /** Keeps koa-session from sending a key that has ended, which could replace that of a login. */
-  #guardCookie(ctx: Circumstances["ctx"], baseline: Baseline): void {
-    this.#remember(ctx, baseline);
-    if (typeof ctx?.res?.writeHead !== "function") return;
-    baseline.repeatsCookie = true;
+  #guardCookie(ctx: Circumstances["ctx"], passage: Passage): void {
+    if (passage.isGuarded || typeof ctx?.res?.writeHead !== "function") return;
+    passage.isGuarded = true;
     beforeHeaders(ctx.res, () => {
-      const isOutdated = this.#baselineOf(ctx, baseline.id)?.isOutdated;
-      if (isOutdated) ctx.res.setHeader("set-cookie", cookiesWithout(ctx.res, baseline.id));
+      for (const { id, isOutdated } of passage.baselines.values()) {
+        if (isOutdated) ctx.res.setHeader("set-cookie", cookiesWithout(ctx.res, id));
+      }
     });
   }
 
-  #noteMissed(ctx: object | undefined, key: string): void {
-    const missed = ctx && this.#missed.get(ctx);
-    if (missed !== undefined) this.#engine.missed(missed, key);
+  /** Only the end of the response shows whether the app has regenerated the session to log out. */
+  #concludeAtEnd(ctx: Circumstances["ctx"], baseline: Baseline): void {
+    const { res } = ctx;
+    const end: unknown = res?.end;
+    if (typeof end !== "function") return;
+    res.end = (...given: unknown[]) => {
+      const ending = ctx.session && this.#engine.conclude(baseline, ctx.session.toJSON());
+      if (!ending) return end.apply(res, given);
+      settle(ending, () => end.apply(res, given));
+      return res;
+    };
+  }
+
+  /** A key that the request has not loaded is one that koa-session has drawn for a new session. */
+  #baselineOf({ baselines, missed }: Passage, key: string): Baseline {
+    const known = baselines.get(key);
+    if (known !== undefined) return known;
+    if (missed !== undefined) this.#engine.missed(missed.key, key);
+    const baseline = new Baseline(key, missed?.isReplaced ? "replaced" : "absent");
+    baselines.set(key, baseline);
+    return baseline;
+  }
+
+  #passageOf(ctx: Context | undefined): Passage {
+    const known = ctx && this.#passages.get(ctx);
+    if (known !== undefined) return known;
+    const visit = ctx && this.#engine.consistency?.visit(ctx.headers.cookie);
+    const passage = { visit, baselines: new Map() };
+    if (ctx !== undefined) this.#passages.set(ctx, passage);
+    return passage;
   }
 
   /** koa-session asks its store to keep a session for 10 s more than the session itself says. */
@@ -192,27 +259,9 @@ export class SessioncastStore extends EventEmitter {
     return typeof lengthMs === "number" ? asDuration(lengthMs) : this.#engine.idleMs;
   }
 
-  #baselineOf(ctx: object | undefined, key: string): Baseline | undefined {
-    return ctx && this.#baselines.get(ctx)?.get(key);
-  }
-
-  #remember(ctx: object | undefined, baseline: Baseline): void {
-    if (ctx === undefined) return;
-    const known = this.#baselines.get(ctx) ?? new Map<string, Baseline>();
-    this.#baselines.set(ctx, known.set(baseline.id, baseline));
-  }
-
-  /** Begins when the store hears of the request for the first time. */
-  #visitOf(ctx: Context | undefined): Visit | undefined {
-    if (ctx === undefined || this.#engine.consistency === undefined) return undefined;
-    const visit = this.#visits.get(ctx) ?? this.#engine.consistency.visit(ctx.headers.cookie);
-    this.#visits.set(ctx, visit);
-    return visit;
-  }
-
   /** Puts the companion cookie on the response, while it can still be. */
   #answer(ctx: Context | undefined, key: string): void {
-    const visit = this.#visitOf(ctx);
+    const { visit } = this.#passageOf(ctx);
     if (ctx === undefined || visit === undefined || ctx.headerSent) return;
     const cookie = this.#engine.companionCookie(visit, key);
     if (cookie === undefined) return;

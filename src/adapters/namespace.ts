@@ -24,6 +24,10 @@ export class Namespace {
     this.#prefix = prefix;
   }
 
+  get prefix(): string {
+    return this.#prefix;
+  }
+
   /** Undefined: there is none, as without a prefix all sessions are the store's. */
   get mark(): string | undefined {
     return this.#prefix === "" ? undefined : this.#prefix;

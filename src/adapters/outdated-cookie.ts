@@ -18,8 +18,20 @@ export function hasCookieWith(response: HeaderHolder, id: string): boolean {
 
 /** Returns the `Set-Cookie` lines of a response without the cookie that has this id, and its signature. */
 export function cookiesWithout(response: HeaderHolder, id: string): string[] {
-  const lines = linesOf(response);
-  const nameOf = (line: string) => line.slice(0, line.indexOf("=")).replace(/\.sig$/, "");
-  const outdated = lines.filter((line) => names(line, id)).map(nameOf);
-  return lines.filter((line) => !outdated.includes(nameOf(line)));
+  return cookiesExcept(
+    response,
+    linesOf(response)
+      .filter((line) => names(line, id))
+      .map(nameOf),
+  );
+}
+
+/** Returns the `Set-Cookie` lines of a response without the cookies of these names. */
+export function cookiesExcept(response: HeaderHolder, cookieNames: readonly string[]): string[] {
+  return linesOf(response).filter((line) => !cookieNames.includes(nameOf(line)));
+}
+
+/** Koa signs a cookie by a second one, whose name ends in `.sig`. */
+function nameOf(line: string): string {
+  return line.slice(0, line.indexOf("=")).replace(/\.sig$/, "");
 }

@@ -1,11 +1,13 @@
 import { EventEmitter } from "node:events";
+import { isDeepStrictEqual } from "node:util";
 import type { Client, DestroyAllResult } from "../client/connect.ts";
 import { invalid } from "../client/errors.ts";
 import { wrongOption } from "../client/option-values.ts";
 import { cookiesIn } from "./consistency.ts";
+import { assign } from "./inheritance.ts";
+import { limits } from "./limits.ts";
 import {
   type AnyData,
-  cookiesMax,
   isSessionId,
   type RequestSession,
   type RequestSessionOptions,
@@ -78,6 +80,11 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
     return this.#sessions.engine.client;
   }
 
+  /** The `prefix` option: the client and the command line see it before each session id. */
+  get prefix(): string {
+    return this.#sessions.engine.sessions.prefix;
+  }
+
   /** Returns the session that the `Cookie` header names, or an empty one if there is none. */
   readonly getSession = async (
     cookieHeader?: string | null,
@@ -85,7 +92,7 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
   ): Promise<Session<Data, Flash>> => {
     // React Router reads only the first of several cookies with its name.
     const { name = "" } = this.#cookie;
-    const own = cookieHeader ? cookiesIn(cookieHeader, name).slice(-cookiesMax) : [];
+    const own = cookieHeader ? cookiesIn(cookieHeader, name).slice(-limits.cookiesMax) : [];
     const headers = own.length > 1 ? own.map((value) => `${name}=${value}`) : [cookieHeader];
     const ids = await Promise.all(headers.map((each) => each && this.#cookie.parse(each, options)));
     const opened = await this.#sessions.open(ids);
@@ -110,10 +117,9 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
     const endMs = typeof maxAge === "number" ? Date.now() + maxAge * 1000 : expires?.getTime();
     if (Number.isNaN(endMs)) throw wrongOption("the expiry of the cookie", endMs, "a valid time");
     if (endMs !== undefined && endMs <= Date.now()) return this.destroySession(session, options);
-    const { inheritance } = opened;
     opened.live({ endMs });
     await opened.save();
-    if (inheritance !== undefined) follow(session as Session, opened);
+    follow(session as Session, opened);
     const { id } = opened;
     if (id === undefined) return "";
     const hasEnded = (await this.#sessions.engine.load(id, undefined)) === "none";
@@ -154,48 +160,57 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
     }
     const opened = this.#opened.get(session) ?? (await this.#sessions.open([session.id]));
     this.#opened.set(session, opened);
-    opened.data = session.data;
+    if (!views.has(session)) takeChanges(session.data, opened.data);
     return opened;
   }
 }
 
+/** The sessions from `sessionOf`, which need no copying to and from their `RequestSession`. */
+const views = new WeakSet<object>();
+
+/** Assigns only the values that differ, since the others still count as inherited. */
+function takeChanges(from: AnyData, data: AnyData): void {
+  for (const name of Object.keys(data)) if (!Object.hasOwn(from, name)) delete data[name];
+  for (const [name, value] of Object.entries(from)) {
+    if (!Object.hasOwn(data, name) || !isDeepStrictEqual(data[name], value))
+      assign(data, name, value);
+  }
+}
+
 /** Gives a session the keys that a login has added, and takes those that it has removed. */
-function follow(session: Session, opened: RequestSession): void {
-  const [{ data, inheritance }, before] = [opened, session.data];
+function follow(session: Session, { data }: RequestSession): void {
+  if (views.has(session)) return;
+  const before = session.data;
   for (const name of Object.keys(before)) if (!Object.hasOwn(data, name)) session.unset(name);
-  // These are no assignments of the app.
-  opened.inheritance = undefined;
   for (const name of Object.keys(data))
     if (!Object.hasOwn(before, name)) session.set(name, data[name]);
-  opened.inheritance = inheritance;
 }
 
 /** Unlike in a session from React Router's `createSession`, the id follows commits and logins. */
 function sessionOf(opened: RequestSession): Session {
-  const values = new Map(Object.entries(opened.data));
+  const { data } = opened;
   const flashName = (name: string): string => `__flash_${name}__`;
-  return {
+  const session: Session = {
     get id() {
       return opened.id ?? "";
     },
     get data() {
-      return Object.fromEntries(values);
+      return { ...data };
     },
-    has: (name) => values.has(name) || values.has(flashName(name)),
+    has: (name) => Object.hasOwn(data, name) || Object.hasOwn(data, flashName(name)),
     get(name): AnyData[string] {
-      if (values.has(name)) return values.get(name);
-      const flashed = values.get(flashName(name));
-      values.delete(flashName(name));
+      if (Object.hasOwn(data, name)) return data[name];
+      const flashed = data[flashName(name)];
+      delete data[flashName(name)];
       return flashed;
     },
-    set(name, value) {
-      values.set(name, value);
-      opened.inheritance?.assigned(name);
-    },
-    flash: (name, value) => void values.set(flashName(name), value),
+    set: (name, value) => assign(data, name, value),
+    flash: (name, value) => assign(data, flashName(name), value),
     unset(name) {
-      values.delete(name);
-      values.delete(flashName(name));
+      delete data[name];
+      delete data[flashName(name)];
     },
   };
+  views.add(session);
+  return session;
 }

@@ -1,11 +1,10 @@
+import { limits } from "./limits.ts";
 import { RecentMap } from "./recent-map.ts";
 
 interface Outage {
   readonly error: unknown;
   readonly untilMs: number;
 }
-
-const rememberedMax = 10_000;
 
 /**
  * Writes that the sidecar did not answer, by session. Frameworks save again at the end of a request
@@ -14,7 +13,7 @@ const rememberedMax = 10_000;
  * tried in any case: that is how the next request begins.
  */
 export class RecentOutages {
-  readonly #bySession = new RecentMap<Outage>(rememberedMax);
+  readonly #bySession = new RecentMap<Outage>(limits.sessionsRemembered);
 
   /** Throws what the last write has failed with. */
   check(id: string): void {

@@ -1,12 +1,14 @@
 import { randomBytes } from "node:crypto";
 import type { EventEmitter } from "node:events";
+import type { Session } from "../client/connect.ts";
 import { Baseline } from "./baseline.ts";
 import { asDuration, durationMsMax } from "./cookie-session.ts";
+import { digestsOf, guestValuesFor } from "./double-click.ts";
 import { endName, endOf, isOver } from "./fixed-end.ts";
-import { Inheritance } from "./inheritance.ts";
+import { assign, formerOwnerName, Inheritance, lastOwnerOf } from "./inheritance.ts";
+import { limits } from "./limits.ts";
 import { markName } from "./namespace.ts";
-import { type Part, partsOf, valuesOf, withParts } from "./parts.ts";
-import type { Former } from "./rotations.ts";
+import { Json, type Part, partsOf, withParts } from "./parts.ts";
 import { type SessionEngine, touchWindowMs } from "./session-engine.ts";
 import { type SharedOptions, sharedEngine } from "./shared-engine.ts";
 import type { StoreOptions } from "./store-options.ts";
@@ -19,7 +21,7 @@ type OwnerOf<Values> = { of(data: Values): string | number | null | undefined }[
 
 export interface RequestSessionOptions<Values = AnyData>
   extends SharedOptions,
-    Pick<StoreOptions, "idleMs" | "onUnavailable"> {
+    Pick<StoreOptions, "idleMs" | "onUnavailable" | "loginGraceMs"> {
   /**
    * Returns the id of a session's user, or nothing for a guest. It lets `destroyAll` find a user's
    * sessions, and makes a login as another user discard the previous user's data.
@@ -33,21 +35,30 @@ export interface Lifetime {
   readonly endMs?: number | undefined;
   /** It ends when it has been unused for so long. */
   readonly idleMs?: number | undefined;
+  /** The options of the login that has chosen this lifetime. Later steps of the login keep them. */
+  readonly choice?: LifetimeChoice | undefined;
+}
+
+export interface LifetimeChoice {
+  readonly maxAge?: number | null | undefined;
+  readonly idleMs?: number | undefined;
 }
 
 type Data = Record<string, unknown>;
 
 const idBytes = 24;
-/** A browser has several cookies of one name after their domain or path has changed. */
-export const cookiesMax = 4;
 const idleName = "sessioncast.idle";
+const choiceName = "sessioncast.lifetime";
 /** The names that the data of a session cannot have. */
 const reserved: object = Object.assign(Object.create(null), {
   ["__proto__"]: null,
   [endName]: null,
   [idleName]: null,
+  [choiceName]: null,
+  [formerOwnerName]: null,
   [markName]: null,
 });
+const nothing = new Baseline("", "absent");
 
 /**
  * Sessions for frameworks that leave the ids to their store. No id is ever used again, and none that
@@ -55,40 +66,36 @@ const reserved: object = Object.assign(Object.create(null), {
  */
 export class RequestSessions {
   readonly engine: SessionEngine;
-  readonly #idleMsMax: number;
+  /** The `idleMs` option, if the app has set it. */
+  readonly idleMsMax: number;
 
   constructor(place: string, options: RequestSessionOptions<never>, events: EventEmitter) {
-    const names = ["idleMs", "onUnavailable", "owner", "cookie"];
+    const names = ["idleMs", "onUnavailable", "owner", "loginGraceMs", "cookie"];
     this.engine = sharedEngine(place, options as StoreOptions, names, events);
-    this.#idleMsMax = options.idleMs === undefined ? durationMsMax : this.engine.idleMs;
+    this.idleMsMax = options.idleMs === undefined ? durationMsMax : this.engine.idleMs;
   }
 
   /** Loads the live session among those that the cookies name, which counts as a use, or prepares a new one. */
   async open(cookieValues: readonly unknown[]): Promise<RequestSession> {
     const { engine } = this;
     // Browsers send the newest cookie last.
-    const named = [...new Set(cookieValues.filter(isSessionId))].reverse().slice(0, cookiesMax);
+    const named = [...new Set(cookieValues.filter(isSessionId))]
+      .reverse()
+      .slice(0, limits.cookiesMax);
     let found: Opened = { named };
     for (const id of named) {
       const loaded = await engine.loadNamed(id, undefined);
       if (loaded === "lost")
         return new RequestSession(this, { named, baseline: new Baseline(id, "lost") });
-      if (loaded === "none") continue;
-      if ("former" in loaded) {
-        const { session: data } = withParts(loaded.shown, reserved);
-        found = { named, baseline: new Baseline(id, "replaced"), data, former: loaded.shown };
-      } else if (!isOver(loaded)) {
-        const { session: data, parts } = withParts(loaded.attributes, reserved);
-        const own = loaded.attributes[idleName];
-        const lifetime = {
-          endMs: endOf(loaded),
-          idleMs: typeof own === "number" ? own : undefined,
-        };
-        const idleMs = this.idleMsOf(lifetime);
-        const baseline = engine.baselineOf(id, loaded, withLifetime(parts, lifetime), idleMs);
-        await engine.touch(baseline, Math.max(1, idleMs));
-        return new RequestSession(this, { named, baseline, data, lifetime });
-      }
+      if (loaded === "replaced") found = { named, baseline: new Baseline(id, "replaced") };
+      if (typeof loaded === "string" || isOver(loaded)) continue;
+      const { session: data, parts } = withParts(loaded.attributes, reserved);
+      const lifetime = lifetimeOf(loaded);
+      const idleMs = this.idleMsOf(lifetime);
+      const baseline = engine.baselineOf(id, loaded, withLifetime(parts, lifetime), idleMs);
+      const lastOwner = lastOwnerOf(loaded, engine.ownerOf(data));
+      await engine.touch(baseline, Math.max(1, idleMs));
+      return new RequestSession(this, { named, baseline, data, lifetime, lastOwner });
     }
     return new RequestSession(this, found);
   }
@@ -96,7 +103,7 @@ export class RequestSessions {
   /** How long a session may be unused. One with a fixed end has no other limit unless the app sets one. */
   idleMsOf({ endMs, idleMs }: Lifetime): number {
     if (endMs === undefined) return idleMs ?? this.engine.idleMs;
-    return Math.min(asDuration(endMs - Date.now()), idleMs ?? this.#idleMsMax);
+    return Math.min(asDuration(endMs - Date.now()), idleMs ?? this.idleMsMax);
   }
 }
 
@@ -107,31 +114,42 @@ interface Opened {
   readonly baseline?: Baseline;
   readonly data?: Data;
   readonly lifetime?: Lifetime;
-  /** What the session held before the login that has replaced its id. */
-  readonly former?: Former;
+  readonly lastOwner?: string | undefined;
+}
+
+/** A login that has found its session gone, because a logout or another login came first. */
+interface LateLogin {
+  readonly id: string;
+  /** The values that the request had loaded, if they were a guest's. */
+  readonly loaded: Data | undefined;
 }
 
 /** The session of one request. */
 export class RequestSession {
-  data: Data;
-  /** What this request's login has carried over from a user's session. */
-  inheritance: Inheritance | undefined;
+  readonly data: Data;
   readonly #sessions: RequestSessions;
-  readonly #former: Former;
+  #inheritance: Inheritance;
+  #late: LateLogin | undefined;
   #named: readonly string[];
   #baseline: Baseline | undefined;
   #lifetime: Lifetime;
   #idleMs: number;
 
   constructor(sessions: RequestSessions, opened: Opened) {
-    const { named, baseline, data = {}, lifetime = {}, former = {} } = opened;
+    const { named, baseline, data = {}, lifetime = {}, lastOwner } = opened;
     this.data = data;
     this.#sessions = sessions;
-    this.#former = former;
+    this.#inheritance = new Inheritance(baseline ?? nothing, lastOwner);
+    if (baseline?.standing === "stored") this.#inheritance.watch(data);
     this.#named = named;
     this.#baseline = baseline;
     this.#lifetime = lifetime;
     this.#idleMs = baseline?.idleMs ?? sessions.idleMsOf(lifetime);
+  }
+
+  /** The user whose values the session holds, or undefined if it never had one. */
+  get lastOwner(): string | undefined {
+    return this.#inheritance.lastOwner;
   }
 
   /** Undefined until the session is stored, and while it cannot be loaded. */
@@ -150,12 +168,13 @@ export class RequestSession {
 
   /** Sets the lifetime for the next save. An end that has hardly moved is not worth a write. */
   live(lifetime: Lifetime): void {
-    const [{ endMs, idleMs }, before] = [lifetime, this.#lifetime];
+    const [{ endMs, idleMs, choice }, before] = [lifetime, this.#lifetime];
     const isNear =
       endMs !== undefined &&
       before.endMs !== undefined &&
       Math.abs(endMs - before.endMs) <= touchWindowMs(endMs - Date.now());
-    if (idleMs === before.idleMs && (isNear || endMs === before.endMs)) return;
+    const isSame = idleMs === before.idleMs && choice === before.choice;
+    if (isSame && (isNear || endMs === before.endMs)) return;
     this.#lifetime = lifetime;
     this.#idleMs = this.#sessions.idleMsOf(lifetime);
   }
@@ -165,93 +184,118 @@ export class RequestSession {
     partsOf({ ...this.data, ...values }, reserved);
   }
 
+  /** Whether another opening of this session has found just what this one knows to be stored. */
+  isCurrent(other: RequestSession): boolean {
+    if (other.id === undefined || other.#baseline === undefined) return false;
+    const changes = this.#baseline?.changesTo(other.#baseline.parts);
+    return changes?.set.size === 0 && changes.unset.length === 0;
+  }
+
   /**
    * Stores what this request has changed, unless the session was destroyed meanwhile. Returns whether
    * there was a change.
    */
   async save(): Promise<boolean> {
     const { engine } = this.#sessions;
-    this.#baseline ??= absent();
+    if (this.#late !== undefined && !(await this.#admit(this.#late))) return false;
+    this.#baseline ??= new Baseline(drawId(), "absent");
     const baseline = this.#baseline;
-    const forfeited = this.inheritance?.forfeited(this.data, engine.ownerOf(this.data));
-    if (forfeited !== undefined) this.inheritance = undefined;
-    for (const name of forfeited ?? []) delete this.data[name];
+    const owner = engine.ownerOf(this.data);
+    const isWhole = this.#inheritance.handOver(this.data, owner);
     const parts = withLifetime(
       partsOf(this.data, reserved),
       baseline.isUnsaved ? {} : this.#lifetime,
     );
     const { set, unset } = baseline.changesTo(parts);
-    const owner = engine.ownerOf(this.data);
-    const isWhole = forfeited !== undefined;
-    await engine.save(baseline, { parts, idleMs: this.#idleMs, owner, isWhole });
-    return set.size > 0 || unset.some((name) => name !== markName);
+    const { lastOwner } = this;
+    await engine.save(baseline, { parts, idleMs: this.#idleMs, owner, lastOwner, isWhole });
+    return set.size > 0 || unset.some((name) => !(name in reserved));
   }
 
   /**
-   * Moves the session to a new id. If it was logged out meanwhile, only the changes of this request
-   * stay, so that a slow request cannot carry a user past a logout. Another login is no logout.
+   * Moves the session to a new id. If a logout or another login has come first, only the values that
+   * this request has assigned stay, so that an old cookie cannot carry its user into a new session.
    */
   async regenerate(): Promise<void> {
     const { engine } = this.#sessions;
-    const old =
-      this.#baseline?.standing === "replaced" ? this.#recall(this.#baseline) : this.#baseline;
-    const next = absent();
-    const outcome = old?.standing === "stored" ? await engine.rotate(old, next.id) : "overtaken";
-    const owner = old?.owner ?? (old && engine.ownerOf(valuesOf(old.parts)));
-    if (
-      old === undefined ||
-      (outcome === "overtaken" && owner !== null) ||
-      old.standing === "absent" ||
-      old.standing === "lost" ||
-      outcome === "ended"
-    ) {
-      const { set } = (old ?? next).changesTo(partsOf(this.data, reserved));
-      await this.#end((id) => engine.destroy(id));
-      for (const name of Object.keys(this.data)) if (!set.has(name)) delete this.data[name];
+    const [sent = "", newId] = [this.#named[0], drawId()];
+    const old = this.#baseline ?? new Baseline(sent, "absent");
+    const isGuest = (stored: Session) =>
+      engine.ownerOf(withParts(stored.attributes, reserved).session) === null &&
+      lastOwnerOf(stored, null) === undefined;
+    const digests = (stored: Session) => (isGuest(stored) ? digestsOf(stored) : []);
+    const moved = old.standing === "stored" && (await engine.move(old, newId, digests));
+    if (moved) {
+      this.#named = this.#named.filter((id) => id !== old.id);
+      this.#baseline = old.under(newId);
+      this.#inheritance.lastOwner = lastOwnerOf(moved, undefined) ?? this.lastOwner;
       return;
     }
-    if (owner) this.inheritance = new Inheritance(old, owner);
-    this.inheritance?.watch(this.data);
-    this.#named = this.#named.filter((id) => id !== old.id);
-    next.replaces = old.id;
-    this.#baseline = outcome === "moved" ? old.under(next.id) : next;
+    const wasGuest = old.standing === "stored" && this.lastOwner === undefined;
+    const late = this.#late;
+    await this.#end((id) => engine.destroy(id));
+    const loaded = this.#inheritance.strip(this.data);
+    this.#inheritance = new Inheritance(nothing, undefined);
+    if (old.id === "") return;
+    this.#late = late ?? { id: old.id, loaded: wasGuest ? loaded : undefined };
+    this.#named = [this.#late.id];
+    this.#baseline = engine.successorOf(old, newId);
   }
 
   /** Ends the session. A later save starts a new one. */
-  destroy(): Promise<void> {
-    return this.#end((id) => this.#sessions.engine.logOut(id));
+  async destroy(): Promise<void> {
+    await this.#end((id) => this.#sessions.engine.logOut(id));
+    this.#inheritance = new Inheritance(nothing, undefined);
   }
 
-  async #end(end: (id: string) => Promise<void>): Promise<void> {
+  async #end(end: (id: string) => Promise<unknown>): Promise<void> {
     await Promise.all([...new Set([...this.#named, this.id ?? []].flat())].map(end));
     this.#named = [];
     this.#baseline = undefined;
-    this.inheritance = undefined;
+    this.#late = undefined;
     this.live({});
   }
 
-  /** A second login finds what the session held before the first. */
-  #recall({ id }: Baseline): Baseline {
-    const { session, parts } = withParts(this.#former, reserved);
-    for (const [name, value] of Object.entries(session)) {
-      if (!Object.hasOwn(this.data, name)) this.data[name] = value;
+  /**
+   * Returns whether a late login may store its session yet. One without a user must not, if its
+   * cookie would replace that of a login with a user.
+   */
+  async #admit({ id, loaded }: LateLogin): Promise<boolean> {
+    const { engine } = this.#sessions;
+    const grace = await engine.graceOf(id);
+    if (typeof grace === "string") return true;
+    const owner = engine.ownerOf(this.data);
+    if (!owner) {
+      const isEmpty = Object.keys(this.data).length === 0;
+      return !isEmpty && grace.heirs.every((heir) => heir.owner === undefined);
     }
-    return new Baseline(id, "replaced", { parts });
+    this.#late = undefined;
+    for (const [name, value] of Object.entries(guestValuesFor(owner, grace, loaded))) {
+      if (!Object.hasOwn(this.data, name) && !(name in reserved)) assign(this.data, name, value);
+    }
+    return true;
   }
 }
 
-function withLifetime(parts: Map<string, Part>, { endMs, idleMs }: Lifetime): Map<string, Part> {
+function lifetimeOf(stored: Session): Lifetime {
+  const { [idleName]: idleMs, [choiceName]: choice } = stored.attributes;
+  return {
+    endMs: endOf(stored),
+    idleMs: typeof idleMs === "number" ? idleMs : undefined,
+    choice: typeof choice === "object" && choice !== null ? choice : undefined,
+  };
+}
+
+function withLifetime(parts: Map<string, Part>, lifetime: Lifetime): Map<string, Part> {
+  const { endMs, idleMs, choice } = lifetime;
   if (endMs !== undefined) parts.set(endName, endMs);
+  if (choice !== undefined) parts.set(choiceName, new Json(JSON.stringify(choice)));
   return idleMs === undefined ? parts : parts.set(idleName, idleMs);
 }
 
 /** A cookie that names anything else, such as a lock or a session of another app, is ignored. */
 export function isSessionId(value: unknown): value is string {
   return typeof value === "string" && /^[0-9a-f]{48}$/.test(value);
-}
-
-function absent(): Baseline {
-  return new Baseline(drawId(), "absent");
 }
 
 function drawId(): string {

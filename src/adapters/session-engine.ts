@@ -7,27 +7,22 @@ import {
   SessioncastError,
   type WriteResult,
 } from "../client/connect.ts";
-import { wrongOption } from "../client/option-values.ts";
+import { warnOnce, wrongOption } from "../client/option-values.ts";
 import { Baseline, type Changes, type Owner } from "./baseline.ts";
 import { type CompanionCookie, Consistency, type Visit } from "./consistency.ts";
+import { formerOwnerName } from "./inheritance.ts";
+import { limits } from "./limits.ts";
 import { markName, Namespace, notePrefix, ownCopy } from "./namespace.ts";
 import { type Part, valuesOf } from "./parts.ts";
 import { RecentMap } from "./recent-map.ts";
 import { RecentOutages } from "./recent-outages.ts";
-import { type Former, Rotations } from "./rotations.ts";
+import { Rotations, type Succession } from "./rotations.ts";
 import { sharedClient } from "./shared-client.ts";
 import { readStoreOptions, type StoreOptions, type StoreSettings } from "./store-options.ts";
 import { Turns } from "./turns.ts";
 
 /** `lost`: the sidecar could not be asked, and the policy is to go on without. */
 export type Loaded = Session | "none" | "lost";
-
-/** A login has just given the session another id. */
-export interface Replaced {
-  readonly former: Former;
-  /** What the request may read: the former values if they were a guest's, or else none. */
-  readonly shown: Former;
-}
 
 /** A session as a request wants it to be stored. */
 export interface Wanted {
@@ -36,6 +31,8 @@ export interface Wanted {
   readonly idleMs: number;
   /** As `SessionEngine.ownerOf` tells. */
   readonly owner: Owner | undefined;
+  /** The last user that the session had, which is stored while it has none; see `Inheritance`. */
+  readonly lastOwner?: string | undefined;
   /** Whether the parts also replace what parallel requests have saved. */
   readonly isWhole?: boolean;
 }
@@ -47,10 +44,9 @@ interface KnownEnd {
   untoldMs: number | undefined;
 }
 
-const touchWindowMsMax = 10_000;
-const touchWindowShare = 20;
-const touchesRemembered = 10_000;
-const missesRemembered = 10_000;
+const ownerMissingWarning =
+  "destroyAll() ends no session of this store, because the store has no owner option: set it to a " +
+  "function that returns the user of a session, such as (session) => session.userId";
 
 /**
  * What the stores of all frameworks do, each in the words of its framework.
@@ -69,14 +65,14 @@ export class SessionEngine {
   readonly #settings: StoreSettings;
   readonly #events: EventEmitter;
   /** When sessions that were used a moment ago will end. */
-  readonly #ends = new RecentMap<KnownEnd>(touchesRemembered);
+  readonly #ends = new RecentMap<KnownEnd>(limits.sessionsRemembered);
   readonly #turns = new Turns();
   readonly #rotations: Rotations;
   /** The saves and logouts that wait for other nodes, by session. */
   readonly #unconfirmed = new Map<string, Promise<unknown>>();
   #outages = new RecentOutages();
-  /** Sessions that were asked for and not here, by the id that the browser was given instead. */
-  readonly #missed = new RecentMap<string>(missesRemembered);
+  /** The id that a browser has sent, by the id of the session that was begun instead. */
+  readonly #missed = new RecentMap<string>(limits.sessionsRemembered);
   readonly #onConnect: () => void;
   readonly #onDisconnect: () => void;
 
@@ -94,7 +90,7 @@ export class SessionEngine {
     const canWait = "increment" in this.client;
     this.ack = settings.consistency === "all" && canWait ? { ack: "all" } : {};
     this.sessions = new Namespace(this.client, settings.prefix);
-    this.#rotations = new Rotations(this.client, this.sessions, this.ack);
+    this.#rotations = new Rotations(this.client, this.sessions, this.ack, settings.loginGraceMs);
     this.idleMs = settings.idleMs;
     this.#settings = settings;
     this.#events = events;
@@ -124,13 +120,16 @@ export class SessionEngine {
     return this.#load(id, () => this.#read(this.sessions.idOf(id), visit));
   }
 
-  /** The same for the id in a browser's cookie. */
-  async loadNamed(id: string, visit: Visit | undefined): Promise<Loaded | Replaced> {
+  /** Loads the session that a cookie names. `replaced`: its id is in grace; see `Rotations`. */
+  async loadNamed(id: string, visit: Visit | undefined): Promise<Loaded | "replaced"> {
     const loaded = await this.load(id, visit);
-    const former =
-      loaded === "none" ? await this.#load(id, () => this.#rotations.find(id)) : "none";
-    if (typeof former === "string") return former === "lost" ? former : loaded;
-    return { former, shown: this.ownerOf(former) === null ? former : {} };
+    if (loaded !== "none") return loaded;
+    const grace = await this.graceOf(id);
+    return typeof grace === "string" ? grace : "replaced";
+  }
+
+  graceOf(id: string): Promise<Succession | "none" | "lost"> {
+    return this.#load(id, () => this.#rotations.graceOf(id));
   }
 
   async #load<T>(id: string, read: () => Promise<T | undefined>): Promise<T | "none" | "lost"> {
@@ -155,6 +154,8 @@ export class SessionEngine {
     if (this.sessions.mark !== undefined && attributes[markName] === this.sessions.mark) {
       parts.set(markName, this.sessions.mark);
     }
+    const former = attributes[formerOwnerName];
+    if (typeof former === "string") parts.set(formerOwnerName, former);
     return new Baseline(id, "stored", { parts, idleMs, owner });
   }
 
@@ -175,14 +176,16 @@ export class SessionEngine {
    */
   async save(baseline: Baseline, wanted: Wanted): Promise<void> {
     const { id, standing } = baseline;
-    const { parts, idleMs } = wanted;
+    const { parts, idleMs, owner, lastOwner } = wanted;
+    baseline.wasSaved = true;
     if (baseline.isUnsaved) {
       if (standing === "lost" && parts.size > 0) this.#events.emit("dropped");
       return;
     }
     if (this.sessions.mark !== undefined) parts.set(markName, this.sessions.mark);
+    if (!owner && lastOwner !== undefined) parts.set(formerOwnerName, lastOwner);
     const { saving } = baseline;
-    const write = () => {
+    const write = (): Promise<unknown> => {
       if (idleMs <= 0) return this.#destroy(id);
       if (baseline.standing !== "stored") return this.#begin(baseline, wanted);
       return wanted.isWhole ? this.#overwrite(baseline, wanted) : this.#change(baseline, wanted);
@@ -209,40 +212,62 @@ export class SessionEngine {
   }
 
   /**
-   * Moves a session to a new id, with what parallel requests have saved. `overtaken`: another login
-   * has moved it meanwhile. `ended`: it was logged out.
+   * Moves a session to a new id, with what parallel requests have saved, and returns what it held.
+   * Returns undefined if a logout or another login has come first. The client's `rotate` would keep
+   * the absolute deadline, which has to count from the login.
    */
-  async rotate(baseline: Baseline, newId: string): Promise<"moved" | "overtaken" | "ended"> {
+  async move(
+    { id, idleMs = this.idleMs }: Baseline,
+    newId: string,
+    guestValuesOf: (stored: Session) => readonly string[],
+  ): Promise<Session | undefined> {
     const { client, sessions } = this;
-    const { id } = baseline;
-    let outcome: "moved" | "overtaken" | "ended" = "ended";
+    let moved: Session | undefined;
     const write = async () => {
-      const isFirst = await this.#rotations.begin(baseline);
-      const [from, to] = [sessions.idOf(id), sessions.idOf(newId)];
-      if ((await client.rotate(from, to, this.ack)).applied) {
-        outcome = "moved";
-        // The session has moved, so the cookie has to follow whatever becomes of the note.
-        await this.#rotations.succeed(id, newId).catch(ignoreOutage);
-      } else if (isFirst) await this.#rotations.end(id);
-      else if (await this.#rotations.find(id)) outcome = "overtaken";
+      const stored = await client.get(sessions.idOf(id));
+      if (stored === undefined) return;
+      await this.#rotations.begin(id, guestValuesOf(stored));
+      // The copy comes first, so that `destroyAll` finds one of the two at any moment.
+      await client.create(sessions.idOf(newId), stored.attributes, { idleMs, owner: stored.owner });
+      if (!(await this.#destroy(id))) return void (await this.#destroy(newId));
+      moved = stored;
+      // The session has moved, so the cookie has to follow whatever becomes of the link.
+      await this.#rotations.link(id, newId, idleMs).catch(ignoreOutage);
     };
     await this.#write(id, () => this.#turns.take(id, false, write));
-    return outcome;
+    return moved;
   }
 
   /** Ends a session for which the framework begins another. */
-  async retire(baseline: Baseline): Promise<void> {
-    const { id, standing } = baseline;
-    if (standing === "replaced") return;
-    if (standing === "stored") await this.#write(id, () => this.#rotations.begin(baseline));
+  async retire({ id, standing }: Baseline): Promise<void> {
+    if (standing === "stored") await this.#write(id, () => this.#rotations.begin(id));
     await this.destroy(id);
   }
 
   /** The same for a framework that says so only when the session has ended. */
-  retired(baseline: Baseline): Promise<void> {
-    const { id, standing } = baseline;
-    if (standing !== "stored") return Promise.resolve();
-    return this.#write(id, () => this.#rotations.begin(baseline), "dropped");
+  retired(id: string): Promise<void> {
+    return this.#write(id, () => this.#rotations.begin(id), "dropped");
+  }
+
+  /** Returns the baseline of the session that takes the place of a retired one. */
+  successorOf(old: Baseline, newId: string): Baseline {
+    const from = old.standing === "stored" ? old.id : (this.#missed.get(old.id) ?? old.id);
+    const next = new Baseline(newId, "absent");
+    const isAfterSave = old.wasSaved && old.regenerated === undefined;
+    next.regenerated = { from, isAfterSave, isConcluded: false };
+    this.missed(from, newId);
+    return next;
+  }
+
+  /**
+   * Passport, and apps that follow express-session's manual, log out by regenerating the session.
+   * Call this when the request has filled the new one: if it has no user, its relatives end.
+   */
+  conclude({ id, regenerated }: Baseline, values: object): Promise<void> | undefined {
+    if (regenerated === undefined || regenerated.isConcluded) return undefined;
+    regenerated.isConcluded = true;
+    const isLogout = !this.ownerOf(values) && (regenerated.isAfterSave || isBlank(values));
+    return isLogout ? this.#endRelatives(id, this.#meantBy(regenerated.from), id) : undefined;
   }
 
   /** Resolves when the saves and logouts of these sessions that are under way have ended. */
@@ -290,41 +315,58 @@ export class SessionEngine {
     this.#outages.share(id, newId);
   }
 
-  async destroy(id: string): Promise<void> {
-    const missed = this.#missed.get(id);
-    const ids = missed === undefined ? [id] : [id, missed];
-    const destroyed = this.#write(id, () =>
-      Promise.all(ids.map((each) => this.#turns.take(each, false, () => this.#destroy(each)))),
-    );
+  /** Ends a session, and the one that the browser had named instead. Returns whether it was live. */
+  async destroy(id: string): Promise<boolean> {
+    let wasLive = false;
+    const destroy = (each: string) => this.#turns.take(each, false, () => this.#destroy(each));
+    const destroyed = this.#write(id, async () => {
+      [wasLive = false] = await Promise.all(this.#meantBy(id).map(destroy));
+    });
     void this.#track(id, destroyed);
     await destroyed;
+    return wasLive;
   }
 
-  /** Ends a session, and those that a login has just put in its place. */
+  /** Ends a session, and all that stem from it or from the same login. */
   async logOut(id: string): Promise<void> {
     await this.destroy(id);
-    await this.endSuccessors(id);
+    await this.endRelatives(id);
   }
 
-  /** With a backing store that is down, only a note in memory can be found, which a new one is. */
-  endSuccessors(id: string): Promise<void> {
-    const ended = this.#rotations.end(id).catch(ignoreOutage);
+  endRelatives(id: string): Promise<void> {
+    return this.#endRelatives(id, this.#meantBy(id));
+  }
+
+  /** With a backing store that is down, only links in memory can be found, which new ones are. */
+  #endRelatives(id: string, origins: readonly string[], except?: string): Promise<void> {
+    const ends = origins.map((origin) => this.#rotations.end(origin, except).catch(ignoreOutage));
+    const ended = Promise.all(ends).then(() => {});
     void this.#track(id, ended);
     return ended;
   }
 
+  /** Returns the id, and those in whose place this request has begun it. */
+  #meantBy(id: string): string[] {
+    const ids = new Set([id]);
+    for (const each of ids) ids.add(this.#missed.get(each) ?? id);
+    return [...ids];
+  }
+
   /** "Log out everywhere"; `except`: the id of a session that stays. */
   destroyAll(owner: string | number, except: string | undefined): Promise<DestroyAllResult> {
+    if (this.#settings.owner === undefined) warnOnce(ownerMissingWarning);
     return this.client.destroyAll({
       owner: this.sessions.ownerOf(String(owner)),
-      except: except === undefined ? undefined : this.sessions.idOf(except),
+      except: except ? this.sessions.idOf(except) : undefined,
       ...this.ack,
     });
   }
 
-  async #destroy(id: string): Promise<void> {
+  async #destroy(id: string): Promise<boolean> {
     this.#ends.delete(id);
-    this.#note(id, await this.client.destroy(this.sessions.idOf(id), this.ack));
+    const result = await this.client.destroy(this.sessions.idOf(id), this.ack);
+    this.#note(id, result);
+    return result.applied;
   }
 
   /** What a response has to carry; undefined: nothing. */
@@ -379,9 +421,10 @@ export class SessionEngine {
       baseline.failed(changes);
       throw error;
     }
-    const { replaces } = baseline;
-    baseline.replaces = undefined;
-    if (replaces !== undefined) await this.#rotations.succeed(replaces, id).catch(ignoreOutage);
+    const from = baseline.regenerated?.from;
+    if (from === undefined) return;
+    this.#missed.delete(id);
+    await this.#rotations.link(from, id, idleMs).catch(ignoreOutage);
   }
 
   async #overwrite(baseline: Baseline, { parts, idleMs, owner }: Wanted): Promise<void> {
@@ -390,6 +433,7 @@ export class SessionEngine {
     const result = await this.client.set(this.sessions.idOf(id), valuesOf(parts), options);
     baseline.sent(baseline.changesTo(parts, owner));
     baseline.idleMs = idleMs;
+    baseline.hasEnded = !result.applied;
     this.#note(id, result);
     this.#used(id, idleMs);
   }
@@ -498,7 +542,16 @@ export class SessionEngine {
 
 /** By how much the end of a session has to move before the sidecar is told. */
 export function touchWindowMs(idleMs: number): number {
-  return Math.min(idleMs / touchWindowShare, touchWindowMsMax);
+  return Math.min(idleMs / limits.touchWindowShare, limits.touchWindowMsMax);
+}
+
+/** Whether a session holds nothing but its cookie and empty values, such as `passport: {}`. */
+function isBlank(values: object): boolean {
+  return Object.entries(values).every(
+    ([name, value]) =>
+      name === "cookie" ||
+      (typeof value === "object" ? Object.keys(value ?? {}).length === 0 : !value),
+  );
 }
 
 function codeOf(error: unknown): string | undefined {

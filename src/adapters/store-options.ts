@@ -10,6 +10,7 @@ import {
 } from "../client/option-values.ts";
 import type { ConsistencyOptions } from "./consistency.ts";
 import { durationMsMax } from "./cookie-session.ts";
+import { limits } from "./limits.ts";
 
 /** Options of the Express, Fastify and Koa stores, including those of their client. */
 export interface StoreOptions extends ClientOptions, ConsistencyOptions {
@@ -37,6 +38,11 @@ export interface StoreOptions extends ClientOptions, ConsistencyOptions {
    */
   // biome-ignore lint/suspicious/noExplicitAny: what a session looks like only the app knows
   readonly owner?: ((session: any) => string | number | null | undefined) | undefined;
+  /**
+   * For this long after a login, a request with the previous id cannot set a cookie, so that it does
+   * not replace the login's. Defaults to 4 seconds, and may be up to 30. 0 turns it off.
+   */
+  readonly loginGraceMs?: Duration | undefined;
 }
 
 /** The options as the stores use them, beside those for the client and for consistency. */
@@ -49,6 +55,7 @@ export interface StoreSettings {
   readonly goesOn: boolean;
   readonly consistency: "all" | "local" | "session";
   readonly owner: StoreOptions["owner"];
+  readonly loginGraceMs: number;
 }
 
 const place = "new SessioncastStore()";
@@ -60,6 +67,7 @@ const ofStore: Readonly<Record<Exclude<keyof StoreOptions, keyof ClientOptions>,
   idleMs: true,
   onUnavailable: true,
   owner: true,
+  loginGraceMs: true,
   consistency: true,
   consistencySecret: true,
   consistencyCookie: true,
@@ -70,6 +78,7 @@ export const storeOptionNames = [...clientOptionNames, ...Object.keys(ofStore)];
 export function readStoreOptions(options: StoreOptions): StoreSettings {
   checkNames(place, options, storeOptionNames);
   const { client, owner, prefix, idleMs, onUnavailable, consistency } = options;
+  const graceMs = options.loginGraceMs ?? limits.loginGraceMsDefault;
   // Also one of another copy of this package; those of other databases have no such method.
   if (client && typeof client.patch !== "function") {
     throw wrongOption("client", client, "a sessioncast client, as from await connect()");
@@ -93,5 +102,6 @@ export function readStoreOptions(options: StoreOptions): StoreSettings {
     goesOn: choiceOption("onUnavailable", onUnavailable, ["error", "no-session"]) !== "error",
     consistency: choiceOption("consistency", consistency, ["all", "local", "session"]),
     owner,
+    loginGraceMs: durationOption("loginGraceMs", graceMs, { min: 0, max: limits.replacedIdMs }),
   };
 }

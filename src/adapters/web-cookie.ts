@@ -1,7 +1,14 @@
 import { invalid } from "../client/errors.ts";
-import { checkNames, countOption, warnOnce, wrongOption } from "../client/option-values.ts";
+import {
+  checkNames,
+  countOption,
+  type Duration,
+  durationOption,
+  warnOnce,
+  wrongOption,
+} from "../client/option-values.ts";
 import { durationMsMax } from "./cookie-session.ts";
-import type { Lifetime } from "./request-session.ts";
+import type { Lifetime, LifetimeChoice } from "./request-session.ts";
 import type { CookieAttributes, Exchange } from "./web-exchange.ts";
 
 /** The cookie is always `HttpOnly`. */
@@ -34,6 +41,24 @@ const unansweredLoginsMax = 3;
 const droppedWarning =
   "browsers drop the session's cookie, since it is Secure and the site is used over http: serve " +
   "it by https, or set cookie.secure to false";
+const idleWarning =
+  "login() with maxAge overrides the store's idleMs, so that session has no idle timeout: pass " +
+  "idleMs to login() to set one, or idleMs: 0 to confirm that there is none";
+
+/** Validates the options of a login, and leaves out those that are not given. */
+export function choiceOf(options: {
+  readonly maxAge?: number | null | undefined;
+  readonly idleMs?: Duration | undefined;
+}): LifetimeChoice {
+  checkNames("login()", options, ["maxAge", "idleMs"]);
+  const { maxAge, idleMs } = options;
+  return {
+    ...(maxAge !== undefined && {
+      maxAge: maxAge === null ? null : countOption("maxAge", maxAge, maxAgeBounds),
+    }),
+    ...(idleMs !== undefined && { idleMs: durationOption("idleMs", idleMs) || durationMsMax }),
+  };
+}
 
 /** The cookie that holds the id of a session. */
 export class SessionCookie {
@@ -41,10 +66,12 @@ export class SessionCookie {
   readonly #attributes: CookieAttributes;
   readonly #maxAge: number | undefined;
   readonly #isRolling: boolean;
+  readonly #idleMsMax: number;
   /** -Infinity once a browser has sent the cookie. */
   #unansweredLogins = 0;
 
-  constructor(options: CookieOptions = {}) {
+  /** `idleMsMax` is the store's idle timeout, if the app has set one. */
+  constructor(options: CookieOptions = {}, idleMsMax: number) {
     checkNames(
       "cookie",
       options,
@@ -71,6 +98,7 @@ export class SessionCookie {
     this.#maxAge =
       maxAge === undefined ? undefined : countOption("cookie.maxAge", maxAge, maxAgeBounds);
     this.#isRolling = rolling;
+    this.#idleMsMax = idleMsMax;
     this.#name = name;
     this.#attributes = {
       httpOnly: true,
@@ -82,19 +110,23 @@ export class SessionCookie {
     };
   }
 
-  /** The lifetime of a session that begins now. `own`: the `maxAge` of one login, or null for none. */
-  lifetimeFor(own?: number | null): Lifetime {
-    const isOwn = own !== undefined && own !== null;
-    const maxAge = isOwn
-      ? countOption("maxAge", own, maxAgeBounds)
-      : own === null
-        ? undefined
-        : this.#maxAge;
-    if (maxAge === undefined) return {};
+  /** Returns the lifetime of a session that begins now, with the options of its login. */
+  lifetimeFor(choice: LifetimeChoice = {}): Lifetime {
+    const maxAge = choice.maxAge === undefined ? this.#maxAge : choice.maxAge;
+    const kept = Object.keys(choice).length > 0 ? { choice } : {};
+    if (maxAge === undefined || maxAge === null) return { idleMs: choice.idleMs, ...kept };
     const ms = maxAge * 1000;
-    return this.#isRolling
-      ? { idleMs: ms }
-      : { endMs: Date.now() + ms, ...(isOwn && { idleMs: ms }) };
+    const isOwn = choice.maxAge !== undefined;
+    if (isOwn && choice.idleMs === undefined && this.#idleMsMax < ms) warnOnce(idleWarning);
+    const idleMs = Math.min(ms, choice.idleMs ?? (isOwn ? ms : this.#idleMsMax));
+    if (this.#isRolling) return { idleMs, ...kept };
+    const hasOwnIdleTime = isOwn || choice.idleMs !== undefined;
+    return { endMs: Date.now() + ms, idleMs: hasOwnIdleTime ? idleMs : undefined, ...kept };
+  }
+
+  /** Whether a login with these options would outlast one without any. */
+  isLonger({ maxAge, idleMs = 0 }: LifetimeChoice): boolean {
+    return (maxAge ?? 0) > (this.#maxAge ?? 0) || idleMs > this.#idleMsMax;
   }
 
   read(exchange: Exchange): readonly unknown[] {
@@ -107,8 +139,10 @@ export class SessionCookie {
    * A rolling session ends in the sidecar, and its cookie outlives it. If each response renewed the
    * cookie, a slow one could put an old id in place of that of a login.
    */
-  write(exchange: Exchange, id: string, { endMs, idleMs }: Lifetime): void {
-    const rolling = idleMs === undefined ? undefined : longestMaxAge;
+  write(exchange: Exchange, id: string, { endMs, idleMs, choice = {} }: Lifetime): void {
+    const length = choice.maxAge === undefined ? this.#maxAge : choice.maxAge;
+    const isRolling = idleMs !== undefined && (choice.idleMs === undefined || Boolean(length));
+    const rolling = isRolling ? longestMaxAge : undefined;
     const maxAge = endMs === undefined ? rolling : Math.round((endMs - Date.now()) / 1000);
     if (this.#attributes.secure && exchange.isPlainHttp?.()) warnOnce(droppedWarning);
     this.#removeHostOnly(exchange);
@@ -131,10 +165,18 @@ export class SessionCookie {
     exchange.write?.(name, "", { ...this.#attributes, maxAge: 0 });
   }
 
-  /** Has Next.js render the page anew, by removing a cookie that no browser has. */
+  /**
+   * Throws if no cookie can be set. It removes one that no browser has, since repeating the
+   * session's could replace that of a concurrent login.
+   */
+  probe(exchange: Exchange): void {
+    this.remove(exchange, `${this.#name}.saved`);
+  }
+
+  /** Has Next.js render the page anew. */
   refresh(exchange: Exchange): void {
     try {
-      if (exchange.isNextAction) this.remove(exchange, `${this.#name}.saved`);
+      if (exchange.isNextAction) this.probe(exchange);
     } catch {
       // A page that is being rendered may save, though it cannot set a cookie.
     }

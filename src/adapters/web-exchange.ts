@@ -65,6 +65,9 @@ export interface Exchange {
   readonly isPlainHttp?: () => boolean;
   /** Next.js renders a page anew after a Server Action only if that has set a cookie. */
   readonly isNextAction?: boolean;
+  /** The objects by which a second `open` of the same request is recognized. */
+  readonly request?: object;
+  readonly response?: object;
 }
 
 export function exchangeOf(from: SessionSource, to?: ResponseHeaders | NodeResponse): Exchange {
@@ -75,7 +78,8 @@ export function exchangeOf(from: SessionSource, to?: ResponseHeaders | NodeRespo
   if (given.headers && typeof given.headers === "object") return ofRequest(given, to);
   if (isWebRequest(given.request) && typeof given.cookies?.set === "function") {
     const { read, isPlainHttp } = ofRequest(given.request, undefined);
-    return { ...ofCookies(given.cookies), read, ...(isPlainHttp && { isPlainHttp }) };
+    const { request, cookies: response } = given;
+    return { ...ofCookies(response), request, response, read, ...(isPlainHttp && { isPlainHttp }) };
   }
   if (typeof given.get === "function") return ofCookies(given);
   const meant =
@@ -118,7 +122,7 @@ function ofRequest(
   const { append, checkWritable } = outletOf(to);
   const write: Cookies["set"] = (name, value, attributes) =>
     append(lineOf(name, value, attributes));
-  return { read, isPlainHttp, write, checkWritable };
+  return { read, isPlainHttp, write, checkWritable, request, response: to };
 }
 
 function outletOf(to: ResponseHeaders | NodeResponse) {

@@ -1,14 +1,15 @@
 import { EventEmitter } from "node:events";
 import type { Client, DestroyAllResult } from "../client/connect.ts";
 import { invalid } from "../client/errors.ts";
-import { checkNames } from "../client/option-values.ts";
+import type { Duration } from "../client/option-values.ts";
 import {
   type AnyData,
+  type LifetimeChoice,
   type RequestSession,
   type RequestSessionOptions,
   RequestSessions,
 } from "./request-session.ts";
-import { type CookieOptions, SessionCookie } from "./web-cookie.ts";
+import { type CookieOptions, choiceOf, SessionCookie } from "./web-cookie.ts";
 import {
   type Exchange,
   exchangeOf,
@@ -27,10 +28,12 @@ export interface SessioncastStoreOptions<Data = AnyData> extends RequestSessionO
 
 export interface LoginOptions {
   /**
-   * The lifetime of this login in seconds, for "remember me". It overrides `cookie.maxAge` and
-   * `idleMs`. With null, the cookie lasts until the browser closes.
+   * The lifetime of this login in seconds, for "remember me". It overrides `cookie.maxAge` and the
+   * store's `idleMs`. With null, the cookie lasts until the browser closes.
    */
   readonly maxAge?: number | null | undefined;
+  /** The idle timeout of this login, in milliseconds or as a string such as "30m". 0 means none. */
+  readonly idleMs?: Duration | undefined;
 }
 
 /**
@@ -47,11 +50,14 @@ export interface WebSession<Data extends object = Record<string, unknown>> {
   /**
    * Gives the session a new id to prevent session fixation, adds these values and saves. If the
    * `owner` option shows that the session belonged to another user, that user's data is discarded.
+   * A further step, such as `login({ mfa: true })`, keeps the options of the first.
    */
   login(values: Partial<Data>, options?: LoginOptions): Promise<void>;
   /** Ends the session, empties `data` and removes the cookie. */
   logout(): Promise<void>;
 }
+
+type Opening = Promise<CookieSession | undefined>;
 
 /**
  * A session store for frameworks without a store interface, such as Next.js and SvelteKit.
@@ -63,11 +69,13 @@ export interface WebSession<Data extends object = Record<string, unknown>> {
 export class SessioncastStore<Data extends object = Record<string, unknown>> extends EventEmitter {
   readonly #sessions: RequestSessions;
   readonly #cookie: SessionCookie;
+  /** The session of each response, so that a middleware and a handler share it. */
+  readonly #opened = new WeakMap<object, { request: unknown; session: Opening }>();
 
   constructor(options: SessioncastStoreOptions<NoInfer<Data>> = {}) {
     super();
     this.#sessions = new RequestSessions("new SessioncastStore()", options, this);
-    this.#cookie = new SessionCookie(options.cookie);
+    this.#cookie = new SessionCookie(options.cookie, this.#sessions.idleMsMax);
   }
 
   /** The client through which this store talks to the sidecar. */
@@ -75,15 +83,34 @@ export class SessioncastStore<Data extends object = Record<string, unknown>> ext
     return this.#sessions.engine.client;
   }
 
+  /** The `prefix` option: the client and the command line see it before each session id. */
+  get prefix(): string {
+    return this.#sessions.engine.sessions.prefix;
+  }
+
   /**
    * Returns the session of a request. Pass a framework's cookies object, a SvelteKit or h3 event,
    * or a request. With a request, also pass the response or its `Headers`, so that a cookie can be
-   * set.
+   * set. A second call for the same request and response returns the same session.
    */
   async open(from: SessionSource, to?: ResponseHeaders | NodeResponse): Promise<WebSession<Data>> {
     const exchange = exchangeOf(from, to);
-    const session = await this.#sessions.open(this.#cookie.read(exchange));
-    return new CookieSession(session, this.#cookie, exchange) as WebSession as WebSession<Data>;
+    const { request, response } = exchange;
+    const known = response && this.#opened.get(response);
+    const earlier = known?.request === request ? known?.session : undefined;
+    const session = this.#open(exchange, earlier);
+    // After a failure the next call tries again.
+    if (response) this.#opened.set(response, { request, session: session.catch(() => earlier) });
+    return (await session) as WebSession as WebSession<Data>;
+  }
+
+  /** A long request may open its session again to notice a logout, so the store is always asked. */
+  async #open(exchange: Exchange, opening: Opening | undefined): Promise<CookieSession> {
+    const known = await opening;
+    if (known !== undefined && known.id === undefined) return known;
+    const session = await this.#sessions.open(known ? [known.id] : this.#cookie.read(exchange));
+    if (known?.isCurrent(session)) return known;
+    return new CookieSession(session, this.#sessions, this.#cookie, exchange);
   }
 
   /**
@@ -104,12 +131,19 @@ export class SessioncastStore<Data extends object = Record<string, unknown>> ext
  */
 class CookieSession implements WebSession {
   readonly #session: RequestSession;
+  readonly #sessions: RequestSessions;
   readonly #cookie: SessionCookie;
   readonly #exchange: Exchange;
   #idInCookie: string | undefined;
 
-  constructor(session: RequestSession, cookie: SessionCookie, exchange: Exchange) {
+  constructor(
+    session: RequestSession,
+    sessions: RequestSessions,
+    cookie: SessionCookie,
+    exchange: Exchange,
+  ) {
     this.#session = session;
+    this.#sessions = sessions;
     this.#cookie = cookie;
     this.#exchange = exchange;
     this.#idInCookie = session.id;
@@ -123,13 +157,17 @@ class CookieSession implements WebSession {
     return this.#session.data;
   }
 
+  isCurrent(other: RequestSession): boolean {
+    return this.#session.isCurrent(other);
+  }
+
   async save(): Promise<void> {
     const session = this.#session;
     if (this.id !== undefined || session.isUnsaved) {
       if ((await session.save()) && !session.isUnsaved) this.#cookie.refresh(this.#exchange);
     } else if (Object.keys(this.data).length > 0) {
       this.#checkWritable();
-      session.live(this.#cookie.lifetimeFor());
+      session.live(this.#cookie.lifetimeFor(session.lifetime.choice));
       await session.save();
       this.#sendId();
     }
@@ -140,18 +178,16 @@ class CookieSession implements WebSession {
       // The value is not shown: it may be the name of a user.
       throw invalid("login() takes an object of values, such as { user: id }");
     }
-    checkNames("login()", options, ["maxAge"]);
     const session = this.#session;
-    const lifetime = this.#cookie.lifetimeFor(options.maxAge);
+    const choice = { ...this.#earlierChoice(values), ...choiceOf(options) };
     session.check(values);
     this.#checkWritable();
     await session.regenerate();
-    session.live(lifetime);
+    session.live(this.#cookie.lifetimeFor(choice));
     // The old id is gone, even if the save fails.
     this.#sendId();
     // Unlike an assignment, this leaves the prototype alone if the values come from parsed JSON.
     Object.defineProperties(this.data, Object.getOwnPropertyDescriptors({ ...values }));
-    for (const name of Object.keys(values)) session.inheritance?.assigned(name);
     await session.save();
     this.#sendId();
     this.#cookie.noteLogin();
@@ -161,6 +197,34 @@ class CookieSession implements WebSession {
     await this.#session.destroy();
     for (const name of Object.keys(this.data)) delete this.data[name];
     this.#cookie.remove(this.#exchange);
+  }
+
+  /**
+   * Returns the options of an earlier login that still hold. A further step, such as a second
+   * factor, keeps them. A login that names the user again keeps only a shorter lifetime, and another
+   * user starts afresh. Without `owner`, replacing a value counts as naming the user again.
+   */
+  #earlierChoice(values: object): LifetimeChoice {
+    const { data, lastOwner, lifetime } = this.#session;
+    const { choice } = lifetime;
+    if (choice === undefined) return {};
+    const owner = this.#sessions.engine.ownerOf({ ...data, ...values });
+    if (owner && lastOwner === undefined) return choice;
+    if (owner && owner !== lastOwner) return {};
+    const isAgain =
+      owner === undefined
+        ? Object.keys(values).some((name) => Object.hasOwn(data, name))
+        : this.#namesUser(values);
+    return isAgain && this.#cookie.isLonger(choice) ? {} : choice;
+  }
+
+  /** The app's function may throw for a part of a session, as `data.user.id` does. */
+  #namesUser(values: object): boolean {
+    try {
+      return Boolean(this.#sessions.engine.ownerOf(values));
+    } catch {
+      return false;
+    }
   }
 
   #sendId(): void {
@@ -177,7 +241,6 @@ class CookieSession implements WebSession {
       throw invalid("a new session needs a cookie: also pass the response's Headers to open()");
     }
     if (checkWritable !== undefined) checkWritable();
-    else if (this.id !== undefined)
-      this.#cookie.write(this.#exchange, this.id, this.#session.lifetime);
+    else if (this.id !== undefined) this.#cookie.probe(this.#exchange);
   }
 }

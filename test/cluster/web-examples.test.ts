@@ -15,18 +15,20 @@ import Koa from "koa";
 import { createStaticHandler } from "react-router";
 import { createStorage, type Driver } from "unstorage";
 import { sharedClient } from "../../src/adapters/shared-client.ts";
+import { SessioncastStore } from "../../src/adapters/web.ts";
+import { CookieJar } from "../support/cookie-jar.ts";
 import { listen } from "../support/framework-sites.ts";
 import { examplesOf } from "../support/manual-examples.ts";
 import { ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
-const { "outages.js": outages, "login.node.test.js": ofNode } = examplesOf("node-recipes.md");
+const recipes = examplesOf("node-recipes.md");
+const recipeNames = ["outages.js", "login.node.test.js", "passport-app.js", "devices.js"];
 // Node cannot import JSX. The test in web-apps/ builds and fetches that page with Next.js.
 const { "app/account/page.js": _, ...ofFrameworks } = examplesOf("web-frameworks.md");
 const examples = {
   ...ofFrameworks,
-  "outages.js": outages,
-  "login.node.test.js": ofNode,
+  ...Object.fromEntries(recipeNames.map((name) => [name, recipes[name]])),
 };
 const standIns = {
   "node_modules/next/headers.js": "exports.cookies = async () => globalThis.nextCookies;",
@@ -194,6 +196,46 @@ test("Better Auth logs in and out", async () => {
     },
     logout: () => api.signOut({ headers }),
   });
+});
+
+test("Passport logs in and out, and logs other devices out", async (t) => {
+  const check = async (name: string, password: string) => password === "right" && name;
+  const origin = await listen(t, (await load("passport-app.js")).createApp("of the test", check));
+  const [phone, laptop] = [new CookieJar(), new CookieJar()];
+  const send = async (jar: CookieJar, path: string, form = {}) =>
+    (await jar.visitText(origin + path, { method: "POST", body: new URLSearchParams(form) }))
+      .status;
+  const userOf = async (jar: CookieJar) => (await jar.visitText(origin)).text;
+  assert.equal(await send(phone, "/login", { username: "ada", password: "wrong" }), 401);
+  for (const jar of [phone, laptop])
+    await send(jar, "/login", { username: "ada", password: "right" });
+  assert.equal(await userOf(laptop), "ada");
+  assert.equal(await send(phone, "/logout-others"), 204);
+  assert.deepEqual([await userOf(phone), await userOf(laptop)], ["ada", "nobody"]);
+  await send(phone, "/logout");
+  assert.equal(await userOf(phone), "nobody");
+});
+
+test("devices are listed without their ids, logged out, and limited", async () => {
+  const { listDevices, logOutDevice, limitLogins } = await load("devices.js");
+  for (const prefix of ["", "shop"]) {
+    const store = new SessioncastStore({ prefix, owner: (data) => data.user });
+    const ids: string[] = [];
+    for (const device of ["old", "laptop", "phone"]) {
+      const session = await store.open(new Map<string, string>());
+      await session.login({ user: "grace", device, loginAt: ids.length + 1 });
+      ids.push(session.id ?? "");
+      await limitLogins(store, "grace", 2);
+    }
+    const list = (): Promise<Record<string, unknown>[]> => listDevices(store, "grace", ids[2]);
+    const devices = await list();
+    const shown = devices.map(({ device, isOwn }) => `${device} ${isOwn}`);
+    assert.deepEqual(shown, ["phone true", "laptop false"]);
+    assert(ids.every((id) => !JSON.stringify(devices).includes(id)));
+    await logOutDevice(store, "eve", devices[0]?.handle);
+    await logOutDevice(store, "grace", devices[1]?.handle);
+    assert.deepEqual(await list(), devices.slice(0, 1));
+  }
 });
 
 test("each framework answers 503 without a sidecar", async (t) => {

@@ -274,7 +274,8 @@ test("with resave a request that changed nothing writes nothing, and unset destr
   site.service.calls.length = 0;
   await site.visit("/read");
   await site.visit("/unset");
-  assert.deepEqual(site.service.calls, ["get", "get", "destroy", "get"]);
+  // A logout looks for the successors and the twins of its id.
+  assert.deepEqual(site.service.calls, ["get", "get", "destroy", "get", "get"]);
   assert.equal(site.service.count(), 0);
 });
 

@@ -1,6 +1,7 @@
 /** What only @fastify/session asks of its store. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { promisify } from "node:util";
 import fastifyCookie from "@fastify/cookie";
 import fastifySession from "@fastify/session";
 import fastify, { type FastifyRequest } from "fastify";
@@ -54,7 +55,20 @@ test("reload, options, regenerate with keys, and several saves of one request", 
   });
   assert.deepEqual(changed.json(), { user: "ada", visits: 2 });
   const written = service.calls.filter((name) => name !== "get" && name !== "touch");
-  // The note of the old id is created before the new session, and then names it.
-  assert.deepEqual(written, ["patch", "patch", "destroy", "create", "create", "patch"]);
+  // The note of the old id is created first, and names the new session at the end.
+  assert.deepEqual(written, ["patch", "patch", "create", "destroy", "create", "patch"]);
   assert.equal(service.count(), 1);
+});
+
+test("compareAndSet replaces a plain session only if it has the expected generation", async (t) => {
+  const { path } = await serveFake(t);
+  const store = new SessioncastStore({ socket: path, timeoutMs });
+  t.after(() => store.close());
+  const replace = promisify<string, string, object, void>(store.compareAndSet.bind(store));
+  const next = { user: "ada", __fastifySessionMetadata: { generation: "second" } };
+  await assert.rejects(replace("id", "id", next), { code: "ENOENT" });
+  await store.client.create("id", { cart: "book" });
+  await replace("id", "id", next);
+  await assert.rejects(replace("id", "id", { user: "eve" }), { code: "ENOENT" });
+  assert.deepEqual((await store.client.get("id"))?.attributes, next);
 });

@@ -169,6 +169,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     await visit("/login/ada");
     const all = { prefix: "", owner: undefined, limit: 9, cursor: "" };
     const id = service.list(all).sessions[0]?.id ?? "";
+    service.attributesMax = 256;
     const methods = ["save", "regenerate", "destroy", "touch", "toJSON", "reload", "commit"];
     const others = ["sessionId", "id", "isNew", "maxAge", "externalKey", "constructor"];
     const harmful = [...methods, ...others];

@@ -1,10 +1,10 @@
 /** A login gives a new id while other requests of the browser still have the old one. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { rotationGraceMs } from "../../src/adapters/rotations.ts";
+import { limits } from "../../src/adapters/limits.ts";
 import type { CookieJar } from "../support/cookie-jar.ts";
 import { clockOf, openShop } from "../support/framework-shop.ts";
-import { type Framework, frameworks } from "../support/framework-sites.ts";
+import { type Framework, frameworks, onFastify } from "../support/framework-sites.ts";
 import { webFrameworks } from "../support/web-sites.ts";
 
 const owner = ({ user }: { user?: string }) => user;
@@ -40,8 +40,8 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     await visit("/login/ada/now");
     for (const path of ["/put/seen/1", "/show"])
       assert.deepEqual(await cookiesOf(path, old), [], path);
-    assert.deepEqual([await show(), await visit("/show", old)], [loggedIn, { cart: "book" }]);
-    pass(rotationGraceMs + 1);
+    assert.deepEqual([await show(), await visit("/show", old)], [loggedIn, {}]);
+    pass(limits.loginGraceMsDefault);
     assert.deepEqual(await visit("/put/seen/2", old), { seen: "2" });
     assert.deepEqual(await visit("/show", old), { seen: "2" });
   });
@@ -55,15 +55,32 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     }
   });
 
-  test(`${name}: a double click on the login button keeps the cart`, async (t) => {
-    const { visit, jar, old, hold } = await withCart(t, framework);
-    const early = old.copy();
-    const finish = await hold("/login/ada/late", early);
+  test(`${name}: a second click on the login button logs in too`, async (t) => {
+    const { visit, jar, old } = await withCart(t, framework);
+    for (const browser of [jar, old]) await visit("/login/ada/now", browser);
+    const second = webFrameworks.includes(framework) ? loggedIn : { user: "ada" };
+    assert.deepEqual([await visit("/show", jar), await visit("/show", old)], [loggedIn, second]);
+  });
+
+  test(`${name}: a second click that has loaded the cart itself keeps it`, async (t) => {
+    const { visit, show, old, hold } = await withCart(t, framework);
+    const finish = await hold("/login/ada/late", old);
     await visit("/login/ada/now");
-    await finish();
-    await visit("/login/ada/now", old);
-    for (const browser of [jar, early, old])
-      assert.deepEqual(await visit("/show", browser), loggedIn);
+    const cookies = await finish();
+    assert.deepEqual(await show(), loggedIn);
+    // This plugin requires its stores to refuse the second of two regenerations.
+    if (framework === onFastify) assert.deepEqual(cookies, []);
+    else assert.deepEqual(await visit("/show", old), loggedIn);
+  });
+
+  test(`${name}: a regeneration that leaves nothing is a logout of both clicks`, async (t) => {
+    const { visit, jar, old, store } = await withCart(t, framework);
+    const second = old.copy();
+    for (const browser of [jar, second]) await visit("/login/ada/now", browser);
+    await visit("/renew", old);
+    const left = (await store.destroyAll("ada")).count;
+    // These stores have a logout call, and drop such a login.
+    assert.equal(left, webFrameworks.includes(framework) ? 2 : 0);
   });
 
   test(`${name}: a logout with either id ends both`, async (t) => {

@@ -36,7 +36,7 @@ function print(line: string): void {
 function makeCopy(): string {
   const folder = mkdtempSync(join(tmpdir(), "sessioncast-canary-"));
   mkdirSync(join(folder, "test"));
-  for (const part of ["src", "test/simulation", "test/support", "test/unit"]) {
+  for (const part of ["src", "test/simulation", "test/support", "test/unit", "test/conformance"]) {
     cpSync(join(dist, part), join(folder, part), { recursive: true });
   }
   cpSync(join(repository, "package.json"), join(folder, "package.json"));

@@ -1220,6 +1220,75 @@ const renewals: readonly PlantedBug[] = [
   },
 ];
 
+const model = "../conformance/login-model";
+const logins: readonly PlantedBug[] = [
+  {
+    name: "a login with a replaced id gets the values of a user",
+    file: "adapters/request-session.js",
+    find: "isGuest(stored) ? digestsOf(stored) : []",
+    replace: "digestsOf(stored)",
+    why: "a password alone leads to the session that has passed the second factor",
+    test: model,
+  },
+  {
+    name: "a login with a replaced id needs no user",
+    file: "adapters/request-session.js",
+    find: "const owner = engine.ownerOf(this.data);\n        if (!owner) {",
+    replace:
+      "Object.assign(this.data, { user: grace.heirs[0]?.attributes.user, ...this.data }); const owner = engine.ownerOf(this.data); if (!owner) {",
+    why: "a copy of the cookie from before a password change logs in again",
+    test: model,
+  },
+  {
+    name: "a login leaves the old id readable",
+    file: "adapters/session-engine.js",
+    find: 'return typeof grace === "string" ? grace : "replaced";',
+    replace: 'return typeof grace === "string" ? grace : grace.heirs[0] ?? "replaced";',
+    why: "a replaced id reads a session",
+    test: "../conformance/passport",
+  },
+  {
+    name: "the grace of a login outlasts its logout",
+    file: "adapters/rotations.js",
+    find: "heirs.length > 0 || isUnderWay",
+    replace: "true",
+    why: "nobody can log in after a logout",
+    test: model,
+  },
+  {
+    name: "a logout follows the links of one login only",
+    file: "adapters/rotations.js",
+    find: "ids.size < limits.relatedIdsMax",
+    replace: "id === from",
+    why: "a session survives the logout after a second factor",
+    test: model,
+  },
+  {
+    name: "the logins of a double click are not linked",
+    file: "adapters/rotations.js",
+    find: "twins.length === 0",
+    replace: "true",
+    why: "the session of the first click survives the logout",
+    test: model,
+  },
+  {
+    name: "a login removes an assigned value that the last user had too",
+    file: "adapters/inheritance.js",
+    find: "Object.getOwnPropertyDescriptor(data, name)?.get === undefined",
+    replace: "false",
+    why: "the next user skips the second factor",
+    test: model,
+  },
+  {
+    name: "a login forgets a user whom the app has removed",
+    file: "adapters/session-engine.js",
+    find: "!owner && lastOwner !== undefined",
+    replace: "false",
+    why: "the next user inherits the values",
+    test: model,
+  },
+];
+
 export const plantedBugs: readonly PlantedBug[] = [
   ...disks,
   ...dataModel,
@@ -1240,4 +1309,5 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...pace,
   ...stubs,
   ...security,
+  ...logins,
 ];

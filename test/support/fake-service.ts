@@ -28,7 +28,6 @@ interface FakeSession {
 }
 
 const idleMsDefault = 1_800_000;
-const attributesMax = 16;
 const refused = { applied: false, stamp: undefined } as const;
 const nothingWritten: WriteOutcome = { ...refused, refusal: undefined };
 
@@ -37,6 +36,7 @@ export class FakeService implements SessionService {
   readonly calls: string[] = [];
   /** Of which sessions it was told together that commands on them follow. */
   readonly prefetched: string[][] = [];
+  attributesMax = 16;
   state = "ready";
   nowMs = Date.now();
   readonly #sessions = new Map<string, FakeSession>();
@@ -288,7 +288,8 @@ export class FakeService implements SessionService {
   }
 
   #store(id: string, attributes: readonly NamedValue[], lifetime: Lifetime): WriteOutcome {
-    if (attributes.length > attributesMax) return { ...refused, refusal: "too_many_attributes" };
+    if (attributes.length > this.attributesMax)
+      return { ...refused, refusal: "too_many_attributes" };
     const bytes = attributes.reduce((sum, { value }) => sum + value.length, 0);
     if (bytes > 1_048_576) return { ...refused, refusal: "too_large" };
     const before = this.#alive(id);

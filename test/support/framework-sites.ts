@@ -1,5 +1,6 @@
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
+import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
 import type { TestContext } from "node:test";
 import fastifyCookie from "@fastify/cookie";
@@ -11,6 +12,7 @@ import Koa from "koa";
 import koaSession from "koa-session";
 import { SessioncastStore as ExpressStore } from "../../src/adapters/express.ts";
 import { SessioncastStore as FastifyStore } from "../../src/adapters/fastify.ts";
+import { metadataName } from "../../src/adapters/fastify-generations.ts";
 import { SessioncastStore as KoaStore } from "../../src/adapters/koa.ts";
 import type { StoreOptions } from "../../src/adapters/store-options.ts";
 
@@ -20,7 +22,14 @@ export interface SessionAccess {
   save(): Promise<unknown>;
   regenerate(): Promise<unknown>;
   destroy(): Promise<unknown>;
+  /** What the manual says to pass as `except`. */
+  id(): string | undefined;
+  /** Only the web stores give a new id and values in one call. */
+  login?(values: Record<string, unknown>): Promise<unknown>;
 }
+
+/** Handles a request of the site, and returns the body of its response. */
+export type Routes = (path: string, session: SessionAccess, gate: Gate) => Promise<object>;
 
 /** Holds requests of `/hold/...` in the handler until the test lets them go. */
 export class Gate {
@@ -62,6 +71,8 @@ export interface SiteOptions {
   readonly cookie?: object;
   /** The id of a new session; drawn by the framework if left out. */
   readonly drawId?: () => string;
+  /** `act` by default. */
+  readonly routes?: Routes;
 }
 
 export interface FrameworkStore {
@@ -75,6 +86,8 @@ export interface Framework {
   readonly name: string;
   /** The cookie that holds the session id. */
   readonly cookieName: string;
+  /** Whether a regenerated session starts empty. */
+  readonly startsEmpty?: boolean;
   openStore(options: StoreOptions): FrameworkStore;
   serve(t: TestContext, store: FrameworkStore, options?: SiteOptions): Promise<Site>;
 }
@@ -103,9 +116,9 @@ export async function act(path: string, session: SessionAccess, gate: Gate): Pro
   return action === "logout" ? {} : shown(session.data());
 }
 
-function shown(session: object): object {
+export function shown(session: object): object {
   const own = Object.entries(JSON.parse(JSON.stringify(session)) as object);
-  return Object.fromEntries(own.filter(([name]) => name !== "cookie"));
+  return Object.fromEntries(own.filter(([name]) => name !== "cookie" && name !== metadataName));
 }
 
 export async function listen(t: TestContext, listener: RequestListener): Promise<string> {
@@ -131,6 +144,7 @@ function expressAccess(request: Request): SessionAccess {
     save: () => called((done) => session().save(done)),
     regenerate: () => called((done) => session().regenerate(done)),
     destroy: () => called((done) => session().destroy(done)),
+    id: () => request.sessionID,
   };
 }
 
@@ -144,13 +158,13 @@ export async function serveExpress(
   const gate = new Gate();
   const errors: { code?: string }[] = [];
   const app = express().set("trust proxy", true);
-  const { maxAge = maxAgeDefault, rolling = false, resave = false, drawId } = options;
+  const { maxAge = maxAgeDefault, rolling = false, resave = false, drawId, routes = act } = options;
   const cookie = { maxAge, ...options.cookie };
   const base = { secret: "of the test", saveUninitialized: false, store };
   const genid = drawId && { genid: drawId };
   app.use(around(expressSession({ ...base, resave, rolling, cookie, ...genid })));
   app.use((request: Request, response: Response, next: NextFunction) => {
-    act(request.path, expressAccess(request), gate).then((body) => response.json(body), next);
+    routes(request.path, expressAccess(request), gate).then((body) => response.json(body), next);
   });
   app.use((error: { code?: string }, _request: Request, response: Response, _next: unknown) => {
     errors.push(error);
@@ -162,6 +176,7 @@ export async function serveExpress(
 const onExpress: Framework = {
   name: "express-session",
   cookieName: "connect.sid",
+  startsEmpty: true,
   openStore: (options) => new ExpressStore(options),
   serve(t, store, options) {
     const own = store as ExpressStore;
@@ -171,27 +186,34 @@ const onExpress: Framework = {
 };
 
 function fastifyAccess(request: { session: unknown }): SessionAccess {
-  const session = () => request.session as Session & { destroy(): Promise<void> };
+  const session = () =>
+    request.session as Session & { destroy(): Promise<void>; sessionId: string };
   return {
     data: () => session() as unknown as Record<string, unknown>,
     save: () => Promise.resolve(session().save()),
     regenerate: () => Promise.resolve(session().regenerate(undefined as never)),
     destroy: () => session().destroy(),
+    id: () => session().sessionId,
   };
 }
 
-const onFastify: Framework = {
-  name: "@fastify/session",
+const fastifyWith = (name: string, plugin: typeof fastifySession): Framework => ({
+  name,
   cookieName: "sessionId",
+  startsEmpty: true,
   openStore: (options) => new FastifyStore(options),
-  async serve(t, store, { maxAge = maxAgeDefault, rolling = true, cookie, drawId } = {}) {
+  async serve(
+    t,
+    store,
+    { maxAge = maxAgeDefault, rolling = true, cookie, drawId, routes = act } = {},
+  ) {
     const gate = new Gate();
     const errors: { code?: string }[] = [];
     const app = fastify({ forceCloseConnections: true, trustProxy: true });
     t.after(() => app.close());
     const own = store as FastifyStore;
     await app.register(fastifyCookie);
-    await app.register(own.consistent(fastifySession), {
+    await app.register(own.consistent(plugin), {
       store: own,
       secret: "a secret of at least thirty-two characters",
       cookie: { secure: false, maxAge, ...cookie },
@@ -203,13 +225,20 @@ const onFastify: Framework = {
       errors.push(error);
       return reply.status(500).send({ code: error.code });
     });
-    app.get("/*", (request) => act(request.url, fastifyAccess(request), gate));
-    app.post("/*", (request) => act(request.url, fastifyAccess(request), gate));
+    app.get("/*", (request) => routes(request.url, fastifyAccess(request), gate));
+    app.post("/*", (request) => routes(request.url, fastifyAccess(request), gate));
     await app.listen({ port: 0, host: "127.0.0.1" });
     const { port } = app.server.address() as AddressInfo;
     return { origin: `http://127.0.0.1:${port}`, gate, errors };
   },
-};
+});
+
+export const onFastify = fastifyWith("@fastify/session", fastifySession);
+/** The oldest supported version regenerates in another way. Its types would clash with the others. */
+const onOldFastify = fastifyWith(
+  "@fastify/session 11.1",
+  createRequire(import.meta.url)("fastify-session-11.1"),
+);
 
 function koaAccess(ctx: Koa.Context): SessionAccess {
   const session = () => ctx.session as { save(): Promise<void>; regenerate(): Promise<void> };
@@ -220,6 +249,7 @@ function koaAccess(ctx: Koa.Context): SessionAccess {
     destroy: async () => {
       ctx.session = null;
     },
+    id: () => ctx.session?.externalKey,
   };
 }
 
@@ -227,7 +257,11 @@ const onKoa: Framework = {
   name: "koa-session",
   cookieName: "koa.sess",
   openStore: (options) => new KoaStore(options),
-  async serve(t, store, { maxAge = maxAgeDefault, rolling = false, cookie, drawId } = {}) {
+  async serve(
+    t,
+    store,
+    { maxAge = maxAgeDefault, rolling = false, cookie, drawId, routes = act } = {},
+  ) {
     const gate = new Gate();
     const errors: { code?: string }[] = [];
     const app = new Koa({ proxy: true });
@@ -244,10 +278,10 @@ const onKoa: Framework = {
     const genid = drawId && { genid: drawId };
     app.use(koaSession({ store: store as KoaStore, maxAge, rolling, ...cookie, ...genid }, app));
     app.use(async (ctx) => {
-      ctx.body = await act(ctx.path, koaAccess(ctx), gate);
+      ctx.body = await routes(ctx.path, koaAccess(ctx), gate);
     });
     return { origin: await listen(t, app.callback()), gate, errors };
   },
 };
 
-export const frameworks: readonly Framework[] = [onExpress, onFastify, onKoa];
+export const frameworks: readonly Framework[] = [onExpress, onFastify, onOldFastify, onKoa];

@@ -2,13 +2,12 @@ import { strict as assert } from "node:assert";
 import type { Socket } from "node:net";
 import type { TestContext } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { sessionService } from "../../src/daemon/session-service.ts";
 import { RedisServer, type RedisServerOptions } from "../../src/local/redis/redis-server.ts";
-import { FakeService } from "./fake-service.ts";
 import { FakeSocket } from "./fake-socket.ts";
 import { limits } from "./limits.ts";
 import { encodeCommand, type RedisReply, ReplyReader } from "./redis-replies.ts";
 import { type ClusterOptions, VirtualCluster, type VirtualNode } from "./virtual-cluster.ts";
+import { virtualService } from "./virtual-service.ts";
 
 /** Sends a command and returns its reply, or with no command the next message. */
 export type Ask = (...command: (string | number)[]) => Promise<RedisReply>;
@@ -25,36 +24,7 @@ export function virtualRedis(
   assert(cluster.ready);
 
   function serve(node: VirtualNode) {
-    const { replica } = node;
-    // The timers of a server are real, and may fire after its node was killed.
-    const now = () => (node.running ? node.now : cluster.now);
-    // As in the driver, no tick comes in the middle of a command.
-    let isWaking = false;
-    const wake = () => {
-      if (isWaking) return;
-      isWaking = true;
-      cluster.queue.push(cluster.nowMs, () => {
-        isWaking = false;
-        node.wake();
-      });
-    };
-    const about = new FakeService();
-    const service = sessionService(
-      { replica, now, wake, wakeForWrites: wake },
-      {
-        observe: (observer) => replica.store.observe(observer),
-        tell: assert.fail,
-      },
-      {
-        hello: () => about.hello(),
-        stats: () => ({}),
-        reloadKeys: () => "",
-        exportState: () => "",
-        importState: () => "",
-        preload: () => {},
-      },
-      { beginBatch: () => {}, now },
-    );
+    const service = virtualService(cluster, node);
     const server = new RedisServer({ path: "", service, ...options });
     t.after(() => server.close());
     /** Sends the commands in one chunk, on a connection of their own. */

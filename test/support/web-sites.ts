@@ -60,6 +60,8 @@ function accessOf(session: WebSession): SessionAccess {
     save: () => session.save(),
     regenerate: () => session.login({}),
     destroy: () => session.logout(),
+    id: () => session.id,
+    login: (values) => session.login(values),
   };
 }
 
@@ -73,10 +75,10 @@ const onRequests: Framework = {
   cookieName: "sessioncast.id",
   openStore: (options) =>
     closable(new WebStore(options as RequestSessionOptions), "client" in options),
-  serve: (t, store) =>
+  serve: (t, store, { routes = act } = {}) =>
     servePages(t, async (path, request, headers, gate) => {
       const session = await (store as unknown as WebStore).open(request, headers);
-      const body = await act(path, accessOf(session), gate);
+      const body = await routes(path, accessOf(session), gate);
       await session.save();
       return body;
     }),
@@ -87,13 +89,13 @@ const onHono: Framework = {
   cookieName: "sessioncast.id",
   openStore: (options) =>
     closable(new HonoStore(options as RequestSessionOptions), "client" in options),
-  async serve(t, store) {
+  async serve(t, store, { routes = act } = {}) {
     const gate = new Gate();
     const errors: Errors = [];
     const app = new Hono<SessionEnv>();
     app.use((store as unknown as HonoStore).middleware);
     app.onError((error) => errorPage(error, errors));
-    app.get("*", async (c) => c.json(await act(c.req.path, accessOf(c.var.session), gate)));
+    app.get("*", async (c) => c.json(await routes(c.req.path, accessOf(c.var.session), gate)));
     return { origin: await listenToFetch(t, app.fetch), gate, errors };
   },
 };
@@ -106,7 +108,7 @@ const onReactRouter: Framework = {
     const storage = new SessioncastStorage({ ...(options as RequestSessionOptions), cookie });
     return closable(storage, "client" in options);
   },
-  serve(t, store) {
+  serve(t, store, { routes = act } = {}) {
     const storage = store as unknown as SessioncastStorage;
     const { getSession, commitSession, destroySession }: SessionStorage = storage;
     return servePages(t, async (path, request, headers, gate) => {
@@ -130,12 +132,14 @@ const onReactRouter: Framework = {
       const save = async () => headers.set("Set-Cookie", await commitSession(session));
       const access: SessionAccess = {
         data: () => data,
+        id: () => session.id,
         save,
         regenerate: () => storage.regenerateSession(session),
         destroy: async () => headers.set("Set-Cookie", await destroySession(session)),
       };
-      const body = await act(path, access, gate);
-      if (path !== "/logout" && (session.id !== "" || Object.keys(data).length > 0)) await save();
+      const body = await routes(path, access, gate);
+      if (!path.startsWith("/logout") && (session.id !== "" || Object.keys(data).length > 0))
+        await save();
       return body;
     });
   },

@@ -29,7 +29,11 @@ export function serveUnstorage(t: TestContext, options: SharedOptions): Promise<
       await storage.removeItem(id);
       id = randomUUID();
     };
-    const body = await act(path, { data: () => data, save, regenerate: destroy, destroy }, gate);
+    const body = await act(
+      path,
+      { data: () => data, save, regenerate: destroy, destroy, id: () => id },
+      gate,
+    );
     if (/^\/(?:put|hold)/.test(path)) await save();
     return body;
   });

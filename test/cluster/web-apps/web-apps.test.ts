@@ -163,7 +163,7 @@ test("socket.io admits a user, and ends the connection at a logout elsewhere", {
   const nodes = await Promise.all(["one", "two"].map((name) => cluster.add(name).start()));
   await cluster.converged();
   const [here, there = assert.fail()] = nodes.map(
-    ({ socket }) => new SessioncastStore({ socket, timeoutMs: 60_000 }),
+    ({ socket }) => new SessioncastStore({ socket, timeoutMs: 60_000, prefix: "shop" }),
   );
   const [server, port] = [createServer(), await freeTcpPort()];
   const io = new (need("socket.io").Server)(server.listen(port, "127.0.0.1"));

@@ -1,0 +1,47 @@
+/**
+ * Since 11.2, `@fastify/session` keeps a regenerated session under its first id, and tells old
+ * cookies apart by a generation in the session. That is safe only in a store that never merges: in a
+ * partition, a write for one generation would end up in another. So each generation gets a record of
+ * its own here, under its `sessionId`, as with all other frameworks.
+ *
+ * The plugin has no interface for that. If a later version lacks the private fields that `moveTo`
+ * sets, the store keeps the generations in one record, and replaces it as a whole.
+ */
+
+export const metadataName = "__fastifySessionMetadata";
+
+interface Signer {
+  sign(value: string): string;
+}
+
+export function generationOf(session: object, id: string): unknown {
+  return Object(Reflect.get(session, metadataName)).generation ?? id;
+}
+
+export function isMovable(session: object): boolean {
+  return fieldsOf(session) !== undefined;
+}
+
+/** Makes the plugin use this id for the store and in the cookie. */
+export function moveTo(session: object, id: string): void {
+  const fields = fieldsOf(session);
+  if (fields === undefined) return;
+  const signer: Signer = Reflect.get(session, fields.signer);
+  const ids = Buffer.from(JSON.stringify([id, id])).toString("base64url");
+  Reflect.set(session, fields.storeId, id);
+  Reflect.set(session, fields.cookie, signer.sign(`@fastify/session:v1.${ids}`));
+}
+
+/** The error by which the plugin learns that a session is gone, or has another generation. */
+export function sessionGone(): Error {
+  const error = new Error("the session has ended, or has got a new id in another request");
+  return Object.assign(error, { code: "ENOENT" });
+}
+
+function fieldsOf(session: object): Record<"storeId" | "cookie" | "signer", symbol> | undefined {
+  const symbols = Object.getOwnPropertySymbols(session);
+  const [storeId, cookie, signer] = ["sessionStoreId", "encryptedSessionId", "cookieSignerKey"].map(
+    (name) => symbols.find(({ description }) => description === name),
+  );
+  return storeId && cookie && signer && { storeId, cookie, signer };
+}

@@ -1,0 +1,66 @@
+/** Requests that must not prolong a session of Express, or bring it back. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { promisify } from "node:util";
+import express from "express";
+import session from "express-session";
+import { SessioncastStore } from "../../src/adapters/express.ts";
+import { CookieJar } from "../support/cookie-jar.ts";
+import { listen } from "../support/framework-sites.ts";
+import { virtualSidecars } from "../support/virtual-service.ts";
+
+async function openStore(t: TestContext) {
+  const { sockets, pass } = await virtualSidecars(t);
+  const store = new SessioncastStore({ socket: sockets[0], timeoutMs: 60_000 });
+  t.after(() => store.close());
+  return { store, pass };
+}
+
+for (const isWrapped of [true, false]) {
+  for (const poll of ["/poll", "/poll/writing"]) {
+    test(`${poll} without touch ends with the cookie, ${isWrapped ? "with" : "without"} the wrapper`, async (t) => {
+      const { store, pass } = await openStore(t);
+      const options = { resave: false, saveUninitialized: false, rolling: true };
+      const plain = session({
+        store,
+        secret: "of the test",
+        cookie: { maxAge: 7_000 },
+        ...options,
+      });
+      const app = express().use(
+        isWrapped ? store.consistent(plain) : plain,
+        (request, response) => {
+          const values = request.session as unknown as Record<string, unknown>;
+          if (request.path === "/login") values.user = "ada";
+          if (request.path.startsWith("/poll")) values.touch = () => {};
+          if (request.path === "/poll/writing") values.polledAt = Date.now();
+          response.json(values.user ?? null);
+        },
+      );
+      const [origin, jar] = [await listen(t, app), new CookieJar()];
+      const users: unknown[] = [];
+      for (const path of ["/login", poll, poll, "/page", poll, poll, poll, poll]) {
+        users.push((await jar.visit(origin + path)).body);
+        pass(2_000);
+      }
+      assert.deepEqual(users, [...Array(7).fill("ada"), null]);
+    });
+  }
+}
+
+test("a slow request of express-openid-connect does not undo a logout", async (t) => {
+  const { store } = await openStore(t);
+  const get = promisify<string, { data: object } | null | undefined>(store.get.bind(store));
+  const set = promisify<string, object, void>(store.set.bind(store));
+  const destroy = promisify<string, void>(store.destroy.bind(store));
+  // The library wraps the values that it has loaded in a new object for each save.
+  const save = (data?: object) =>
+    set("id", { header: { uat: 1 }, data, cookie: { maxAge: 9_000 } });
+  await save({ id_token: "of-ada" });
+  const slow = await get("id");
+  await save(Object.assign((await get("id"))?.data ?? {}, { theme: "dark" }));
+  assert.deepEqual((await get("id"))?.data, { id_token: "of-ada", theme: "dark" });
+  await destroy("id");
+  await save(slow?.data);
+  assert.equal(await get("id"), null);
+});

@@ -1,0 +1,148 @@
+/** Express with real Passport on two nodes. express-session's MemoryStore is the control. */
+import assert from "node:assert/strict";
+import { createRequire } from "node:module";
+import { type TestContext, test } from "node:test";
+import { promisify } from "node:util";
+import express, { type Request } from "express";
+import session, { MemoryStore, type Store } from "express-session";
+import { SessioncastStore } from "../../src/adapters/express.ts";
+import { limits } from "../../src/adapters/limits.ts";
+import { CookieJar } from "../support/cookie-jar.ts";
+import { listen, shown } from "../support/framework-sites.ts";
+import { seeds, stepsOf } from "../support/login-model.ts";
+import { virtualSidecars } from "../support/virtual-service.ts";
+
+const passport = createRequire(import.meta.url)("passport");
+for (const step of ["serializeUser", "deserializeUser"]) {
+  passport[step]((user: string, done: (error: null, user: string) => void) => done(null, user));
+}
+
+type Values = Record<string, unknown>;
+const call = (object: object, method: string, ...given: unknown[]) =>
+  promisify(Reflect.get(object, method)).call(object, ...given);
+
+async function act(request: Request): Promise<void> {
+  const [, action = "", stamp, user] = request.path.split("/");
+  const values = () => request.session as unknown as Values;
+  const known = Reflect.get(request, "user");
+  const keeping = { keepSessionInfo: true };
+  if (action === "visit") values().cart = stamp;
+  if (action === "start") await call(request.session, "regenerate");
+  if (action === "start") values().state = stamp;
+  if (action === "password") await call(request, "login", user, keeping);
+  if (action === "password") values().needsCode = true;
+  if (/code|change/.test(action) && known) await call(request, "login", known, keeping);
+  if (action === "code" && known) Object.assign(values(), { needsCode: false, secret: stamp });
+  if (/forget|both/.test(action)) await call(request, "logout");
+  if (action === "forget" && stamp === "flash") values().notice = "good-bye";
+  if (/logout|both/.test(action)) await call(request.session, "destroy");
+}
+
+async function serve(t: TestContext, store: Store) {
+  const plain = session({ store, secret: "of the test", resave: false, saveUninitialized: false });
+  const app = express().use(store instanceof SessioncastStore ? store.consistent(plain) : plain);
+  const requests: Request[] = [];
+  app.use(passport.session(), async (request: Request, response: express.Response) => {
+    if (request.path === "/socket") requests.push(request);
+    await act(request);
+    response.json(shown(request.session ?? {}));
+  });
+  return { origin: await listen(t, app), requests };
+}
+
+async function openSite(t: TestContext, options = {}) {
+  const { sockets, pass } = await virtualSidecars(t);
+  const owner = (values: { passport?: { user: string } }) => values.passport?.user;
+  const stores = sockets.map(
+    (socket) => new SessioncastStore({ socket, timeoutMs: 60_000, owner, ...options }),
+  );
+  t.after(() => Promise.all(stores.map((store) => store.close())));
+  const apps = await Promise.all(stores.map((store) => serve(t, store)));
+  let turn = 0;
+  const visit = async (jar: CookieJar, path: string) =>
+    (await jar.visit(apps[turn++ % 2]?.origin + path)).body as Values;
+  const logins = async () => (await stores[0]?.client.list({ owner: "ada" }))?.sessions.length;
+  return { visit, pass, logins, apps };
+}
+
+test("no cookie ever reads more than it does with MemoryStore", async (t) => {
+  const { visit, pass } = await openSite(t);
+  const { origin } = await serve(t, new MemoryStore());
+  let valuesRead = 0;
+  for (const seed of seeds) {
+    let browser = [new CookieJar(), new CookieJar()] as const;
+    const issued = [browser];
+    for (const step of stepsOf(seed)) {
+      pass(step.pauseMs);
+      const sent = issued[Math.floor((step.replay ?? 1) * issued.length)] ?? browser;
+      const jars = [sent[0].copy(), sent[1].copy()] as const;
+      await Promise.all([visit(jars[0], step.path), jars[1].visit(origin + step.path)]);
+      // A cookie that only one side has set counts as lost, so that the pairs stay comparable.
+      if (
+        jars.every((jar, side) => jar.value("connect.sid") !== sent[side]?.value("connect.sid"))
+      ) {
+        issued.push(jars);
+        if (sent === browser && !step.isLost) browser = jars;
+      }
+      for (const [own, control] of issued) {
+        const values = await visit(own.copy(), "/show");
+        const allowed = (await control.copy().visit(`${origin}/show`)).body as Values;
+        assert.deepEqual({ ...allowed, ...values }, allowed, `seed ${seed}, after ${step.path}`);
+        valuesRead += Object.keys(values).length;
+      }
+    }
+  }
+  assert(valuesRead > 10 * seeds.length);
+});
+
+for (const logout of ["/forget", "/forget/flash", "/both", "/logout"]) {
+  test(`after ${logout} the cookie reads nothing, and the next login works at once`, async (t) => {
+    const { visit, apps } = await openSite(t);
+    const jar = new CookieJar();
+    for (const path of ["/password/1/ada", "/code/token", "/socket"]) await visit(jar, path);
+    await visit(jar.copy(), logout);
+    assert.deepEqual(await visit(jar, "/show"), {});
+    await assert.rejects(call(apps[0]?.requests[0]?.session ?? {}, "reload"), /failed to load/);
+    await visit(jar, "/visit/csrf");
+    assert.deepEqual(await visit(jar, "/show"), { cart: "csrf" });
+  });
+
+  test(`${logout} ends both logins of a double click, with any of the ids`, async (t) => {
+    const { visit, pass, logins } = await openSite(t);
+    for (const [which, afterMs] of [
+      [0, 0],
+      [0, 20_000],
+      [1, 0],
+      [2, 3_600_000],
+    ] as const) {
+      const old = new CookieJar();
+      await visit(old, "/visit/book");
+      const jars = [old, old.copy(), old.copy()] as const;
+      for (const jar of jars.slice(1)) await visit(jar, "/password/1/ada");
+      await visit(jars[2], "/code/token");
+      assert.equal(await logins(), 2);
+      pass(afterMs);
+      await visit(jars[which], logout);
+      assert.equal(await logins(), 0, `cookie ${which} after ${afterMs} ms`);
+    }
+  });
+}
+
+test("after a lost response the visitor can start again within 5 s, or at once without a grace", async (t) => {
+  assert(limits.loginGraceMsDefault < 5_000);
+  for (const loginGraceMs of [undefined, 0]) {
+    await t.test(`loginGraceMs: ${loginGraceMs}`, async (t) => {
+      const { visit, pass } = await openSite(t, { loginGraceMs });
+      const jar = new CookieJar();
+      await visit(jar, "/visit/first");
+      await visit(jar.copy(), "/password/1/ada");
+      const carts: unknown[] = [];
+      for (const cart of ["early", "late"]) {
+        await visit(jar, `/visit/${cart}`);
+        carts.push((await visit(jar, "/show")).cart);
+        pass(limits.loginGraceMsDefault);
+      }
+      assert.deepEqual(carts, [loginGraceMs === 0 ? "early" : undefined, "late"]);
+    });
+  }
+});

@@ -1,0 +1,197 @@
+/** Logins in the stores that own the login call: who inherits what, and how long a login lasts. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { inspect } from "node:util";
+import {
+  type LoginOptions,
+  SessioncastStore,
+  type SessioncastStoreOptions,
+} from "../../src/adapters/web.ts";
+import { CookieJar } from "../support/cookie-jar.ts";
+import { listen } from "../support/framework-sites.ts";
+import { virtualSidecars } from "../support/virtual-service.ts";
+
+const [hour, month] = [3_600, 30 * 86_400];
+
+/** A framework's cookies object, which also shows the `maxAge` of the session's cookie. */
+class Browser {
+  id: string | undefined;
+  maxAge: number | undefined;
+
+  constructor(id?: string) {
+    this.id = id;
+  }
+
+  get = () => this.id;
+  set = (name: string, id: string, { maxAge }: { maxAge?: number }) => {
+    if (name === "sessioncast.id") Object.assign(this, { id, maxAge });
+  };
+  copy = () => new Browser(this.id);
+}
+
+async function openSite(t: TestContext, options: SessioncastStoreOptions = {}, replica = {}) {
+  const { sockets, pass } = await virtualSidecars(t, replica);
+  const owner = (data: { user?: string }) => data.user;
+  const store = new SessioncastStore({ socket: sockets[0], timeoutMs: 60_000, owner, ...options });
+  t.after(() => store.client.close());
+  const browser = new Browser();
+  const open = (jar = browser) => store.open(jar);
+  return {
+    ...{ store, pass, browser, open },
+    read: async (jar = browser) => (await open(jar)).data,
+    login: async (values: object, given?: LoginOptions, jar = browser) =>
+      (await open(jar)).login({ ...values }, given),
+    async put(values: object) {
+      const session = await open();
+      Object.assign(session.data, values);
+      await session.save();
+    },
+  };
+}
+
+test("a second click gets the cart only as the same user, and no code that was used", async (t) => {
+  for (const [user, kept] of [
+    ["ada", { cart: "book" }],
+    ["eve", {}],
+  ] as const) {
+    await t.test(user, async (t) => {
+      const { browser, open, put, login, read } = await openSite(t);
+      await put({ cart: "book", code: 4711, level: 0 });
+      const second = browser.copy();
+      const first = await open();
+      delete first.data.code;
+      await first.login({ user: "ada", level: 1, token: "of-ada" });
+      assert.deepEqual(await read(second), {});
+      await login({ user }, {}, second);
+      assert.deepEqual(await read(second), { user, ...kept });
+    });
+  }
+});
+
+test("without owner, or without a grace, a second click gets nothing", async (t) => {
+  for (const options of [{ owner: undefined }, { loginGraceMs: 0 }]) {
+    await t.test(Object.keys(options).join(), async (t) => {
+      const { browser, put, login, read } = await openSite(t, options);
+      await put({ cart: "book" });
+      const second = browser.copy();
+      for (const jar of [browser, second]) await login({ user: "ada" }, {}, jar);
+      assert.deepEqual(await read(second), { user: "ada" });
+    });
+  }
+});
+
+test("of two renewals in flight, the one that is too late leaves the cookie alone", async (t) => {
+  const { open, login, read } = await openSite(t);
+  await login({ user: "ada" });
+  for (const session of [await open(), await open()]) await session.login({ renewed: true });
+  assert.deepEqual(await read(), { user: "ada", renewed: true });
+});
+
+test("a user inherits nothing through a guest's step, or without a new id", async (t) => {
+  const { put, login, read } = await openSite(t);
+  await login({ user: "ada", isAdmin: true });
+  await put({ user: undefined });
+  await login({ state: "xyz" });
+  await login({ user: "bob", token: "of-bob" });
+  assert.deepEqual(await read(), { user: "bob", token: "of-bob" });
+  await put({ user: "eve" });
+  assert.deepEqual(await read(), { user: "eve" });
+});
+
+test("a value that the request has assigned survives a concurrent logout", async (t) => {
+  const { open, login, read } = await openSite(t, { owner: undefined });
+  await login({ user: "ada", needsCode: true, theme: "dark" });
+  const slow = await open();
+  await (await open()).logout();
+  slow.data.needsCode = true;
+  await slow.login({ user: "ada" });
+  assert.deepEqual(await read(), { user: "ada", needsCode: true });
+});
+
+test("the data can be printed and cloned like a plain object", async (t) => {
+  const { login, read } = await openSite(t);
+  await login({ user: "ada" });
+  assert.equal(inspect(await read()), "{ user: 'ada' }");
+  assert.deepEqual(structuredClone(await read()), { user: "ada" });
+});
+
+test("a further step keeps the lifetime that the user chose, and another user does not", async (t) => {
+  const { browser, login } = await openSite(t, { cookie: { maxAge: hour } });
+  const steps: readonly [object, LoginOptions, number | undefined][] = [
+    [{ pending: "ada" }, { maxAge: month }, month],
+    [{ user: "ada" }, {}, month],
+    [{ mfa: true }, {}, month],
+    [{ user: "ada" }, {}, hour],
+    [{ user: "ada" }, { maxAge: null }, undefined],
+    [{ mfa: true }, {}, undefined],
+    [{ user: "ada" }, {}, undefined],
+    [{ user: "bob" }, {}, hour],
+  ];
+  for (const [index, [values, options, maxAge]] of steps.entries()) {
+    await login(values, options);
+    assert.equal(browser.maxAge, maxAge, `step ${index}`);
+  }
+});
+
+test("an idle timeout holds beside a longer maxAge, or the store says that it does not", async (t) => {
+  const warn = t.mock.method(process, "emitWarning", () => {});
+  const ways = [
+    [{ maxAge: hour }, {}, undefined],
+    [{ maxAge: hour, rolling: true }, {}, undefined],
+    [{}, { maxAge: hour, idleMs: "20s" }, undefined],
+    [{}, { maxAge: hour, idleMs: 0 }, "ada"],
+    [{}, { maxAge: hour }, "ada"],
+  ] as const;
+  for (const [cookie, options, user] of ways) {
+    assert.equal(warn.mock.calls.filter((call) => /idleMs/.test(`${call.arguments[0]}`)).length, 0);
+    await t.test(JSON.stringify([cookie, options]), async (t) => {
+      const { login, pass, read } = await openSite(t, { idleMs: "10s", cookie });
+      await login({ user: "ada" }, options);
+      await login({ mfa: true });
+      pass(30_000);
+      assert.equal((await read()).user, user);
+    });
+  }
+  assert.match(String(warn.mock.calls.at(-1)?.arguments[0]), /pass idleMs to login\(\)/);
+});
+
+test("the sidecar's maximum lifetime counts from the login", async (t) => {
+  const { put, login, pass, read } = await openSite(t, {}, { absoluteMsDefault: 60_000 });
+  await put({ cart: "book" });
+  pass(50_000);
+  await login({ user: "ada" });
+  pass(50_000);
+  assert.deepEqual(await read(), { cart: "book", user: "ada" });
+  pass(11_000);
+  assert.deepEqual(await read(), {});
+});
+
+test("destroyAll warns if the store has no owner", async (t) => {
+  const { store } = await openSite(t, { owner: undefined });
+  const warn = t.mock.method(process, "emitWarning", () => {});
+  await store.destroyAll("ada");
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /no owner option/);
+});
+
+test("a request that opens its session twice loses no save, and still notices a logout", async (t) => {
+  const { store } = await openSite(t);
+  const origin = await listen(t, async (req, res) => {
+    const [first, second] = await Promise.all([
+      store.open(req, res),
+      store.open({ node: { req, res } }),
+    ]);
+    if (req.url === "/login") await first.login({ user: "ada" });
+    else first.data.csrf = "abc";
+    await first.save();
+    second.data[req.url ?? ""] = true;
+    await second.save();
+    if (req.url === "/ended") await store.destroyAll("ada");
+    res.end(JSON.stringify((await store.open(req, res)).data));
+  });
+  const jar = new CookieJar();
+  await jar.visit(`${origin}/guest`);
+  await jar.visit(`${origin}/login`);
+  const all = { csrf: "abc", "/guest": true, user: "ada", "/login": true, "/": true };
+  assert.deepEqual((await jar.visit(`${origin}/`)).body, all);
+  assert.deepEqual((await jar.visit(`${origin}/ended`)).body, {});
+});
