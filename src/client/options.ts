@@ -157,8 +157,9 @@ export interface DestroyAllResult {
   /** The stamp of the last removal, or undefined if there was nothing to destroy. */
   readonly stamp: string | undefined;
   /**
-   * Whether this node could check every session. It is false if the node knows of sessions that it
-   * does not hold, because of its memory limit or because they have not arrived yet.
+   * Whether the call has reached every session. It is false if another node is unreachable or has
+   * not confirmed in time, if this node knows of sessions that it does not hold, or if the backing
+   * store could not be read. Repeat the call later then.
    */
   readonly complete: boolean;
 }

@@ -27,6 +27,7 @@ import { Membership, type MembershipOptions } from "./membership/membership.ts";
 import type { Peer } from "./membership/peer.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
 import type { Via } from "./membership/reachability.ts";
+import { Separations } from "./membership/separations.ts";
 import { Messages } from "./messages/messages.ts";
 import type { Address, Outbox } from "./outbox.ts";
 import { Fetcher } from "./reads/fetcher.ts";
@@ -82,6 +83,7 @@ type Hooks = Omit<StoreHooks & IntakeHooks, "backing"> &
     committedTime(): number;
     followTime(aheadMs: number, now: Now): void;
     lost(peer: Peer): void;
+    returned(fromMs: number): void;
     onNotice(peer: Peer, text: Uint8Array): void;
   };
 
@@ -105,6 +107,7 @@ export class Replica {
   readonly peers: PeerTable;
   readonly discovery: Membership["discovery"];
   readonly evidence: Membership["evidence"];
+  readonly separations: Separations;
   readonly #gaps: Gaps;
   readonly #baseMisses: BaseMisses;
   /** The commands of clients. Ask `reads` first. */
@@ -160,6 +163,7 @@ export class Replica {
     this.membership = membership;
     const { peers, evidence, discovery } = membership;
     [this.peers, this.evidence, this.discovery] = [peers, evidence, discovery];
+    this.separations = new Separations({ ...hooks, peers, discovery });
     // Sending: writes leave as numbered deltas, as fast as the pacer allows.
     this.#heartbeats = new HeartbeatSchedule(prng);
     this.#pacer = new Pacer(rateBytesPerSecondMax);
@@ -171,7 +175,8 @@ export class Replica {
     this.renewals = new Renewals(base, counters);
     this.#stability = new Stability(base);
     const local = { ...base, counters, renewals: this.renewals, stability: this.#stability };
-    this.sessions = new Sessions({ tag, idleMsDefault, absoluteMsDefault }, local);
+    const defaults = { tag, idleMsDefault, absoluteMsDefault };
+    this.sessions = new Sessions(defaults, { ...local, separations: this.separations });
     this.keyCommands = new KeyCommands({ ...local, sessions: this.sessions }, absoluteMsDefault);
     this.#intake = new Intake(codec, store, clock, counters, hooks);
     this.restoration = new Restoration(base);
@@ -242,6 +247,7 @@ export class Replica {
       evicted: (id) => this.fetcher.askAnew(id),
       arrived: (session, delta, now) => this.sessions.arrived(session, delta, now),
       lost: (peer) => this.#antiEntropy.suspect(peer, this.#now.monotonicMs),
+      returned: (fromMs) => this.backing?.scans.loadOwners(this.sessions.ownersEndedSince(fromMs)),
       received: (peer, blocks) =>
         this.#intake.takeTransfer(peer, blocks, this.fetcher.bringer(peer), this.#now),
       ended: (transfer, completed) => {
@@ -379,6 +385,7 @@ export class Replica {
     this.#rateControl.tick(this.peers, monotonicMs);
     this.#send(now);
     this.membership.tick(monotonicMs);
+    this.separations.tick(monotonicMs);
     this.#gaps.tick(monotonicMs);
     this.#puller.tick(monotonicMs);
     this.#baseMisses.tick(monotonicMs);

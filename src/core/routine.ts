@@ -5,6 +5,7 @@ import type { Peer } from "./membership/peer.ts";
 /** Whether the peer is a ready member, and no doubt about it or its stream is open. */
 export function isSteady(peer: Peer | undefined): boolean {
   if (peer?.state !== "up" || peer.phase !== "ready" || peer.suspicion.suspected) return false;
+  if (peer.separation?.isOpen) return false;
   return !peer.lacksData && !peer.sync.isAhead && peer.skewMs === 0 && !peer.clock.isApart;
 }
 

@@ -60,6 +60,7 @@ export function sessionService(
       driver.wake();
     },
     knowsAll: () => replica.state !== "joining",
+    reachesAll: () => !replica.separations.isAnySeparated,
     prefetch: (sought) => {
       clock.beginBatch();
       replica.store.prefetch(sought);

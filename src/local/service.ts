@@ -33,6 +33,8 @@ export interface SessionService {
   resolve(ids: readonly string[], need: Need, done: Resolved): void;
   /** Whether requests about all sessions can be answered truthfully now. */
   knowsAll(): boolean;
+  /** Whether all members are in reach, as far as this node can tell; see `Separations`. */
+  reachesAll(): boolean;
   /** Grows with each write that is more than a touch. */
   saves(): number;
   /** Runs commands of which nothing may be deferred; see `Renewals`. */
@@ -41,8 +43,15 @@ export interface SessionService {
   flushRenewals(): void;
   /** Marks the writes of this turn for a later `replicate`. */
   mark(): Mark;
-  /** Waits for peers, and calls back with how many hold the writes; see `WriteBarrier.wait`. */
-  replicate(ack: Ack, done: (holders: number) => void, since?: Mark): boolean;
+  /**
+   * Waits for peers, and calls back with how many hold the writes, and whether every ready peer
+   * knows of them; see `WriteBarrier.wait`.
+   */
+  replicate(
+    ack: Ack,
+    done: (holders: number, isEverywhere: boolean) => void,
+    since?: Mark,
+  ): boolean;
   /** Calls back at once or later; undefined: no lease came in time. See `runAtomically`. */
   lease(scopes: readonly LeaseScope[], done: (lease: Lease | undefined) => void): void;
   /**

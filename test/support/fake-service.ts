@@ -63,6 +63,10 @@ export class FakeService implements SessionService {
     return this.state !== "joining";
   }
 
+  reachesAll(): boolean {
+    return true;
+  }
+
   resolve(ids: readonly string[], _need: Need, done: Resolved): void {
     const open = new Set(ids.filter((id) => this.unknown.has(id)));
     let failure: Doubt | undefined;
@@ -97,10 +101,10 @@ export class FakeService implements SessionService {
   readonly confirming: ((peers: number) => void)[] = [];
   confirmationsMax = 4;
 
-  replicate({ peers }: Ack, done: (holders: number) => void): boolean {
-    if (peers === "all") done(0);
-    else if (this.confirming.length < this.confirmationsMax) this.confirming.push(done);
-    else return false;
+  replicate({ peers }: Ack, done: (holders: number, isEverywhere: boolean) => void): boolean {
+    if (peers === "all") done(0, true);
+    else if (this.confirming.length >= this.confirmationsMax) return false;
+    else this.confirming.push((holders) => done(holders, false));
     return true;
   }
 

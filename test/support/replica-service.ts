@@ -30,6 +30,7 @@ export class ReplicaService {
       stats: () => ({ ...replica.counters, buffers: replica.buffers }),
       check: (id, need) => replica.reads.check(id, need),
       knowsAll: () => replica.phase !== "joining",
+      reachesAll: () => !replica.separations.isAnySeparated,
       resolve: (ids, need, done) => {
         const doubt = ids.map((id) => replica.reads.check(id, need)).find(Boolean);
         if (doubt === undefined) done();
@@ -40,9 +41,9 @@ export class ReplicaService {
       flushRenewals: () => replica.renewals.flush(lone.now.wallMs),
       mark: () => replica.barrier.mark,
       replicate: (ack, done) => {
-        if (ack.peers === "all") done(0);
+        if (ack.peers === "all") done(0, true);
         else if (!replica.barrier.wait(ack, lone.nowMs, () => {})) return false;
-        else this.#waiting.push(() => done(0));
+        else this.#waiting.push(() => done(0, false));
         return true;
       },
       lease: (_ids, done) => done({ isValid: () => true, release: (then) => then(true, 0) }),

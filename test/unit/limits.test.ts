@@ -34,6 +34,7 @@ test("sizes and counts fit each other", () => {
     limits.sendQueuePauseBytes < limits.sendQueueBytesMax,
     "deltas wait before any is dropped",
   );
+  assert(limits.separationsMax > limits.peersMax, "no peer in the table loses its separation");
   assert(limits.refillRangesMax <= limits.rangesWaitingMax, "all that a refill asks for may wait");
   assert(limits.reassemblyBytesMax >= 4 * limits.sessionBytesMax, "several sessions reassemble");
   assert(limits.gapAheadMax <= limits.repairRingDatagramsMax, "no NAK for what no ring can hold");

@@ -36,7 +36,9 @@ export const logoutCommand: Command<Arguments> = {
       const own = await end(prefix ? `${prefix}:${owner}` : owner);
       // Better Auth's store has a prefix by default, and its ids of users are random.
       const isOver = prefix !== undefined || own.count > 0 || owner.length > betterAuthIdLengthMax;
-      return isOver ? own : await end(`better-auth::${owner}`);
+      if (isOver) return own;
+      const ofBetterAuth = await end(`better-auth::${owner}`);
+      return { ...ofBetterAuth, complete: own.complete && ofBetterAuth.complete };
     });
     if (json) printJson(outcome);
     else print(`destroyed ${count(outcome.count, "session")}`);
@@ -46,8 +48,10 @@ export const logoutCommand: Command<Arguments> = {
     if (outcome.complete) return;
     process.exitCode = 1;
     printError(
-      "sessioncast: this node does not hold all sessions that it knows of, and cannot tell whose " +
-        "they are. Run it on a node with no evicted sessions (stubs 0 in stats), or retry",
+      "sessioncast: some sessions may remain. Another node is unreachable or has not confirmed in " +
+        "time, this node has evicted sessions (stubs in stats), or the backing store could not be " +
+        "read. sessioncast doctor tells which. Repeat the command when all nodes are in reach, on " +
+        "a node without stubs",
     );
   },
 };

@@ -343,6 +343,7 @@ export class Backing implements StoreBacking, Stewardship {
     this.#wasAlone = isAlone;
     this.#reads.tick(now);
     if (!this.#wasJoining || !this.#writes.isIdle) this.#writes.tick(now);
+    this.scans.tick(now);
     this.#requests.tick(now);
     this.#tell(nowMs);
   }

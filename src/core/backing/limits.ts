@@ -46,6 +46,10 @@ export const limits = {
   backingScanCount: 256,
   backingCountedMax: 10_000,
   backingKeysScannedMax: 1_000_000,
+  /** So many owners may wait for their sessions to be loaded after a partition... */
+  backingOwnersMax: 32_768,
+  /** ...and after a failure all of them wait this long. */
+  backingOwnerRetryMs: 1_000,
   /** For so many lists the rest of a page is kept. */
   backingListsMax: 64,
 } as const;

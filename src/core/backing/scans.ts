@@ -48,6 +48,10 @@ interface ScanParts {
  */
 export class Scans {
   readonly #parts: ScanParts;
+  /** The owners whose sessions are to be loaded. */
+  readonly #owners = new Set<Value>();
+  /** The next of them does not begin earlier. */
+  #loadMs = 0;
 
   constructor(parts: ScanParts) {
     this.#parts = parts;
@@ -67,6 +71,35 @@ export class Scans {
     });
   }
 
+  /**
+   * Has the sessions of these owners loaded, one page at a time. Caches are not compared after a
+   * partition, so nothing else would bring the sessions that `PendingDestroys` waits for.
+   */
+  loadOwners(owners: Iterable<Value>): void {
+    for (const owner of owners)
+      if (this.#owners.size < limits.backingOwnersMax) this.#owners.add(owner);
+  }
+
+  /** An owner whose page has failed is tried again after the others, and not before a pause. */
+  tick(now: Now): void {
+    if (this.#owners.size === 0 || now.monotonicMs < this.#loadMs) return;
+    const [owner = ""] = this.#owners;
+    this.#owners.delete(owner);
+    this.#loadMs = Number.POSITIVE_INFINITY;
+    this.#load(owner, "", now);
+  }
+
+  #load(owner: Value, cursor: string, now: Now): void {
+    const query = { owner, cursor, count: limits.backingScanCount, isKept: true };
+    this.#ask(query, now, (page, then) => {
+      if (typeof page === "string") {
+        this.#owners.add(owner);
+        this.#loadMs = then.monotonicMs + limits.backingOwnerRetryMs;
+      } else if (page.cursor === "") this.#loadMs = 0;
+      else this.#load(owner, page.cursor, then);
+    });
+  }
+
   /** Reads one record without taking it into memory, so that one that has ended shows as well. */
   peek(id: string, now: Now, done: (found: SessionState | "none" | "unavailable") => void): void {
     const load = { kind: "load", ids: [id] } as const;
@@ -76,21 +109,21 @@ export class Scans {
     });
   }
 
-  #ask(query: ScanQuery, now: Now, done: (outcome: ScanOutcome) => void): void {
+  #ask(query: ScanQuery, now: Now, done: (outcome: ScanOutcome, now: Now) => void): void {
     const { requests, cache } = this.#parts;
     const { owner, count, onLoaded } = query;
     const scan = { kind: "scan", owner, cursor: query.cursor, count } as const;
     requests.send(scan, limits.backingSaveMsMax, now, (answer, then) => {
       const { records, cursor, scanned = 0, total = 0, unreadable = 0 } = answer;
-      if (answer.failed === "all") return done("unavailable");
-      if (cursor === undefined) return done("cursorInvalid");
+      if (answer.failed === "all") return done("unavailable", then);
+      if (cursor === undefined) return done("cursorInvalid", then);
       for (const record of onLoaded === undefined ? [] : records) {
         cache.takeFor(record, then);
         onLoaded?.(record.id);
       }
       const missing = query.isKept ? records.filter((one) => !cache.keep(one, then)).length : 0;
       const share = scanned / Math.max(1, total);
-      done({ records: records.map(stateOf), cursor, share, unreadable, missing });
+      done({ records: records.map(stateOf), cursor, share, unreadable, missing }, then);
     });
   }
 }

@@ -8,8 +8,9 @@ import {
   type SessionDelta,
   type Value,
 } from "../../session/record.ts";
-import { stampWallMs } from "../../session/stamp.ts";
+import { type Stamp, stampWallMs } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
+import type { Separations } from "../membership/separations.ts";
 import { mayChangeOwner } from "../store/change.ts";
 import { limits } from "./limits.ts";
 
@@ -39,17 +40,24 @@ interface OwnerEnd {
  * session, unless there is a partition. Its destroy ends only records that are older by the whole
  * skew, and so never a lock or cache entry that was created again.
  *
+ * A node behind a partition goes on serving an owner's sessions, and may give them new ids. Records
+ * do not tell what they stem from, since frameworks and other languages make a new id by a create
+ * and a destroy. So whatever a node starts for the owner is ended as well, if that node has been
+ * separated since the destroy. That includes real logins there, which cannot be told apart.
+ *
  * Only the most recent destroys are remembered, and only in this process. Their times use the
  * monotonic clock, since the wall clock may be corrected before the session arrives.
  */
 export class PendingDestroys {
   readonly #tag: number;
+  readonly #separations: Pick<Separations, "wasSeparated">;
   readonly #counters: Counters;
   readonly #ofSessions = new BoundedMap<string, number>(limits.earlyEndsMax);
   readonly #ofOwners = new BoundedMap<Value, OwnerEnd>(limits.earlyEndsMax);
 
   /** `tag`: the tag of this node's stamps. */
-  constructor(tag: number, counters: Counters) {
+  constructor(tag: number, separations: Pick<Separations, "wasSeparated">, counters: Counters) {
+    this.#separations = separations;
     this.#tag = tag;
     this.#counters = counters;
   }
@@ -64,6 +72,10 @@ export class PendingDestroys {
 
   endOwner(owner: Value, except: string | undefined, { monotonicMs }: Now): void {
     this.#note(this.#ofOwners, owner, { atMs: monotonicMs, except });
+  }
+
+  *ownersSince(sinceMs: number): Generator<Value> {
+    for (const [owner, { atMs }] of this.#ofOwners) if (atMs >= sinceMs) yield owner;
   }
 
   /** A client here starts the session anew: from now on the later stamp wins, as usual. */
@@ -84,7 +96,16 @@ export class PendingDestroys {
     if (owner === undefined || end === undefined || end.except === id) return false;
     // This node has ended its own sessions already, and knows which ones were started since.
     if (owner.stamp.tag === this.#tag) return false;
-    return stampWallMs(owner.stamp.time) <= wallThen(end.atMs, now);
+    // A whole save stamps the owner anew, also that of a login which a node in reach has made since.
+    return this.#predates(owner.stamp, end, now) && this.#predates(life.stamp, end, now);
+  }
+
+  /** Whether a write was made before its writer could know of the destroy. */
+  #predates({ time, tag }: Stamp, { atMs }: OwnerEnd, now: Now): boolean {
+    const laterMs = stampWallMs(time) - wallThen(atMs, now);
+    if (laterMs <= 0) return true;
+    // A stamp tells only the millisecond of the write, and the separation has to cover all of that.
+    return tag !== this.#tag && this.#separations.wasSeparated(tag, atMs, atMs + laterMs + 1);
   }
 
   #note<T>(ends: Map<string, T>, key: string, end: T): void {

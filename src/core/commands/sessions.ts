@@ -13,6 +13,7 @@ import {
 } from "../../session/record.ts";
 import { compareStamps, type Stamp, stampTimeOf, stampWallMs } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
+import type { Separations } from "../membership/separations.ts";
 import type { Renewals } from "../renewals/renewals.ts";
 import type { Stability } from "../renewals/stability.ts";
 import { isUse } from "../store/change.ts";
@@ -57,6 +58,7 @@ interface Parts {
   readonly counters: Counters;
   readonly renewals: Pick<Renewals, "isOpen" | "of" | "extend" | "noteReturn">;
   readonly stability: Pick<Stability, "isStable">;
+  readonly separations: Pick<Separations, "wasSeparated">;
   readonly hooks: SessionHooks;
 }
 
@@ -104,7 +106,7 @@ export class Sessions {
     this.#renewals = parts.renewals;
     this.#stability = parts.stability;
     this.#hooks = parts.hooks;
-    this.#pendingDestroys = new PendingDestroys(options.tag, parts.counters);
+    this.#pendingDestroys = new PendingDestroys(options.tag, parts.separations, parts.counters);
   }
 
   get(id: string, { wallMs }: Now): SessionView | undefined {
@@ -332,6 +334,11 @@ export class Sessions {
     }
     this.#pendingDestroys.endOwner(owner, except, now);
     return { count: ids.length, stamp: last, complete: !this.#store.isIncomplete, more };
+  }
+
+  /** The owners for which `destroyAll` was called at this monotonic time or later. */
+  ownersEndedSince(sinceMs: number): Iterable<Value> {
+    return this.#pendingDestroys.ownersSince(sinceMs);
   }
 
   /**

@@ -141,6 +141,17 @@ export class Discovery {
     return [...new Map([...met, ...rumoured].map((member) => [member.name, member])).values()];
   }
 
+  /** Whether peers miss a member that this node has never met. */
+  get hasLostStrangers(): boolean {
+    for (const { member } of this.#rumours.values()) if (!member.isReachable) return true;
+    return false;
+  }
+
+  /** Whether peers reach a member that is not up here. */
+  isReachedByPeers(boot: BootId): boolean {
+    return this.#rumours.get(boot)?.member.isReachable === true;
+  }
+
   /** The number of nodes in reach, with this one. */
   get nodesInReach(): number {
     let count = 1;

@@ -24,6 +24,10 @@ export const limits = {
   peerForgetLeftMs: 60_000,
   /** The same for one that never proved that it lives, or was replaced by a newer boot. */
   peerForgetUnprovenMs: 10_000,
+  /** A separation ends this long after the peer is in reach again, even if it is not in sync. */
+  separationGraceMs: 30_000,
+  /** The separations of so many boots are remembered. */
+  separationsMax: 1_024,
 
   // Reachability. Multicast is an optimisation: paths without it get copies by unicast.
   /** A live peer whose multicast has been missing for this long is asked for copies... */

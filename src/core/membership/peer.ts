@@ -3,6 +3,7 @@ import type { Prng } from "../../base/prng.ts";
 import { Feature } from "../../protocol/features.ts";
 import type { BootId, Phase } from "../../protocol/frames.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
+import { tagOf } from "../../session/stamp.ts";
 import { PeerProgress } from "../consistency/peer-progress.ts";
 import { Penalty } from "../latency/penalty.ts";
 import { RoundTrips } from "../latency/round-trips.ts";
@@ -20,6 +21,7 @@ import { ListRequest } from "./list-request.ts";
 import { Path } from "./path.ts";
 import { Reachability } from "./reachability.ts";
 import { ReplayWindow } from "./replay-window.ts";
+import type { Separation } from "./separation.ts";
 import { SuspicionState } from "./suspicion-state.ts";
 
 /** `unproven`: heard, but it has not proved yet that it lives and can be reached. */
@@ -28,6 +30,8 @@ export type PeerState = "unproven" | "up" | "down" | "left";
 /** One boot (one start) of another node, as this node sees it. */
 export class Peer {
   readonly boot: BootId;
+  /** The tag in its stamps. */
+  readonly tag: number;
   /** Where it has answered. Until its first answer: where its last datagram came from. */
   address: Address;
   /** Where its last datagram came from. Somebody else may have relayed that. */
@@ -68,6 +72,8 @@ export class Peer {
   /** A second process sends under its boot id. */
   hasTwin = false;
   suspicion = new SuspicionState();
+  /** `Separations` sets it once the peer has been up. */
+  separation: Separation | undefined;
   /** An older datagram than this one does not tell how the peer is now. */
   toldAt = 0;
   /** When its last heartbeat came. */
@@ -129,6 +135,7 @@ export class Peer {
 
   constructor(boot: BootId, address: Address, nowMs: number, prng: Prng) {
     this.boot = boot;
+    this.tag = tagOf(boot);
     this.address = address;
     this.source = address;
     this.firstHost = hostOf(address);

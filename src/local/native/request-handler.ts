@@ -312,8 +312,12 @@ export class RequestHandler {
       complete: this.#service.backing === undefined ? outcome.complete : before.complete,
     };
     const isFirst = before === noneDestroyed;
-    const write = () => encodeDestroyAllReply(this.#writer, requestId, sum);
-    const finish = ack === undefined ? write : () => this.#replicate(requestId, ack, caller, write);
+    // The wait for peers may be what shows that one of them is out of reach.
+    const write = (_holders = 0, isEverywhere = true) => {
+      const complete = sum.complete && isEverywhere && this.#service.reachesAll();
+      encodeDestroyAllReply(this.#writer, requestId, { ...sum, complete });
+    };
+    const finish = () => (ack ? this.#replicate(requestId, ack, caller, write) : write());
     if (outcome.more) {
       if (isFirst) connection.defer();
       setImmediate(() => this.#destroyAll(request, caller, sum));
@@ -433,13 +437,13 @@ export class RequestHandler {
     requestId: number,
     ack: Ack,
     caller: Caller,
-    write: (holders: number) => void,
+    write: (holders: number, isEverywhere: boolean) => void,
     startMs: number = performance.now(),
   ): void {
     const answer = defer(caller, 0);
-    const waits = this.#service.replicate(ack, (holders) => {
+    const waits = this.#service.replicate(ack, (holders, isEverywhere) => {
       this.#waits.saves.end(startMs);
-      answer(() => write(holders));
+      answer(() => write(holders, isEverywhere));
     });
     if (waits) return;
     this.#waits.saves.end(startMs);

@@ -140,7 +140,7 @@ test("an atomic call outlasts the timeout of the client", async (t) => {
 test("requests pass writes that wait for peers, until too many wait", async (t) => {
   const { client, service } = await faked(t);
   const waiting: ((peers: number) => void)[] = [];
-  service.replicate = (_ack, done) => waiting.push(done) > 0;
+  service.replicate = (_ack, done) => waiting.push((peers) => done(peers, true)) > 0;
   const first = client.create("s", { a: 1 }, { ack: "all" });
   assert.deepEqual((await client.get("s"))?.attributes, { a: 1 });
   const countMax = limits.localWaitingBytesMax / limits.localWaitingBytes + 1;
@@ -148,7 +148,7 @@ test("requests pass writes that wait for peers, until too many wait", async (t) 
   await eventually(() => waiting.length >= countMax, "the limit is reached");
   assert.equal(waiting.length, countMax);
   service.replicate = (_ack, done) => {
-    done(2);
+    done(2, true);
     return true;
   };
   for (const done of waiting) done(2);

@@ -18,7 +18,7 @@ const page = readFileSync(join(root, "config/manual/node-client.md"), "utf8");
 test("the examples on the page run, one after the other", async (t) => {
   const { path, service } = await serveFake(t);
   service.replicate = (_ack, done) => {
-    setImmediate(done, 1);
+    setImmediate(done, 1, true);
     return true;
   };
   const [first = "", ...others] = [...page.matchAll(/```js\n(.*?)```/gs)].map(([, code]) => code);

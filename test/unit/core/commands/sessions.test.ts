@@ -37,6 +37,7 @@ class Node {
         counters: new Counters(),
         renewals: { isOpen: false, of: () => undefined, extend: never, noteReturn: never },
         stability: { isStable: never },
+        separations: { wasSeparated: never },
         hooks: {
           willChange: () => {},
           changed: ({ id }, stamp) => this.changes.push({ id, stamp }),

@@ -17,7 +17,7 @@ function connected(options: { isLocal?: boolean; unsentBytesMax?: number } = {})
   const leases = { ids: [] as string[], areGiven: true, areCertain: true };
   const service: SessionService = {
     ...new ReplicaService(lone).service,
-    replicate: (_, done) => barriers.push(done) > 0,
+    replicate: (_, done) => barriers.push((peers) => done(peers, true)) > 0,
     lease: (ids, done) => {
       leases.ids.push(ids.join());
       if (!leases.areGiven) return done(undefined);

@@ -121,7 +121,9 @@ test("the removal of a range spares a member that gets another score meanwhile",
 
 test("the reply waits until the peers have every part", async (t) => {
   const barriers: ((peers: number) => void)[] = [];
-  const { service, one } = served(t, () => ({ replicate: (_, done) => barriers.push(done) > 0 }));
+  const { service, one } = served(t, () => ({
+    replicate: (_, done) => barriers.push((peers) => done(peers, true)) > 0,
+  }));
   one.send(["MSET", ...pairs]);
   one.send(["SET", "next", "1"]);
   for (let left = 100; left > 0 && service.count() <= all.length; left--) await turn();

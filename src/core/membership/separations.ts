@@ -1,0 +1,107 @@
+import type { Phase } from "../../protocol/frames.ts";
+import type { Discovery } from "./discovery.ts";
+import { limits } from "./limits.ts";
+import type { Peer } from "./peer.ts";
+import type { PeerTable } from "./peer-table.ts";
+import { Separation } from "./separation.ts";
+
+interface Parts {
+  readonly peers: PeerTable;
+  readonly discovery: Discovery;
+  phase(): Phase;
+  /** A peer is back that was separated from this time on. */
+  returned(fromMs: number): void;
+}
+
+/**
+ * Remembers when each writer could not know of this node's writes, so that `PendingDestroys` can
+ * judge what it wrote meanwhile. A separation begins with the last datagram before a suspicion, and
+ * ends when both nodes are in sync again. It is kept by the tag in the writer's stamps, and so
+ * outlives the entry in the peer table.
+ *
+ * Nodes may also start behind a partition. So a writer that this node has not met, or first meets
+ * when it is ready, counts as separated while any member was. One that it sees joining was never separated.
+ *
+ * A separation ends real logins, so it must not last while writes get through. It ends after
+ * `separationGraceMs` if the peer is heard but never found in sync, or if only other nodes reach it.
+ */
+export class Separations {
+  readonly #parts: Parts;
+  readonly #byTag = new Map<number, Separation>();
+  readonly #ofAnyMember = new Separation();
+  /** An unknown tag in a stamp up to this time may be that of a peer whose separation was dropped. */
+  #forgottenMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** Call it after the failure detector, so that no suspicion goes unseen. */
+  tick(nowMs: number): void {
+    const { peers, discovery } = this.#parts;
+    const graceEndMs = nowMs + limits.separationGraceMs;
+    let partedMs = discovery.hasLostStrangers ? nowMs : undefined;
+    for (const peer of peers.all()) {
+      if (!peer.wasUp) continue;
+      peer.separation ??= this.#byTag.get(peer.tag) ?? this.#meet(peer);
+      const { separation } = peer;
+      separation.listedMs = nowMs;
+      if (this.#isSilent(peer, nowMs)) {
+        separation.begin(peer.lastHeardMs);
+        if (partedMs === undefined && discovery.isMember(peer)) partedMs = separation.fromMs;
+        continue;
+      }
+      const untilMs = isInSync(peer) ? nowMs : graceEndMs;
+      if (separation.endBy(untilMs, nowMs)) this.#parts.returned(separation.fromMs);
+    }
+    if (partedMs === undefined) this.#ofAnyMember.endBy(graceEndMs, nowMs);
+    else this.#ofAnyMember.begin(partedMs);
+  }
+
+  /** Whether the writer with this tag was separated for the whole time between two moments. */
+  wasSeparated(tag: number, firstMs: number, lastMs: number): boolean {
+    const separation = this.#byTag.get(tag);
+    if (separation !== undefined) return separation.covers(firstMs, lastMs);
+    // The writes of a new peer may arrive before the tick that meets it.
+    for (const peer of this.#parts.peers.all()) {
+      if (peer.tag === tag && peer.name !== "" && peer.phase === "joining") return false;
+    }
+    return lastMs > this.#forgottenMs && this.#ofAnyMember.covers(firstMs, lastMs);
+  }
+
+  /** Whether a member is unreachable, suspected, or not yet in sync after that. */
+  get isAnySeparated(): boolean {
+    const { peers, discovery } = this.#parts;
+    const isSeparated = (peer: Peer) =>
+      discovery.isMember(peer) && (peer.suspicion.suspected || peer.separation?.isOpen === true);
+    return [...peers.up()].some(isSeparated) || discovery.unreachable().length > 0;
+  }
+
+  /** Whether neither this node nor another one that it hears has heard the peer lately. */
+  #isSilent({ boot, state, suspicion }: Peer, nowMs: number): boolean {
+    if (state === "down") return !this.#parts.discovery.isReachedByPeers(boot);
+    const isVouched = nowMs < suspicion.vouchedMs + limits.vouchForMs;
+    return state === "up" && suspicion.suspected && !isVouched;
+  }
+
+  #meet({ tag, phase }: Peer): Separation {
+    if (this.#byTag.size >= limits.separationsMax) this.#forgetOldest();
+    const isNew = phase === "joining" || this.#parts.phase() === "joining";
+    const separation = Object.assign(new Separation(), isNew ? {} : this.#ofAnyMember);
+    this.#byTag.set(tag, separation);
+    return separation;
+  }
+
+  #forgetOldest(): void {
+    const [tag, { listedMs }] = [...this.#byTag].reduce((oldest, next) =>
+      next[1].listedMs < oldest[1].listedMs ? next : oldest,
+    );
+    this.#byTag.delete(tag);
+    this.#forgottenMs = listedMs;
+  }
+}
+
+function isInSync({ state, suspicion, sync, lacksData }: Peer): boolean {
+  if (state !== "up" || suspicion.suspected || lacksData) return false;
+  return !sync.mayKnowMore && !sync.mayLack;
+}
