@@ -1,7 +1,10 @@
-/** Requests of the command line, for which the sidecar asks all nodes. Apps have no use for them. */
-import { encodePreload, encodeWhy } from "../local/protocol/request-encoder.ts";
+/** Requests of the command line, for which apps have no use. */
+import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
+import { decodeNilReply } from "../local/protocol/reply-codec.ts";
+import { encodeLogRemoval, encodePreload, encodeWhy } from "../local/protocol/request-encoder.ts";
+import type { Removal } from "../local/protocol/requests.ts";
 import { decodeReport } from "./client.ts";
-import { Connection } from "./connection.ts";
+import { Connection, type Encode } from "./connection.ts";
 
 type Report = Record<string, unknown>;
 
@@ -10,23 +13,31 @@ const timeoutMs = 30_000;
 
 /** What the nodes know of the life of a session. */
 export function askStory(socket: string | undefined, id: string): Promise<Report> {
-  return ask(socket, (writer, requestId) => encodeWhy(writer, requestId, id));
+  return ask(socket, (writer, requestId) => encodeWhy(writer, requestId, id), decodeReport);
 }
 
 /** How far the nodes have come with measuring or loading the backing store. */
 export function askPreload(socket: string | undefined, job: number, mayLoad: boolean) {
-  return ask(socket, (writer, requestId) => encodePreload(writer, requestId, { job, mayLoad }));
+  const encode: Encode = (writer, requestId) => encodePreload(writer, requestId, { job, mayLoad });
+  return ask(socket, encode, decodeReport);
 }
 
-async function ask(
+/** Has the sidecar log what a command has deleted. Sidecars up to 0.3.0 refuse that. */
+export function askToLog(socket: string | undefined, removal: Removal): Promise<void> {
+  const encode: Encode = (writer, requestId) => encodeLogRemoval(writer, requestId, removal);
+  return ask(socket, encode, decodeNilReply);
+}
+
+async function ask<T>(
   socket: string | undefined,
-  encode: Parameters<Connection["request"]>[0],
-): Promise<Report> {
+  encode: Encode,
+  decode: (reader: MsgpackReader) => T,
+): Promise<T> {
   const nothing = () => {};
   const listeners = { connected: nothing, disconnected: nothing, event: nothing };
   const connection = new Connection({ path: socket, timeoutMs, trackCountMax: 0, ...listeners });
   try {
-    return await connection.request(encode, decodeReport);
+    return await connection.request(encode, decode);
   } finally {
     connection.close();
   }

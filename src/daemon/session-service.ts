@@ -44,7 +44,7 @@ export function sessionService(
   teller: Pick<StoryTeller, "observe" | "tell">,
   about: Pick<
     SessionService,
-    "hello" | "stats" | "reloadKeys" | "exportState" | "importState" | "preload"
+    "hello" | "stats" | "reloadKeys" | "exportState" | "importState" | "preload" | "logRemoval"
   >,
   clock: Clock = new BatchClock(driver),
 ): SessionService {

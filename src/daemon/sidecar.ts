@@ -5,6 +5,7 @@ import { type Configuration, resolveNodeName } from "../configuration/configurat
 import type { Linger } from "../core/lifecycle/handover.ts";
 import type { CoreEvent } from "../core/outbox.ts";
 import { classifier } from "../local/eviction-classes.ts";
+import type { Removal } from "../local/protocol/requests.ts";
 import { Driver, type DriverOptions } from "../net/driver.ts";
 import type { ChosenInterface } from "../net/interface-choice.ts";
 import { systemLookup } from "../net/seed-resolver.ts";
@@ -107,6 +108,7 @@ export async function startSidecar(options: {
     reloadKeys,
     ...new StateJobs(driver, cluster, keys),
     preload: new Preload(driver, node, sessions.tombstonesMax).ask,
+    logRemoval: (removal) => logRemoval(log, removal),
   });
   const paths = await openLocalSockets(sockets, { ...budget, local, service, log });
   disk?.open();
@@ -136,6 +138,10 @@ export async function startSidecar(options: {
     await disk?.close();
   });
   return { ...paths, node, failed, reloadKeys, close };
+}
+
+function logRemoval(log: Log, { isOfOwner, count, complete }: Removal): void {
+  log.info(isOfOwner ? "operator_logout" : "operator_destroy", { sessions: count, complete });
 }
 
 function eventHandler(

@@ -20,6 +20,7 @@ import type { Observer } from "../core/store/change.ts";
 import type { Value } from "../session/record.ts";
 import type { Stamp } from "../session/stamp.ts";
 import type { KeyNames, StatePiece } from "./protocol/reply-codec.ts";
+import type { Removal } from "./protocol/requests.ts";
 
 /**
  * The commands that the local socket offers. The `daemon` folder implements them with the replica. No
@@ -126,6 +127,8 @@ export interface SessionService {
   exportState(job: number): StatePiece | string;
   /** Merges the next piece of such a file. A text says why it is not taken. */
   importState(job: number, evenOld: boolean, bytes: Buffer): StateReport | string;
+  /** Writes a line about an operator's command to the log. */
+  logRemoval(removal: Removal): void;
   /** Begins or goes on with loading the backing store onto all nodes, and calls back with their state. */
   preload(job: number, mayLoad: boolean, done: (report: Record<string, unknown>) => void): void;
 }

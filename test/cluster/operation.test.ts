@@ -49,6 +49,37 @@ test("the command line writes, reads, lists and destroys sessions", async () => 
   }
 });
 
+test("logout and destroy each leave a line in the log, and the calls of apps leave none", async (t) => {
+  const cluster = await ProcessCluster.open();
+  t.after(() => cluster.close());
+  const [one, two] = [cluster.add("one"), cluster.add("two")];
+  await Promise.all([one.start(), two.start()]);
+  const client = await one.client();
+  const owners = ["user-ada", "user-ada", "user-bob", "user-eve", "user-eve"];
+  for (const [at, owner] of owners.entries()) await client.create(`secret-${at}`, {}, { owner });
+  await cluster.converged(owners.length);
+  await client.destroy("secret-3", { ack: "all" });
+  await client.destroyAll({ owner: "user-eve", ack: "all" });
+  const at = ["--socket", one.socket];
+  assert.equal((await command("logout", ...at, "user-ada")).code, 0);
+  assert.equal((await command("destroy", ...at, "secret-2")).code, 0);
+  await two.kill("SIGKILL");
+  await eventually(() => one.log.includes("peer_down"), "the peer is missed");
+  const parted = await command("logout", ...at, "user-ada");
+  assert.equal(parted.code, 1);
+  assert.match(parted.stderr, /unreachable.*Repeat the command/);
+  await command("destroy", ...at, "secret-2");
+  const lines = () => one.log.match(/operator_.*/g) ?? [];
+  await eventually(() => lines().length >= 4, "the lines are written");
+  assert.deepEqual(lines(), [
+    "operator_logout sessions=2 complete=true",
+    "operator_destroy sessions=1 complete=true",
+    "operator_logout sessions=0 complete=false",
+    "operator_destroy sessions=0 complete=false",
+  ]);
+  assert.doesNotMatch(one.log, /secret-|user-/);
+});
+
 test("stats tell who is there and what is held", async () => {
   const cluster = await ProcessCluster.open();
   try {

@@ -8,6 +8,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { type Client, createClient } from "../../src/client/connect.ts";
 import { readVersion } from "../../src/daemon/version.ts";
 import { backedSite, patiently } from "../support/backed-site.ts";
+import { runCommand } from "../support/command-line.ts";
 import { DiskSite } from "../support/disk-site.ts";
 import { startRedis } from "../support/engine-server.ts";
 import { freeUdpPort } from "../support/free-port.ts";
@@ -168,6 +169,11 @@ test("clients and sidecars of 0.1.0 work with those of this release", { skip }, 
   const refusal = { code: "SESSIONCAST_PROTOCOL", message: /upgrade the sidecar/ };
   await assert.rejects(client.increment("c", "n"), refusal);
   await assert.rejects(client.create("c", {}, { atomic: true }), refusal);
+
+  await client.create("u", {}, { owner: "eve" });
+  const logout = await runCommand(["logout", "eve", "--socket", older.socket]);
+  assert.deepEqual([logout.code, logout.stdout], [0, "destroyed 1 session\n"]);
+  assert.doesNotMatch(logout.stderr, /not logged/);
 
   await older.kill("SIGKILL");
   await newer.start();

@@ -16,6 +16,7 @@ import {
   encodeIncrement,
   encodeList,
   encodeLock,
+  encodeLogRemoval,
   encodePatch,
   encodePlain,
   encodePreload,
@@ -134,6 +135,7 @@ export const requests: readonly Write[] = [
   (writer) => encodeUnwatch(writer, 18, 3),
   (writer) => encodePlain(writer, 19, Verb.reloadKeys),
   (writer) => encodeWhy(writer, 20, "s-1"),
+  (writer) => encodeLogRemoval(writer, 40, { isOfOwner: true, count: 2, complete: false }),
   (writer) => encodePreload(writer, 20, { job: 7, mayLoad: true }),
   (writer) => encodeExport(writer, 21, 0),
   (writer) => encodeImport(writer, 22, { job: 1, evenOld: true, bytes: Buffer.alloc(9) }),
@@ -208,6 +210,8 @@ function rewrite(request: Request): Write {
       return (writer) => encodeTrack(writer, requestId, request.countMax);
     case Verb.preload:
       return (writer) => encodePreload(writer, requestId, request);
+    case Verb.logRemoval:
+      return (writer) => encodeLogRemoval(writer, requestId, request);
     case Verb.why:
       return (writer) => encodeWhy(writer, requestId, request.about);
     case Verb.exportState:

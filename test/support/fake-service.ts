@@ -270,6 +270,10 @@ export class FakeService implements SessionService {
     done({});
   }
 
+  logRemoval(): void {
+    this.calls.push("logRemoval");
+  }
+
   reloadKeys(): KeyNames | string {
     this.calls.push("reloadKeys");
     return this.keyNames;

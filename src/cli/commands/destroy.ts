@@ -1,6 +1,7 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import { idPositional, jsonOption, socketOption, withClient } from "../client-session.ts";
 import type { Command } from "../command.ts";
+import { logRemoval } from "../log-removal.ts";
 import { meantId } from "../meant-id.ts";
 import { print, printJson } from "../output/output.ts";
 import { printNoSession } from "../output/session-output.ts";
@@ -28,6 +29,7 @@ export const destroyCommand: Command<Arguments> = {
       const id = await meantId(client, typed);
       return { id, destroyed: (await client.destroy(id, { ack: "all" })).applied };
     });
+    await logRemoval(socket, { isOfOwner: false, count: Number(destroyed), complete: true });
     if (!destroyed) process.exitCode = 1;
     if (json) printJson({ ...idField(id, full), destroyed });
     else if (destroyed) print(`destroyed ${shownId(id, full)}`);

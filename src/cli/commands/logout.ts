@@ -1,6 +1,7 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import { jsonOption, socketOption, withClient } from "../client-session.ts";
 import type { Command } from "../command.ts";
+import { logRemoval } from "../log-removal.ts";
 import { meantId } from "../meant-id.ts";
 import { count } from "../output/format.ts";
 import { print, printError, printJson } from "../output/output.ts";
@@ -40,6 +41,7 @@ export const logoutCommand: Command<Arguments> = {
       const ofBetterAuth = await end(`better-auth::${owner}`);
       return { ...ofBetterAuth, complete: own.complete && ofBetterAuth.complete };
     });
+    await logRemoval(socket, { ...outcome, isOfOwner: true });
     if (json) printJson(outcome);
     else print(`destroyed ${count(outcome.count, "session")}`);
     if (outcome.count === 0 && outcome.complete && !json) {

@@ -212,6 +212,10 @@ export class RequestHandler {
       case Verb.preload:
         service.preload(request.job, request.mayLoad, this.#reportLater(requestId, caller));
         break;
+      case Verb.logRemoval:
+        service.logRemoval({ ...request, complete: request.complete && service.reachesAll() });
+        encodeNilReply(writer, requestId);
+        break;
       case Verb.stats:
         encodeReportReply(writer, requestId, service.stats());
         break;

@@ -34,6 +34,7 @@ export const Verb = {
   lock: 23,
   extendLock: 24,
   preload: 25,
+  logRemoval: 26,
 } as const;
 
 export type Verb = (typeof Verb)[keyof typeof Verb];

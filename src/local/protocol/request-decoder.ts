@@ -84,6 +84,9 @@ function decodeArguments(
     case Verb.preload:
       if (count !== 2) break;
       return { requestId, verb, job: reader.number(), mayLoad: reader.boolean() };
+    case Verb.logRemoval:
+      if (count !== 3) break;
+      return decodeLogRemoval(reader, requestId);
     case Verb.watch:
     case Verb.unwatch:
     case Verb.track:
@@ -258,6 +261,12 @@ function decodeList(
   const owner = hasOwner ? reader.textValue() : undefined;
   if (hasOwner && !isOwner(reader)) return bad(requestId, "ownerInvalid", reader);
   return { requestId, verb: Verb.list, query: { prefix, owner, limit, cursor } };
+}
+
+function decodeLogRemoval(reader: MsgpackReader, requestId: number): Request | BadRequest {
+  const [isOfOwner, count, complete] = [reader.boolean(), reader.number(), reader.boolean()];
+  if (!Number.isSafeInteger(count) || count < 0) return bad(requestId, "malformedFrame", reader);
+  return { requestId, verb: Verb.logRemoval, isOfOwner, count, complete };
 }
 
 function decodeDestroyAll(

@@ -8,6 +8,7 @@ import type {
   LockRequest,
   PlainVerb,
   PreloadRequest,
+  Removal,
 } from "./requests.ts";
 import { localVersions, type Versions } from "./versions.ts";
 
@@ -214,6 +215,14 @@ export function encodePreload(
   const body = begin(writer, requestId, Verb.preload, 2);
   writer.number(job);
   writer.boolean(mayLoad);
+  writer.endFrame(body);
+}
+
+export function encodeLogRemoval(writer: MsgpackWriter, requestId: number, removal: Removal): void {
+  const body = begin(writer, requestId, Verb.logRemoval, 3);
+  writer.boolean(removal.isOfOwner);
+  writer.number(removal.count);
+  writer.boolean(removal.complete);
   writer.endFrame(body);
 }
 

@@ -126,6 +126,19 @@ export interface PreloadRequest {
   readonly mayLoad: boolean;
 }
 
+/** What an operator's command has deleted. It has no text, since it goes into the log. */
+export interface Removal {
+  /** Whether it was meant for all sessions of an owner, and not for one id. */
+  readonly isOfOwner: boolean;
+  readonly count: number;
+  readonly complete: boolean;
+}
+
+export interface LogRemovalRequest extends Removal {
+  readonly requestId: number;
+  readonly verb: typeof Verb.logRemoval;
+}
+
 /** Requests that change what a connection is told of. */
 export type FeedRequest =
   | { readonly requestId: number; readonly verb: typeof Verb.watch; readonly prefix: string }
@@ -157,6 +170,7 @@ export type ServiceRequest =
   | ExportRequest
   | ImportRequest
   | PreloadRequest
+  | LogRemovalRequest
   | FeedRequest
   | {
       readonly requestId: number;

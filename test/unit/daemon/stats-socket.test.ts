@@ -34,6 +34,7 @@ const argumentsOf: Record<keyof typeof Verb, unknown[]> = {
   track: [10],
   reloadKeys: [],
   preload: [1, true],
+  logRemoval: [true, 1, true],
   why: ["s-1"],
   exportState: [0],
   importState: [0, false, Buffer.from("sealed")],
