@@ -1,18 +1,24 @@
 import type { Client } from "../../client/connect.ts";
 import { idField, shownId } from "../short-id.ts";
 import { formatDuration, printable } from "./format.ts";
+import { withoutTokens } from "./hidden-tokens.ts";
 import { jsonValue, print, printError } from "./output.ts";
 import { formatPairs } from "./table.ts";
 
 export type Session = NonNullable<Awaited<ReturnType<Client["get"]>>>;
 
 /** For JSON. */
-export function sessionJson({ id, ...session }: Session, isFull: boolean): object {
-  return { ...idField(id, isFull), ...session };
+export function sessionJson(session: Session, isFull: boolean): object {
+  const { id, ...rest } = session;
+  return { ...idField(id, isFull), ...rest, attributes: shownAttributes(session, isFull) };
+}
+
+function shownAttributes({ id, attributes }: Session, isFull: boolean): object {
+  return isFull ? attributes : withoutTokens(id, { ...attributes });
 }
 
 export function printSession(session: Session, isFull: boolean): void {
-  const attributes = Object.entries(session.attributes).sort(([left], [right]) =>
+  const attributes = Object.entries(shownAttributes(session, isFull)).sort(([left], [right]) =>
     left < right ? -1 : 1,
   );
   const lines: (readonly [string, string])[] = [

@@ -1,0 +1,43 @@
+/**
+ * Better Auth repeats its secrets in the values that it stores, where shortening ids does not hide
+ * them. An app chooses the prefix, so entries are recognized by the rest of their key and their form.
+ */
+import { shortId } from "../short-id.ts";
+
+type Attributes = Readonly<Record<string, unknown>>;
+
+/** The attribute in which a store keeps its prefix; see adapters/namespace.ts. */
+const prefixName = "sessioncast.prefix";
+/** A code may have only six digits, which a digest would give away. */
+const hidden = "…";
+
+/** Returns the attributes with each token in the short form of its session's id, and without codes. */
+export function withoutTokens(id: string, attributes: Attributes): Attributes {
+  // A key that is too long for an id is an attribute.
+  const { key = id, value, [prefixName]: prefix = "" } = attributes;
+  const entry = parsed(value);
+  if (typeof key !== "string" || entry === undefined) return attributes;
+  const hide = (hiddenOf: (name: string, text: string) => string): Attributes => ({
+    ...attributes,
+    ...("key" in attributes && { key: hidden }),
+    value: JSON.stringify(entry, (name, part) =>
+      typeof part === "string" ? hiddenOf(name, part) : part,
+    ),
+  });
+  const { session, identifier } = entry as { session?: { token?: unknown }; identifier?: unknown };
+  const isSession = typeof session?.token === "string" && key.endsWith(session.token);
+  if (isSession || (Array.isArray(entry) && key.includes("active-sessions-"))) {
+    return hide((name, text) => (name === "token" ? shortId(`${prefix}${text}`) : text));
+  }
+  if (typeof identifier !== "string" || !key.includes("verification:")) return attributes;
+  return hide((name, text) => (name.endsWith("At") ? text : hidden));
+}
+
+function parsed(value: unknown): object | undefined {
+  try {
+    const entry: unknown = typeof value === "string" ? JSON.parse(value) : undefined;
+    return typeof entry === "object" && entry !== null ? entry : undefined;
+  } catch {
+    return undefined;
+  }
+}
