@@ -19,7 +19,12 @@ export function idsOfCookie(typed: string, prefix: string | undefined): string[]
     const unsigned = /^(?:s:)?(.+)\.[^.]{20,}$/.exec(value)?.[1] ?? /^s:(.+)\./.exec(value)?.[1];
     // React Router stores JSON in base64.
     const ofRouter = /^"(\w+)"$/.exec(fromBase64(unsigned ?? value))?.[1];
-    return [ofRouter ?? [], unsigned ?? [], value].flat();
+    return [
+      ofRouter ?? [],
+      storeIdOfFastify(unsigned ?? value) ?? [],
+      unsigned ?? [],
+      value,
+    ].flat();
   });
   const usualPrefixes = ids.some(isUuid) ? [...storePrefixes, ...springPrefixes] : storePrefixes;
   const prefixes = prefix === undefined ? usualPrefixes : [prefix];
@@ -28,6 +33,17 @@ export function idsOfCookie(typed: string, prefix: string | undefined): string[]
 }
 
 const idBytesMax = 255;
+
+/** From 11.2 on, @fastify/session may send the id in its store and the session's id as JSON. */
+function storeIdOfFastify(text: string): string | undefined {
+  const [, encoded = ""] = /^(?:[\w.-]+=)?@fastify\/session:v1\.([\w-]+)/.exec(text) ?? [];
+  try {
+    const [storeId] = JSON.parse(fromBase64(encoded));
+    return typeof storeId === "string" ? storeId : undefined;
+  } catch {
+    return undefined;
+  }
+}
 
 function isUuid(text: string): boolean {
   return /^[\da-f-]{36}$/.test(text);

@@ -66,6 +66,19 @@ test("the cookie of an Express app leads to its session", () => {
   for (const id of ["abc", "s-1.x", "shop:s:1.2"]) assert.equal(idOfCookie(id), id);
 });
 
+test("the cookie of @fastify/session 11.2 leads to the id in the store", () => {
+  const cookieOf = (json: string) => {
+    const value = `@fastify/session:v1.${Buffer.from(json).toString("base64url")}`;
+    return encodeURIComponent(`${value}.${"c2l+".repeat(10)}`);
+  };
+  const cookie = cookieOf('["stored-id", "session-id"]');
+  assert.equal(idsOfCookie(cookie, undefined)[0], "stored-id");
+  assert.equal(idsOfCookie(`sessionId=${cookie}`, "shop:")[0], "shop:stored-id");
+  for (const json of ["[", "{}", "[1]"]) {
+    assert.match(idsOfCookie(cookieOf(json), undefined)[0] ?? "", /^@fastify/);
+  }
+});
+
 test("the cookies of Spring, PHP and connect-redis lead to their Redis keys", () => {
   const id = "1f0e4c7a-9b1d-4c55-8a77-2d3e4f5a6b7c";
   assert.deepEqual(idsOfCookie(`SESSION=${btoa(id)}`, undefined), [
