@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { unavailable } from "../client/errors.ts";
+import { testSidecars } from "../client/test-sidecars.ts";
 
 export interface TestSidecar {
   /** The path of the socket for sessioncast's client and stores. */
@@ -24,8 +25,8 @@ export type TestContext =
 
 /**
  * Starts an isolated sidecar, and resolves when it is ready. Stores and clients use it unless they
- * have a `socket` option. It stops when the given test ends, `stop` is called, or this process
- * exits.
+ * have a `socket` option, also those that exist already. It stops when the given test ends, `stop`
+ * is called, or this process exits.
  */
 export async function startTestSidecar(test?: TestContext): Promise<TestSidecar> {
   const directory = mkdtempSync(join(tmpdir(), "sessioncast-test-"));
@@ -46,15 +47,12 @@ export async function startTestSidecar(test?: TestContext): Promise<TestSidecar>
   );
   const isReady = await Promise.race([once(child, "message"), ended.then(() => false)]);
   if (!isReady) throw unavailable("the test sidecar failed to start: see its output on stderr");
-  const before = process.env.SESSIONCAST_SOCKET;
-  process.env.SESSIONCAST_SOCKET = socket;
+  testSidecars().running.set(socket, process.env.SESSIONCAST_SOCKET);
+  pointClientsTo(socket);
   child.unref();
   child.channel?.unref();
   const stop = async () => {
-    if (process.env.SESSIONCAST_SOCKET === socket) {
-      if (before === undefined) delete process.env.SESSIONCAST_SOCKET;
-      else process.env.SESSIONCAST_SOCKET = before;
-    }
+    withdraw(socket);
     child.ref();
     child.kill("SIGKILL");
     await ended;
@@ -62,4 +60,20 @@ export async function startTestSidecar(test?: TestContext): Promise<TestSidecar>
   if (test !== undefined && "onTestFinished" in test) test.onTestFinished(stop);
   else test?.after(stop);
   return { socket, redisSocket, stop };
+}
+
+/** Sidecars may stop in any order, so one that has replaced this one takes over what to restore. */
+function withdraw(socket: string): void {
+  const { running } = testSidecars();
+  const before = running.get(socket);
+  if (!running.delete(socket)) return;
+  for (const [later, replaced] of running) if (replaced === socket) running.set(later, before);
+  const present = process.env.SESSIONCAST_SOCKET;
+  pointClientsTo(present === socket ? before : present);
+}
+
+function pointClientsTo(socket: string | undefined): void {
+  if (socket === undefined) delete process.env.SESSIONCAST_SOCKET;
+  else process.env.SESSIONCAST_SOCKET = socket;
+  for (const listener of testSidecars().listeners) listener();
 }

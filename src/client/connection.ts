@@ -22,6 +22,7 @@ import {
 } from "./errors.ts";
 import { limits } from "./limits.ts";
 import { helloRequestId, PendingRequests, trackRequestId } from "./pending-requests.ts";
+import { testSidecars } from "./test-sidecars.ts";
 import { unpackReport } from "./values.ts";
 
 export interface ConnectionOptions {
@@ -94,6 +95,7 @@ export class Connection {
   #failures = 0;
   #reconnectTimer: NodeJS.Timeout | undefined;
   #holders = 0;
+  readonly #socketAtCreation = process.env.SESSIONCAST_SOCKET;
 
   constructor(options: ConnectionOptions) {
     this.#options = { ...options, path: socketOption(options.path) };
@@ -169,6 +171,7 @@ export class Connection {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
+    testSidecars().listeners.delete(this.#followTestSidecar);
     this.#endReconnecting();
     this.#drop(closedError);
     if (this.#announced === "connected") this.#announce("disconnected");
@@ -209,6 +212,7 @@ export class Connection {
 
   #open(): void {
     this.#endReconnecting();
+    if (this.#options.path === undefined) testSidecars().listeners.add(this.#followTestSidecar);
     const path = this.#options.path ?? clientSocketPath();
     const noAnswer = () => unavailable(`no sidecar answers at ${path}`);
     // After the app has blocked the process, what the sidecar has done meanwhile is read first.
@@ -231,6 +235,14 @@ export class Connection {
     this.#link = link;
     this.#listen(link);
   }
+
+  /** Tests may run at the same time, so a client stays with a running sidecar that it was made for. */
+  readonly #followTestSidecar = (): void => {
+    const link = this.#link;
+    if (link === undefined || link.path === clientSocketPath()) return;
+    if (link.path === this.#socketAtCreation && testSidecars().running.has(link.path)) return;
+    this.#fail(link, () => unavailable("a test sidecar has started or stopped"));
+  };
 
   /** All that is read lies in the same memory, as nothing keeps a view of what it was told. */
   #connect(path: string): Socket {
