@@ -7,6 +7,7 @@ import { deadlinesOf, expiresAtMs, isVisible } from "../core/store/lifetime.ts";
 import { StoredRecord } from "../core/store/stored-record.ts";
 import type { BackingService } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
+import { isNote } from "../session/record.ts";
 
 type Host = Pick<Driver, "replica" | "wake"> & { now(): Now };
 
@@ -16,7 +17,7 @@ export function backingService(backing: Backing, host: Host): BackingService {
   const heldOf = (outcome: Exclude<ScanOutcome, string>): Held[] => {
     const { wallMs } = host.now();
     return outcome.records.flatMap((state) => {
-      if (!isVisible(state, wallMs)) return [];
+      if (!isVisible(state, wallMs) || isNote(state.id)) return [];
       const { id, ...content } = state;
       const record = Object.assign(new StoredRecord(id, { high: 0, low: 0 }), content);
       const endMs = replica.time.onMachine(expiresAtMs(deadlinesOf(state), undefined));

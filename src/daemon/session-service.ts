@@ -2,7 +2,6 @@ import type { Now } from "../base/now.ts";
 import type { KeyLease } from "../core/consistency/leases.ts";
 import { isOfNodes } from "../core/messages/messages.ts";
 import { Topic } from "../core/messages/questions.ts";
-import { notePrefix } from "../local/protocol/messages.ts";
 import type { KeyService, Lease, SessionService } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
 import { backingService } from "./backing-service.ts";
@@ -101,7 +100,7 @@ export function sessionService(
     },
     why: (id, done) => void teller.tell(id).then((story) => done({ ...story })),
     list: (query) => replica.sessions.list(query, clock.now()),
-    count: () => replica.store.live.size - replica.store.live.countWith(notePrefix),
+    count: () => replica.store.live.size,
     keys: keyService(driver, clock),
     ...(replica.backing && { backing: backingService(replica.backing, host) }),
   };

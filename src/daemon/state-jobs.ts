@@ -8,6 +8,7 @@ import { showFingerprint } from "../keys/key-file-text.ts";
 import type { StatePiece } from "../local/protocol/reply-codec.ts";
 import type { SessionService, StateReport } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
+import { isNote } from "../session/record.ts";
 import { deltaCodec } from "../wire/delta-codec.ts";
 import { clusterIdentity, Keyring } from "../wire/keyring.ts";
 import { limits } from "./limits.ts";
@@ -66,7 +67,7 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
     const { done, value } = under.blocks.next();
     under.isOver = done === true;
     const content = under.isOver ? nothing : (value as Uint8Array);
-    const records = deltaCodec.open(content)?.length ?? 0;
+    const records = deltaCodec.open(content)?.filter(({ id }) => !isNote(id)).length ?? 0;
     const bytes = under.sealer.seal(content, this.#driver.now().wallMs, under.isOver);
     return { ...about, records, bytes };
   };

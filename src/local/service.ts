@@ -160,7 +160,7 @@ export type StoredQuery = ScanQuery;
 export type ScanFailure = Extract<ScanOutcome, string>;
 
 export interface StoredPage extends Omit<ScanPage, "records"> {
-  /** The live ones, in no order. They are copies. */
+  /** The live ones without notes, in no order. They are copies. */
   readonly records: readonly Held[];
 }
 

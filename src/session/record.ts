@@ -14,6 +14,16 @@ export type Value = string;
  */
 export const ownerName = "";
 
+/**
+ * The stores keep notes of logins under this prefix. A note is stored, replicated and read by its
+ * id like a session, but is not listed, counted or reported as one.
+ */
+export const notePrefix = "sessioncast.replaced:";
+
+export function isNote(id: string): boolean {
+  return id.startsWith(notePrefix);
+}
+
 export interface Attribute {
   readonly name: string;
   readonly stamp: Stamp;

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { notePrefix } from "../../src/session/record.ts";
 import { runCommand } from "../support/command-line.ts";
 import { DiskSite } from "../support/disk-site.ts";
 
@@ -15,6 +16,7 @@ test("sessions go from one cluster into another by a file", async (context) => {
   const client = await old.client();
   for (let index = 0; index < 200; index++) await client.create(`s-${index}`, { index });
   await client.destroy("s-7");
+  await client.create(`${notePrefix}digest`, {});
   const file = join(site.cluster.directory, "backup.sessions");
   const exported = await runCommand(["export", file, "--socket", old.socket]);
   assert.equal(exported.code, 0, exported.stderr);
@@ -34,6 +36,7 @@ test("sessions go from one cluster into another by a file", async (context) => {
   const there = await other.client();
   assert.deepEqual((await there.get("s-8"))?.attributes, { index: 8 });
   assert.equal(await there.get("s-7"), undefined);
+  assert(await there.get(`${notePrefix}digest`), "a note moves as well, but is not counted");
 
   await newer.destroy("s-9");
   const piped = ["sh", "-c", `"$@" <'${file}'`, "sh"];

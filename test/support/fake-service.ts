@@ -12,10 +12,9 @@ import type {
 import type { Mark } from "../../src/core/consistency/write-barrier.ts";
 import type { Doubt, Need, Resolved } from "../../src/core/reads/doubts.ts";
 import type { Change, Observer } from "../../src/core/store/change.ts";
-import { notePrefix } from "../../src/local/protocol/messages.ts";
 import type { KeyNames, StatePiece } from "../../src/local/protocol/reply-codec.ts";
 import type { HelloReply, Lease, SessionService, StateReport } from "../../src/local/service.ts";
-import { ownerName, type Value } from "../../src/session/record.ts";
+import { isNote, ownerName, type Value } from "../../src/session/record.ts";
 import { compareStamps, type Stamp } from "../../src/session/stamp.ts";
 import { packedView } from "./packed-view.ts";
 
@@ -219,7 +218,7 @@ export class FakeService implements SessionService {
 
   /** As if it came from a peer. */
   tell(id: string, change: Change): void {
-    this.#observer?.(id, change);
+    this.#observer?.(id, isNote(id) ? "touched" : change);
   }
 
   rotate(id: string, newId: string): WriteOutcome {
@@ -235,7 +234,7 @@ export class FakeService implements SessionService {
   }
 
   list(query: ListQuery): ListPage {
-    const ids = [...this.#sessions.keys()].sort().filter((id) => id > query.cursor);
+    const ids = [...this.#sessions.keys()].sort().filter((id) => id > query.cursor && !isNote(id));
     const page = ids.slice(0, query.limit);
     const sessions = page.flatMap((id) => {
       const session = id.startsWith(query.prefix) ? this.#alive(id) : undefined;
@@ -247,7 +246,7 @@ export class FakeService implements SessionService {
   }
 
   count(): number {
-    const ids = [...this.#sessions.keys()].filter((id) => !id.startsWith(notePrefix));
+    const ids = [...this.#sessions.keys()].filter((id) => !isNote(id));
     return ids.filter((id) => this.#alive(id) !== undefined).length;
   }
 

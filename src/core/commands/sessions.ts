@@ -6,6 +6,7 @@ import {
   EndFlag,
   type Expiry,
   isFixed,
+  isNote,
   type Life,
   ownerName,
   type SessionDelta,
@@ -282,7 +283,7 @@ export class Sessions {
     if (!this.#pendingDestroys.include(session, delta, now)) return;
     const stamp = this.stamp(now.wallMs);
     this.write(tombstone(session.id, stamp), now.wallMs, stamp);
-    this.#counters.store.endedOnArrival += 1;
+    if (!isNote(session.id)) this.#counters.store.endedOnArrival += 1;
   }
 
   /**

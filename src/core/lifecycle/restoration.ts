@@ -2,7 +2,7 @@ import type { Now } from "../../base/now.ts";
 import type { DeltaCodec } from "../../protocol/delta-codec.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
-import type { SessionDelta } from "../../session/record.ts";
+import { isNote, type SessionDelta } from "../../session/record.ts";
 import { restampDelta } from "../../session/restamp.ts";
 import { type IntakeHooks, latestTime } from "../intake.ts";
 import type { Store } from "../store/store.ts";
@@ -101,7 +101,7 @@ export class Restoration {
 
   /**
    * Merges a block that arrives while this node runs. If it is dated in the future, its writer's
-   * clock was ahead. Returns the number of its deltas, or undefined if the block is invalid.
+   * clock was ahead. Returns the number of its deltas without notes, or undefined if the block is invalid.
    */
   bring(block: Uint8Array, writtenMs: number, now: Now): number | undefined {
     const deltas = this.#parts.codec.open(block);
@@ -111,7 +111,7 @@ export class Restoration {
       const atMs = Math.min(writtenMs, now.wallMs);
       if (this.#merge(delta, atMs, now.wallMs, false)) this.#parts.arrived(delta, delta, now);
     }
-    return deltas?.length;
+    return deltas?.filter(({ id }) => !isNote(id)).length;
   }
 
   /**

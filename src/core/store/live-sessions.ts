@@ -1,5 +1,5 @@
 import { assert } from "../../base/assert.ts";
-import { ownerName, type Value } from "../../session/record.ts";
+import { isNote, ownerName, type Value } from "../../session/record.ts";
 import { OrderedRows } from "./ordered-rows.ts";
 import { compareBytes } from "./packed-id.ts";
 import type { PackedSessions } from "./packed-sessions.ts";
@@ -8,7 +8,7 @@ import type { StoredRecord } from "./stored-record.ts";
 /**
  * Indexes the live sessions of this node by id, in byte order, and by owner. The sort keys are read
  * from the packed records, so a session is added after it is packed, and removed before its packed
- * form changes.
+ * form changes. Notes are left out, so that nothing lists or counts them.
  */
 export class LiveSessions {
   readonly #sessions: PackedSessions;
@@ -33,22 +33,26 @@ export class LiveSessions {
   }
 
   add(record: StoredRecord): void {
+    if (isNote(record.id)) return;
     this.#ids.add(record.row, this.#sessions.idBytes(record.row));
     this.own(record);
   }
 
   remove(record: StoredRecord, owner: Value | undefined): void {
+    if (isNote(record.id)) return;
     this.#ids.remove(this.#sessions.idBytes(record.row));
     this.disown(record, owner);
   }
 
   own(record: StoredRecord): void {
     const owner = ownerOf(record);
-    if (owner !== undefined) this.#owned.add(record.row, this.#ownedText(owner, record.id));
+    if (owner === undefined || isNote(record.id)) return;
+    this.#owned.add(record.row, this.#ownedText(owner, record.id));
   }
 
   disown(record: StoredRecord, owner: Value | undefined): void {
-    if (owner !== undefined) this.#owned.remove(this.#ownedText(owner, record.id));
+    if (owner === undefined || isNote(record.id)) return;
+    this.#owned.remove(this.#ownedText(owner, record.id));
   }
 
   /**

@@ -4,6 +4,7 @@ import { merge, mergeHead } from "../../session/merge.ts";
 import {
   hasLife,
   isMinorEnd,
+  isNote,
   ownerName,
   type SessionDelta,
   type SessionState,
@@ -91,6 +92,7 @@ export class Store {
   /** Without an observer, reporting changes costs nothing. */
   #observer: Observer | undefined;
   #isLoading = false;
+  #hasEvicted = false;
   #changedTime = Number.POSITIVE_INFINITY;
 
   constructor(options: StoreOptions, codec: DeltaCodec, counters: Counters, hooks: StoreHooks) {
@@ -113,9 +115,12 @@ export class Store {
     return this.#hooks.backing();
   }
 
-  /** The observer is told of all changes from now on. */
+  /** The observer is told of all changes from now on; of a note only that copies of it are stale. */
   observe(observer: Observer | undefined): void {
-    this.#observer = observer;
+    this.#observer =
+      observer &&
+      ((id, change, state, end) =>
+        isNote(id) ? observer(id, "touched") : observer(id, change, state, end));
   }
 
   /** How long a destroyed session is remembered. */
@@ -429,9 +434,9 @@ export class Store {
     this.#observer?.(delta.id, isUse(delta) ? "touched" : "changed");
   }
 
-  /** Whether this node has ever evicted a session, which may live elsewhere. */
+  /** Whether this node has ever evicted a record, which may live elsewhere. */
   get hasEvicted(): boolean {
-    return this.#counters.store.evicted > 0;
+    return this.#hasEvicted;
   }
 
   /** Forgets a bounded number of records past their end. Call it again while `isSweeping`. */
@@ -486,15 +491,16 @@ export class Store {
 
   #forget(record: StoredRecord): void {
     if (record.life.alive) {
-      this.#counters.store.expired += 1;
+      if (!isNote(record.id)) this.#counters.store.expired += 1;
       this.#observer?.(record.id, "expired", record);
     }
     this.#unlink(record);
   }
 
   #evicted(record: StoredRecord, from: Segment): void {
-    if (this.backing === undefined) countEviction(this.#counters.store, from);
-    else this.#counters.backing.evicted += 1;
+    this.#hasEvicted ||= this.backing === undefined;
+    if (this.backing !== undefined) this.#counters.backing.evicted += 1;
+    else if (!isNote(record.id)) countEviction(this.#counters.store, from);
     this.#observer?.(record.id, "evicted");
     this.#hooks.evicted(record.id);
     this.#leaveStub(record);

@@ -5,7 +5,7 @@ import {
   type WatchEvent,
 } from "../protocol/event-codec.ts";
 import { limits as frameLimits } from "../protocol/limits.ts";
-import { EventKind, notePrefix } from "../protocol/messages.ts";
+import { EventKind } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import { limits } from "./limits.ts";
 import type { ServerCounters } from "./server-counters.ts";
@@ -101,7 +101,7 @@ export class ChangeFeed {
 
   readonly #onChange = (id: string, change: Change): void => {
     const kind = kindOf[change];
-    if (kind !== undefined && this.#watching.size > 0 && !id.startsWith(notePrefix)) {
+    if (kind !== undefined && this.#watching.size > 0) {
       const event = { kind, id };
       let told = 0;
       for (const each of this.#watching) told += each.happened(event);

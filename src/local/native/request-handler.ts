@@ -2,7 +2,7 @@ import { unreachable } from "../../base/assert.ts";
 import { limits as backingLimits } from "../../core/backing/limits.ts";
 import type { Ack, ListPage, WriteOutcome } from "../../core/commands/commands.ts";
 import { type Doubt, doubts, type Need } from "../../core/reads/doubts.ts";
-import { consistencyFeature, notePrefix, type RefusalReason, Verb } from "../protocol/messages.ts";
+import { consistencyFeature, type RefusalReason, Verb } from "../protocol/messages.ts";
 import type { MsgpackWriter } from "../protocol/msgpack-writer.ts";
 import {
   type AllDestroyed,
@@ -359,8 +359,7 @@ export class RequestHandler {
 
   #list({ requestId, query }: ListRequest, caller: Caller): void {
     const { backing } = this.#service;
-    const write = ({ sessions, cursor }: ListPage) =>
-      encodeListReply(this.#writer, requestId, { sessions: sessions.filter(isSession), cursor });
+    const write = (page: ListPage) => encodeListReply(this.#writer, requestId, page);
     if (backing === undefined) write(this.#service.list(query));
     else this.#storedLists.list(backing, query, this.#afterScan(requestId, caller, write));
   }
@@ -371,11 +370,7 @@ export class RequestHandler {
     if (backing === undefined) write(this.#service.count());
     else {
       const done = this.#afterScan(requestId, caller, write);
-      countStored(
-        backing,
-        (records) => records.flatMap(({ record }) => (isSession(record) ? record.id : [])),
-        done,
-      );
+      countStored(backing, (records) => records.map(({ record }) => record.id), done);
     }
   }
 
@@ -505,8 +500,4 @@ function valueBytesOf(request: ServiceRequest): number {
   const names = "unset" in request ? request.unset : [];
   const texts = [...names, ...values.flatMap(({ name, value }) => [name, value])];
   return texts.reduce((bytes, text) => bytes + text.length, 0);
-}
-
-function isSession({ id }: { readonly id: string }): boolean {
-  return !id.startsWith(notePrefix);
 }

@@ -55,9 +55,6 @@ export const Option = { ack: 1, ifStamp: 2, owner: 3, ackAll: 4, atomic: 5 } as 
 /** A sidecar names this among the `features` of hello if it has `ackAll` and the atomic requests. */
 export const consistencyFeature = "consistency";
 
-/** The stores keep short notes of logins under this prefix. Lists, counts and watches skip them. */
-export const notePrefix = "sessioncast.replaced:";
-
 /** The events that a watch reports. `missed`: there were more than the client took in. */
 export const EventKind = { missed: 0, created: 1, changed: 2, destroyed: 3, expired: 4 } as const;
 

@@ -8,6 +8,7 @@
 import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
 import { limits } from "../../protocol/limits.ts";
+import { isNote } from "../../session/record.ts";
 
 export const databaseCount = 16;
 
@@ -49,7 +50,7 @@ export function isShortText(key: string, bytesMax: number): boolean {
 /** Whether the key can be its own id. */
 export function isPlain(key: string): boolean {
   if (!isShortText(key, limits.sessionIdBytesMax) || key.includes(chainMark)) return false;
-  return !key.startsWith(reservedPrefix) || !ownIds.test(key);
+  return !key.startsWith(reservedPrefix) || !(ownIds.test(key) || isNote(key));
 }
 
 /** What the ids of a database begin with: those that go on with the key, and those with its hash. */

@@ -7,8 +7,8 @@ import { cookieFrom, idleMsOf, partWithCookie } from "../../../src/adapters/cook
 import { notePrefix } from "../../../src/adapters/namespace.ts";
 import { partsOf, valuesOf, withParts } from "../../../src/adapters/parts.ts";
 import { RecentMap } from "../../../src/adapters/recent-map.ts";
-import { notePrefix as hiddenPrefix } from "../../../src/local/protocol/messages.ts";
 import { limits } from "../../../src/protocol/limits.ts";
+import { notePrefix as hiddenPrefix } from "../../../src/session/record.ts";
 
 const nowMs = 1_800_000_000_000;
 const stamp = "186264--2083389439-4000000000";

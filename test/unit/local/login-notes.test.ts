@@ -1,0 +1,87 @@
+/** The notes that stores keep of logins are records, but nothing shows or counts them as sessions. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { connect } from "../../../src/client/connect.ts";
+import { startServer } from "../../../src/local/native/server.ts";
+import { observedBySeveral } from "../../../src/local/shared-observer.ts";
+import { notePrefix } from "../../../src/session/record.ts";
+import { limits } from "../../support/limits.ts";
+import { socketPathFor } from "../../support/local-server.ts";
+import { LoneReplica } from "../../support/lone-replica.ts";
+import { MemoryBacking } from "../../support/memory-backing.ts";
+import { served } from "../../support/served-client.ts";
+import type { ClusterOptions } from "../../support/virtual-cluster.ts";
+import { sortedItems, virtualRedis } from "../../support/virtual-redis.ts";
+
+const note = `${notePrefix}digest`;
+const values = [{ name: "a", value: "\x01" }];
+const forAMinute = { idleMs: 0, absoluteMs: 60_000 };
+
+function withNote(t: TestContext, options: Partial<ClusterOptions> = {}) {
+  const site = virtualRedis(t, {}, options);
+  const node = site.cluster.node(0);
+  for (const id of [note, "session"])
+    node.replica.sessions.create(id, values, forAMinute, node.now);
+  node.wake();
+  site.cluster.advance(1_000);
+  return site;
+}
+
+for (const isBacked of [false, true]) {
+  const mode = isBacked ? "with a backing store" : "in memory";
+
+  test(`clients of either protocol neither list nor count a note, ${mode}`, async (t) => {
+    const { cluster, sides, two } = withNote(t, isBacked ? { backing: new MemoryBacking() } : {});
+    assert.deepEqual(sortedItems(await two("KEYS", "*")), ["session"]);
+    assert.doesNotMatch(JSON.stringify(await two("SCAN", 0)), /replaced/);
+    assert.equal(await two("DBSIZE"), ":1");
+    assert.equal(await two("EXISTS", note), ":0");
+
+    const path = socketPathFor(t);
+    const server = await startServer({ service: observedBySeveral(sides[1].service)(), path });
+    const client = await connect({ socket: path, timeoutMs: 60_000 });
+    const clock = setInterval(() => cluster.advance(1), 1);
+    t.after(() => client.close().then(() => server.close()));
+    t.after(() => clearInterval(clock));
+    const { sessions } = await client.list({ limit: 1 });
+    assert.deepEqual([sessions[0]?.id, await client.count()], ["session", 1]);
+    assert(await client.get(note));
+  });
+}
+
+test("a key of Redis with the name of a note is a key like any other", async (t) => {
+  const { one, cluster } = withNote(t);
+  await one("SET", note, "mine");
+  assert.deepEqual(sortedItems(await one("KEYS", "*")), ["session", note]);
+  const { replica, now } = cluster.node(0);
+  assert.equal(replica.sessions.get(note, now)?.attributes[0]?.name, "a");
+});
+
+test("a note is not counted or reported when it starts, expires or is evicted", () => {
+  const lone = new LoneReplica({ countMax: 3 });
+  const { sessions, store, counters } = lone.replica;
+  lone.settle();
+  const told = new Set<string>();
+  store.observe((_id, change) => told.add(change));
+  for (let count = 0; count < 5; count++) {
+    sessions.create(note + count, values, forAMinute, lone.now);
+    lone.tick();
+  }
+  sessions.destroy(`${note}4`, lone.now);
+  assert.deepEqual([store.live.size, counters.store.evicted, store.hasEvicted], [0, 0, true]);
+  lone.pass(forAMinute.absoluteMs + 2 * limits.expirySlotMs);
+  assert.deepEqual([store.has(`${note}3`), counters.store.expired], [false, 0]);
+  assert.deepEqual([...told], ["touched"]);
+});
+
+test("a near cache hears of a change to a note, and a watch does not", async (t) => {
+  const { client, lone } = await served(t, { nearCache: { maxCount: 10, maxBytes: "1MB" } });
+  const watched: string[] = [];
+  await client.watch({}, ({ id }) => watched.push(id));
+  await client.create(note, { a: 1 });
+  assert(await client.get(note));
+  lone.replica.sessions.destroy(note, lone.now);
+  await client.create("session", {});
+  await client.ping();
+  assert.deepEqual([await client.get(note), watched], [undefined, ["session"]]);
+});
