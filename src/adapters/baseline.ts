@@ -48,6 +48,7 @@ export class Baseline {
   wasSaved = false;
   /** The expiry of the cookie that the request was given, if it has one. */
   cookieEndMs: number | undefined;
+  readonly loadedAtMs = Date.now();
   /** Whether the response would repeat the cookie, so that a save has to find out `hasEnded`. */
   repeatsCookie = false;
   /** A save has found that the session is gone. */

@@ -12,7 +12,7 @@ import {
 import { endName, endOf, isOver } from "./fixed-end.ts";
 import { markName } from "./namespace.ts";
 import { Composite, type Part, partsOf, withParts } from "./parts.ts";
-import type { SessionEngine } from "./session-engine.ts";
+import { type SessionEngine, touchWindowMs } from "./session-engine.ts";
 
 /** A lost session comes without; each framework makes one its own way. */
 export interface LoadedSession {
@@ -58,6 +58,7 @@ export class CookieSessions {
   }
 
   async save(baseline: Baseline, session: object, isWhole = false): Promise<void> {
+    if (this.#isPoll(baseline, session)) return this.#saveWithoutRenewal(baseline, session);
     const parts = this.#partsOf(baseline, session);
     const isEmpty = parts.size === Number(parts.has("cookie"));
     // A login that failed leaves a new session behind, and frameworks save that, too.
@@ -89,35 +90,50 @@ export class CookieSessions {
   touch(baseline: Baseline, session: object): Promise<void> | undefined {
     const idleMs = this.#idleMsOf(baseline, session);
     if (baseline.standing !== "stored") return this.#engine.touch(baseline, idleMs);
+    if (this.#isPoll(baseline, session)) return this.#saveWithoutRenewal(baseline, session);
     const cookie = partWithCookie("cookie", Reflect.get(session, "cookie"));
     const owner = this.#engine.ownerOf(session);
     const isChanged = cookie instanceof Composite && !baseline.holds("cookie", cookie);
-    const fixedMs = this.#fixedEndOf(baseline, session);
-    const isEndKept = fixedMs === undefined ? !baseline.has(endName) : baseline.has(endName);
-    if (!isChanged && isEndKept && baseline.isOwnedBy(owner)) {
+    if (!isChanged && !baseline.has(endName) && baseline.isOwnedBy(owner)) {
       return this.#engine.touch(baseline, idleMs);
     }
     const { parts } = baseline;
     if (isChanged) parts.set("cookie", cookie);
-    if (fixedMs === undefined) parts.delete(endName);
-    else parts.set(endName, fixedMs);
+    parts.delete(endName);
     return this.#engine.save(baseline, { parts, idleMs, owner });
   }
 
   #partsOf(baseline: Baseline, session: object): Map<string, Part> {
     const parts = partsOf(session, this.#own, partWithCookie);
-    const fixedMs = this.#fixedEndOf(baseline, session);
-    return fixedMs === undefined ? parts : parts.set(endName, fixedMs);
+    return this.#isPoll(baseline, session) ? parts.set(endName, baseline.cookieEndMs ?? 0) : parts;
+  }
+
+  /** An app can keep a request, such as a poll, from renewing the cookie. */
+  #isPoll({ cookieEndMs }: Baseline, session: object): boolean {
+    return (
+      cookieEndMs !== undefined && !this.#isRenewed(session) && cookieEndOf(session) === cookieEndMs
+    );
   }
 
   /**
-   * An app can keep a request, such as a poll, from renewing the cookie. The sidecar takes every
-   * write for a use, so the cookie's expiry is stored until a request renews it.
+   * The sidecar takes every read and write for a use, so the session's end is stored until a request
+   * renews it. That end is read anew, since the user may have been active during a long poll.
    */
-  #fixedEndOf({ cookieEndMs }: Baseline, session: object): number | undefined {
-    return !this.#isRenewed(session) && cookieEndOf(session) === cookieEndMs
-      ? cookieEndMs
-      : undefined;
+  async #saveWithoutRenewal(baseline: Baseline, session: object): Promise<void> {
+    const { id, idleMs = this.#engine.idleMs, loadedAtMs, cookieEndMs = 0 } = baseline;
+    const loaded = await this.load(id, undefined);
+    baseline.wasSaved = true;
+    if (typeof loaded === "string") {
+      baseline.hasEnded = true;
+      return;
+    }
+    const { cookieEndMs: endNowMs = cookieEndMs } = loaded.baseline;
+    const isOnlyOwnUse =
+      ![baseline, loaded.baseline].some((each) => each.has(endName)) &&
+      endNowMs <= loadedAtMs + idleMs + touchWindowMs(idleMs);
+    const parts = this.#partsOf(baseline, session);
+    parts.set(endName, isOnlyOwnUse ? cookieEndMs : endNowMs);
+    await this.#engine.save(baseline, { parts, idleMs, owner: this.#engine.ownerOf(session) });
   }
 
   #idleMsOf({ idleMs }: Baseline, session: object): number {

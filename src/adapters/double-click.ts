@@ -2,7 +2,9 @@
  * A double click sends two logins with the same cookie, and the second finds its id replaced. It may
  * keep the guest's values, such as a cart, only if both logins name the same user.
  */
+import { setTimeout } from "node:timers/promises";
 import type { Session } from "../client/connect.ts";
+import { limits } from "./limits.ts";
 import { Composite, withParts } from "./parts.ts";
 import { digestOf, type Succession } from "./rotations.ts";
 
@@ -28,6 +30,19 @@ export function guestValuesFor(
   const first = heirs.find((heir) => heir.owner === owner);
   const kept = first && entriesOf(first).filter(({ digest }) => guestValues.includes(digest));
   return Object.fromEntries(kept?.map(({ name, value }) => [name, value]) ?? []);
+}
+
+/** The first login names its user a moment after it has replaced the id, so the second waits for that. */
+export async function afterFirstLogin<Other extends string>(
+  graceOf: () => Promise<Succession | Other>,
+): Promise<Succession | Other> {
+  for (let waitMs = 2; ; waitMs *= 2) {
+    const grace = await graceOf();
+    if (typeof grace === "string" || grace.guestValues.length === 0) return grace;
+    const isNamed = grace.heirs.some((heir) => heir.owner !== undefined);
+    if (isNamed || waitMs > limits.secondClickWaitMsMax) return grace;
+    await setTimeout(waitMs);
+  }
 }
 
 function entriesOf({ attributes }: Session): { name: string; value: unknown; digest: string }[] {

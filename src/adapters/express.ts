@@ -48,6 +48,8 @@ export class SessioncastStore extends ExpressStore {
   readonly #sessions: CookieSessions;
   readonly #baselines = new WeakMap<object, Baseline>();
   readonly #visits = new WeakMap<object, Visit>();
+  /** The responses of requests that do not lead to theirs. */
+  readonly #responses = new WeakMap<object, object>();
   /** The requests whose responses wait for their saves. */
   readonly #held = new WeakSet<object>();
   /** The responses that have ended, and wait for express-session to save these sessions. */
@@ -234,7 +236,7 @@ export class SessioncastStore extends ExpressStore {
       this.#generate?.(request);
       const { session: renewed, sessionID: newId = "" } = request;
       if (error) this.#engine.renewedInVain(id, newId);
-      else if (renewed) this.#baselines.set(renewed, this.#engine.successorOf(baseline, newId));
+      else if (renewed) this.#follow(request, renewed, this.#engine.successorOf(baseline, newId));
       callback(error);
     };
     settleDone(() => this.#engine.retire(baseline), renew);
@@ -257,11 +259,24 @@ export class SessioncastStore extends ExpressStore {
     return live;
   }
 
+  /** Only the end of the response shows whether the app has regenerated the session to log out. */
+  #follow(request: SessionRequest, session: object, baseline: Baseline): void {
+    this.#baselines.set(session, baseline);
+    const response = (request.res ?? this.#responses.get(request)) as HttpResponse | undefined;
+    if (typeof response?.end !== "function") return;
+    const { end } = response;
+    response.end = (...given) => {
+      if (request.session === session) this.#engine.conclude(baseline, session)?.catch(() => {});
+      return end.apply(response, given);
+    };
+  }
+
   /** Outside Express a request does not lead to its response, so only the wrapper can guard that. */
   #guarded(inner: Middleware): Middleware {
     return (request, response, next) =>
       inner(request, response, (error) => {
         const baseline = request.session && this.#baselines.get(request.session);
+        if (request.res === undefined) this.#responses.set(request, response);
         if (baseline && request.res === undefined) this.#guardCookie(request, response, baseline);
         next(error);
       });
@@ -355,7 +370,6 @@ export class SessioncastStore extends ExpressStore {
     this.#baselines.set(session, baseline);
     try {
       await this.#sessions.save(baseline, session);
-      await this.#engine.conclude(baseline, session);
     } catch (error) {
       // express-session would send the page, and so tell of a login that has not happened.
       const response = this.#ended.get(session);

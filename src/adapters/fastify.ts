@@ -108,7 +108,7 @@ export class SessioncastStore extends EventEmitter {
   readonly #sessions: CookieSessions;
   readonly #baselines = new WeakMap<object, Baseline>();
   readonly #passages = new WeakMap<object, Passage>();
-  /** The ids that the plugin has drawn for requests with a replaced id. Nothing is stored there. */
+  /** The ids under which requests with a replaced id go on. Nothing is stored there. */
   readonly #standIns = new RecentMap<true>(limits.sessionsRemembered);
   /** The request that the plugin is being called for at this moment. */
   #passage: Passage | undefined;
@@ -215,6 +215,7 @@ export class SessioncastStore extends EventEmitter {
 
   async #get(id: string, passage: Passage | undefined): Promise<StoredSession | null> {
     const loaded = await this.#sessions.load(id, passage?.visit);
+    if (loaded === "replaced" && passage === undefined) return this.#standIn(id);
     if (typeof loaded === "string") {
       if (passage !== undefined) passage.missed = { id, isReplaced: loaded === "replaced" };
       return null;
@@ -226,6 +227,12 @@ export class SessioncastStore extends EventEmitter {
     const cookie = { ...session.cookie, [baselineKey]: baseline };
     this.#baselines.set(session, baseline);
     return Object.assign(session, { cookie });
+  }
+
+  /** Without a session the plugin would clear the login's cookie, which only the wrapper can prevent. */
+  #standIn(id: string): StoredSession {
+    this.#standIns.set(id, true);
+    return { cookie: { [baselineKey]: new Baseline(id, "replaced") } as object };
   }
 
   async #set(id: string, session: object): Promise<void> {
@@ -359,7 +366,8 @@ function isRegenerated(session: object, id: string): boolean {
 /** A generation that equals the record's id is not stored, since it would show the id as a value. */
 function valuesIn(session: object | null | undefined): object {
   const { [metadataName]: _implied, ...values } = session as StoredSession;
-  return values;
+  // The `owner` option may call `session.get`.
+  return Object.setPrototypeOf(values, Object.getPrototypeOf(session));
 }
 
 function carriedBy(session: object): Baseline | undefined {

@@ -23,22 +23,23 @@ export class Inheritance {
     this.lastOwner = lastOwner;
   }
 
-  /** Call this before the app gets the data. */
-  watch(data: object): void {
+  /** Call this before the app gets the data. In a copy, what was assigned in its `original` stays so. */
+  watch(data: object, original?: object): void {
     for (const [name, value] of Object.entries(data)) {
+      if (original !== undefined && !isWatched(original, name)) continue;
       Object.defineProperty(data, name, {
         get: () => value,
         set: (given: unknown) => assign(data, name, given),
       });
     }
     // Without this, `console.log` would print "[Getter/Setter]" for each value.
-    if (!(inspectKey in data)) Object.defineProperty(data, inspectKey, { value: plainCopy });
+    Object.defineProperty(data, inspectKey, { value: plainCopy, configurable: true });
   }
 
   /** Removes the values that this request has neither assigned nor changed, and returns them. */
   strip(data: object): Record<string, unknown> {
     const inherited = Object.entries(data).filter(([name, value]) => {
-      if (Object.getOwnPropertyDescriptor(data, name)?.get === undefined) return false;
+      if (!isWatched(data, name)) return false;
       const part = partOf(name, value);
       return part !== undefined && this.#loaded.holds(name, part);
     });
@@ -66,6 +67,15 @@ export function lastOwnerOf(stored: Session, ownerNow: Owner | undefined): strin
 export function assign(data: object, name: string, value: unknown): void {
   const plain = { value, writable: true, enumerable: true, configurable: true };
   Object.defineProperty(data, name, plain);
+}
+
+/** React reports an error in development if a client component is given an object with a symbol. */
+export function removeSymbols(data: object): void {
+  Reflect.deleteProperty(data, inspectKey);
+}
+
+function isWatched(data: object, name: string): boolean {
+  return Object.getOwnPropertyDescriptor(data, name)?.get !== undefined;
 }
 
 function plainCopy(this: object): object {

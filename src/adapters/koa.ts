@@ -186,7 +186,11 @@ export class SessioncastStore extends EventEmitter {
     return this.#engine.close();
   }
 
-  /** koa-session makes the session object after `get`, so it is watched when the app first reads it. */
+  /**
+   * koa-session makes the session object after `get`, so it is watched when the app first reads it.
+   * An object that the app puts in its place is watched too while it is the same user's, as after
+   * `ctx.session = { ...ctx.session, seenAt }`.
+   */
   #watch(
     ctx: object | undefined,
     passage: Passage,
@@ -199,13 +203,22 @@ export class SessioncastStore extends EventEmitter {
     if (Object.hasOwn(ctx, "session") || !("session" in ctx)) return;
     const inheritance = new Inheritance(baseline, lastOwnerOf(stored, owner));
     passage.inheritance = inheritance;
-    const plain = (): object => (Reflect.deleteProperty(ctx, "session") ? ctx : {});
-    const get = () => {
-      const session: object = Reflect.get(plain(), "session");
-      if (inheritance.lastOwner !== undefined) inheritance.watch(session);
+    if (inheritance.lastOwner === undefined) return;
+    const plain = Object.getPrototypeOf(ctx);
+    let watched: object | undefined;
+    const get = (): object | null => {
+      const session: object | null = Reflect.get(plain, "session", ctx);
+      if (session === null || session === watched) return session;
+      const isCopy = watched === undefined || (owner && this.#engine.ownerOf(session) === owner);
+      if (isCopy) inheritance.watch(session, watched);
+      watched = session;
       return session;
     };
-    const set = (session: unknown) => void Reflect.set(plain(), "session", session);
+    const set = (session: unknown) => {
+      get();
+      Reflect.set(plain, "session", session, ctx);
+      get();
+    };
     Object.defineProperty(ctx, "session", { get, set, configurable: true });
   }
 

@@ -3,6 +3,8 @@ export const limits = {
   loginGraceMsDefault: 4_000,
   /** For so long a logout with a replaced id ends the sessions that stem from it. */
   replacedIdMs: 30_000,
+  /** The longest of the doubling waits in which a second click lets the first name its user. */
+  secondClickWaitMsMax: 128,
   /** The most ids that one request follows from a replaced id. */
   relatedIdsMax: 32,
   /** A touch is skipped if it gains less than this share of the idle time, or than this time. */

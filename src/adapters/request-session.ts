@@ -3,12 +3,13 @@ import type { EventEmitter } from "node:events";
 import type { Session } from "../client/connect.ts";
 import { Baseline } from "./baseline.ts";
 import { asDuration, durationMsMax } from "./cookie-session.ts";
-import { digestsOf, guestValuesFor } from "./double-click.ts";
+import { afterFirstLogin, digestsOf, guestValuesFor } from "./double-click.ts";
 import { endName, endOf, isOver } from "./fixed-end.ts";
 import { assign, formerOwnerName, Inheritance, lastOwnerOf } from "./inheritance.ts";
 import { limits } from "./limits.ts";
 import { markName } from "./namespace.ts";
 import { Json, type Part, partsOf, withParts } from "./parts.ts";
+import { digestOf } from "./rotations.ts";
 import { type SessionEngine, touchWindowMs } from "./session-engine.ts";
 import { type SharedOptions, sharedEngine } from "./shared-engine.ts";
 import type { StoreOptions } from "./store-options.ts";
@@ -90,9 +91,9 @@ export class RequestSessions {
       if (loaded === "replaced") found = { named, baseline: new Baseline(id, "replaced") };
       if (typeof loaded === "string" || isOver(loaded)) continue;
       const { session: data, parts } = withParts(loaded.attributes, reserved);
-      const lifetime = lifetimeOf(loaded);
+      const lifetime = lifetimeOf(loaded, id);
       const idleMs = this.idleMsOf(lifetime);
-      const baseline = engine.baselineOf(id, loaded, withLifetime(parts, lifetime), idleMs);
+      const baseline = engine.baselineOf(id, loaded, withLifetime(parts, lifetime, id), idleMs);
       const lastOwner = lastOwnerOf(loaded, engine.ownerOf(data));
       await engine.touch(baseline, Math.max(1, idleMs));
       return new RequestSession(this, { named, baseline, data, lifetime, lastOwner });
@@ -205,6 +206,7 @@ export class RequestSession {
     const parts = withLifetime(
       partsOf(this.data, reserved),
       baseline.isUnsaved ? {} : this.#lifetime,
+      baseline.id,
     );
     const { set, unset } = baseline.changesTo(parts);
     const { lastOwner } = this;
@@ -262,7 +264,9 @@ export class RequestSession {
    */
   async #admit({ id, loaded }: LateLogin): Promise<boolean> {
     const { engine } = this.#sessions;
-    const grace = await engine.graceOf(id);
+    const isWaiting = loaded === undefined && Boolean(engine.ownerOf(this.data));
+    const graceOf = () => engine.graceOf(id);
+    const grace = await (isWaiting ? afterFirstLogin(graceOf) : graceOf());
     if (typeof grace === "string") return true;
     const owner = engine.ownerOf(this.data);
     if (!owner) {
@@ -277,19 +281,25 @@ export class RequestSession {
   }
 }
 
-function lifetimeOf(stored: Session): Lifetime {
-  const { [idleName]: idleMs, [choiceName]: choice } = stored.attributes;
+function lifetimeOf(stored: Session, id: string): Lifetime {
+  const { [idleName]: idleMs, [choiceName]: tagged } = stored.attributes;
+  const { tag, ...choice } = tagged ? Object(tagged) : { tag: undefined };
   return {
     endMs: endOf(stored),
     idleMs: typeof idleMs === "number" ? idleMs : undefined,
-    choice: typeof choice === "object" && choice !== null ? choice : undefined,
+    choice: tag !== undefined && tag === tagOf(id) ? choice : undefined,
   };
 }
 
-function withLifetime(parts: Map<string, Part>, lifetime: Lifetime): Map<string, Part> {
+/** A choice holds only for its own id, since an app of 0.3.0 carries it over to the next login. */
+function tagOf(id: string): string {
+  return digestOf(id).slice(0, 8);
+}
+
+function withLifetime(parts: Map<string, Part>, lifetime: Lifetime, id: string): Map<string, Part> {
   const { endMs, idleMs, choice } = lifetime;
   if (endMs !== undefined) parts.set(endName, endMs);
-  if (choice !== undefined) parts.set(choiceName, new Json(JSON.stringify(choice)));
+  if (choice) parts.set(choiceName, new Json(JSON.stringify({ ...choice, tag: tagOf(id) })));
   return idleMs === undefined ? parts : parts.set(idleName, idleMs);
 }
 

@@ -1,4 +1,5 @@
 import type { EventEmitter } from "node:events";
+import { isDeepStrictEqual } from "node:util";
 import {
   Client,
   type DestroyAllResult,
@@ -222,17 +223,21 @@ export class SessionEngine {
     guestValuesOf: (stored: Session) => readonly string[],
   ): Promise<Session | undefined> {
     const { client, sessions } = this;
+    const [from, to] = [sessions.idOf(id), sessions.idOf(newId)];
     let moved: Session | undefined;
     const write = async () => {
-      const stored = await client.get(sessions.idOf(id));
+      const stored = await client.get(from);
       if (stored === undefined) return;
       await this.#rotations.begin(id, guestValuesOf(stored));
-      // The copy comes first, so that `destroyAll` finds one of the two at any moment.
-      await client.create(sessions.idOf(newId), stored.attributes, { idleMs, owner: stored.owner });
-      if (!(await this.#destroy(id))) return void (await this.#destroy(newId));
-      moved = stored;
-      // The session has moved, so the cookie has to follow whatever becomes of the link.
+      // The copy and its link come first, so that a logout finds one of the two ids at any moment.
+      await client.create(to, stored.attributes, { idleMs, owner: stored.owner });
       await this.#rotations.link(id, newId, idleMs).catch(ignoreOutage);
+      const [last = stored, wasLive] = await Promise.all([client.get(from), this.#destroy(id)]);
+      if (!wasLive) return void (await this.#destroy(newId));
+      moved = last;
+      if (isDeepStrictEqual(last.attributes, stored.attributes)) return;
+      // Another request has saved meanwhile. The cookie has to follow even if that is lost.
+      await client.set(to, last.attributes, { idleMs, owner: last.owner }).catch(ignoreOutage);
     };
     await this.#write(id, () => this.#turns.take(id, false, write));
     return moved;

@@ -2,6 +2,7 @@ import { EventEmitter } from "node:events";
 import type { Client, DestroyAllResult } from "../client/connect.ts";
 import { invalid } from "../client/errors.ts";
 import type { Duration } from "../client/option-values.ts";
+import { removeSymbols } from "./inheritance.ts";
 import {
   type AnyData,
   type LifetimeChoice,
@@ -110,6 +111,7 @@ export class SessioncastStore<Data extends object = Record<string, unknown>> ext
     if (known !== undefined && known.id === undefined) return known;
     const session = await this.#sessions.open(known ? [known.id] : this.#cookie.read(exchange));
     if (known?.isCurrent(session)) return known;
+    if (exchange.isNextAction) removeSymbols(session.data);
     return new CookieSession(session, this.#sessions, this.#cookie, exchange);
   }
 

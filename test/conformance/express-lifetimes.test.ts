@@ -6,7 +6,7 @@ import express from "express";
 import session from "express-session";
 import { SessioncastStore } from "../../src/adapters/express.ts";
 import { CookieJar } from "../support/cookie-jar.ts";
-import { listen } from "../support/framework-sites.ts";
+import { Gate, listen } from "../support/framework-sites.ts";
 import { virtualSidecars } from "../support/virtual-service.ts";
 
 async function openStore(t: TestContext) {
@@ -46,6 +46,36 @@ for (const isWrapped of [true, false]) {
       assert.deepEqual(users, [...Array(7).fill("ada"), null]);
     });
   }
+}
+
+for (const isFirstPoll of [true, false]) {
+  test(`${isFirstPoll ? "the first" : "a later"} long poll does not undo what the user did meanwhile`, async (t) => {
+    const { store, pass } = await openStore(t);
+    const gate = new Gate();
+    const options = { resave: false, saveUninitialized: false, rolling: true, secret: "s" };
+    const plain = session({ store, cookie: { maxAge: 7_000 }, ...options });
+    const app = express().use(store.consistent(plain), async (request, response) => {
+      const values = request.session as unknown as Record<string, unknown>;
+      if (request.path === "/login") values.user = "ada";
+      if (request.path.startsWith("/poll")) values.touch = () => {};
+      if (request.path === "/poll/long") await gate.pass();
+      response.json(values.user ?? null);
+    });
+    const [origin, jar] = [await listen(t, app), new CookieJar()];
+    const visit = async (path: string, afterMs: number) => {
+      pass(afterMs);
+      return (await jar.visit(origin + path)).body;
+    };
+    await visit("/login", 0);
+    if (!isFirstPoll) await visit("/poll", 0);
+    const arrived = gate.arrival();
+    const long = jar.copy().visit(`${origin}/poll/long`);
+    await arrived;
+    for (const afterMs of [4_000, 4_000]) await visit("/page", afterMs);
+    gate.release();
+    await long;
+    assert.deepEqual([await visit("/poll", 5_000), await visit("/poll", 3_000)], ["ada", null]);
+  });
 }
 
 test("a slow request of express-openid-connect does not undo a logout", async (t) => {

@@ -93,3 +93,21 @@ test("with renew, a short session gets a new cookie once half of its time is ove
   assert.deepEqual([await cookiesAfter(0), await cookiesAfter(900)], [2, 0]);
   assert.deepEqual([await cookiesAfter(300), await cookiesAfter(900)], [2, 0]);
 });
+
+test("a middleware that copies the session hands nothing to the next user", async (t) => {
+  const { path } = await serveFake(t);
+  const owner = ({ user }: { user?: string }) => user;
+  const store = new SessioncastStore({ socket: path, timeoutMs: 60_000, owner });
+  t.after(() => store.close());
+  const app = new Koa({ keys: ["of the test"] });
+  app.use(koaSession({ store }, app)).use((ctx) => {
+    const [, user, role] = ctx.path.split("/");
+    if (user) Object.assign(ctx.session, { needsCode: true });
+    ctx.session = { ...ctx.session } as never;
+    if (user) Object.assign(ctx.session, { user }, role && { role });
+    ctx.body = ctx.session.toJSON();
+  });
+  const [origin, jar] = [await listen(t, app.callback()), new CookieJar()];
+  for (const login of ["/ada/admin", "/bob"]) await jar.visit(origin + login);
+  assert.deepEqual((await jar.visit(`${origin}/`)).body, { user: "bob", needsCode: true });
+});

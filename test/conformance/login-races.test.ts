@@ -4,7 +4,12 @@ import { type TestContext, test } from "node:test";
 import { limits } from "../../src/adapters/limits.ts";
 import type { CookieJar } from "../support/cookie-jar.ts";
 import { clockOf, openShop } from "../support/framework-shop.ts";
-import { type Framework, frameworks, onFastify } from "../support/framework-sites.ts";
+import {
+  type Framework,
+  frameworks,
+  onFastify,
+  unwrappedFastifies,
+} from "../support/framework-sites.ts";
 import { webFrameworks } from "../support/web-sites.ts";
 
 const owner = ({ user }: { user?: string }) => user;
@@ -126,3 +131,23 @@ for (const framework of webFrameworks) {
     }
   });
 }
+
+for (const framework of unwrappedFastifies) {
+  test(`${framework.name}: a request with the old id does not clear the login's cookie`, async (t) => {
+    const { visit, jar, site } = await openShop(t, framework, { site: { rolling: false } });
+    await visit("/put/cart/book");
+    const old = jar.copy();
+    await visit("/login/ada/now");
+    const { body, cookies } = await old.visit(`${site.origin}/show`);
+    assert.deepEqual([body, cookies.filter((line) => line !== "")], [{}, []]);
+    await visit("/login/ada/now", old);
+    assert.deepEqual(await visit("/show", old), { user: "ada" });
+  });
+}
+
+test("Fastify: the owner option may use the session's methods", async (t) => {
+  const owner = (session: { get(name: string): string }) => session.get("user");
+  const { visit, store } = await openShop(t, onFastify, { owner });
+  await visit("/login/ada/now");
+  assert.equal((await store.destroyAll("ada")).count, 1);
+});

@@ -29,6 +29,9 @@ async function act(request: Request): Promise<void> {
   if (action === "visit") values().cart = stamp;
   if (action === "start") await call(request.session, "regenerate");
   if (action === "start") values().state = stamp;
+  if (action === "eager") await call(request.session, "regenerate");
+  if (action === "eager") await call(request.session, "save");
+  if (action === "eager") values().passport = { user };
   if (action === "password") await call(request, "login", user, keeping);
   if (action === "password") values().needsCode = true;
   if (/code|change/.test(action) && known) await call(request, "login", known, keeping);
@@ -127,6 +130,14 @@ for (const logout of ["/forget", "/forget/flash", "/both", "/logout"]) {
     }
   });
 }
+
+test("a login that saves before it names the user is no logout of the other click", async (t) => {
+  const { visit, logins } = await openSite(t);
+  const jar = new CookieJar();
+  await visit(jar, "/visit/book");
+  for (const click of [jar.copy(), jar]) await visit(click, "/eager/1/ada");
+  assert.equal(await logins(), 2);
+});
 
 test("after a lost response the visitor can start again within 5 s, or at once without a grace", async (t) => {
   assert(limits.loginGraceMsDefault < 5_000);

@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { inspect } from "node:util";
+import { afterFirstLogin } from "../../src/adapters/double-click.ts";
+import type { Succession } from "../../src/adapters/rotations.ts";
 import {
   type LoginOptions,
   SessioncastStore,
@@ -33,11 +35,12 @@ async function openSite(t: TestContext, options: SessioncastStoreOptions = {}, r
   const { sockets, pass } = await virtualSidecars(t, replica);
   const owner = (data: { user?: string }) => data.user;
   const store = new SessioncastStore({ socket: sockets[0], timeoutMs: 60_000, owner, ...options });
-  t.after(() => store.client.close());
+  const other = new SessioncastStore({ socket: sockets[1], timeoutMs: 60_000, owner, ...options });
+  t.after(() => Promise.all([store.client.close(), other.client.close()]));
   const browser = new Browser();
   const open = (jar = browser) => store.open(jar);
   return {
-    ...{ store, pass, browser, open },
+    ...{ store, other, pass, browser, open },
     read: async (jar = browser) => (await open(jar)).data,
     login: async (values: object, given?: LoginOptions, jar = browser) =>
       (await open(jar)).login({ ...values }, given),
@@ -85,6 +88,69 @@ test("of two renewals in flight, the one that is too late leaves the cookie alon
   await login({ user: "ada" });
   for (const session of [await open(), await open()]) await session.login({ renewed: true });
   assert.deepEqual(await read(), { user: "ada", renewed: true });
+});
+
+/** Runs `act` once, just before the store's client sends its next call of `method` for a session. */
+function before(
+  t: TestContext,
+  store: SessioncastStore,
+  method: "destroy" | "patch",
+  act: () => Promise<unknown>,
+) {
+  const { client } = store;
+  const real = client[method].bind(client) as (...given: unknown[]) => unknown;
+  const { mock } = t.mock.method(client, method, async (...given: unknown[]) => {
+    mock.restore();
+    await act();
+    return real(...given);
+  });
+}
+
+test("a login takes along what another server saves while the session moves", async (t) => {
+  const { store, browser, put, login, read, other } = await openSite(t);
+  await put({ cart: "book" });
+  const parallel = await other.open(browser.copy());
+  parallel.data.coupon = "ten";
+  before(t, store, "patch", () => parallel.save());
+  await login({ user: "ada" });
+  assert.deepEqual(await read(), { cart: "book", coupon: "ten", user: "ada" });
+});
+
+test("a logout on another server ends a second step that is under way", async (t) => {
+  for (const method of ["patch", "destroy"] as const) {
+    await t.test(method, async (t) => {
+      const { store, browser, login, read, other } = await openSite(t);
+      await login({ user: "ada" });
+      const parallel = await other.open(browser.copy());
+      before(t, store, method, () => parallel.logout());
+      await login({ mfa: true });
+      assert.equal((await read()).user, undefined);
+    });
+  }
+});
+
+test("a second click waits for the first to name its user", async () => {
+  const graces = [[], [{}], [{ owner: "ada" }]].map((heirs) => ({ heirs, guestValues: ["cart"] }));
+  const last = graces.at(-1);
+  assert.equal(await afterFirstLogin(async () => graces.shift() as unknown as Succession), last);
+});
+
+test("a lifetime that was chosen for another id is not kept", async (t) => {
+  const { store, browser, login } = await openSite(t, { cookie: { maxAge: hour } });
+  await login({ user: "ada" }, { maxAge: month });
+  // An app of 0.3.0 logs in by moving the attributes.
+  const newId = "0".repeat(48);
+  await store.client.rotate(browser.id ?? "", newId);
+  browser.id = newId;
+  await login({ mfa: true });
+  assert.equal(browser.maxAge, hour);
+});
+
+test("in Next.js the data has no symbol, which React would refuse as a prop", async (t) => {
+  const { store, browser, login } = await openSite(t);
+  await login({ user: "ada" });
+  const { data } = await store.open(Object.assign(browser.copy(), { getAll() {}, has() {} }));
+  assert.deepEqual([data, Object.getOwnPropertySymbols(data)], [{ user: "ada" }, []]);
 });
 
 test("a user inherits nothing through a guest's step, or without a new id", async (t) => {

@@ -1274,7 +1274,7 @@ const logins: readonly PlantedBug[] = [
   {
     name: "a login removes an assigned value that the last user had too",
     file: "adapters/inheritance.js",
-    find: "Object.getOwnPropertyDescriptor(data, name)?.get === undefined",
+    find: "!isWatched(data, name)",
     replace: "false",
     why: "the next user skips the second factor",
     test: model,

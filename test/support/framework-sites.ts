@@ -197,7 +197,7 @@ function fastifyAccess(request: { session: unknown }): SessionAccess {
   };
 }
 
-const fastifyWith = (name: string, plugin: typeof fastifySession): Framework => ({
+const fastifyWith = (name: string, plugin: typeof fastifySession, isWrapped = true): Framework => ({
   name,
   cookieName: "sessionId",
   startsEmpty: true,
@@ -213,7 +213,7 @@ const fastifyWith = (name: string, plugin: typeof fastifySession): Framework => 
     t.after(() => app.close());
     const own = store as FastifyStore;
     await app.register(fastifyCookie);
-    await app.register(own.consistent(plugin), {
+    await app.register(isWrapped ? own.consistent(plugin) : plugin, {
       store: own,
       secret: "a secret of at least thirty-two characters",
       cookie: { secure: false, maxAge, ...cookie },
@@ -235,10 +235,12 @@ const fastifyWith = (name: string, plugin: typeof fastifySession): Framework => 
 
 export const onFastify = fastifyWith("@fastify/session", fastifySession);
 /** The oldest supported version regenerates in another way. Its types would clash with the others. */
-const onOldFastify = fastifyWith(
-  "@fastify/session 11.1",
-  createRequire(import.meta.url)("fastify-session-11.1"),
-);
+const oldPlugin = createRequire(import.meta.url)("fastify-session-11.1");
+const onOldFastify = fastifyWith("@fastify/session 11.1", oldPlugin);
+export const unwrappedFastifies = [
+  fastifyWith("@fastify/session without the wrapper", fastifySession, false),
+  fastifyWith("@fastify/session 11.1 without the wrapper", oldPlugin, false),
+];
 
 function koaAccess(ctx: Koa.Context): SessionAccess {
   const session = () => ctx.session as { save(): Promise<void>; regenerate(): Promise<void> };
