@@ -131,12 +131,14 @@ for (const logout of ["/forget", "/forget/flash", "/both", "/logout"]) {
   });
 }
 
-test("a login that saves before it names the user is no logout of the other click", async (t) => {
+test("a login that saves before it names the user is no logout, so both clicks still end together", async (t) => {
   const { visit, logins } = await openSite(t);
   const jar = new CookieJar();
   await visit(jar, "/visit/book");
   for (const click of [jar.copy(), jar]) await visit(click, "/eager/1/ada");
   assert.equal(await logins(), 2);
+  await visit(jar, "/logout");
+  assert.equal(await logins(), 0);
 });
 
 test("after a lost response the visitor can start again within 5 s, or at once without a grace", async (t) => {
