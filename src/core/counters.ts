@@ -98,6 +98,9 @@ export class Counters {
     /** How often a peer was found far slower than the others, and the requests that measured peers. */
     peersSlow: 0,
     echoes: 0,
+    /** Datagrams that were sent because something was late, and how often the next had to wait. */
+    retries: 0,
+    retriesDelayed: 0,
     /** How often this node was paused for so long that it may have been left out. */
     pauses: 0,
     /** Sessions that were asked of peers because this node may have missed a write. */

@@ -27,6 +27,7 @@ import type { Leases } from "./consistency/leases.ts";
 import type { WriteBarrier } from "./consistency/write-barrier.ts";
 import type { Counters } from "./counters.ts";
 import type { BaseMiss, Intake } from "./intake.ts";
+import type { RetryBudget } from "./latency/retry-budget.ts";
 import type { SlowPeers } from "./latency/slow-peers.ts";
 import type { Join } from "./lifecycle/join.ts";
 import type { Group } from "./membership/group.ts";
@@ -47,6 +48,7 @@ import type { OutgoingStream } from "./stream/outgoing-stream.ts";
 export interface FrameTakers {
   readonly boot: BootId;
   readonly slowPeers: SlowPeers;
+  readonly budget: RetryBudget;
   readonly barrier: WriteBarrier;
   readonly freshness: Freshness;
   readonly leases: Leases;
@@ -281,6 +283,7 @@ export class Dispatch {
       this.#to.counters.stream.duplicates += 1;
       return;
     }
+    this.#to.budget.earn();
     const block = frame.tag === Tag.delta ? frame.block : peer.reassembly.add(frame, monotonicMs);
     if (block === undefined) return;
     const { intake, baseMisses } = this.#to;

@@ -15,6 +15,8 @@ import { WriteBarrier } from "./consistency/write-barrier.ts";
 import { Counters } from "./counters.ts";
 import { Dispatch } from "./dispatch.ts";
 import { Intake, type IntakeHooks } from "./intake.ts";
+import { LocalHealth } from "./latency/local-health.ts";
+import { RetryBudget } from "./latency/retry-budget.ts";
 import { SlowPeers } from "./latency/slow-peers.ts";
 import { Departure } from "./lifecycle/departure.ts";
 import type { Linger } from "./lifecycle/handover.ts";
@@ -83,6 +85,7 @@ type Hooks = Omit<StoreHooks & IntakeHooks, "backing"> &
     committedTime(): number;
     followTime(aheadMs: number, now: Now): void;
     lost(peer: Peer): void;
+    reportChanged(nowMs: number): void;
     returned(fromMs: number): void;
     onNotice(peer: Peer, text: Uint8Array): void;
   };
@@ -101,6 +104,9 @@ export class Replica {
   /** Fingerprints of this node's keys, the one that seals first; see `Heartbeat`. */
   keys: readonly number[] = [];
   readonly time = new ClusterTime();
+  /** The shell tells it how late its timers fire. */
+  readonly health = new LocalHealth();
+  readonly #budget = new RetryBudget(this.health, this.counters);
   readonly #options: ReplicaOptions;
   readonly #clock = new HybridClock(protocolLimits.clockDriftMsMax);
   readonly membership: Membership;
@@ -148,17 +154,17 @@ export class Replica {
   /** Makes the parts in the order of their dependencies. Callbacks may use parts made later. */
   constructor(options: ReplicaOptions, codec: DeltaCodec, shell: Outbox, prng: Prng) {
     this.#options = options;
-    const { counters, time } = this;
+    const { counters, time, health } = this;
     const { boot, name, idleMsDefault, absoluteMsDefault, nodesMin = 1, backingStore } = options;
     const { rateBytesPerSecondMax = streamLimits.rateBytesPerSecondDefault } = options;
-    const [tag, clock] = [tagOf(boot), this.#clock];
+    const [tag, clock, budget] = [tagOf(boot), this.#clock, this.#budget];
     // All parts below send through the group, which knows the paths to all peers.
     const outbox = new Group(this.mode, shell, counters);
     this.#group = outbox;
     const hooks = this.#makeHooks();
     const store = new Store(options, codec, counters, hooks);
     this.store = store;
-    const self = { ...hooks, boot, name, tag, keeper: store.records };
+    const self = { ...hooks, boot, name, tag, budget, health, keeper: store.records };
     const membership = new Membership(self, options, prng, outbox, counters);
     this.membership = membership;
     const { peers, evidence, discovery } = membership;
@@ -182,18 +188,18 @@ export class Replica {
     this.restoration = new Restoration(base);
     // Anti-entropy finds what repair misses. Refill, join and reads also use transfers.
     this.#donor = new Donor(store, codec, outbox, counters, hooks);
-    this.#puller = new Puller(prng, outbox, counters, hooks);
+    this.#puller = new Puller(prng, budget, outbox, counters, hooks);
     this.join = new Join(this, this.#puller, outbox, prng);
     const parts = { ...base, outbox, counters, puller: this.#puller, join: this.join };
     this.#antiEntropy = new AntiEntropy(parts, outbox, counters);
-    this.#gaps = new Gaps(peers, outbox, counters, hooks.lost);
+    this.#gaps = new Gaps(base, outbox, counters, hooks.lost);
     this.#baseMisses = new BaseMisses(store, this.#puller, counters, hooks.lost);
     this.#refill = new Refill(store, this.#puller, counters);
     this.#departure = new Departure(boot, outbox, options.handoverMs);
     this.#sweep = new Sweep(store, this.restoration, peers, this.#gaps);
     this.#agreement = new TimeAgreement(this, clock, this.#heartbeats, outbox);
     // Writes wait at the barrier, so that reads can stay local.
-    this.slowPeers = new SlowPeers({ boot, nodesMin, peers }, outbox, counters);
+    this.slowPeers = new SlowPeers({ ...base, nodesMin }, outbox, counters);
     const timed = { ...parts, nodesMin, slowPeers: this.slowPeers };
     this.barrier = new WriteBarrier(timed, outbox, counters);
     this.#freshness = new Freshness(timed, outbox, counters);
@@ -247,6 +253,8 @@ export class Replica {
       evicted: (id) => this.fetcher.askAnew(id),
       arrived: (session, delta, now) => this.sessions.arrived(session, delta, now),
       lost: (peer) => this.#antiEntropy.suspect(peer, this.#now.monotonicMs),
+      reportChanged: (nowMs) =>
+        this.#heartbeats.hurry(this.#budget.spend(this.#group.fanOut, nowMs)),
       returned: (fromMs) => this.backing?.scans.loadOwners(this.sessions.ownersEndedSince(fromMs)),
       received: (peer, blocks) =>
         this.#intake.takeTransfer(peer, blocks, this.fetcher.bringer(peer), this.#now),
@@ -416,6 +424,7 @@ export class Replica {
     this.#stability.tick(monotonicMs);
     this.backing?.share(this.#outgoing.pending, now);
     const hasSent = this.#outgoing.flush(monotonicMs, this.barrier.confirmFrom);
+    if (hasSent) this.#budget.earn();
     this.store.journal.flush();
     // The barrier finds the loss of what it waits for, and this turn's heartbeat that of renewals.
     const isWatched = this.barrier.awaitsAll || (isBeat && !hasWrites);
@@ -543,7 +552,7 @@ export class Replica {
     }
     this.#heartbeats.sent(nowMs);
     this.counters.membership.heartbeatsSent += 1;
-    this.#group.multicast([this.#heartbeat(hello)]);
+    this.#group.multicast([this.#heartbeat(hello), ...this.slowPeers.reports.take(nowMs)]);
   }
 
   #heartbeat(hello: boolean): Heartbeat {

@@ -14,7 +14,8 @@ export function isRoutine({ frames }: Datagram, peer: Peer, nowMs: number): bool
   for (const { tag } of frames) {
     const isOfWrites =
       tag === Tag.delta || tag === Tag.fragment || tag === Tag.confirm || tag === Tag.receipt;
-    if (!isOfWrites && (tag !== Tag.heartbeat || peer.equalMs !== nowMs)) return false;
+    if (!isOfWrites && tag !== Tag.report && (tag !== Tag.heartbeat || peer.equalMs !== nowMs))
+      return false;
   }
   return isSteady(peer);
 }

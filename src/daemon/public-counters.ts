@@ -22,7 +22,7 @@ const publicNames = {
     "fetches", "fetchesRefused", "fetchesThrottled", "fetchesFailed", "fetchesServed"],
   confirmations: ["asked", "refused", "tooFew", "given"],
   consistency: ["writes", "unconfirmed", "probes", "peersLeftOut", "pauses", "remoteReads",
-    "remoteReadsFailed", "peersSlow", "echoes"],
+    "remoteReadsFailed", "peersSlow", "echoes", "retries", "retriesDelayed"],
   leases: ["acquired", "refused", "timedOut", "uncertain", "terms", "granted", "expired",
     "tableFull"],
   messages: ["published", "received", "givenUp", "datagramsSent", "retries", "malformed"],

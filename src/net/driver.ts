@@ -361,6 +361,7 @@ export class Driver implements Outbox {
   readonly #onTimer = (): void => {
     this.#timer = undefined;
     const { monotonicMs } = this.now();
+    this.replica.health.lagged(monotonicMs - this.#timerAtMs, monotonicMs);
     if (monotonicMs >= this.#dueMs) this.wake();
     else this.#arm(monotonicMs);
   };

@@ -20,6 +20,7 @@ import { benchRedis } from "./redis.ts";
 import { benchRefusal } from "./refusal.ts";
 import { benchLoss, benchReplication } from "./replication.ts";
 import { benchRestarts } from "./restarts.ts";
+import { benchScale } from "./scale.ts";
 import { benchSealing } from "./sealing.ts";
 import { benchSlowNode } from "./slow-node.ts";
 
@@ -33,6 +34,7 @@ import { benchSlowNode } from "./slow-node.ts";
  * sessions in a Redis. `consistency` compares its reads with those of a `--checkout`, and `pages`
  * all its pages. `pages` also takes `--libraries php,express`, `--sizes 300,8192`, `--saves 1,10`,
  * `--pairs 5` and `--disks`.
+ * `scale` takes `--nodes`, `--modes unicast,multicast`, `--faults requests,freeze` and `--checkout`.
  * `slow-node` takes `--faults deaf,distant`, `--nodes`, `--pairs` and `--checkout`, and
  * `everyday` takes `--nodes`, `--pairs`, `--seconds`, `--checkout`, `--disks` and `--backing`.
  */
@@ -48,6 +50,7 @@ const { values, positionals } = parseArgs({
     checkout: { type: "string" },
     deploys: { type: "string" },
     faults: { type: "string" },
+    modes: { type: "string" },
     libraries: { type: "string" },
     sizes: { type: "string" },
     saves: { type: "string" },
@@ -125,6 +128,17 @@ const benches: Record<string, () => Promise<readonly unknown[]>> = {
         nodes: Number(values.nodes ?? 4),
         repeats: Number(values.pairs ?? (quick ? 1 : 3)),
         measuredMs: quick ? 1_000 : 6_000,
+        checkout: values.checkout,
+      },
+      print,
+    ),
+  scale: () =>
+    benchScale(
+      {
+        nodes: values.nodes === undefined && !quick ? [4, 8, 16] : nodes,
+        modes: values.modes?.split(",") ?? ["unicast"],
+        faults: values.faults?.split(",") ?? ["none"],
+        faultMs: quick ? 2_000 : 20_000,
         checkout: values.checkout,
       },
       print,

@@ -1,3 +1,4 @@
+import type { Process } from "./cpu.ts";
 import type { Packet } from "./network.ts";
 
 interface Shell {
@@ -18,6 +19,7 @@ export class Inbox {
   readonly #onTurn: (packets: readonly Packet[]) => void;
   readonly #capacity: number;
   readonly #msPerDatagram: number;
+  readonly #process: Process | undefined;
   #waiting: Packet[] = [];
   #scheduled = false;
   #generation = 0;
@@ -26,6 +28,7 @@ export class Inbox {
   paused = false;
   /** Until when it was stopped, or when it last had no room: something came late, or never. */
   troubledMs = Number.NEGATIVE_INFINITY;
+  arrived = 0;
   overflowed = 0;
   /** The last stop of the process, until the process has noticed it. */
   #stop: { readonly sinceMs: number; untilMs: number } | undefined;
@@ -33,16 +36,23 @@ export class Inbox {
   constructor(
     shell: Shell,
     onTurn: (packets: readonly Packet[]) => void,
-    options: { readonly capacity: number; readonly msPerDatagram: number },
+    options: {
+      readonly capacity: number;
+      readonly msPerDatagram: number;
+      readonly process?: Process | undefined;
+    },
   ) {
     this.#shell = shell;
     this.#onTurn = onTurn;
+    this.#process = options.process;
     this.#capacity = options.capacity;
     this.#msPerDatagram = options.msPerDatagram;
   }
 
   arrive(packet: Packet): void {
-    if (this.#msPerDatagram === 0 && !this.#scheduled && this.busyUntilMs <= this.#shell.nowMs) {
+    this.arrived += 1;
+    const isFree = this.#msPerDatagram === 0 && this.#process === undefined;
+    if (isFree && !this.#scheduled && this.busyUntilMs <= this.#shell.nowMs) {
       this.#onTurn([packet]);
       return;
     }
@@ -99,7 +109,8 @@ export class Inbox {
     this.#scheduled = true;
     const generation = this.#generation;
     const atMs = Math.max(this.#shell.nowMs, this.busyUntilMs);
-    this.#shell.at(atMs, () => this.#drain(generation));
+    const drain = () => this.#drain(generation);
+    this.#shell.at(atMs, () => (this.#process ? this.#process.run(drain) : drain()));
   }
 
   #drain(generation: number): void {

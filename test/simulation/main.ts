@@ -7,6 +7,7 @@
  *     npm run sim -- --runs 1000 --consistency apps that take the cluster for one store
  *     npm run sim -- --runs 1000 --backing     small nodes in front of a faulty backing store
  *     npm run sim -- --runs 1000 --slow any    one node is throttled, deaf, ..., or of the kind named
+ *     npm run sim -- --runs 1000 --overload    nodes share too little CPU for a while
  *     npm run sim -- --figures                 what their writes cost with 3, 8 and 40 nodes
  *
  * `--nodes K` overrides the number of nodes; `--disks` gives each node a disk, and `--wide` jumbo
@@ -14,9 +15,10 @@
  * names the first failure: 127 something was thrown, 128 no convergence, 129 a broken invariant.
  */
 import { parseArgs } from "node:util";
-import { Deploys, drawDeploy } from "./deploys.ts";
+import { type DeployOptions, Deploys, drawDeploy } from "./deploys.ts";
 import { figures } from "./figures.ts";
 import { drawOptions, impairments, type SimulationOptions, type Wishes } from "./options.ts";
+import { drawOverload, Overload, type OverloadOptions } from "./overload.ts";
 import { failureOf, type Outcome, runSeed } from "./run.ts";
 import { type Tally, whyUnproven } from "./tally.ts";
 import { exitCodes } from "./violation.ts";
@@ -34,6 +36,7 @@ function parse() {
       backing: { type: "boolean", default: false },
       slow: { type: "string" },
       deploys: { type: "boolean", default: false },
+      overload: { type: "boolean", default: false },
       figures: { type: "boolean", default: false },
       trace: { type: "boolean", default: false },
       json: { type: "boolean", default: false },
@@ -50,6 +53,7 @@ function parse() {
     backing: values.backing,
     slow: values.slow === undefined ? undefined : kindOf(values.slow),
     deploys: values.deploys,
+    overload: values.overload,
     figures: values.figures,
     single: values.seed !== undefined,
     trace: values.trace,
@@ -93,13 +97,19 @@ function status({ options, failure, hash, simulatedMs, datagrams, statistics }: 
   ].join("  ");
 }
 
-function runDeploys({ first, runs, keepGoing }: ReturnType<typeof parse>): number {
+type Parsed = ReturnType<typeof parse>;
+
+/** Runs a kind that has options of its own. `run` returns what is worth showing of a run. */
+function runScripted<Options>(
+  { first, runs, keepGoing }: Parsed,
+  draw: (seed: number) => Options,
+  run: (options: Options) => string,
+): number {
   let code = 0;
   for (let seed = first; seed < first + runs && (code === 0 || keepGoing); seed++) {
-    const options = drawDeploy(seed);
+    const options = draw(seed);
     try {
-      new Deploys(options).run();
-      print(`${JSON.stringify(options)}  ok`);
+      print(`${JSON.stringify(options)}${run(options)}  ok`);
     } catch (error) {
       const { kind, rule, detail } = failureOf(error);
       print(`${JSON.stringify(options)}  ${rule}: ${detail}`);
@@ -109,9 +119,27 @@ function runDeploys({ first, runs, keepGoing }: ReturnType<typeof parse>): numbe
   return code;
 }
 
+function runDeploy(options: DeployOptions): string {
+  new Deploys(options).run();
+  return "";
+}
+
+function runOverload(options: OverloadOptions): string {
+  const overload = new Overload(options);
+  overload.run();
+  const phases = Object.entries(overload.phases).map(
+    ([name, { excess, medianMs, failed, cores }]) =>
+      `${name} ${excess.toFixed(1)}x, ${cores.toFixed(2)} cores, ${medianMs.toFixed()} ms, ${failed} failed`,
+  );
+  return `  ${phases.join("; ")}`;
+}
+
 function main(): number {
   const wishes = parse();
-  if (wishes.deploys) return runDeploys(wishes);
+  if (wishes.deploys) return runScripted(wishes, drawDeploy, runDeploy);
+  if (wishes.overload) {
+    return runScripted(wishes, (seed) => drawOverload(seed, wishes.nodes), runOverload);
+  }
   if (wishes.figures) {
     for (const line of figures(wishes.nodes === undefined ? [3, 8, 40] : [wishes.nodes]))
       print(line);

@@ -217,6 +217,8 @@ export interface SimulationOptions {
   readonly paths: PathOptions;
   readonly clocks: ClockOptions;
   readonly node: NodeOptions;
+  /** The cores that all nodes share. Without it, work takes no time but that of `node.buffers`. */
+  readonly cores?: number;
   readonly workload: WorkloadOptions;
   /** They take the place of the workload. */
   readonly apps: AppOptions | null;

@@ -359,7 +359,7 @@ const clusterState: readonly PlantedBug[] = [
   {
     name: "silence has no consequence",
     file: "core/membership/failure-detector.js",
-    find: "if (nowMs >= this.#verdictMs(peer)) {",
+    find: "if (nowMs >= verdictMs(peer, patienceMs)) {",
     replace: "if (false) {",
     why: "a dead node counts as up, and is asked for what it has, for ever",
   },

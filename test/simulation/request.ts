@@ -88,7 +88,10 @@ export class Request {
   }
 
   #whenRead(run: () => void): void {
-    this.node.whenRunning(() => void (this.#isOpen && run()));
+    this.node.whenRunning(() => {
+      this.node.chargeRequest();
+      if (this.#isOpen) run();
+    });
   }
 
   #reply(reply: Reply): void {

@@ -12,6 +12,7 @@ import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { clusterIdentity, Keyring, keyBytes } from "../../src/wire/keyring.ts";
 import { limits } from "../support/limits.ts";
 import { prngFor } from "./chance.ts";
+import { cpuCosts, type Host, Process } from "./cpu.ts";
 import { FetchWatch } from "./fetch-watch.ts";
 import { GuardWatch } from "./guard-watch.ts";
 import { Inbox } from "./inbox.ts";
@@ -39,6 +40,7 @@ export interface World {
   readonly trace: Trace;
   readonly boots: Prng;
   readonly backing: SimBacking | undefined;
+  readonly host: Host | undefined;
   /** Which node's socket has this address now. */
   nodeAt(address: Address): number | undefined;
   at(atMs: number, run: () => void): void;
@@ -99,6 +101,7 @@ export class SimNode implements Outbox {
   readonly inbox: Inbox;
   readonly disk: NodeDisk | undefined;
   readonly #world: World;
+  readonly #process: Process | undefined;
   #life: Life | undefined;
   #starts = 0;
   #moves = 0;
@@ -120,8 +123,10 @@ export class SimNode implements Outbox {
     this.index = index;
     const { buffers, laggard } = world.options.node;
     const slow = laggard === index;
+    this.#process = world.host && new Process(world, world.host);
     this.inbox = new Inbox(world, (packets) => this.#turn(packets), {
-      capacity: buffers?.datagrams ?? (slow ? 256 : 4_096),
+      process: this.#process,
+      capacity: buffers?.datagrams ?? (slow || world.host ? 256 : 4_096),
       msPerDatagram: (buffers?.msPerDatagram ?? (slow ? 0.1 : 0)) * (slow ? 10 : 1),
     });
     const { disks, seed } = world.options;
@@ -200,7 +205,8 @@ export class SimNode implements Outbox {
 
   /** Reads the clock as the driver does for each input, and so finds a pause. */
   look(): Now {
-    const pausedMs = this.inbox.takePause();
+    const pausedMs = Math.max(this.inbox.takePause(), this.#process?.takeWait() ?? 0);
+    this.#life?.replica.health.lagged(pausedMs, this.now.monotonicMs);
     if (pausedMs >= limits.pauseMsMin) {
       this.#life?.gate.resumed();
       this.#life?.replica.resumed(pausedMs, this.now);
@@ -215,7 +221,17 @@ export class SimNode implements Outbox {
     if (this.paused) {
       this.#unread.add(again);
       this.#world.at(this.inbox.busyUntilMs, again);
-    } else run();
+    } else this.#onCpu(() => void (this.#life === life && run()));
+  }
+
+  /** Takes the time of a client's request from the host. */
+  chargeRequest(): void {
+    this.#process?.charge(cpuCosts.requestMs);
+  }
+
+  #onCpu(run: () => void): void {
+    if (this.#process === undefined) run();
+    else this.#process.run(run);
   }
 
   /** Ends a pause before its time. */
@@ -424,6 +440,7 @@ export class SimNode implements Outbox {
     if (life === undefined) return;
     const { nowMs } = this.#world;
     const now = this.look();
+    this.#process?.charge(cpuCosts.turnMs + cpuCosts.turnMsPerPeer * this.#world.nodes.length);
     const dueMs = areWrites ? life.replica.tickWrites(now) : undefined;
     if (dueMs === undefined) life.replica.tick(now);
     life.streams?.ticked(nowMs);
@@ -474,6 +491,7 @@ export class SimNode implements Outbox {
   #count({ bytes }: Packet): void {
     this.bytesSent += bytes.length;
     this.datagramsSent += 1;
+    this.#process?.charge(cpuCosts.sendMs);
   }
 
   #send(address: Address, packet: Packet): void {
@@ -507,7 +525,7 @@ export class SimNode implements Outbox {
     this.#timerAtMs = Number.POSITIVE_INFINITY;
     const { busyUntilMs } = this.inbox;
     if (busyUntilMs <= this.#world.nowMs) {
-      this.wake();
+      this.#onCpu(() => void (this.#life === life && this.wake()));
       return;
     }
     // A stopped or busy process sees its timers when it runs again.
@@ -518,6 +536,7 @@ export class SimNode implements Outbox {
   /** Datagrams of one turn of the event loop, then one tick. */
   #turn(packets: readonly Packet[]): void {
     if (this.#life === undefined) return;
+    this.#process?.charge(cpuCosts.receiveMs * packets.length);
     for (const packet of packets) this.#receive(this.#life, packet);
     this.wake(true);
   }

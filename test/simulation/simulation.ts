@@ -7,6 +7,7 @@ import { Apps } from "./apps.ts";
 import { BackedApps } from "./backed-apps.ts";
 import { checkBounds, checkClock, NameWatch } from "./bounds.ts";
 import { between, prngFor } from "./chance.ts";
+import { Host } from "./cpu.ts";
 import { Faults } from "./faults.ts";
 import { InReach } from "./in-reach.ts";
 import { Issued } from "./issued.ts";
@@ -79,6 +80,7 @@ export class Simulation implements World {
   readonly waits: PeerWaits;
   readonly boots: Prng;
   readonly backing: SimBacking | undefined;
+  readonly host: Host | undefined;
   readonly tally = new Tally();
   readonly statistics: Statistics = {
     events: 0,
@@ -113,6 +115,10 @@ export class Simulation implements World {
     const prng = prngFor(options.seed, "network");
     this.network = new Network(this, options.network, prng, trace);
     if (options.wide?.passes === false) this.network.passedBytes = limits.datagramBytesUsual;
+    this.host =
+      options.cores === undefined
+        ? undefined
+        : new Host(this, options.cores, prngFor(options.seed, "host"));
     for (let index = 0; index < options.nodes; index++) {
       this.nodes.push(new SimNode(this, index));
       this.#names.push(new NameWatch());
@@ -213,7 +219,8 @@ export class Simulation implements World {
     this.ledger.checkMoves(node);
     this.#backedApps?.afterTurn(node);
     const { life } = node;
-    if (life && life.replica.slowPeers.timeoutMs > limits.barrierMsMax) life.patientMs = this.nowMs;
+    const timeoutMs = life?.replica.slowPeers.timeoutMs(node.now.monotonicMs) ?? 0;
+    if (life && timeoutMs > limits.barrierMsMax) life.patientMs = this.nowMs;
     life?.pace.afterTurn(life.replica, node.now.monotonicMs);
     life?.guard?.check();
     life?.stores?.checkEvicted(this.nowMs, node.now.wallMs);
@@ -330,7 +337,14 @@ export class Simulation implements World {
         const joins = node.life.replica.phase === "joining";
         const bytes = node.bytesSent;
         const wideProbes = this.options.wide === null ? 0 : paths.probesSent;
-        const found = { rounds, refills, proofs, suspects, wideProbes };
+        const found = {
+          lists: membership.listsSent,
+          rounds,
+          refills,
+          proofs,
+          suspects,
+          wideProbes,
+        };
         return [node, { bytes, ...found, waits, ways, narrow, joins }];
       }),
     );

@@ -29,6 +29,10 @@ const idleBytesPerSecondAndSeedAway = 120;
 /** And to each peer behind a narrow path: once a minute it is seen whether that has widened. */
 const idleBytesPerSecondAndNarrow = 350;
 
+/** Each node asks a random peer for its members twice a minute, so a few may meet in one window. */
+const idleListsMax = 6;
+const listBytesPerMember = 25;
+
 /** Each number that was lost or late is asked for this often, and each ask may be answered. */
 const repairsPerLossMax = limits.nakTriesMax;
 const repairsFree = 100;
@@ -264,6 +268,7 @@ export interface Standing {
   readonly rounds: number;
   readonly refills: number;
   readonly proofs: number;
+  readonly lists: number;
   readonly suspects: number;
   /** For numbers or fragments: what repair gives up is looked for by a round. */
   readonly waits: boolean;
@@ -292,7 +297,11 @@ export function checkIdleTraffic(
     const ways = Math.max(then.ways, waysOf(node));
     const narrow = Math.max(then.narrow, narrowOf(node));
     const forNarrow = narrow * idleBytesPerSecondAndNarrow;
-    hold(bytes <= idleBytesPerSecondMax + ways * perWay + forSeeds + forNarrow, idle, fact);
+    const lists = node.life.replica.counters.membership.listsSent - then.lists;
+    hold(lists <= idleListsMax, idle, () => `${node.label} sent ${lists} lists of members`);
+    const forLists = (lists * demands.nodes.length * listBytesPerMember * 1_000) / forMs;
+    const allowed = idleBytesPerSecondMax + ways * perWay + forSeeds + forNarrow + forLists;
+    hold(bytes <= allowed, idle, fact);
     const rounds = node.life.replica.counters.reconcile.rounds - then.rounds;
     hold(rounds === 0, idle, () => `${node.label} began ${rounds} rounds`);
   }

@@ -8,6 +8,7 @@ import type { Address } from "../../src/core/outbox.ts";
 import { type BootId, type Heartbeat, type Phase, Tag } from "../../src/protocol/frames.ts";
 import { knownPath } from "./known-path.ts";
 import { RecordingOutbox } from "./recording-outbox.ts";
+import { newBudget } from "./retry-budget.ts";
 
 /** Boot ids begin with the time of the start, so a later start has a greater one. */
 export function bootAt(start: number): BootId {
@@ -51,7 +52,7 @@ export class Neighbours {
     const self = { boot: bootAt(1), name: "self" };
     const prng = new Prng(1);
     this.peers = new PeerTable(self, prng, this.outbox, this.counters);
-    const speaker = { boot: self.boot, heartbeat: () => heartbeatOf(self.name) };
+    const speaker = { ...newBudget(), boot: self.boot, heartbeat: () => heartbeatOf(self.name) };
     this.failureDetector = new FailureDetector(
       speaker,
       prng,

@@ -16,6 +16,8 @@ export interface SealedOptions {
   readonly hasDisks?: boolean;
   /** The programs of the first nodes, if they are of another release. */
   readonly bins?: readonly string[];
+  /** For more nodes than the machine can start at once. They may not all have met afterwards. */
+  readonly startsInTurn?: boolean;
   /** Where the nodes run, in multicast mode. By default all are on loopback. */
   readonly hosts?: readonly LabHost[];
 }
@@ -71,7 +73,17 @@ export class RedisSite {
     }));
     const site = new RedisSite(cluster, all, options.hosts);
     for (const [index, node] of site.nodes.entries()) node.bin = bins[index] ?? node.bin;
-    return await site.#start(() => site.#met());
+    return await (options.startsInTurn ? site.#startInTurn() : site.#start(() => site.#met()));
+  }
+
+  async #startInTurn(): Promise<this> {
+    try {
+      for (const node of this.nodes) await node.start();
+      return this;
+    } catch (error) {
+      await this.close();
+      throw error;
+    }
   }
 
   async #start(andThen = async () => {}): Promise<this> {

@@ -12,6 +12,7 @@ import {
 } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
+import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { View } from "./election.ts";
 import { LeaseTable } from "./lease-table.ts";
@@ -59,6 +60,7 @@ export class Coordinator {
   readonly #self: BootId;
   readonly #nodesMin: number;
   readonly #peers: PeerTable;
+  readonly #budget: RetryBudget;
   readonly #send: (to: BootId, frame: Claim | Consent | Grant) => void;
   readonly #counters: Counters["leases"];
   #term: Term | undefined;
@@ -66,13 +68,19 @@ export class Coordinator {
   #cautiousUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(
-    { boot, nodesMin, peers }: { boot: BootId; nodesMin: number; peers: PeerTable },
+    {
+      boot,
+      nodesMin,
+      peers,
+      budget,
+    }: { boot: BootId; nodesMin: number; peers: PeerTable; budget: RetryBudget },
     send: (to: BootId, frame: Claim | Consent | Grant) => void,
     counters: Counters,
   ) {
     this.#self = boot;
     this.#nodesMin = nodesMin;
     this.#peers = peers;
+    this.#budget = budget;
     this.#send = send;
     this.#counters = counters.leases;
   }
@@ -203,7 +211,7 @@ export class Coordinator {
 
   #claim({ number }: Term, boot: BootId, follower: Follower, nowMs: number): void {
     if (nowMs >= follower.askDueMs) {
-      follower.askDueMs = nowMs + leaseRetryMs(follower.tries++);
+      follower.askDueMs = this.#retryMs(boot, follower.tries++, nowMs);
       follower.claimedMs = Math.min(follower.claimedMs, nowMs);
       this.#send(boot, { tag: Tag.claim, term: number });
     }
@@ -226,7 +234,7 @@ export class Coordinator {
     for (const entry of table.heads()) {
       if (nowMs >= entry.grantDueMs) {
         if (entry.grants === 0) this.#counters.granted += 1;
-        entry.grantDueMs = nowMs + leaseRetryMs(entry.grants++);
+        entry.grantDueMs = this.#retryMs(entry.holder, entry.grants++, nowMs);
         const leases = due.get(entry.holder) ?? [];
         leases.push(entry);
         due.set(entry.holder, leases);
@@ -241,6 +249,12 @@ export class Coordinator {
         this.#send(holder, { tag: Tag.grant, boot: holder, term, isCautious, leases });
       }
     }
+  }
+
+  /** Returns when to repeat a frame that is sent now, after so many earlier tries. */
+  #retryMs(to: BootId, tries: number, nowMs: number): number {
+    const isRepeat = tries > 0 && to !== this.#self;
+    return Math.max(nowMs + leaseRetryMs(tries), isRepeat ? this.#budget.spend(1, nowMs) : nowMs);
   }
 
   #beCautious(nowMs: number): void {

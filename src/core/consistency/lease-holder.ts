@@ -10,6 +10,7 @@ import {
 } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
+import type { RetryBudget } from "../latency/retry-budget.ts";
 import { leaseRetryMs } from "./coordinator.ts";
 import { limits } from "./limits.ts";
 
@@ -40,6 +41,9 @@ export interface HeldLease extends WantedLease {
 export class LeaseHolder {
   dueMs = Number.POSITIVE_INFINITY;
   readonly #send: Send;
+  readonly #budget: RetryBudget;
+  /** The retry budget allows no request to be repeated before this. */
+  #budgetMs = Number.NEGATIVE_INFINITY;
   readonly #counters: Counters["leases"];
   readonly #wanted = new Map<number, HeldLease>();
   readonly #held = new Map<number, HeldLease>();
@@ -56,7 +60,8 @@ export class LeaseHolder {
   /** The members that may lack a recent write, each with until when the coordinator is told. */
   readonly #missed = new Map<BootId, number>();
 
-  constructor(send: Send, counters: Counters) {
+  constructor(send: Send, budget: RetryBudget, counters: Counters) {
+    this.#budget = budget;
     this.#send = send;
     this.#counters = counters.leases;
   }
@@ -145,19 +150,21 @@ export class LeaseHolder {
   tick(nowMs: number): void {
     if (nowMs < this.dueMs) return;
     this.dueMs = Number.POSITIVE_INFINITY;
-    const due: WantedLease[] = [];
+    const due: HeldLease[] = [];
     for (const lease of this.#wanted.values()) {
       const { waiters } = lease;
       const late = waiters.splice(0, waiters.findLastIndex((each) => nowMs >= each.giveUpMs) + 1);
       if (waiters.length === 0) this.#drop(lease);
       else if (nowMs >= lease.askDueMs) {
-        lease.askDueMs = nowMs + leaseRetryMs(lease.tries++);
+        lease.askDueMs = Math.max(nowMs + leaseRetryMs(lease.tries++), this.#budgetMs);
         due.push(lease);
       }
       this.dueMs = Math.min(this.dueMs, lease.askDueMs);
       this.#counters.timedOut += late.length;
       for (const { done } of late) done();
     }
+    const repeats = due.filter(({ tries }) => tries > 1).length / protocolLimits.leasesPerFrameMax;
+    if (repeats > 0) this.#budgetMs = this.#budget.spend(Math.ceil(repeats), nowMs);
     while (due.length + this.#released.length > 0) this.#sendSome(due, nowMs);
   }
 

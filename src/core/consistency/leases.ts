@@ -10,6 +10,7 @@ import {
 } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
+import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { SlowPeers } from "../latency/slow-peers.ts";
 import type { Discovery } from "../membership/discovery.ts";
 import type { Evidence } from "../membership/evidence.ts";
@@ -38,6 +39,7 @@ interface LeaseParts {
   readonly nodesMin: number;
   readonly peers: PeerTable;
   readonly slowPeers: SlowPeers;
+  readonly budget: RetryBudget;
   readonly store: Store;
   readonly puller: Puller;
   readonly evidence: Evidence;
@@ -79,7 +81,7 @@ export class Leases {
     this.#outbox = outbox;
     this.#counters = counters;
     const send = this.#send.bind(this);
-    this.#holder = new LeaseHolder(send, counters);
+    this.#holder = new LeaseHolder(send, parts.budget, counters);
     this.#coordinator = new Coordinator(parts, send, counters);
     this.#cautiousReads = new ReadRepair(parts, parts.freshness, counters);
   }

@@ -13,6 +13,8 @@ export const limits = {
   losslessConfirmationsMin: 1_000,
   /** How many datagrams a slow node repeats at once for a peer that has long not confirmed them. */
   probedFramesMax: 8,
+  /** How often a peer is warned before it is left out, whatever the retry budget says. */
+  warningsMin: 4,
   /** How often a peer is told that it is left out. */
   leftOutRemindMs: 100,
   /** For how long after a grant further commands may use its lease. */

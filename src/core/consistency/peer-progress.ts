@@ -12,6 +12,9 @@ export class PeerProgress {
   /** When it was last asked by unicast, and how often since it has last answered. */
   askedMs = Number.NEGATIVE_INFINITY;
   tries = 0;
+  /** The retry budget allows it to be asked again from this time on. */
+  budgetMs = Number.NEGATIVE_INFINITY;
+  #warnings = 0;
   timedOutMs = Number.NEGATIVE_INFINITY;
   /** When the peer last asked while it was left out. A peer that asks needs no reminders. */
   inquiredMs = Number.NEGATIVE_INFINITY;
@@ -22,6 +25,24 @@ export class PeerProgress {
   /** The latest run of numbers of which it holds every write. */
   #heldFrom = 1;
   #heldTo = 0;
+
+  warn(): void {
+    if (this.state !== "warned") this.#warnings = 0;
+    this.state = "warned";
+  }
+
+  asked(nowMs: number): void {
+    this.askedMs = nowMs;
+    this.tries += 1;
+    this.#warnings += 1;
+  }
+
+  /** When to ask next. The first warnings do not wait for the budget: they keep reads from being stale. */
+  askDueMs(sinceMs: number): number {
+    const isUrgent = this.state === "warned" && this.#warnings < limits.warningsMin;
+    const dueMs = Math.max(sinceMs, this.askedMs) + this.retryMs;
+    return isUrgent ? dueMs : Math.max(dueMs, this.budgetMs);
+  }
 
   claimed(first: number, last: number): void {
     if (last < this.#heldTo) return;

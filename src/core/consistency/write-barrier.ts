@@ -5,10 +5,11 @@ import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
 import type { Ack } from "../commands/commands.ts";
 import type { Counters } from "../counters.ts";
+import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { SlowPeers } from "../latency/slow-peers.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
-import type { Outbox } from "../outbox.ts";
+import type { GroupOutbox } from "../outbox.ts";
 import { limits as readsLimits } from "../reads/limits.ts";
 import { confirmOf, type OutgoingStream } from "../stream/outgoing-stream.ts";
 import { limits } from "./limits.ts";
@@ -66,9 +67,10 @@ interface Barrier {
 export class WriteBarrier {
   readonly #peers: PeerTable;
   readonly #slowPeers: SlowPeers;
+  readonly #budget: RetryBudget;
   readonly #stream: OutgoingStream;
   readonly #clock: HybridClock;
-  readonly #outbox: Outbox;
+  readonly #outbox: GroupOutbox;
   readonly #counters: Counters;
   #thisTurn: Barrier | undefined;
   #unsent: Barrier[] = [];
@@ -87,12 +89,19 @@ export class WriteBarrier {
   #dueMs = Number.POSITIVE_INFINITY;
 
   constructor(
-    parts: { peers: PeerTable; slowPeers: SlowPeers; stream: OutgoingStream; clock: HybridClock },
-    outbox: Outbox,
+    parts: {
+      peers: PeerTable;
+      slowPeers: SlowPeers;
+      budget: RetryBudget;
+      stream: OutgoingStream;
+      clock: HybridClock;
+    },
+    outbox: GroupOutbox,
     counters: Counters,
   ) {
     this.#peers = parts.peers;
     this.#slowPeers = parts.slowPeers;
+    this.#budget = parts.budget;
     this.#stream = parts.stream;
     this.#clock = parts.clock;
     this.#outbox = outbox;
@@ -166,7 +175,7 @@ export class WriteBarrier {
     this.#advance(peer, last, nowMs);
     this.holds(peer, first, last);
     if (nonce === 0) return;
-    const isPrompt = echoMs > 0 && nowMs < echoMs + warnAfterMs(this.#slowPeers.timeoutMs);
+    const isPrompt = echoMs > 0 && nowMs < echoMs + warnAfterMs(this.#slowPeers.timeoutMs(nowMs));
     if (progress.state === "left_out" && isPrompt && !peer.isSlow) progress.state = "awaited";
     progress.inquiredMs = progress.state === "left_out" ? nowMs : Number.NEGATIVE_INFINITY;
     this.#outbox.unicast(peer.address, [this.#commitFor(peer, nonce, nowMs)]);
@@ -263,7 +272,7 @@ export class WriteBarrier {
 
   #beginWait(barrier: Barrier, nowMs: number): void {
     barrier.sentMs = nowMs;
-    barrier.timeoutMs = this.#slowPeers.timeoutMs;
+    barrier.timeoutMs = this.#slowPeers.timeoutMs(nowMs);
     for (const peer of this.#peers.all()) {
       noteHolder(barrier, peer);
       const isOwed = peer.state === "up" && peer.progress.confirmed < barrier.last;
@@ -287,8 +296,8 @@ export class WriteBarrier {
     if (newest === undefined) return;
     if (nowMs >= this.#askDueMs) {
       this.#tries += 1;
-      this.#askDueMs =
-        nowMs + backOffMs(limits.confirmRetryMs, this.#tries, limits.confirmRetryMsMax);
+      const pauseMs = backOffMs(limits.confirmRetryMs, this.#tries, limits.confirmRetryMsMax);
+      this.#askDueMs = Math.max(nowMs + pauseMs, this.#budget.spend(this.#outbox.fanOut, nowMs));
       this.#outbox.multicast([confirmOf(newest.first, newest.last)]);
     }
     this.#dueMs = this.#counting.reduce(
@@ -318,7 +327,7 @@ export class WriteBarrier {
     const { progress } = peer;
     if (progress.state === "awaited") progress.dismissedMs = Number.POSITIVE_INFINITY;
     if (peer.isSlow && nowMs < progress.dismissedMs) {
-      progress.state = "warned";
+      progress.warn();
       progress.dismissedMs = nowMs;
       progress.askedMs = Number.NEGATIVE_INFINITY;
     }
@@ -344,34 +353,41 @@ export class WriteBarrier {
     }
     const warnMs = sinceMs + warnAfterMs(owed.timeoutMs);
     const askDueMs = () => {
-      const retryMs = Math.max(owed.sentMs, progress.askedMs) + progress.retryMs;
+      const retryMs = progress.askDueMs(owed.sentMs);
       return progress.state === "warned" ? retryMs : Math.min(retryMs, warnMs);
     };
     if (nowMs >= askDueMs()) {
-      if (nowMs >= warnMs) progress.state = "warned";
+      if (nowMs >= warnMs) progress.warn();
+      const mayProbe = nowMs >= progress.budgetMs;
       this.#ask(peer, nowMs);
-      // On a very lossy path the peer's own requests for repairs would give up first.
-      const isStuck = nowMs >= owed.sentMs + protocolLimits.barrierMsMax;
-      const count = isStuck ? Math.min(owed.last - progress.confirmed, limits.probedFramesMax) : 1;
-      this.#stream.probe(peer, owed, count, nowMs);
-      this.#slowPeers.check(peer, nowMs);
+      if (mayProbe) this.#probe(peer, owed, nowMs);
     }
     this.#dueMs = Math.min(this.#dueMs, askDueMs(), timeoutMs > nowMs ? timeoutMs : askDueMs());
+  }
+
+  #probe(peer: Peer, owed: Barrier, nowMs: number): void {
+    const { progress } = peer;
+    // On a very lossy path the peer's own requests for repairs would give up first.
+    const isStuck = nowMs >= owed.sentMs + protocolLimits.barrierMsMax;
+    const count = isStuck ? Math.min(owed.last - progress.confirmed, limits.probedFramesMax) : 1;
+    this.#stream.probe(peer, owed, count, nowMs);
+    progress.budgetMs = this.#budget.spend(count + 1, nowMs);
+    this.#slowPeers.check(peer, nowMs);
   }
 
   #remind(peer: Peer, nowMs: number): void {
     const { progress } = peer;
     const dueMs = () =>
-      Math.max(progress.askedMs + progress.retryMs, progress.inquiredMs + readsLimits.slowForMs);
+      Math.max(progress.askDueMs(progress.askedMs), progress.inquiredMs + readsLimits.slowForMs);
     if (nowMs >= dueMs()) this.#ask(peer, nowMs);
     this.#dueMs = Math.min(this.#dueMs, dueMs());
   }
 
   #ask(peer: Peer, nowMs: number): void {
     const { progress } = peer;
-    progress.askedMs = nowMs;
-    progress.tries += 1;
+    progress.asked(nowMs);
     if (progress.state === "awaited") return;
+    progress.budgetMs = this.#budget.spend(1, nowMs);
     this.#outbox.unicast(peer.address, [this.#commitFor(peer, 0, nowMs)]);
   }
 

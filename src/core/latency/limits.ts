@@ -1,10 +1,28 @@
 export const limits = {
+  /** The retry budget: its fixed rate, what each datagram with writes adds, and its size. */
+  retriesPerSecond: 50,
+  retriesPerDatagram: 0.5,
+  retryBurst: 150,
+  /** No retry waits longer for the budget. */
+  retryWaitMsMax: 1_000,
+  /** A node that is late itself gets this many times fewer retries. */
+  lateSlowdown: 4,
+  /** The lag of a timer counts as lost time from the first value on, and up to the second. */
+  lagMsMin: 10,
+  lagMsMax: 200,
+  /** A node is late with so much lost time, which it has when it loses a sixth of its time. */
+  lostMsMax: 500,
+  lostHalfLifeMs: 2_000,
+
   /**
-   * How often a peer under watch gets an echo request, and one that has long been silent. The first
-   * does not divide the 100 ms of a CPU limit, or requests could always miss the throttled part.
+   * How often a peer under watch gets an echo request, and a slow or long silent one. Neither is near
+   * a multiple of the 100 ms of a CPU limit, or requests could always miss the throttled part.
    */
-  echoEveryMs: 43,
-  echoEveryMsMax: 250,
+  echoEveryMs: 137,
+  echoEveryMsMax: 263,
+  /** When an unanswered request is repeated, and how many in a row make a stall. */
+  echoRetryMs: 43,
+  stallEchoesMin: 4,
   /** How many peers under watch are asked in one round, and for how long after a late reply. */
   watchedMax: 4,
   watchMs: 2_000,
@@ -22,15 +40,13 @@ export const limits = {
   slowPenaltyMs: 300,
   referenceFactor: 2,
   steadyMs: 2_000,
-  /** A peer is also slow with the lower penalty, if it stalls twice within this time or is reported. */
+  /** A peer is also slow with the lower penalty, if it is slow already, stalls twice within this time or is reported. */
   stallPenaltyMs: 100,
   stallMemoryMs: 30_000,
   /** How long a peer stays slow after its last late reply. Each relapse doubles it. */
   holdMs: 10_000,
   holdMsMax: 80_000,
   relapseMs: 60_000,
-  /** The pauses between the repeats of a report, and how often an empty one is sent. */
-  reportRetryMs: 10,
-  reportRetryMsMax: 500,
-  emptyReports: 4,
+  /** So many boots in each list of a report fit the smallest datagram beside a heartbeat. */
+  reportedWithHeartbeatMax: 12,
 } as const;

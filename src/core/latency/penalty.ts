@@ -52,7 +52,7 @@ export class Penalty {
     const stallsAgain =
       this.#stallMs === this.lateMs && this.#stallMs >= this.#firstStallMs + limits.steadyMs;
     const isEvident = stallsAgain || (isConfirmable && nowMs < this.lateMs + limits.steadyMs);
-    const least = isEvident ? limits.stallPenaltyMs : limits.slowPenaltyMs;
+    const least = isEvident || this.isSlow(nowMs) ? limits.stallPenaltyMs : limits.slowPenaltyMs;
     if (excess < least || !(isSteady || isEvident)) return;
     if (!this.isSlow(nowMs)) {
       const isRelapse = nowMs < this.#slowUntilMs + limits.relapseMs;

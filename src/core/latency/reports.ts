@@ -1,40 +1,36 @@
-import { backOffMs } from "../../base/back-off.ts";
 import { Feature } from "../../protocol/features.ts";
 import { type BootId, type Report, Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
-import type { Outbox } from "../outbox.ts";
 import { limits } from "./limits.ts";
 
 export type Trouble = "slow" | "cutOff";
 
 /**
- * Reports to peers which members this node finds slow or cut off, and collects their reports. A
- * node cannot measure its own pauses or packet loss well, and a single complaint may be the
+ * Holds this node's report of the members that it finds slow or cut off, and collects those of its
+ * peers. A node cannot measure its own packet loss well, and a single complaint may be the
  * reporter's own fault. So the majority's view is used in elections, and tells a node that it is
- * the slow one.
+ * the slow one. Reports travel with the heartbeats.
  */
 export class Reports {
   readonly #self: BootId;
   readonly #peers: PeerTable;
-  readonly #outbox: Outbox;
   #own: Report = { tag: Tag.report, slow: [], cutOff: [] };
   #agreed: Record<Trouble, readonly BootId[]> = { slow: [], cutOff: [] };
-  /** The own report and its receivers as text, to notice a change. */
-  #told = "";
-  #repeats: number = limits.emptyReports;
-  #sendMs = Number.POSITIVE_INFINITY;
+  /** Until when peers may still count an earlier report of this node. */
+  #toldUntilMs = Number.NEGATIVE_INFINITY;
   readonly #heard = new Map<Peer, Report & { readonly counter: number; readonly endMs: number }>();
 
-  constructor(self: BootId, peers: PeerTable, outbox: Outbox) {
+  constructor(self: BootId, peers: PeerTable) {
     this.#self = self;
     this.#peers = peers;
-    this.#outbox = outbox;
   }
 
   get dueMs(): number {
-    return Math.min(this.#sendMs, ...[...this.#heard.values()].map(({ endMs }) => endMs));
+    let dueMs = Number.POSITIVE_INFINITY;
+    for (const { endMs } of this.#heard.values()) dueMs = Math.min(dueMs, endMs);
+    return dueMs;
   }
 
   get own(): Report {
@@ -45,9 +41,15 @@ export class Reports {
     return this.#heard.get(peer)?.[trouble].includes(boot) ?? false;
   }
 
-  /** The peers that report this trouble with a node. */
-  reporters(trouble: Trouble, boot: BootId): Peer[] {
-    return [...this.#peers.up()].filter((peer) => this.says(peer, trouble, boot));
+  /** The peers that are up and report this trouble, by the node that they name. */
+  reporters(trouble: Trouble): Map<BootId, Peer[]> {
+    const reporters = new Map<BootId, Peer[]>();
+    for (const [peer, report] of this.#heard) {
+      for (const boot of peer.state === "up" ? new Set(report[trouble]) : []) {
+        if (!reporters.get(boot)?.push(peer)) reporters.set(boot, [peer]);
+      }
+    }
+    return reporters;
   }
 
   /** Whether most members other than the node report this trouble with it. */
@@ -55,41 +57,50 @@ export class Reports {
     return this.#agreed[trouble].includes(boot);
   }
 
-  receive(peer: Peer, report: Report, nowMs: number): void {
-    const counter = peer.replay.taken;
-    if (counter < (this.#heard.get(peer)?.counter ?? 0)) return;
+  /** Returns whether the report says something new. */
+  receive(peer: Peer, report: Report, nowMs: number): boolean {
+    const [counter, before] = [peer.replay.taken, this.#heard.get(peer)];
+    if (counter < (before?.counter ?? 0)) return false;
     this.#heard.set(peer, { ...report, counter, endMs: nowMs + protocolLimits.reportMs });
+    return before === undefined || !isSame(before, report);
   }
 
-  /** Sends this node's findings at once if they have changed, and then at growing pauses. */
-  tick(slow: readonly Peer[], cutOff: readonly Peer[], nowMs: number): void {
+  /** Takes this node's findings. Returns whether they have changed. */
+  tick(slow: readonly Peer[], cutOff: readonly Peer[], nowMs: number): boolean {
     for (const [peer, { endMs }] of this.#heard) if (nowMs >= endMs) this.#heard.delete(peer);
-    const receivers = [...this.#peers.up()].filter((peer) => peer.supports(Feature.latency));
+    const before = this.#own;
     this.#own = { tag: Tag.report, slow: bootsOf(slow), cutOff: bootsOf(cutOff) };
     this.#agreed = { slow: this.#count("slow"), cutOff: this.#count("cutOff") };
-    const isEmpty = slow.length + cutOff.length === 0;
-    const told = isEmpty ? "" : JSON.stringify([this.#own, receivers.map(({ boot }) => boot)]);
-    if (told !== this.#told) [this.#told, this.#repeats, this.#sendMs] = [told, 0, nowMs];
-    if (nowMs < this.#sendMs) return;
-    for (const { address } of receivers) this.#outbox.unicast(address, [this.#own]);
-    const pauseMs = backOffMs(limits.reportRetryMs, this.#repeats++, limits.reportRetryMsMax);
-    const isOver = isEmpty && this.#repeats >= limits.emptyReports;
-    this.#sendMs = isOver ? Number.POSITIVE_INFINITY : nowMs + pauseMs;
+    return !isSame(before, this.#own);
+  }
+
+  /** Returns what goes with a heartbeat. A healthy cluster sends no reports. */
+  take(nowMs: number): Report[] {
+    const { slow, cutOff } = this.#own;
+    if (slow.length + cutOff.length > 0) this.#toldUntilMs = nowMs + protocolLimits.reportMs;
+    if (nowMs >= this.#toldUntilMs) return [];
+    const isUnknown = (peer: Peer) =>
+      peer.features !== undefined && !peer.supports(Feature.latency);
+    return [...this.#peers.up()].some(isUnknown) ? [] : [this.#own];
   }
 
   /** Returns the boots that most others report. A joining node has had no time to find out. */
   #count(trouble: Trouble): BootId[] {
-    const named = [this.#own, ...this.#heard.values()].flatMap((report) => report[trouble]);
-    const ready = [...this.#peers.up()].filter(({ phase }) => phase === "ready");
-    return [...new Set(named)].filter((boot) => {
+    const reporters = this.reporters(trouble);
+    const ready = new Set<BootId>();
+    for (const { phase, boot } of this.#peers.up()) if (phase === "ready") ready.add(boot);
+    return [...new Set([...this.#own[trouble], ...reporters.keys()])].filter((boot) => {
       const own = Number(this.#own[trouble].includes(boot));
-      const voters =
-        ready.filter((peer) => peer.boot !== boot).length + Number(boot !== this.#self);
-      return 2 * (own + this.reporters(trouble, boot).length) > voters;
+      const voters = ready.size - Number(ready.has(boot)) + Number(boot !== this.#self);
+      return 2 * (own + (reporters.get(boot)?.length ?? 0)) > voters;
     });
   }
 }
 
 function bootsOf(peers: readonly Peer[]): BootId[] {
-  return peers.slice(0, protocolLimits.reportedMax).map(({ boot }) => boot);
+  return peers.slice(0, limits.reportedWithHeartbeatMax).map(({ boot }) => boot);
+}
+
+function isSame(one: Report, other: Report): boolean {
+  return `${one.slow} ${one.cutOff}` === `${other.slow} ${other.cutOff}`;
 }

@@ -14,6 +14,9 @@ export class RoundTrips {
   /** When there was last a sign of trouble, and when it was last asked. */
   doubtedMs = Number.NEGATIVE_INFINITY;
   askedMs = Number.NEGATIVE_INFINITY;
+  /** The retry budget allows no request before this. */
+  budgetMs = Number.NEGATIVE_INFINITY;
+  #unanswered = 0;
   #waitsSinceMs = Number.POSITIVE_INFINITY;
   /** The part of the present wait that was reported as a stall. */
   #stalledMs = 0;
@@ -40,22 +43,27 @@ export class RoundTrips {
     return this.#stalledMs > 0;
   }
 
-  /** When the next request may be sent. A silent or distant peer gets fewer. */
-  get nextMs(): number {
-    const pauseMs = Math.max((this.askedMs - this.#waitsSinceMs) / 8, this.leastMs);
-    return this.askedMs + Math.max(Math.min(pauseMs, limits.echoEveryMsMax), limits.echoEveryMs);
+  /** When the next request may be sent. A silent, distant or slow peer gets fewer. */
+  nextMs(isSlow: boolean): number {
+    const usualMs = isSlow ? limits.echoEveryMsMax : limits.echoEveryMs;
+    const leastMs = this.isWaiting ? limits.echoRetryMs : usualMs;
+    const pauseMs = Math.max((this.askedMs - this.#waitsSinceMs) / 4, this.leastMs, leastMs);
+    return Math.max(this.askedMs + Math.min(pauseMs, limits.echoEveryMsMax), this.budgetMs);
   }
 
   asked(nowMs: number): void {
     this.askedMs = nowMs;
+    this.#unanswered += 1;
     this.#waitsSinceMs = Math.min(this.#waitsSinceMs, nowMs);
   }
 
   /** Returns how much of a late wait this reply ends that was not reported yet, or 0. */
   replied(sentMs: number, lateMs: number, nowMs: number): number {
     if (sentMs < Math.floor(this.#waitsSinceMs) || sentMs > nowMs) return 0;
-    const waitMs = nowMs - this.#waitsSinceMs;
-    const restMs = waitMs < lateMs ? 0 : waitMs - this.#stalledMs;
+    // The time in which a repeat has waited for the budget is not the peer's fault.
+    const lostMs = (this.#unanswered - 1) * limits.echoRetryMs;
+    const waitMs = Math.min(nowMs - this.#waitsSinceMs, nowMs - sentMs + lostMs);
+    const restMs = waitMs < lateMs ? 0 : Math.max(0, waitMs - this.#stalledMs);
     this.#sample(nowMs - sentMs);
     this.#endWait();
     return restMs;
@@ -65,6 +73,7 @@ export class RoundTrips {
   takeStall(lateMs: number, nowMs: number): number {
     const waitMs = nowMs - this.#waitsSinceMs;
     if (this.isStalled || waitMs < Math.max(lateMs, protocolLimits.barrierMsMax)) return 0;
+    if (this.#unanswered < limits.stallEchoesMin) return 0;
     this.#stalledMs = waitMs;
     return waitMs;
   }
@@ -101,5 +110,6 @@ export class RoundTrips {
   #endWait(): void {
     this.#waitsSinceMs = Number.POSITIVE_INFINITY;
     this.#stalledMs = 0;
+    this.#unanswered = 0;
   }
 }

@@ -6,13 +6,19 @@ import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
 import { limits } from "./limits.ts";
+import type { LocalHealth } from "./local-health.ts";
 import { Penalty } from "./penalty.ts";
 import { Reports } from "./reports.ts";
+import type { RetryBudget } from "./retry-budget.ts";
 
 interface Parts {
   readonly boot: BootId;
   readonly nodesMin: number;
   readonly peers: PeerTable;
+  readonly budget: RetryBudget;
+  readonly health: LocalHealth;
+  /** This node's report has changed, and should not wait for the next heartbeat. */
+  reportChanged(nowMs: number): void;
 }
 
 /**
@@ -24,33 +30,42 @@ interface Parts {
  * often, as a control: if it is late too, the fault is local or cluster-wide, and no peer is left
  * out.
  *
- * A node that is itself slow waits longer for its peers, as in Lifeguard (Dadgar et al. 2018). If
- * it left them out, they would have to ask it before each read.
+ * A node that is itself slow or late waits longer for its peers, as in Lifeguard (Dadgar et al. 2018).
+ * If it left them out, they would have to ask it before each read.
  */
 export class SlowPeers {
   readonly reports: Reports;
   dueMs = Number.POSITIVE_INFINITY;
-  /** How long writes wait for a peer that does not confirm. */
-  timeoutMs: number = protocolLimits.barrierMsMax;
   readonly #parts: Parts;
   readonly #outbox: Outbox;
   readonly #counters: Counters["consistency"];
   #control: Peer | undefined;
+  /** Whether all watched peers are slow already, so that the control gets as few requests as they. */
+  #areAllSlow = false;
   /** The late replies of whichever peer was the control. */
   readonly #background = new Penalty();
   #lateMs: number = limits.lateMsMin;
   /** No peer can be silent for long before this time, at which the failure detector wakes. */
   #silenceMs = 0;
+  #tickedMs = 0;
 
   constructor(parts: Parts, outbox: Outbox, counters: Counters) {
     this.#parts = parts;
     this.#outbox = outbox;
     this.#counters = counters.consistency;
-    this.reports = new Reports(parts.boot, parts.peers, outbox);
+    this.reports = new Reports(parts.boot, parts.peers);
+  }
+
+  /** How long writes wait for a peer that does not confirm. */
+  timeoutMs(nowMs: number): number {
+    const { barrierMsMax, slowBarrierMsMax } = protocolLimits;
+    if (this.#isSlowItself() || this.#parts.health.isLate(nowMs)) return slowBarrierMsMax;
+    return Math.min(Math.max(barrierMsMax, this.#lateMs), slowBarrierMsMax);
   }
 
   /** There is a sign that the peer is slow, or does not hear this node. */
   check(peer: Peer, nowMs: number): void {
+    if (this.#parts.health.isLate(nowMs)) return;
     peer.roundTrips.doubtedMs = nowMs;
     this.#request(peer, nowMs);
   }
@@ -62,8 +77,7 @@ export class SlowPeers {
 
   receive(peer: Peer, frame: Echo | Report, nowMs: number): void {
     if (frame.tag === Tag.report) {
-      this.reports.receive(peer, frame, nowMs);
-      this.dueMs = nowMs;
+      if (this.reports.receive(peer, frame, nowMs)) this.dueMs = nowMs;
       for (const boot of [...frame.slow, ...frame.cutOff]) {
         const named = this.#parts.peers.get(boot);
         if (named !== undefined) this.check(named, nowMs);
@@ -91,27 +105,26 @@ export class SlowPeers {
     const measured = all.filter(isMeasured);
     const typicalMs = lowerMedian(measured.map(({ roundTrips }) => roundTrips.leastMs));
     this.#lateMs = Math.max(limits.lateMsMin, limits.lateFactor * typicalMs);
+    const passedMs = Math.min(nowMs - this.#tickedMs, limits.echoEveryMsMax);
+    this.#tickedMs = nowMs;
     for (const peer of measured) {
       this.#penalize(peer, peer.roundTrips.takeStall(this.#lateMs, nowMs), true, nowMs);
       // Heavy loss looks like a cut for a while, and must not be forgotten when a reply gets through.
-      if (peer.isCutOff) this.#penalize(peer, limits.echoEveryMs, false, nowMs);
+      if (peer.isCutOff) this.#penalize(peer, passedMs, false, nowMs);
     }
     this.#judge(measured, nowMs);
-    const slow = this.#isSlowItself() ? [] : this.#chooseSlow(all, nowMs);
+    const slow = new Set(this.#isSlowItself() ? [] : this.#chooseSlow(all, nowMs));
     for (const peer of all) {
-      if (slow.includes(peer) && !peer.isSlow) this.#counters.peersSlow += 1;
-      peer.isSlow = slow.includes(peer);
+      if (slow.has(peer) && !peer.isSlow) this.#counters.peersSlow += 1;
+      peer.isSlow = slow.has(peer);
       peer.isCutOff = isCutOff(peer, nowMs);
     }
     const cutOff = all.filter((peer) => peer.isCutOff);
-    this.reports.tick(slow, cutOff, nowMs);
-    const { barrierMsMax, slowBarrierMsMax } = protocolLimits;
-    const usualMs = Math.min(Math.max(barrierMsMax, this.#lateMs), slowBarrierMsMax);
-    this.timeoutMs = this.#isSlowItself() ? slowBarrierMsMax : usualMs;
-    const isBusy = this.#ask(measured, nowMs) || slow.length > 0;
-    const roundMs = isBusy ? nowMs + limits.echoEveryMs : Number.POSITIVE_INFINITY;
-    this.dueMs = Math.min(roundMs, this.reports.dueMs);
-    const heardMs = Math.min(nowMs, ...measured.map(({ lastHeardMs }) => lastHeardMs));
+    if (this.reports.tick([...slow], cutOff, nowMs)) this.#parts.reportChanged(nowMs);
+    const holdMs = slow.size > 0 ? nowMs + limits.echoEveryMsMax : Number.POSITIVE_INFINITY;
+    this.dueMs = Math.min(this.#ask(measured, nowMs), holdMs, this.reports.dueMs);
+    const heard = measured.flatMap((peer) => (isSilent(peer, nowMs) ? [] : peer.lastHeardMs));
+    const heardMs = Math.min(nowMs, ...heard);
     this.#silenceMs = heardMs + protocolLimits.pingAfterMs;
   }
 
@@ -120,13 +133,18 @@ export class SlowPeers {
   }
 
   #request(peer: Peer, nowMs: number): void {
-    if (!isMeasured(peer) || nowMs < peer.roundTrips.nextMs) return;
+    if (!isMeasured(peer) || nowMs < this.#nextMs(peer)) return;
     peer.roundTrips.asked(nowMs);
+    peer.roundTrips.budgetMs = this.#parts.budget.spendSpare(1, nowMs);
     this.#counters.echoes += 1;
     const request = { tag: Tag.echoRequest, sentMs: Math.floor(nowMs) };
     // A lossy node that missed a few reports in a row would claim to be the coordinator again.
     this.#outbox.unicast(peer.address, peer.isSlow ? [request, this.reports.own] : [request]);
-    this.dueMs = Math.min(this.dueMs, nowMs + limits.echoEveryMs);
+    this.dueMs = Math.min(this.dueMs, this.#nextMs(peer));
+  }
+
+  #nextMs(peer: Peer): number {
+    return peer.roundTrips.nextMs(peer === this.#control ? this.#areAllSlow : peer.isSlow);
   }
 
   #penalize(peer: Peer, ms: number, isStall: boolean, nowMs: number): void {
@@ -134,16 +152,20 @@ export class SlowPeers {
     if (ms === 0 || (!isStall && peer.phase === "joining")) return;
     peer.penalty.add(ms, isStall, nowMs);
     if (peer === this.#control) this.#background.add(ms, isStall, nowMs);
-    this.dueMs = Math.min(this.dueMs, nowMs + limits.echoEveryMs);
+    this.dueMs = Math.min(this.dueMs, nowMs + limits.echoRetryMs);
   }
 
   #judge(peers: readonly Peer[], nowMs: number): void {
     if (peers.length < 2) return;
-    for (const peer of peers) {
-      const others = peers.flatMap((other) => (other === peer ? [] : other.penalty.at(nowMs)));
-      const reference = Math.max(this.#background.at(nowMs), lowerMedian(others));
-      const isReported = this.reports.reporters("slow", peer.boot).some(({ isSlow }) => !isSlow);
-      peer.penalty.judge(reference, isReported, nowMs);
+    const scores = peers.map(({ penalty }) => penalty.at(nowMs));
+    const sorted = scores.toSorted((one, other) => one - other);
+    // The lower median of the others is one of two values, depending on which side a peer is on.
+    const [low = 0, high = 0] = sorted.slice((peers.length - 2) >> 1);
+    const reporters = this.reports.reporters("slow");
+    for (const [index, { penalty, boot }] of peers.entries()) {
+      const ofOthers = (scores[index] ?? 0) <= low ? high : low;
+      const isReported = reporters.get(boot)?.some(({ isSlow }) => !isSlow) ?? false;
+      penalty.judge(Math.max(this.#background.at(nowMs), ofOthers), isReported, nowMs);
     }
   }
 
@@ -156,7 +178,7 @@ export class SlowPeers {
     const slow = all.filter((peer) => isMember(peer) && peer.penalty.isSlow(nowMs));
     const isSound = (peer: Peer) =>
       peer.state === "up" && peer.phase === "ready" && !peer.roundTrips.isStalled;
-    const sound = 1 + all.filter((peer) => isSound(peer) && !slow.includes(peer)).length;
+    const sound = 1 + all.filter((peer) => isSound(peer) && !peer.penalty.isSlow(nowMs)).length;
     const nodes = sound + slow.length;
     const most = Math.min(Math.ceil(nodes / 2) - 1, nodes - this.#parts.nodesMin);
     // Peers that are already slow come first, so that two do not alternate.
@@ -164,22 +186,35 @@ export class SlowPeers {
     return slow.slice(0, Math.max(0, most));
   }
 
-  /** Sends the requests of one round. Returns whether another round is needed. */
-  #ask(peers: readonly Peer[], nowMs: number): boolean {
-    const ranked = peers.toSorted((one, other) => other.penalty.at(nowMs) - one.penalty.at(nowMs));
+  /** Sends the requests that are due. Returns when the next one is. */
+  #ask(peers: readonly Peer[], nowMs: number): number {
+    const ranked = peers
+      .map((peer) => ({ peer, score: peer.penalty.at(nowMs) }))
+      .sort((one, other) => other.score - one.score)
+      .map(({ peer }) => peer);
     const watched = ranked.filter((peer) => isWatched(peer, nowMs)).slice(0, limits.watchedMax);
     const best = ranked.slice(1).findLast(({ roundTrips }) => !roundTrips.isStalled);
     this.#control = watched.length > 0 ? best : undefined;
-    const asked = peers.filter(
-      (peer) =>
-        peer === this.#control ||
-        watched.includes(peer) ||
-        peer.roundTrips.isWaiting ||
-        nowMs >= peer.lastHeardMs + protocolLimits.pingAfterMs,
-    );
-    for (const peer of asked) this.#request(peer, nowMs);
-    return asked.length > 0;
+    this.#areAllSlow = watched.every(({ isSlow }) => isSlow);
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const peer of peers) {
+      const isOwed = peer.roundTrips.isWaiting || isSilent(peer, nowMs);
+      if (!isOwed && peer !== this.#control && !watched.includes(peer)) continue;
+      this.#request(peer, nowMs);
+      nextMs = Math.min(nextMs, this.#nextMs(peer), cutOffMs(peer, nowMs));
+    }
+    return nextMs;
   }
+}
+
+function isSilent({ lastHeardMs }: Peer, nowMs: number): boolean {
+  return nowMs >= lastHeardMs + protocolLimits.pingAfterMs;
+}
+
+/** When a peer that does not reply may begin to count as cut off, or Infinity if that is past. */
+function cutOffMs({ roundTrips }: Peer, nowMs: number): number {
+  const atMs = roundTrips.waitsSinceMs + protocolLimits.leaseMs;
+  return atMs > nowMs ? atMs : Number.POSITIVE_INFINITY;
 }
 
 function isMeasured(peer: Peer): boolean {

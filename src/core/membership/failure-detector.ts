@@ -9,6 +9,8 @@ import {
 } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
+import type { LocalHealth } from "../latency/local-health.ts";
+import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { Outbox } from "../outbox.ts";
 import { limits } from "./limits.ts";
 import type { Peer } from "./peer.ts";
@@ -24,7 +26,7 @@ import type { PeerTable } from "./peer-table.ts";
  *
  * The detector also allows for the fault being local. A suspended process has heard nobody. A node
  * that hears none of several peers is more likely cut off than the only survivor (the local health
- * of Lifeguard, Dadgar et al. 2018), so it waits longer for them.
+ * of Lifeguard, Dadgar et al. 2018), so it waits longer for them, and so does a node that is late.
  */
 export class FailureDetector {
   readonly #self: BootId;
@@ -32,6 +34,8 @@ export class FailureDetector {
   readonly #peers: PeerTable;
   readonly #outbox: Outbox;
   readonly #counters: Counters;
+  readonly #budget: RetryBudget;
+  readonly #health: LocalHealth;
   readonly #heartbeat: () => Heartbeat;
   #refutedMs = Number.NEGATIVE_INFINITY;
   /** Since when this node has heard nobody; Infinity: it hears somebody. */
@@ -42,6 +46,8 @@ export class FailureDetector {
   constructor(
     self: {
       readonly boot: BootId;
+      readonly budget: RetryBudget;
+      readonly health: LocalHealth;
       /** This node's present heartbeat. */
       heartbeat(): Heartbeat;
     },
@@ -52,6 +58,8 @@ export class FailureDetector {
   ) {
     this.#self = self.boot;
     this.#heartbeat = self.heartbeat;
+    this.#budget = self.budget;
+    this.#health = self.health;
     this.#prng = prng;
     this.#peers = peers;
     this.#outbox = outbox;
@@ -85,8 +93,9 @@ export class FailureDetector {
    * this node is overloaded. Without a pause each one would cause another, for ever.
    */
   askTime({ address, clock, state }: Peer, nowMs: number): void {
-    if (state !== "up" || nowMs < clock.pingedMs + protocolLimits.pingAfterMs) return;
-    clock.pingedMs = nowMs;
+    if (state !== "up" || nowMs < clock.pingDueMs) return;
+    const budgetMs = this.#budget.spendSpare(1, nowMs);
+    clock.pingDueMs = Math.max(nowMs, budgetMs) + protocolLimits.pingAfterMs;
     this.#counters.membership.pingsSent += 1;
     const nonce = clock.ask(() => this.#prng.uint53(), nowMs);
     this.#outbox.unicast(address, [{ tag: Tag.ping, nonce }]);
@@ -103,7 +112,8 @@ export class FailureDetector {
     this.#refutedMs = nowMs;
     this.#counters.membership.refutations += 1;
     // The heartbeat takes both paths, since one of them may be why this node is suspected.
-    this.#outbox.multicast([this.#heartbeat()]);
+    this.#outbox.multicast([this.#heartbeat()], []);
+    this.#budget.spend(2, nowMs);
     this.#outbox.unicast(peer.address, [this.#heartbeat()]);
   }
 
@@ -136,21 +146,26 @@ export class FailureDetector {
     if (nowMs < this.#dueMs) return;
     this.#dueMs = Number.POSITIVE_INFINITY;
     this.#judgeSelf(nowMs);
+    const isPatient = this.isolated || this.#health.isLate(nowMs);
+    const patienceMs = isPatient ? limits.isolatedDownAfterMs : protocolLimits.downAfterMs;
+    const heard = this.#heardLately(nowMs);
     for (const peer of this.#peers.all()) {
       if (peer.state !== "up") continue;
       const { suspicion } = peer;
       // Times are compared as sums throughout, since differences would round.
-      if (nowMs >= this.#verdictMs(peer)) {
+      if (nowMs >= verdictMs(peer, patienceMs)) {
         this.#peers.markDown(peer);
         continue;
       }
+      const isSuspectDue = nowMs >= suspectDueMs(peer);
       if (nowMs >= pingDueMs(peer)) {
         suspicion.pingAtOnce = false;
         suspicion.pingedMs = nowMs;
+        suspicion.budgetMs = this.#budget.spend(1, nowMs);
         this.#ping(peer);
       }
-      if (nowMs >= suspectDueMs(peer)) this.#suspect(peer, nowMs);
-      this.#dueMs = Math.min(this.#dueMs, nextMs(peer), this.#verdictMs(peer));
+      if (isSuspectDue) this.#suspect(peer, heard, nowMs);
+      this.#dueMs = Math.min(this.#dueMs, nextMs(peer), verdictMs(peer, patienceMs));
     }
   }
 
@@ -198,13 +213,7 @@ export class FailureDetector {
     this.#isolatedMs = Number.POSITIVE_INFINITY;
   }
 
-  #verdictMs({ lastHeardMs, suspicion }: Peer): number {
-    const patienceMs = this.isolated ? limits.isolatedDownAfterMs : protocolLimits.downAfterMs;
-    const vouchedMs = suspicion.vouchedMs > lastHeardMs ? suspicion.vouchedMs : lastHeardMs;
-    return Math.max(lastHeardMs + patienceMs, vouchedMs + limits.vouchForMs);
-  }
-
-  #suspect(peer: Peer, nowMs: number): void {
+  #suspect(peer: Peer, heard: readonly Peer[], nowMs: number): void {
     const { boot, suspicion } = peer;
     if (!suspicion.suspected) {
       suspicion.suspected = true;
@@ -215,24 +224,21 @@ export class FailureDetector {
     suspicion.suspectedMs = nowMs;
     // If another node has just told the group, this one need not repeat it.
     if (nowMs >= suspicion.toldMs + limits.suspectEveryMs) {
-      this.#outbox.multicast([{ tag: Tag.suspect, boot }]);
+      this.#outbox.multicast([{ tag: Tag.suspect, boot }], []);
     }
-    for (const voucher of this.#vouchersFor(peer, nowMs)) {
+    suspicion.budgetMs = this.#budget.spend(1 + limits.vouchersMax, nowMs);
+    const first = this.#prng.below(heard.length);
+    const vouchers = [...heard.slice(first, first + limits.vouchersMax), ...heard.slice(0, first)];
+    for (const voucher of vouchers.slice(0, limits.vouchersMax)) {
       const request = { tag: Tag.pingRequest, nonce: suspicion.nonce, boot };
       this.#outbox.unicast(voucher.address, [request]);
     }
   }
 
-  /** A few peers that were heard lately, beginning at a random one. */
-  #vouchersFor(peer: Peer, nowMs: number): Peer[] {
-    const others = [...this.#peers.all()].filter(
-      (other) =>
-        other !== peer &&
-        other.state === "up" &&
-        nowMs < other.lastHeardMs + protocolLimits.pingAfterMs,
+  #heardLately(nowMs: number): Peer[] {
+    return [...this.#peers.up()].filter(
+      ({ lastHeardMs }) => nowMs < lastHeardMs + protocolLimits.pingAfterMs,
     );
-    const first = this.#prng.below(others.length);
-    return [...others.slice(first), ...others.slice(0, first)].slice(0, limits.vouchersMax);
   }
 
   #vouch(asker: BootId, boot: BootId, nonce: number): void {
@@ -249,6 +255,11 @@ export class FailureDetector {
   }
 }
 
+function verdictMs({ lastHeardMs, suspicion }: Peer, patienceMs: number): number {
+  const vouchedMs = suspicion.vouchedMs > lastHeardMs ? suspicion.vouchedMs : lastHeardMs;
+  return Math.max(lastHeardMs + patienceMs, vouchedMs + limits.vouchForMs);
+}
+
 /** When the next ping of, or question about, a silent peer is due. */
 function nextMs(peer: Peer): number {
   return Math.min(pingDueMs(peer), suspectDueMs(peer));
@@ -259,6 +270,7 @@ function pingDueMs({ lastHeardMs, suspicion }: Peer): number {
   return Math.max(
     lastHeardMs + protocolLimits.pingAfterMs,
     suspicion.pingedMs + limits.pingEveryMs,
+    suspicion.budgetMs,
   );
 }
 
@@ -266,5 +278,6 @@ function suspectDueMs({ lastHeardMs, suspicion }: Peer): number {
   return Math.max(
     lastHeardMs + limits.suspectAfterMs,
     suspicion.suspectedMs + limits.suspectEveryMs,
+    suspicion.suspected ? suspicion.budgetMs : Number.NEGATIVE_INFINITY,
   );
 }

@@ -32,9 +32,11 @@ export class Group implements GroupOutbox {
     this.#counters = counters;
   }
 
-  multicast(frames: readonly Frame[]): void {
-    this.#counters.paths.copiesSent += this.#copies.length;
-    this.#outbox.multicast(frames, this.#copies);
+  /** A caller that only wants to try the path of multicast passes no `copies`. */
+  multicast(frames: readonly Frame[], copies = this.#copies): void {
+    if (this.#mode === "unicast" && copies !== this.#copies) return;
+    this.#counters.paths.copiesSent += copies.length;
+    this.#outbox.multicast(frames, copies);
   }
 
   unicast(address: Address, frames: readonly Frame[]): void {

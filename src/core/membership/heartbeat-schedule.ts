@@ -24,6 +24,11 @@ export class HeartbeatSchedule {
     this.#ladderMs = nowMs + (limits.heartbeatLadderMs[0] ?? protocolLimits.heartbeatMs);
   }
 
+  /** The next heartbeat has news, and is sent by this time at the latest. */
+  hurry(byMs: number): void {
+    this.#regularMs = Math.min(this.#regularMs, byMs);
+  }
+
   get dueMs(): number {
     return Math.min(this.#regularMs, this.#ladderMs);
   }

@@ -4,6 +4,7 @@ import { membersThatFit } from "../../protocol/datagram-room.ts";
 import { Feature } from "../../protocol/features.ts";
 import { type AskMembers, type Member, type Members, Tag } from "../../protocol/frames.ts";
 import type { Counters } from "../counters.ts";
+import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { Outbox } from "../outbox.ts";
 import type { Discovery } from "./discovery.ts";
 import { limits } from "./limits.ts";
@@ -22,13 +23,14 @@ import type { PeerTable } from "./peer-table.ts";
 export class MemberGossip {
   readonly #peers: PeerTable;
   readonly #discovery: Discovery;
+  readonly #budget: RetryBudget;
   readonly #prng: Prng;
   readonly #outbox: Outbox;
   readonly #counters: Counters;
   #dueMs = Number.POSITIVE_INFINITY;
 
   constructor(
-    peers: PeerTable,
+    { peers, budget }: { peers: PeerTable; budget: RetryBudget },
     discovery: Discovery,
     prng: Prng,
     outbox: Outbox,
@@ -36,6 +38,7 @@ export class MemberGossip {
   ) {
     this.#peers = peers;
     this.#discovery = discovery;
+    this.#budget = budget;
     this.#prng = prng;
     this.#outbox = outbox;
     this.#counters = counters;
@@ -91,8 +94,9 @@ export class MemberGossip {
 
   #ask({ address, listRequest: request }: Peer, nowMs: number): void {
     request.nonce ??= this.#prng.uint32();
-    request.dueMs =
-      nowMs + backOffMs(limits.membersRetryMs, request.tries++, limits.membersAgainMs);
+    const budgetMs = request.tries > 0 ? this.#budget.spend(1, nowMs) : nowMs;
+    const pauseMs = backOffMs(limits.membersRetryMs, request.tries++, limits.membersAgainMs);
+    request.dueMs = Math.max(nowMs + pauseMs, budgetMs);
     const { nonce, after } = request;
     this.#outbox.unicast(address, [{ tag: Tag.askMembers, nonce, after }]);
   }

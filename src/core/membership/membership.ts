@@ -1,6 +1,8 @@
 import type { Prng } from "../../base/prng.ts";
 import { type BootId, type Datagram, type Heartbeat, Tag } from "../../protocol/frames.ts";
 import type { Counters } from "../counters.ts";
+import type { LocalHealth } from "../latency/local-health.ts";
+import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { Address, Outbox } from "../outbox.ts";
 import { Discovery } from "./discovery.ts";
 import { Evidence, type EvidenceOptions } from "./evidence.ts";
@@ -19,6 +21,8 @@ import { Seeds } from "./seeds.ts";
 export interface Speaker {
   readonly boot: BootId;
   readonly name: string;
+  readonly budget: RetryBudget;
+  readonly health: LocalHealth;
   heartbeat(hello: boolean): Heartbeat;
 }
 
@@ -53,16 +57,16 @@ export class Membership {
   ) {
     this.#counters = counters;
     this.peers = new PeerTable(speaker, prng, outbox, counters);
-    const self = { boot: speaker.boot, heartbeat: () => speaker.heartbeat(false) };
+    const self = { ...speaker, heartbeat: () => speaker.heartbeat(false) };
     this.failureDetector = new FailureDetector(self, prng, this.peers, outbox, counters);
-    this.paths = new PathProbing(prng, outbox, counters);
+    this.paths = new PathProbing(speaker.budget, prng, outbox, counters);
     this.#reception =
       options.mode === "unicast" ? undefined : new MulticastMonitor(outbox, counters);
     this.greeter = new Greeter(outbox, counters, () => speaker.heartbeat(true));
     const { peers, greeter, failureDetector } = this;
     const seeds = new Seeds(options.seeds ?? []);
     this.discovery = new Discovery(speaker, { seeds, peers, greeter, failureDetector }, counters);
-    this.gossip = new MemberGossip(peers, this.discovery, prng, outbox, counters);
+    this.gossip = new MemberGossip({ ...speaker, peers }, this.discovery, prng, outbox, counters);
     this.evidence = new Evidence(peers, this.discovery, options);
   }
 

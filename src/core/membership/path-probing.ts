@@ -4,6 +4,7 @@ import { announcement } from "../../protocol/features.ts";
 import { Tag } from "../../protocol/frames.ts";
 import { framesBytesOf, limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
+import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { Outbox } from "../outbox.ts";
 import { limits } from "./limits.ts";
 import type { Peer } from "./peer.ts";
@@ -31,11 +32,13 @@ const probeFixedBytes = protocolLimits.frameHeaderBytes + 8 + protocolLimits.fra
  * may grow.
  */
 export class PathProbing {
+  readonly #budget: RetryBudget;
   readonly #prng: Prng;
   readonly #outbox: Outbox;
   readonly #counters: Counters;
 
-  constructor(prng: Prng, outbox: Outbox, counters: Counters) {
+  constructor(budget: RetryBudget, prng: Prng, outbox: Outbox, counters: Counters) {
+    this.#budget = budget;
     this.#prng = prng;
     this.#outbox = outbox;
     this.#counters = counters;
@@ -90,7 +93,8 @@ export class PathProbing {
   #check(peer: Peer, tries: number, nowMs: number): void {
     const { path } = peer;
     const firstMs = Math.max(limits.pathTryMs, peer.inquiry.patienceMs(nowMs));
-    path.dueMs = nowMs + backOffMs(firstMs, tries);
+    const budgetMs = tries > 0 ? this.#budget.spend(sizes.length, nowMs) : nowMs;
+    path.dueMs = Math.max(nowMs + backOffMs(firstMs, tries), budgetMs);
     path.tries = tries + 1;
     if (tries === 0) this.#forget(peer);
     for (const bytes of sizes) {

@@ -4,6 +4,8 @@ import type { BootId } from "../../protocol/frames.ts";
 export class SuspicionState {
   /** When it was last pinged for its silence. */
   pingedMs = Number.NEGATIVE_INFINITY;
+  /** The retry budget allows no further ping or question before this. */
+  budgetMs = Number.NEGATIVE_INFINITY;
   /** It has not answered the last ping, sent for its silence or because another node had asked. */
   pingOpen = false;
   /** This node was suspended, so the peer is pinged at once. */

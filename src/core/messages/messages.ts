@@ -4,6 +4,7 @@ import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { isBackingChannel } from "../backing/notice.ts";
 import { ackOfAll, isAwaited, type WriteBarrier } from "../consistency/write-barrier.ts";
 import type { Counters } from "../counters.ts";
+import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
@@ -33,6 +34,7 @@ export class Messages {
   readonly #onNotice: (peer: Peer, text: Uint8Array) => void;
   readonly #peers: PeerTable;
   readonly #barrier: WriteBarrier;
+  readonly #budget: RetryBudget;
   readonly #outbox: Outbox;
   readonly #counters: Counters["messages"];
   readonly #outgoing = new Map<Peer, OutgoingMessages>();
@@ -50,6 +52,7 @@ export class Messages {
       boot: BootId;
       peers: PeerTable;
       barrier: WriteBarrier;
+      budget: RetryBudget;
       onNotice(peer: Peer, text: Uint8Array): void;
     },
     outbox: Outbox,
@@ -58,6 +61,7 @@ export class Messages {
     this.#peers = parts.peers;
     this.#barrier = parts.barrier;
     this.#onNotice = parts.onNotice;
+    this.#budget = parts.budget;
     this.#outbox = outbox;
     this.#counters = counters.messages;
     // They wait at the barrier like those of clients, or they would take earlier ones past it.
@@ -80,7 +84,7 @@ export class Messages {
     if (isOfClient) this.#counters.published += 1;
     for (const peer of this.#peers.up()) {
       if (!this.#outgoing.has(peer)) {
-        this.#outgoing.set(peer, new OutgoingMessages(peer, this.#counters));
+        this.#outgoing.set(peer, new OutgoingMessages(peer, this.#budget, this.#counters));
       }
     }
     if (this.#outgoing.size === 0) {

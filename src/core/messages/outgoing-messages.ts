@@ -3,6 +3,7 @@ import { publishBytesOf } from "../../protocol/datagram-room.ts";
 import { Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
+import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Outbox } from "../outbox.ts";
 import { limits } from "./limits.ts";
@@ -31,10 +32,12 @@ export class OutgoingMessages {
   /** The oldest message that the peer does not have in full. */
   #owed: Message | undefined;
   #sent = 0;
+  readonly #budget: RetryBudget;
   #retries = 0;
   #retryMs = Number.POSITIVE_INFINITY;
 
-  constructor(peer: Peer, counters: Counters["messages"]) {
+  constructor(peer: Peer, budget: RetryBudget, counters: Counters["messages"]) {
+    this.#budget = budget;
     this.#peer = peer;
     this.#counters = counters;
   }
@@ -73,6 +76,7 @@ export class OutgoingMessages {
   onAck(next: number, end: number, nowMs: number): void {
     if (next <= this.acknowledged || next > end) return;
     this.#advance(next);
+    this.#budget.earn();
     this.#retries = 0;
     this.#retryMs = Number.POSITIVE_INFINITY;
     if (nowMs < (this.#owed?.publishedMs ?? nowMs) + protocolLimits.barrierWarnMs)
@@ -82,7 +86,10 @@ export class OutgoingMessages {
   /** Sends the stream up to `end`, as far as the window allows. */
   send(end: number, outbox: Outbox, nowMs: number): void {
     const { address, boot, path } = this.#peer;
+    let budgetMs = nowMs;
     if (nowMs >= this.#retryMs) {
+      const repeated = (this.#sent - this.acknowledged) / publishBytesOf(path.datagramBytes);
+      budgetMs = this.#budget.spend(Math.ceil(repeated), nowMs);
       this.#retryMs = Number.POSITIVE_INFINITY;
       this.#retries += 1;
       if (this.#sent > this.acknowledged) this.#counters.retries += 1;
@@ -103,7 +110,7 @@ export class OutgoingMessages {
     }
     if (this.#sent === this.acknowledged) return;
     const pauseMs = backOffMs(limits.messageRetryMs, this.#retries, limits.messageRetryMsMax);
-    this.#retryMs = Math.min(this.#retryMs, nowMs + pauseMs);
+    this.#retryMs = Math.min(this.#retryMs, Math.max(nowMs + pauseMs, budgetMs));
   }
 
   #advance(offset: number): void {

@@ -9,6 +9,7 @@ import {
 } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
+import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { SlowPeers } from "../latency/slow-peers.ts";
 import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
@@ -20,6 +21,7 @@ interface FreshnessParts {
   readonly peers: PeerTable;
   readonly boot: BootId;
   readonly slowPeers: SlowPeers;
+  readonly budget: RetryBudget;
   readonly evidence: Pick<Evidence, "introducedMs">;
   phase(): Phase;
   heartbeat(): Heartbeat;
@@ -79,6 +81,8 @@ export class Freshness {
       peer.sync.paused(pausedMs);
       // An answer that has waited in the socket is from before the pause.
       this.#askAnew(peer, nowMs);
+      // No read is answered until all peers have been asked, so the first question does not wait.
+      peer.inquiry.budgetMs = nowMs;
     }
   }
 
@@ -119,10 +123,12 @@ export class Freshness {
     const isJoining = this.#self.phase() === "joining";
     let isUnsure = isJoining && this.#isMeeting(nowMs);
     let needsStandIn = false;
+    const anyHeardMs = this.#anyHeardMs();
     for (const peer of this.#peers.all()) {
       const { sync, inquiry } = peer;
-      if (takesPart(peer)) this.#talk(peer, nowMs);
+      if (takesPart(peer)) this.#talk(peer, Math.max(peer.lastHeardMs, anyHeardMs), nowMs);
       else if (this.#awaitsTimeOf(peer, nowMs)) inquiry.postpone(nowMs);
+      else if (peer.state === "up" && !sharesTime(peer)) inquiry.suspend(nowMs);
       else inquiry.giveUp(nowMs);
       if (peer.isCutOff) inquiry.giveUp(nowMs);
       if (inquiry.unreachedMs <= nowMs && !this.#isLateHere(peer)) {
@@ -136,7 +142,8 @@ export class Freshness {
     const newcomers = this.#newcomers(nowMs);
     isUnsure ||= nowMs < this.#absentMs + limits.meetingMs && newcomers.some(isUnmet);
     if (needsStandIn || newcomers.length > 0) {
-      const isOther = (peer: Peer) => peer.phase === "ready" && !ahead.includes(peer);
+      const known = new Set(ahead);
+      const isOther = (peer: Peer) => peer.phase === "ready" && !known.has(peer);
       ahead.push(...this.inReach().filter(isOther));
     }
     const isBehind = !isJoining && (isUnsure || ahead.some(({ phase }) => phase === "ready"));
@@ -163,8 +170,8 @@ export class Freshness {
    * While a peer is heard, this node may be the slow one, and find the answer behind megabytes of
    * older datagrams. After a pause those may be from any peer, until the first answer has come.
    */
-  #heardMs(peer: Peer): number {
-    if (this.#answeredMs >= this.#resumedMs) return peer.lastHeardMs;
+  #anyHeardMs(): number {
+    if (this.#answeredMs >= this.#resumedMs) return Number.NEGATIVE_INFINITY;
     return Math.max(...[...this.#peers.up()].map(({ lastHeardMs }) => lastHeardMs));
   }
 
@@ -206,15 +213,16 @@ export class Freshness {
   }
 
   /** Sends the peer a receipt if one is owed, or if a question is due. */
-  #talk(peer: Peer, nowMs: number): void {
+  #talk(peer: Peer, heardMs: number, nowMs: number): void {
     const { sync, inquiry } = peer;
     const { dueMs } = this;
-    const heardMs = this.#heardMs(peer);
+    inquiry.resume(nowMs);
     const againMs = this.#againMs(peer);
     const isAsking = nowMs >= inquiry.dueMs(heardMs, againMs);
     if (isAsking) {
       this.question(peer, nowMs);
       inquiry.asked(heardMs, nowMs);
+      inquiry.budgetMs = this.#self.budget.spend(1, nowMs);
     }
     this.dueMs = Math.min(dueMs, inquiry.dueMs(heardMs, againMs));
     if (isAsking || sync.isReceiptOwed) this.#sendReceipt(peer, isAsking);

@@ -5,7 +5,10 @@ import { limits } from "./limits.ts";
  * whether the peer is reachable, and whether it is slow.
  */
 export class Inquiry {
+  /** The retry budget allows no question before this. */
+  budgetMs = Number.NEGATIVE_INFINITY;
   #nonce = 0;
+  #isSuspended = false;
   #openedMs = 0;
   #askedMs = Number.NEGATIVE_INFINITY;
   /** When the peer has last answered, and how long that took. */
@@ -47,6 +50,10 @@ export class Inquiry {
    * least pause between an answer and a new question.
    */
   dueMs(heardMs: number, againMs: number): number {
+    return Math.max(this.#wantedMs(heardMs, againMs), this.budgetMs);
+  }
+
+  #wantedMs(heardMs: number, againMs: number): number {
     const isReached = this.#unreachedMs === Number.POSITIVE_INFINITY;
     const pauseMs = isReached ? againMs : limits.questionRetryMs;
     if (this.#nonce === 0 && pauseMs === Number.POSITIVE_INFINITY) return pauseMs;
@@ -69,12 +76,29 @@ export class Inquiry {
   }
 
   asked(heardMs: number, nowMs: number): void {
+    // The time in which the question has waited for the budget is not the peer's fault.
+    const wantedMs = Math.max(this.#wantedMs(heardMs, 0), this.#openedMs);
+    this.#openedMs += Math.max(0, this.budgetMs - wantedMs);
     if (nowMs >= this.#outOfReachMs(heardMs)) this.giveUp(nowMs);
     this.#askedMs = nowMs;
   }
 
   giveUp(nowMs: number): void {
     this.#unreachedMs = Math.min(this.#unreachedMs, nowMs);
+  }
+
+  /** The peer follows another time, so it cannot be asked. */
+  suspend(nowMs: number): void {
+    this.giveUp(nowMs);
+    this.#isSuspended = true;
+  }
+
+  /** The next receipt confirms writes that were refused meanwhile, so reads must ask the peer again. */
+  resume(nowMs: number): void {
+    if (!this.#isSuspended) return;
+    this.#isSuspended = false;
+    this.forgive();
+    this.postpone(nowMs);
   }
 
   /** The peer counts as in reach until the next question fails. */

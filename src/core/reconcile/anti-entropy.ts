@@ -9,6 +9,7 @@ import {
   type TrieRange,
 } from "../../protocol/frames.ts";
 import type { Counters } from "../counters.ts";
+import type { RetryBudget } from "../latency/retry-budget.ts";
 import { limits as lifecycleLimits } from "../lifecycle/limits.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
@@ -24,6 +25,7 @@ import type { Puller } from "./puller.ts";
 interface Parts {
   readonly store: Store;
   readonly puller: Puller;
+  readonly budget: RetryBudget;
   readonly stream: OutgoingStream;
   readonly join: { readonly isComparing: boolean };
 }
@@ -56,6 +58,7 @@ export class AntiEntropy {
   readonly #puller: Puller;
   readonly #stream: OutgoingStream;
   readonly #join: Parts["join"];
+  readonly #budget: RetryBudget;
   readonly #outbox: Outbox;
   readonly #counters: Counters;
   #nextRoundMs = 0;
@@ -68,6 +71,7 @@ export class AntiEntropy {
     this.#puller = parts.puller;
     this.#stream = parts.stream;
     this.#join = parts.join;
+    this.#budget = parts.budget;
     this.#outbox = outbox;
     this.#counters = counters;
   }
@@ -138,7 +142,8 @@ export class AntiEntropy {
     if (nowMs < this.#nextRoundMs || this.#store.isSweeping) return;
     const peer = this.#mismatched(peers, nowMs);
     if (peer === undefined) return;
-    this.#nextRoundMs = nowMs + this.#everyMs;
+    const budgetMs = this.#hurries ? nowMs : this.#budget.spend(limits.roundDatagrams, nowMs);
+    this.#nextRoundMs = Math.max(nowMs, budgetMs) + this.#everyMs;
     peer.nextRoundMs = nowMs + peer.roundPauseMs;
     if (!this.#isBehind(nowMs)) this.#compareAll(peer, nowMs);
     else if (nowMs >= peer.nextSliceMs) this.#compareSlice(peer, nowMs);

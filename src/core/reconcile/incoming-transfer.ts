@@ -86,6 +86,11 @@ export class IncomingTransfer {
     return this.#creditDueMs;
   }
 
+  /** Puts off the next repeat, unless a chunk arrives. */
+  pauseUntil(untilMs: number): void {
+    this.#creditDueMs = Math.max(this.#creditDueMs, untilMs);
+  }
+
   silentMs(nowMs: number): number {
     return nowMs - this.#progressMs;
   }

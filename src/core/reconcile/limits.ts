@@ -24,6 +24,8 @@ export const limits = {
   /** The same for a peer that this node, having joined, met after the peer's first writes. */
   lateMismatchMs: 250,
   roundEveryMs: 1_000,
+  /** What a round takes from the retry budget: about the digests that find one difference. */
+  roundDatagrams: 8,
   /** The longest interval between rounds with a peer that change nothing. */
   roundEveryMsMax: 60_000,
   /** There is a warning if a part is asked for so often, over this time, and does not change... */

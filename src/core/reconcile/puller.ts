@@ -4,6 +4,7 @@ import { type Chunk, Tag, type TrieRange } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
 import type { Taken } from "../intake.ts";
+import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Outbox } from "../outbox.ts";
 import type { TransferBlock } from "./block-assembler.ts";
@@ -25,6 +26,7 @@ export interface PullerHooks {
  * so they have a separate limit of the same size and do not block others.
  */
 export class Puller {
+  readonly #budget: RetryBudget;
   readonly #prng: Prng;
   readonly #outbox: Outbox;
   readonly #counters: Counters;
@@ -36,7 +38,14 @@ export class Puller {
   /** The ranges that wait, by `keyOf`, in the order in which they were found. */
   readonly #waiting = new Map<Peer, Map<number, TrieRange>>();
 
-  constructor(prng: Prng, outbox: Outbox, counters: Counters, hooks: PullerHooks) {
+  constructor(
+    prng: Prng,
+    budget: RetryBudget,
+    outbox: Outbox,
+    counters: Counters,
+    hooks: PullerHooks,
+  ) {
+    this.#budget = budget;
     this.#prng = prng;
     this.#outbox = outbox;
     this.#counters = counters;
@@ -166,6 +175,7 @@ export class Puller {
         this.#end(transfer, false, nowMs);
       } else if (nowMs >= transfer.dueMs) {
         const credit = transfer.credit(nowMs, this.#window());
+        transfer.pauseUntil(this.#budget.spend(1, nowMs));
         if (transfer.started) this.#outbox.unicast(transfer.peer.address, [credit]);
         else {
           if (transfer.peer.inquiry.patienceMs(nowMs) === 0) transfer.peer.path.doubt(nowMs);

@@ -1,5 +1,6 @@
 import { Tag } from "../../protocol/frames.ts";
 import type { Counters } from "../counters.ts";
+import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
@@ -10,6 +11,7 @@ import type { Outbox } from "../outbox.ts";
  */
 export class Gaps {
   readonly #peers: PeerTable;
+  readonly #budget: RetryBudget;
   readonly #outbox: Outbox;
   readonly #counters: Counters;
   readonly #onLost: (peer: Peer) => void;
@@ -17,8 +19,14 @@ export class Gaps {
   #open = false;
 
   /** `onLost`: numbers of the peer, or blocks, will not come as deltas any more. */
-  constructor(peers: PeerTable, outbox: Outbox, counters: Counters, onLost: (peer: Peer) => void) {
+  constructor(
+    { peers, budget }: { peers: PeerTable; budget: RetryBudget },
+    outbox: Outbox,
+    counters: Counters,
+    onLost: (peer: Peer) => void,
+  ) {
     this.#peers = peers;
+    this.#budget = budget;
     this.#outbox = outbox;
     this.#counters = counters;
     this.#onLost = onLost;
@@ -58,6 +66,7 @@ export class Gaps {
     const abandoned = peer.trusted ? 0 : peer.incoming.abandon();
     const ranges = peer.incoming.takeDue(nowMs);
     if (ranges.length > 0) {
+      peer.incoming.pauseUntil(this.#budget.spend(1, nowMs));
       this.#counters.naks.sent += 1;
       for (const range of ranges) this.#counters.naks.sequencesAsked += range.count;
       this.#outbox.unicast(peer.address, [{ tag: Tag.nak, boot: peer.boot, ranges }]);

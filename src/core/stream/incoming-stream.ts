@@ -191,6 +191,11 @@ export class IncomingStream {
     return ranges;
   }
 
+  /** No number is asked for, or given up, before this time. */
+  pauseUntil(untilMs: number): void {
+    this.#nextAskMs = Math.max(this.#nextAskMs, untilMs);
+  }
+
   /** When `takeDue` next has something to do. */
   get dueMs(): number {
     let dueMs = Number.POSITIVE_INFINITY;

@@ -27,7 +27,7 @@ export class PeerClock {
   #answersWithTime = false;
   /** Its last heartbeat was late, or its time is earlier now: the answer to a ping tells which. */
   isInDoubt = false;
-  pingedMs = Number.NEGATIVE_INFINITY;
+  pingDueMs = Number.NEGATIVE_INFINITY;
   /** Its time in the last heartbeat; 0: there was none. */
   toldMs = 0;
   /** How far its machine's clock was ahead of that. */

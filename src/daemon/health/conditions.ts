@@ -8,6 +8,7 @@ import { uplinkWarnings } from "../uplink.ts";
 import { BackingWarnings } from "./backing-warnings.ts";
 import { clockWarnings } from "./clock-warnings.ts";
 import { ConsistencyWarnings } from "./consistency-warnings.ts";
+import { CpuWarnings, sizeWarnings } from "./cpu-warnings.ts";
 import { discoveryWarnings } from "./discovery-warnings.ts";
 import { Growth } from "./growth.ts";
 import { MissingNodes } from "./missing-nodes.ts";
@@ -17,7 +18,7 @@ import { peerWarnings } from "./peer-warnings.ts";
 import { Restarts } from "./restarts.ts";
 import { fullnessWarnings, storeWarnings } from "./store-warnings.ts";
 import { Strangers } from "./strangers.ts";
-import type { Warning, Warnings } from "./warnings.ts";
+import type { Condition, Warning, Warnings } from "./warnings.ts";
 
 /** Registers the health checks of a running node. `node` is its name. */
 export function watchConditions(
@@ -28,37 +29,43 @@ export function watchConditions(
   link?: BackingLink,
 ): void {
   const { replica } = driver;
-  warnings.watch(() => uplinkWarnings(gossip, driver));
-  warnings.watch((nowMs) => floodWarnings(driver, nowMs));
-  warnings.watch(() => clockWarnings(replica, driver.now()));
-  warnings.watch(() => joinWarnings(driver));
-  warnings.watch((nowMs) => discoveryWarnings(replica, gossip.nodesMin, nowMs));
-  warnings.watch(() => storeWarnings(replica));
-  if (link === undefined) warnings.watch(() => fullnessWarnings(replica, sessions));
+  const conditions: Condition[] = [() => sizeWarnings(replica)];
+  conditions.push(() => uplinkWarnings(gossip, driver));
+  conditions.push((nowMs) => floodWarnings(driver, nowMs));
+  conditions.push(() => clockWarnings(replica, driver.now()));
+  conditions.push(() => joinWarnings(driver));
+  conditions.push((nowMs) => discoveryWarnings(replica, gossip.nodesMin, nowMs));
+  conditions.push(() => storeWarnings(replica));
+  if (link === undefined) conditions.push(() => fullnessWarnings(replica, sessions));
   const ofBacking = new BackingWarnings();
-  warnings.watch((nowMs) => ofBacking.look(replica, link, backing.url, nowMs));
-  warnings.watch(() => membershipWarnings(replica, node));
-  warnings.watch(() => pathWarnings(replica.peers.all()));
-  warnings.watch(() => narrowWarnings(replica.peers.all()));
+  conditions.push((nowMs) => ofBacking.look(replica, link, backing.url, nowMs));
+  conditions.push(() => membershipWarnings(replica, node));
+  conditions.push(() => pathWarnings(replica.peers.all()));
+  conditions.push(() => narrowWarnings(replica.peers.all()));
   if (replica.mode === "multicast") {
-    warnings.watch((nowMs) => unheardWarnings(replica.peers.all(), nowMs));
+    conditions.push((nowMs) => unheardWarnings(replica.peers.all(), nowMs));
   }
-  warnings.watch(() => peerWarnings(replica.peers.all(), driver.now()));
+  conditions.push(() => peerWarnings(replica.peers.all(), driver.now()));
   const missing = new MissingNodes();
-  warnings.watch((nowMs) => {
+  conditions.push((nowMs) => {
     const address = driver.transport?.address ?? "";
     const peers = [...replica.peers.all()].filter((peer) => !replica.discovery.isRetired(peer));
     const there = { gossip, peers, address, interfaces: networkInterfaces };
     return missing.look(there, nowMs);
   });
   const consistency = new ConsistencyWarnings();
-  warnings.watch((nowMs) => consistency.look(replica, nowMs));
+  conditions.push((nowMs) => consistency.look(replica, nowMs));
   const restarts = new Restarts();
-  warnings.watch((nowMs) => restarts.look(replica.peers.all(), nowMs));
+  conditions.push((nowMs) => restarts.look(replica.peers.all(), nowMs));
   const strangers = new Strangers();
-  warnings.watch((nowMs) => strangers.look(driver, hasPeers(driver), nowMs));
+  conditions.push((nowMs) => strangers.look(driver, hasPeers(driver), nowMs));
   const sendErrors = new Growth();
-  warnings.watch((nowMs) => sendWarnings(driver, sendErrors, nowMs));
+  conditions.push((nowMs) => sendWarnings(driver, sendErrors, nowMs));
+  const cpu = new CpuWarnings();
+  warnings.watch((nowMs) => {
+    const all = conditions.flatMap((condition) => condition(nowMs));
+    return cpu.look(replica.health.isLate(nowMs), all, nowMs);
+  });
 }
 
 /** Whether any known peer is up, or was up and may come back. */

@@ -10,7 +10,7 @@ export function latencyWarnings(node: Pick<Replica, "boot" | "peers" | "slowPeer
   const warnings: Warning[] = [];
   const peers = [...node.peers.all()];
   if (reports.isAgreed("slow", node.boot)) {
-    const reporters = namesOf(reports.reporters("slow", node.boot)).join(", ");
+    const reporters = namesOf(reports.reporters("slow").get(node.boot) ?? []).join(", ");
     const text = `this node is far slower than the others, so ${reporters} do not wait for it: ${remedy}`;
     warnings.push({ code: "node_slow", text });
   }

@@ -5,6 +5,7 @@ import { Counters } from "../../../../src/core/counters.ts";
 import type { Peer } from "../../../../src/core/membership/peer.ts";
 import type { PeerTable } from "../../../../src/core/membership/peer-table.ts";
 import { type BootId, Tag } from "../../../../src/protocol/frames.ts";
+import { newBudget } from "../../../support/retry-budget.ts";
 
 const [self, member] = ["self", "member"] as [BootId, BootId];
 
@@ -12,7 +13,11 @@ test("only a request without a term that is newer than the member's others ends 
   const counters = new Counters();
   const peer = { boot: member, phase: "ready", state: "up" } as Peer;
   const peers = { get: () => peer } as unknown as PeerTable;
-  const coordinator = new Coordinator({ boot: self, nodesMin: 1, peers }, () => {}, counters);
+  const coordinator = new Coordinator(
+    { ...newBudget(), boot: self, nodesMin: 1, peers },
+    () => {},
+    counters,
+  );
   const tick = () => coordinator.tick({ coordinator: self, peers: [peer], untilMs: 1_000 }, 0);
   const termsAfter = (term: number, sentMs: number) => {
     const acquire = { tag: Tag.acquire, term, sentMs, isPartial: false, wanted: [], released: [] };

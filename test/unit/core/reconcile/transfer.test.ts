@@ -1,4 +1,5 @@
 /** A donor and a puller over a link in memory that may lose what it is told to. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../../../src/base/prng.ts";
@@ -14,6 +15,7 @@ import { writeFrame } from "../../../../src/wire/frame-codec.ts";
 import { limits } from "../../../support/limits.ts";
 import { peerUp } from "../../../support/neighbours.ts";
 import { onlyOf, RecordingOutbox } from "../../../support/recording-outbox.ts";
+import { newBudget } from "../../../support/retry-budget.ts";
 import { recordsOf, storeWith } from "../../../support/store-model.ts";
 
 const wholeTrie: TrieRange = { level: 0, prefix: 0 };
@@ -37,7 +39,7 @@ class Link {
   stubs = 0;
   readonly ends: boolean[] = [];
   changes = 0;
-  readonly puller = new Puller(new Prng(7), this.pullerOutbox, this.counters, {
+  readonly puller = new Puller(new Prng(7), newBudget().budget, this.pullerOutbox, this.counters, {
     received: (_peer, blocks) => {
       const before = this.received.size;
       for (const { kind, bytes } of blocks) {

@@ -1,0 +1,48 @@
+import type { Replica } from "../../core/replica.ts";
+import { limits } from "../limits.ts";
+import type { WarningCode } from "./warning-codes.ts";
+import type { Warning } from "./warnings.ts";
+
+/** A node that reads its datagrams late sees these, although its network and the clocks are fine. */
+const symptoms: ReadonlySet<WarningCode> = new Set([
+  "isolated",
+  "members_unreachable",
+  "peer_unreached",
+  "peer_cut_off",
+  "peer_vouched",
+  "peer_time_apart",
+  "clock_wrong",
+  "multicast_lost",
+  "multicast_unheard",
+  "path_narrow",
+]);
+
+/** Says that this node is short of CPU, in place of the warnings that would blame something else. */
+export class CpuWarnings {
+  #sinceMs = 0;
+  #lateMs = Number.NEGATIVE_INFINITY;
+
+  /** Returns `others`, without what the shortage explains. A short one that explains nothing is not told. */
+  look(isLate: boolean, others: readonly Warning[], nowMs: number): readonly Warning[] {
+    const wasLate = nowMs < this.#lateMs + limits.growthPauseMs;
+    if (isLate && !wasLate) this.#sinceMs = nowMs;
+    if (isLate) this.#lateMs = nowMs;
+    else if (!wasLate) return others;
+    const rest = others.filter(({ code }) => !symptoms.has(code));
+    const isLasting = this.#lateMs >= this.#sinceMs + limits.growthMs;
+    if (!isLasting && rest.length === others.length) return others;
+    const text =
+      "this sidecar is short of CPU, so requests are slow and its peers may look unreachable: " +
+      "raise its CPU request, remove its CPU limit, or find what else keeps this host busy";
+    return [{ code: "cpu_short", text }, ...rest];
+  }
+}
+
+export function sizeWarnings({ peers }: Pick<Replica, "peers">): Warning[] {
+  const nodes = 1 + [...peers.up()].filter(({ phase }) => phase === "ready").length;
+  if (nodes <= limits.clusterNodesMax) return [];
+  const text =
+    `the cluster has ${nodes} nodes, and at most ${limits.clusterNodesMax} are supported, since each ` +
+    "save costs CPU on all of them: run fewer app servers, or split them into several clusters";
+  return [{ code: "cluster_too_large", text }];
+}
