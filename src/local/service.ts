@@ -150,6 +150,8 @@ export interface BackingService {
   staleMs(): number;
   /** Whether the backlog has no room for a write. Removals have more. */
   refuses(isRemoval: boolean): boolean;
+  /** Runs a command whose writes must not evict these records, since it may read them afterwards. */
+  retain<T>(ids: readonly string[], run: () => T): T;
   /** Whether this is the one node that looks for garbage in the backing store. */
   isSweeper(): boolean;
   /** Calls back later. A scan shows all writes that were answered before its start. */

@@ -65,7 +65,9 @@ export class Request {
     this.#whenRead(() =>
       runAtomically(this.#service, this.#connection, ids, (lease) => {
         if (typeof lease === "string") return this.#reply("refused");
-        command();
+        const { backing } = this.#service;
+        if (backing === undefined) command();
+        else backing.retain(ids, command);
         lease.release((isCertain) => this.#reply(isCertain ? "done" : "uncertain"));
       }),
     );

@@ -33,6 +33,8 @@ export interface Leavers {
   evicted(record: StoredRecord, from: Segment): void;
   /** Whether the record should stay if another one can leave. */
   isPinned(record: StoredRecord): boolean;
+  /** Whether it has to stay even if only pinned ones can leave. */
+  isRetained(record: StoredRecord): boolean;
   /** The oldest tombstone has to leave. */
   dropTombstone(): void;
 }
@@ -269,7 +271,8 @@ export class StoreCapacity implements StoreMemory {
     let inRow = 0;
     let untried: Segment[] | undefined;
     for (let skips = 1; skips <= skipsMax; skips++) {
-      if (!this.#leavers.isPinned(record) && (record !== put || skips === 1)) break;
+      const shouldStay = this.#leavers.isPinned(record) || this.#leavers.isRetained(record);
+      if (!shouldStay && (record !== put || skips === 1)) break;
       segment.use(record.row);
       if (++inRow >= Math.min(limits.pinnedSkipsInRow, segment.size)) {
         if (!untried?.length)
@@ -279,7 +282,20 @@ export class StoreCapacity implements StoreMemory {
       }
       record = oldestOf(segment);
     }
+    if (this.#leavers.isRetained(record)) {
+      segment = this.#segments.substitutes.find((other) => this.#skipsRetained(other)) ?? segment;
+      record = oldestOf(segment);
+    }
     this.take(record);
     this.#leavers.evicted(record, segment);
+  }
+
+  /** Gives retained sessions another turn. Returns false if the segment has no others. */
+  #skipsRetained(segment: Segment): boolean {
+    for (let left = segment.size; left > 0; left--) {
+      if (!this.#leavers.isRetained(this.#leavers.read(segment.oldest))) return true;
+      segment.use(segment.oldest);
+    }
+    return false;
   }
 }

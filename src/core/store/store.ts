@@ -55,6 +55,8 @@ export interface StoreBacking {
   };
   /** Whether the record has changes that may not be stored, and should not be evicted. */
   isPinned(record: StoredRecord): boolean;
+  /** Whether the command that runs may still read the record. */
+  isRetained(record: StoredRecord): boolean;
   /** The record is about to leave, and no stub of it will be kept. */
   leaving(record: StoredRecord): void;
   freed(row: number): void;
@@ -107,6 +109,7 @@ export class Store {
       read: (row) => this.records.read(row),
       evicted: (record, from) => this.#evicted(record, from),
       isPinned: (record) => this.backing?.isPinned(record) === true,
+      isRetained: (record) => this.backing?.isRetained(record) === true,
       dropTombstone: () => this.#dropTombstone(),
     });
   }

@@ -344,7 +344,8 @@ export class CommandRunner {
           "notSupported",
           "ERR with a backing store, this command is not allowed in MULTI or a script",
         );
-      } else command.run(call);
+      } else if (backing && call.ids.length > 1) backing.retain(call.ids, () => command.run(call));
+      else command.run(call);
       calls.end(startMs);
       return undefined;
     } catch (error) {

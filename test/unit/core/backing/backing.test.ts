@@ -602,3 +602,31 @@ test("the lock of a PHP session is given while the backing store is down", async
   assert.equal(await two("SET", lock, "theirs", "NX", "PX", 30_000), null);
   assert.match(String(await one("SET", "job_LOCK", "mine", "NX")), unavailable);
 });
+
+test("a transaction does not evict a key that it has yet to read", async (t) => {
+  const { one, cluster } = backed(t);
+  await one("SET", "total", "41");
+  for (let key = 0; key < room - 5; key++) {
+    await one("SET", `old:${key}`, "x");
+    cluster.advance(20);
+  }
+  cluster.advance(1_000);
+  await one("MULTI");
+  for (let key = 0; key < 10; key++) await one("SET", `new:${key}`, "x");
+  await one("INCR", "total");
+  assert.equal(sortedItems(await one("EXEC")).at(-1), ":42");
+});
+
+test("the records of a command stay even if all others are pinned", async (t) => {
+  const { one, sides, cluster } = backed(t);
+  const { service, node } = sides[0];
+  await one("SET", "total", "41");
+  cluster.advance(1_000);
+  service.backing?.retain(["total"], () => {
+    for (let key = 0; key < 3 * room; key++) {
+      service.create(idOf(key), [], { idleMs: 0, absoluteMs: 0 });
+      assert(node.replica.store.has("total"), `after ${key} writes`);
+    }
+  });
+  assert.equal(node.replica.store.recordCount, room);
+});
