@@ -4,6 +4,7 @@ import { TokenBucket } from "../base/token-bucket.ts";
 import type { Via } from "../core/membership/reachability.ts";
 import type { Address } from "../core/outbox.ts";
 import type { BootId, Datagram } from "../protocol/frames.ts";
+import { stampWallMs } from "../session/stamp.ts";
 import type { DatagramCodec, Reject } from "../wire/datagram-codec.ts";
 import type { Header } from "../wire/header.ts";
 import { tailOf } from "../wire/sent-tails.ts";
@@ -111,7 +112,10 @@ export class Gate {
       if (opened.reject === "boots_throttled") peers.overlookedMs = now.monotonicMs;
       return this.#refuse(opened.reject, source);
     }
-    if (isUnproven) this.#unproven.opened(boot, source, now.monotonicMs);
+    if (isUnproven) {
+      const ageMs = Math.abs(now.wallMs - stampWallMs(opened.datagram.clock));
+      this.#unproven.opened(boot, source, now.monotonicMs, ageMs < limits.unprovenRecentMs);
+    }
     this.#receiver.receive(opened.datagram, source, now, via);
     return "taken";
   }

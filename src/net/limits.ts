@@ -2,6 +2,8 @@ export const limits = {
   /** Of a boot that is ignored, one datagram is opened in this time; so many a second of all. */
   unprovenGlimpseMs: 100,
   unprovenGlimpsesPerSecond: 100,
+  /** A boot is heard again at once if a datagram has a clock this close to the receiver's. */
+  unprovenRecentMs: 2_000,
   unprovenBootsMax: 4_096,
   /** How many datagrams a second are opened only to see whether two processes share a boot id. */
   twinOpensPerSecond: 100,

@@ -25,6 +25,9 @@ interface Term {
  * each other in turns, the pauses are of random length, and a few datagrams are opened in them too,
  * which is enough for greetings and pings.
  *
+ * A boot whose datagram shows the present time gets no rest. It may be a node that was paused or cut
+ * off during its term, and its writes would use up the glimpses that its answer to a ping needs.
+ *
  * Terms are kept by boot and host, so that nobody else can use up those of the boot itself.
  */
 export class UnprovenThrottle {
@@ -60,12 +63,12 @@ export class UnprovenThrottle {
 
   /**
    * A datagram of the boot was authentic. Only that begins a term, since anybody can replay
-   * headers.
+   * headers. `isRecent`: it was sealed just now, by this node's clock.
    */
-  opened(boot: BootId, source: Address, nowMs: number): void {
+  opened(boot: BootId, source: Address, nowMs: number, isRecent = false): void {
     const name = nameOf(boot, source);
     const term = this.#terms.get(name);
-    if (term !== undefined && nowMs < term.restedMs) return;
+    if (term !== undefined && nowMs < (isRecent ? term.endMs : term.restedMs)) return;
     const endMs = nowMs + protocolLimits.unprovenHeardMs;
     const restedMs = endMs + protocolLimits.unprovenRestMs * (0.5 + this.#prng.fraction());
     this.#terms.set(name, { endMs, restedMs, glimpseMs: endMs });

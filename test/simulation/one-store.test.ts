@@ -108,6 +108,26 @@ test("a node that stood still meets a newcomer that it had only just heard", () 
   assert.equal(cluster.read(paused, "cart").value, "new");
 });
 
+test("a newcomer has the write of a node that stood still since it was first heard", () => {
+  // Jitter decides which datagrams a throttle would open in place of the answer to a ping.
+  const cluster = new CalmCluster(3, { jitterMs: 1 });
+  const [paused, newcomer] = [cluster.node(1), cluster.node(2)];
+  const toPaused = cluster.network.linkOf(newcomer.index, paused.index);
+  cluster.save(paused, "cart", "old");
+  newcomer.crash();
+  newcomer.start();
+  cluster.until(() => newcomer.life?.replica.peers.get(paused.life?.boot ?? "") !== undefined);
+  const wakeMs = cluster.nowMs + limits.unprovenHeardMs + 100;
+  paused.inbox.pause(wakeMs);
+  // A full receive buffer loses the pings of that time.
+  cluster.network.blocked.add(toPaused);
+  cluster.advance(wakeMs);
+  cluster.network.blocked.delete(toPaused);
+  assert.equal(cluster.save(paused, "cart", "new").reply, "done");
+  assert.equal(cluster.read(newcomer, "cart").value, "new");
+  assert.equal(newcomer.life?.gate.rejects.unanswered, undefined);
+});
+
 test("a dead peer that may know more fails no new session", () => {
   const [cluster, first, , dead] = threeNodes();
   cluster.save(first, "cart", "any");

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
 import { UnprovenThrottle } from "../../../src/net/unproven-throttle.ts";
 import { type BootId, Tag } from "../../../src/protocol/frames.ts";
+import { stampsPerMs } from "../../../src/session/stamp.ts";
 import { GuardedReplica, Sender } from "../../support/guarded-replica.ts";
 import { limits } from "../../support/limits.ts";
 import { peerHeartbeat } from "../../support/lone-replica.ts";
@@ -91,9 +92,24 @@ class Recording {
   }
 
   next(node: GuardedReplica): Buffer {
-    return this.#sender.seal(node.lone.peerTime, peerHeartbeat({ name: "dead" }));
+    return this.#sender.seal(recordedTime(node), peerHeartbeat({ name: "dead" }));
   }
 }
+
+function recordedTime({ lone }: GuardedReplica): number {
+  return lone.peerTime - (limits.unprovenRecentMs + 1) * stampsPerMs;
+}
+
+test("a boot that is heard at the present time gets no rest, until its datagrams are old", () => {
+  const node = new GuardedReplica();
+  const send = (time: number) => node.take(joiner.seal(time, peerHeartbeat()), "multicast");
+  send(node.lone.peerTime);
+  node.lone.nowMs += limits.unprovenHeardMs;
+  const lastTime = node.lone.peerTime;
+  assert.deepEqual([send(lastTime), send(lastTime)], ["taken", "taken"]);
+  node.lone.nowMs += limits.unprovenHeardMs;
+  assert.deepEqual([send(lastTime), send(lastTime)], ["taken", "unanswered"]);
+});
 
 test("a boot that never answers is opened for a term, then hardly for a while", () => {
   const node = new GuardedReplica();
@@ -159,7 +175,7 @@ test("rests are of different length, so that two that live do not miss each othe
 
 test("who was sent on in vain by somebody else is heard from where it is", () => {
   const node = new GuardedReplica();
-  const seal = () => joiner.seal(node.lone.peerTime, peerHeartbeat({ name: "joiner" }));
+  const seal = () => joiner.seal(recordedTime(node), peerHeartbeat({ name: "joiner" }));
   for (let passed = 0; passed < limits.unprovenHeardMs; passed += 500) {
     node.take(seal(), "multicast", attacker);
     node.lone.pass(500);
