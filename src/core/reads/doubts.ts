@@ -16,7 +16,7 @@ export type Need = "read" | "create" | "save" | "linked" | Stamp;
 export const doubts = {
   /** Nobody is asked. */
   below_minimum: "this node reaches fewer nodes than gossip.nodesMin",
-  /** Up to three peers that may have answered writes which this node lacks. All have to answer. */
+  /** Peers that may have answered writes which this node lacks; see `Freshness`. All have to answer. */
   behind: "this node may have missed writes, and its peers have not answered in time",
   /** Ready peers, until one has answered for the id. */
   restored: "this node has yet to compare the sessions of its disk with its peers",

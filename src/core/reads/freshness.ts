@@ -149,8 +149,8 @@ export class Freshness {
     const isBehind = !isJoining && (isUnsure || ahead.some(({ phase }) => phase === "ready"));
     this.#behindMs = isBehind ? Math.min(this.#behindMs, nowMs) : Number.POSITIVE_INFINITY;
     // Each of them has the writes of the others as well, unless it was left out, too.
-    ahead.length = Math.min(ahead.length, limits.readSourcesMax);
-    this.sources = isUnsure ? undefined : ahead;
+    const isSource = (peer: Peer, at: number) => at < limits.readSourcesMax || holdsUnsaved(peer);
+    this.sources = isUnsure ? undefined : ahead.filter(isSource);
   }
 
   /** The part of a tick that confirms writes. */
@@ -244,6 +244,11 @@ export class Freshness {
 /** The writes of a peer that follows another time are refused, so it is as good as cut off. */
 function sharesTime({ clock, skewMs }: Peer): boolean {
   return !clock.isApart && skewMs === 0;
+}
+
+/** Backlogs fill up on all nodes at once, so the others may have refused the same writes. */
+function holdsUnsaved({ isBacked, sync }: Peer): boolean {
+  return isBacked && sync.hasGap;
 }
 
 function takesPart(peer: Peer): boolean {

@@ -630,3 +630,29 @@ test("the records of a command stay even if all others are pinned", async (t) =>
   });
   assert.equal(node.replica.store.recordCount, room);
 });
+
+test("a node with gaps in the streams of many peers asks each of them", async (t) => {
+  const nodes = limits.readSourcesMax + 2;
+  // The order in which a node asks its peers is that in which it has met them.
+  for (let index = 1; index < nodes; index++) {
+    const { one, backing, cluster, serve } = backed(t, { nodes });
+    const writer = cluster.node(index);
+    const asks = cluster.nodes.map((node) => serve(node).connect());
+    await one("SET", "count", "1");
+    cluster.advance(1_000);
+    // Loads succeed and saves fail, so only the writer has its write.
+    const run = backing.run.bind(backing);
+    backing.run = (request, wallMs) => {
+      backing.fails = () => request.kind === "save";
+      return run(request, wallMs);
+    };
+    const full = { get: () => limits.backlogFullForPeers, configurable: true };
+    for (const [at, ask] of asks.entries()) {
+      const others = cluster.nodes.filter((_, other) => other !== at);
+      for (const { replica } of others) Object.defineProperty(replica.backing, "fullness", full);
+      await ask("SET", cluster.node(at) === writer ? "count" : `other${at}`, "2");
+      for (const { replica } of others) Reflect.deleteProperty(replica.backing ?? {}, "fullness");
+    }
+    assert.equal(await one("INCR", "count"), ":3", `the writer is node ${index}`);
+  }
+});
