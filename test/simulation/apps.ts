@@ -1,4 +1,5 @@
 import type { Prng } from "../../src/base/prng.ts";
+import type { BootId } from "../../src/protocol/frames.ts";
 import { exponential, prngFor } from "./chance.ts";
 import { ConditionalKeys } from "./conditional-keys.ts";
 import type { Faults } from "./faults.ts";
@@ -72,6 +73,12 @@ export class Apps {
 
   get hasMajority(): boolean {
     return 2 * this.#options.nodesMin > this.nodes.length;
+  }
+
+  /** Call it before a process ends. */
+  onEnd(boot: BootId): void {
+    const node = this.nodes.find(({ life }) => life?.boot === boot);
+    if (node !== undefined) this.#renewed.onEnd(node);
   }
 
   /** Call it when the cluster has come to rest. */

@@ -1,9 +1,13 @@
 /** The judges of the simulator neither pass empty, nor blame the product for a stated limit. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
+import { limits } from "../support/limits.ts";
+import { Apps } from "./apps.ts";
 import { CalmCluster } from "./calm-cluster.ts";
 import { latestTime } from "./conditional-keys.ts";
 import { findingOfRun, findingOfTests } from "./finding.ts";
+import type { AppOptions } from "./options.ts";
+import { type Action, RenewedKeys } from "./renewed-keys.ts";
 import { seedsPerVerdict, Tally, whyUnproven } from "./tally.ts";
 
 test("seeds prove nothing if they judge too few answers, or excuse too many", () => {
@@ -54,4 +58,67 @@ test("a failover is timed from the last recording that has kept a dead node aliv
   for (let count = 0; count < 200; count++) cluster.network.replay();
   cluster.pass(1);
   assert.equal(cluster.faults.lostMs, replayedMs);
+});
+
+/** One user of `RenewedKeys` on three nodes, with a session that is old enough to defer renewals. */
+function renewingUser() {
+  const cluster = new CalmCluster(3);
+  const apps = new Apps(cluster, cluster.options.apps as AppOptions, () => true);
+  const judge = new RenewedKeys(apps, 1);
+  const user = judge.newUser();
+  const writer = cluster.node(0);
+  const ask = (action: Action) => {
+    let isDone = false;
+    judge.send(user, action, writer, (done) => {
+      isDone = done;
+    });
+    cluster.until(() => isDone);
+  };
+  ask("save");
+  cluster.pass(limits.cautionMs);
+  const crash = () => {
+    judge.onEnd(writer);
+    writer.crash();
+  };
+  const verdict = () => {
+    cluster.pass(limits.cautionMs);
+    judge.check(cluster.node(1));
+    return cluster.tally.renewals === 1 ? "judged" : "excused";
+  };
+  return { cluster, writer, ask, crash, verdict };
+}
+
+for (const action of ["log out", "shorten", "renew"] as const) {
+  test(`"${action}" is judged although its writer restarts afterwards`, () => {
+    const { cluster, writer, ask, crash, verdict } = renewingUser();
+    ask(action);
+    cluster.pass(1_000);
+    crash();
+    writer.start();
+    assert.equal(verdict(), "judged");
+  });
+}
+
+test("a crash excuses the renewals of its last second", () => {
+  const { ask, crash, verdict } = renewingUser();
+  ask("renew");
+  crash();
+  assert.equal(verdict(), "excused");
+});
+
+test("a crash does not excuse an older renewal that was never sent", () => {
+  const { cluster, writer, ask, crash, verdict } = renewingUser();
+  Object.assign(writer.life?.replica.renewals ?? {}, { flush: () => {} });
+  ask("renew");
+  cluster.pass(1_001);
+  crash();
+  assert.throws(verdict, { rule: "no-session-ends-early" });
+});
+
+test("a logout is excused if its writer dies while it is cut off from all others", () => {
+  const { cluster, writer, ask, crash, verdict } = renewingUser();
+  for (const peer of cluster.nodes.slice(1)) cluster.cut(writer, peer);
+  ask("log out");
+  crash();
+  assert.equal(verdict(), "excused");
 });
