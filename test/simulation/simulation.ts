@@ -104,6 +104,7 @@ export class Simulation implements World {
   /** What must be there at the end, once all is healed. */
   #heritage: Heritage | undefined;
   #healedMs = 0;
+  #apps: Apps | undefined;
   #backedApps: BackedApps | undefined;
   nowMs = 1;
 
@@ -177,7 +178,10 @@ export class Simulation implements World {
     const { apps } = this.options;
     if (apps === null) return new Workload(this, startMs, endMs);
     const isOver = (atMs: number) => atMs >= endMs && this.tally.reads > 0;
-    if (this.backing === undefined) return new Apps(this, apps, isOver);
+    if (this.backing === undefined) {
+      this.#apps = new Apps(this, apps, isOver);
+      return this.#apps;
+    }
     this.#backedApps = new BackedApps(this, apps, this.backing, isOver);
     return this.#backedApps;
   }
@@ -255,6 +259,7 @@ export class Simulation implements World {
 
   onEnd(boot: BootId): void {
     this.#members.onEnd(boot, this.nowMs);
+    this.#apps?.onEnd(boot);
     this.#backedApps?.onEnd(boot);
     this.#dead.add(boot);
   }
