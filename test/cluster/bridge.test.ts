@@ -80,6 +80,8 @@ test("a user without INFO saves, and all notice a rollback of one save", { skip 
   assert.deepEqual(await one.save("lost"), []);
   await redis.ask("DEBUG", "RELOAD", "NOSAVE");
   assert.deepEqual(await one.save("next"), ["next"], "no save covers the loss");
+  await one.bridge.look();
+  assert.equal(one.bridge.status.losses, 1, "the next look finds it");
   for (const { until } of [one, two]) await until("it is noticed", ({ losses }) => losses === 1);
   const { loss } = two.bridge.status;
   assert(

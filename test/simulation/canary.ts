@@ -36,7 +36,14 @@ function print(line: string): void {
 function makeCopy(): string {
   const folder = mkdtempSync(join(tmpdir(), "sessioncast-canary-"));
   mkdirSync(join(folder, "test"));
-  for (const part of ["src", "test/simulation", "test/support", "test/unit", "test/conformance"]) {
+  for (const part of [
+    "src",
+    "test/simulation",
+    "test/support",
+    "test/unit",
+    "test/conformance",
+    "test/cluster",
+  ]) {
     cpSync(join(dist, part), join(folder, part), { recursive: true });
   }
   cpSync(join(repository, "package.json"), join(folder, "package.json"));
@@ -68,10 +75,12 @@ async function search(
     : { verdict: "CRASHED", text: `exit code ${code}` };
 }
 
-function simulate(folder: string, { test, seeds }: PlantedBug, range: string[]): Promise<Finding> {
+function simulate(folder: string, bug: PlantedBug, range: string[]): Promise<Finding> {
+  const { test, named, seeds } = bug;
   const path = (name: string) => join(folder, "test", "simulation", name);
   if (test !== undefined) {
-    return search(["--test-reporter=tap", path(`${test}.test.js`)], findingOfTests);
+    const only = named === undefined ? [] : [`--test-name-pattern=${named}`];
+    return search(["--test-reporter=tap", ...only, path(`${test}.test.js`)], findingOfTests);
   }
   const kind = seeds === undefined ? [] : [`--${seeds}`];
   return search([path("main.js"), ...range, "--json", ...kind], findingOfRun);

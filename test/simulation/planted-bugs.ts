@@ -9,6 +9,8 @@ export interface PlantedBug {
   readonly why: string;
   /** The test that notices it, where random seeds hardly could; a path from this folder. */
   readonly test?: string;
+  /** The only test of that file to run. The canary kills a run, which must not orphan a server. */
+  readonly named?: string;
   /** The kind of seeds that shows it, if the ordinary ones do not. */
   readonly seeds?: "consistency" | "backing" | "disks" | "slow=any";
 }
@@ -930,7 +932,7 @@ const oneStore: readonly PlantedBug[] = [
   {
     name: "one store: a node that is behind answers from memory",
     file: "core/reads/freshness.js",
-    find: "this.sources = isUnsure ? undefined : ahead;",
+    find: "this.sources = isUnsure ? undefined : ahead.filter(isSource);",
     replace: "this.sources = isUnsure ? undefined : [];",
     why: "it misses the writes that were answered without it",
     seeds: "consistency",
@@ -1074,6 +1076,9 @@ const differences: readonly PlantedBug[] = [
   },
 ];
 
+/** The simulator has no bridge, so marks are tried on a real Redis. */
+const rollbackOfOneSave = { test: "../cluster/bridge", named: "a rollback of one save" };
+
 const backing: readonly PlantedBug[] = [
   {
     name: "a failed save counts as stored",
@@ -1106,6 +1111,38 @@ const backing: readonly PlantedBug[] = [
     replace: "",
     why: "a restart of the engine from a snapshot undoes logouts that the nodes still have",
     seeds: "backing",
+  },
+  {
+    name: "marks: one that has gone back is not noticed",
+    file: "backing/marks.js",
+    find: "const hasLost = before.some(",
+    replace: "const hasLost = false && before.some(",
+    why: "nobody saves again what a failover of the engine has lost",
+    ...rollbackOfOneSave,
+  },
+  {
+    name: "marks: a new one covers a loss",
+    file: "backing/marks.js",
+    find: "< tonumber(ARGV[2]) then return 0 end",
+    replace: "< 0 then return 0 end",
+    why: "a save just after a rollback hides it from the bridge that has lost writes",
+    ...rollbackOfOneSave,
+  },
+  {
+    name: "marks: a save counts without its mark",
+    file: "backing/stored-records.js",
+    find: "vouching.includes(parts[at] ?? -1)",
+    replace: "true",
+    why: "nodes let go of a write whose loss no mark would show",
+    ...rollbackOfOneSave,
+  },
+  {
+    name: "a command evicts its own keys",
+    file: "local/redis/command-runner.js",
+    find: "backing && call.ids.length > 1",
+    replace: "false",
+    why: "a transaction takes a stored counter for missing, and overwrites it",
+    test: "../unit/core/backing/backing",
   },
 ];
 
