@@ -117,7 +117,7 @@ export class Dispatch {
         to.donor.onWant(peer, frame, now);
         return;
       case Tag.offer:
-        if (this.#compares()) to.puller.pull(peer, frame.ranges, monotonicMs);
+        if (this.#compares()) to.antiEntropy.pull(peer, frame.ranges, monotonicMs);
         return;
       case Tag.chunk:
         this.#count(to.puller.onChunk(peer, frame, monotonicMs));

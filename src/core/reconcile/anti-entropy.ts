@@ -286,7 +286,17 @@ export class AntiEntropy {
       this.#outbox.unicast(peer.address, [{ tag: Tag.offer, ranges }]);
     }
     peer.vainPulls.note(wanted, this.#store, nowMs);
-    this.#puller.pull(peer, wanted, nowMs);
+    this.pull(peer, wanted, nowMs);
+  }
+
+  /**
+   * Pulls ranges that differ, or that the peer has offered. A cache that leaves takes none from a
+   * peer that stays. Peers that have started since send it no notices, so it would take their records
+   * for unstored, and each one that it evicted would join its backlog.
+   */
+  pull(peer: Peer, ranges: readonly TrieRange[], nowMs: number): void {
+    const isLeavingCache = this.#hurries && this.#store.backing !== undefined;
+    if (!isLeavingCache || peer.phase === "leaving") this.#puller.pull(peer, ranges, nowMs);
   }
 
   /** A transfer has ended. As long as rounds with a peer change nothing here, they become rarer. */

@@ -656,3 +656,40 @@ test("a node with gaps in the streams of many peers asks each of them", async (t
     assert.equal(await one("INCR", "count"), ":3", `the writer is node ${index}`);
   }
 });
+
+test("a node that leaves pulls nothing from a peer that has started meanwhile", async (t) => {
+  const { two, cluster } = backed(t, { nodes: 3, each: [{ countMax: 10 }] });
+  const [leaver, newcomer] = [cluster.node(0), cluster.node(2)];
+  for (let key = 0; key < room / 2; key++) {
+    await two("SET", `key:${key}`, "x");
+    cluster.advance(100);
+  }
+  newcomer.kill();
+  const { replica } = leaver;
+  const { recordsReceived } = replica.counters.reconcile;
+  // The newcomer sends it no notices, so it takes that for a node without the backing store.
+  leaver.leave();
+  newcomer.start();
+  assert(cluster.advanceUntil(() => replica.hasLeft, 60_000));
+  assert(replica.counters.reconcile.rounds > 0, "it offers what it has");
+  assert.equal(replica.counters.reconcile.recordsReceived, recordsReceived);
+});
+
+test("a peer with a full backlog does not count as holding a conditional write", async (t) => {
+  const { sides, cluster } = backed(t, { replica: { countMax: room, nodesMin: 2 } });
+  const [{ service }, { node }] = sides;
+  const isCertain = (id: string) => {
+    let outcome: boolean | undefined;
+    service.lease([id], (lease) => {
+      service.create(id, [], { idleMs: 0, absoluteMs: 0 });
+      lease?.release((certain) => {
+        outcome = certain;
+      });
+    });
+    assert(cluster.advanceUntil(() => outcome !== undefined, 10_000));
+    return outcome;
+  };
+  assert.equal(isCertain("first"), true);
+  Object.defineProperty(node.replica.backing, "fullness", { value: limits.backlogFullForPeers });
+  assert.equal(isCertain("second"), false);
+});
