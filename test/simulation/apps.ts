@@ -129,7 +129,7 @@ export class Apps {
   }
 
   /** Whether the node was ready, ran, and had enough nodes in reach all through the request. */
-  mustServe({ node, life, sentMs }: Request): boolean {
+  mustServe({ node, life, sentMs }: Request, counts = (_peer: SimNode) => true): boolean {
     const { reach, nodes } = this;
     if (life.readyMs > sentMs || node.inbox.troubledMs >= sentMs) return false;
     // The requests of a node that its peers find slow may fail.
@@ -141,6 +141,6 @@ export class Apps {
     if (this.#shell.network.lossy.size > 0) return false;
     const peers = nodes.filter((peer) => peer !== node && reach.answers(peer, node, sentMs));
     if (peers.length === 0 && life.replica.peers.mayKnowMore) return false;
-    return !reach.wasAnyCut(sentMs) && peers.length + 1 >= this.#options.nodesMin;
+    return !reach.wasAnyCut(sentMs) && peers.filter(counts).length + 1 >= this.#options.nodesMin;
   }
 }

@@ -115,13 +115,16 @@ export class ConditionalKeys {
   #run(keys: readonly Key[], change: (saw: State) => State, done: () => void): void {
     const apps = this.#apps;
     const ran: { key: Key; step: Step; writtenMs: number }[] = [];
+    const refused = apps.nodes.map(deltasRefusedBy);
     const request = apps.request(apps.anyNode(), (reply, sent) => {
       for (const { key, step, writtenMs } of ran) {
         step.reply = reply;
         const isLatest = writtenMs >= (key.answered?.writtenMs ?? 0);
         if (reply === "done" && isLatest) this.#noteAnswer(key, step, sent.node, writtenMs);
       }
-      this.#checkProgress(sent, reply);
+      // A peer with a full backlog does not hold the write, which may leave too few that do.
+      const holds = (peer: SimNode) => deltasRefusedBy(peer) === refused[peer.index];
+      this.#checkProgress(sent, reply, reply === "uncertain" ? holds : undefined);
       done();
     });
     if (request === undefined) done();
@@ -157,10 +160,10 @@ export class ConditionalKeys {
     return !(hasMajority && isKept) && reach.cannotGet(node, answered, sentMs);
   }
 
-  #checkProgress(request: Request, reply: Reply): void {
+  #checkProgress(request: Request, reply: Reply, counts?: (peer: SimNode) => boolean): void {
     const { nowMs, faults } = this.#apps;
     const { node, life, sentMs } = request;
-    if (node.life !== life || !node.serving || !this.#apps.mustServe(request)) return;
+    if (node.life !== life || !node.serving || !this.#apps.mustServe(request, counts)) return;
     const fact = () => `${node.label} replies ${reply} at ${nowMs} ms, asked at ${sentMs} ms`;
     const isCalm = faults.lostMs < sentMs - failoverMsMax;
     const sinceMs = Math.max(sentMs, faults.lostMs);
@@ -195,6 +198,10 @@ function checkSteps({ id, steps }: Key, tally: Tally): void {
     if (left !== saw) uncertain.clear();
     tally.commands += 1;
   }
+}
+
+function deltasRefusedBy({ life }: SimNode): number | undefined {
+  return life?.replica.counters.backing.deltasRefused;
 }
 
 function told({ where, saw, left, reply }: Step): string {
