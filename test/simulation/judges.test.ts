@@ -21,6 +21,19 @@ test("seeds prove nothing if they judge too few answers, or excuse too many", ()
   assert.match(String(why({ renewals: 0 })), /judged 0 renewals/);
   assert.match(String(why({ readsExcused: 100 })), /reads, and excused 2000/);
   assert.match(String(why({ commandsExcused: 400 })), /commands, and excused 8000/);
+  assert.match(String(why({ renewalsExcused: 2 })), /renewals, and excused 40/);
+});
+
+test("a few seeds have wider bounds, and only a replay has none", () => {
+  const why = (seeds: number, counts: Partial<Tally>, single = false) => {
+    const tally = Object.assign(new Tally(), { reads: 500, commands: 400, renewals: 5 }, counts);
+    return whyUnproven(Array(seeds).fill(tally), { consistency: true, single });
+  };
+  assert.equal(why(5, { renewalsExcused: 2 }), undefined);
+  assert.match(String(why(5, { renewalsExcused: 5 })), /renewals, and excused 25/);
+  assert.match(String(why(1, { reads: 1 })), /judged 1 reads/);
+  assert.match(String(why(1, { commandsExcused: 4_000 })), /commands, and excused 4000/);
+  assert.equal(why(1, { reads: 1 }, true), undefined);
 });
 
 test("a planted bug is caught by a broken rule or a failed assertion, and not by a crash", () => {

@@ -12,41 +12,64 @@ export class Tally {
   renewalsExcused = 0;
 }
 
-/** One seed may be nearly all partition, so only so many together are held to the bounds below. */
+/** The bounds below hold for so many seeds or more. */
 export const seedsPerVerdict = 20;
 
-interface Bounds {
+interface Bound {
   /** How many answers an average seed has to have judged. */
-  readonly readsMin: number;
-  readonly commandsMin: number;
-  /** The largest shares of all answers that may be excused. */
-  readonly readsExcusedMax: number;
-  readonly commandsExcusedMax: number;
+  readonly judgedMin: number;
+  /** The largest share of all answers that may be excused. */
+  readonly excusedMax: number;
 }
 
-const bounds = {
-  swarm: { readsMin: 5, commandsMin: 0, readsExcusedMax: 0.1, commandsExcusedMax: 0 },
-  consistency: { readsMin: 200, commandsMin: 150, readsExcusedMax: 0.05, commandsExcusedMax: 0.25 },
-  // A deaf, mute or distant node is out of reach for half of its run.
-  slow: { readsMin: 100, commandsMin: 50, readsExcusedMax: 0.05, commandsExcusedMax: 0.5 },
-  // Among seeds of only these kinds, such a node is cut off in each.
-  oneWay: { readsMin: 100, commandsMin: 50, readsExcusedMax: 0.12, commandsExcusedMax: 0.5 },
-  backing: { readsMin: 200, commandsMin: 100, readsExcusedMax: 0.05, commandsExcusedMax: 0.25 },
-} satisfies Record<string, Bounds>;
+const none: Bound = { judgedMin: 0, excusedMax: 0 };
+// A deaf, mute or distant node is out of reach for half of its run.
+const ofSlowNodes = { commands: { judgedMin: 50, excusedMax: 0.5 }, renewals: none };
 
-/** Says why these runs prove too little. Returns undefined if they prove enough. */
-export function whyUnproven(tallies: readonly Tally[], wishes: Wishes): string | undefined {
-  if (tallies.length < seedsPerVerdict) return undefined;
+const bounds = {
+  swarm: { reads: { judgedMin: 5, excusedMax: 0.1 }, commands: none, renewals: none },
+  consistency: {
+    reads: { judgedMin: 200, excusedMax: 0.05 },
+    commands: { judgedMin: 150, excusedMax: 0.25 },
+    renewals: { judgedMin: 4, excusedMax: 0.2 },
+  },
+  slow: { reads: { judgedMin: 100, excusedMax: 0.05 }, ...ofSlowNodes },
+  // Among seeds of only these kinds, such a node is cut off in each.
+  oneWay: { reads: { judgedMin: 100, excusedMax: 0.12 }, ...ofSlowNodes },
+  backing: {
+    reads: { judgedMin: 200, excusedMax: 0.05 },
+    commands: { judgedMin: 100, excusedMax: 0.25 },
+    renewals: none,
+  },
+} satisfies Record<string, Record<"reads" | "commands" | "renewals", Bound>>;
+
+/** However few the seeds are, their judges may excuse no more than this share. */
+const excusedShareMax = 0.9;
+
+/**
+ * Says why these runs prove too little. Returns undefined if they prove enough. `single` marks the
+ * replay of one seed, which is to show its fault, and may be nearly all partition.
+ */
+export function whyUnproven(
+  tallies: readonly Tally[],
+  wishes: Wishes & { readonly single?: boolean },
+): string | undefined {
+  if (wishes.single) return undefined;
+  const seeds = tallies.length;
+  // The mean of fewer seeds varies more, so their bounds widen as its standard error does.
+  const slack = Math.sqrt(Math.max(1, seedsPerVerdict / seeds));
   const kind = (["backing", "slow", "consistency"] as const).find((name) => wishes[name]);
   const bound =
     bounds[wishes.slow === "deaf" || wishes.slow === "mute" ? "oneWay" : (kind ?? "swarm")];
+  // Many ordinary seeds draw no write that waits for all peers, and so have no read to judge.
+  const mayBeEmpty = kind === undefined && seeds < seedsPerVerdict;
   const sum = (name: keyof Tally) => tallies.reduce((total, tally) => total + tally[name], 0);
-  for (const name of ["reads", "commands"] as const) {
+  for (const name of ["reads", "commands", "renewals"] as const) {
+    const { judgedMin, excusedMax } = bound[name];
     const [judged, excused] = [sum(name), sum(`${name}Excused`)];
-    const fact = `${tallies.length} seeds have judged ${judged} ${name}, and excused ${excused}`;
-    if (judged < bound[`${name}Min`] * tallies.length) return fact;
-    if (excused > bound[`${name}ExcusedMax`] * (judged + excused)) return fact;
+    const fact = `${seeds} seeds have judged ${judged} ${name}, and excused ${excused}`;
+    if (!mayBeEmpty && judged < (judgedMin * seeds) / slack) return fact;
+    if (excused > Math.min(excusedMax * slack, excusedShareMax) * (judged + excused)) return fact;
   }
-  const isRenewed = kind !== "consistency" || sum("renewals") >= tallies.length;
-  return isRenewed ? undefined : `${tallies.length} seeds have judged ${sum("renewals")} renewals`;
+  return undefined;
 }
