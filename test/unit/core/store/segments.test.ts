@@ -123,7 +123,7 @@ test("while the largest database waits to be stored, another one gives way befor
   add("user", 60);
   add("0", 40);
   const isPinned = ({ id }: { id: string }) => id.startsWith("1-");
-  const backing = { isPinned, leaving() {}, freed() {} };
+  const backing = { isRetained: () => false, isPinned, leaving() {}, freed() {} };
   t.mock.getter(replica.store, "backing", () => backing as never);
   add("1", 130);
   assert.deepEqual(held("user", "0", "1"), [60, 10, 130]);
