@@ -9,6 +9,8 @@ export const limits = {
   /** A counter that grows over this time, without a longer pause than the second one, shows it. */
   growthMs: 10_000,
   growthPauseMs: 6_000,
+  /** For how long a shortage of CPU hides a warning that it may have caused. */
+  symptomMsMax: 30_000,
   /** The largest cluster that is tested. `doctor` warns of a larger one. */
   clusterNodesMax: 64,
   /** How long a refused command of Redis is warned of, and how many names a warning has. */

@@ -28,6 +28,7 @@ const oldest = { commit: "7bb69f0" };
 const skip = withoutCommit(previous.commit) || withoutCommit(oldest.commit);
 /** A slow or small host raises these with any release. A join that never ends still fails. */
 const hostWarnings = new Set([
+  "cpu_short",
   "join_stalled",
   "memory_short",
   "node_slow",

@@ -8,6 +8,7 @@ import { limits } from "../support/limits.ts";
 import { Apps, type AppsShell } from "./apps.ts";
 import { BackedWrites, includes, throughStoreMs, type Write } from "./backed-writes.ts";
 import { exponential, oneOf, prngFor } from "./chance.ts";
+import { demandIdleTraffic } from "./idle-traffic.ts";
 import type { AppOptions } from "./options.ts";
 import { type Reply, Request } from "./request.ts";
 import type { SimBacking } from "./sim-backing.ts";
@@ -140,6 +141,8 @@ export class BackedApps {
     for (const node of running) this.#readAll(node, true);
     this.#competitors.check((node, id) => this.#finalValue(node, id));
     this.#readAll(oneOf(this.#prng, running), false);
+    const inboxes = running.map(({ inbox }) => inbox);
+    demandIdleTraffic(inboxes, (ms) => this.#pass(ms));
     for (const node of nodes) if (node.running) node.crash();
     for (const node of nodes) node.start();
     this.#pass(settleMs);

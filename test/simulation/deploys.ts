@@ -3,6 +3,7 @@ import type { Address } from "../../src/core/outbox.ts";
 import { limits } from "../support/limits.ts";
 import { VirtualCluster, type VirtualNode } from "../support/virtual-cluster.ts";
 import { between, integer, oneOf, prngFor } from "./chance.ts";
+import { demandIdleTraffic } from "./idle-traffic.ts";
 import { hold } from "./violation.ts";
 import { Visitors } from "./visitors.ts";
 
@@ -82,6 +83,7 @@ export class Deploys {
     this.#until(() => this.#cluster.live.length === this.#ready.length, "leaving-ends");
     this.#pass(limits.downAfterMs + limits.membersAgainMs);
     this.#visitors.checkAll(this.#ready, this.#cluster.nowMs);
+    demandIdleTraffic(this.#ready, (ms) => this.#cluster.advance(ms));
   }
 
   get #ready(): VirtualNode[] {

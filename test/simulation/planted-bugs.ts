@@ -1237,6 +1237,49 @@ const slowNodes: readonly PlantedBug[] = [
   },
 ];
 
+const lateness: readonly PlantedBug[] = [
+  {
+    name: "lateness: retries ignore the budget",
+    file: "core/latency/retry-budget.js",
+    find: "return this.#fullMs - burstMs;",
+    replace: "return nowMs;",
+    why: "traffic grows with the number of late peers",
+    test: "../unit/core/latency/retry-budget",
+  },
+  {
+    name: "lateness: confirmations earn no retries",
+    file: "core/consistency/write-barrier.js",
+    find: "this.#budget.earn();",
+    replace: "",
+    why: "the saves of a large cluster are slow on a lossy network",
+    test: "lateness",
+  },
+  {
+    name: "lateness: grants earn no retries",
+    file: "core/consistency/coordinator.js",
+    find: "this.#budget.earn(3);",
+    replace: "",
+    why: "locks are slow on a lossy network",
+    test: "lateness",
+  },
+  {
+    name: "lateness: the wait for the budget counts as a slow answer",
+    file: "core/reads/peer-sync.js",
+    find: "sentMs + heldMs",
+    replace: "sentMs",
+    why: "a node that many peers have left out stays so, and keeps asking them",
+    test: "lateness",
+  },
+  {
+    name: "lateness: a peer whose clock was corrected stays out of reach",
+    file: "core/reads/freshness.js",
+    find: "inquiry.resume(nowMs);",
+    replace: "",
+    why: "a read misses a write that this peer has made meanwhile",
+    seeds: "disks",
+  },
+];
+
 const renewals: readonly PlantedBug[] = [
   {
     name: "renewals: a batch is never sent",
@@ -1340,6 +1383,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...promises,
   ...oneStore,
   ...slowNodes,
+  ...lateness,
   ...renewals,
   ...backing,
   ...paths,

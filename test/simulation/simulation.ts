@@ -223,7 +223,7 @@ export class Simulation implements World {
     this.ledger.checkMoves(node);
     this.#backedApps?.afterTurn(node);
     const { life } = node;
-    const timeoutMs = life?.replica.slowPeers.timeoutMs(node.now.monotonicMs) ?? 0;
+    const timeoutMs = life?.replica.slowPeers.timeoutMs ?? 0;
     if (life && timeoutMs > limits.barrierMsMax) life.patientMs = this.nowMs;
     life?.pace.afterTurn(life.replica, node.now.monotonicMs);
     life?.guard?.check();

@@ -165,6 +165,7 @@ export class VirtualNode implements Outbox {
   readonly #cluster: VirtualCluster;
   /** By how much its machine's clock is ahead of the right time. */
   machineAheadMs = 0;
+  arrived = 0;
   /** For how long the host has slept in all, and when it wakes up. */
   #sleptMs = 0;
   #awakeMs = 0;
@@ -335,6 +336,7 @@ export class VirtualNode implements Outbox {
   deliver(bytes: Buffer, from: number, via: Via): void {
     if (this.#replica === undefined || this.#codec === undefined) return;
     if (this.#cluster.nowMs < this.#awakeMs) return;
+    this.arrived += 1;
     const gate = new Gate(this.#codec, this.#replica, unusedPrng);
     if (gate.take(bytes, this.#cluster.node(from).address, via, this.now) === "taken") this.wake();
   }

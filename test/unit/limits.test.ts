@@ -1,8 +1,12 @@
 /** Limits that depend on each other. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Tag } from "../../src/protocol/frames.ts";
 import { fragmentBytesMax } from "../../src/protocol/limits.ts";
+import { ByteWriter } from "../../src/wire/byte-writer.ts";
+import { writeFrame } from "../../src/wire/frame-codec.ts";
 import { limits } from "../support/limits.ts";
+import { heartbeatOf } from "../support/neighbours.ts";
 
 test("sizes and counts fit each other", () => {
   assert(
@@ -46,6 +50,16 @@ test("sizes and counts fit each other", () => {
     limits.eventsPerFrameMax * (limits.sessionIdBytesMax + 8) < limits.localFrameBytesMax,
     "events of the longest ids fit a frame",
   );
+});
+
+test("a heartbeat with the longest name and a full report fit the smallest datagram", () => {
+  const boots = Array(limits.reportedWithHeartbeatMax).fill("0".repeat(24));
+  const heartbeat = heartbeatOf("n".repeat(limits.nodeNameBytesMax));
+  const writer = new ByteWriter(limits.datagramBytesMax);
+  writeFrame(writer, { ...heartbeat, keys: Array(limits.keysMax).fill(1) });
+  writeFrame(writer, { tag: Tag.report, slow: boots, cutOff: boots });
+  const around = limits.headerBytes + limits.preambleBytes + limits.sealBytes;
+  assert(around + writer.position <= limits.datagramBytesMin, `${around + writer.position}`);
 });
 
 test("renewals lose against later writes, and reach peers in time", () => {

@@ -211,7 +211,8 @@ export class Coordinator {
 
   #claim({ number }: Term, boot: BootId, follower: Follower, nowMs: number): void {
     if (nowMs >= follower.askDueMs) {
-      follower.askDueMs = this.#retryMs(boot, follower.tries++, nowMs);
+      // Claims ignore the retry budget: only one node sends them, and all locks wait for them.
+      follower.askDueMs = nowMs + leaseRetryMs(follower.tries++);
       follower.claimedMs = Math.min(follower.claimedMs, nowMs);
       this.#send(boot, { tag: Tag.claim, term: number });
     }
@@ -233,8 +234,7 @@ export class Coordinator {
     const due = new Map<BootId, GrantedLease[]>();
     for (const entry of table.heads()) {
       if (nowMs >= entry.grantDueMs) {
-        if (entry.grants === 0) this.#counters.granted += 1;
-        entry.grantDueMs = this.#retryMs(entry.holder, entry.grants++, nowMs);
+        entry.grantDueMs = this.#nextGrantMs(entry.holder, entry.grants++, nowMs);
         const leases = due.get(entry.holder) ?? [];
         leases.push(entry);
         due.set(entry.holder, leases);
@@ -251,10 +251,15 @@ export class Coordinator {
     }
   }
 
-  /** Returns when to repeat a frame that is sent now, after so many earlier tries. */
-  #retryMs(to: BootId, tries: number, nowMs: number): number {
-    const isRepeat = tries > 0 && to !== this.#self;
-    return Math.max(nowMs + leaseRetryMs(tries), isRepeat ? this.#budget.spend(1, nowMs) : nowMs);
+  /** Counts a grant that is sent now, after so many earlier tries. Returns when to repeat it. */
+  #nextGrantMs(holder: BootId, tries: number, nowMs: number): number {
+    const retryMs = nowMs + leaseRetryMs(tries);
+    if (tries === 0) this.#counters.granted += 1;
+    if (holder === this.#self) return retryMs;
+    if (tries > 0) return Math.max(retryMs, this.#budget.spend(1, nowMs));
+    // The request, the grant and the release are all useful.
+    this.#budget.earn(3);
+    return retryMs;
   }
 
   #beCautious(nowMs: number): void {

@@ -175,7 +175,7 @@ export class WriteBarrier {
     this.#advance(peer, last, nowMs);
     this.holds(peer, first, last);
     if (nonce === 0) return;
-    const isPrompt = echoMs > 0 && nowMs < echoMs + warnAfterMs(this.#slowPeers.timeoutMs(nowMs));
+    const isPrompt = echoMs > 0 && nowMs < echoMs + warnAfterMs(this.#slowPeers.timeoutMs);
     if (progress.state === "left_out" && isPrompt && !peer.isSlow) progress.state = "awaited";
     progress.inquiredMs = progress.state === "left_out" ? nowMs : Number.NEGATIVE_INFINITY;
     this.#outbox.unicast(peer.address, [this.#commitFor(peer, nonce, nowMs)]);
@@ -272,7 +272,7 @@ export class WriteBarrier {
 
   #beginWait(barrier: Barrier, nowMs: number): void {
     barrier.sentMs = nowMs;
-    barrier.timeoutMs = this.#slowPeers.timeoutMs(nowMs);
+    barrier.timeoutMs = this.#slowPeers.timeoutMs;
     for (const peer of this.#peers.all()) {
       noteHolder(barrier, peer);
       const isOwed = peer.state === "up" && peer.progress.confirmed < barrier.last;
@@ -318,6 +318,7 @@ export class WriteBarrier {
     this.#slowPeers.confirmed(peer, progress.confirmed, nowMs);
     if (owed === undefined || owed.last > last || progress.state === "left_out") return;
     progress.measured(nowMs - owed.sentMs);
+    this.#budget.earn();
     progress.tries = 0;
     if (!peer.isSlow) progress.state = "awaited";
   }

@@ -1,5 +1,5 @@
 export const limits = {
-  /** The retry budget: its fixed rate, what each datagram with writes adds, and its size. */
+  /** The retry budget: its fixed rate, what each useful datagram adds, and its size. */
   retriesPerSecond: 50,
   retriesPerDatagram: 0.5,
   retryBurst: 150,

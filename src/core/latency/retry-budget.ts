@@ -17,38 +17,59 @@ import type { LocalHealth } from "./local-health.ts";
 export class RetryBudget {
   readonly #health: LocalHealth;
   readonly #counters: Counters["consistency"];
-  /** When the bucket will be full again, as in the generic cell rate algorithm. */
-  #fullMs = Number.NEGATIVE_INFINITY;
+  readonly #all = new TokenBucket();
+  /** This one does not see the spare datagrams, so they cannot delay what a request waits for. */
+  readonly #urgent = new TokenBucket();
 
   constructor(health: LocalHealth, counters: Counters) {
     this.#health = health;
     this.#counters = counters.consistency;
   }
 
-  /** A datagram with writes was sent or received. */
-  earn(): void {
-    this.#fullMs -= limits.retriesPerDatagram * tokenMs();
+  /** So many datagrams were useful: they carried writes or leases, or confirmed them. */
+  earn(datagrams = 1): void {
+    this.#all.add(datagrams * limits.retriesPerDatagram);
+    this.#urgent.add(datagrams * limits.retriesPerDatagram);
   }
 
   /** Takes tokens for datagrams that are sent now. Returns the earliest time for the next retry. */
   spend(datagrams: number, nowMs: number): number {
-    const costMs = datagrams * tokenMs() * (this.#health.isLate(nowMs) ? limits.lateSlowdown : 1);
-    const burstMs = limits.retryBurst * tokenMs();
-    const latestMs = nowMs + burstMs + limits.retryWaitMsMax;
-    this.#fullMs = Math.min(Math.max(this.#fullMs, nowMs) + costMs, latestMs);
-    const readyMs = this.#fullMs - burstMs;
+    this.#all.take(this.#tokensFor(datagrams, nowMs), nowMs);
+    return this.#spendFrom(this.#urgent, datagrams, nowMs);
+  }
+
+  /** The same for what no read or save waits for. It gets what the urgent retries leave. */
+  spendSpare(datagrams: number, nowMs: number): number {
+    return this.#spendFrom(this.#all, datagrams, nowMs);
+  }
+
+  #spendFrom(bucket: TokenBucket, datagrams: number, nowMs: number): number {
+    const readyMs = bucket.take(this.#tokensFor(datagrams, nowMs), nowMs);
     this.#counters.retries += datagrams;
     if (readyMs > nowMs) this.#counters.retriesDelayed += 1;
     return readyMs;
   }
 
-  /** The same for what merely measures or reminds. It leaves half of the bucket to the rest. */
-  spendSpare(datagrams: number, nowMs: number): number {
-    const readyMs = this.spend(datagrams, nowMs) + (limits.retryBurst / 2) * tokenMs();
-    return Math.min(readyMs, nowMs + limits.retryWaitMsMax);
+  #tokensFor(datagrams: number, nowMs: number): number {
+    return datagrams * (this.#health.isLate(nowMs) ? limits.lateSlowdown : 1);
   }
 }
 
-function tokenMs(): number {
-  return 1_000 / limits.retriesPerSecond;
+const tokenMs = 1_000 / limits.retriesPerSecond;
+
+class TokenBucket {
+  /** When the bucket will be full again, as in the generic cell rate algorithm. */
+  #fullMs = Number.NEGATIVE_INFINITY;
+
+  add(tokens: number): void {
+    this.#fullMs -= tokens * tokenMs;
+  }
+
+  /** Returns when the bucket is out of debt again. */
+  take(tokens: number, nowMs: number): number {
+    const burstMs = limits.retryBurst * tokenMs;
+    const latestMs = nowMs + burstMs + limits.retryWaitMsMax;
+    this.#fullMs = Math.min(Math.max(this.#fullMs, nowMs) + tokens * tokenMs, latestMs);
+    return this.#fullMs - burstMs;
+  }
 }

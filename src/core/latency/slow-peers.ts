@@ -30,7 +30,7 @@ interface Parts {
  * often, as a control: if it is late too, the fault is local or cluster-wide, and no peer is left
  * out.
  *
- * A node that is itself slow or late waits longer for its peers, as in Lifeguard (Dadgar et al. 2018).
+ * A node that is itself slow waits longer for its peers, as in Lifeguard (Dadgar et al. 2018).
  * If it left them out, they would have to ask it before each read.
  */
 export class SlowPeers {
@@ -57,9 +57,9 @@ export class SlowPeers {
   }
 
   /** How long writes wait for a peer that does not confirm. */
-  timeoutMs(nowMs: number): number {
+  get timeoutMs(): number {
     const { barrierMsMax, slowBarrierMsMax } = protocolLimits;
-    if (this.#isSlowItself() || this.#parts.health.isLate(nowMs)) return slowBarrierMsMax;
+    if (this.#isSlowItself()) return slowBarrierMsMax;
     return Math.min(Math.max(barrierMsMax, this.#lateMs), slowBarrierMsMax);
   }
 
@@ -135,7 +135,8 @@ export class SlowPeers {
   #request(peer: Peer, nowMs: number): void {
     if (!isMeasured(peer) || nowMs < this.#nextMs(peer)) return;
     peer.roundTrips.asked(nowMs);
-    peer.roundTrips.budgetMs = this.#parts.budget.spendSpare(1, nowMs);
+    // The reply counts too, since the peer sends it whatever its own budget says.
+    peer.roundTrips.budgetMs = this.#parts.budget.spendSpare(2, nowMs);
     this.#counters.echoes += 1;
     const request = { tag: Tag.echoRequest, sentMs: Math.floor(nowMs) };
     // A lossy node that missed a few reports in a row would claim to be the coordinator again.

@@ -9,7 +9,6 @@ import {
 } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
-import type { LocalHealth } from "../latency/local-health.ts";
 import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { Outbox } from "../outbox.ts";
 import { limits } from "./limits.ts";
@@ -26,7 +25,7 @@ import type { PeerTable } from "./peer-table.ts";
  *
  * The detector also allows for the fault being local. A suspended process has heard nobody. A node
  * that hears none of several peers is more likely cut off than the only survivor (the local health
- * of Lifeguard, Dadgar et al. 2018), so it waits longer for them, and so does a node that is late.
+ * of Lifeguard, Dadgar et al. 2018), so it waits longer for them.
  */
 export class FailureDetector {
   readonly #self: BootId;
@@ -35,7 +34,6 @@ export class FailureDetector {
   readonly #outbox: Outbox;
   readonly #counters: Counters;
   readonly #budget: RetryBudget;
-  readonly #health: LocalHealth;
   readonly #heartbeat: () => Heartbeat;
   #refutedMs = Number.NEGATIVE_INFINITY;
   /** Since when this node has heard nobody; Infinity: it hears somebody. */
@@ -47,7 +45,6 @@ export class FailureDetector {
     self: {
       readonly boot: BootId;
       readonly budget: RetryBudget;
-      readonly health: LocalHealth;
       /** This node's present heartbeat. */
       heartbeat(): Heartbeat;
     },
@@ -59,7 +56,6 @@ export class FailureDetector {
     this.#self = self.boot;
     this.#heartbeat = self.heartbeat;
     this.#budget = self.budget;
-    this.#health = self.health;
     this.#prng = prng;
     this.#peers = peers;
     this.#outbox = outbox;
@@ -146,8 +142,7 @@ export class FailureDetector {
     if (nowMs < this.#dueMs) return;
     this.#dueMs = Number.POSITIVE_INFINITY;
     this.#judgeSelf(nowMs);
-    const isPatient = this.isolated || this.#health.isLate(nowMs);
-    const patienceMs = isPatient ? limits.isolatedDownAfterMs : protocolLimits.downAfterMs;
+    const patienceMs = this.isolated ? limits.isolatedDownAfterMs : protocolLimits.downAfterMs;
     const heard = this.#heardLately(nowMs);
     for (const peer of this.#peers.all()) {
       if (peer.state !== "up") continue;

@@ -1,7 +1,6 @@
 import type { Prng } from "../../base/prng.ts";
 import { type BootId, type Datagram, type Heartbeat, Tag } from "../../protocol/frames.ts";
 import type { Counters } from "../counters.ts";
-import type { LocalHealth } from "../latency/local-health.ts";
 import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { Address, Outbox } from "../outbox.ts";
 import { Discovery } from "./discovery.ts";
@@ -22,7 +21,6 @@ export interface Speaker {
   readonly boot: BootId;
   readonly name: string;
   readonly budget: RetryBudget;
-  readonly health: LocalHealth;
   heartbeat(hello: boolean): Heartbeat;
 }
 

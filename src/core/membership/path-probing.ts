@@ -93,7 +93,7 @@ export class PathProbing {
   #check(peer: Peer, tries: number, nowMs: number): void {
     const { path } = peer;
     const firstMs = Math.max(limits.pathTryMs, peer.inquiry.patienceMs(nowMs));
-    const budgetMs = tries > 0 ? this.#budget.spend(sizes.length, nowMs) : nowMs;
+    const budgetMs = tries > 0 ? this.#budget.spendSpare(sizes.length, nowMs) : nowMs;
     path.dueMs = Math.max(nowMs + backOffMs(firstMs, tries), budgetMs);
     path.tries = tries + 1;
     if (tries === 0) this.#forget(peer);

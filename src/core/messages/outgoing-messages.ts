@@ -75,8 +75,8 @@ export class OutgoingMessages {
   /** `end`: up to where the stream may have been sent. */
   onAck(next: number, end: number, nowMs: number): void {
     if (next <= this.acknowledged || next > end) return;
+    this.#budget.earn(1 + this.#datagramsUpTo(next));
     this.#advance(next);
-    this.#budget.earn();
     this.#retries = 0;
     this.#retryMs = Number.POSITIVE_INFINITY;
     if (nowMs < (this.#owed?.publishedMs ?? nowMs) + protocolLimits.barrierWarnMs)
@@ -88,8 +88,7 @@ export class OutgoingMessages {
     const { address, boot, path } = this.#peer;
     let budgetMs = nowMs;
     if (nowMs >= this.#retryMs) {
-      const repeated = (this.#sent - this.acknowledged) / publishBytesOf(path.datagramBytes);
-      budgetMs = this.#budget.spend(Math.ceil(repeated), nowMs);
+      budgetMs = this.#budget.spendSpare(this.#datagramsUpTo(this.#sent), nowMs);
       this.#retryMs = Number.POSITIVE_INFINITY;
       this.#retries += 1;
       if (this.#sent > this.acknowledged) this.#counters.retries += 1;
@@ -111,6 +110,11 @@ export class OutgoingMessages {
     if (this.#sent === this.acknowledged) return;
     const pauseMs = backOffMs(limits.messageRetryMs, this.#retries, limits.messageRetryMsMax);
     this.#retryMs = Math.min(this.#retryMs, Math.max(nowMs + pauseMs, budgetMs));
+  }
+
+  /** How many full datagrams the stream needs from the acknowledged part up to this offset. */
+  #datagramsUpTo(offset: number): number {
+    return Math.ceil((offset - this.acknowledged) / publishBytesOf(this.#peer.path.datagramBytes));
   }
 
   #advance(offset: number): void {

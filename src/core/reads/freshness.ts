@@ -218,20 +218,23 @@ export class Freshness {
     const { dueMs } = this;
     inquiry.resume(nowMs);
     const againMs = this.#againMs(peer);
+    const heldUntilMs = Math.min(inquiry.budgetMs, nowMs);
     const isAsking = nowMs >= inquiry.dueMs(heardMs, againMs);
     if (isAsking) {
+      const { budget } = this.#self;
+      const isRoutine = inquiry.nonce === 0;
       this.question(peer, nowMs);
       inquiry.asked(heardMs, nowMs);
-      inquiry.budgetMs = this.#self.budget.spend(1, nowMs);
+      inquiry.budgetMs = isRoutine ? budget.spendSpare(1, nowMs) : budget.spend(1, nowMs);
     }
     this.dueMs = Math.min(dueMs, inquiry.dueMs(heardMs, againMs));
-    if (isAsking || sync.isReceiptOwed) this.#sendReceipt(peer, isAsking);
+    if (isAsking || sync.isReceiptOwed) this.#sendReceipt(peer, isAsking, heldUntilMs);
   }
 
-  #sendReceipt(peer: Peer, isAsking: boolean): void {
+  #sendReceipt(peer: Peer, isAsking: boolean, heldUntilMs = 0): void {
     const { sync, inquiry, boot } = peer;
     if (sync.isReceiptOwed) this.#counters.confirmations.given += 1;
-    const { last, echoMs } = sync.takeReceipt();
+    const { last, echoMs } = sync.takeReceipt(heldUntilMs);
     const nonce = isAsking ? inquiry.nonce : 0;
     const receipt = { tag: Tag.receipt, boot, first: peer.heldFrom, last, nonce, echoMs };
     const frames: Frame[] = isAsking ? [announcement(), receipt] : [receipt];

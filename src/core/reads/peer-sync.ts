@@ -26,6 +26,7 @@ export class PeerSync {
   /** The peer's latest COMMIT, and the counter of its datagram. */
   #commit: Pick<Commit, "settled" | "sentMs"> = { settled: -1, sentMs: 0 };
   #commitCounter = 0;
+  #commitArrivedMs = 0;
   /** The peer waits for a receipt up to the first number, and has got one up to the second. */
   #wanted = 0;
   #receipted = 0;
@@ -159,6 +160,7 @@ export class PeerSync {
     if (counter < this.#commitCounter) return false;
     this.#commit = commit;
     this.#commitCounter = counter;
+    this.#commitArrivedMs = nowMs;
     this.#isAwaited = commit.isAwaited;
     this.#isSynchronous ||= commit.committed > 0;
     // After a long pause even writes that waited for nobody are too old to be missed.
@@ -174,10 +176,17 @@ export class PeerSync {
     return this.#receipted < this.#wanted && this.#receipted < this.#incoming.contiguous;
   }
 
-  /** Returns what a receipt says now, and notes that it was sent. */
-  takeReceipt(): Pick<Receipt, "last" | "echoMs"> {
+  /**
+   * Returns what a receipt says now, and notes that it was sent. The time for which the retry budget
+   * has held it back is added to the echo, like QUIC's ACK delay. Otherwise a node that has to ask
+   * many peers would look slow to all of them, and go on asking for ever.
+   */
+  takeReceipt(heldUntilMs = 0): Pick<Receipt, "last" | "echoMs"> {
     const last = this.#incoming.contiguous;
     this.#receipted = last;
-    return { last, echoMs: last >= this.#required ? this.#commit.sentMs : 0 };
+    const { sentMs } = this.#commit;
+    if (last < this.#required || sentMs === 0) return { last, echoMs: 0 };
+    const heldMs = Math.max(0, Math.floor(heldUntilMs - this.#commitArrivedMs));
+    return { last, echoMs: Math.min(sentMs + heldMs, 2 ** 48 - 1) };
   }
 }

@@ -21,14 +21,20 @@ const symptoms: ReadonlySet<WarningCode> = new Set([
 export class CpuWarnings {
   #sinceMs = 0;
   #lateMs = Number.NEGATIVE_INFINITY;
+  /** Since when each of the current warnings has been there. */
+  #firstMs = new Map<WarningCode, number>();
 
   /** Returns `others`, without what the shortage explains. A short one that explains nothing is not told. */
   look(isLate: boolean, others: readonly Warning[], nowMs: number): readonly Warning[] {
+    this.#firstMs = new Map(others.map(({ code }) => [code, this.#firstMs.get(code) ?? nowMs]));
     const wasLate = nowMs < this.#lateMs + limits.growthPauseMs;
     if (isLate && !wasLate) this.#sinceMs = nowMs;
     if (isLate) this.#lateMs = nowMs;
     else if (!wasLate) return others;
-    const rest = others.filter(({ code }) => !symptoms.has(code));
+    // Lateness comes and goes, so a warning that stays is probably true.
+    const isNew = (code: WarningCode) =>
+      nowMs < (this.#firstMs.get(code) ?? nowMs) + limits.symptomMsMax;
+    const rest = others.filter(({ code }) => !(symptoms.has(code) && isNew(code)));
     const isLasting = this.#lateMs >= this.#sinceMs + limits.growthMs;
     if (!isLasting && rest.length === others.length) return others;
     const text =

@@ -1,0 +1,102 @@
+/** The retry budget and a node's own lateness must not weaken any promise. Time is virtual. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { limits } from "../support/limits.ts";
+import type { VirtualCluster, VirtualNode } from "../support/virtual-cluster.ts";
+import { commandCluster } from "../support/virtual-commands.ts";
+
+/** The node loses a quarter of its time from now on. */
+function makeLate(cluster: VirtualCluster, node: VirtualNode): void {
+  const lag = () => {
+    node.replica.health.lagged(15, node.now.monotonicMs);
+    cluster.queue.push(cluster.nowMs + 60, lag);
+  };
+  lag();
+  cluster.advance(6_000);
+  assert(node.replica.health.isLate(node.now.monotonicMs));
+}
+
+function delayedRetries({ replica }: VirtualNode): number {
+  return replica.counters.consistency.retriesDelayed;
+}
+
+test("a late node in a minority stops answering as soon as any other", () => {
+  const { cluster, save, read } = commandCluster({ nodes: 5, replica: { nodesMin: 3 } });
+  const late = cluster.node(4);
+  save(late, "s", "old");
+  makeLate(cluster, late);
+  cluster.linked = (from, to) => from < 3 === to < 3;
+  cluster.advance(limits.downAfterMs + limits.heartbeatMs);
+  assert.equal(read(late, "s"), false);
+});
+
+test("a late node waits no longer for a deaf peer than any other", () => {
+  const { cluster, nodes, save } = commandCluster();
+  makeLate(cluster, nodes[1]);
+  cluster.linked = (_, to) => to !== 2;
+  assert.equal(Math.round(save(nodes[1], "s", "1").ms), limits.barrierMsMax);
+});
+
+test("the only writer of 16 nodes has enough retries for a tenth of loss", () => {
+  const { cluster, nodes, save } = commandCluster({ nodes: 16 });
+  cluster.faults.loss = 0.1;
+  const times = Array.from({ length: 150 }, (_, at) => {
+    cluster.advance(40);
+    return save(nodes[1], `s${at}`, "1").ms;
+  });
+  assert(times.filter((ms) => ms > 50).length <= 3);
+});
+
+test("a busy coordinator has enough retries for a tenth of loss", () => {
+  const { cluster, nodes } = commandCluster();
+  cluster.faults.loss = 0.1;
+  for (let at = 0; at < 2_000; at++) {
+    const node = cluster.node(1 + (at % 2));
+    node.replica.leases.acquire([`k${at}`], node.now.monotonicMs, (lease) =>
+      cluster.queue.push(cluster.nowMs, () => {
+        lease?.release(node.now.monotonicMs, () => {});
+        node.wake();
+      }),
+    );
+    node.wake();
+    cluster.advance(3);
+  }
+  assert.equal(delayedRetries(nodes[0]), 0);
+});
+
+test("leases go on within 3 s when the coordinator dies with four others of 16", () => {
+  const { cluster, lease } = commandCluster({ nodes: 16 });
+  for (const node of cluster.nodes.slice(0, 5)) node.kill();
+  const { result, ms } = lease(cluster.node(15), "a");
+  assert(result && ms < 2_750, `${ms} ms`);
+});
+
+test("a node that all 19 peers have left out is awaited again, although it must ask slowly", () => {
+  const { cluster, save } = commandCluster({ nodes: 20 });
+  const [late, others] = [cluster.node(19), cluster.nodes.slice(0, 19)];
+  makeLate(cluster, late);
+  cluster.linked = (from) => from !== late.index;
+  for (const node of others) {
+    node.replica.sessions.set("s", [], { idleMs: 0, absoluteMs: 0 }, node.now);
+    node.replica.barrier.wait({ peers: "all", timeoutMs: 500 }, node.now.monotonicMs, () => {});
+    node.wake();
+  }
+  cluster.advance(1_000);
+  cluster.linked = () => true;
+  cluster.advance(15_000);
+  assert(delayedRetries(late) > 0);
+  for (const node of others) assert.equal(save(node, "s", "2").result, 19);
+});
+
+test("messages that are repeated do not delay the retries of saves", () => {
+  const { cluster, nodes, save } = commandCluster({ nodes: 4 });
+  cluster.faults.loss = 0.1;
+  const [{ replica }, channel, message] = [nodes[1], Buffer.from("c"), Buffer.alloc(10_000)];
+  const times = Array.from({ length: 200 }, (_, at) => {
+    replica.messages.publish(channel, message, nodes[1].now.monotonicMs, () => {});
+    nodes[1].wake();
+    cluster.advance(10);
+    return save(nodes[1], `s${at}`, "1").ms;
+  });
+  assert(times.filter((ms) => ms > 50).length <= 4);
+});
