@@ -71,23 +71,6 @@ test("leases go on within 3 s when the coordinator dies with four others of 16",
   assert(result && ms < 2_750, `${ms} ms`);
 });
 
-test("a node that all 19 peers have left out is awaited again, although it must ask slowly", () => {
-  const { cluster, save } = commandCluster({ nodes: 20 });
-  const [late, others] = [cluster.node(19), cluster.nodes.slice(0, 19)];
-  makeLate(cluster, late);
-  cluster.linked = (from) => from !== late.index;
-  for (const node of others) {
-    node.replica.sessions.set("s", [], { idleMs: 0, absoluteMs: 0 }, node.now);
-    node.replica.barrier.wait({ peers: "all", timeoutMs: 500 }, node.now.monotonicMs, () => {});
-    node.wake();
-  }
-  cluster.advance(1_000);
-  cluster.linked = () => true;
-  cluster.advance(15_000);
-  assert(delayedRetries(late) > 0);
-  for (const node of others) assert.equal(save(node, "s", "2").result, 19);
-});
-
 test("messages that are repeated do not delay the retries of saves", () => {
   const { cluster, nodes, save } = commandCluster({ nodes: 4 });
   cluster.faults.loss = 0.1;
@@ -99,4 +82,17 @@ test("messages that are repeated do not delay the retries of saves", () => {
     return save(nodes[1], `s${at}`, "1").ms;
   });
   assert(times.filter((ms) => ms > 50).length <= 4);
+});
+
+test("a peer whose clock was corrected is in reach before it has answered", () => {
+  const { cluster, nodes } = commandCluster();
+  const [peer] = nodes[1].replica.peers.up();
+  assert(peer);
+  const isInReachWithSkew = (skewMs: number) => {
+    peer.skewMs = skewMs;
+    nodes[1].replica.tick(nodes[1].now);
+    return peer.inquiry.unreachedMs === Number.POSITIVE_INFINITY;
+  };
+  cluster.linked = () => false;
+  assert.deepEqual([isInReachWithSkew(60_000), isInReachWithSkew(0)], [false, true]);
 });

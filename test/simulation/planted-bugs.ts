@@ -1268,7 +1268,7 @@ const lateness: readonly PlantedBug[] = [
     find: "sentMs + heldMs",
     replace: "sentMs",
     why: "a node that many peers have left out stays so, and keeps asking them",
-    test: "lateness",
+    test: "overload",
   },
   {
     name: "lateness: a peer whose clock was corrected stays out of reach",
@@ -1276,7 +1276,7 @@ const lateness: readonly PlantedBug[] = [
     find: "inquiry.resume(nowMs);",
     replace: "",
     why: "a read misses a write that this peer has made meanwhile",
-    seeds: "disks",
+    test: "lateness",
   },
 ];
 

@@ -44,5 +44,6 @@ export function checkDenied({ nodes, waits }: TruthShell, node: SimNode, id: str
 
 function isHeard({ replica }: Life, other: Life, nowMs: number): boolean {
   const peer = replica.peers.get(other.boot);
-  return peer?.state === "up" && nowMs < peer.heartbeatMs + heardMs;
+  // The manual says that a slow node is not asked for unknown ids.
+  return peer?.state === "up" && !peer.isImpaired && nowMs < peer.heartbeatMs + heardMs;
 }
