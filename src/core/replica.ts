@@ -400,7 +400,7 @@ export class Replica {
     this.join.tick(this.peers, monotonicMs);
     this.backing?.tick(now);
     this.slowPeers.tick(monotonicMs);
-    this.#freshness.tick(monotonicMs);
+    this.#freshness.tick(monotonicMs, this.reads.hasReaders);
     this.barrier.tick(monotonicMs);
     this.leases.tick(monotonicMs);
     this.reads.tick(monotonicMs);

@@ -96,3 +96,32 @@ test("a peer whose clock was corrected is in reach before it has answered", () =
   cluster.linked = () => false;
   assert.deepEqual([isInReachWithSkew(60_000), isInReachWithSkew(0)], [false, true]);
 });
+
+/** The node pauses five times a second from now on, and each answer takes longer than that. */
+function starve(cluster: VirtualCluster, node: VirtualNode): void {
+  cluster.faults.delayMs = 110;
+  const pause = () => {
+    node.replica.resumed(limits.pauseMsMin, node.now);
+    node.wake();
+    cluster.queue.push(cluster.nowMs + 200, pause);
+  };
+  pause();
+}
+
+test("a node that pauses all the time fails a read, instead of keeping it for ever", () => {
+  const { cluster, nodes, save, read } = commandCluster();
+  save(nodes[0], "s", "1");
+  starve(cluster, nodes[1]);
+  assert.equal(read(nodes[1], "s"), false);
+});
+
+test("a node that pauses all the time keeps to its budget while nobody reads", () => {
+  const { cluster, nodes } = commandCluster({ nodes: 16 });
+  makeLate(cluster, nodes[1]);
+  starve(cluster, nodes[1]);
+  cluster.advance(3_000);
+  const { consistency } = nodes[1].replica.counters;
+  const before = consistency.retries;
+  cluster.advance(5_000);
+  assert(consistency.retries - before <= 5 * limits.retriesPerSecond);
+});

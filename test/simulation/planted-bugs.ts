@@ -1271,6 +1271,22 @@ const lateness: readonly PlantedBug[] = [
     test: "overload",
   },
   {
+    name: "lateness: each pause is followed by questions to all peers",
+    file: "core/reads/freshness.js",
+    find: "hasReaders && sync.isUnsure",
+    replace: "sync.isUnsure",
+    why: "the questions cause the next pause",
+    test: "lateness",
+  },
+  {
+    name: "lateness: reads wait through any number of pauses",
+    file: "core/reads/read-repair.js",
+    find: "this.#pauses += 1;",
+    replace: "",
+    why: "a starved node answers nothing, and never becomes idle",
+    test: "lateness",
+  },
+  {
     name: "lateness: a peer whose clock was corrected stays out of reach",
     file: "core/reads/freshness.js",
     find: "inquiry.resume(nowMs);",

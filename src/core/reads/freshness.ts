@@ -81,8 +81,6 @@ export class Freshness {
       peer.sync.paused(pausedMs);
       // An answer that has waited in the socket is from before the pause.
       this.#askAnew(peer, nowMs);
-      // No read is answered until all peers have been asked, so the first question does not wait.
-      peer.inquiry.budgetMs = nowMs;
     }
   }
 
@@ -117,7 +115,8 @@ export class Freshness {
     inquiry.answered(nowMs);
   }
 
-  tick(nowMs: number): void {
+  /** `hasReaders`: commands wait for the outcome. */
+  tick(nowMs: number, hasReaders: boolean): void {
     this.dueMs = Number.POSITIVE_INFINITY;
     const ahead: Peer[] = [];
     const isJoining = this.#self.phase() === "joining";
@@ -126,6 +125,8 @@ export class Freshness {
     const anyHeardMs = this.#anyHeardMs();
     for (const peer of this.#peers.all()) {
       const { sync, inquiry } = peer;
+      // Questions after each pause would keep a starved node busy, so only readers skip the budget.
+      if (hasReaders && sync.isUnsure) inquiry.hurry(nowMs);
       if (takesPart(peer)) this.#talk(peer, Math.max(peer.lastHeardMs, anyHeardMs), nowMs);
       else if (this.#awaitsTimeOf(peer, nowMs)) inquiry.postpone(nowMs);
       else if (peer.state === "up" && !sharesTime(peer)) inquiry.suspend(nowMs);

@@ -70,6 +70,11 @@ export class Inquiry {
     this.#askedMs = Number.NEGATIVE_INFINITY;
   }
 
+  /** A question that has not been sent yet does not wait for the budget. */
+  hurry(nowMs: number): void {
+    if (this.#askedMs === Number.NEGATIVE_INFINITY) this.budgetMs = Math.min(this.budgetMs, nowMs);
+  }
+
   /** The peer cannot be asked yet, and that is not its fault. */
   postpone(nowMs: number): void {
     this.#openedMs = nowMs;

@@ -13,6 +13,8 @@ export const limits = {
   /** A node that is behind asks so many peers, for so many sessions at a time. */
   readSourcesMax: 3,
   readRepairBatchMax: 96,
+  /** A read fails if the node pauses so often before its peers have answered. */
+  readPausesMax: 8,
   /** How many sessions may be fetched at once. */
   fetchesMax: 1_024,
   /** How often a second peers are asked, two at a time. Beyond that clients are refused. */

@@ -11,6 +11,8 @@ import { limits } from "./limits.ts";
 interface Read {
   readonly range: TrieRange;
   readonly done: (isFresh: boolean) => void;
+  /** How many pauses the node had had when the read began. */
+  readonly pauses: number;
 }
 
 interface Batch {
@@ -33,6 +35,7 @@ export class ReadRepair {
   readonly #counters: Counters["consistency"];
   readonly #queue: Read[] = [];
   #batch: Batch | undefined;
+  #pauses = 0;
   #dueMs = Number.POSITIVE_INFINITY;
 
   constructor(parts: { store: Store; puller: Puller }, freshness: Freshness, counters: Counters) {
@@ -53,17 +56,19 @@ export class ReadRepair {
   /** Calls `done` later: with false if a reachable peer has not sent its copy in time. */
   read(id: string, done: (isFresh: boolean) => void): void {
     const range = { level: 8, prefix: this.#store.records.hashOf(id).high >>> 0 };
-    this.#queue.push({ range, done });
+    this.#queue.push({ range, done, pauses: this.#pauses });
     this.#dueMs = Number.NEGATIVE_INFINITY;
   }
 
   resumed(nowMs: number): void {
+    this.#pauses += 1;
     if (this.#batch !== undefined) this.#batch.beganMs = nowMs;
   }
 
   /** `sources` are the peers to ask. While it is undefined, reads wait. */
   tick(sources: readonly Peer[] | undefined, nowMs: number): void {
     this.#dueMs = nowMs + limits.questionRetryMs;
+    if (sources === undefined) this.#failStarved();
     while (sources !== undefined && !this.isIdle) {
       const batch = this.#batch ?? this.#begin(sources.length > 0, nowMs);
       const owing = sources.filter((peer) => !batch.givers.has(peer));
@@ -75,6 +80,18 @@ export class ReadRepair {
       if (owing.length > 0) this.#counters.remoteReadsFailed += batch.reads.length;
       for (const { done } of batch.reads) done(owing.length === 0);
     }
+  }
+
+  /** Each pause makes the peers' answers void. A node that pauses all the time never gets any. */
+  #failStarved(): void {
+    const isStarved = ({ pauses }: Read) => this.#pauses - pauses >= limits.readPausesMax;
+    const failed = this.#batch?.reads.some(isStarved) ? [...this.#batch.reads] : [];
+    if (failed.length > 0) this.#batch = undefined;
+    while (this.#queue[0] !== undefined && isStarved(this.#queue[0])) {
+      failed.push(...this.#queue.splice(0, 1));
+    }
+    this.#counters.remoteReadsFailed += failed.length;
+    for (const { done } of failed) done(false);
   }
 
   #begin(isRemote: boolean, nowMs: number): Batch {

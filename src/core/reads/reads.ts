@@ -81,6 +81,11 @@ export class Reads {
     return this.#parts.freshness.sources?.length === 0 && this.#repair.isIdle;
   }
 
+  /** Whether commands wait because this node may be behind. */
+  get hasReaders(): boolean {
+    return !this.#repair.isIdle;
+  }
+
   get dueMs(): number {
     return this.#repair.dueMs;
   }

@@ -62,9 +62,13 @@ export function watchConditions(
   const sendErrors = new Growth();
   conditions.push((nowMs) => sendWarnings(driver, sendErrors, nowMs));
   const cpu = new CpuWarnings();
+  let pauses = 0;
   warnings.watch((nowMs) => {
     const all = conditions.flatMap((condition) => condition(nowMs));
-    return cpu.look(replica.health.isLate(nowMs), all, nowMs);
+    // A node that is starved for many seconds in a row notices only one long pause.
+    const hasPaused = replica.counters.membership.ownPauses > pauses;
+    pauses = replica.counters.membership.ownPauses;
+    return cpu.look(hasPaused || replica.health.isLate(nowMs), all, nowMs);
   });
 }
 
