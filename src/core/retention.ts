@@ -1,4 +1,6 @@
 import type { Now } from "../base/now.ts";
+import { Feature } from "../protocol/features.ts";
+import type { Peer } from "./membership/peer.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
 import { limits } from "./store/limits.ts";
 import type { Store } from "./store/store.ts";
@@ -9,7 +11,7 @@ import type { Store } from "./store/store.ts";
  * peer that is up has configured. Heartbeats carry the configured value, not the effective one, or
  * a long retention would keep circulating among the nodes that have heard of it. The retention
  * falls only after the node that asked for it has been away for a while, so that its restart loses
- * no tombstones.
+ * no tombstones. For the same reasons no tombstone ends early while a peer of 0.3.0 is there.
  */
 export class Retention {
   readonly #store: Store;
@@ -17,6 +19,7 @@ export class Retention {
   readonly #ownMs: number;
   /** When the time falls, if no node with a longer one comes back; Infinity: it need not fall. */
   #fallsMs = Number.POSITIVE_INFINITY;
+  #endEarlyFromMs = Number.NEGATIVE_INFINITY;
 
   constructor(store: Store, peers: PeerTable) {
     this.#store = store;
@@ -24,7 +27,24 @@ export class Retention {
     this.#ownMs = store.tombstoneRetentionMs;
   }
 
-  check({ monotonicMs, wallMs }: Now): void {
+  check(now: Now): void {
+    this.#checkEarlyEnds(now);
+    this.#checkTime(now);
+  }
+
+  #checkEarlyEnds({ monotonicMs }: Now): void {
+    const keepsAll = (peer: Peer) =>
+      peer.features !== undefined && !peer.supports(Feature.briefTombstones);
+    if ([...this.#peers.up()].some(keepsAll)) {
+      this.#endEarlyFromMs = monotonicMs + limits.retentionFallsAfterMs;
+    }
+    const endsEarly = monotonicMs >= this.#endEarlyFromMs;
+    if (endsEarly === this.#store.endsTombstonesEarly) return;
+    this.#store.endsTombstonesEarly = endsEarly;
+    for (const peer of this.#peers.all()) peer.compareSoon();
+  }
+
+  #checkTime({ monotonicMs, wallMs }: Now): void {
     let longestMs = this.#ownMs;
     for (const { tombstoneRetentionMs } of this.#peers.up()) {
       longestMs = Math.max(longestMs, tombstoneRetentionMs);

@@ -18,6 +18,8 @@ export const Feature = {
   latency: 16,
   /** Messages on the channel of questions, which each node answers. */
   questions: 32,
+  /** No frames. Tombstones of keys with a short time to live end early. */
+  briefTombstones: 64,
 } as const;
 
 const ownFeatures: number = Object.values<number>(Feature).reduce((all, bit) => all | bit);

@@ -42,6 +42,11 @@ export const limits = {
   durationMsMax: 315_360_000_000,
   /** The shortest configurable time for which a destroyed session is remembered. */
   tombstoneRetentionMsMin: 1_000,
+  /** The tombstone of a key with a short time to live lasts for this, or 8 or 64 times as long. */
+  briefTombstoneMs: 120_000,
+  briefTombstoneFactor: 8,
+  /** A tombstone outlasts the deleted value by this, for late renewals and different clocks. */
+  briefTombstoneMarginMs: 60_000,
   /** How far apart the times of two nodes may be before they refuse each other's writes. */
   clockDriftMsMax: 500,
   /** See `TimeAgreement` and `PeerClock`. */

@@ -61,7 +61,13 @@ export interface Life {
   readonly absoluteDeadlineMs: number;
 }
 
-export const EndFlag = { minor: 1, renamed: 2 } as const;
+/** Two bits from `term` on say for how long a minor tombstone is needed; see `briefTermOf`. */
+export const EndFlag = { minor: 1, renamed: 2, term: 4 } as const;
+
+/** Returns 1 to 3 for a tombstone that ends early, and 0 for one that lasts the whole retention. */
+export function briefTermOf(life: Life): number {
+  return isMinorEnd(life) ? Math.floor(life.absoluteDeadlineMs / EndFlag.term) % 4 : 0;
+}
 
 /** Whether this is the end of a lock or a cache key, and no logout. */
 export function isMinorEnd({ alive, absoluteDeadlineMs }: Life): boolean {

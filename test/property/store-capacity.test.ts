@@ -202,9 +202,9 @@ test("sessions and tombstones together take no more than the memory that there i
       if ("put" in step) subject.put(step.id, step.put.valueBytes, step.put.dead);
       else places.memoryMax = step.memoryMax;
       const dead = subject.chargeOf("tombstones");
-      const deadMax = Math.max(places.memoryMax / 2, places.memoryMax - roomy.bytesMax);
+      const deadMax = places.memoryMax - places.bytes;
       assert(dead <= deadMax);
-      assert.equal(places.bytesMax, Math.min(roomy.bytesMax, places.memoryMax - dead));
+      assert.equal(places.bytesMax, Math.min(roomy.bytesMax, (places.memoryMax * 15) / 16));
       assert.equal(places.bytes, subject.chargeOf("sessions"));
       assert(places.bytes <= places.bytesMax);
       const isFull = places.room.takes(0) === false;

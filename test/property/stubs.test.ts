@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Counters } from "../../src/core/counters.ts";
 import { DigestTrie } from "../../src/core/store/digest-trie.ts";
-import { type Stub, Stubs } from "../../src/core/store/stubs.ts";
+import { isDead, type Stub, Stubs } from "../../src/core/store/stubs.ts";
 import { fc } from "../support/seeded-fast-check.ts";
 
 // Few ids, and fewer leaves: rows of one leaf are linked.
@@ -43,7 +43,8 @@ function checkSame(found: Stubs, trie: DigestTrie, expected: ReadonlyMap<string,
   }
   assert.deepEqual(trie.root, root);
   assert.equal(found.bytes, bytes);
-  assert.equal(found.size, expected.size);
+  const dead = [...expected.values()].filter(isDead).length;
+  assert.deepEqual([found.size, found.dead], [expected.size - dead, dead]);
   const rows = Array.from({ length: found.rows }, (_, row) => found.at(row));
   assert.equal(rows.filter((stub) => stub !== undefined).length, expected.size);
 }
@@ -60,7 +61,9 @@ test("what was put is found with its leaf, counts in the digest, and goes in its
         assert.equal(found.put(step.put), before.high !== high || before.low !== low);
         expected.set(nameOf(step.put.idHash), step.put);
       } else if ("drop" in step) {
-        assert.equal(found.drop(step.drop), expected.delete(nameOf(step.drop)));
+        const stub = expected.get(nameOf(step.drop));
+        assert.equal(found.drop(step.drop), stub !== undefined && !isDead(stub));
+        expected.delete(nameOf(step.drop));
       } else {
         found.sweep(step.sweep);
         for (const [name, { endSlot }] of expected) {

@@ -205,8 +205,8 @@ const lifetimes: readonly PlantedBug[] = [
   {
     name: "tombstones go after seconds",
     file: "core/store/lifetime.js",
-    find: "stampWallMs(time) + tombstoneRetentionMs",
-    replace: "stampWallMs(time) + 5_000",
+    find: "term === 0 ? retentionMs",
+    replace: "term === 0 ? 5_000",
     why: "a node that missed the destroy brings the session back",
   },
   {
@@ -661,8 +661,8 @@ const stubs: readonly PlantedBug[] = [
   {
     name: "a stub is not in the digest",
     file: "core/store/stubs.js",
-    find: "this.#trie.toggle(leafOf(stub.idHash), difference);",
-    replace: "",
+    find: "this.#trie.toggle(leafOf(idHash), fingerprint);\n        this.#used += 1;",
+    replace: "this.#used += 1;",
     why: "a node without room and its peers reconcile without end",
   },
   {
@@ -693,8 +693,8 @@ const stubs: readonly PlantedBug[] = [
   {
     name: "a stub outlives its session",
     file: "core/store/stubs.js",
-    find: "if (endSlot <= slot)",
-    replace: "if (false)",
+    find: "this.#removeUpTo(slot, false);",
+    replace: "",
     why: "the digest keeps sessions that all others have forgotten",
   },
   {
@@ -1296,6 +1296,41 @@ const lateness: readonly PlantedBug[] = [
   },
 ];
 
+const tombstones: readonly PlantedBug[] = [
+  {
+    name: "tombstones: a dropped one counts as an evicted session",
+    file: "core/store/stubs.js",
+    find: "const row = this.size > 0 ? this.#find(idHash) : -1;\n        return row >= 0 && !this.#isDeadAt(row);",
+    replace: "return this.#find(idHash) >= 0;",
+    why: "peers discard the next write to that key",
+    test: "tombstones",
+  },
+  {
+    name: "tombstones: they end early in a partition",
+    file: "core/commands/sessions.js",
+    find: "term > 0 && !this.mayBeBehind",
+    replace: "true",
+    why: "a key that the other side renews comes back",
+    test: "tombstones",
+  },
+  {
+    name: "tombstones: they end early beside a peer that keeps them",
+    file: "core/retention.js",
+    find: "monotonicMs >= this.#endEarlyFromMs",
+    replace: "true",
+    why: "the two releases never agree",
+    test: "tombstones",
+  },
+  {
+    name: "tombstones: they end before the value would have",
+    file: "core/store/lifetime.js",
+    find: "termMs(term) >= neededMs",
+    replace: "true",
+    why: "an old disk brings the value back",
+    test: "tombstones",
+  },
+];
+
 const renewals: readonly PlantedBug[] = [
   {
     name: "renewals: a batch is never sent",
@@ -1400,6 +1435,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...oneStore,
   ...slowNodes,
   ...lateness,
+  ...tombstones,
   ...renewals,
   ...backing,
   ...paths,

@@ -179,7 +179,8 @@ type Running = SimNode & { readonly life: Life };
 
 /** Whether a node without room knows of it at least. */
 function isStub(node: Running, id: string): boolean {
-  return node.tiny && node.life.replica.store.hasStub(id);
+  const { stubs, records } = node.life.replica.store;
+  return node.tiny && stubs.find(records.hashOf(id)) !== undefined;
 }
 
 function checkSame(first: Running, other: Running): void {

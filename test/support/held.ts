@@ -60,7 +60,7 @@ export function checkReplica(replica: Replica, capacity: Capacity, check: HeldCh
   check("records to be sent", dirtyRecords, dirtyMax);
   check("octets of sessions", store.bytes, bytes);
   check("sessions", store.recordCount - store.tombstoneCount, count);
-  check("stubs", store.stubs.size, stubs);
+  check("stubs", store.stubs.size + store.stubs.dead, stubs);
   check("tombstones", store.tombstoneCount, tombstones);
 }
 

@@ -5,6 +5,7 @@ import { isPast } from "../../src/core/store/expiry-wheel.ts";
 import { forgetAtMs, isVisible } from "../../src/core/store/lifetime.ts";
 import { Store, type StoreOptions } from "../../src/core/store/store.ts";
 import { measureBytes, type StoredRecord } from "../../src/core/store/stored-record.ts";
+import { isDead } from "../../src/core/store/stubs.ts";
 import { fingerprintOf } from "../../src/session/fingerprint.ts";
 import {
   findAttribute,
@@ -124,10 +125,12 @@ export function assertSound(store: Store): void {
   }
   let stubBytes = 0;
   let stubs = 0;
+  let dead = 0;
   for (let row = 0; row < store.stubs.rows; row++) {
     const stub = store.stubs.at(row);
     if (stub === undefined) continue;
-    stubs += 1;
+    if (isDead(stub)) dead += 1;
+    else stubs += 1;
     stubBytes += stub.bytes;
     digest.high ^= stub.fingerprint.high;
     digest.low ^= stub.fingerprint.low;
@@ -142,7 +145,7 @@ export function assertSound(store: Store): void {
       "it hangs in its leaf",
     );
   }
-  assert.equal(store.stubs.size, stubs);
+  assert.deepEqual([store.stubs.size, store.stubs.dead], [stubs, dead]);
   assert.equal(store.stubs.bytes, stubBytes);
   assert.equal(store.bytes, bytes, "the octets charged are those of the records");
   assert.deepEqual(store.trie.root, digest, "the digest is that of records and stubs");

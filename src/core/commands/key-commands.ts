@@ -9,8 +9,6 @@ import {
   type Value,
 } from "../../session/record.ts";
 import { type Stamp, stampWallMs } from "../../session/stamp.ts";
-import type { Discovery } from "../membership/discovery.ts";
-import type { PeerTable } from "../membership/peer-table.ts";
 import { limits as renewalsLimits } from "../renewals/limits.ts";
 import type { Renewals } from "../renewals/renewals.ts";
 import type { Stability } from "../renewals/stability.ts";
@@ -62,8 +60,6 @@ export interface Edit {
 export class KeyCommands {
   readonly #store: Store;
   readonly #sessions: Sessions;
-  readonly #peers: PeerTable;
-  readonly #discovery: Discovery;
   readonly #time: ClusterTime;
   readonly #renewals: Renewals;
   readonly #stability: Stability;
@@ -73,8 +69,6 @@ export class KeyCommands {
     parts: {
       store: Store;
       sessions: Sessions;
-      peers: PeerTable;
-      discovery: Discovery;
       time: ClusterTime;
       renewals: Renewals;
       stability: Stability;
@@ -83,8 +77,6 @@ export class KeyCommands {
   ) {
     this.#store = parts.store;
     this.#sessions = parts.sessions;
-    this.#peers = parts.peers;
-    this.#discovery = parts.discovery;
     this.#time = parts.time;
     this.#renewals = parts.renewals;
     this.#stability = parts.stability;
@@ -93,8 +85,7 @@ export class KeyCommands {
 
   /** Whether a member may have writes that this node lacks for more than a moment. */
   get mayBeBehind(): boolean {
-    const mayKnowMore = [...this.#peers.up()].some(({ sync }) => sync.mayKnowMore);
-    return mayKnowMore || this.#discovery.unreachable().length > 0;
+    return this.#sessions.mayBeBehind;
   }
 
   machineMs({ wallMs }: Now): number {

@@ -14,11 +14,14 @@ import {
 } from "../../session/record.ts";
 import { compareStamps, type Stamp, stampTimeOf, stampWallMs } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
+import type { Discovery } from "../membership/discovery.ts";
+import type { PeerTable } from "../membership/peer-table.ts";
 import type { Separations } from "../membership/separations.ts";
 import type { Renewals } from "../renewals/renewals.ts";
 import type { Stability } from "../renewals/stability.ts";
 import { isUse } from "../store/change.ts";
 import {
+  briefTermFor,
   deadlinesOf,
   expiresAtMs,
   isBefore,
@@ -60,6 +63,8 @@ interface Parts {
   readonly renewals: Pick<Renewals, "isOpen" | "of" | "extend" | "noteReturn">;
   readonly stability: Pick<Stability, "isStable">;
   readonly separations: Pick<Separations, "wasSeparated">;
+  readonly peers: Pick<PeerTable, "up">;
+  readonly discovery: Pick<Discovery, "unreachable">;
   readonly hooks: SessionHooks;
 }
 
@@ -95,6 +100,8 @@ export class Sessions {
   readonly #counters: Counters;
   readonly #renewals: Parts["renewals"];
   readonly #stability: Parts["stability"];
+  readonly #peers: Parts["peers"];
+  readonly #discovery: Parts["discovery"];
   readonly #hooks: SessionHooks;
   /** Destroys of sessions that have not arrived yet. */
   readonly #pendingDestroys: PendingDestroys;
@@ -106,6 +113,8 @@ export class Sessions {
     this.#counters = parts.counters;
     this.#renewals = parts.renewals;
     this.#stability = parts.stability;
+    this.#peers = parts.peers;
+    this.#discovery = parts.discovery;
     this.#hooks = parts.hooks;
     this.#pendingDestroys = new PendingDestroys(options.tag, parts.separations, parts.counters);
   }
@@ -272,7 +281,16 @@ export class Sessions {
     const isKnown = held === undefined ? this.#store.hasStub(id) : held.place !== "tombstones";
     if (!isKnown) return nothingWritten;
     const stamp = this.stamp(wallMs);
-    return { ...this.write(tombstone(id, stamp, ending), wallMs, stamp), applied: visible };
+    const term = ending.isMinor && held !== undefined ? briefTermFor(held, wallMs) : 0;
+    // A member that is cut off may go on renewing the value.
+    const end = tombstone(id, stamp, ending, term > 0 && !this.mayBeBehind ? term : 0);
+    return { ...this.write(end, wallMs, stamp), applied: visible };
+  }
+
+  /** Whether a member may have writes that this node lacks for more than a moment. */
+  get mayBeBehind(): boolean {
+    for (const { sync } of this.#peers.up()) if (sync.mayKnowMore) return true;
+    return this.#discovery.unreachable().length > 0;
   }
 
   /**
@@ -488,9 +506,9 @@ function isOtherIdleTime({ expiry }: StoredRecord, idleMs: number): boolean {
   return isFixed(expiry) || Math.abs(idleMs - expiry.idleMs) > touchSlackMs(idleMs);
 }
 
-export function tombstone(id: string, stamp: Stamp, ending: Ending = {}): SessionDelta {
+export function tombstone(id: string, stamp: Stamp, ending: Ending = {}, term = 0): SessionDelta {
   const flags = (ending.isMinor ? EndFlag.minor : 0) | (ending.isRenamed ? EndFlag.renamed : 0);
-  const life: Life = { stamp, alive: false, absoluteDeadlineMs: flags };
+  const life: Life = { stamp, alive: false, absoluteDeadlineMs: flags + term * EndFlag.term };
   return { id, life, floor: stamp, attributes: [], expiry: undefined };
 }
 

@@ -365,7 +365,8 @@ export class Join {
     const gone = [...this.#donors].filter(({ state }) => state !== "up");
     const [fullest] = gone.sort((left, right) => right.count - left.count);
     if (fullest === undefined) return undefined;
-    const held = this.#store.recordCount + this.#store.stubs.size;
+    const { recordCount, stubs } = this.#store;
+    const held = recordCount + stubs.size + stubs.dead;
     const share = reason === "in_sync" ? reconcileLimits.donorSharePercent / 100 : 1;
     return held < Math.floor(fullest.count * share)
       ? new Shortfall(fullest, held, nowMs)

@@ -322,13 +322,16 @@ export class Fetcher {
    * others cannot know this. Only its writer, which may not be up, knows what became of a write.
    */
   #isGone(fetch: Fetch): boolean {
-    if (!this.#parts.store.needsFetch(fetch.id)) return false;
+    const { store } = this.#parts;
+    if (!store.needsFetch(fetch.id)) return false;
     const all = [...this.#parts.peers.all()];
     const up = all.filter(({ state }) => state === "up");
     const { write, without } = fetch;
     if (write !== undefined && !up.some((peer) => wrote(peer, write))) return false;
-    if (up.length === 0) return !all.some(({ state }) => state === "down");
-    return up.every((peer) => without.has(peer));
+    if (up.length > 0) return up.every((peer) => without.has(peer));
+    // A node that has dropped stubs suspects every id, and would refuse all logins when it is alone.
+    const isKnown = store.has(fetch.id) || store.hasStub(fetch.id);
+    return !isKnown || !all.some(({ state }) => state === "down");
   }
 
   /** Asks two peers at a time, drawn anew for each try: one may be dead, and one may be joining. */

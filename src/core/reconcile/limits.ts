@@ -8,6 +8,8 @@ export const limits = {
   leavesToldRejoiningMax: 16_384,
   /** How many leaves with stubs are pulled at once when there is room for their records again. */
   refillRangesMax: 4_096,
+  /** How many rows of the table of stubs are searched for those at once. */
+  refillRowsMax: 65_536,
   transferOutgoingMax: 8,
   /** The same with the short ones, which were sent at once. */
   transfersKeptMax: 128,

@@ -85,9 +85,10 @@ export class Refill {
   #next(pass: Pass): TrieRange[] {
     const { stubs, room } = this.#store;
     const leaves = new Set<number>();
-    for (; pass.left > 0 && leaves.size < limits.refillRangesMax; pass.left--) {
+    const leftMin = Math.max(0, pass.left - limits.refillRowsMax);
+    for (; pass.left > leftMin && leaves.size < limits.refillRangesMax; pass.left--) {
       pass.row = (pass.row + 1) % stubs.rows;
-      const stub = stubs.at(pass.row);
+      const stub = stubs.evictedAt(pass.row);
       // A stub without a fingerprint waits for anti-entropy: maybe nobody has its record.
       if (stub === undefined || isUnknown(stub)) continue;
       if (room.takes(stub.bytes)) leaves.add(stub.idHash.high >>> 16);

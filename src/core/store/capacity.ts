@@ -48,8 +48,8 @@ const roomyShare = 0.8;
  * Enforces the limits of the store. Sessions are limited by bytes and by count, and `Segments`
  * chooses which to evict.
  *
- * Tombstones have their own limits. Both share the available memory: tombstones take at most half
- * of it, or the part that sessions may not use anyway.
+ * Tombstones have their own limits. Both share the available memory: tombstones use what sessions
+ * leave, and never evict one except to keep a small reserve.
  */
 export class StoreCapacity implements StoreMemory {
   readonly #bounds: CapacityBounds;
@@ -105,7 +105,7 @@ export class StoreCapacity implements StoreMemory {
   }
 
   get bytesMax(): number {
-    return Math.min(this.#bounds.bytesMax, this.#memoryMax - this.#tombstones.bytes);
+    return Math.min(this.#bounds.bytesMax, this.#memoryMax * (1 - limits.tombstoneReserveShare));
   }
 
   /**
@@ -204,7 +204,7 @@ export class StoreCapacity implements StoreMemory {
   }
 
   #tombstoneBytesMax(): number {
-    return Math.max(this.#memoryMax / 2, this.#memoryMax - this.#bounds.bytesMax);
+    return this.#memoryMax - Math.min(this.bytes, this.bytesMax);
   }
 
   #segmentFor(record: StoredRecord, before: Segment | undefined): Segment {
@@ -237,12 +237,10 @@ export class StoreCapacity implements StoreMemory {
     this.#segments.add(record.row, bytes, segment);
     // Large sessions have pages of their own, and the number of pages is limited.
     while (this.#packed.isFull) this.#evictOldest(this.#ofRows(segment, isLoaded), record);
+    while (this.#tombstones.bytes > this.#tombstoneBytesMax()) this.#leavers.dropTombstone();
   }
 
-  /**
-   * Evicts records whose memory was taken by the other kind (sessions or tombstones), or by a lower
-   * limit.
-   */
+  /** Drops the tombstones that are beyond their limits, and the sessions that are beyond a lower one. */
   #makeRoom(): void {
     const { tombstonesMax } = this.#bounds;
     const deadBytesMax = this.#tombstoneBytesMax();

@@ -16,26 +16,20 @@ const { sweptPerTurnMax } = limits;
 export class ExpiryQueue {
   readonly #records: Records;
   readonly #wheel: ExpiryWheel;
-  #retentionMs: number;
+  /** How long tombstones are kept, including those that are there already. */
+  retentionMs: number;
+  /** Whether those with a brief term end before that; see `Retention`. */
+  endsEarly = true;
 
   constructor(records: Records, retentionMs: number) {
     this.#records = records;
     this.#wheel = new ExpiryWheel(records.sessions.rows);
-    this.#retentionMs = retentionMs;
-  }
-
-  /** How long tombstones are kept, including those that are there already. */
-  get retentionMs(): number {
-    return this.#retentionMs;
-  }
-
-  set retentionMs(retentionMs: number) {
-    this.#retentionMs = retentionMs;
+    this.retentionMs = retentionMs;
   }
 
   /** See `forgetAtMs` in lifetime.ts. */
   forgetAtMs(state: SessionState): number {
-    return forgetAtMs(state, this.#retentionMs);
+    return forgetAtMs(state, this.retentionMs, this.endsEarly);
   }
 
   /**
@@ -60,7 +54,8 @@ export class ExpiryQueue {
       if (isPast(atMs, wallMs)) past.push(record);
       else this.schedule(row, atMs, wallMs);
     }
-    const isForgotten = (time: number) => isPast(tombstoneEndMs(time, this.#retentionMs), wallMs);
+    const isForgotten = (time: number, term: number) =>
+      isPast(tombstoneEndMs(time, this.endsEarly ? term : 0, this.retentionMs), wallMs);
     const left = sweptPerTurnMax - past.length;
     for (const record of this.#records.tombstones.past(isForgotten, left)) {
       past.push(this.#records.current(record));

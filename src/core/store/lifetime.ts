@@ -1,5 +1,11 @@
 import { limits } from "../../protocol/limits.ts";
-import type { Expiry, SessionDelta, SessionHead, SessionState } from "../../session/record.ts";
+import {
+  briefTermOf,
+  type Expiry,
+  type SessionDelta,
+  type SessionHead,
+  type SessionState,
+} from "../../session/record.ts";
 import { stampWallMs } from "../../session/stamp.ts";
 
 /**
@@ -60,17 +66,37 @@ export function deadlinesOf({ life, expiry }: SessionHead): Deadlines {
  * depends only on replicated fields, so that all nodes remove it together and their digests stay
  * equal.
  */
-export function forgetAtMs(state: SessionState, tombstoneRetentionMs: number): number {
-  if (state.life.alive) return visibleUntilMs(deadlinesOf(state));
-  if (state.life.stamp.time > 0) return tombstoneEndMs(state.life.stamp.time, tombstoneRetentionMs);
+export function forgetAtMs(state: SessionState, retentionMs: number, endsEarly = true): number {
+  const { life } = state;
+  if (life.alive) return visibleUntilMs(deadlinesOf(state));
+  if (life.stamp.time > 0) {
+    return tombstoneEndMs(life.stamp.time, endsEarly ? briefTermOf(life) : 0, retentionMs);
+  }
   let newest = Math.max(state.floor.time, state.expiry.stamp.time);
   for (const attribute of state.attributes) newest = Math.max(newest, attribute.stamp.time);
   return stampWallMs(newest) + limits.unbornRetentionMs;
 }
 
-/** The same, of a session that was destroyed at this stamp time. */
-export function tombstoneEndMs(time: number, tombstoneRetentionMs: number): number {
-  return stampWallMs(time) + tombstoneRetentionMs;
+/** The same, of a session that was destroyed at this stamp time; `term`: see `briefTermOf`. */
+export function tombstoneEndMs(time: number, term: number, retentionMs: number): number {
+  return stampWallMs(time) + (term === 0 ? retentionMs : Math.min(termMs(term), retentionMs));
+}
+
+/**
+ * Chooses the shortest term for the tombstone of a key that outlasts its value. Afterwards the value
+ * has expired wherever it may still be: on a node that was away, on a disk or in a backing store.
+ */
+export function briefTermFor(deleted: SessionHead, wallMs: number): number {
+  const endMs = deleted.life.alive ? visibleUntilMs(deadlinesOf(deleted)) : 0;
+  if (endMs === 0) return 0;
+  const neededMs = endMs - wallMs + limits.briefTombstoneMarginMs;
+  return briefTerms.find((term) => termMs(term) >= neededMs) ?? 0;
+}
+
+export const briefTerms: readonly number[] = [1, 2, 3];
+
+function termMs(term: number): number {
+  return limits.briefTombstoneMs * limits.briefTombstoneFactor ** (term - 1);
 }
 
 /**

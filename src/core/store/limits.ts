@@ -12,4 +12,6 @@ export const limits = {
   /** An eviction passes over so many pinned sessions of each segment in turn, and so many in all. */
   pinnedSkipsInRow: 16,
   pinnedSkipsMax: 1_024,
+  /** Tombstones give way to sessions, but keep this share of the store's memory. */
+  tombstoneReserveShare: 1 / 16,
 } as const;

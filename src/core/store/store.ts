@@ -10,7 +10,7 @@ import {
   type SessionState,
 } from "../../session/record.ts";
 import { type Correction, earliestTime, restamp } from "../../session/restamp.ts";
-import { compareStamps } from "../../session/stamp.ts";
+import { compareStamps, stampWallMs } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import { type CapacityBounds, StoreCapacity, type StoreMemory } from "./capacity.ts";
 import { changeOf, isUse, mayChangeOwner, type Observer } from "./change.ts";
@@ -95,6 +95,7 @@ export class Store {
   #observer: Observer | undefined;
   #isLoading = false;
   #hasEvicted = false;
+  #logoutDroppedMs = 0;
   #changedTime = Number.POSITIVE_INFINITY;
 
   constructor(options: StoreOptions, codec: DeltaCodec, counters: Counters, hooks: StoreHooks) {
@@ -136,6 +137,20 @@ export class Store {
     const isLess = retentionMs < this.#expiryQueue.retentionMs;
     this.#expiryQueue.retentionMs = retentionMs;
     if (isLess) this.stubs.endDeadBy(slotOf(wallMs + retentionMs));
+  }
+
+  /** Whether tombstones with a brief term end before the retention; see `Retention`. */
+  get endsTombstonesEarly(): boolean {
+    return this.#expiryQueue.endsEarly;
+  }
+
+  set endsTombstonesEarly(endsEarly: boolean) {
+    this.#expiryQueue.endsEarly = endsEarly;
+  }
+
+  /** The time of the latest logout whose tombstone found no room here, or 0. */
+  get logoutDroppedMs(): number {
+    return this.#logoutDroppedMs;
   }
 
   /** The record of a session, dead or alive. This counts as a use; see `StoreCapacity.used`. */
@@ -196,7 +211,7 @@ export class Store {
     return this.stubs.size > 0 || this.stubs.isIncomplete || this.records.sessions.parts > 0;
   }
 
-  /** Whether there is only a stub of the session. */
+  /** Whether the session was evicted, so that there is only a stub of it. */
   hasStub(id: string): boolean {
     return this.stubs.size > 0 && !this.has(id) && this.stubs.has(this.records.hashOf(id));
   }
@@ -207,7 +222,7 @@ export class Store {
    */
   nobodyHas(id: string): void {
     this.records.settle(id);
-    this.stubs.drop(this.records.hashOf(id));
+    if (this.hasStub(id)) this.stubs.drop(this.records.hashOf(id));
   }
 
   /**
@@ -397,7 +412,8 @@ export class Store {
     const forgetAt = this.#expiryQueue.forgetAtMs(record);
     if (isPast(forgetAt, wallMs)) return false;
     const stub = stubOf(record, forgetAt);
-    if (this.stubs.full && !this.stubs.has(idHash)) {
+    if (isDead(stub)) this.#noteDropped(record);
+    else if (this.stubs.full && !this.stubs.has(idHash)) {
       this.stubs.markIncomplete(stub.endSlot);
       return undefined;
     }
@@ -489,7 +505,13 @@ export class Store {
     const record = this.records.oldestTombstone;
     const counter = isMinorEnd(record.life) ? "minorTombstonesDropped" : "tombstonesDropped";
     if (this.backing === undefined) this.#counters.store[counter] += 1;
+    this.#noteDropped(record);
     this.#leaveStub(record);
+  }
+
+  #noteDropped({ life }: StoredRecord): void {
+    if (isMinorEnd(life) || this.backing !== undefined) return;
+    this.#logoutDroppedMs = Math.max(this.#logoutDroppedMs, stampWallMs(life.stamp.time));
   }
 
   #forget(record: StoredRecord): void {

@@ -4,6 +4,7 @@ import type { Counters } from "../counters.ts";
 import type { DigestTrie } from "./digest-trie.ts";
 import { slotOf } from "./expiry-wheel.ts";
 import type { StoredRecord } from "./stored-record.ts";
+import { noSlot, StubEnds } from "./stub-ends.ts";
 
 /** The remains of a record that a node knows of but does not hold. */
 export interface Stub {
@@ -34,8 +35,11 @@ export function compareHashes(left: Readonly<Hash64>, right: Readonly<Hash64>): 
   return (left.high >>> 0) - (right.high >>> 0) || (left.low >>> 0) - (right.low >>> 0);
 }
 
-/** Whether the session was destroyed. Its stub is kept as long as a tombstone. */
-export function isDead({ bytes, endSlot }: Stub): boolean {
+/**
+ * Whether the stub is of a dropped tombstone. It only keeps the digest equal to that of peers which
+ * still have the tombstone. To everything else the session is simply absent.
+ */
+export function isDead({ bytes, endSlot }: Pick<Stub, "bytes" | "endSlot">): boolean {
   return bytes === 0 && endSlot > 0;
 }
 
@@ -53,8 +57,6 @@ const rowsMin = 64;
  */
 const bucketBits = 20;
 const bucketsPerLeaf = 16;
-/** Greater than every slot. */
-const noSlot = 0x7fffffff;
 const columnNames = ["idHigh", "idLow", "high", "low", "end", "bytes", "version", "next"] as const;
 type Columns = Readonly<Record<(typeof columnNames)[number], Int32Array>>;
 
@@ -77,14 +79,18 @@ export class Stubs {
   #free = 0;
   /** Rows from here on were never used. */
   #rows = 0;
-  #size = 0;
-  /** Counts the stubs that were new, or whose fingerprint became known again. It only grows. */
+  /** How many rows hold a stub, and how many of those a dead one. */
+  #used = 0;
+  #dead = 0;
+  /** Counts the stubs of evicted records that were new, or whose fingerprint became known again. It only grows. */
   inserted = 0;
   #bytes = 0;
   /** Where to look for the oldest stub: rows are filled in order, and given up in order. */
   #oldest = 0;
-  /** No stub ends in a slot before this. */
-  #nextEnd = noSlot;
+  readonly #ends = new StubEnds();
+  readonly #deadEnds = new StubEnds();
+  /** Dead stubs that end up to this slot were dropped for lack of room, and are not taken again. */
+  #deadDroppedUpTo = 0;
   #lackingUntil = 0;
 
   constructor(trie: DigestTrie, max: number, counters: Counters["store"]) {
@@ -93,8 +99,14 @@ export class Stubs {
     this.#counters = counters;
   }
 
+  /** The number of evicted records. */
   get size(): number {
-    return this.#size;
+    return this.#used - this.#dead;
+  }
+
+  /** The number of dead stubs; see `isDead`. */
+  get dead(): number {
+    return this.#dead;
   }
 
   /** The charge that all their records would have. */
@@ -102,8 +114,9 @@ export class Stubs {
     return this.#bytes;
   }
 
+  /** Dead stubs give way, so they never make the table full. */
   get full(): boolean {
-    return this.#size >= this.#max;
+    return this.size >= this.#max;
   }
 
   /** Whether some session has not even a stub and may not have ended: it may have any id. */
@@ -111,8 +124,10 @@ export class Stubs {
     return this.#lackingUntil > 0;
   }
 
+  /** Whether the record was evicted. */
   has(idHash: Readonly<Hash64>): boolean {
-    return this.#find(idHash) >= 0;
+    const row = this.size > 0 ? this.#find(idHash) : -1;
+    return row >= 0 && !this.#isDeadAt(row);
   }
 
   find(idHash: Readonly<Hash64>): Stub | undefined {
@@ -126,41 +141,36 @@ export class Stubs {
     this.#lackingUntil = Math.max(this.#lackingUntil, untilSlot);
   }
 
-  /** Keeps a stub, in place of one with the same id. Returns whether the fingerprint is new. */
+  /**
+   * Keeps a stub, in place of one with the same id. Returns whether the fingerprint is new. A dead
+   * stub is not kept if there is no room for it.
+   */
   put(stub: Stub): boolean {
-    const { high, low } = stub.fingerprint;
-    let row = this.#find(stub.idHash);
-    let before: Readonly<Hash64> = { high: 0, low: 0 };
-    if (row < 0) row = this.#insert(stub.idHash);
-    else {
-      before = this.#stubAt(row).fingerprint;
-      // A stub whose fingerprint is known again is worth asking for again.
-      if (before.high === 0 && before.low === 0 && (high !== 0 || low !== 0)) this.inserted += 1;
-      this.#bytes -= this.#columns.bytes[row] as number;
-    }
-    const columns = this.#columns;
-    const difference = { high: before.high ^ high, low: before.low ^ low };
-    this.#trie.toggle(leafOf(stub.idHash), difference);
-    columns.high[row] = high;
-    columns.low[row] = low;
-    columns.end[row] = stub.endSlot;
-    columns.bytes[row] = stub.bytes;
-    columns.version[row] = stub.version;
-    this.#bytes += stub.bytes;
-    if (stub.endSlot > 0) this.#nextEnd = Math.min(this.#nextEnd, stub.endSlot);
-    return difference.high !== 0 || difference.low !== 0;
+    const dead = isDead(stub);
+    const before = this.find(stub.idHash);
+    if (before !== undefined) this.#remove(this.#find(stub.idHash));
+    const isRefused = () => dead && (this.full || stub.endSlot <= this.#deadDroppedUpTo);
+    if (this.#used >= this.#max && this.#dead > 0 && !isRefused()) this.#dropEarliestDead();
+    if (isRefused()) return false;
+    if (this.full) this.#dropOldest();
+    this.#insert(stub);
+    // A stub whose fingerprint is known again is worth asking for again.
+    const isNew = before === undefined || isDead(before) || (isUnknown(before) && !isUnknown(stub));
+    if (isNew && !dead) this.inserted += 1;
+    return compareHashes(before?.fingerprint ?? unknownFingerprint, stub.fingerprint) !== 0;
   }
 
   /**
    * Merges a peer's stub of a record that is not here. An unknown stub is taken over. Of two stubs
-   * the one with the higher version stays, then the one with the greater fingerprint; any
-   * fingerprint is better than an unknown one. So the state of a node that has the record spreads,
+   * the one with the higher version stays, then one that is not dead, then the one with the greater
+   * fingerprint; any fingerprint is better than an unknown one. So the state of a node that has the record spreads,
    * even among many nodes that remember an older one, and all come to rest even if nobody has the
    * record. Returns whether the stub was new here; undefined: there was no room for it.
    */
   merge(stub: Stub): boolean | undefined {
     const own = this.find(stub.idHash);
     if (own === undefined) {
+      if (isDead(stub)) return this.put(stub);
       if (this.full) {
         this.markIncomplete(stub.endSlot);
         return undefined;
@@ -169,20 +179,23 @@ export class Stubs {
       return true;
     }
     const order = compareHashes(stub.fingerprint, own.fingerprint);
+    const aliveness = Number(isDead(own)) - Number(isDead(stub));
     const version = Math.max(own.version, stub.version);
     const endSlot = laterSlot(own.endSlot, stub.endSlot);
     if (order === 0) this.put({ ...own, version, endSlot });
     else if (isUnknown(own)) this.put({ ...stub, version });
     else if (isUnknown(stub)) return false;
-    else if ((stub.version - own.version || order) > 0) this.put(stub);
+    else if ((stub.version - own.version || aliveness || order) > 0) this.put(stub);
     return false;
   }
 
-  /** Returns whether there was one. */
+  /** Returns whether there was a stub of an evicted record. */
   drop(idHash: Readonly<Hash64>): boolean {
     const row = this.#find(idHash);
-    if (row >= 0) this.#remove(row);
-    return row >= 0;
+    if (row < 0) return false;
+    const wasEvicted = !this.#isDeadAt(row);
+    this.#remove(row);
+    return wasEvicted;
   }
 
   /** Rows are numbered from 0, and some hold no stub. */
@@ -194,8 +207,12 @@ export class Stubs {
     return this.#columns.end[row] === free ? undefined : this.#stubAt(row);
   }
 
+  evictedAt(row: number): Stub | undefined {
+    return this.#isDeadAt(row) ? undefined : this.at(row);
+  }
+
   hasLeaf(leaf: number): boolean {
-    if (this.#size === 0) return false;
+    if (this.#used === 0) return false;
     const first = leaf * bucketsPerLeaf;
     for (let bucket = first; bucket < first + bucketsPerLeaf; bucket++) {
       if ((this.#heads[bucket] as number) > 0) return true;
@@ -205,7 +222,7 @@ export class Stubs {
 
   ofLeaf(leaf: number): Stub[] {
     const stubs: Stub[] = [];
-    if (this.#size === 0) return stubs;
+    if (this.#used === 0) return stubs;
     const first = leaf * bucketsPerLeaf;
     for (let bucket = first; bucket < first + bucketsPerLeaf; bucket++) {
       let row = (this.#heads[bucket] as number) - 1;
@@ -216,31 +233,47 @@ export class Stubs {
 
   /** Tombstones are kept for less time now: none of their stubs ends later than in this slot. */
   endDeadBy(slot: number): void {
-    const { end, bytes } = this.#columns;
+    const { end } = this.#columns;
     for (let row = 0; row < this.#rows; row++) {
-      if (bytes[row] === 0 && (end[row] as number) > slot) end[row] = slot;
+      if (!this.#isDeadAt(row) || (end[row] as number) <= slot) continue;
+      end[row] = slot;
+      this.#deadEnds.note(row, slot);
     }
-    this.#nextEnd = Math.min(this.#nextEnd, slot);
+    this.#deadDroppedUpTo = 0;
   }
 
   /** Forgets the stubs whose slot has come. */
   sweep(slot: number): void {
     if (slot >= this.#lackingUntil) this.#lackingUntil = 0;
-    if (slot < this.#nextEnd) return;
-    const { end } = this.#columns;
-    const rows = this.#rows;
-    let nextEnd = noSlot;
-    for (let row = 0; row < rows; row++) {
-      const endSlot = end[row] as number;
-      if (endSlot <= 0) continue;
-      if (endSlot <= slot) this.#remove(row);
-      else if (endSlot < nextEnd) nextEnd = endSlot;
+    this.#removeUpTo(slot, false);
+    this.#removeUpTo(slot, true);
+  }
+
+  #removeUpTo(slot: number, dead: boolean): void {
+    (dead ? this.#deadEnds : this.#ends).visitDue(slot, (row) => {
+      const endSlot = this.#columns.end[row] ?? free;
+      if (endSlot <= 0 || this.#isDeadAt(row) !== dead) return noSlot;
+      if (endSlot > slot) return endSlot;
+      this.#remove(row);
+      return noSlot;
+    });
+  }
+
+  /** A whole slot goes at once, so nodes with the same limit keep the same stubs, and agree. */
+  #dropEarliestDead(): void {
+    for (const dead = this.#dead; this.#dead === dead; ) {
+      const slot = this.#deadEnds.earliest;
+      this.#deadDroppedUpTo = Math.max(this.#deadDroppedUpTo, slot);
+      this.#removeUpTo(slot, true);
     }
-    this.#nextEnd = nextEnd;
+  }
+
+  #isDeadAt(row: number): boolean {
+    return this.#columns.bytes[row] === 0 && (this.#columns.end[row] as number) > 0;
   }
 
   #find(idHash: Readonly<Hash64>): number {
-    if (this.#size === 0) return -1;
+    if (this.#used === 0) return -1;
     const { idHigh, idLow, next } = this.#columns;
     let row = (this.#heads[bucketOf(idHash)] as number) - 1;
     while (row >= 0 && (idHigh[row] !== idHash.high || idLow[row] !== idHash.low)) {
@@ -260,19 +293,26 @@ export class Stubs {
     };
   }
 
-  #insert(idHash: Readonly<Hash64>): number {
-    if (this.full) this.#dropOldest();
+  #insert(stub: Stub): void {
     if (this.#heads.length === 0) this.#heads = new Int32Array(2 ** bucketBits);
+    const { idHash, fingerprint, endSlot } = stub;
     const row = this.#takeRow();
     const bucket = bucketOf(idHash);
-    const { idHigh, idLow, next } = this.#columns;
-    idHigh[row] = idHash.high;
-    idLow[row] = idHash.low;
-    next[row] = this.#heads[bucket] as number;
+    const columns = this.#columns;
+    columns.idHigh[row] = idHash.high;
+    columns.idLow[row] = idHash.low;
+    columns.high[row] = fingerprint.high;
+    columns.low[row] = fingerprint.low;
+    columns.end[row] = endSlot;
+    columns.bytes[row] = stub.bytes;
+    columns.version[row] = stub.version;
+    columns.next[row] = this.#heads[bucket] as number;
     this.#heads[bucket] = row + 1;
-    this.#size += 1;
-    this.inserted += 1;
-    return row;
+    this.#trie.toggle(leafOf(idHash), fingerprint);
+    this.#used += 1;
+    this.#bytes += stub.bytes;
+    if (isDead(stub)) this.#dead += 1;
+    if (endSlot > 0) (isDead(stub) ? this.#deadEnds : this.#ends).note(row, endSlot);
   }
 
   #takeRow(): number {
@@ -302,10 +342,11 @@ export class Stubs {
       next[before] = after;
     }
     this.#trie.toggle(leafOf(idHash), fingerprint);
+    if (this.#isDeadAt(row)) this.#dead -= 1;
     end[row] = free;
     next[row] = this.#free;
     this.#free = row + 1;
-    this.#size -= 1;
+    this.#used -= 1;
     this.#bytes -= bytes;
   }
 

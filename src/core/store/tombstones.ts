@@ -1,95 +1,114 @@
 import type { Content, DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import type { TrieRange } from "../../protocol/frames.ts";
 import type { Hash64, HashKey } from "../../session/fingerprint.ts";
-import { isMinorEnd } from "../../session/record.ts";
+import { briefTermOf, isMinorEnd } from "../../session/record.ts";
+import { briefTerms } from "./lifetime.ts";
 import { limits } from "./limits.ts";
 import { PackedTombstones } from "./packed-tombstones.ts";
 import type { StoredRecord } from "./stored-record.ts";
 
 /**
- * All tombstones, in two tables. Locks and cache keys are deleted far more often than users log
- * out, and their tombstones must not displace those that keep users logged out.
+ * All tombstones. Locks and cache keys are deleted far more often than users log out, and their
+ * tombstones must not displace those that keep users logged out. So they have tables of their own,
+ * one for each term, which also makes the tombstones of a table end in the order of their arrival.
  */
 export class Tombstones {
   readonly #logouts: PackedTombstones;
-  readonly #minor: PackedTombstones;
+  /** The index is the term; see `briefTermOf`. */
+  readonly #minor: readonly PackedTombstones[];
+  readonly #tables: readonly PackedTombstones[];
 
   constructor(codec: DeltaCodec, hashKey: HashKey) {
     this.#logouts = new PackedTombstones(codec, hashKey);
-    this.#minor = new PackedTombstones(codec, hashKey);
+    this.#minor = [0, ...briefTerms].map(() => new PackedTombstones(codec, hashKey));
+    this.#tables = [this.#logouts, ...this.#minor];
   }
 
   get size(): number {
-    return this.#logouts.size + this.#minor.size;
+    let size = 0;
+    for (const table of this.#tables) size += table.size;
+    return size;
   }
 
   get bytes(): number {
-    return this.#logouts.bytes + this.#minor.bytes;
+    let bytes = 0;
+    for (const table of this.#tables) bytes += table.bytes;
+    return bytes;
   }
 
   get isFull(): boolean {
-    return this.#logouts.isFull || this.#minor.isFull;
+    return this.#tables.some((table) => table.isFull);
   }
 
   get behind(): boolean {
-    return this.#logouts.behind || this.#minor.behind;
+    return this.#tables.some((table) => table.behind);
   }
 
   /** The one to drop first. Minor ones keep a small share, or a late write could undo a release. */
   get oldest(): StoredRecord | undefined {
-    const isMinor = this.#minor.size > this.size * limits.probationShare || this.#minor.isFull;
-    return (isMinor && !this.#logouts.isFull ? this.#minor : this.#logouts).oldest;
+    const { size } = this;
+    const isMinor = size - this.#logouts.size > size * limits.probationShare;
+    const largest = this.#minor.reduce((most, table) => (table.size > most.size ? table : most));
+    const full = this.#tables.find((table) => table.isFull);
+    return (full ?? (isMinor ? largest : this.#logouts)).oldest;
   }
 
   add(record: StoredRecord, content: Content): void {
-    (isMinorEnd(record.life) ? this.#minor : this.#logouts).add(record, content);
+    const minor = isMinorEnd(record.life) ? this.#minor[briefTermOf(record.life)] : undefined;
+    (minor ?? this.#logouts).add(record, content);
   }
 
   remove(record: StoredRecord): void {
-    (this.#minor.has(record.id, record.idHash) ? this.#minor : this.#logouts).remove(record);
+    (this.#tableOf(record.id, record.idHash) ?? this.#logouts).remove(record);
   }
 
   has(id: string, hash: Readonly<Hash64>): boolean {
-    return this.#logouts.has(id, hash) || this.#minor.has(id, hash);
+    return this.#tableOf(id, hash) !== undefined;
   }
 
   find(id: string, hash: Readonly<Hash64>): StoredRecord | undefined {
-    return this.#logouts.find(id, hash) ?? this.#minor.find(id, hash);
+    return this.#tableOf(id, hash)?.find(id, hash);
   }
 
   openRecord(record: StoredRecord): RecordReader | undefined {
-    return this.#logouts.openRecord(record) ?? this.#minor.openRecord(record);
+    return this.#tableOf(record.id, record.idHash)?.openRecord(record);
   }
 
   holds(hash: Readonly<Hash64>): boolean {
-    return this.#logouts.holds(hash) || this.#minor.holds(hash);
+    return this.#tables.some((table) => table.holds(hash));
   }
 
   hasLeaf(leaf: number): boolean {
-    return this.#logouts.hasLeaf(leaf) || this.#minor.hasLeaf(leaf);
+    return this.#tables.some((table) => table.hasLeaf(leaf));
   }
 
   ofLeaf(leaf: number): StoredRecord[] {
-    return [...this.#logouts.ofLeaf(leaf), ...this.#minor.ofLeaf(leaf)];
+    return this.#tables.flatMap((table) => table.ofLeaf(leaf));
   }
 
   *inPlace(leaf: number, range: TrieRange): Generator<RecordReader> {
-    yield* this.#logouts.inPlace(leaf, range);
-    yield* this.#minor.inPlace(leaf, range);
+    for (const table of this.#tables) if (table.size > 0) yield* table.inPlace(leaf, range);
   }
 
   *all(): Generator<StoredRecord> {
-    yield* this.#logouts.all();
-    yield* this.#minor.all();
+    for (const table of this.#tables) yield* table.all();
   }
 
-  past(isPast: (time: number) => boolean, countMax: number): StoredRecord[] {
-    const found = this.#logouts.past(isPast, countMax);
-    return [...found, ...this.#minor.past(isPast, countMax - found.length)];
+  /** `isPast` gets the stamp time of a destroy, and its term. */
+  past(isPast: (time: number, term: number) => boolean, countMax: number): StoredRecord[] {
+    const found = this.#logouts.past((time) => isPast(time, 0), countMax);
+    for (const [term, table] of this.#minor.entries()) {
+      found.push(...table.past((time) => isPast(time, term), countMax - found.length));
+    }
+    return found;
   }
 
   tidy(): void {
-    this.#logouts.tidy();
-    this.#minor.tidy();
+    for (const table of this.#tables) table.tidy();
+  }
+
+  #tableOf(id: string, hash: Readonly<Hash64>): PackedTombstones | undefined {
+    for (const table of this.#tables) if (table.has(id, hash)) return table;
+    return undefined;
   }
 }

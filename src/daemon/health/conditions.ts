@@ -16,7 +16,7 @@ import { narrowWarnings, pathWarnings, unheardWarnings } from "./peer-reachabili
 import { membershipWarnings } from "./peer-standing.ts";
 import { peerWarnings } from "./peer-warnings.ts";
 import { Restarts } from "./restarts.ts";
-import { fullnessWarnings, storeWarnings } from "./store-warnings.ts";
+import { fullnessWarnings, storeWarnings, tombstoneWarnings } from "./store-warnings.ts";
 import { Strangers } from "./strangers.ts";
 import type { Condition, Warning, Warnings } from "./warnings.ts";
 
@@ -36,6 +36,7 @@ export function watchConditions(
   conditions.push(() => joinWarnings(driver));
   conditions.push((nowMs) => discoveryWarnings(replica, gossip.nodesMin, nowMs));
   conditions.push(() => storeWarnings(replica));
+  conditions.push(() => tombstoneWarnings(replica, driver.now().wallMs));
   if (link === undefined) conditions.push(() => fullnessWarnings(replica, sessions));
   const ofBacking = new BackingWarnings();
   conditions.push((nowMs) => ofBacking.look(replica, link, backing.url, nowMs));

@@ -31,13 +31,20 @@ export function storeWarnings({ store, counters }: Pick<Replica, "store" | "coun
       describeEvicted(counters.store, bytes);
     warnings.push({ code: "sessions_evicted", text });
   }
-  if (counters.store.tombstonesDropped > 0) {
-    const text =
-      "more sessions were destroyed than this node remembers, and may come back: raise " +
-      "sessions.tombstonesMax";
-    warnings.push({ code: "tombstones_dropped", text });
-  }
   return warnings;
+}
+
+/** Warns while a logout whose tombstone was dropped would still be remembered otherwise. */
+export function tombstoneWarnings({ store }: Pick<Replica, "store">, wallMs: number): Warning[] {
+  const { logoutDroppedMs, tombstoneRetentionMs } = store;
+  const keptMs = Math.max(0, wallMs - logoutDroppedMs);
+  if (logoutDroppedMs === 0 || keptMs >= tombstoneRetentionMs) return [];
+  const minutes = (ms: number) => Math.floor(ms / 60_000);
+  const text =
+    `this node remembers logouts for only ${minutes(keptMs)} of ${minutes(tombstoneRetentionMs)} minutes, ` +
+    "so an older disk or a longer partition may undo some: raise sessions.tombstonesMax, or the " +
+    `node's memory if that is above its ${store.tombstoneCount} tombstones`;
+  return [{ code: "tombstones_dropped", text }];
 }
 
 function describeEvicted(counters: Replica["counters"]["store"], stubBytes: number): string {

@@ -37,6 +37,8 @@ class Node {
         counters: new Counters(),
         renewals: { isOpen: false, of: () => undefined, extend: never, noteReturn: never },
         stability: { isStable: never },
+        peers: { up: () => [].values() } as never,
+        discovery: { unreachable: () => [] },
         separations: { wasSeparated: never },
         hooks: {
           willChange: () => {},

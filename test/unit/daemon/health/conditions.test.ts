@@ -2,7 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Growth } from "../../../../src/daemon/health/growth.ts";
 import { Restarts } from "../../../../src/daemon/health/restarts.ts";
-import { fullnessWarnings, storeWarnings } from "../../../../src/daemon/health/store-warnings.ts";
+import {
+  fullnessWarnings,
+  storeWarnings,
+  tombstoneWarnings,
+} from "../../../../src/daemon/health/store-warnings.ts";
 import { Strangers } from "../../../../src/daemon/health/strangers.ts";
 import { limits } from "../../../support/limits.ts";
 import { VirtualCluster } from "../../../support/virtual-cluster.ts";
@@ -125,7 +129,9 @@ test("a node that does not remember all that was destroyed says so as long as it
   const options = { tombstonesMax: 10, tombstoneRetentionMs: 5 * minute };
   const cluster = new VirtualCluster({ seed: 7, nodes: 1, replica: options });
   cluster.startAll();
-  const watched = new WatchedNode(cluster, () => storeWarnings(cluster.node(0).replica));
+  const watched = new WatchedNode(cluster, () =>
+    tombstoneWarnings(cluster.node(0).replica, cluster.now.wallMs),
+  );
   const { replica } = cluster.node(0);
   const lifetime = { idleMs: undefined, absoluteMs: undefined };
   for (let at = 0; at < 20; at++) {

@@ -1,0 +1,42 @@
+/** Greater than every slot. */
+export const noSlot = Number.POSITIVE_INFINITY;
+
+const rowsPerBlock = 256;
+
+/**
+ * Finds the stubs that end, without reading all rows of their table. It keeps a lower bound of the
+ * ends in each block of rows, as a zone map of a database does.
+ */
+export class StubEnds {
+  readonly #blocks: number[] = [];
+  #earliest = noSlot;
+
+  /** No stub ends in a slot before this. */
+  get earliest(): number {
+    return this.#earliest;
+  }
+
+  note(row: number, endSlot: number): void {
+    const block = Math.floor(row / rowsPerBlock);
+    while (this.#blocks.length <= block) this.#blocks.push(noSlot);
+    this.#blocks[block] = Math.min(this.#blocks[block] as number, endSlot);
+    this.#earliest = Math.min(this.#earliest, endSlot);
+  }
+
+  /** Visits each row that may end by this slot. `visit` returns the end that the row has afterwards. */
+  visitDue(slot: number, visit: (row: number) => number): void {
+    if (slot < this.#earliest) return;
+    const blocks = this.#blocks;
+    this.#earliest = noSlot;
+    for (let block = 0; block < blocks.length; block++) {
+      let end = blocks[block] as number;
+      if (end <= slot) {
+        end = noSlot;
+        const first = block * rowsPerBlock;
+        for (let row = first; row < first + rowsPerBlock; row++) end = Math.min(end, visit(row));
+        blocks[block] = end;
+      }
+      this.#earliest = Math.min(this.#earliest, end);
+    }
+  }
+}
