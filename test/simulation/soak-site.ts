@@ -16,7 +16,7 @@ const perStep = {
   visitors: 10,
   logins: 10,
   logouts: 5,
-  views: 30,
+  views: 10,
   limits: 20,
   pagesWithTtl: 22,
   pagesWithoutTtl: 110,
@@ -29,7 +29,10 @@ export type Step = readonly [expected: RedisReply, ...command: string[]];
 
 const sessionKey = (id: string) => `PHPREDIS_SESSION:${id}`;
 const contentOf = (id: string) => id.repeat(16);
-const lock = (id: string): Step => ["+OK", "SET", `${sessionKey(id)}_LOCK`, id, "NX", "EX", "30"];
+/** A lease takes most of the test's time and leaves nothing behind, so only one lock in eight has NX. */
+function lock(id: string): Step {
+  return ["+OK", "SET", `${sessionKey(id)}_LOCK`, id, "EX", "30", ...(id < "2" ? ["NX"] : [])];
+}
 const unlock = (id: string): Step => [":1", "DEL", `${sessionKey(id)}_LOCK`];
 const read = (id: string): Step => [contentOf(id), "GET", sessionKey(id)];
 
@@ -100,21 +103,21 @@ export class SoakSite {
   }
 
   #limiter(): Step[] {
-    return this.#newIds(perStep.limits).flatMap((id): Step[] => [
-      [":1", "INCR", `limit:${id}`],
-      [":1", "EXPIRE", `limit:${id}`, "60"],
-    ]);
+    const ids = this.#newIds(perStep.limits);
+    const opened = ids.map((id): Step => ["+OK", "SETEX", `limit:${id}`, "60", "1"]);
+    return [...opened, [":2", "INCR", `limit:${ids[0]}`]];
   }
 
   #cache(): Step[] {
-    const deletes = this.#pages.map((key): Step => [":1", "DEL", key]);
+    const old = this.#pages;
     const count = perStep.pagesWithTtl + perStep.pagesWithoutTtl;
     this.#pages = Array.from({ length: count }, () => `page:${this.#names++}`);
-    const ttlOf = (at: number) => (at < perStep.pagesWithTtl ? ["EX", this.#ttl] : []);
-    return [
-      ...deletes,
-      ...this.#pages.map((key, at): Step => ["+OK", "SET", key, key, ...ttlOf(at)]),
-    ];
+    const lasting = this.#pages.slice(perStep.pagesWithTtl);
+    const expiring = this.#pages.slice(0, perStep.pagesWithTtl);
+    const steps = expiring.map((key): Step => ["+OK", "SETEX", key, this.#ttl, key]);
+    steps.push(["+OK", "MSET", ...lasting.flatMap((key) => [key, key])]);
+    if (old.length > 0) steps.push([`:${old.length}`, "DEL", ...old]);
+    return steps;
   }
 
   #newIds(count: number): string[] {

@@ -6,6 +6,7 @@
  */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
+import { setImmediate as turn } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Prng } from "../../src/base/prng.ts";
 import { loadConfiguration } from "../../src/configuration/configuration.ts";
@@ -72,8 +73,8 @@ export class Soak {
     const { store } = this.#hosts[1].node.replica;
     const storeBytes =
       store.memory.chargedBytes + (store.stubs.size + store.stubs.dead) * stubBytes;
-    globalThis.gc?.();
-    globalThis.gc?.();
+    // Memory outside the heap is released some turns after its owner.
+    for (let round = 0; round < 5; round++) await turn(globalThis.gc?.());
     const { heapUsed, arrayBuffers } = process.memoryUsage();
     const processBytes = heapUsed + arrayBuffers - this.#hosts[0].diskBytes;
     await this.#crash(victim);

@@ -71,6 +71,21 @@ test("the operator is told for how long logouts are remembered, until that is a 
   assert.deepEqual(warningsOf(node, 1_440 * minuteMs), []);
 });
 
+test("a node that has joined drops the oldest logouts first", () => {
+  const { cluster, nodes } = aged(0, false);
+  for (let at = 0; at < 15; at++) {
+    createAndDelete(nodes[0], `old-${at}`, 0, false);
+    cluster.advance(2_000);
+  }
+  const joined = cluster.add();
+  joined.start();
+  cluster.advance(3_000);
+  for (let at = 0; at < 12; at++) createAndDelete(nodes[0], `new-${at}`, 0, false);
+  cluster.advance(100);
+  const isKept = Array.from({ length: 15 }, (_, at) => joined.replica.store.has(`old-${at}`));
+  assert.deepEqual(isKept, [...Array(7).fill(false), ...Array(8).fill(true)]);
+});
+
 test("the last node accepts logins although it has evicted more than it has stubs for", () => {
   const each = [{ countMax: 10, stubsMax: 10 }];
   const { cluster, nodes, save, read } = commandCluster({ each });

@@ -34,7 +34,7 @@ export class ExpiryQueue {
 
   /**
    * Call it for a new session, and when the end of one may have become earlier. Tombstones need not
-   * be scheduled, since they end in about the order in which they came.
+   * be scheduled, since they end in the order of their age.
    */
   schedule(row: number, atMs: number, wallMs: number): void {
     this.#wheel.schedule(row, atMs, wallMs);

@@ -6,19 +6,19 @@ import { LeafTable } from "./leaf-table.ts";
 import { isPackedId } from "./packed-id.ts";
 import { contentAt, entriesOf, RecordPages } from "./record-pages.ts";
 import { type RecordSource, StoredRecord } from "./stored-record.ts";
+import { TombstoneAges } from "./tombstone-ages.ts";
 
 /** The average bytes that a tombstone takes in the hash table. */
 const tableBytes = 6;
 
 /**
  * The records of destroyed sessions, packed outside the heap. They may be a whole day's logouts of
- * a busy site, so they have no rows: they are only looked up by id, and removed in roughly the
- * order of arrival. For that, each page stores the earliest time at which one of its sessions was
- * destroyed.
+ * a busy site, so they have no rows: they are only looked up by id, and removed by age.
  */
 export class PackedTombstones implements RecordSource {
   readonly #pages: RecordPages;
   readonly #table: LeafTable;
+  readonly #ages: TombstoneAges;
   readonly #codec: DeltaCodec;
   readonly #reader: RecordReader;
   /** For all but `inPlace`. */
@@ -34,6 +34,7 @@ export class PackedTombstones implements RecordSource {
     this.#ownReader = codec.reader();
     this.#reader = codec.reader();
     this.#hashKey = hashKey;
+    this.#ages = new TombstoneAges(pages, (entry) => this.#open(entry).lifeTime);
     this.#table = new LeafTable({
       next: (entry) => pages.linkOf(entry),
       setNext: (entry, next) => pages.setLink(entry, next),
@@ -62,7 +63,7 @@ export class PackedTombstones implements RecordSource {
   add(record: StoredRecord, content: Content): void {
     const entry = this.#pages.add(0, record.gaveUp, content);
     record.attach(this);
-    this.#pages.note(entry, record.life.stamp.time);
+    this.#ages.note(entry, record.life.stamp.time);
     this.#table.link(entry, record.idHash.high);
     this.#size += 1;
   }
@@ -129,12 +130,9 @@ export class PackedTombstones implements RecordSource {
     }
   }
 
-  /** The record that came first, or one that came soon after it: some have moved to the end. */
   get oldest(): StoredRecord | undefined {
-    for (const page of this.#pages.byAge()) {
-      for (const entry of entriesOf(page)) return this.#read(entry);
-    }
-    return undefined;
+    const entry = this.#ages.oldest();
+    return entry === undefined ? undefined : this.#read(entry);
   }
 
   /**
@@ -145,20 +143,10 @@ export class PackedTombstones implements RecordSource {
   past(isPast: (time: number) => boolean, countMax: number): StoredRecord[] {
     const found: StoredRecord[] = [];
     this.#behind = false;
-    for (const page of this.#pages.byAge()) {
-      if (!isPast(page.earliest)) continue;
-      let earliest = Number.POSITIVE_INFINITY;
-      for (const entry of entriesOf(page)) {
-        const time = this.#open(entry).lifeTime;
-        if (!isPast(time)) {
-          earliest = Math.min(earliest, time);
-          continue;
-        }
-        this.#behind = found.length === countMax;
-        if (this.#behind) return found;
-        found.push(this.#read(entry));
-      }
-      page.earliest = earliest;
+    for (const entry of this.#ages.past(isPast)) {
+      this.#behind = found.length === countMax;
+      if (this.#behind) break;
+      found.push(this.#read(entry));
     }
     return found;
   }
@@ -171,7 +159,10 @@ export class PackedTombstones implements RecordSource {
   /** Closes holes between tombstones; to be called after changes. */
   tidy(): void {
     if (!this.#pages.hasManyHoles) return;
-    this.#pages.tidy((_, from, to) => this.#table.replace(from, to, this.#hashOf(to).high));
+    this.#pages.tidy((_, from, to) => {
+      this.#table.replace(from, to, this.#hashOf(to).high);
+      this.#ages.note(to, this.#open(to).lifeTime);
+    });
   }
 
   #find(id: string, { high }: Readonly<Hash64>): number {

@@ -38,8 +38,6 @@ export interface Page {
   end: number;
   /** The bytes of the entries that were not removed. */
   held: number;
-  /** The smallest of the numbers that were noted for the page; see `note`. */
-  earliest: number;
 }
 
 /**
@@ -119,12 +117,6 @@ export class RecordPages {
     return (sizeAndMarks(this.pageOf(reference), startOf(reference)) & flagMark) > 0;
   }
 
-  /** Notes a number for the page of an entry, which keeps the smallest. */
-  note(reference: number, number: number): void {
-    const page = this.pageOf(reference);
-    page.earliest = Math.min(page.earliest, number);
-  }
-
   /** The content may be made of an entry that was just removed. */
   add(link: number, hasFlag: boolean, content: Content): number {
     const needed = unitsOf(content);
@@ -191,7 +183,6 @@ export class RecordPages {
       const from = referenceTo(page, start);
       const to = referenceTo(target, target.end);
       target.bytes.set(page.bytes.subarray(start, start + bytes), target.end);
-      target.earliest = Math.min(target.earliest, page.earliest);
       this.#count(target, bytes);
       moved(page.words[start >>> 2] as number, from, to);
       this.remove(from);
@@ -235,8 +226,7 @@ export class RecordPages {
     if (isCommon) this.#spare = undefined;
     const bytes = spare ?? this.#codec.memory(size);
     const words = new Uint32Array(bytes.buffer, 0, size >>> 2);
-    const earliest = Number.POSITIVE_INFINITY;
-    const page = { number, bytes, words, end: 0, held: 0, earliest };
+    const page = { number, bytes, words, end: 0, held: 0 };
     this.#pages[number] = page;
     this.#byAge.add(page);
     this.#bytes += size;
@@ -267,9 +257,8 @@ export function contentAt(reference: number): number {
 }
 
 /** The entries of a page, in their order. The caller may remove each when its turn comes. */
-export function* entriesOf(page: Page): Generator<number> {
-  const { end } = page;
-  for (let start = 0; start < end; ) {
+export function* entriesOf(page: Page, from = 0, end = page.end): Generator<number> {
+  for (let start = from; start < end; ) {
     const marks = sizeAndMarks(page, start);
     if ((marks & removedMark) === 0) yield referenceTo(page, start);
     start += sizeOf(page, marks);
@@ -284,7 +273,7 @@ function numberOf(reference: number): number {
   return (reference - 1) >>> 17;
 }
 
-function startOf(reference: number): number {
+export function startOf(reference: number): number {
   return ((reference - 1) & (unitsPerPage - 1)) * unitBytes;
 }
 

@@ -10,7 +10,7 @@ import type { StoredRecord } from "./stored-record.ts";
 /**
  * All tombstones. Locks and cache keys are deleted far more often than users log out, and their
  * tombstones must not displace those that keep users logged out. So they have tables of their own,
- * one for each term, which also makes the tombstones of a table end in the order of their arrival.
+ * one for each term.
  */
 export class Tombstones {
   readonly #logouts: PackedTombstones;
