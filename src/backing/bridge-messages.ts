@@ -18,7 +18,7 @@ export interface BridgeSettings {
 /** Content that may lack logouts which no node remembers. It is not used before a `Verdict`. */
 export interface OldContent {
   readonly storeId: number;
-  /** Infinity: only nodes of 0.2.0 have used it, which leave no marks. */
+  /** Infinity: it has neither marks nor a time in `meta`, as if only nodes of 0.2.0 had used it. */
   readonly idleMs: number;
   /** Whether this bridge has seen newer content there. */
   readonly isRolledBack: boolean;

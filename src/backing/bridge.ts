@@ -10,6 +10,7 @@ import {
 } from "./bridge-messages.ts";
 import { Engine } from "./engine.ts";
 import { KeyChain } from "./key-chain.ts";
+import { limits } from "./limits.ts";
 import { Marks, type Reading } from "./marks.ts";
 import { Meta, type StoreFacts } from "./meta.ts";
 import { KeyNames } from "./record-seal.ts";
@@ -96,8 +97,6 @@ export class Bridge {
 
   async #look(readings: readonly Reading[]): Promise<void> {
     if (readings.length === 0) throw this.#engine.lastError;
-    const idleMs = Math.min(...readings.map((reading) => reading.idleMs));
-    const isOld = idleMs > this.#idleMsMax;
     for (const { loss } of readings) {
       if (loss === undefined) continue;
       this.#report({ loss, losses: this.#status.losses + 1 });
@@ -105,6 +104,8 @@ export class Bridge {
     }
     let facts = await this.#readMeta(readings);
     const { storeId } = facts;
+    const idleMs = idleMsOf(readings, facts);
+    const isOld = idleMs > this.#idleMsMax;
     const { verdict } = this;
     this.verdict = undefined;
     if (isOld && !facts.isNew && (storeId !== this.#trustedId || this.#isRolledBack)) {
@@ -122,9 +123,17 @@ export class Bridge {
     this.#report({ storeId, old: undefined, voidMs: facts.voidMs, writers });
     const copy = this.#engine.kind === "cluster" ? facts.copy : undefined;
     await this.#marks.renew(this.#engine, readings, copy);
+    await this.#noteUse(readings, facts);
     // A replica shows only by refusing the mark, if this user may not run INFO.
     const { shards } = this.#engine;
     if (shards.every(({ redis }) => redis === undefined)) throw shards[0]?.error;
+  }
+
+  async #noteUse(readings: readonly Reading[], { usedMs }: StoreFacts): Promise<void> {
+    const nowMs = nowMsOf(readings);
+    const everyMs = Math.min(limits.bridgeUsedMs, this.#idleMsMax * limits.bridgeUsedShare);
+    // The engine's clock may have been set back.
+    if (Math.abs(nowMs - usedMs) >= everyMs) await this.#meta.noteUse(this.#engine, nowMs);
   }
 
   async #readMeta(readings: readonly Reading[]): Promise<StoreFacts> {
@@ -140,4 +149,17 @@ export class Bridge {
   #report(changes: Partial<BridgeStatus>): void {
     this.#status = { ...this.#status, ...changes };
   }
+}
+
+function nowMsOf(readings: readonly Reading[]): number {
+  return Math.max(...readings.map(({ nowMs }) => nowMs));
+}
+
+/**
+ * For how long no bridge has used the engine. Missing marks do not show old content, since an engine
+ * may evict any key. The coarser time in `meta` stands in for them.
+ */
+function idleMsOf(readings: readonly Reading[], { usedMs }: StoreFacts): number {
+  const byMarks = Math.min(...readings.map(({ idleMs }) => idleMs));
+  return Number.isFinite(byMarks) || usedMs === 0 ? byMarks : nowMsOf(readings) - usedMs;
 }

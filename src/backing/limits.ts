@@ -9,6 +9,10 @@ export const limits = {
   /** A bridge marks each shard at least this often, and removes the marks of others after this time. */
   bridgeMarkMs: 1_000,
   bridgeMarkKeptMs: 60_000,
+  /** The time of the last use in `meta` is renewed when it is this old... */
+  bridgeUsedMs: 60_000,
+  /** ...or has this share of the age at which content is old, if that is less. */
+  bridgeUsedShare: 0.25,
   /** The slots behind an endpoint that hides its shards are marked in so many equal ranges. */
   bridgeHiddenParts: 16,
   /** A read gives up the keys of a cluster's silent node after this time, and returns the others. */

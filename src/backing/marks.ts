@@ -14,6 +14,8 @@ export interface Loss {
 /** What the marks of one part of the engine say. */
 export interface Reading {
   readonly part: number;
+  /** The time by its clock. */
+  readonly nowMs: number;
   /** For how long no bridge has used it; Infinity: it has no marks. */
   readonly idleMs: number;
   /** The bridges that use it now. */
@@ -134,6 +136,7 @@ export class Marks {
     const newestMs = Math.max(...times);
     const reading = {
       part,
+      nowMs,
       idleMs: newestMs === 0 ? Number.POSITIVE_INFINITY : nowMs - newestMs,
       writers: writers
         .filter((field) => timeOf(field) > nowMs - 3 * limits.bridgeMarkMs)

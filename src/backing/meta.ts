@@ -11,6 +11,8 @@ export interface StoreFacts {
   readonly isNew: boolean;
   /** What was stored before this time is ignored; 0: nothing is. */
   readonly voidMs: number;
+  /** When a bridge last noted its use of the engine, by the engine's clock; 0: none has. */
+  readonly usedMs: number;
   /** All fields as one text. */
   readonly copy: string;
 }
@@ -62,6 +64,12 @@ export class Meta {
     await engine.ask(meta, (redis) => redis.hset(meta, "void", Math.ceil(wallMs)));
   }
 
+  /** A failure is left to the next look. */
+  async noteUse(engine: Engine, nowMs: number): Promise<void> {
+    const { meta } = this.#names;
+    await engine.try(meta, (redis) => redis.hset(meta, "used", nowMs));
+  }
+
   #check(fields: Fields): Omit<StoreFacts, "isNew"> {
     if (String(fields.format) !== String(formatVersion)) {
       throw new Error(`its sessions have format ${fields.format}, which needs a later release`);
@@ -71,6 +79,7 @@ export class Meta {
     }
     const pairs = Object.entries(fields).map(([name, at]) => `${name}=${at.toString("base64url")}`);
     const voidMs = Number(String(fields.void)) || 0;
-    return { storeId: Number(String(fields.id)), voidMs, copy: pairs.sort().join(" ") };
+    const usedMs = Number(String(fields.used)) || 0;
+    return { storeId: Number(String(fields.id)), voidMs, usedMs, copy: pairs.sort().join(" ") };
   }
 }

@@ -39,7 +39,10 @@ test("old content is used after a standstill, and not after a time without it", 
 }, async (t) => {
   const { url, redis } = await startRedis(t);
   const site = await backedSite(t, url);
-  const age = () => redis.ask("DEL", `sc:${site.cluster.name}:marks:{3560}`);
+  const age = async () => {
+    await redis.ask("DEL", `sc:${site.cluster.name}:marks:{3560}`);
+    await redis.ask("HDEL", `sc:${site.cluster.name}:meta`, "used");
+  };
   const has = async (id: string) => {
     const client = await (await site.start()).client();
     return (await patiently(() => client.get(id))) !== undefined;

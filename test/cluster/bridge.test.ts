@@ -108,6 +108,34 @@ test("old content waits for a verdict, and can be voided and taken back", { skip
   assert.equal((await load("revoked", "alive")).found, 2);
 });
 
+test("content whose marks were evicted is not old", { skip }, async (t) => {
+  const { redis, url } = await startRedis(t);
+  const running = await connected(t, url);
+  await running.save("alive");
+  const starting = bridgeTo(t, url, { writer: "0b two" });
+  for (const { bridge, until, load } of [running, starting]) {
+    await redis.ask("DEL", "sc:shop:marks:{3560}");
+    await until("it has looked", ({ storeId, old }) => storeId || old);
+    assert.equal(bridge.status.old, undefined);
+    assert.equal((await load("alive")).found, 1);
+  }
+});
+
+for (const [what, ...change] of [
+  ["its last use was long ago", "HSET", meta, "used", "1"],
+  ["only 0.2.0 has used it", "HDEL", meta, "used"],
+] as const) {
+  test(`restored content without marks is old if ${what}`, { skip }, async (t) => {
+    const { redis, url } = await startRedis(t);
+    const { bridge, until } = await connected(t, url);
+    await redis.ask("DEL", "sc:shop:marks:{3560}");
+    await redis.ask(...change);
+    await until("it is old", ({ old }) => old?.isRolledBack);
+    await bridge.look();
+    assert(bridge.status.old?.isRolledBack, "a look does not make it young");
+  });
+}
+
 test("a value under a lost key is replaced, but none under a newer key", { skip }, async (t) => {
   const { url } = await startRedis(t);
   const keys = (use: number, ...open: number[]) => ({
