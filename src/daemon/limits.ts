@@ -74,6 +74,17 @@ export const limits = {
   storeBytesMin: 4_194_304,
   /** Packed records have 32-bit references, which cannot address more than this. */
   storeBytesMax: 30_000_000_000,
+
+  // The advice of sizing.ts, which the manual's sizing.md repeats.
+  /** Sessions should fill this share of `sessions.bytesMax`, which is below `nearlyFullShare`. */
+  advisedShare: 0.88,
+  /** In a small container, the heap and the stubs take two thirds of any further memory... */
+  smallLimitFactor: 3,
+  smallLimitBytes: 268_435_456,
+  /** ...and in a large one both have reached their bounds. */
+  largeLimitFactor: 1.1,
+  largeLimitBytes: 1_073_741_824,
+
   /** How many exports and imports may be under way at once; the oldest ends. */
   stateJobsMax: 4,
 

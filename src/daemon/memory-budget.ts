@@ -2,9 +2,11 @@ import { freemem, totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import type { Configuration } from "../configuration/configuration.ts";
 import type { StoreMemory } from "../core/store/capacity.ts";
+import { limits as storeLimits } from "../core/store/limits.ts";
 import { limits as nativeLimits } from "../local/native/limits.ts";
 import type { Warning } from "./health/warnings.ts";
 import { limits } from "./limits.ts";
+import { sizing } from "./sizing.ts";
 
 /** What this process may have at most. */
 export interface ProcessMemory {
@@ -47,7 +49,7 @@ export function boundMemory(
   const left = { ...memory, totalBytes: memory.totalBytes - limits.bridgeBytes };
   const budget = hasBridge ? memoryBudget(left, { stubsMax: 0 }) : memoryBudget(memory, sessions);
   store.memoryMax = budget.storeBytes;
-  return { ...budget, warnings: memoryWarnings(memory, budget, sessions) };
+  return { ...budget, warnings: memoryWarnings(memory, budget, sessions, hasBridge) };
 }
 
 /** Only lists of copies and indexes are in the heap; sessions, tombstones and stubs lie outside. */
@@ -87,14 +89,21 @@ const mebi = 1_048_576;
 export function memoryWarnings(
   { totalBytes, freeBytes }: ProcessMemory,
   { storeBytes }: MemoryBudget,
-  { bytesMax }: Pick<Configuration["sessions"], "bytesMax">,
+  { bytesMax, stubsMax }: Pick<Configuration["sessions"], "bytesMax" | "stubsMax">,
+  hasBridge = false,
 ): Warning[] {
   const inMebi = (bytes: number) => `${Math.floor(bytes / mebi)} MiB`;
   const wanted = `sessions.bytesMax is ${inMebi(bytesMax)}, and`;
-  if (storeBytes < bytesMax) {
+  // Tombstones yield to sessions, except for their reserve.
+  const share = 1 - storeLimits.tombstoneReserveShare;
+  const roomBytes = storeBytes * share;
+  if (roomBytes < bytesMax) {
+    const { memoryLimit } = sizing({ bytesMax }, { stubsMax, hasBridge });
+    const isPossible = bytesMax <= limits.storeBytesMax * share;
+    const remedy = isPossible ? `Give it ${inMebi(memoryLimit)}, or lower` : "Lower";
     const text =
-      `${wanted} there is room for ${inMebi(storeBytes)} in the ${inMebi(totalBytes)} of memory ` +
-      "that this process may have. Give it more, or lower sessions.bytesMax";
+      `${wanted} there is room for ${inMebi(roomBytes)} in the ${inMebi(totalBytes)} of memory ` +
+      `that this process may have. ${remedy} sessions.bytesMax`;
     return [{ code: "memory_short", text }];
   }
   if (freeBytes >= bytesMax) return [];

@@ -12,4 +12,5 @@ export const limits = {
   /** An eviction passes over so many pinned sessions of each segment in turn, and so many in all. */
   pinnedSkipsInRow: 16,
   pinnedSkipsMax: 1_024,
+  tombstoneReserveShare: 1 / 16,
 } as const;

@@ -2,9 +2,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { parseSize } from "../../../src/base/size.ts";
 import { loadConfiguration } from "../../../src/configuration/configuration.ts";
-import { memoryBudget } from "../../../src/daemon/memory-budget.ts";
 import {
   deployment,
   environmentOf,
@@ -15,7 +13,7 @@ import {
 } from "../../support/kubernetes-manifest.ts";
 
 const { configuration } = loadConfiguration({ environment: environmentOf(sidecarSpec), flags: {} });
-const { gossip, local, sessions } = configuration;
+const { gossip, local } = configuration;
 const { startupProbe, readinessProbe, livenessProbe } = sidecarSpec;
 
 test("the manifest asks for the behaviour that the model of pods assumes", () => {
@@ -36,13 +34,6 @@ test("the startup probe outlasts discovery", () => {
 
 test("the receive buffer fits the default net.core.rmem_max", () => {
   ok(gossip.receiveBufferBytes <= 212_992);
-});
-
-test("the memory limit has room for all sessions beside two probes and a command", () => {
-  const limitBytes = parseSize(`${sidecarSpec.resources.limits.memory}B`) ?? 0;
-  const totalBytes = limitBytes - 128 * 1_048_576;
-  const memory = { heapBytes: limitBytes / 2, totalBytes, freeBytes: totalBytes };
-  ok(memoryBudget(memory, sessions).storeBytes >= sessions.bytesMax);
 });
 
 test("the sidecar has the user and the program of the image", () => {

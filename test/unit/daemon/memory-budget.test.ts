@@ -38,6 +38,12 @@ test("memory without room for sessions.bytesMax bounds them, and both figures ar
   assert.match(warnings[0] ?? "", /bytesMax is 256 MiB, .* room for \d+ MiB in the 512 MiB/);
 });
 
+test("memory is short if the reserve of tombstones would take from sessions.bytesMax", () => {
+  const { room, warnings } = given(304, 792);
+  assert(room.storeBytes > defaults.bytesMax && room.storeBytes < (defaults.bytesMax * 16) / 15);
+  assert.match(warnings[0] ?? "", /room for 25[0-5] MiB .* Give it 1024 MiB, or lower/);
+});
+
 test("memory that other processes have is named, and bounds nothing", () => {
   const { room, warnings } = given(304, 4_096, 100);
   assert(room.storeBytes > defaults.bytesMax);
