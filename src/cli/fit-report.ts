@@ -1,4 +1,5 @@
 /** What `import --check` prints. */
+import { sizing } from "../daemon/sizing.ts";
 import type { Fit, KeyGroup } from "../migration/check-fit.ts";
 import type { MissingCommand } from "../migration/command-usage.ts";
 import { formatSize, printable } from "./output/format.ts";
@@ -7,8 +8,6 @@ import { formatTable } from "./output/table.ts";
 const mebi = 1_048_576;
 /** Further groups are summed up in one row. */
 const rowsMax = 20;
-/** A node that is fuller than this warns, and the keys will grow. */
-const fullShare = 2 / 3;
 
 export function hasToStay({ groups, missing }: Fit): boolean {
   return (
@@ -17,20 +16,22 @@ export function hasToStay({ groups, missing }: Fit): boolean {
   );
 }
 
-export function describeFit({ groups, isExact, missing }: Fit): string {
+export function describeFit({ groups, missing }: Fit): string {
   const moving = groups.filter(({ obstacles }) => obstacles.size === 0);
   const staying = groups.filter(({ obstacles }) => obstacles.size > 0);
-  const bytes = sumOf(moving, "bytes");
-  const bytesMax = Math.max(2, Math.ceil(bytes / fullShare / mebi));
+  // An import also copies the keys beside one that must stay.
+  const sessionBytes = sumOf(groups, "bytes");
+  const { bytesMax, memoryLimit } = sizing({ sessionBytes });
   return [
     section("Keys that move", moving, "MEMORY", (some) => formatSize(sumOf(some, "bytes"))),
     section("Keys that must stay on Redis", staying, "BECAUSE OF", (some) =>
       namesOf(some, "obstacles"),
     ),
     describeCommands(missing),
-    `Each node needs about ${formatSize(bytes)} for the keys that move. Let sessions.bytesMax be ` +
-      `${bytesMax} MiB at least, which leaves room to grow.`,
-    ...(isExact ? [] : ["Counts and sizes are estimated from a sample, which may miss rare keys."]),
+    "Redis keeps no statistics of options, so try each app on a sidecar and run sessioncast doctor.",
+    `Each node needs about ${formatSize(sessionBytes)} for the keys and the import's records of them. ` +
+      `Let sessions.bytesMax be ${bytesMax / mebi} MiB at least, with a memory limit of ` +
+      `${memoryLimit / mebi} MiB, and more if the keys will grow.`,
   ].join("\n\n");
 }
 
@@ -43,7 +44,7 @@ function section(
   if (groups.length === 0) return `${title}: none`;
   const row = (prefix: string, database: string, some: readonly KeyGroup[]) => [
     ...[prefix, database, namesOf(some, "types")],
-    ...[String(Math.round(sumOf(some, "keys"))), lastOf(some)],
+    ...[String(sumOf(some, "keys")), lastOf(some)],
   ];
   const rows = groups.slice(0, rowsMax).map((group) => {
     const prefix = group.prefix === "" ? "(no prefix)" : `${printable(group.prefix)}*`;

@@ -71,7 +71,10 @@ export async function runCheck(url: string, given: Given): Promise<void> {
   const engine = engineAt(url, given["password-file"], given["ca-file"]);
   const { Endpoint } = await import("../migration/endpoint.ts");
   const { checkFit } = await import("../migration/check-fit.ts");
-  const fit = await checkFit(new Endpoint(engine), engine.database, given.match ?? "*");
+  const progress = new Progress();
+  const tell = (keys: number) => progress.tell(`checked ${count(keys, "key")}`);
+  const checking = checkFit(new Endpoint(engine), engine.database, given.match ?? "*", tell);
+  const fit = await checking.finally(() => progress.end());
   print(describeFit(fit));
   if (hasToStay(fit)) process.exitCode = 1;
 }

@@ -8,6 +8,8 @@ import { limits } from "./limits.ts";
 /** What a sidecar says of a file that it merges. */
 export interface Imported {
   readonly records: number;
+  /** Sidecars of 0.3.0 do not count them. */
+  readonly withoutRoom: number;
   readonly damagedBytes: number;
   readonly isWhole: boolean;
 }
@@ -60,9 +62,10 @@ export class StateStream {
         decodeReport,
       );
       job = Number(report.job);
-      const { records, damagedBytes, isWhole } = report;
+      const { records, withoutRoom = 0, damagedBytes, isWhole } = report;
       return {
         records: Number(records),
+        withoutRoom: Number(withoutRoom),
         damagedBytes: Number(damagedBytes),
         isWhole: isWhole === true,
       };

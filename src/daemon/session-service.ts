@@ -96,7 +96,7 @@ export function sessionService(
     usage: () => {
       const { chargedBytes: bytes, bytesMax } = replica.store.memory;
       const { evicted, expired } = replica.counters.store;
-      return { bytes, bytesMax, evicted, expired };
+      return { bytes, sessionBytes: replica.store.bytes, bytesMax, evicted, expired };
     },
     why: (id, done) => void teller.tell(id).then((story) => done({ ...story })),
     list: (query) => replica.sessions.list(query, clock.now()),

@@ -23,6 +23,7 @@ interface ExportJob {
 interface ImportJob {
   readonly scanner: BlockScanner;
   records: number;
+  withoutRoom: number;
 }
 
 const keyless =
@@ -84,14 +85,23 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
       const refusal = evenOld ? undefined : this.#tooOld(block);
       if (refusal !== undefined) return refusal;
       const { restoration } = this.#driver.replica;
+      const before = this.#withoutRoom();
       under.records += restoration.bring(block.content, block.wallMs, this.#driver.now()) ?? 0;
+      under.withoutRoom += this.#withoutRoom() - before;
     }
     this.#driver.wake();
     if (bytes.length === 0) this.#imports.delete(job);
     const { damagedBytes } = scanner.faults;
     const unread = unreadReason(scanner);
-    return unread ?? { job, records: under.records, damagedBytes, isWhole: scanner.isWhole };
+    const { records, withoutRoom } = under;
+    return unread ?? { job, records, withoutRoom, damagedBytes, isWhole: scanner.isWhole };
   };
+
+  /** A session that grows evicts others. A backing store keeps what does not fit in memory. */
+  #withoutRoom(): number {
+    const { backing, counters, restoration } = this.#driver.replica;
+    return backing === undefined ? restoration.withoutRoom + counters.store.evicted : 0;
+  }
 
   #begin<T>(jobs: Map<number, T>, job: T): number {
     jobs.set(++this.#lastJob, job);
@@ -111,6 +121,7 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
     return {
       scanner: new BlockScanner(new BlockOpener(new Keyring(material), cluster)),
       records: 0,
+      withoutRoom: 0,
     };
   }
 

@@ -136,6 +136,8 @@ export interface SessionService {
 /** The memory of sessions and tombstones, and how many sessions have left it. */
 export interface StoreUsage {
   readonly bytes: number;
+  /** The part of the sessions, which `bytesMax` limits. */
+  readonly sessionBytes: number;
   readonly bytesMax: number;
   readonly evicted: number;
   readonly expired: number;
@@ -200,6 +202,8 @@ export interface Lease {
 export interface StateReport {
   readonly job: number;
   readonly records: number;
+  /** How many records were left out or evicted for lack of room. */
+  readonly withoutRoom: number;
   readonly damagedBytes: number;
   /** Whether the file was written to its end, and all of it was read. */
   readonly isWhole: boolean;

@@ -3,7 +3,9 @@ import { reasonOf } from "../engine/connector.ts";
 import { databaseCount } from "../local/redis/key-ids.ts";
 import { type MissingCommand, missingCommands } from "./command-usage.ts";
 import type { Endpoint } from "./endpoint.ts";
-import { type Sample, sampleKeys, tooLarge } from "./key-sample.ts";
+import { type SampledKey, sampleKeys, tooLarge } from "./key-sample.ts";
+import { limits } from "./limits.ts";
+import { prefixOfNotes } from "./notes.ts";
 
 /** The keys of one database with one prefix. */
 export interface KeyGroup {
@@ -19,8 +21,6 @@ export interface KeyGroup {
 export interface Fit {
   /** The largest come first. */
   readonly groups: readonly KeyGroup[];
-  /** Whether each key was looked at. */
-  readonly isExact: boolean;
   /** Or the reason why the server does not tell. */
   readonly missing: readonly MissingCommand[] | string;
 }
@@ -30,25 +30,31 @@ export async function checkFit(
   redis: Endpoint,
   database: number | undefined,
   pattern: string,
+  onProgress: (keys: number) => void,
 ): Promise<Fit> {
   try {
     const servers = await redis.primaries(0);
-    const missing = await Promise.all(servers.map((each) => each.info("commandstats"))).then(
+    const missing = await Promise.all(
+      servers.flatMap((each) => [each.info("commandstats"), each.info("clients")]),
+    ).then(
       (reports) => (reports.join().includes("cmdstat_") ? missingCommands(reports) : "it has none"),
       reasonOf,
     );
     const groups = new Map<string, KeyGroup>();
-    let isExact = true;
+    let seen = 0;
     for (const number of database === undefined ? (await redis.databases()).keys() : [database]) {
       for (const connection of await redis.primaries(number)) {
         // Redis 7.2 and later then leave the order of eviction alone.
         await connection.call("CLIENT", "NO-TOUCH", "ON").catch(() => {});
-        const sample = await sampleKeys(connection, pattern);
-        isExact &&= sample.weight === 1;
-        addTo(groups, number, sample);
+        const place = { connection, database: number, prefixOfNotes: prefixOfNotes(redis, number) };
+        for await (const keys of sampleKeys(place, pattern)) {
+          addTo(groups, number, keys);
+          seen += keys.length;
+          onProgress(seen);
+        }
       }
     }
-    return { groups: [...groups.values()].sort((a, b) => b.keys - a.keys), isExact, missing };
+    return { groups: [...groups.values()].sort((a, b) => b.keys - a.keys), missing };
   } catch (error) {
     throw redis.failure(error);
   } finally {
@@ -56,8 +62,10 @@ export async function checkFit(
   }
 }
 
-function addTo(groups: Map<string, KeyGroup>, database: number, { keys, weight }: Sample): void {
-  for (const { prefix, type, bytes, obstacle } of keys) {
+function addTo(groups: Map<string, KeyGroup>, database: number, keys: readonly SampledKey[]): void {
+  for (const { prefix: own, type, bytes, obstacle } of keys) {
+    const hasRoom = groups.size < limits.checkGroupsMax || groups.has(`${database} false ${own}`);
+    const prefix = hasRoom ? own : "";
     // One large value says nothing of the keys beside it, and nor does a list among keys without a prefix.
     const isApart = obstacle !== undefined && (prefix === "" || obstacle === tooLarge);
     const name = `${database} ${isApart} ${prefix}`;
@@ -65,8 +73,8 @@ function addTo(groups: Map<string, KeyGroup>, database: number, { keys, weight }
     const group = groups.get(name) ?? { ...empty, obstacles: new Set<string>() };
     groups.set(name, group);
     group.types.add(type);
-    group.keys += weight;
-    group.bytes += weight * bytes;
+    group.keys += 1;
+    group.bytes += bytes;
     if (obstacle !== undefined) group.obstacles.add(obstacle);
     if (database >= databaseCount) group.obstacles.add(`a database above ${databaseCount - 1}`);
   }

@@ -1,9 +1,16 @@
 /** Reads from `INFO commandstats` which commands apps send that the sidecar lacks. */
 import { commandNamed } from "../local/redis/command-table.ts";
 
-/** What operators, replicas, monitors and the probes of clients send. */
-const ofNoApp =
-  /^(?:acl|asking|bg.*|client|cluster|command|config|debug|failover|lastsave|hpttl|latency|lolwut|memory|module|monitor|object|p?sync|read(?:only|write)|repl.*|save|sentinel|shutdown|slaveof|slowlog|waitaof|(?:pubsub\|shard|script\|(?:help|debug)).*)(?:\||$)/;
+/**
+ * What operators, replicas, monitors and the probes of clients send. Of a command that apps use too,
+ * only single subcommands are listed, so that an unknown one counts as missing.
+ */
+const ofNoApp = [
+  /^(?:acl|asking|bg.*|cluster|debug|failover|lastsave|hpttl|latency|lolwut|memory|module|monitor|p?sync|read(?:only|write)|repl.*|save|sentinel|shutdown|slaveof|slowlog|waitaof)(?:\||$)/,
+  /^client\|(?:capa|kill|pause|unpause)$/,
+  /^config\|(?:resetstat|rewrite)$/,
+  /^(?:command\|.*|pubsub\|shard.*|script\|debug|.*\|help)$/,
+];
 
 /** The first match names what an app does with a command. */
 const uses: readonly (readonly [RegExp, string])[] = [
@@ -11,6 +18,7 @@ const uses: readonly (readonly [RegExp, string])[] = [
     /^(?:b?[lr]m?pop|[lr]push|b?lmove|b?rpoplpush|l(?:len|range|index|insert|pos|rem|set|trim))/,
     "lists, as in job queues",
   ],
+  [/^client\|(?:tracking|caching|getredir)/, "caches in clients"],
   [/^x/, "streams"],
   [/bit/, "bitmaps"],
   [/^pf/, "HyperLogLog"],
@@ -25,12 +33,16 @@ export interface MissingCommand {
   readonly calls: number;
 }
 
-/** `reports`: one for each server. Returns the commands by their calls, the most frequent first. */
+/** `reports`: the sections `commandstats` and `clients` of each server. Returns the commands by their calls, the most frequent first. */
 export function missingCommands(reports: readonly string[]): MissingCommand[] {
   const calls = new Map<string, number>();
   for (const [, name = "", count] of reports.join("\n").matchAll(/^cmdstat_(\S+?):calls=(\d+)/gm)) {
     if (Number(count) > 0 && isMissing(name))
       calls.set(name, (calls.get(name) ?? 0) + Number(count));
+  }
+  // Redis 6 does not count subcommands, and a client may have sent this before a reset of the counts.
+  for (const [, count] of reports.join("\n").matchAll(/^tracking_clients:([1-9]\d*)/gm)) {
+    if (!calls.has("client|tracking")) calls.set("client|tracking", Number(count));
   }
   return Array.from(calls, ([name, count]) => ({
     name: name.toUpperCase().replace("|", " "),
@@ -40,8 +52,9 @@ export function missingCommands(reports: readonly string[]): MissingCommand[] {
 }
 
 function isMissing(name: string): boolean {
-  if (ofNoApp.test(name)) return false;
+  if (ofNoApp.some((pattern) => pattern.test(name))) return false;
   const [command = "", subcommand] = name.split("|");
-  if (command === "pubsub" && subcommand !== undefined) return subcommand !== "numsub";
-  return commandNamed(command) === undefined;
+  const known = commandNamed(command);
+  if (known === undefined) return true;
+  return subcommand !== undefined && !known.subcommands?.includes(subcommand);
 }

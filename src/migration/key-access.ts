@@ -2,8 +2,10 @@ import { createHash } from "node:crypto";
 import type { Redis } from "ioredis";
 import { reasonOf, redirectOf } from "../engine/connector.ts";
 import { type Host, nameOf } from "../engine/engine-url.ts";
+import { limits as redisLimits } from "../local/redis/limits.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { expiringFields, hasExpiringFields } from "./field-ttls.ts";
+import { wordBytes } from "./key-cost.ts";
 import { limits } from "./limits.ts";
 import type { Version } from "./three-way.ts";
 
@@ -67,7 +69,7 @@ export class KeyAccess {
         ["PTTL", key],
       ];
     });
-    const replies = await this.ask(commands);
+    const replies = await this.#endpoint.inTurn(() => this.ask(commands));
     const contents = types.map((type) => {
       if (type === "msgpack") return new NotMoved("of the native socket; export those to a file");
       if (!isMovable(type)) return type === "none" ? undefined : new NotMoved(`of type ${type}`);
@@ -119,6 +121,10 @@ export class KeyAccess {
       const writes = after ? changesOf(key, isReplaced ? undefined : before, after) : [];
       return isReplaced ? [["DEL", key], ...writes] : writes;
     });
+    // A sidecar would refuse it, or even end the connection while it arrives.
+    if (this.#endpoint.isSidecar && queuedBytes(commands) > redisLimits.redisQueueBytesMax) {
+      throw new NotMoved("too large");
+    }
     const replies = (await this.ask([["MULTI"], ...commands, ["EXEC"]])).at(-1);
     if (!Array.isArray(replies)) throw new Conflict();
     for (const [at, reply] of replies.entries()) {
@@ -156,6 +162,16 @@ export class KeyAccess {
       ? new NotMoved(`refused: ${reason}`)
       : this.#endpoint.failure(error);
   }
+}
+
+/** The size of a transaction, as a sidecar counts it. */
+function queuedBytes(commands: readonly Command[]): number {
+  let bytes = 0;
+  for (const words of commands) {
+    bytes += redisLimits.redisQueuedCommandBytes + `*${words.length}`.length;
+    for (const { length } of words) bytes += wordBytes(length);
+  }
+  return bytes;
 }
 
 function isMovable(type: string): type is Content["type"] {

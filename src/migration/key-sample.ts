@@ -1,105 +1,86 @@
-/** Estimates from a sample what the keys of a database are, and what they would take in a sidecar. */
+/** Finds out what the keys of a database are, and what they would take in a sidecar. */
 import type { Redis } from "ioredis";
-import { measureBytes } from "../core/store/stored-record.ts";
-import { Glob } from "../local/redis/glob.ts";
-import { limits as redisLimits } from "../local/redis/limits.ts";
-import { databaseMark, stringName } from "../local/redis/record-layout.ts";
-import { limits as protocolLimits } from "../protocol/limits.ts";
+import type { Kind } from "../local/redis/record-layout.ts";
 import { expiringFields, hasExpiringFields } from "./field-ttls.ts";
+import { KeyCost } from "./key-cost.ts";
 import { limits } from "./limits.ts";
+import { isTooLongForNote, noteBytes } from "./notes.ts";
 
 export interface SampledKey {
   /** It shows nothing of an id. */
   readonly prefix: string;
   readonly type: string;
-  /** The memory in a sidecar. */
+  /** The memory in a sidecar, with that of the import's note; 0 if it cannot move. */
   readonly bytes: number;
   /** Why it cannot move, if it cannot. */
   readonly obstacle: string | undefined;
 }
 
-export const tooLarge = "a value that is too large";
+export const tooLarge = "a key or value that is too large";
 
-export interface Sample {
-  readonly keys: readonly SampledKey[];
-  /** For how many keys each of them stands. */
-  readonly weight: number;
+export interface Place {
+  readonly connection: Redis;
+  readonly database: number;
+  readonly prefixOfNotes: string;
 }
 
-/** How to count the items of a type, how to get some, and how many words each takes in that reply. */
-const collections: Readonly<Record<string, readonly [count: string, scan: string, words: number]>> =
-  { hash: ["HLEN", "HSCAN", 2], set: ["SCARD", "SSCAN", 1], zset: ["ZCARD", "ZSCAN", 2] };
+/** How to get the items of a type, and how many words each takes in that reply. */
+const scans = { hash: ["HSCAN", 2], set: ["SSCAN", 1], zset: ["ZSCAN", 2] } as const;
 
-/** Redis scans in the order of a hash, so the first keys are a random sample. It sends reads only. */
-export async function sampleKeys(connection: Redis, pattern: string): Promise<Sample> {
-  const names = new Map<string, Buffer>();
+/** Looks at every key, since one is enough to fail an import. It sends reads only. */
+export async function* sampleKeys(place: Place, pattern: string): AsyncGenerator<SampledKey[]> {
+  const { connection } = place;
   let cursor = "0";
   do {
-    const [next, page] = await connection.scanBuffer(cursor, "COUNT", limits.checkBatchKeys);
+    const scan = connection.scanBuffer(cursor, "MATCH", pattern, "COUNT", limits.checkBatchKeys);
+    const [next, page] = await scan;
     cursor = next.toString();
-    for (const key of page) names.set(key.toString("latin1"), key);
-  } while (cursor !== "0" && names.size < limits.checkSampleKeys);
-  const weight = cursor === "0" ? 1 : (await connection.dbsize()) / names.size;
-  const glob = new Glob(Buffer.from(pattern).toString("latin1"));
-  const waiting = [...names].flatMap(([name, key]) => (glob.matches(name) ? [key] : []));
-  const keys: SampledKey[] = [];
-  while (waiting.length > 0) {
-    const batch = waiting.splice(0, limits.checkBatchKeys).map((key) => look(connection, key));
-    keys.push(...(await Promise.all(batch)).flat());
-  }
-  return { keys, weight };
+    yield (await Promise.all(page.map((key) => look(place, key)))).flat();
+  } while (cursor !== "0");
 }
 
 /** Returns nothing for a key that has ended or changed its type meanwhile. */
-async function look(connection: Redis, key: Buffer): Promise<SampledKey[]> {
+async function look(place: Place, key: Buffer): Promise<SampledKey[]> {
+  const { connection, database, prefixOfNotes } = place;
   const type = await connection.type(key);
   if (type === "none") return [];
-  const id = key.toString("latin1");
   const found = { prefix: prefixOf(key.toString()), type };
-  if (type !== "string" && collections[type] === undefined) {
-    return [{ ...found, bytes: 0, obstacle: `a ${type}` }];
-  }
+  if (!isKind(type)) return [{ ...found, bytes: 0, obstacle: `a ${type}` }];
+  if (isTooLongForNote(prefixOfNotes, key)) return [{ ...found, bytes: 0, obstacle: tooLarge }];
   try {
-    const { bytes, largest, names = [] } = await sizeOf(connection, key, type);
-    const isLarge =
-      largest > protocolLimits.sessionBytesMax || id.length > protocolLimits.redisKeyBytesMax;
-    const own = measureBytes({ id, attributes: [databaseMark] });
-    const expires = type === "hash" && (await hasExpiringFields(connection, key, names));
-    const obstacle = isLarge ? tooLarge : expires ? expiringFields : undefined;
-    return [{ ...found, bytes: own + bytes, obstacle }];
+    const cost = new KeyCost(database, key.toString("latin1"), type);
+    const obstacle = await measure(connection, key, type, cost);
+    const bytes = obstacle === undefined ? cost.bytes + noteBytes(prefixOfNotes, key) : 0;
+    return [{ ...found, bytes, obstacle }];
   } catch (error) {
     if (String(error).includes("WRONGTYPE")) return [];
     throw error;
   }
 }
 
-/** `largest`: the longest value that was seen. `names`: the fields or members that were. */
-async function sizeOf(connection: Redis, key: Buffer, type: string) {
-  const collection = collections[type];
-  if (collection === undefined) {
-    const largest = await connection.strlen(key);
-    return { bytes: itemBytes(stringName.length + largest), largest };
-  }
-  const [countName, scanName, words] = collection;
-  const count = Number(await connection.call(countName, key));
-  const scan = [key, 0, "COUNT", limits.checkSampleItems];
-  const [, texts] = (await connection.callBuffer(scanName, scan)) as [Buffer, Buffer[]];
-  const lengths = texts.map(({ length }) => length);
-  const mean = (words * lengths.reduce((sum, each) => sum + each, 0)) / Math.max(1, texts.length);
-  // A page is half full on average.
-  const paged = Math.max(0, count - protocolLimits.attributesPerSessionMax);
-  const pageBytes = measureBytes({ id: "", attributes: [] }) + limits.checkPageIdBytes;
-  const pagesBytes = (2 * paged * pageBytes) / redisLimits.redisPageItemsMax;
-  const largest = lengths.reduce((most, each) => Math.max(most, each), 0);
-  const names = texts.filter((_, at) => at % words === 0);
-  return { bytes: count * itemBytes(mean) + pagesBytes, largest, names };
+function isKind(type: string): type is Kind {
+  return type === "string" || Object.hasOwn(scans, type);
 }
 
-function itemBytes(textBytes: number): number {
-  const attribute = { name: "", nameBytes: textBytes, value: undefined };
-  return (
-    measureBytes({ id: "", attributes: [attribute] }) - measureBytes({ id: "", attributes: [] })
-  );
+/** Adds the key's items to `cost`, up to the first obstacle, which it returns. */
+async function measure(connection: Redis, key: Buffer, type: Kind, cost: KeyCost) {
+  if (type === "string") {
+    return cost.add("", await connection.strlen(key)).isTooLarge ? tooLarge : undefined;
+  }
+  const [command, words] = scans[type];
+  let cursor = "0";
+  do {
+    const scan = connection.callBuffer(command, [key, cursor, "COUNT", limits.checkBatchItems]);
+    const [next, texts] = (await scan) as [Buffer, Buffer[]];
+    cursor = next.toString();
+    const names = texts.filter((_, at) => at % words === 0);
+    for (const [at, name] of names.entries()) {
+      cost.add(name.toString("latin1"), words === 1 ? 0 : (texts[2 * at + 1] as Buffer).length);
+    }
+    if (cost.isTooLarge) return tooLarge;
+    if (type === "hash" && (await hasExpiringFields(connection, key, names))) return expiringFields;
+  } while (cursor !== "0");
+  return undefined;
 }
 
 /** Up to two leading words, such as `bull:mail:` or `laravel_database_`. Ids are no words. */

@@ -4,14 +4,13 @@
  */
 import { createHash } from "node:crypto";
 import type { Redis } from "ioredis";
-import { limits as protocolLimits } from "../protocol/limits.ts";
 import type { Endpoint } from "./endpoint.ts";
-import { type Change, type Command, Conflict, KeyAccess, NotMoved } from "./key-access.ts";
+import { type Change, Conflict, type Content, KeyAccess, NotMoved } from "./key-access.ts";
+import { KeyCost } from "./key-cost.ts";
 import { limits } from "./limits.ts";
-import { merge, type Outcome, type Version } from "./three-way.ts";
-
-const notesDatabase = 15;
-const notesPrefix = "sessioncast:moved:";
+import { Notes, noteBytes, notesDatabase, notesPrefix, prefixOfNotes } from "./notes.ts";
+import { SidecarRoom } from "./sidecar-room.ts";
+import { merge, type Outcome } from "./three-way.ts";
 
 export interface Move {
   readonly direction: "import" | "export";
@@ -57,15 +56,10 @@ async function databasesOf(move: Move, summary: Summary): Promise<number[]> {
   }
   const notes = await move.sidecar.connect(notesDatabase);
   for (let database = 1; database <= notesDatabase; database++) {
-    const first = await scan(move.sidecar, notes, `${prefixOf(move, database)}*`).next();
+    const first = await scan(move.sidecar, notes, `${prefixOfNotes(move.redis, database)}*`).next();
     if (!first.done) databases.add(database);
   }
   return [...databases];
-}
-
-function prefixOf({ redis }: Move, database: number): string {
-  const server = createHash("sha256").update(redis.name).digest("hex").slice(0, 8);
-  return `${notesPrefix}${server}:${database}:`;
 }
 
 async function* scan(
@@ -92,7 +86,7 @@ async function* keysOf(move: Move, source: Endpoint, database: number): AsyncGen
   for (const node of await source.primaries(database)) {
     for await (const key of scan(source, node, move.pattern)) if (isNew(key)) yield key;
   }
-  const prefix = prefixOf(move, database);
+  const prefix = prefixOfNotes(move.redis, database);
   const notes = await move.sidecar.connect(notesDatabase);
   for await (const note of scan(move.sidecar, notes, prefix + move.pattern)) {
     if (isNew(note.subarray(prefix.length))) yield note.subarray(prefix.length);
@@ -111,9 +105,11 @@ async function moveDatabase(move: Move, database: number, summary: Summary): Pro
   const [source, target] =
     move.direction === "import" ? [move.redis, move.sidecar] : [move.sidecar, move.redis];
   const batches = inBatches(keysOf(move, source, database));
+  const room = move.direction === "import" ? await SidecarRoom.open(move.sidecar) : undefined;
   const work = async () => {
     const [from, to] = [new KeyAccess(source, database), new KeyAccess(target, database)];
-    const mover = new Mover(from, to, new Notes(move, database), summary);
+    const notes = new Notes(move.sidecar, prefixOfNotes(move.redis, database), move.isFresh);
+    const mover = new Mover({ from, to, target, notes, room, database }, summary);
     for await (const keys of batches) {
       await mover.move(keys);
       move.onProgress(summary);
@@ -121,19 +117,31 @@ async function moveDatabase(move: Move, database: number, summary: Summary): Pro
   };
   const results = await Promise.allSettled(Array.from({ length: limits.migrationWorkers }, work));
   for (const result of results) if (result.status === "rejected") throw result.reason;
+  await room?.check();
+}
+
+interface Route {
+  readonly from: KeyAccess;
+  readonly to: KeyAccess;
+  readonly target: Endpoint;
+  readonly notes: Notes;
+  /** Undefined: the target is a Redis. */
+  readonly room: SidecarRoom | undefined;
+  readonly database: number;
+}
+
+interface Step extends Change {
+  readonly outcome: Outcome;
+  readonly hasNote: boolean;
 }
 
 /** Moves one batch after the other, and counts what becomes of each key. */
 class Mover {
-  readonly #from: KeyAccess;
-  readonly #to: KeyAccess;
-  readonly #notes: Notes;
+  readonly #route: Route;
   readonly #summary: Summary;
 
-  constructor(from: KeyAccess, to: KeyAccess, notes: Notes, summary: Summary) {
-    this.#from = from;
-    this.#to = to;
-    this.#notes = notes;
+  constructor(route: Route, summary: Summary) {
+    this.#route = route;
     this.#summary = summary;
   }
 
@@ -151,23 +159,29 @@ class Mover {
   }
 
   async #moveTogether(keys: readonly Buffer[]): Promise<void> {
-    const bases = await this.#notes.get(keys);
-    await this.#to.watch(keys);
-    const [sources, targets] = [await this.#from.read(keys), await this.#to.read(keys)];
+    const { from, to, notes, room } = this.#route;
+    const bases = await notes.get(keys);
+    await to.watch(keys);
+    const [sources, targets] = [await from.read(keys), await to.read(keys)];
     const notMoved: NotMoved[] = [];
-    const steps = keys.flatMap((key, at): (Change & { outcome: Outcome })[] => {
+    const steps = keys.flatMap((key, at): Step[] => {
       const [source, target, base] = [sources[at], targets[at], bases[at]];
       if (source instanceof NotMoved) notMoved.push(source);
       else if (target instanceof NotMoved) notMoved.push(target);
       else {
         const outcome = merge({ source, target, base }, Date.now());
-        return [{ key, before: target, after: source, outcome }];
+        return [{ key, before: target, after: source, outcome, hasNote: base !== undefined }];
       }
       return [];
     });
     const taken = steps.filter(({ outcome }) => outcome !== "kept");
-    const refused = await this.#to.write(taken.filter(({ outcome }) => outcome !== "unchanged"));
-    await this.#notes.set(taken.filter(({ key }) => !refused.has(key)));
+    const growth = room === undefined ? 0 : this.#growthOf(taken);
+    const refused = await this.#route.target.inTurn(async () => {
+      if (growth > 0) await room?.check(growth);
+      const refused = await to.write(taken.filter(({ outcome }) => outcome !== "unchanged"));
+      await notes.set(taken.filter(({ key }) => !refused.has(key)));
+      return refused;
+    });
     for (const { message } of [...notMoved, ...refused.values()]) this.#countNotMoved(message);
     for (const { key, before, outcome } of steps) {
       if (!refused.has(key)) this.#summary.counts[outcome] += 1;
@@ -175,46 +189,25 @@ class Mover {
     }
   }
 
+  /** The memory that these steps add to a sidecar. A key that it will refuse adds none. */
+  #growthOf(steps: readonly Step[]): number {
+    const { database, notes } = this.#route;
+    const bytesOf = (key: Buffer, content: Content | undefined) => {
+      if (content === undefined) return 0;
+      const cost = new KeyCost(database, key.toString("latin1"), content.type);
+      for (const [name, value] of content.items) cost.add(name, value.length);
+      return cost.isTooLarge ? 0 : cost.bytes;
+    };
+    let bytes = 0;
+    for (const { key, before, after, outcome, hasNote } of steps) {
+      if (outcome === "copied") bytes += bytesOf(key, after) - bytesOf(key, before);
+      if (after !== undefined && !hasNote) bytes += noteBytes(notes.prefix, key);
+    }
+    return bytes;
+  }
+
   #countNotMoved(reason: string): void {
     const { notMoved } = this.#summary;
     notMoved.set(reason, (notMoved.get(reason) ?? 0) + 1);
-  }
-}
-
-/** The versions of the last run, as keys of the cluster. */
-class Notes {
-  readonly #access: KeyAccess;
-  readonly #prefix: Buffer;
-  readonly #isFresh: boolean;
-
-  constructor(move: Move, database: number) {
-    this.#access = new KeyAccess(move.sidecar, notesDatabase);
-    this.#prefix = Buffer.from(prefixOf(move, database));
-    this.#isFresh = move.isFresh;
-  }
-
-  async get(keys: readonly Buffer[]): Promise<(Version | undefined)[]> {
-    const names = keys.map((key) => this.#nameOf(key));
-    if (this.#isFresh) return [];
-    const [notes] = await this.#access.ask([["MGET", ...names]]);
-    return (notes as (Buffer | null)[]).map((note) => {
-      const [digest, endMs] = note?.toString().split(" ") ?? [];
-      return digest === undefined ? undefined : { digest, endMs: Number(endMs) };
-    });
-  }
-
-  async set(changes: readonly Change[]): Promise<void> {
-    const commands = changes.map(({ key, after }): Command => {
-      const name = this.#nameOf(key);
-      if (after === undefined) return ["DEL", name];
-      return ["SET", name, `${after.digest} ${after.endMs}`, "PX", `${limits.migrationNoteMs}`];
-    });
-    await this.#access.ask(commands);
-  }
-
-  #nameOf(key: Buffer): Buffer {
-    if (this.#prefix.length + key.length > protocolLimits.redisKeyBytesMax)
-      throw new NotMoved("too long");
-    return Buffer.concat([this.#prefix, key]);
   }
 }

@@ -54,6 +54,24 @@ test("sessions go from one cluster into another by a file", async (context) => {
   assert.match(wrong.stderr, /12 damaged bytes/);
 });
 
+test("a file that does not fit says so, and fails", async (context) => {
+  const site = await DiskSite.open();
+  context.after(() => site.close());
+  const old = await site.add("old-1", inMemory).start();
+  const client = await old.client();
+  for (let index = 0; index < 120; index++) await client.create(`s-${index}`, { index });
+  const file = join(site.cluster.directory, "backup.sessions");
+  await runCommand(["export", file, "--socket", old.socket]);
+  await old.kill("SIGKILL");
+  const few = { ...inMemory, SESSIONCAST_SESSIONS_COUNT_MAX: "100" };
+  const small = await site.add("new-1", few).start();
+  for (let runs = 0; runs < 2; runs++) {
+    const { code, stderr } = await runCommand(["import", file, "--socket", small.socket]);
+    const missing = 120 - (await (await small.client()).count());
+    assert.match(`${code} ${stderr}`, new RegExp(`^1 .*no room for ${missing} sessions`));
+  }
+});
+
 test("without a key nothing is exported, and the command says what helps", async (context) => {
   const site = await DiskSite.open();
   context.after(() => site.close());

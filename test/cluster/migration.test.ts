@@ -1,52 +1,19 @@
 /** `import` and `export` with the URL of a real Redis. */
 import assert from "node:assert/strict";
-import { spawn, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect } from "node:net";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { createSecureContext, createServer } from "node:tls";
 import { freeTcpPort } from "../support/free-port.ts";
-import { RedisClient } from "../support/redis-client.ts";
-import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
-import { RedisSite } from "../support/redis-site.ts";
-import { binPath, eventually, type SidecarProcess } from "../support/sidecar-process.ts";
+import { each, startRedis, startSidecar } from "../support/migration-site.ts";
+import { withoutRedis } from "../support/redis-process.ts";
+import { binPath, eventually } from "../support/sidecar-process.ts";
 import { sortedItems } from "../support/virtual-redis.ts";
 
 const skip = withoutRedis();
-
-async function startRedis(t: test.TestContext, ...settings: string[]) {
-  const port = await freeTcpPort();
-  const server = await RedisProcess.start({ port, settings });
-  const redis = await RedisClient.connect(server.socket);
-  t.after(() => Promise.all([redis.close(), server.close()]));
-  return { port, redis, socket: server.socket, url: `redis://127.0.0.1:${port}` };
-}
-
-async function startSidecar(t: test.TestContext) {
-  const site = await RedisSite.start(1);
-  t.after(() => site.close());
-  const { directory } = site.cluster;
-  const env: NodeJS.ProcessEnv = {};
-  const run = async (...words: string[]) => {
-    const argv = [binPath, ...words, "--redis-socket", site.socketOf(0)];
-    const child = spawn(process.execPath, argv, { env });
-    const [out, errors, [code]] = await Promise.all([
-      text(child.stdout),
-      text(child.stderr),
-      once(child, "exit"),
-    ]);
-    return `${code} ${out}${errors}`;
-  };
-  const native = await (site.cluster.nodes[0] as SidecarProcess).client();
-  return { ours: await site.connect(0), native, directory, env, run };
-}
-
-async function each(client: RedisClient, ...lines: string[]): Promise<void> {
-  for (const line of lines) await client.ask(...line.split(" "));
-}
 
 test("keys move in, follow changes and logouts, and move back", { skip }, async (t) => {
   const [{ redis, url }, sidecar] = await Promise.all([startRedis(t), startSidecar(t)]);

@@ -209,7 +209,7 @@ export class FakeService implements SessionService {
   answerWith(): void {}
 
   usage() {
-    return { bytes: 0, bytesMax: 0, evicted: 0, expired: 0 };
+    return { bytes: 0, sessionBytes: 0, bytesMax: 0, evicted: 0, expired: 0 };
   }
 
   observe(observer: Observer | undefined): void {
@@ -285,7 +285,13 @@ export class FakeService implements SessionService {
 
   importState(job: number, evenOld: boolean, bytes: Buffer): StateReport | string {
     if (bytes.toString() === "old" && !evenOld) return "the file is too old";
-    return { job: job + 1, records: bytes.length, damagedBytes: 0, isWhole: bytes.length === 0 };
+    return {
+      job: job + 1,
+      records: bytes.length,
+      withoutRoom: 0,
+      damagedBytes: 0,
+      isWhole: bytes.length === 0,
+    };
   }
 
   #alive(id: string): FakeSession | undefined {

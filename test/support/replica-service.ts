@@ -64,7 +64,7 @@ export class ReplicaService {
       ask: (question, done) =>
         replica.messages.questions.ask(Topic.subscribers, question, lone.nowMs, done),
       answerWith: () => {},
-      usage: () => ({ bytes: 0, bytesMax: 0, evicted: 0, expired: 0 }),
+      usage: () => ({ bytes: 0, sessionBytes: 0, bytesMax: 0, evicted: 0, expired: 0 }),
       list: (query) => replica.sessions.list(query, lone.now),
       count: () => replica.store.live.size,
       keys: keyService(

@@ -67,9 +67,17 @@ export const importCommand: Command<Arguments> = {
       progress.tell(`${formatSize(read)}${share}, ${count(records, "session")}`);
     };
     try {
-      const { records, damagedBytes, isWhole } = await stream.give(pieces(), evenOld, tell);
+      const imported = await stream.give(pieces(), evenOld, tell);
+      const { records, withoutRoom, damagedBytes, isWhole } = imported;
       progress.end();
       print(`merged ${count(records, "session")}, destroyed ones included`);
+      if (withoutRoom > 0) {
+        process.exitCode = 1;
+        printError(
+          `sessioncast: the file does not fit: the sidecar had no room for ${count(withoutRoom, "session")}. ` +
+            "Raise sessions.bytesMax or sessions.countMax on every node, and import the file again",
+        );
+      }
       // A journal of sessions.directory has no end.
       if ((isWhole || file.endsWith(".journal")) && damagedBytes === 0) return;
       process.exitCode = 1;

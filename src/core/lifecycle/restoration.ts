@@ -31,10 +31,16 @@ export class Restoration {
   #isOpen = false;
   #untilMs = 0;
   #deltas = 0;
+  #withoutRoom = 0;
   #useSpare: ((isWanted: boolean) => void) | undefined;
 
   constructor(parts: Parts) {
     this.#parts = parts;
+  }
+
+  /** How many sessions were not kept, though they had not ended, because the store was full. */
+  get withoutRoom(): number {
+    return this.#withoutRoom;
   }
 
   /** The disk has a state that is too old to be taken back where others have a newer one. */
@@ -129,7 +135,10 @@ export class Restoration {
         return applied?.changed === true;
       }
       store.markStubStale(delta);
-    } else if (delta.life !== undefined) store.storeAsStub(delta, writtenMs);
+    } else if (delta.life !== undefined) {
+      const isNew = store.storeAsStub(delta, writtenMs);
+      if (delta.life.alive && (isNew !== false || store.hasStub(delta.id))) this.#withoutRoom += 1;
+    }
     return false;
   }
 }

@@ -290,7 +290,7 @@ export function measureBytes({ id, attributes }: Sized): number {
   return chargeOf(id, attributes.length, textBytes);
 }
 
-function chargeOf(id: string, attributes: number, textBytes: number): number {
+export function chargeOf(id: string, attributes: number, textBytes: number): number {
   return withHoles(recordBytes + id.length + attributes * attributeOverheadBytes + textBytes);
 }
 

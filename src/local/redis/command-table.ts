@@ -32,6 +32,7 @@ function describe(reply: ReplyWriter, command: Command): void {
 const commandCommand: Command = {
   name: "command",
   arity: -1,
+  subcommands: ["count", "docs", "info"],
   run: (call) => {
     const { args, reply } = call;
     const word = args.count > 1 ? args.word(1) : "INFO";

@@ -63,6 +63,8 @@ export interface Command {
   readonly name: string;
   /** How many arguments it has, its name included; negative: at least. */
   readonly arity: number;
+  /** The subcommands that it has, in lower case, for `import --check`. */
+  readonly subcommands?: readonly string[];
   /** Which of them are keys: from the first to the last (negative: from the end), in steps. */
   readonly keys?: readonly [first: number, last: number, step: number];
   /** In place of `keys`: this argument says how many keys follow it. */

@@ -61,7 +61,7 @@ export const lockMark: Change = { name: `${reservedPrefix}lock`, value: undefine
 
 const memberPrefix = "=";
 /** An item whose name is binary or long has its hash as the name, and itself before the value. */
-const hashedPrefix = `${reservedPrefix}#`;
+export const hashedPrefix = `${reservedPrefix}#`;
 
 /**
  * A record that never had attributes is an empty string. Two nodes may begin a key as different kinds

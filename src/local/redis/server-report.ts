@@ -35,10 +35,11 @@ const clients: Section = ({ activity }) => ({
 });
 
 const memory: Section = ({ service }) => {
-  const { bytes, bytesMax } = service.usage();
+  const { bytes, sessionBytes, bytesMax } = service.usage();
   const sizes = {
     used_memory: bytes,
     used_memory_rss: process.memoryUsage.rss(),
+    used_memory_dataset: sessionBytes,
     maxmemory: bytesMax,
   };
   const human = Object.entries(sizes).map(([name, size]) => [`${name}_human`, humanSize(size)]);

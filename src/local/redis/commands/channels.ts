@@ -77,5 +77,5 @@ export const channelCommands: readonly Command[] = [
   { name: "unsubscribe", arity: -1, isForSubscribers: true, run: change("unsubscribe") },
   { name: "punsubscribe", arity: -1, isForSubscribers: true, run: change("punsubscribe") },
   { name: "publish", arity: 3, run: publish },
-  { name: "pubsub", arity: -2, run: pubsub },
+  { name: "pubsub", arity: -2, subcommands: ["numsub"], run: pubsub },
 ];

@@ -158,8 +158,13 @@ export const connectionCommands: readonly Command[] = [
   { name: "ping", arity: -1, isForSubscribers: true, run: ping },
   { name: "echo", arity: 2, run: ({ args, reply }) => reply.bulk(args.raw(1)) },
   { name: "select", arity: 2, run: select },
-  { name: "client", arity: -2, run: clientCommand },
-  { name: "config", arity: -2, run: config },
+  {
+    name: "client",
+    arity: -2,
+    subcommands: ["setname", "getname", "id", "info", "list", "setinfo", "no-evict", "no-touch"],
+    run: clientCommand,
+  },
+  { name: "config", arity: -2, subcommands: ["get", "set"], run: config },
   {
     name: "info",
     arity: -1,

@@ -157,7 +157,7 @@ export const keyCommands: readonly Command[] = [
   { name: "exists", arity: -2, keys: allKeys, list: listOfKeys, run: exists },
   { name: "touch", arity: -2, keys: allKeys, list: listOfKeys, run: exists },
   { name: "type", arity: 2, keys: oneKey, run: type },
-  { name: "object", arity: 3, keys: [2, 2, 1], run: object },
+  { name: "object", arity: 3, subcommands: ["encoding"], keys: [2, 2, 1], run: object },
   { name: "rename", arity: 3, keys: [1, 2, 1], run: rename(false) },
   { name: "renamenx", arity: 3, keys: [1, 2, 1], run: rename(true) },
   { name: "scan", arity: -2, isAboutAll: true, run: scan },

@@ -152,7 +152,7 @@ function deleteIfEqual(valueIndex: number): Command["run"] {
 
 export const scriptCommands: readonly Command[] = [
   ...["eval", "evalsha", "eval_ro", "evalsha_ro"].map(evalCommand),
-  { name: "script", arity: -2, run: script },
+  { name: "script", arity: -2, subcommands: ["load", "exists", "flush", "kill"], run: script },
   { name: "delifeq", arity: 3, keys: oneKey, run: deleteIfEqual(2) },
   { name: "delex", arity: 4, keys: oneKey, run: deleteIfEqual(3) },
 ];

@@ -1,0 +1,106 @@
+/** Predicts what a key takes in a sidecar and whether it can be imported, by the sidecar's layout. */
+import { attributeBytes, chargeOf } from "../core/store/stored-record.ts";
+import { idOf, keyOfBytes, prefixesOf } from "../local/redis/key-ids.ts";
+import { limits as redisLimits } from "../local/redis/limits.ts";
+import {
+  databaseMark,
+  hashedPrefix,
+  type Kind,
+  keyName,
+  kindNames,
+  nameOfItem,
+  stringName,
+} from "../local/redis/record-layout.ts";
+import { headerBytesOf, textTag } from "../local/redis/stored-value.ts";
+import { limits as protocolLimits } from "../protocol/limits.ts";
+import { limits } from "./limits.ts";
+
+/** The children of a page: one for each hex digit. */
+const pageFanOut = 16;
+const emptyRecordBytes = chargeOf("", 0, 0);
+
+/** Sums up one key, item by item. Keys and names have one character a byte. */
+export class KeyCost {
+  readonly #key: string;
+  readonly #id: string;
+  readonly #kind: Kind;
+  #items = 0;
+  /** Names and values, as the limits of records count them. */
+  #itemBytes = 0;
+  #textBytes = 0;
+  #largest = 0;
+  /** The items as arguments of commands. */
+  #sentBytes = 0;
+  #attributes = 0;
+
+  constructor(database: number, key: string, kind: Kind) {
+    this.#key = key;
+    this.#id = idOf(database, keyOfBytes(key));
+    this.#kind = kind;
+    if (this.#id.startsWith(prefixesOf(database)[1])) this.#addAttribute(keyName, key.length);
+    else if (database === 0) this.#addAttribute(databaseMark.name, 0);
+    if (kind === "set" || kind === "zset") this.#addAttribute(kindNames[kind], 1);
+  }
+
+  /** A string is one item without a name, and a member of a set has no value. */
+  add(item: string, valueBytes: number): this {
+    const kind = this.#kind;
+    const name = kind === "string" ? stringName : nameOfItem(kind, item);
+    const isHashed = kind !== "string" && name.startsWith(hashedPrefix);
+    const packed = valueBytes + (isHashed ? `${item.length}:`.length + item.length : 0);
+    const stored = packed + headerBytesOf(textTag(packed));
+    const bytes = attributeBytes({ name, value: undefined }) + stored;
+    this.#addAttribute(name, stored);
+    this.#items += 1;
+    this.#itemBytes += bytes;
+    this.#largest = Math.max(this.#largest, bytes);
+    this.#sentBytes += wordBytes(item.length) + (kind === "set" ? 0 : wordBytes(valueBytes));
+    return this;
+  }
+
+  /** The memory that a sidecar charges. That of pages is an estimate. */
+  get bytes(): number {
+    const pages = this.#pages();
+    const textBytes = this.#textBytes + pages * (limits.pageTextBytes + this.#id.length);
+    return chargeOf(this.#id, this.#attributes, textBytes) + pages * emptyRecordBytes;
+  }
+
+  /** Whether a sidecar would refuse one of the items, or the transaction that writes them all. */
+  get isTooLarge(): boolean {
+    // One command may delete a key of another type, and one sets the TTL.
+    const commands = Math.ceil(this.#items / limits.migrationItemsPerCommandMax) + 2;
+    const commandBytes =
+      redisLimits.redisQueuedCommandBytes + limits.commandFrameBytes + wordBytes(this.#key.length);
+    return (
+      this.#largest > protocolLimits.sessionBytesMax ||
+      this.#sentBytes + commands * commandBytes > redisLimits.redisQueueBytesMax
+    );
+  }
+
+  #addAttribute(name: string, valueBytes: number): void {
+    this.#attributes += 1;
+    this.#textBytes += Buffer.byteLength(name) + valueBytes;
+  }
+
+  /** Items that do not fit in the key's record fill a trie level by level; see pages.ts. */
+  #pages(): number {
+    if (this.#items <= 1) return 0;
+    const mean = this.#itemBytes / this.#items;
+    const fitting = (items: number, bytes: number) => Math.min(items, Math.ceil(bytes / mean));
+    const { attributesPerSessionMax, sessionBytesMax } = protocolLimits;
+    const perPage = fitting(redisLimits.redisPageItemsMax, redisLimits.redisPageBytesMax);
+    let left = this.#items - fitting(attributesPerSessionMax, sessionBytesMax);
+    let pages = 0;
+    for (let width = 1; left > 0; width *= pageFanOut) {
+      // So many of a level's pages are hit by at least one item.
+      pages += width * (1 - Math.exp(-left / width));
+      left -= width * perPage * limits.pageFullShare;
+    }
+    return Math.ceil(pages);
+  }
+}
+
+/** The size of a command's argument with its framing. */
+export function wordBytes(length: number): number {
+  return `$${length}\r\n\r\n`.length + length;
+}

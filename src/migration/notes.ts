@@ -1,0 +1,66 @@
+import { createHash } from "node:crypto";
+import { limits as protocolLimits } from "../protocol/limits.ts";
+import type { Endpoint } from "./endpoint.ts";
+import { type Change, type Command, KeyAccess, NotMoved } from "./key-access.ts";
+import { KeyCost } from "./key-cost.ts";
+import { limits } from "./limits.ts";
+import type { Version } from "./three-way.ts";
+
+export const notesDatabase = 15;
+export const notesPrefix = "sessioncast:moved:";
+/** A digest, a space, and a time in milliseconds. */
+const noteValueBytes = 22 + 1 + 13;
+
+/** What the notes on one database of this Redis begin with. */
+export function prefixOfNotes(redis: Endpoint, database: number): string {
+  const server = createHash("sha256").update(redis.name).digest("hex").slice(0, 8);
+  return `${notesPrefix}${server}:${database}:`;
+}
+
+/** A key without a note cannot be moved. */
+export function isTooLongForNote(prefix: string, key: Buffer): boolean {
+  return prefix.length + key.length > protocolLimits.redisKeyBytesMax;
+}
+
+/** The memory of a key's note in a sidecar. */
+export function noteBytes(prefix: string, key: Buffer): number {
+  const name = prefix + key.toString("latin1");
+  return new KeyCost(notesDatabase, name, "string").add("", noteValueBytes).bytes;
+}
+
+/** The versions of the last run, as keys of the cluster. */
+export class Notes {
+  readonly prefix: string;
+  readonly #access: KeyAccess;
+  readonly #isFresh: boolean;
+
+  constructor(sidecar: Endpoint, prefix: string, isFresh: boolean) {
+    this.prefix = prefix;
+    this.#access = new KeyAccess(sidecar, notesDatabase);
+    this.#isFresh = isFresh;
+  }
+
+  async get(keys: readonly Buffer[]): Promise<(Version | undefined)[]> {
+    const names = keys.map((key) => this.#nameOf(key));
+    if (this.#isFresh) return [];
+    const [notes] = await this.#access.ask([["MGET", ...names]]);
+    return (notes as (Buffer | null)[]).map((note) => {
+      const [digest, endMs] = note?.toString().split(" ") ?? [];
+      return digest === undefined ? undefined : { digest, endMs: Number(endMs) };
+    });
+  }
+
+  async set(changes: readonly Change[]): Promise<void> {
+    const commands = changes.map(({ key, after }): Command => {
+      const name = this.#nameOf(key);
+      if (after === undefined) return ["DEL", name];
+      return ["SET", name, `${after.digest} ${after.endMs}`, "PX", `${limits.migrationNoteMs}`];
+    });
+    await this.#access.ask(commands);
+  }
+
+  #nameOf(key: Buffer): Buffer {
+    if (isTooLongForNote(this.prefix, key)) throw new NotMoved("too long");
+    return Buffer.concat([Buffer.from(this.prefix), key]);
+  }
+}
