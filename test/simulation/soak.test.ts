@@ -4,5 +4,8 @@ import { grown, Soak } from "./soak.ts";
 
 test("the third of three short days costs what the second did", async () => {
   const days = await new Soak(300_000).run();
-  assert.deepEqual(grown(days, ["storeBytes", "diskBytes", "datagramsPerCommand", "joinMs"]), []);
+  assert.deepEqual(
+    grown(days, ["storeBytes", "diskBytes", "datagramsPerCommand", "joinDatagrams"]),
+    [],
+  );
 });

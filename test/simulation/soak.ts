@@ -16,14 +16,15 @@ import { VirtualCluster } from "../support/virtual-cluster.ts";
 import { SoakHost } from "./soak-host.ts";
 import { expectReplies, SoakSite, type Step, stepMs } from "./soak-site.ts";
 
-/** What a day has cost. All but the last two are the same in each run. */
+/** What a day has cost. All but the last three are the same in each run. */
 export interface Day {
   readonly storeBytes: number;
   readonly diskBytes: number;
   readonly datagramsPerCommand: number;
-  readonly joinMs: number;
+  readonly joinDatagrams: number;
   /** Relative to a fixed piece of work that ran in between, since the machine's speed varies. */
   readonly cpuPerCommand: number;
+  readonly joinCpu: number;
   readonly processBytes: number;
 }
 
@@ -78,12 +79,14 @@ export class Soak {
     const { heapUsed, arrayBuffers } = process.memoryUsage();
     const processBytes = heapUsed + arrayBuffers - this.#hosts[0].diskBytes;
     await this.#crash(victim);
-    const joinsMs: number[] = [];
+    const deploy = { joinDatagrams: 0, joinCpu: 0 };
     for (const host of this.#hosts) {
       await host.stop("leave");
-      joinsMs.push(await this.#join(host));
+      const { datagrams, cpu } = await this.#join(host);
+      deploy.joinDatagrams += datagrams / this.#hosts.length;
+      deploy.joinCpu += cpu / this.#hosts.length;
     }
-    return { ...served, storeBytes, processBytes, joinMs: joinsMs.reduce((a, b) => a + b) / 3 };
+    return { ...served, ...deploy, storeBytes, processBytes };
   }
 
   async #serve(): Promise<Pick<Day, "diskBytes" | "datagramsPerCommand" | "cpuPerCommand">> {
@@ -129,21 +132,25 @@ export class Soak {
     await this.#join(victim);
   }
 
-  async #join(host: SoakHost): Promise<number> {
+  /** A join takes no virtual time to speak of. On real nodes its time is that of its work. */
+  async #join(host: SoakHost): Promise<{ datagrams: number; cpu: number }> {
     const cluster = this.#cluster;
-    const beganMs = cluster.nowMs;
+    const before = { datagrams: cluster.datagrams, cpu: cpuMicros() };
+    const controls: number[] = [];
     host.start();
-    assert(
-      cluster.advanceUntil(() => cluster.ready, 120_000),
-      "the node joins",
-    );
-    const joinMs = cluster.nowMs - beganMs;
+    while (!cluster.ready) {
+      assert(controls.push(timeControl()) < 60_000, "the node joins");
+      cluster.advance(2);
+    }
+    const controlMicros = controls.reduce((sum, micros) => sum + micros, 0);
+    const cpu = (cpuMicros() - before.cpu - controlMicros) / (controlMicros / controls.length);
+    const datagrams = cluster.datagrams - before.datagrams;
     assert(
       cluster.advanceUntil(() => cluster.converged, 60_000),
       "the nodes agree",
     );
     await this.#site.checkUsers(host);
-    return joinMs;
+    return { datagrams, cpu };
   }
 }
 
