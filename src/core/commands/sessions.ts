@@ -26,7 +26,7 @@ import {
   touchSlackMs,
   touchWindowMs,
 } from "../store/lifetime.ts";
-import { visitTime } from "../store/returning.ts";
+import { heirMark, isOfLaterVisit, visitTime } from "../store/returning.ts";
 import type { Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import type {
@@ -221,7 +221,9 @@ export class Sessions {
     const stamp = this.stamp(wallMs);
     const attributes: Attribute[] = stamped(set, stamp);
     for (const name of unset) {
-      if (record.attribute(name) !== undefined) attributes.push({ name, stamp, value: undefined });
+      // The stores for Node pass a session's standing on to its successor by removing the mark.
+      const isRemoved = record.attribute(name) !== undefined || name === heirMark.name;
+      if (isRemoved) attributes.push({ name, stamp, value: undefined });
     }
     const after = sizeAfter(record, attributes);
     const refusal = refusalOf(id, after);
@@ -298,6 +300,10 @@ export class Sessions {
     const { expiry } = record;
     const { absoluteDeadlineMs } = record.life;
     const stamp = this.stamp(wallMs);
+    // `protect` has no news if the session's probation was over.
+    if (isOfLaterVisit(stamp, record.life.stamp) || !this.#store.protect(id)) {
+      kept.push({ ...heirMark, stamp });
+    }
     const moved: SessionDelta = {
       id: newId,
       life: { stamp, alive: true, absoluteDeadlineMs },

@@ -13,6 +13,8 @@ export interface CapacityBounds {
   readonly tombstonesMax: number;
   /** By default all records are sessions. */
   readonly classify?: Classifier;
+  /** Told of each evicted key that was in use, which may have been a session that nobody knows. */
+  readonly onReusedKeyEvicted?: ((record: StoredRecord) => void) | undefined;
 }
 
 /** Memory in bytes, as sessions are charged. */
@@ -225,7 +227,7 @@ export class StoreCapacity implements StoreMemory {
     const { bytesMax } = this;
     const { bytes } = record;
     if (bytes > bytesMax) {
-      this.#leavers.evicted(record, segment);
+      this.#evict(record, segment);
       return;
     }
     while (this.bytes + bytes > bytesMax)
@@ -287,7 +289,12 @@ export class StoreCapacity implements StoreMemory {
       record = oldestOf(segment);
     }
     this.take(record);
-    this.#leavers.evicted(record, segment);
+    this.#evict(record, segment);
+  }
+
+  #evict(record: StoredRecord, from: Segment): void {
+    if (from.holds === "keys" && !from.isProbation) this.#bounds.onReusedKeyEvicted?.(record);
+    this.#leavers.evicted(record, from);
   }
 
   /** Gives retained sessions another turn. Returns false if the segment has no others. */

@@ -10,12 +10,18 @@ import { type Stamp, stampsPerMs } from "../../session/stamp.ts";
 /** A write so much later than the create is of another visit. */
 export const visitTime: number = limits.oneVisitMs * stampsPerMs;
 
+/**
+ * The stamps of a session that has just got a new id show one visit. So it gets this removed
+ * attribute, which no client sees, if its user had returned under the old id.
+ */
+export const heirMark = { name: "sessioncast.inheritedStanding", value: undefined } as const;
+
 export function hasReturned({ life, expiry, attributes }: SessionDelta | SessionState): boolean {
   if (life?.alive !== true) return false;
   const begun = life.stamp;
   return (
     (expiry !== undefined && isOfLaterVisit(expiry.stamp, begun)) ||
-    attributes.some(({ stamp }) => isOfLaterVisit(stamp, begun))
+    attributes.some(({ name, stamp }) => isOfLaterVisit(stamp, begun) || name === heirMark.name)
   );
 }
 

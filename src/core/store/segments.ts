@@ -47,7 +47,9 @@ export interface Shortage {
  * and records on probation are evicted first, so that a crawler evicts only its own sessions.
  *
  * Returning users and locks are evicted last. A share of the capacity is reserved for the rest, or
- * no new user's session would survive until the next visit, and no counter could count.
+ * no new user's session would survive until the next visit, and no counter could count. Probable
+ * sessions belong to that rest, so that a wrong guess costs no known user anything. Within it they
+ * are evicted last, in the same way.
  */
 export class Segments {
   readonly #rows: RecordRows;
@@ -55,6 +57,7 @@ export class Segments {
   readonly #users: Segment;
   readonly #visitors: Segment;
   readonly #locks: Segment;
+  readonly #probable: Segment;
   /** The probation segment of each database that has had a key, by its number and as a list. */
   readonly #byDatabase: (Segment | undefined)[] = [];
   readonly #databases: Segment[] = [];
@@ -66,6 +69,7 @@ export class Segments {
     this.#users = this.#make("sessions");
     this.#visitors = this.#make("sessions", this.#users);
     this.#locks = this.#make("locks");
+    this.#probable = this.#make("keys");
   }
 
   get size(): number {
@@ -87,6 +91,7 @@ export class Segments {
       return this.#byDatabase[evictionClass] ?? this.#addDatabase(evictionClass);
     }
     if (evictionClass === "session") return this.#visitors;
+    if (evictionClass === "probable") return this.#probable;
     return evictionClass === "kept" ? this.#users : this.#locks;
   }
 
@@ -107,7 +112,8 @@ export class Segments {
    */
   get substitutes(): Segment[] {
     const keys = [...this.#databases, ...this.#databases.map(({ promoted }) => promoted)];
-    return [...keys, this.#visitors, this.#users, this.#locks].filter(({ size }) => size > 0);
+    const others = [this.#visitors, this.#probable, this.#users, this.#locks];
+    return [...keys, ...others].filter(({ size }) => size > 0);
   }
 
   /** The segment whose oldest record has to go. It is empty only if all are. */
@@ -119,14 +125,19 @@ export class Segments {
     const share = max * limits.probationShare;
     // Any small key that is set with NX looks like a lock, and a cache may have many of those.
     const surplusLocks = locks > share ? locks : 0;
-    const keys = amountOf(this, of) - users - visitors - locks + surplusLocks;
-    const rest = keys + visitors;
+    const probable = amountOf(this.#probable, of);
+    const keys = amountOf(this, of) - users - visitors - probable - locks + surplusLocks;
+    const rest = keys + visitors + probable;
     if (rest === 0) return users > 0 ? this.#users : this.#locks;
     const isKey = target?.holds === "keys";
     const restAfter = isKey || target === this.#visitors ? rest + added : rest;
     if (users > 0 && restAfter <= share) return this.#users;
     // With a backing store, returning users always fill the store, and a large key must still fit.
     if (isKey && shortage.isLoaded && users > rest) return this.#users;
+    if (probable > keys + visitors) {
+      const isSqueezed = restAfter - probable <= share || (isKey && shortage.isLoaded);
+      if (isSqueezed || probable === rest) return this.#probable;
+    }
     if (visitors >= keys) return this.#visitors;
     const largest = this.#largestDatabase(of);
     const unread = largest === undefined ? 0 : amountOf(largest, of);
@@ -141,6 +152,7 @@ export class Segments {
   outranks(shortage: Shortage & { readonly target: Segment }): boolean {
     const giving = this.giving(shortage);
     const { target } = shortage;
+    if (giving === this.#probable) return target === this.#users || target === this.#locks;
     return giving.size > 0 && ![this.#users, target, target.promoted].includes(giving);
   }
 

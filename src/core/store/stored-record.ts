@@ -16,7 +16,7 @@ import {
   valueBytesOf,
 } from "../../session/record.ts";
 import { laterStamp, type Stamp, zeroStamp } from "../../session/stamp.ts";
-import { hasReturned, isOfLaterVisit } from "./returning.ts";
+import { hasReturned, heirMark, isOfLaterVisit } from "./returning.ts";
 
 /** A table of packed records. */
 export interface RecordSource {
@@ -244,7 +244,8 @@ export class StoredRecord implements SessionState, MergeTarget {
 
   /** See returning.ts. */
   get hasReturned(): boolean {
-    return this.#source === undefined ? hasReturned(this) : this.life.alive && this.#hasLaterVisit;
+    if (this.#source === undefined) return hasReturned(this);
+    return this.life.alive && (this.#hasLaterVisit || this.has(heirMark.name));
   }
 
   get fingerprint(): Hash64 {

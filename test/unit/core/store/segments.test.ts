@@ -11,7 +11,7 @@ import { VirtualCluster } from "../../../support/virtual-cluster.ts";
 const room = 200;
 const classify: Classifier = ({ id }) => {
   const [kind] = id.split("-");
-  if (kind === "kept" || kind === "lock") return kind;
+  if (kind === "kept" || kind === "lock" || kind === "probable") return kind;
   return kind === "user" || kind === "visit" ? "session" : Number(kind);
 };
 
@@ -53,6 +53,21 @@ for (const bound of ["countMax", "bytesMax"] as const) {
       warning?.text ?? "",
       / 0 were of returning users and 0 of a single visit, 525 were keys/,
     );
+  });
+
+  test(`${bound}: probable sessions outlast a cache and a crawler, and evict no user`, () => {
+    const { add, held } = smallStore(bound);
+    add("user", 50);
+    add("probable", 120);
+    add("0", 3 * room, true);
+    add("visit", 3 * room);
+    assert.deepEqual(held("user", "probable"), [50, 120]);
+    add("user", 125);
+    add("probable", 3 * room);
+    add("0", 5);
+    const [users, probable = 0, keys = 0] = held("user", "probable", "0");
+    assert.equal(users, 175);
+    assert(probable >= 10 && keys >= 5, `${probable} probable sessions, ${keys} keys`);
   });
 
   test(`${bound}: a crawler evicts its own, and no key that is in use`, () => {
