@@ -97,4 +97,6 @@ export const limits = {
   bridgeStartMsMax: 5_000,
   /** The memory that is set aside for the bridge. */
   bridgeBytes: 134_217_728,
+  /** `sessions_evicted` names so many patterns of keys. */
+  evictedPatternsShownMax: 5,
 } as const;

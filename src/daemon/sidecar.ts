@@ -4,6 +4,8 @@ import { OperatorError } from "../base/operator-error.ts";
 import { type Configuration, resolveNodeName } from "../configuration/configuration.ts";
 import type { Linger } from "../core/lifecycle/handover.ts";
 import type { CoreEvent } from "../core/outbox.ts";
+import type { Classifier } from "../core/store/eviction-class.ts";
+import { EvictedKeys } from "../local/evicted-keys.ts";
 import { classifier } from "../local/eviction-classes.ts";
 import type { Removal } from "../local/protocol/requests.ts";
 import { Driver, type DriverOptions } from "../net/driver.ts";
@@ -73,7 +75,7 @@ export async function startSidecar(options: {
   const { failed, onCloned } = failureByClone();
   const boot = newBootId(Date.now());
   const link = makeBackingLink(configuration, { boot, node, keys }, log);
-  const settled = { configuration, node, boot, chosen, keys: keys?.material, link };
+  const settled = withEviction({ configuration, node, boot, chosen, keys: keys?.material, link });
   const driver: Driver = new Driver(
     driverOptions(settled, log, (event) => onEvent(event), onCloned),
   );
@@ -122,7 +124,7 @@ export async function startSidecar(options: {
   warnings.watch(() => [...budget.warnings, ...ofNetwork, ...faultWarnings(configuration)]);
   watchSockets(warnings, sockets);
   warnings.watch(() => disk?.look() ?? []);
-  watchConditions(warnings, driver, node, configuration, link);
+  watchConditions(warnings, driver, node, configuration, settled);
   for (const condition of conditions) warnings.watch(condition);
   const look = () => warnings.look(driver.now().monotonicMs);
   look();
@@ -190,15 +192,26 @@ interface Settled {
   readonly chosen: ChosenInterface;
   readonly keys: KeyMaterial | undefined;
   readonly link: BackingLink | undefined;
+  readonly classify: Classifier;
+  readonly evictedKeys: EvictedKeys;
+}
+
+function withEviction(rest: Omit<Settled, "classify" | "evictedKeys">): Settled {
+  const { local, sessions } = rest.configuration;
+  const classify = classifier({
+    logoutRules: local.redisLogoutRules,
+    evictLast: sessions.evictLast,
+  });
+  return { ...rest, classify, evictedKeys: new EvictedKeys(classify) };
 }
 
 function driverOptions(
-  { configuration, node, boot, chosen, keys, link }: Settled,
+  { configuration, node, boot, chosen, keys, link, classify, evictedKeys }: Settled,
   log: Log,
   onEvent: DriverOptions["onEvent"],
   onCloned: () => void,
 ): DriverOptions {
-  const { gossip, sessions, local } = configuration;
+  const { gossip, sessions } = configuration;
   return {
     boot,
     seed: randomSeed(),
@@ -211,7 +224,9 @@ function driverOptions(
       tombstonesMax: sessions.tombstonesMax,
       tombstoneRetentionMs: sessions.tombstoneRetentionMs,
       stubsMax: memoryBudget(processMemory(), sessions).stubsMax,
-      classify: classifier({ logoutRules: local.redisLogoutRules, evictLast: sessions.evictLast }),
+      classify,
+      // A backing store keeps what is evicted.
+      onReusedKeyEvicted: link ? undefined : (record) => evictedKeys.note(record),
       mode: gossip.mode,
       seeds: gossip.peers,
       discoveryMs: gossip.discoveryMs,

@@ -2,29 +2,24 @@
 import type { Classifier, EvictionClass } from "../core/store/eviction-class.ts";
 import type { StoredRecord } from "../core/store/stored-record.ts";
 import { isFixed } from "../session/record.ts";
-import { limits } from "./limits.ts";
 import { holderName } from "./native/atomic-commands.ts";
 import { Glob } from "./redis/glob.ts";
 import {
   chainMark,
   databaseCount,
   flushesId,
+  isPlain,
   keyOfBytes,
   pagePrefix,
   parseId,
   reservedPrefix,
   treePrefix,
 } from "./redis/key-ids.ts";
+import { isLock } from "./redis/lock-keys.ts";
 import { LogoutRules } from "./redis/logout-rules.ts";
 import { ownerIdName } from "./redis/pages.ts";
-import {
-  databaseMark,
-  keyName,
-  kindNames,
-  lockMark,
-  stringName,
-  valueIn,
-} from "./redis/record-layout.ts";
+import { databaseMark, isSet, keyName, stringName, valueIn } from "./redis/record-layout.ts";
+import { isProbableIndex, isProbableSession } from "./redis/session-signs.ts";
 import { rawOf } from "./redis/stored-value.ts";
 
 /** `evictLast`: patterns of keys and ids, as `KEYS` takes them. */
@@ -38,17 +33,21 @@ export function classifier(options: {
 
   function ofKey(record: StoredRecord, key: string, database: number): EvictionClass {
     if (isNamed(key)) return "kept";
-    if (record.has(lockMark.name) && record.charge <= limits.lockBytesMax) return "lock";
-    if (!rules.belongsToSessions(key)) return database % databaseCount;
+    if (isLock(record)) return "lock";
     // A set is an index of sessions, which nobody may read before "log out everywhere".
-    return record.has(kindNames.set) || record.has(kindNames.zset) ? "kept" : "session";
+    if (rules.belongsToSessions(key)) return isSet(record) ? "kept" : "session";
+    const isProbable =
+      isProbableSession(key, record, rules) ||
+      (!record.has(stringName) && isProbableIndex(key, record, rules));
+    return isProbable ? "probable" : database % databaseCount;
   }
 
   /** `id`: that of its key. A page without it is of a session or an index, or of an earlier release. */
-  function ofPage(id: string | undefined): EvictionClass {
+  function ofPage(page: StoredRecord, id: string | undefined): EvictionClass {
     if (id === undefined) return "kept";
     const { database, key = "" } = parseId(id) ?? { database: 0, key: id };
-    return isNamed(key) || rules.belongsToSessions(key) ? "kept" : database % databaseCount;
+    if (isNamed(key) || rules.belongsToSessions(key)) return "kept";
+    return isProbableIndex(key, page, rules) ? "probable" : database % databaseCount;
   }
 
   return (record) => {
@@ -59,16 +58,24 @@ export function classifier(options: {
         return ofKey(record, own.key ?? textIn(record, keyName) ?? "", own.database);
       if (id === flushesId) return "kept";
       if (id.startsWith(pagePrefix) || id.startsWith(treePrefix)) {
-        return ofPage(textIn(record, ownerIdName));
+        return ofPage(record, textIn(record, ownerIdName));
       }
     }
     if (isKey(record)) {
       const chainAt = id.indexOf(chainMark);
-      return chainAt < 0 ? ofKey(record, id, 0) : ofPage(id.slice(0, chainAt));
+      return chainAt < 0 ? ofKey(record, id, 0) : ofPage(record, id.slice(0, chainAt));
     }
     if (isNamed(id)) return "kept";
     return isNativeLock(record) ? "lock" : "session";
   };
+}
+
+/** The key of a record that `classifier` takes for one. Undefined: the record is a page. */
+export function keyOfRecord(record: StoredRecord): string | undefined {
+  const { id } = record;
+  const own = parseId(id);
+  if (own !== undefined) return own.key ?? textIn(record, keyName);
+  return isPlain(id) ? id : undefined;
 }
 
 /** Where all databases are one, nothing tells a hash without a TTL from a native session. */
@@ -76,11 +83,7 @@ function isKey(record: StoredRecord): boolean {
   const { expiry } = record;
   if (expiry.idleMs > 0) return false;
   return (
-    isFixed(expiry) ||
-    record.has(databaseMark.name) ||
-    record.has(stringName) ||
-    record.has(kindNames.set) ||
-    record.has(kindNames.zset)
+    isFixed(expiry) || record.has(databaseMark.name) || record.has(stringName) || isSet(record)
   );
 }
 

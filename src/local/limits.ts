@@ -6,4 +6,6 @@ export const limits = {
   waitBoundsMs: [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000],
   /** A key that is charged more is no lock, however it was written. */
   lockBytesMax: 512,
+  /** Evicted keys are counted for so many patterns. */
+  evictedPatternsMax: 64,
 } as const;

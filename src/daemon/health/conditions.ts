@@ -1,5 +1,6 @@
 import { networkInterfaces } from "node:os";
 import type { Configuration } from "../../configuration/configuration.ts";
+import type { EvictedKeys } from "../../local/evicted-keys.ts";
 import type { Driver } from "../../net/driver.ts";
 import { limits } from "../../net/limits.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
@@ -26,7 +27,7 @@ export function watchConditions(
   driver: Driver,
   node: string,
   { gossip, sessions, backing }: Configuration,
-  link?: BackingLink,
+  { link, evictedKeys }: { link: BackingLink | undefined; evictedKeys: EvictedKeys },
 ): void {
   const { replica } = driver;
   const conditions: Condition[] = [() => sizeWarnings(replica)];
@@ -35,7 +36,7 @@ export function watchConditions(
   conditions.push(() => clockWarnings(replica, driver.now()));
   conditions.push(() => joinWarnings(driver));
   conditions.push((nowMs) => discoveryWarnings(replica, gossip.nodesMin, nowMs));
-  conditions.push(() => storeWarnings(replica));
+  conditions.push(() => storeWarnings(replica, evictedKeys.patterns));
   if (link === undefined) conditions.push(() => fullnessWarnings(replica, sessions));
   const ofBacking = new BackingWarnings();
   conditions.push((nowMs) => ofBacking.look(replica, link, backing.url, nowMs));

@@ -1,5 +1,6 @@
 import type { Configuration } from "../../configuration/configuration.ts";
 import type { Replica } from "../../core/replica.ts";
+import type { EvictedPattern } from "../../local/evicted-keys.ts";
 import { limits } from "../limits.ts";
 import type { Warning } from "./warnings.ts";
 
@@ -20,7 +21,10 @@ export function fullnessWarnings(
 }
 
 /** Warns of records that the store had no room for, as long as it still lacks any of them. */
-export function storeWarnings({ store, counters }: Pick<Replica, "store" | "counters">): Warning[] {
+export function storeWarnings(
+  { store, counters }: Pick<Replica, "store" | "counters">,
+  reused: readonly EvictedPattern[] = [],
+): Warning[] {
   const { size, bytes } = store.stubs;
   if (size === 0) return [];
   const warnings: Warning[] = [];
@@ -28,7 +32,7 @@ export function storeWarnings({ store, counters }: Pick<Replica, "store" | "coun
     const what = counters.store.evictedKeys > 0 ? "sessions or keys" : "sessions";
     const text =
       `${size} ${what} were evicted here, and are fetched from peers when read; ` +
-      describeEvicted(counters.store, bytes);
+      describeEvicted(counters.store, bytes, reused);
     warnings.push({ code: "sessions_evicted", text });
   }
   if (counters.store.tombstonesDropped > 0) {
@@ -40,7 +44,11 @@ export function storeWarnings({ store, counters }: Pick<Replica, "store" | "coun
   return warnings;
 }
 
-function describeEvicted(counters: Replica["counters"]["store"], stubBytes: number): string {
+function describeEvicted(
+  counters: Replica["counters"]["store"],
+  stubBytes: number,
+  reused: readonly EvictedPattern[],
+): string {
   const { evicted, evictedUsers: users, evictedLocks: locks, evictedKeys: keys } = counters;
   const visits = evicted - users - locks - keys;
   const counts =
@@ -48,7 +56,24 @@ function describeEvicted(counters: Replica["counters"]["store"], stubBytes: numb
     (locks > 0 ? `, ${locks} were locks or other small keys set with NX or by a script` : "") +
     (keys > 0 ? `, ${keys} were keys of Redis that are not known as sessions` : "");
   const remedy = `raise sessions.bytesMax by ${stubBytes}, or sessions.countMax`;
+  if (reused.length > 0) {
+    const other = users + locks > 0 ? "In any case," : "Or";
+    return `${counts}. ${describeReused(reused)}. ${other} ${remedy}`;
+  }
   if (users + locks > 0) return `${counts}: ${remedy}`;
   if (keys === 0) return `${counts}: if no crawler makes them, ${remedy}`;
   return `${counts}: a cache can spare them; name tokens among them in sessions.evictLast, or ${remedy}`;
+}
+
+function describeReused(reused: readonly EvictedPattern[]): string {
+  const list = reused
+    .slice(0, limits.evictedPatternsShownMax)
+    .map(({ pattern, count, probable }) => {
+      const guess = probable > 0 ? `, ${probable} probably of sessions` : "";
+      return `${pattern || "keys without a prefix"} (${count}${guess})`;
+    });
+  return (
+    `Evicted keys that were in use: ${list.join(", ")}. If they are sessions or tokens, users ` +
+    "were logged out: add their pattern to sessions.evictLast"
+  );
 }

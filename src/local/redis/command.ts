@@ -158,6 +158,7 @@ function on(kind: CollectionKind, isRead: boolean, run: RunOn): Run {
     const exists = keyspace.exists(slot);
     if (exists && slot.kind !== kind) return reply.refuse("wrongType");
     if (!exists && isRead) client.readSet.missed(slot.key);
+    else if (isRead) client.readSet.succession.found(slot.key);
     run(call, new Collection(keyspace, slot, kind, exists, !call.isQueued));
   };
 }

@@ -1,4 +1,5 @@
 import type { Edit, Held } from "../../core/commands/key-commands.ts";
+import { heirMark } from "../../core/store/returning.ts";
 import { attributeBytes } from "../../core/store/stored-record.ts";
 import type { RecordReader } from "../../protocol/delta-codec.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -27,8 +28,10 @@ import {
   stringName,
 } from "./record-layout.ts";
 import type { Refusal } from "./refusals.ts";
+import { isProbableSession } from "./session-signs.ts";
 import { accessField, isSpringRenewal } from "./spring-access.ts";
 import { emptyText, storedValue } from "./stored-value.ts";
+import { hasStanding, mayBeMarked } from "./succession.ts";
 
 /** What the databases of a server share. */
 export interface KeyspaceParts {
@@ -184,6 +187,10 @@ export class Keyspace {
       ? isSet && this.#takesLock(slot, attributes, write.isNew)
       : isRenewedLock(slot, write.value);
     if (isLock) attributes.push(lockMark);
+    const isHeir = begins
+      ? !isBlank && readSet.succession.begins(key, this.keys)
+      : held?.record.has(heirMark.name);
+    if (isHeir) attributes.push(heirMark);
     const stamp = this.keys.edit(slot.id, held, {
       begins,
       keeps: isBlank ? "concurrent" : "none",
@@ -227,6 +234,7 @@ export class Keyspace {
     const isAfterLogout = maybeSession && isTombstone(held) && this.#parts.rules.isReused(key);
     const keeps: Edit["keeps"] = slot.kind === kind ? "all" : isAfterLogout ? "none" : "concurrent";
     if (this.#takesLock(slot, changes, isNew)) changes.push(lockMark);
+    if (maybeSession && readSet.succession.begins(key, this.keys)) changes.push(heirMark);
     const attributes = this.#withMark(slot, changes);
     this.keys.edit(id, held, { begins, keeps, attributes, expiresAtMs: 0 });
     return undefined;
@@ -257,6 +265,7 @@ export class Keyspace {
     const slot = this.locate(key);
     const existed = this.exists(slot);
     readSet.deleted(key);
+    if (existed && !isRenamed) this.#bequeath(slot, readSet);
     // What a flush hides may be a session of the native socket.
     if (slot.kind !== undefined || !slot.held?.isVisible) this.#destroy(slot, isRenamed);
     if (slot.kind === undefined || this.database === 0) return existed;
@@ -277,6 +286,7 @@ export class Keyspace {
     if (refusal !== undefined) return refusal;
     const trees = linksOf(source.held.record);
     const content = contentOf(source.held);
+    if (mayBeMarked(source) && hasStanding(source, this.keys)) content.push(heirMark);
     const target = this.locate(newKey);
     this.#destroyChain(target);
     this.keys.edit(target.id, target.held, {
@@ -292,6 +302,23 @@ export class Keyspace {
     }
     this.delete(source.key, readSet, true);
     return undefined;
+  }
+
+  /** Passes the standing of a session that is being deleted on to its successor; see succession.ts. */
+  #bequeath(ending: Entry, { succession }: ReadSet): void {
+    if (!this.#isSession(ending) || !hasStanding(ending, this.keys)) return;
+    const key = succession.ends(ending.key, this.keys);
+    const heir = key === undefined ? undefined : this.locate(key, false);
+    if (heir === undefined || !this.exists(heir) || !mayBeMarked(heir)) return;
+    const edit = { begins: false, keeps: "all", expiresAtMs: undefined } as const;
+    this.keys.edit(heir.id, heir.held, { ...edit, attributes: [heirMark] });
+  }
+
+  /** Whether the key is a session by its name, or probably one by its behaviour. */
+  #isSession({ key, held, kind }: Slot): boolean {
+    const { rules } = this.#parts;
+    if (rules.isSession(key)) return true;
+    return kind !== undefined && held !== undefined && isProbableSession(key, held.record, rules);
   }
 
   #slot(key: string, id: string, isUse: boolean): Slot {
@@ -335,7 +362,7 @@ export class Keyspace {
   #destroy(slot: Slot, isRenamed: boolean): void {
     const { service, isLocal, rules } = this.#parts;
     this.#destroyChain(slot);
-    const isMinor = !rules.isSession(slot.key);
+    const isMinor = !this.#isSession(slot);
     const isConfirmed = !isLocal || !rules.isProtected(slot.key);
     service.destroy(slot.id, { isConfirmed, isMinor, isRenamed });
   }

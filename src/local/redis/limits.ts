@@ -94,4 +94,15 @@ export const limits = {
   redisReadSetMax: 64,
   /** The same for all clients together, of sessions that were missing. */
   redisMissesMax: 16_384,
+  /** A random id has so many characters at least, and changes between their kinds so often. */
+  redisRandomIdCharsMin: 20,
+  redisRandomIdMixesMin: 3,
+  /** The longest key without a prefix that a report names by one `?` for each character. */
+  redisBareIdCharsMax: 64,
+  /** A key with a shorter TTL is not taken for a session by its behaviour. */
+  redisSessionTtlMsMin: 240_000,
+  /** A longer value is not taken for the number of a rate limiter. */
+  redisCounterBytesMax: 32,
+  /** A connection's new session takes the place of one that it has deleted at most so long ago. */
+  redisSuccessionMs: 2_000,
 } as const;

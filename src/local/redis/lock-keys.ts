@@ -1,5 +1,5 @@
 /** Redis has no type for locks. So they are told by how they are written, and get a mark. */
-import { measureBytes } from "../../core/store/stored-record.ts";
+import { measureBytes, type StoredRecord } from "../../core/store/stored-record.ts";
 import type { Value } from "../../session/record.ts";
 import { limits } from "../limits.ts";
 import type { LogoutRules } from "./logout-rules.ts";
@@ -13,6 +13,10 @@ export function isLockLike(
 ): boolean {
   if (measureBytes({ id, attributes: content }) > limits.lockBytesMax) return false;
   return !rules.belongsToSessions(key) || /lock/i.test(key);
+}
+
+export function isLock(record: StoredRecord): boolean {
+  return record.has(lockMark.name) && record.charge <= limits.lockBytesMax;
 }
 
 /** Redlock extends a lock by setting the same value again. */

@@ -75,9 +75,14 @@ const unruled = [
   /:(?:sessions:(?:[\da-f]{8}-|expires:|expirations|index:)|expirations:\d+$|index:org\.springframework\.session\.)/,
 ];
 
+/** The sessions of Magento, starsessions and Roundcube, whose key is a bare id of PHP. They have no rule. */
+const unruledLogins = new RegExp(
+  `^(?:sess_${phpId}|starsessions\\.[\\da-f]{32,}|(?!\\d+$)[\\da-v]{26})$`,
+);
+
 /** Every write asks for these. */
 const known = new RegExp(
-  [...[loginPrefixes, ...unruled].map(({ source }) => source), ...forms].join("|"),
+  [...[loginPrefixes, unruledLogins, ...unruled].map(({ source }) => source), ...forms].join("|"),
 );
 
 const ofAnySpring = new RegExp(`^[^]*?:sessions:(?=(?:${randomId})$)`);
@@ -141,6 +146,15 @@ export class LogoutRules {
 
   /** Whether the deletion of the key is a logout, also if its user may log in again under it. */
   isSession(key: string): boolean {
+    return this.#isLogin(key) || (unruledLogins.test(key) && !this.isOff(key));
+  }
+
+  /** Whether the operator has said that the key is no session. */
+  isOff(key: string): boolean {
+    return this.#configuredFor(key)?.rule === "off";
+  }
+
+  #isLogin(key: string): boolean {
     if (this.isProtected(key)) return true;
     const isLogin = loginPrefixes.test(key) || key.includes(":sessions:");
     return isLogin && !lock.test(key) && !note.test(key) && this.#configuredFor(key) === undefined;
@@ -148,7 +162,7 @@ export class LogoutRules {
 
   /** Whether the key is the lock that a request holds on its session, as phpredis and CodeIgniter do. */
   isSessionLock(key: string): boolean {
-    return lock.test(key) && this.isSession(key.replace(lock, ""));
+    return lock.test(key) && this.#isLogin(key.replace(lock, ""));
   }
 
   /** Whether the key is a session, or what a library keeps beside its sessions. */

@@ -2,6 +2,7 @@ import { BoundedMap } from "../../base/bounded-map.ts";
 import type { SessionState } from "../../session/record.ts";
 import { limits } from "./limits.ts";
 import type { LogoutRules } from "./logout-rules.ts";
+import { Succession } from "./succession.ts";
 
 /** When a session was begun, and when its content was last replaced. */
 interface Version {
@@ -22,6 +23,7 @@ export interface SharedReads {
  * knows of a logout; see logout-rules.ts.
  */
 export class ReadSet {
+  readonly succession = new Succession();
   readonly #own = new BoundedMap<string, Version | "missing">(limits.redisReadSetMax);
   readonly #shared: SharedReads;
   /** The keys that the transaction or script has deleted which is running, if one is. */
@@ -61,6 +63,11 @@ export class ReadSet {
 
   /** The client is given a session, which it may save again. */
   read(key: string, lifeTime: number, floorTime: number): void {
+    this.succession.found(key);
+    this.#knows(key, lifeTime, floorTime);
+  }
+
+  #knows(key: string, lifeTime: number, floorTime: number): void {
     const { rules, misses } = this.#shared;
     const rule = rules.reuseOf(key);
     if (rule === "connection") this.#own.set(key, { lifeTime, floorTime });
@@ -69,7 +76,7 @@ export class ReadSet {
 
   /** The client has saved a whole session, and so knows of it up to that write. */
   wrote(key: string, time: number): void {
-    this.read(key, time, time);
+    this.#knows(key, time, time);
   }
 
   hasMissed(key: string): boolean {

@@ -59,7 +59,7 @@ export const databaseMark: Change = { name: "\0", value: undefined };
 /** Says that a key was taken as locks are, so that it is evicted last. No client sees it either. */
 export const lockMark: Change = { name: `${reservedPrefix}lock`, value: undefined };
 
-const memberPrefix = "=";
+export const memberPrefix = "=";
 /** An item whose name is binary or long has its hash as the name, and itself before the value. */
 const hashedPrefix = `${reservedPrefix}#`;
 
@@ -80,6 +80,11 @@ export function kindOf(record: StoredRecord): Kind {
     else if (name === kindNames.zset) kind ??= "zset";
   }
   return kind ?? (others > 1 || (others === 1 && !isMarked(record)) ? "hash" : "string");
+}
+
+/** Whether the record is the first of a set or a sorted set. */
+export function isSet(record: StoredRecord): boolean {
+  return record.has(kindNames.set) || record.has(kindNames.zset);
 }
 
 export function isMarked(record: StoredRecord): boolean {
