@@ -23,6 +23,8 @@ export interface Regeneration {
   readonly from: string;
   /** Whether the request saved the old session first, as logouts do to remove its user. */
   readonly isAfterSave: boolean;
+  /** Whether an earlier request had stored the old session. */
+  readonly isOfReturn: boolean;
   isConcluded: boolean;
 }
 
@@ -44,6 +46,8 @@ export class Baseline {
   saving: Promise<unknown> | undefined;
   /** Set if this request has begun the session in place of another one. */
   regenerated: Regeneration | undefined;
+  /** Whether this request has begun the session. */
+  isNew = false;
   /** Whether this request has asked for a save. */
   wasSaved = false;
   /** The expiry of the cookie that the request was given, if it has one. */
@@ -95,7 +99,7 @@ export class Baseline {
   /** The same knowledge, after the session was moved to another id. */
   under(id: string): Baseline {
     const known = { parts: this.parts, idleMs: this.idleMs, owner: this.#owner ?? undefined };
-    return new Baseline(id, this.standing, known);
+    return Object.assign(new Baseline(id, this.standing, known), { isNew: this.isNew });
   }
 
   has(name: string): boolean {

@@ -122,7 +122,8 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
     follow(session as Session, opened);
     const { id } = opened;
     if (id === undefined) return "";
-    const hasEnded = (await this.#sessions.engine.load(id, undefined)) === "none";
+    // A read of a new session would make a crawler count as a returning user.
+    const hasEnded = !opened.isNew && (await this.#sessions.engine.load(id, undefined)) === "none";
     return hasEnded ? "" : this.#cookie.serialize(id, options);
   };
 

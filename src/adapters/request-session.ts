@@ -158,6 +158,11 @@ export class RequestSession {
     return this.#baseline?.standing === "stored" ? this.#baseline.id : undefined;
   }
 
+  /** Whether this request has begun the session, and in place of none that another request knows. */
+  get isNew(): boolean {
+    return this.#baseline?.isNew === true && this.#baseline.regenerated === undefined;
+  }
+
   get lifetime(): Lifetime {
     return this.#lifetime;
   }

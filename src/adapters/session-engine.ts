@@ -45,6 +45,9 @@ interface KnownEnd {
   untoldMs: number | undefined;
 }
 
+/** Removing this attribute tells a sidecar that the session's user has returned. */
+const heirMarkName = "sessioncast.inheritedStanding";
+
 const ownerMissingWarning =
   "destroyAll() ends no session of this store, because the store has no owner option: set it to a " +
   "function that returns the user of a session, such as (session) => session.userId";
@@ -218,7 +221,7 @@ export class SessionEngine {
    * the absolute deadline, which has to count from the login.
    */
   async move(
-    { id, idleMs = this.idleMs }: Baseline,
+    { id, isNew, idleMs = this.idleMs }: Baseline,
     newId: string,
     guestValuesOf: (stored: Session) => readonly string[],
   ): Promise<Session | undefined> {
@@ -231,7 +234,7 @@ export class SessionEngine {
       await this.#rotations.begin(id, guestValuesOf(stored));
       // The copy and its link come first, so that a logout finds one of the two ids at any moment.
       await client.create(to, stored.attributes, { idleMs, owner: stored.owner });
-      await this.#rotations.link(id, newId, idleMs).catch(ignoreOutage);
+      await this.#succeed(id, newId, idleMs, !isNew);
       const [last = stored, wasLive] = await Promise.all([client.get(from), this.#destroy(id)]);
       if (!wasLive) return void (await this.#destroy(newId));
       moved = last;
@@ -259,7 +262,8 @@ export class SessionEngine {
     const from = old.standing === "stored" ? old.id : (this.#missed.get(old.id) ?? old.id);
     const next = new Baseline(newId, "absent");
     const isAfterSave = old.wasSaved && old.regenerated === undefined;
-    next.regenerated = { from, isAfterSave, isConcluded: false };
+    const isOfReturn = (old.standing === "stored" && !old.isNew) || !!old.regenerated?.isOfReturn;
+    next.regenerated = { from, isAfterSave, isOfReturn, isConcluded: false };
     this.missed(from, newId);
     return next;
   }
@@ -416,6 +420,7 @@ export class SessionEngine {
     const { id } = baseline;
     const changes: Changes = { set: parts, unset: [], owner };
     baseline.standing = "stored";
+    baseline.isNew = true;
     baseline.idleMs = idleMs;
     baseline.sent(changes);
     try {
@@ -426,10 +431,18 @@ export class SessionEngine {
       baseline.failed(changes);
       throw error;
     }
-    const from = baseline.regenerated?.from;
-    if (from === undefined) return;
+    const { regenerated } = baseline;
+    if (regenerated === undefined) return;
     this.#missed.delete(id);
-    await this.#rotations.link(from, id, idleMs).catch(ignoreOutage);
+    await this.#succeed(regenerated.from, id, idleMs, regenerated.isOfReturn);
+  }
+
+  /** Links a stored session to the one that it replaces, whose standing in eviction it keeps. */
+  async #succeed(id: string, newId: string, idleMs: number, isOfReturn: boolean): Promise<void> {
+    await Promise.all([
+      isOfReturn && this.client.patch(this.sessions.idOf(newId), { unset: [heirMarkName] }),
+      this.#rotations.link(id, newId, idleMs),
+    ]).catch(ignoreOutage);
   }
 
   async #overwrite(baseline: Baseline, { parts, idleMs, owner }: Wanted): Promise<void> {

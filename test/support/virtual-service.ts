@@ -67,5 +67,5 @@ export async function virtualSidecars(t: TestContext, replica: Partial<ReplicaOp
     t.after(() => server.close());
     sockets.push(path);
   }
-  return { sockets, pass };
+  return { sockets, pass, cluster };
 }

@@ -1,0 +1,31 @@
+/** A session that gets a new id is evicted no sooner than it would have been under the old one. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CookieJar } from "../support/cookie-jar.ts";
+import { frameworks } from "../support/framework-sites.ts";
+import { virtualSidecars } from "../support/virtual-service.ts";
+import { webFrameworks } from "../support/web-sites.ts";
+
+const room = 50;
+const owner = ({ user }: { user?: string }) => user;
+
+for (const framework of [...frameworks, ...webFrameworks]) {
+  test(`${framework.name}: a crawler does not evict a visitor who has just logged in`, async (t) => {
+    const { sockets, pass, cluster } = await virtualSidecars(t, { countMax: room });
+    const store = framework.openStore({ socket: sockets[0], timeoutMs: 60_000, owner });
+    t.after(() => store.close());
+    const { origin } = await framework.serve(t, store);
+    const jar = new CookieJar();
+    await jar.visit(`${origin}/put/cart/book`);
+    pass(2_000);
+    await jar.visit(`${origin}/login/ada/now`);
+    await new CookieJar().visit(`${origin}/login/bot`);
+    for (let at = 0; at < 2 * room; at++) await store.client.create(`crawled-${at}`, { at });
+    pass(10);
+    for (const { replica } of cluster.nodes) {
+      const held = (user: string) => [...replica.store.live.ids("", "", user)].length;
+      assert.deepEqual([held("ada"), held("bot")], [1, 0]);
+    }
+    assert.deepEqual((await jar.visit(`${origin}/show`)).body, { cart: "book", user: "ada" });
+  });
+}
