@@ -3,6 +3,7 @@ import type { Fit, KeyGroup } from "../migration/check-fit.ts";
 import type { MissingCommand } from "../migration/command-usage.ts";
 import { formatSize, printable } from "./output/format.ts";
 import { formatTable } from "./output/table.ts";
+import { describeUnprotected } from "./unprotected-report.ts";
 
 const mebi = 1_048_576;
 /** Further groups are summed up in one row. */
@@ -17,7 +18,7 @@ export function hasToStay({ groups, missing }: Fit): boolean {
   );
 }
 
-export function describeFit({ groups, isExact, missing }: Fit): string {
+export function describeFit({ groups, unprotected, isExact, missing }: Fit): string {
   const moving = groups.filter(({ obstacles }) => obstacles.size === 0);
   const staying = groups.filter(({ obstacles }) => obstacles.size > 0);
   const bytes = sumOf(moving, "bytes");
@@ -28,6 +29,7 @@ export function describeFit({ groups, isExact, missing }: Fit): string {
       namesOf(some, "obstacles"),
     ),
     describeCommands(missing),
+    ...describeUnprotected(unprotected),
     `Each node needs about ${formatSize(bytes)} for the keys that move. Let sessions.bytesMax be ` +
       `${bytesMax} MiB at least, which leaves room to grow.`,
     ...(isExact ? [] : ["Counts and sizes are estimated from a sample, which may miss rare keys."]),

@@ -4,6 +4,7 @@ import { databaseCount } from "../local/redis/key-ids.ts";
 import { type MissingCommand, missingCommands } from "./command-usage.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { type Sample, sampleKeys, tooLarge } from "./key-sample.ts";
+import { UnprotectedKeys, type UnprotectedPattern } from "./unprotected-keys.ts";
 
 /** The keys of one database with one prefix. */
 export interface KeyGroup {
@@ -19,6 +20,7 @@ export interface KeyGroup {
 export interface Fit {
   /** The largest come first. */
   readonly groups: readonly KeyGroup[];
+  readonly unprotected: readonly UnprotectedPattern[];
   /** Whether each key was looked at. */
   readonly isExact: boolean;
   /** Or the reason why the server does not tell. */
@@ -38,6 +40,7 @@ export async function checkFit(
       reasonOf,
     );
     const groups = new Map<string, KeyGroup>();
+    const unknown = new UnprotectedKeys();
     let isExact = true;
     for (const number of database === undefined ? (await redis.databases()).keys() : [database]) {
       for (const connection of await redis.primaries(number)) {
@@ -46,9 +49,11 @@ export async function checkFit(
         const sample = await sampleKeys(connection, pattern);
         isExact &&= sample.weight === 1;
         addTo(groups, number, sample);
+        unknown.add(sample);
       }
     }
-    return { groups: [...groups.values()].sort((a, b) => b.keys - a.keys), isExact, missing };
+    const sorted = [...groups.values()].sort((a, b) => b.keys - a.keys);
+    return { groups: sorted, unprotected: unknown.patterns, isExact, missing };
   } catch (error) {
     throw redis.failure(error);
   } finally {

@@ -2,6 +2,7 @@
 import type { Redis } from "ioredis";
 import { measureBytes } from "../core/store/stored-record.ts";
 import { Glob } from "../local/redis/glob.ts";
+import { prefixOf } from "../local/redis/key-patterns.ts";
 import { limits as redisLimits } from "../local/redis/limits.ts";
 import { databaseMark, stringName } from "../local/redis/record-layout.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
@@ -9,6 +10,7 @@ import { expiringFields, hasExpiringFields } from "./field-ttls.ts";
 import { limits } from "./limits.ts";
 
 export interface SampledKey {
+  readonly key: string;
   /** It shows nothing of an id. */
   readonly prefix: string;
   readonly type: string;
@@ -55,7 +57,7 @@ async function look(connection: Redis, key: Buffer): Promise<SampledKey[]> {
   const type = await connection.type(key);
   if (type === "none") return [];
   const id = key.toString("latin1");
-  const found = { prefix: prefixOf(key.toString()), type };
+  const found = { key: key.toString(), prefix: prefixOf(key.toString()), type };
   if (type !== "string" && collections[type] === undefined) {
     return [{ ...found, bytes: 0, obstacle: `a ${type}` }];
   }
@@ -100,13 +102,4 @@ function itemBytes(textBytes: number): number {
   return (
     measureBytes({ id: "", attributes: [attribute] }) - measureBytes({ id: "", attributes: [] })
   );
-}
-
-/** Up to two leading words, such as `bull:mail:` or `laravel_database_`. Ids are no words. */
-export function prefixOf(key: string): string {
-  const word = /(?:\{?[A-Za-z_.-]{1,40}\d?\}?)/.source;
-  const prefixes = new RegExp(
-    `^(?::\\d+:|${word}:(?:[a-z_.{}-]{1,40}:)?|(?:[a-z]{2,20}[_-]){1,2})`,
-  );
-  return prefixes.exec(key)?.[0] ?? "";
 }

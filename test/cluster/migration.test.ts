@@ -237,7 +237,12 @@ test("a check says what would move and what must stay, and changes nothing", {
   assert.match(report, /SETBIT +1 +bitmaps/);
   assert.doesNotMatch(report, /SAVE|q7Z/);
   assert.match(String(await redis.ask("INFO", "persistence")), /rdb_changes_since_last_save:0\r/);
-  assert.doesNotMatch(check("--match", "sess:*"), /bull/);
+  assert.doesNotMatch(check("--match", "sess:*"), /bull|evictLast/);
+  await each(redis, "SET shop.login.q7ZKx4Tm9BwE2hd81LsPa0 v", "SADD user:1:sessions a");
+  await each(redis, "SET page:1 v", "SET page:2 v");
+  const unknown = /not known as sessions\n(.*)sessions\.evictLast/s.exec(check())?.[1] ?? "";
+  assert.match(unknown, /\n *shop\.login\.\* +1 +random ids.*\n *page:\* +2/);
+  assert.doesNotMatch(unknown, /q7Z|sess:|user:/);
 });
 
 test("an app's user moves keys, with a password file and a pasted URL", { skip }, async (t) => {

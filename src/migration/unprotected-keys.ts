@@ -1,0 +1,37 @@
+import { patternOf } from "../local/redis/key-patterns.ts";
+import { LogoutRules } from "../local/redis/logout-rules.ts";
+import { isIndexName, mayNameSession } from "../local/redis/session-signs.ts";
+import type { Sample } from "./key-sample.ts";
+
+export interface UnprotectedPattern {
+  /** See `patternOf`. */
+  readonly pattern: string;
+  keys: number;
+  /** Whether some of the keys have random ids, as sessions and tokens do. */
+  hasRandomIds: boolean;
+}
+
+/** Counts the keys that move and that a node with default settings does not know as sessions. */
+export class UnprotectedKeys {
+  readonly #rules = new LogoutRules();
+  readonly #all = new Map<string, UnprotectedPattern>();
+
+  add({ keys, weight }: Sample): void {
+    for (const { key, type, obstacle } of keys) {
+      if (obstacle !== undefined || this.#rules.belongsToSessions(key)) continue;
+      if (type !== "string" && isIndexName(key, type !== "hash")) continue;
+      const pattern = patternOf(key);
+      const counted = this.#all.get(pattern) ?? { pattern, keys: 0, hasRandomIds: false };
+      counted.keys += weight;
+      counted.hasRandomIds ||= mayNameSession(key);
+      this.#all.set(pattern, counted);
+    }
+  }
+
+  /** Those with random ids come first, then the most frequent. */
+  get patterns(): UnprotectedPattern[] {
+    return [...this.#all.values()].sort(
+      (a, b) => Number(b.hasRandomIds) - Number(a.hasRandomIds) || b.keys - a.keys,
+    );
+  }
+}
