@@ -4,6 +4,7 @@ import type { Fit, KeyGroup } from "../migration/check-fit.ts";
 import type { MissingCommand } from "../migration/command-usage.ts";
 import { formatSize, printable } from "./output/format.ts";
 import { formatTable } from "./output/table.ts";
+import { describeUnprotected } from "./unprotected-report.ts";
 
 const mebi = 1_048_576;
 /** Further groups are summed up in one row. */
@@ -16,7 +17,7 @@ export function hasToStay({ groups, missing }: Fit): boolean {
   );
 }
 
-export function describeFit({ groups, missing }: Fit): string {
+export function describeFit({ groups, unprotected, missing }: Fit): string {
   const moving = groups.filter(({ obstacles }) => obstacles.size === 0);
   const staying = groups.filter(({ obstacles }) => obstacles.size > 0);
   // An import also copies the keys beside one that must stay.
@@ -28,6 +29,7 @@ export function describeFit({ groups, missing }: Fit): string {
       namesOf(some, "obstacles"),
     ),
     describeCommands(missing),
+    ...describeUnprotected(unprotected),
     "Redis keeps no statistics of options, so try each app on a sidecar and run sessioncast doctor.",
     `Each node needs about ${formatSize(sessionBytes)} for the keys and the import's records of them. ` +
       `Let sessions.bytesMax be ${bytesMax / mebi} MiB at least, with a memory limit of ` +

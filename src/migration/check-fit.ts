@@ -6,6 +6,7 @@ import type { Endpoint } from "./endpoint.ts";
 import { type SampledKey, sampleKeys, tooLarge } from "./key-sample.ts";
 import { limits } from "./limits.ts";
 import { prefixOfNotes } from "./notes.ts";
+import { UnprotectedKeys, type UnprotectedPattern } from "./unprotected-keys.ts";
 
 /** The keys of one database with one prefix. */
 export interface KeyGroup {
@@ -21,6 +22,7 @@ export interface KeyGroup {
 export interface Fit {
   /** The largest come first. */
   readonly groups: readonly KeyGroup[];
+  readonly unprotected: readonly UnprotectedPattern[];
   /** Or the reason why the server does not tell. */
   readonly missing: readonly MissingCommand[] | string;
 }
@@ -42,6 +44,7 @@ export async function checkFit(
     );
     const groups = new Map<string, KeyGroup>();
     let seen = 0;
+    const unknown = new UnprotectedKeys();
     for (const number of database === undefined ? (await redis.databases()).keys() : [database]) {
       for (const connection of await redis.primaries(number)) {
         // Redis 7.2 and later then leave the order of eviction alone.
@@ -49,12 +52,14 @@ export async function checkFit(
         const place = { connection, database: number, prefixOfNotes: prefixOfNotes(redis, number) };
         for await (const keys of sampleKeys(place, pattern)) {
           addTo(groups, number, keys);
+          unknown.add(keys);
           seen += keys.length;
           onProgress(seen);
         }
       }
     }
-    return { groups: [...groups.values()].sort((a, b) => b.keys - a.keys), missing };
+    const sorted = [...groups.values()].sort((a, b) => b.keys - a.keys);
+    return { groups: sorted, unprotected: unknown.patterns, missing };
   } catch (error) {
     throw redis.failure(error);
   } finally {

@@ -1,5 +1,6 @@
 /** Finds out what the keys of a database are, and what they would take in a sidecar. */
 import type { Redis } from "ioredis";
+import { prefixOf } from "../local/redis/key-patterns.ts";
 import type { Kind } from "../local/redis/record-layout.ts";
 import { expiringFields, hasExpiringFields } from "./field-ttls.ts";
 import { KeyCost } from "./key-cost.ts";
@@ -7,6 +8,7 @@ import { limits } from "./limits.ts";
 import { isTooLongForNote, noteBytes } from "./notes.ts";
 
 export interface SampledKey {
+  readonly key: string;
   /** It shows nothing of an id. */
   readonly prefix: string;
   readonly type: string;
@@ -44,7 +46,7 @@ async function look(place: Place, key: Buffer): Promise<SampledKey[]> {
   const { connection, database, prefixOfNotes } = place;
   const type = await connection.type(key);
   if (type === "none") return [];
-  const found = { prefix: prefixOf(key.toString()), type };
+  const found = { key: key.toString(), prefix: prefixOf(key.toString()), type };
   if (!isKind(type)) return [{ ...found, bytes: 0, obstacle: `a ${type}` }];
   if (isTooLongForNote(prefixOfNotes, key)) return [{ ...found, bytes: 0, obstacle: tooLarge }];
   try {
@@ -81,13 +83,4 @@ async function measure(connection: Redis, key: Buffer, type: Kind, cost: KeyCost
     if (type === "hash" && (await hasExpiringFields(connection, key, names))) return expiringFields;
   } while (cursor !== "0");
   return undefined;
-}
-
-/** Up to two leading words, such as `bull:mail:` or `laravel_database_`. Ids are no words. */
-export function prefixOf(key: string): string {
-  const word = /(?:\{?[A-Za-z_.-]{1,40}\d?\}?)/.source;
-  const prefixes = new RegExp(
-    `^(?::\\d+:|${word}:(?:[a-z_.{}-]{1,40}:)?|(?:[a-z]{2,20}[_-]){1,2})`,
-  );
-  return prefixes.exec(key)?.[0] ?? "";
 }

@@ -21,7 +21,7 @@ export interface Day {
   readonly storeBytes: number;
   readonly diskBytes: number;
   readonly datagramsPerCommand: number;
-  readonly joinDatagrams: number;
+  readonly joinRecords: number;
   /** Relative to a fixed piece of work that ran in between, since the machine's speed varies. */
   readonly cpuPerCommand: number;
   readonly joinCpu: number;
@@ -79,11 +79,11 @@ export class Soak {
     const { heapUsed, arrayBuffers } = process.memoryUsage();
     const processBytes = heapUsed + arrayBuffers - this.#hosts[0].diskBytes;
     await this.#crash(victim);
-    const deploy = { joinDatagrams: 0, joinCpu: 0 };
+    const deploy = { joinRecords: 0, joinCpu: 0 };
     for (const host of this.#hosts) {
       await host.stop("leave");
-      const { datagrams, cpu } = await this.#join(host);
-      deploy.joinDatagrams += datagrams / this.#hosts.length;
+      const { records, cpu } = await this.#join(host);
+      deploy.joinRecords += records / this.#hosts.length;
       deploy.joinCpu += cpu / this.#hosts.length;
     }
     return { ...served, ...deploy, storeBytes, processBytes };
@@ -133,9 +133,9 @@ export class Soak {
   }
 
   /** A join takes no virtual time to speak of. On real nodes its time is that of its work. */
-  async #join(host: SoakHost): Promise<{ datagrams: number; cpu: number }> {
+  async #join(host: SoakHost): Promise<{ records: number; cpu: number }> {
     const cluster = this.#cluster;
-    const before = { datagrams: cluster.datagrams, cpu: cpuMicros() };
+    const beforeMicros = cpuMicros();
     const controls: number[] = [];
     host.start();
     while (!cluster.ready) {
@@ -143,14 +143,14 @@ export class Soak {
       cluster.advance(2);
     }
     const controlMicros = controls.reduce((sum, micros) => sum + micros, 0);
-    const cpu = (cpuMicros() - before.cpu - controlMicros) / (controlMicros / controls.length);
-    const datagrams = cluster.datagrams - before.datagrams;
+    const cpu = (cpuMicros() - beforeMicros - controlMicros) / (controlMicros / controls.length);
+    const { recordsReceived, stubsReceived } = host.node.replica.counters.reconcile;
     assert(
       cluster.advanceUntil(() => cluster.converged, 60_000),
       "the nodes agree",
     );
     await this.#site.checkUsers(host);
-    return { datagrams, cpu };
+    return { records: recordsReceived + stubsReceived, cpu };
   }
 }
 
