@@ -168,6 +168,8 @@ export interface AppOptions {
   readonly slow: Recurring | null;
   readonly rollEveryMs: number | null;
   readonly impairment: Impairment | null;
+  /** So few that released locks and used codes pass these bounds, as they do in an old cluster. */
+  readonly aged?: { readonly tombstones: number; readonly stubs: number } | null;
 }
 
 export const impairments = [
@@ -379,6 +381,10 @@ function withApps(options: SimulationOptions, wishes: Wishes): SimulationOptions
       nodesMin: isMajority ? Math.floor(nodes / 2) + 1 : 1,
       slow: often("slow", 0.1, 6_000),
       rollEveryMs: maybe(seed, "roll", 0.3, (each) => scaled(each, 100, 3_000)),
+      aged: maybe(seed, "aged", 0.3, (each) => ({
+        tombstones: integer(each, 20, 60),
+        stubs: integer(each, 5, 100),
+      })),
       impairment: null,
     },
     tombstoneRetentionMs: retentionMsDefault,

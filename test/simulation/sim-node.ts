@@ -3,6 +3,7 @@ import { Prng } from "../../src/base/prng.ts";
 import type { Via } from "../../src/core/membership/reachability.ts";
 import type { Address, CoreEvent, Outbox } from "../../src/core/outbox.ts";
 import { Replica } from "../../src/core/replica.ts";
+import type { EvictionClass } from "../../src/core/store/eviction-class.ts";
 import type { SessionService } from "../../src/local/service.ts";
 import { Gate, type Receiver } from "../../src/net/gate.ts";
 import { type BootId, type Datagram, type Frame, Tag } from "../../src/protocol/frames.ts";
@@ -80,6 +81,7 @@ export interface Life {
   patientMs: number;
 }
 
+const classes: readonly EvictionClass[] = ["session", "kept", "probable", "lock", 0, 1];
 const roomy = { count: 1_000_000, bytes: 1 << 28, tombstones: 100_000, stubs: 100_000 };
 const idleMsDefault = 1_800_000;
 /** How long a node that is told to stop waits for a successor at most. */
@@ -192,7 +194,7 @@ export class SimNode implements Outbox {
   /** What its store may hold. */
   get capacity(): Record<"count" | "bytes" | "tombstones" | "stubs", number> {
     const { tiny } = this.#world.options.node;
-    if (tiny === null || !this.tiny) return roomy;
+    if (tiny === null || !this.tiny) return { ...roomy, ...this.#world.options.apps?.aged };
     const { count, bytes, stubs } = tiny;
     return { count, bytes, tombstones: count, stubs: stubs ?? roomy.stubs };
   }
@@ -295,6 +297,10 @@ export class SimNode implements Outbox {
         countMax: this.capacity.count,
         tombstonesMax: this.capacity.tombstones,
         stubsMax: this.capacity.stubs,
+        // Half of the seeds have eviction classes, spread evenly over the ids.
+        classify: ({ idHash }) =>
+          (options.seed % 2 === 0 ? classes[(idHash.low >>> 0) % classes.length] : undefined) ??
+          "session",
         tombstoneRetentionMs: this.retentionMs,
         idleMsDefault,
         absoluteMsDefault: 0,
