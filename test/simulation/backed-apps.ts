@@ -142,7 +142,7 @@ export class BackedApps {
     this.#competitors.check((node, id) => this.#finalValue(node, id));
     this.#readAll(oneOf(this.#prng, running), false);
     const inboxes = running.map(({ inbox }) => inbox);
-    demandIdleTraffic(inboxes, (ms) => this.#pass(ms));
+    demandIdleTraffic(inboxes, (ms) => this.#pass(ms), true);
     for (const node of nodes) if (node.running) node.crash();
     for (const node of nodes) node.start();
     this.#pass(settleMs);

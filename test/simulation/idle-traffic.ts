@@ -12,15 +12,18 @@ const slack = 1.2;
 export function demandIdleTraffic(
   running: readonly { readonly arrived: number }[],
   pass: (ms: number) => void,
+  isBacked = false,
 ): void {
   const arrived = () => running.reduce((sum, each) => sum + each.arrived, 0);
-  const heartbeats = (running.length * (running.length - 1) * windowMs) / limits.heartbeatMs;
+  // Each notice about the backing store is acknowledged.
+  const perMs = 1 / limits.heartbeatMs + (isBacked ? 2 / limits.backingNoticeMs : 0);
+  const needed = running.length * (running.length - 1) * windowMs * perMs;
   for (let passedMs = 0; running.length > 1; passedMs += windowMs) {
     const before = arrived();
     pass(windowMs);
-    const excess = (arrived() - before) / heartbeats;
+    const excess = (arrived() - before) / needed;
     if (excess <= slack) return;
-    const fact = () => `${excess.toFixed(2)} times the heartbeats`;
+    const fact = () => `${excess.toFixed(2)} times the traffic of an idle cluster`;
     hold(passedMs < limits.holdMsMax, "idle-is-quiet", fact);
   }
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { grown, Soak } from "./soak.ts";
 
 test("the third of three short days costs what the second did", async () => {
-  const days = await new Soak(300_000).run();
+  const days = await new Soak(600_000).run();
   assert.deepEqual(
     grown(days, ["storeBytes", "diskBytes", "datagramsPerCommand", "joinRecords"]),
     [],

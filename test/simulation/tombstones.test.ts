@@ -112,6 +112,17 @@ test("a tombstone outlasts the deleted value, and only logouts and lasting keys 
   assert.deepEqual(leftAfter(6 * minuteMs), ["hour", "never", "logout"]);
 });
 
+test("a key whose TTL was shortened keeps its tombstone, since a disk may have the longer one", () => {
+  const { cluster, nodes } = commandCluster();
+  const { sessions, store } = nodes[0].replica;
+  sessions.create("key", [], { idleMs: 600 * minuteMs, absoluteMs: 0 }, nodes[0].now);
+  cluster.advance(5_000);
+  sessions.touch("key", 30_000, nodes[0].now);
+  sessions.destroy("key", nodes[0].now, { isMinor: true });
+  cluster.advance(3 * minuteMs);
+  assert(store.has("key"));
+});
+
 test("a key that is deleted in a partition stays deleted, although the other side renews it", () => {
   const { cluster, nodes, held } = commandCluster();
   const renew = ({ replica, now }: VirtualNode) =>

@@ -7,6 +7,7 @@ import {
   type SessionState,
 } from "../../session/record.ts";
 import { stampWallMs } from "../../session/stamp.ts";
+import { isOfLaterVisit } from "./returning.ts";
 
 /**
  * Returns the touch window: how far a session's replicated deadline may lag. A touch is replicated
@@ -88,7 +89,8 @@ export function tombstoneEndMs(time: number, term: number, retentionMs: number):
  */
 export function briefTermFor(deleted: SessionHead, wallMs: number): number {
   const endMs = deleted.life.alive ? visibleUntilMs(deadlinesOf(deleted)) : 0;
-  if (endMs === 0) return 0;
+  // If the TTL was changed later, an older copy may have a longer one.
+  if (endMs === 0 || isOfLaterVisit(deleted.expiry.stamp, deleted.life.stamp)) return 0;
   const neededMs = endMs - wallMs + limits.briefTombstoneMarginMs;
   return briefTerms.find((term) => termMs(term) >= neededMs) ?? 0;
 }

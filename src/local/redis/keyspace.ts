@@ -362,7 +362,8 @@ export class Keyspace {
   #destroy(slot: Slot, isRenamed: boolean): void {
     const { service, isLocal, rules } = this.#parts;
     this.#destroyChain(slot);
-    const isMinor = !this.#isSession(slot);
+    // A guess must not displace real logouts. A renewed key keeps its tombstone for the day anyway.
+    const isMinor = !rules.isSession(slot.key);
     const isConfirmed = !isLocal || !rules.isProtected(slot.key);
     service.destroy(slot.id, { isConfirmed, isMinor, isRenamed });
   }

@@ -10,7 +10,7 @@ import { limits } from "../../../src/local/limits.ts";
 import { Glob } from "../../../src/local/redis/glob.ts";
 import { patternOf, randomIdAt } from "../../../src/local/redis/key-patterns.ts";
 import { LogoutRules } from "../../../src/local/redis/logout-rules.ts";
-import { isMinorEnd } from "../../../src/session/record.ts";
+import { briefTermOf, isMinorEnd } from "../../../src/session/record.ts";
 import { virtualRedis } from "../../support/virtual-redis.ts";
 
 type Command = (string | number)[];
@@ -112,12 +112,13 @@ test("a key with a random id whose TTL is renewed outlasts a cache", async (t) =
   }
 });
 
-test("the deletion of such a key is a logout, unlike that of a lock, limiter or cache entry", async (t) => {
+test("the deletion of such a key is remembered for the day, but displaces no logout", async (t) => {
   const shop = site(t, ["off=off:*"]);
   for (const [key, isSession] of await behave(shop)) {
     await shop.run(["DEL", key]);
     const { life } = shop.sides[0].node.replica.store.peek(key) ?? assert.fail(key);
-    assert.equal(isMinorEnd(life), !isSession, key);
+    assert(isMinorEnd(life), key);
+    if (isSession) assert.equal(briefTermOf(life), 0, key);
     await shop.run(["SET", key, "again"]);
     assert.equal(await shop.one("GET", key), "again", key);
   }
