@@ -16,7 +16,7 @@ import { spec } from "node:test/reporters";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { bundleSidecar } from "./support/sidecar-bundle.ts";
+import { bundleSidecar } from "./support/processes/sidecar-bundle.ts";
 
 const quickLayers = ["tidy", "unit", "property", "conformance"];
 const slowLayers = ["fuzz", "simulation", "cluster", "load"];

@@ -1,6 +1,6 @@
 import { type Client, type Session, SessioncastError } from "../client/connect.ts";
 import { checkNames, textOption, wrongOption } from "../client/option-values.ts";
-import { settle } from "./callback.ts";
+import { settle } from "./engine/callback.ts";
 
 /**
  * Options of the bearer middleware. It admits only requests whose `Authorization` header has a

@@ -1,7 +1,7 @@
 import { type Client, SessioncastError } from "../client/connect.ts";
-import { durationMsMax } from "./cookie-session.ts";
-import { KeyValues } from "./key-values.ts";
-import { type SharedOptions, sharedEngine } from "./shared-engine.ts";
+import { durationMsMax } from "./cookies/cookie-session.ts";
+import { KeyValues } from "./engine/key-values.ts";
+import { type SharedOptions, sharedEngine } from "./engine/shared-engine.ts";
 
 export type SessioncastStorageOptions = SharedOptions;
 

@@ -1,11 +1,19 @@
 import type { DestroyAllResult } from "../client/connect.ts";
-import { Baseline } from "./baseline.ts";
-import { type Callback, type ResultCallback, settle, settleDone, settleSoon } from "./callback.ts";
-import type { CompanionCookie, Visit } from "./consistency.ts";
-import type { StoredSession } from "./cookie-session.ts";
-import { CookieSessions, type LoadedSession } from "./cookie-sessions.ts";
-import { loadExpressSession } from "./express-base.ts";
-import { holdWhileSaving } from "./express-hold.ts";
+import type { StoredSession } from "./cookies/cookie-session.ts";
+import { CookieSessions, type LoadedSession } from "./cookies/cookie-sessions.ts";
+import { Baseline } from "./engine/baseline.ts";
+import {
+  type Callback,
+  type ResultCallback,
+  settle,
+  settleDone,
+  settleSoon,
+} from "./engine/callback.ts";
+import type { CompanionCookie, Visit } from "./engine/consistency.ts";
+import { SessionEngine } from "./engine/session-engine.ts";
+import type { StoreOptions } from "./engine/store-options.ts";
+import { loadExpressSession } from "./express/express-base.ts";
+import { holdWhileSaving } from "./express/express-hold.ts";
 import {
   beforeHeaders,
   type HttpResponse,
@@ -14,12 +22,10 @@ import {
   type SessionAtEnd,
   type SessionRequest,
   saveBeforeEnd,
-} from "./express-requests.ts";
-import { hasCookieWith } from "./outdated-cookie.ts";
-import { SessionEngine } from "./session-engine.ts";
-import type { StoreOptions } from "./store-options.ts";
+} from "./express/express-requests.ts";
+import { hasCookieWith } from "./login/outdated-cookie.ts";
 
-export type { StoredSession } from "./cookie-session.ts";
+export type { StoredSession } from "./cookies/cookie-session.ts";
 export type SessioncastStoreOptions = StoreOptions;
 
 type Next = (error?: unknown) => void;

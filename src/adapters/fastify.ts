@@ -1,24 +1,24 @@
 import { EventEmitter } from "node:events";
 import type { DestroyAllResult } from "../client/connect.ts";
-import { Baseline } from "./baseline.ts";
-import { type Callback, type ResultCallback, settle, settleDone } from "./callback.ts";
-import type { Visit } from "./consistency.ts";
-import type { StoredSession } from "./cookie-session.ts";
-import { CookieSessions } from "./cookie-sessions.ts";
+import type { StoredSession } from "./cookies/cookie-session.ts";
+import { CookieSessions } from "./cookies/cookie-sessions.ts";
+import { Baseline } from "./engine/baseline.ts";
+import { type Callback, type ResultCallback, settle, settleDone } from "./engine/callback.ts";
+import type { Visit } from "./engine/consistency.ts";
+import { RecentMap } from "./engine/recent-map.ts";
+import { SessionEngine } from "./engine/session-engine.ts";
+import type { StoreOptions } from "./engine/store-options.ts";
+import { limits } from "./limits.ts";
 import {
   generationOf,
   isMovable,
   metadataName,
   moveTo,
   sessionGone,
-} from "./fastify-generations.ts";
-import { limits } from "./limits.ts";
-import { cookiesExcept } from "./outdated-cookie.ts";
-import { RecentMap } from "./recent-map.ts";
-import { SessionEngine } from "./session-engine.ts";
-import type { StoreOptions } from "./store-options.ts";
+} from "./login/fastify-generations.ts";
+import { cookiesExcept } from "./login/outdated-cookie.ts";
 
-export type { StoredSession } from "./cookie-session.ts";
+export type { StoredSession } from "./cookies/cookie-session.ts";
 export type SessioncastStoreOptions = StoreOptions;
 
 /** The parts of Fastify that are used; its own types are not at hand in an app without it. */

@@ -1,5 +1,5 @@
+import type { WebRequest } from "./cookies/web-exchange.ts";
 import { type WebSession, SessioncastStore as WebStore } from "./web.ts";
-import type { WebRequest } from "./web-exchange.ts";
 
 export type { SessioncastStoreOptions, WebSession } from "./web.ts";
 

@@ -1,15 +1,15 @@
 import { EventEmitter } from "node:events";
 import type { DestroyAllResult, Session } from "../client/connect.ts";
-import { Baseline } from "./baseline.ts";
-import { settle } from "./callback.ts";
-import type { Visit } from "./consistency.ts";
-import { asDuration } from "./cookie-session.ts";
-import { beforeHeaders } from "./express-requests.ts";
-import { formerOwnerName, Inheritance, lastOwnerOf } from "./inheritance.ts";
-import { cookiesWithout } from "./outdated-cookie.ts";
-import { partsOf, withParts } from "./parts.ts";
-import { SessionEngine } from "./session-engine.ts";
-import type { StoreOptions } from "./store-options.ts";
+import { asDuration } from "./cookies/cookie-session.ts";
+import { Baseline } from "./engine/baseline.ts";
+import { settle } from "./engine/callback.ts";
+import type { Visit } from "./engine/consistency.ts";
+import { partsOf, withParts } from "./engine/parts.ts";
+import { SessionEngine } from "./engine/session-engine.ts";
+import type { StoreOptions } from "./engine/store-options.ts";
+import { beforeHeaders } from "./express/express-requests.ts";
+import { formerOwnerName, Inheritance, lastOwnerOf } from "./login/inheritance.ts";
+import { cookiesWithout } from "./login/outdated-cookie.ts";
 
 export type SessioncastStoreOptions = StoreOptions;
 

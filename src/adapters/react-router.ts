@@ -3,16 +3,16 @@ import { isDeepStrictEqual } from "node:util";
 import type { Client, DestroyAllResult } from "../client/connect.ts";
 import { invalid } from "../client/errors.ts";
 import { wrongOption } from "../client/option-values.ts";
-import { cookiesIn } from "./consistency.ts";
-import { assign } from "./inheritance.ts";
-import { limits } from "./limits.ts";
 import {
   type AnyData,
   isSessionId,
   type RequestSession,
   type RequestSessionOptions,
   RequestSessions,
-} from "./request-session.ts";
+} from "./cookies/request-session.ts";
+import { cookiesIn } from "./engine/consistency.ts";
+import { limits } from "./limits.ts";
+import { assign } from "./login/inheritance.ts";
 
 /** The parts of a cookie from React Router's `createCookie` that are used. */
 interface Cookie {

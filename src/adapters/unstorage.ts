@@ -1,8 +1,8 @@
 import type { Client } from "../client/connect.ts";
 import { warnOnce, wrongOption } from "../client/option-values.ts";
-import { KeyValues, ttlMsOf } from "./key-values.ts";
-import { type SharedOptions, sharedEngine } from "./shared-engine.ts";
-import type { StoreOptions } from "./store-options.ts";
+import { KeyValues, ttlMsOf } from "./engine/key-values.ts";
+import { type SharedOptions, sharedEngine } from "./engine/shared-engine.ts";
+import type { StoreOptions } from "./engine/store-options.ts";
 
 export interface SessioncastDriverOptions extends SharedOptions, Pick<StoreOptions, "idleMs"> {
   /** Seconds from an item's last write until it expires. Without it, `idleMs` applies. */

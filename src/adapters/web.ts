@@ -2,25 +2,25 @@ import { EventEmitter } from "node:events";
 import type { Client, DestroyAllResult } from "../client/connect.ts";
 import { invalid } from "../client/errors.ts";
 import type { Duration } from "../client/option-values.ts";
-import { removeSymbols } from "./inheritance.ts";
 import {
   type AnyData,
   type LifetimeChoice,
   type RequestSession,
   type RequestSessionOptions,
   RequestSessions,
-} from "./request-session.ts";
-import { type CookieOptions, choiceOf, SessionCookie } from "./web-cookie.ts";
+} from "./cookies/request-session.ts";
+import { type CookieOptions, choiceOf, SessionCookie } from "./cookies/web-cookie.ts";
 import {
   type Exchange,
   exchangeOf,
   type NodeResponse,
   type ResponseHeaders,
   type SessionSource,
-} from "./web-exchange.ts";
+} from "./cookies/web-exchange.ts";
+import { removeSymbols } from "./login/inheritance.ts";
 
-export type { CookieOptions } from "./web-cookie.ts";
-export type { Cookies } from "./web-exchange.ts";
+export type { CookieOptions } from "./cookies/web-cookie.ts";
+export type { Cookies } from "./cookies/web-exchange.ts";
 
 export interface SessioncastStoreOptions<Data = AnyData> extends RequestSessionOptions<Data> {
   /** The name and attributes of the session cookie. */

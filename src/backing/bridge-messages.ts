@@ -1,6 +1,6 @@
 /** What a sidecar and its bridge send each other, over a socket that only the two have. */
 import type { BackingReply, BackingRequest } from "../core/backing/backing-store.ts";
-import type { EngineOptions } from "../engine/connector.ts";
+import type { EngineOptions } from "../redis-connector/connector.ts";
 import type { ClusterKeys } from "./key-chain.ts";
 import type { Loss } from "./marks.ts";
 

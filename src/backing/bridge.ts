@@ -1,6 +1,6 @@
 import type { BackingRequest } from "../core/backing/backing-store.ts";
-import { reasonOf } from "../engine/connector.ts";
-import { slotCount } from "../engine/hash-slot.ts";
+import { reasonOf } from "../redis-connector/connector.ts";
+import { slotCount } from "../redis-connector/hash-slot.ts";
 import {
   type BridgeSettings,
   type BridgeStatus,

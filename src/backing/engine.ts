@@ -7,9 +7,9 @@ import {
   type Primary,
   reasonOf,
   redirectOf,
-} from "../engine/connector.ts";
-import { nameOf } from "../engine/engine-url.ts";
-import { slotCount, slotOf } from "../engine/hash-slot.ts";
+} from "../redis-connector/connector.ts";
+import { nameOf } from "../redis-connector/engine-url.ts";
+import { slotCount, slotOf } from "../redis-connector/hash-slot.ts";
 import { limits } from "./limits.ts";
 import { script } from "./script.ts";
 import { Shard } from "./shard.ts";

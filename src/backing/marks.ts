@@ -1,5 +1,5 @@
-import { reasonOf } from "../engine/connector.ts";
-import { tagOf } from "../engine/hash-slot.ts";
+import { reasonOf } from "../redis-connector/connector.ts";
+import { tagOf } from "../redis-connector/hash-slot.ts";
 import type { Engine } from "./engine.ts";
 import { limits } from "./limits.ts";
 import { script } from "./script.ts";

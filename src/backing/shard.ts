@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import type { Redis } from "ioredis";
-import { type Connector, isRefusal, optional, type Primary } from "../engine/connector.ts";
-import { nameOf } from "../engine/engine-url.ts";
+import { type Connector, isRefusal, optional, type Primary } from "../redis-connector/connector.ts";
+import { nameOf } from "../redis-connector/engine-url.ts";
 
 /**
  * The connection to one primary. After a timeout its requests fail at once until it answers again,

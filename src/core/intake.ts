@@ -11,9 +11,9 @@ import type { Counters } from "./counters.ts";
 import type { Peer } from "./membership/peer.ts";
 import type { TransferBlock } from "./reconcile/block-assembler.ts";
 import { readStubs } from "./reconcile/stub-block.ts";
+import { compareHashes } from "./store/digest/stubs.ts";
 import type { Store } from "./store/store.ts";
 import type { StoredRecord } from "./store/stored-record.ts";
-import { compareHashes } from "./store/stubs.ts";
 import { baseIn, versionOf } from "./stream/difference-base.ts";
 
 /** Counts what happened to the records of a transfer; see `Intake.takeTransfer`. */

@@ -10,7 +10,7 @@ import {
   type RedisPortOptions,
   type RedisServer,
   startRedisServer,
-} from "../local/redis/redis-server.ts";
+} from "../local/redis/server/redis-server.ts";
 import type { SessionService } from "../local/service.ts";
 import { observedBySeveral } from "../local/shared-observer.ts";
 import { limits as socketLimits } from "../local/socket/limits.ts";
@@ -19,7 +19,7 @@ import { DroppedWriteWarnings } from "./health/dropped-write-warnings.ts";
 import { RefusalWarnings } from "./health/refusal-warnings.ts";
 import type { Warning, Warnings } from "./health/warnings.ts";
 import { limits } from "./limits.ts";
-import type { Log } from "./log.ts";
+import type { Log } from "./log/log.ts";
 
 /** The servers that are open: for apps, for monitoring, and for clients of Redis. */
 export interface LocalSockets {

@@ -3,7 +3,7 @@ import { readKeyFile } from "../keys/key-file.ts";
 import { type KeyFileContent, nameOfKey } from "../keys/key-file-text.ts";
 import type { KeyNames } from "../local/protocol/reply-codec.ts";
 import type { KeyMaterial } from "../wire/keyring.ts";
-import type { Log } from "./log.ts";
+import type { Log } from "./log/log.ts";
 
 /** The keys of this node, as its file had them when it was read last. */
 export class NodeKeys {

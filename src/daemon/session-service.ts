@@ -4,8 +4,8 @@ import { isOfNodes } from "../core/messages/messages.ts";
 import { Topic } from "../core/messages/questions.ts";
 import type { KeyService, Lease, SessionService } from "../local/service.ts";
 import type { Driver } from "../net/driver.ts";
-import { backingService } from "./backing-service.ts";
-import type { StoryTeller } from "./session-story.ts";
+import type { StoryTeller } from "./stats/session-story.ts";
+import { backingService } from "./storage/backing-service.ts";
 
 /** What runs the replica: the driver, or a node of the simulator. */
 export type ServiceHost = Pick<Driver, "replica" | "now" | "wake" | "wakeForWrites">;

@@ -4,7 +4,7 @@ import { OperatorError } from "../base/operator-error.ts";
 import { type Configuration, resolveNodeName } from "../configuration/configuration.ts";
 import type { Linger } from "../core/lifecycle/handover.ts";
 import type { CoreEvent } from "../core/outbox.ts";
-import type { Classifier } from "../core/store/eviction-class.ts";
+import type { Classifier } from "../core/store/eviction/eviction-class.ts";
 import { EvictedKeys } from "../local/evicted-keys.ts";
 import { classifier } from "../local/eviction-classes.ts";
 import type { Removal } from "../local/protocol/requests.ts";
@@ -13,13 +13,9 @@ import type { ChosenInterface } from "../net/interface-choice.ts";
 import { systemLookup } from "../net/seed-resolver.ts";
 import type { BootId } from "../protocol/frames.ts";
 import { clusterIdentity, type KeyMaterial, Keyring } from "../wire/keyring.ts";
-import { type BackingLink, makeBackingLink } from "./backing-link.ts";
 import { newBootId } from "./boot-id.ts";
-import { logCoreEvent } from "./core-log.ts";
-import { watchEventLoop } from "./event-loop-delay.ts";
 import { watchConditions } from "./health/conditions.ts";
 import { type Condition, type Warning, Warnings } from "./health/warnings.ts";
-import { keepHeapHeadroom } from "./heap-headroom.ts";
 import { limits } from "./limits.ts";
 import {
   closeLocalSockets,
@@ -28,16 +24,20 @@ import {
   openLocalSockets,
   watchSockets,
 } from "./local-sockets.ts";
-import type { Log } from "./log.ts";
-import { boundMemory, memoryBudget, processMemory } from "./memory-budget.ts";
+import { logCoreEvent } from "./log/core-log.ts";
+import type { Log } from "./log/log.ts";
+import { keepHeapHeadroom } from "./memory/heap-headroom.ts";
+import { boundMemory, memoryBudget, processMemory } from "./memory/memory-budget.ts";
 import { guardNetwork } from "./network-guard.ts";
 import { NodeKeys, reloadNodeKeys } from "./node-keys.ts";
-import { Preload } from "./preload.ts";
-import { makeSessionDisk } from "./session-disk.ts";
 import { sessionService } from "./session-service.ts";
-import { StoryTeller } from "./session-story.ts";
-import { StateJobs } from "./state-jobs.ts";
-import { collectStats, type StatsSources } from "./stats.ts";
+import { watchEventLoop } from "./stats/event-loop-delay.ts";
+import { StoryTeller } from "./stats/session-story.ts";
+import { collectStats, type StatsSources } from "./stats/stats.ts";
+import { type BackingLink, makeBackingLink } from "./storage/backing-link.ts";
+import { Preload } from "./storage/preload.ts";
+import { makeSessionDisk } from "./storage/session-disk.ts";
+import { StateJobs } from "./storage/state-jobs.ts";
 import { chooseUplink, familyOf, uplinkOptions } from "./uplink.ts";
 import { readVersion } from "./version.ts";
 

@@ -9,12 +9,12 @@ import { prepareDirectory } from "../local/socket/socket-directory.ts";
 import { findStale } from "../local/socket/socket-file.ts";
 import { daemonSocketPath } from "../local/socket/socket-path.ts";
 import { openTransport } from "../net/udp-transport.ts";
-import { checkBacking } from "./backing-link.ts";
 import type { Warning } from "./health/warnings.ts";
 import { accessOf, redisPortOf } from "./local-sockets.ts";
 import { guardNetwork } from "./network-guard.ts";
 import { NodeKeys } from "./node-keys.ts";
-import { guardDisk } from "./session-disk.ts";
+import { checkBacking } from "./storage/backing-link.ts";
+import { guardDisk } from "./storage/session-disk.ts";
 import { chooseUplink, uplinkOptions, uplinkWarnings } from "./uplink.ts";
 
 /** A warning, or an error that keeps a sidecar from starting. */

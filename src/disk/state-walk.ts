@@ -1,4 +1,4 @@
-import { leafCount } from "../core/store/digest-trie.ts";
+import { leafCount } from "../core/store/digest/digest-trie.ts";
 import type { Store } from "../core/store/store.ts";
 import type { DeltaPacker } from "../protocol/delta-codec.ts";
 import { wholeDelta } from "../session/record.ts";

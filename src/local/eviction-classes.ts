@@ -1,9 +1,10 @@
 /** Tells the store what a record is, from the forms in which both sockets write; see redis/LAYOUT.md. */
-import type { Classifier, EvictionClass } from "../core/store/eviction-class.ts";
+import type { Classifier, EvictionClass } from "../core/store/eviction/eviction-class.ts";
 import type { StoredRecord } from "../core/store/stored-record.ts";
 import { isFixed } from "../session/record.ts";
 import { holderName } from "./native/atomic-commands.ts";
-import { Glob } from "./redis/glob.ts";
+import { ownerIdName } from "./redis/collections/pages.ts";
+import { Glob } from "./redis/keyspace/glob.ts";
 import {
   chainMark,
   databaseCount,
@@ -14,13 +15,18 @@ import {
   parseId,
   reservedPrefix,
   treePrefix,
-} from "./redis/key-ids.ts";
-import { isLock } from "./redis/lock-keys.ts";
-import { LogoutRules } from "./redis/logout-rules.ts";
-import { ownerIdName } from "./redis/pages.ts";
-import { databaseMark, isSet, keyName, stringName, valueIn } from "./redis/record-layout.ts";
-import { isProbableIndex, isProbableSession } from "./redis/session-signs.ts";
-import { rawOf } from "./redis/stored-value.ts";
+} from "./redis/keyspace/key-ids.ts";
+import {
+  databaseMark,
+  isSet,
+  keyName,
+  stringName,
+  valueIn,
+} from "./redis/keyspace/record-layout.ts";
+import { rawOf } from "./redis/keyspace/stored-value.ts";
+import { isLock } from "./redis/sessions/lock-keys.ts";
+import { LogoutRules } from "./redis/sessions/logout-rules.ts";
+import { isProbableIndex, isProbableSession } from "./redis/sessions/session-signs.ts";
 
 /** `evictLast`: patterns of keys and ids, as `KEYS` takes them. */
 export function classifier(options: {

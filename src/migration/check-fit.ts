@@ -1,6 +1,7 @@
 /** Finds out before a move what of a Redis would fit sessioncast. It changes nothing on either side. */
-import { reasonOf } from "../engine/connector.ts";
-import { databaseCount } from "../local/redis/key-ids.ts";
+
+import { databaseCount } from "../local/redis/keyspace/key-ids.ts";
+import { reasonOf } from "../redis-connector/connector.ts";
 import { type MissingCommand, missingCommands } from "./command-usage.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { type SampledKey, sampleKeys, tooLarge } from "./key-sample.ts";

@@ -1,5 +1,5 @@
 /** Reads from `INFO commandstats` which commands apps send that the sidecar lacks. */
-import { commandNamed } from "../local/redis/command-table.ts";
+import { commandNamed } from "../local/redis/execution/command-table.ts";
 
 /**
  * What operators, replicas, monitors and the probes of clients send. Of a command that apps use too,

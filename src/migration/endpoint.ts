@@ -1,7 +1,7 @@
 import type { Redis } from "ioredis";
 import { OperatorError } from "../base/operator-error.ts";
-import { Connector, type EngineOptions, optional, reasonOf } from "../engine/connector.ts";
-import { type Host, nameOf } from "../engine/engine-url.ts";
+import { Connector, type EngineOptions, optional, reasonOf } from "../redis-connector/connector.ts";
+import { type Host, nameOf } from "../redis-connector/engine-url.ts";
 import { limits } from "./limits.ts";
 
 const remedies: readonly (readonly [RegExp, string])[] = [

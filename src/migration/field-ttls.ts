@@ -1,5 +1,5 @@
 import type { Redis } from "ioredis";
-import { optional } from "../engine/connector.ts";
+import { optional } from "../redis-connector/connector.ts";
 import { limits } from "./limits.ts";
 
 export const expiringFields = "fields that expire";

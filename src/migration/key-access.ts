@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import type { Redis } from "ioredis";
-import { reasonOf, redirectOf } from "../engine/connector.ts";
-import { type Host, nameOf } from "../engine/engine-url.ts";
 import { limits as redisLimits } from "../local/redis/limits.ts";
+import { reasonOf, redirectOf } from "../redis-connector/connector.ts";
+import { type Host, nameOf } from "../redis-connector/engine-url.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { expiringFields, hasExpiringFields } from "./field-ttls.ts";
 import { wordBytes } from "./key-cost.ts";

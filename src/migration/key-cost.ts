@@ -1,7 +1,6 @@
 /** Predicts what a key takes in a sidecar and whether it can be imported, by the sidecar's layout. */
 import { attributeBytes, chargeOf } from "../core/store/stored-record.ts";
-import { idOf, keyOfBytes, prefixesOf } from "../local/redis/key-ids.ts";
-import { limits as redisLimits } from "../local/redis/limits.ts";
+import { idOf, keyOfBytes, prefixesOf } from "../local/redis/keyspace/key-ids.ts";
 import {
   databaseMark,
   hashedPrefix,
@@ -10,8 +9,9 @@ import {
   kindNames,
   nameOfItem,
   stringName,
-} from "../local/redis/record-layout.ts";
-import { headerBytesOf, textTag } from "../local/redis/stored-value.ts";
+} from "../local/redis/keyspace/record-layout.ts";
+import { headerBytesOf, textTag } from "../local/redis/keyspace/stored-value.ts";
+import { limits as redisLimits } from "../local/redis/limits.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import { limits } from "./limits.ts";
 

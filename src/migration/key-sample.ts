@@ -1,7 +1,7 @@
 /** Finds out what the keys of a database are, and what they would take in a sidecar. */
 import type { Redis } from "ioredis";
-import { prefixOf } from "../local/redis/key-patterns.ts";
-import type { Kind } from "../local/redis/record-layout.ts";
+import type { Kind } from "../local/redis/keyspace/record-layout.ts";
+import { prefixOf } from "../local/redis/sessions/key-patterns.ts";
 import { expiringFields, hasExpiringFields } from "./field-ttls.ts";
 import { KeyCost } from "./key-cost.ts";
 import { limits } from "./limits.ts";

@@ -1,6 +1,6 @@
-import { patternOf } from "../local/redis/key-patterns.ts";
-import { LogoutRules } from "../local/redis/logout-rules.ts";
-import { isIndexName, mayNameSession } from "../local/redis/session-signs.ts";
+import { patternOf } from "../local/redis/sessions/key-patterns.ts";
+import { LogoutRules } from "../local/redis/sessions/logout-rules.ts";
+import { isIndexName, mayNameSession } from "../local/redis/sessions/session-signs.ts";
 import type { SampledKey } from "./key-sample.ts";
 
 export interface UnprotectedPattern {

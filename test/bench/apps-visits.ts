@@ -6,7 +6,7 @@ import { AppSite, type Server } from "../cluster/redis-apps/app-site.ts";
 import { startPhp } from "../cluster/redis-apps/php-app.ts";
 import { logIn, startSpring } from "../cluster/redis-apps/spring-app.ts";
 import { inParallel, Visitor } from "../cluster/redis-apps/visitor.ts";
-import { ProcessCluster } from "../support/sidecar-process.ts";
+import { ProcessCluster } from "../support/processes/sidecar-process.ts";
 import { median } from "./measure.ts";
 
 export interface Visits {

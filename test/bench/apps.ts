@@ -8,9 +8,9 @@ import { promisify } from "node:util";
 import { built } from "../cluster/redis-apps/app-builds.ts";
 import { preparePhp } from "../cluster/redis-apps/php-app.ts";
 import { prepareSpring } from "../cluster/redis-apps/spring-app.ts";
-import { type LabHost, NetworkLab, withoutDelay } from "../support/network-lab.ts";
-import { RedisProcess } from "../support/redis-process.ts";
-import { RedisSite } from "../support/redis-site.ts";
+import { type LabHost, NetworkLab, withoutDelay } from "../support/processes/network-lab.ts";
+import { RedisProcess } from "../support/redis/redis-process.ts";
+import { RedisSite } from "../support/redis/redis-site.ts";
 import type { Visits } from "./apps-visits.ts";
 
 const program = fileURLToPath(new URL("./apps-visits.js", import.meta.url));

@@ -1,5 +1,5 @@
-import { RedisSite } from "../support/redis-site.ts";
-import type { SidecarProcess } from "../support/sidecar-process.ts";
+import type { SidecarProcess } from "../support/processes/sidecar-process.ts";
+import { RedisSite } from "../support/redis/redis-site.ts";
 import { cpuMicrosOf, median, pipelined, round, withSpread } from "./measure.ts";
 import { inFlight, PatchLoad } from "./patch-load.ts";
 

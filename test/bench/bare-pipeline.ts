@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { performance } from "node:perf_hooks";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { freeUdpPort } from "../support/free-port.ts";
+import { freeUdpPort } from "../support/processes/free-port.ts";
 import { ids, value } from "./patch-load.ts";
 
 const nodePath = fileURLToPath(new URL("./bare-node.js", import.meta.url));

@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
-import { RedisClient } from "../support/redis-client.ts";
-import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
-import { RedisSite } from "../support/redis-site.ts";
+import { RedisClient } from "../support/redis/redis-client.ts";
+import { RedisProcess, withoutRedis } from "../support/redis/redis-process.ts";
+import { RedisSite } from "../support/redis/redis-site.ts";
 import { median, round, withSpread } from "./measure.ts";
 
 export interface CollectionsOptions {

@@ -1,10 +1,10 @@
 import { resolve } from "node:path";
 import { Redis } from "ioredis";
-import { freeTcpPort } from "../support/free-port.ts";
-import { RedisClient } from "../support/redis-client.ts";
-import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
-import { encodeCommand } from "../support/redis-replies.ts";
-import { RedisSite, type SealedOptions } from "../support/redis-site.ts";
+import { freeTcpPort } from "../support/processes/free-port.ts";
+import { RedisClient } from "../support/redis/redis-client.ts";
+import { RedisProcess, withoutRedis } from "../support/redis/redis-process.ts";
+import { encodeCommand } from "../support/redis/redis-replies.ts";
+import { RedisSite, type SealedOptions } from "../support/redis/redis-site.ts";
 import { median, percentile, round, withSpread } from "./measure.ts";
 import { type Load, RedisLoad, type Timing, type Wait } from "./redis-load.ts";
 

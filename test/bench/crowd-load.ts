@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { connect as connectSocket } from "node:net";
 import { type Client, connect } from "../../src/client/connect.ts";
 import { Verb } from "../../src/local/protocol/messages.ts";
-import { frameOf, helloFrame } from "../support/raw-client.ts";
+import { frameOf, helloFrame } from "../support/client/raw-client.ts";
 
 export type CrowdKind = "large patches" | "lists" | "nothing is read" | "watches are not read";
 

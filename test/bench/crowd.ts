@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { connect } from "../../src/client/connect.ts";
-import { NodeProcess } from "../support/node-process.ts";
-import { ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
+import { NodeProcess } from "../support/processes/node-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../support/processes/sidecar-process.ts";
 import type { CrowdKind } from "./crowd-load.ts";
 import { percentile, pipelined, round } from "./measure.ts";
 

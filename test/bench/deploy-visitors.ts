@@ -1,7 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
-import type { Pod } from "../support/pod.ts";
-import type { PodCluster } from "../support/pod-cluster.ts";
-import { Browser, type Page } from "../support/shop-process.ts";
+import { Browser, type Page } from "../support/frameworks/shop-process.ts";
+import type { Pod } from "../support/pods/pod.ts";
+import type { PodCluster } from "../support/pods/pod-cluster.ts";
 import { pipelined } from "./measure.ts";
 
 export interface VisitorOptions {

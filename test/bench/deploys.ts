@@ -2,8 +2,8 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import type { PodOptions } from "../support/pod.ts";
-import { allFinished, PodCluster, withoutPods } from "../support/pod-cluster.ts";
+import type { PodOptions } from "../support/pods/pod.ts";
+import { allFinished, PodCluster, withoutPods } from "../support/pods/pod-cluster.ts";
 import { type Deploy, describeDeploy, fullPlan, quickPlan } from "./deploy-plans.ts";
 import { Tally, type VisitorOptions, Visitors } from "./deploy-visitors.ts";
 

@@ -1,4 +1,4 @@
-import { DiskSite, diskOf } from "../support/disk-site.ts";
+import { DiskSite, diskOf } from "../support/processes/disk-site.ts";
 import { pipelined } from "./measure.ts";
 
 const sessions = 20_000;

@@ -1,5 +1,5 @@
-import { DiskSite } from "../support/disk-site.ts";
-import type { SidecarProcess } from "../support/sidecar-process.ts";
+import { DiskSite } from "../support/processes/disk-site.ts";
+import type { SidecarProcess } from "../support/processes/sidecar-process.ts";
 import { median, pipelined, round, withSpread } from "./measure.ts";
 import { ids, inFlight, PatchLoad, value } from "./patch-load.ts";
 import { throughput } from "./replication.ts";

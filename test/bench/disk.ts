@@ -1,8 +1,8 @@
 import { performance } from "node:perf_hooks";
 import type { Client } from "../../src/client/connect.ts";
 import { addKey, useKey } from "../../src/keys/key-file-edit.ts";
-import { DiskSite, diskOf } from "../support/disk-site.ts";
-import { eventually, type SidecarProcess } from "../support/sidecar-process.ts";
+import { DiskSite, diskOf } from "../support/processes/disk-site.ts";
+import { eventually, type SidecarProcess } from "../support/processes/sidecar-process.ts";
 import { benchDiskRoom } from "./disk-room.ts";
 import { benchDiskUpdates, type DiskUpdatesResult } from "./disk-updates.ts";
 import { median, percentile, pipelined, round, withSpread } from "./measure.ts";

@@ -6,10 +6,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Redis } from "ioredis";
-import { freeTcpPort, freeUdpPort } from "../support/free-port.ts";
-import { type LabHost, NetworkLab, withoutDelay } from "../support/network-lab.ts";
-import { RedisProcess } from "../support/redis-process.ts";
-import { RedisSite, type SealedOptions } from "../support/redis-site.ts";
+import { freeTcpPort, freeUdpPort } from "../support/processes/free-port.ts";
+import { type LabHost, NetworkLab, withoutDelay } from "../support/processes/network-lab.ts";
+import { RedisProcess } from "../support/redis/redis-process.ts";
+import { RedisSite, type SealedOptions } from "../support/redis/redis-site.ts";
 import { type Page, pages, type Timing, warmUp } from "./everyday-pages.ts";
 import { childrenOf, cpuMicrosOf, median, pipelined, withSpread } from "./measure.ts";
 

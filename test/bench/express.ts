@@ -1,10 +1,10 @@
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import autocannon from "autocannon";
-import { NodeProcess } from "../support/node-process.ts";
-import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
-import { Browser } from "../support/shop-process.ts";
-import { ProcessCluster } from "../support/sidecar-process.ts";
+import { Browser } from "../support/frameworks/shop-process.ts";
+import { NodeProcess } from "../support/processes/node-process.ts";
+import { ProcessCluster } from "../support/processes/sidecar-process.ts";
+import { RedisProcess, withoutRedis } from "../support/redis/redis-process.ts";
 import { expressSubjects } from "./express-subjects.ts";
 import { median, round, withSpread } from "./measure.ts";
 

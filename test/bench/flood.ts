@@ -1,7 +1,7 @@
-import { Attack, type AttackMode } from "../support/attack.ts";
-import { KeyFiles } from "../support/key-files.ts";
-import { type LabHost, NetworkLab, withoutLab } from "../support/network-lab.ts";
-import { ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
+import { Attack, type AttackMode } from "../support/processes/attack.ts";
+import { KeyFiles } from "../support/processes/key-files.ts";
+import { type LabHost, NetworkLab, withoutLab } from "../support/processes/network-lab.ts";
+import { ProcessCluster, type SidecarProcess } from "../support/processes/sidecar-process.ts";
 import { median, pipelined, round, withSpread } from "./measure.ts";
 import { ids, inFlight, PatchLoad, value } from "./patch-load.ts";
 import { throughput } from "./replication.ts";

@@ -2,8 +2,12 @@ import { performance } from "node:perf_hooks";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { type Client, connect } from "../../src/client/connect.ts";
-import { NodeProcess } from "../support/node-process.ts";
-import { ProcessCluster, type SidecarProcess, type Stats } from "../support/sidecar-process.ts";
+import { NodeProcess } from "../support/processes/node-process.ts";
+import {
+  ProcessCluster,
+  type SidecarProcess,
+  type Stats,
+} from "../support/processes/sidecar-process.ts";
 import { percentile, pipelined, round } from "./measure.ts";
 
 export interface OverloadResult {

@@ -2,10 +2,10 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type LabHost, NetworkLab } from "../support/network-lab.ts";
-import { RedisClient } from "../support/redis-client.ts";
-import { RedisProcess } from "../support/redis-process.ts";
-import { eventually, ProcessCluster } from "../support/sidecar-process.ts";
+import { type LabHost, NetworkLab } from "../support/processes/network-lab.ts";
+import { eventually, ProcessCluster } from "../support/processes/sidecar-process.ts";
+import { RedisClient } from "../support/redis/redis-client.ts";
+import { RedisProcess } from "../support/redis/redis-process.ts";
 import { cpuMicrosOf } from "./measure.ts";
 import type { AppSettings, Logins, Served, Visits } from "./pages-app.ts";
 

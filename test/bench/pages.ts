@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
-import { withoutLab } from "../support/network-lab.ts";
-import { withoutRedis } from "../support/redis-process.ts";
-import { binPath } from "../support/sidecar-process.ts";
+import { withoutLab } from "../support/processes/network-lab.ts";
+import { binPath } from "../support/processes/sidecar-process.ts";
+import { withoutRedis } from "../support/redis/redis-process.ts";
 import { median, round, withSpread } from "./measure.ts";
 import { libraries } from "./pages-libraries.ts";
 import { type Run, Site } from "./pages-sites.ts";

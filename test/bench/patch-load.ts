@@ -3,7 +3,7 @@ import { connect, type Socket } from "node:net";
 import { pack, unpack } from "msgpackr";
 import { FrameSplitter } from "../../src/local/protocol/framing.ts";
 import { Status, Verb } from "../../src/local/protocol/messages.ts";
-import { frameOf, helloFrame } from "../support/raw-client.ts";
+import { frameOf, helloFrame } from "../support/client/raw-client.ts";
 
 /** What replication is measured with: sessions with one attribute that is set in turn. */
 export const ids: readonly string[] = Array.from({ length: 200_000 }, (_, index) => `s${index}`);

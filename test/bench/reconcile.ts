@@ -1,5 +1,9 @@
 import { performance } from "node:perf_hooks";
-import { ProcessCluster, type SidecarProcess, type Stats } from "../support/sidecar-process.ts";
+import {
+  ProcessCluster,
+  type SidecarProcess,
+  type Stats,
+} from "../support/processes/sidecar-process.ts";
 import { repairDifferences } from "./difference.ts";
 import { median, pipelined, round, withSpread } from "./measure.ts";
 

@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { encodeCommand, ReplyReader } from "../support/redis-replies.ts";
+import { encodeCommand, ReplyReader } from "../support/redis/redis-replies.ts";
 
 export interface Load {
   /** The commands to send, round and round. */

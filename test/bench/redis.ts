@@ -1,9 +1,9 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { NodeProcess } from "../support/node-process.ts";
-import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
-import { ProcessCluster } from "../support/sidecar-process.ts";
+import { NodeProcess } from "../support/processes/node-process.ts";
+import { ProcessCluster } from "../support/processes/sidecar-process.ts";
+import { RedisProcess, withoutRedis } from "../support/redis/redis-process.ts";
 import type { LoadRun, LoadTask } from "./local.ts";
 import { median, round, withSpread } from "./measure.ts";
 

@@ -1,7 +1,11 @@
 import { performance } from "node:perf_hooks";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Client } from "../../src/client/connect.ts";
-import { ProcessCluster, type SidecarProcess, type Stats } from "../support/sidecar-process.ts";
+import {
+  ProcessCluster,
+  type SidecarProcess,
+  type Stats,
+} from "../support/processes/sidecar-process.ts";
 import { BarePipeline, type BareRun } from "./bare-pipeline.ts";
 import { median, percentile, pipelined, round, withSpread } from "./measure.ts";
 import { ids, inFlight, PatchLoad, value } from "./patch-load.ts";

@@ -1,7 +1,7 @@
 import { performance } from "node:perf_hooks";
 import { setTimeout as pause } from "node:timers/promises";
 import { type Client, connect } from "../../src/client/connect.ts";
-import { ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../support/processes/sidecar-process.ts";
 import { pipelined, round, withSpread } from "./measure.ts";
 
 export interface RestartOptions {

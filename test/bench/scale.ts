@@ -6,8 +6,8 @@ import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
 import { limits } from "../../src/protocol/limits.ts";
-import { RedisSite } from "../support/redis-site.ts";
-import { binPath, type SidecarProcess } from "../support/sidecar-process.ts";
+import { binPath, type SidecarProcess } from "../support/processes/sidecar-process.ts";
+import { RedisSite } from "../support/redis/redis-site.ts";
 import { cpuMicrosOf, median, pipelined } from "./measure.ts";
 
 export interface ScaleOptions {

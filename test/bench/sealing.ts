@@ -1,5 +1,5 @@
-import { KeyFiles } from "../support/key-files.ts";
-import { ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
+import { KeyFiles } from "../support/processes/key-files.ts";
+import { ProcessCluster, type SidecarProcess } from "../support/processes/sidecar-process.ts";
 import { median, pipelined, round, withSpread } from "./measure.ts";
 import { ids, inFlight, PatchLoad, value } from "./patch-load.ts";
 import { type Run, throughput } from "./replication.ts";

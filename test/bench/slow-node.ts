@@ -2,9 +2,9 @@ import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
 import { Prng } from "../../src/base/prng.ts";
-import { type LabHost, NetworkLab, withoutDelay } from "../support/network-lab.ts";
-import { RedisSite } from "../support/redis-site.ts";
-import type { SidecarProcess } from "../support/sidecar-process.ts";
+import { type LabHost, NetworkLab, withoutDelay } from "../support/processes/network-lab.ts";
+import type { SidecarProcess } from "../support/processes/sidecar-process.ts";
+import { RedisSite } from "../support/redis/redis-site.ts";
 import { median, percentile, withSpread } from "./measure.ts";
 
 export interface SlowNodeOptions {

@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { eventually, ProcessCluster } from "../support/sidecar-process.ts";
+import { eventually, ProcessCluster } from "../support/processes/sidecar-process.ts";
 
 test("a write that a peer has confirmed outlives the node that took it", async (t) => {
   const cluster = await ProcessCluster.open();

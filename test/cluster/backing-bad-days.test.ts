@@ -4,13 +4,13 @@ import { spawn, spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { backedSite, patiently } from "../support/backed-site.ts";
-import { startRedis } from "../support/engine-server.ts";
-import { freeTcpPort, freeUdpPort } from "../support/free-port.ts";
+import { idOf } from "../support/generators/session-id.ts";
 import { withoutLongTests } from "../support/long-tests.ts";
-import { withoutRedis } from "../support/redis-process.ts";
-import { idOf } from "../support/session-id.ts";
-import { eventually } from "../support/sidecar-process.ts";
+import { backedSite, patiently } from "../support/processes/backed-site.ts";
+import { freeTcpPort, freeUdpPort } from "../support/processes/free-port.ts";
+import { eventually } from "../support/processes/sidecar-process.ts";
+import { startRedis } from "../support/redis/engine-server.ts";
+import { withoutRedis } from "../support/redis/redis-process.ts";
 
 const skip = withoutRedis() || withoutLongTests;
 

@@ -4,15 +4,15 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { addKey, retireKey, useKey } from "../../src/keys/key-file-edit.ts";
-import { backedSite, patiently } from "../support/backed-site.ts";
-import { runCommand } from "../support/command-line.ts";
-import { certificateFor, startRedis } from "../support/engine-server.ts";
-import { freeTcpPort } from "../support/free-port.ts";
-import { writeKeys, writePrivate } from "../support/key-files.ts";
 import { withoutLongTests } from "../support/long-tests.ts";
-import { withoutRedis } from "../support/redis-process.ts";
-import { eventually, type SidecarProcess } from "../support/sidecar-process.ts";
-import { sortedItems } from "../support/virtual-redis.ts";
+import { backedSite, patiently } from "../support/processes/backed-site.ts";
+import { runCommand } from "../support/processes/command-line.ts";
+import { freeTcpPort } from "../support/processes/free-port.ts";
+import { writeKeys, writePrivate } from "../support/processes/key-files.ts";
+import { eventually, type SidecarProcess } from "../support/processes/sidecar-process.ts";
+import { certificateFor, startRedis } from "../support/redis/engine-server.ts";
+import { withoutRedis } from "../support/redis/redis-process.ts";
+import { sortedItems } from "../support/redis/virtual-redis.ts";
 
 const skip = withoutRedis();
 

@@ -3,8 +3,8 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect as connectSocket } from "node:net";
 import { test } from "node:test";
-import { noiseBytes } from "../support/noise.ts";
-import { eventually, ProcessCluster } from "../support/sidecar-process.ts";
+import { noiseBytes } from "../support/generators/noise.ts";
+import { eventually, ProcessCluster } from "../support/processes/sidecar-process.ts";
 
 test("clients that send rubbish harm nobody and are counted", async () => {
   const cluster = await ProcessCluster.open();

@@ -1,9 +1,9 @@
 /** What whole saves of sessions cost on the network, with real sidecars. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { noiseBytes } from "../support/noise.ts";
-import { RedisSite } from "../support/redis-site.ts";
-import type { SidecarProcess } from "../support/sidecar-process.ts";
+import { noiseBytes } from "../support/generators/noise.ts";
+import type { SidecarProcess } from "../support/processes/sidecar-process.ts";
+import { RedisSite } from "../support/redis/redis-site.ts";
 
 const ids = Array.from({ length: 100 }, (_, index) => `sess:${index}`.padEnd(40, "x"));
 let secrets = 0;

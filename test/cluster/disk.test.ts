@@ -4,11 +4,11 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
-import { runCommand } from "../support/command-line.ts";
-import { DiskSite } from "../support/disk-site.ts";
 import { withoutLongTests } from "../support/long-tests.ts";
-import { PowerCuts } from "../support/power-cuts.ts";
-import { eventually } from "../support/sidecar-process.ts";
+import { runCommand } from "../support/processes/command-line.ts";
+import { DiskSite } from "../support/processes/disk-site.ts";
+import { eventually } from "../support/processes/sidecar-process.ts";
+import { PowerCuts } from "../support/replica/power-cuts.ts";
 
 test("a lone node that is killed has its sessions again, and no destroyed ones", async () => {
   const site = await DiskSite.open();

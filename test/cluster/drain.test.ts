@@ -1,8 +1,8 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { runCommand } from "../support/command-line.ts";
-import { LoadWriter } from "../support/load-writer.ts";
-import { eventually, ProcessCluster } from "../support/sidecar-process.ts";
+import { runCommand } from "../support/processes/command-line.ts";
+import { LoadWriter } from "../support/processes/load-writer.ts";
+import { eventually, ProcessCluster } from "../support/processes/sidecar-process.ts";
 
 const sessions = 200;
 

@@ -3,8 +3,8 @@ import { spawnSync } from "node:child_process";
 import { realpathSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { runCommand } from "../support/command-line.ts";
-import { ProcessCluster } from "../support/sidecar-process.ts";
+import { runCommand } from "../support/processes/command-line.ts";
+import { ProcessCluster } from "../support/processes/sidecar-process.ts";
 
 const skip = spawnSync("strace", ["true"]).status !== 0 && "strace is missing or not permitted";
 

@@ -4,8 +4,8 @@ import { readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { notePrefix } from "../../src/session/record.ts";
-import { runCommand } from "../support/command-line.ts";
-import { DiskSite } from "../support/disk-site.ts";
+import { runCommand } from "../support/processes/command-line.ts";
+import { DiskSite } from "../support/processes/disk-site.ts";
 
 const inMemory = { SESSIONCAST_SESSIONS_DIRECTORY: "" };
 

@@ -5,7 +5,11 @@ import { test } from "node:test";
 import { type Client, connect } from "../../src/client/connect.ts";
 import { pipelined } from "../bench/measure.ts";
 import { withoutLongTests } from "../support/long-tests.ts";
-import { eventually, ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
+import {
+  eventually,
+  ProcessCluster,
+  type SidecarProcess,
+} from "../support/processes/sidecar-process.ts";
 
 async function assertServes(node: SidecarProcess): Promise<void> {
   const client = await node.client();

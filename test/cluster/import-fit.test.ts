@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { missingCommands } from "../../src/migration/command-usage.ts";
-import { runCommand } from "../support/command-line.ts";
 import { limits } from "../support/limits.ts";
-import { each, startRedis, startSidecar } from "../support/migration-site.ts";
-import type { RedisClient } from "../support/redis-client.ts";
-import { withoutRedis } from "../support/redis-process.ts";
-import { sortedItems } from "../support/virtual-redis.ts";
+import { runCommand } from "../support/processes/command-line.ts";
+import { each, startRedis, startSidecar } from "../support/redis/migration-site.ts";
+import type { RedisClient } from "../support/redis/redis-client.ts";
+import { withoutRedis } from "../support/redis/redis-process.ts";
+import { sortedItems } from "../support/redis/virtual-redis.ts";
 
 const skip = withoutRedis();
 

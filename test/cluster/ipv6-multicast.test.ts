@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { type LabHost, NetworkLab, withoutLab } from "../support/network-lab.ts";
-import { eventually, ProcessCluster } from "../support/sidecar-process.ts";
+import { type LabHost, NetworkLab, withoutLab } from "../support/processes/network-lab.ts";
+import { eventually, ProcessCluster } from "../support/processes/sidecar-process.ts";
 
 const skip = withoutLab();
 

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { runCommand } from "../support/command-line.ts";
-import { NetworkLab, withoutLab } from "../support/network-lab.ts";
-import { ProcessCluster } from "../support/sidecar-process.ts";
+import { runCommand } from "../support/processes/command-line.ts";
+import { NetworkLab, withoutLab } from "../support/processes/network-lab.ts";
+import { ProcessCluster } from "../support/processes/sidecar-process.ts";
 
 const skip = withoutLab();
 

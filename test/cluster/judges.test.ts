@@ -1,9 +1,9 @@
 /** A judge that cannot fail proves nothing: each meets wrong answers with and without an excuse. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { expectInReach, judgeRounds, refusedOr } from "../support/judged-rounds.ts";
-import type { RedisReply } from "../support/redis-replies.ts";
-import { type Span, starvedSpan } from "../support/stall-watch.ts";
+import { expectInReach, judgeRounds, refusedOr } from "../support/processes/judged-rounds.ts";
+import { type Span, starvedSpan } from "../support/processes/stall-watch.ts";
+import type { RedisReply } from "../support/redis/redis-replies.ts";
 import {
   assertHolds,
   judgeConditional,

@@ -2,15 +2,19 @@ import { strict as assert } from "node:assert";
 import { appendFileSync, chmodSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { heldKeys } from "../../src/cli/key-holders.ts";
-import { nextStep } from "../../src/cli/key-rotation.ts";
+import { heldKeys } from "../../src/cli/commands/keys/key-holders.ts";
+import { nextStep } from "../../src/cli/commands/keys/key-rotation.ts";
 import { addKey, retireKey, useKey } from "../../src/keys/key-file-edit.ts";
-import { runCommand } from "../support/command-line.ts";
-import { KeyFiles, writeKeys } from "../support/key-files.ts";
-import { LoadWriter } from "../support/load-writer.ts";
-import { NetworkLab, withoutLab } from "../support/network-lab.ts";
-import { eventually, ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
-import { testKey } from "../support/test-keys.ts";
+import { testKey } from "../support/generators/test-keys.ts";
+import { runCommand } from "../support/processes/command-line.ts";
+import { KeyFiles, writeKeys } from "../support/processes/key-files.ts";
+import { LoadWriter } from "../support/processes/load-writer.ts";
+import { NetworkLab, withoutLab } from "../support/processes/network-lab.ts";
+import {
+  eventually,
+  ProcessCluster,
+  type SidecarProcess,
+} from "../support/processes/sidecar-process.ts";
 
 const skip = withoutLab();
 const sessions = 50;

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { manifestText, resources } from "../support/kubernetes-manifest.ts";
+import { manifestText, resources } from "../support/pods/kubernetes-manifest.ts";
 
 const requirements = fileURLToPath(
   new URL("../../../test/cluster/kubernetes-schema/requirements.txt", import.meta.url),

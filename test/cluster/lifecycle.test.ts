@@ -6,9 +6,9 @@ import { createConnection } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { connect } from "../../src/client/connect.ts";
-import { runCommand } from "../support/command-line.ts";
-import { DiskSite } from "../support/disk-site.ts";
-import { eventually } from "../support/sidecar-process.ts";
+import { runCommand } from "../support/processes/command-line.ts";
+import { DiskSite } from "../support/processes/disk-site.ts";
+import { eventually } from "../support/processes/sidecar-process.ts";
 
 const unavailable = { code: "SESSIONCAST_UNAVAILABLE" };
 /** A sidecar that waits for this time keeps its test from ending. */

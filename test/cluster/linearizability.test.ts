@@ -5,8 +5,8 @@
 import { resolve } from "node:path";
 import { test } from "node:test";
 import { withoutLongTests } from "../support/long-tests.ts";
-import { RedisSite } from "../support/redis-site.ts";
-import { eventually, type SidecarProcess } from "../support/sidecar-process.ts";
+import { eventually, type SidecarProcess } from "../support/processes/sidecar-process.ts";
+import { RedisSite } from "../support/redis/redis-site.ts";
 import { judge, type Scene } from "./linearizability/scene.ts";
 
 const checkout = process.env.HISTORY_CHECKOUT;

@@ -1,7 +1,7 @@
 /** A logout counts on whatever node it is made, also before the login has arrived there. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { ProcessCluster } from "../support/sidecar-process.ts";
+import { ProcessCluster } from "../support/processes/sidecar-process.ts";
 
 const tries = 200;
 

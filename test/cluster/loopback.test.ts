@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type LabHost, NetworkLab, withoutLab } from "../support/network-lab.ts";
-import { ProcessCluster } from "../support/sidecar-process.ts";
+import { type LabHost, NetworkLab, withoutLab } from "../support/processes/network-lab.ts";
+import { ProcessCluster } from "../support/processes/sidecar-process.ts";
 
 test("a node receives its own writes only once another node runs on its host", {
   skip: withoutLab(),

@@ -7,11 +7,11 @@ import { type AddressInfo, connect } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { createSecureContext, createServer } from "node:tls";
-import { freeTcpPort } from "../support/free-port.ts";
-import { each, startRedis, startSidecar } from "../support/migration-site.ts";
-import { withoutRedis } from "../support/redis-process.ts";
-import { binPath, eventually } from "../support/sidecar-process.ts";
-import { sortedItems } from "../support/virtual-redis.ts";
+import { freeTcpPort } from "../support/processes/free-port.ts";
+import { binPath, eventually } from "../support/processes/sidecar-process.ts";
+import { each, startRedis, startSidecar } from "../support/redis/migration-site.ts";
+import { withoutRedis } from "../support/redis/redis-process.ts";
+import { sortedItems } from "../support/redis/virtual-redis.ts";
 
 const skip = withoutRedis();
 

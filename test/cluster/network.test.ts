@@ -2,15 +2,15 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { pathFaultWords } from "../../src/daemon/health/peer-reachability.ts";
-import { LoadWriter } from "../support/load-writer.ts";
 import { withoutLongTests } from "../support/long-tests.ts";
-import { NetworkLab, withoutLab, withoutThrottle } from "../support/network-lab.ts";
+import { LoadWriter } from "../support/processes/load-writer.ts";
+import { NetworkLab, withoutLab, withoutThrottle } from "../support/processes/network-lab.ts";
 import {
   eventually,
   ProcessCluster,
   type SidecarProcess,
   type Stats,
-} from "../support/sidecar-process.ts";
+} from "../support/processes/sidecar-process.ts";
 
 const skip = withoutLab();
 const sessions = 200;

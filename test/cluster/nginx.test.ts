@@ -5,9 +5,13 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { NginxProcess, withoutNginx } from "../support/nginx-process.ts";
-import { Browser, type Page, ShopProcess } from "../support/shop-process.ts";
-import { eventually, ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
+import { Browser, type Page, ShopProcess } from "../support/frameworks/shop-process.ts";
+import { NginxProcess, withoutNginx } from "../support/processes/nginx-process.ts";
+import {
+  eventually,
+  ProcessCluster,
+  type SidecarProcess,
+} from "../support/processes/sidecar-process.ts";
 
 const roundRobin = fileURLToPath(
   new URL("../../../config/nginx-round-robin.conf", import.meta.url),

@@ -2,7 +2,7 @@
 import { strict as assert } from "node:assert";
 import { after, before, test } from "node:test";
 import type { Client, SessioncastError } from "../../src/client/connect.ts";
-import { ProcessCluster } from "../support/sidecar-process.ts";
+import { ProcessCluster } from "../support/processes/sidecar-process.ts";
 
 const all = { ack: "all" } as const;
 let cluster: ProcessCluster;

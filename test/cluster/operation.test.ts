@@ -3,7 +3,7 @@ import { execFile, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { binPath, eventually, ProcessCluster } from "../support/sidecar-process.ts";
+import { binPath, eventually, ProcessCluster } from "../support/processes/sidecar-process.ts";
 
 const execute = promisify(execFile);
 

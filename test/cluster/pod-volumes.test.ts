@@ -4,8 +4,8 @@ import { chmodSync, chownSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { createKeyFile, readKeyFile } from "../../src/keys/key-file.ts";
-import { runCommand } from "../support/command-line.ts";
-import { ProcessCluster } from "../support/sidecar-process.ts";
+import { runCommand } from "../support/processes/command-line.ts";
+import { ProcessCluster } from "../support/processes/sidecar-process.ts";
 
 const skip = process.getuid?.() !== 0 && "the files of a secret belong to root";
 

@@ -1,11 +1,11 @@
 /** Pods as config/kubernetes.yaml describes them. PODS_CHECKOUT names another sidecar to try. */
 import { strict as assert } from "node:assert";
 import { describe, test } from "node:test";
-import { preStopMs } from "../support/kubernetes-manifest.ts";
-import type { Pod } from "../support/pod.ts";
-import { allFinished, PodCluster, withoutPods } from "../support/pod-cluster.ts";
-import { Browser } from "../support/shop-process.ts";
-import { eventually } from "../support/sidecar-process.ts";
+import { Browser } from "../support/frameworks/shop-process.ts";
+import { preStopMs } from "../support/pods/kubernetes-manifest.ts";
+import type { Pod } from "../support/pods/pod.ts";
+import { allFinished, PodCluster, withoutPods } from "../support/pods/pod-cluster.ts";
+import { eventually } from "../support/processes/sidecar-process.ts";
 
 const users = 20;
 const neverMs = 3_600_000;

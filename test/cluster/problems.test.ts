@@ -4,10 +4,14 @@
  */
 import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
-import { runCommand } from "../support/command-line.ts";
 import { withoutLongTests } from "../support/long-tests.ts";
-import { type LabHost, NetworkLab, withoutLab } from "../support/network-lab.ts";
-import { eventually, ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
+import { runCommand } from "../support/processes/command-line.ts";
+import { type LabHost, NetworkLab, withoutLab } from "../support/processes/network-lab.ts";
+import {
+  eventually,
+  ProcessCluster,
+  type SidecarProcess,
+} from "../support/processes/sidecar-process.ts";
 
 const skip = withoutLab();
 

@@ -6,11 +6,11 @@ import { strict as assert } from "node:assert";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { backedSite } from "../support/backed-site.ts";
-import { runCommand } from "../support/command-line.ts";
-import { freeTcpPort } from "../support/free-port.ts";
-import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
-import { eventually } from "../support/sidecar-process.ts";
+import { backedSite } from "../support/processes/backed-site.ts";
+import { runCommand } from "../support/processes/command-line.ts";
+import { freeTcpPort } from "../support/processes/free-port.ts";
+import { eventually } from "../support/processes/sidecar-process.ts";
+import { RedisProcess, withoutRedis } from "../support/redis/redis-process.ts";
 
 const golden = new URL("../../../test/cluster/public-names.json", import.meta.url);
 /** These have a field for each thing that has happened. */

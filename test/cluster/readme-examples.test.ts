@@ -5,9 +5,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { CookieJar } from "../support/cookie-jar.ts";
-import { freeTcpPort } from "../support/free-port.ts";
-import { serveFake } from "../support/local-server.ts";
+import { serveFake } from "../support/client/local-server.ts";
+import { CookieJar } from "../support/frameworks/cookie-jar.ts";
+import { freeTcpPort } from "../support/processes/free-port.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const cases = [

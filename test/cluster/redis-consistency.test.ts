@@ -1,13 +1,18 @@
 /** What apps without sticky sessions rely on, through the Redis sockets of sealed sidecars. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { runCommand } from "../support/command-line.ts";
-import { expectInReach, isRefusal, judgeRounds, refusedOr } from "../support/judged-rounds.ts";
-import type { RedisClient } from "../support/redis-client.ts";
-import { encodeCommand, type RedisReply } from "../support/redis-replies.ts";
-import { RedisSite } from "../support/redis-site.ts";
-import { eventually, type SidecarProcess } from "../support/sidecar-process.ts";
-import { StallWatch } from "../support/stall-watch.ts";
+import { runCommand } from "../support/processes/command-line.ts";
+import {
+  expectInReach,
+  isRefusal,
+  judgeRounds,
+  refusedOr,
+} from "../support/processes/judged-rounds.ts";
+import { eventually, type SidecarProcess } from "../support/processes/sidecar-process.ts";
+import { StallWatch } from "../support/processes/stall-watch.ts";
+import type { RedisClient } from "../support/redis/redis-client.ts";
+import { encodeCommand, type RedisReply } from "../support/redis/redis-replies.ts";
+import { RedisSite } from "../support/redis/redis-site.ts";
 
 function connectAll(site: RedisSite): Promise<RedisClient[]> {
   return Promise.all(site.nodes.map((_, index) => site.connect(index)));

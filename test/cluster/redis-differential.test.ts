@@ -4,11 +4,11 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RedisClient } from "../support/redis-client.ts";
-import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
-import type { RedisReply } from "../support/redis-replies.ts";
-import { RedisSite } from "../support/redis-site.ts";
-import { fc } from "../support/seeded-fast-check.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
+import { RedisClient } from "../support/redis/redis-client.ts";
+import { RedisProcess, withoutRedis } from "../support/redis/redis-process.ts";
+import type { RedisReply } from "../support/redis/redis-replies.ts";
+import { RedisSite } from "../support/redis/redis-site.ts";
 
 type Command = readonly string[];
 

@@ -10,9 +10,9 @@ import { fileURLToPath } from "node:url";
 import { RedisStore } from "connect-redis";
 import { Cookie, type SessionData } from "express-session";
 import { createClient } from "redis";
-import { LibraryProcess, type SessionLibrary } from "../support/library-process.ts";
-import { RedisSite } from "../support/redis-site.ts";
-import { eventually } from "../support/sidecar-process.ts";
+import { eventually } from "../support/processes/sidecar-process.ts";
+import { LibraryProcess, type SessionLibrary } from "../support/redis/library-process.ts";
+import { RedisSite } from "../support/redis/redis-site.ts";
 import { unlessWanted } from "./redis-apps/app-site.ts";
 
 interface Opened extends SessionLibrary {

@@ -3,9 +3,9 @@ import { strict as assert } from "node:assert";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { createClient } from "redis";
-import { encodeCommand } from "../support/redis-replies.ts";
-import { RedisSite } from "../support/redis-site.ts";
-import { eventually } from "../support/sidecar-process.ts";
+import { eventually } from "../support/processes/sidecar-process.ts";
+import { encodeCommand } from "../support/redis/redis-replies.ts";
+import { RedisSite } from "../support/redis/redis-site.ts";
 
 test("an app goes on when either sidecar dies, and has its sessions back by itself", async (t) => {
   const site = await RedisSite.start(2);

@@ -4,11 +4,11 @@
  */
 import { strict as assert } from "node:assert";
 import { after, test } from "node:test";
-import type { RedisClient } from "../support/redis-client.ts";
-import type { RedisReply } from "../support/redis-replies.ts";
-import { RedisSite } from "../support/redis-site.ts";
-import { idOf } from "../support/session-id.ts";
-import { eventually } from "../support/sidecar-process.ts";
+import { idOf } from "../support/generators/session-id.ts";
+import { eventually } from "../support/processes/sidecar-process.ts";
+import type { RedisClient } from "../support/redis/redis-client.ts";
+import type { RedisReply } from "../support/redis/redis-replies.ts";
+import { RedisSite } from "../support/redis/redis-site.ts";
 
 const list = (...items: RedisReply[]): RedisReply => ({ type: "*", items });
 const none = [null, null];

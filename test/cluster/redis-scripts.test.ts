@@ -3,8 +3,8 @@ import { strict as assert } from "node:assert";
 import { cpSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ownCheckout } from "../support/pod-image.ts";
-import { RedisSite } from "../support/redis-site.ts";
+import { ownCheckout } from "../support/pods/pod-image.ts";
+import { RedisSite } from "../support/redis/redis-site.ts";
 
 const manifest: Record<"dependencies" | "peerDependencies", Record<string, string>> = JSON.parse(
   readFileSync(join(ownCheckout, "package.json"), "utf8"),

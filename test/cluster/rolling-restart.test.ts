@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { ProcessCluster } from "../support/sidecar-process.ts";
+import { ProcessCluster } from "../support/processes/sidecar-process.ts";
 
 /** Restarts as operators and their tools do them, with clients that write all the while. */
 

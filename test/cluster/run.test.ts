@@ -4,7 +4,7 @@ import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { binPath, eventually, ProcessCluster } from "../support/sidecar-process.ts";
+import { binPath, eventually, ProcessCluster } from "../support/processes/sidecar-process.ts";
 
 /** Here the name of this package leads an app to it. */
 const root = fileURLToPath(new URL("../../../", import.meta.url));

@@ -8,7 +8,7 @@ import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { ProcessCluster } from "../support/sidecar-process.ts";
+import { ProcessCluster } from "../support/processes/sidecar-process.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 /** Within the checkout, so that the app finds the other packages. */

@@ -12,7 +12,7 @@ import {
   eventually,
   ProcessCluster,
   type SidecarProcess,
-} from "../support/sidecar-process.ts";
+} from "../support/processes/sidecar-process.ts";
 
 /** No hexadecimal digit: what is found is no digest that happens to look alike. */
 const letters = "ghijklmnopqrstuvwxyzGHIJKLMNOPQRSTUVWXYZ";

@@ -9,10 +9,10 @@ import { test } from "node:test";
 import { type Client, connect } from "../../src/client/connect.ts";
 import { configurationKeys, schema } from "../../src/configuration/configuration-schema.ts";
 import { environmentName } from "../../src/configuration/configuration-sources.ts";
-import { memoryBudget } from "../../src/daemon/memory-budget.ts";
-import { freeUdpPort } from "../support/free-port.ts";
-import { binPath, eventually } from "../support/sidecar-process.ts";
-import { bytesOf, environmentOf, settingOf, settingsOf } from "../support/unit-file.ts";
+import { memoryBudget } from "../../src/daemon/memory/memory-budget.ts";
+import { freeUdpPort } from "../support/processes/free-port.ts";
+import { binPath, eventually } from "../support/processes/sidecar-process.ts";
+import { bytesOf, environmentOf, settingOf, settingsOf } from "../support/processes/unit-file.ts";
 
 const unit = readFileSync(new URL("../../../config/sessioncast.service", import.meta.url), "utf8");
 const service = settingsOf(unit, "Service");

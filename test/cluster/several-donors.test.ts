@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { limits } from "../support/limits.ts";
-import { eventually, ProcessCluster } from "../support/sidecar-process.ts";
+import { eventually, ProcessCluster } from "../support/processes/sidecar-process.ts";
 
 const sessionCount = 20_000;
 

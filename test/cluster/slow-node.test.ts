@@ -1,10 +1,10 @@
 /** The coordinator of three nodes is throttled or goes deaf, while apps take them for one store. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { runCommand } from "../support/command-line.ts";
-import { NetworkLab, withoutLab } from "../support/network-lab.ts";
-import { RedisSite } from "../support/redis-site.ts";
-import { eventually, type SidecarProcess } from "../support/sidecar-process.ts";
+import { runCommand } from "../support/processes/command-line.ts";
+import { NetworkLab, withoutLab } from "../support/processes/network-lab.ts";
+import { eventually, type SidecarProcess } from "../support/processes/sidecar-process.ts";
+import { RedisSite } from "../support/redis/redis-site.ts";
 import { judge } from "./linearizability/scene.ts";
 
 async function rolesOf(site: RedisSite) {

@@ -4,7 +4,7 @@ import { chmodSync, existsSync, lstatSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { binPath, ProcessCluster } from "../support/sidecar-process.ts";
+import { binPath, ProcessCluster } from "../support/processes/sidecar-process.ts";
 
 const execute = promisify(execFile);
 const id = "session-that-nobody-may-see";

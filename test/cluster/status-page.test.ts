@@ -2,8 +2,8 @@ import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
 import type { Page } from "playwright-core";
 import { startExporter } from "../../src/monitor/exporter.ts";
-import { openBrowser, withoutBrowser } from "../support/browser.ts";
-import { ProcessCluster } from "../support/sidecar-process.ts";
+import { openBrowser, withoutBrowser } from "../support/processes/browser.ts";
+import { ProcessCluster } from "../support/processes/sidecar-process.ts";
 
 const skip = withoutBrowser();
 

@@ -4,19 +4,19 @@ import { createRequire } from "node:module";
 import { after, before, type TestContext, test } from "node:test";
 import { createCookie } from "react-router";
 import { type SessioncastStorage, sessioncastStorage } from "../../src/adapters/better-auth.ts";
-import type { SharedOptions } from "../../src/adapters/shared-engine.ts";
+import type { SharedOptions } from "../../src/adapters/engine/shared-engine.ts";
 import type { Client } from "../../src/client/connect.ts";
-import { CookieJar } from "../support/cookie-jar.ts";
-import { frameworks, type Site } from "../support/framework-sites.ts";
-import { ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
-import { webFrameworks } from "../support/web-sites.ts";
+import { CookieJar } from "../support/frameworks/cookie-jar.ts";
+import { frameworks, type Site } from "../support/frameworks/framework-sites.ts";
+import { webFrameworks } from "../support/frameworks/web-sites.ts";
 import {
   accountOf,
   authOrigin,
   betterAuthApp,
   serveBetterAuth,
   serveUnstorage,
-} from "../support/whole-session-sites.ts";
+} from "../support/frameworks/whole-session-sites.ts";
+import { ProcessCluster, type SidecarProcess } from "../support/processes/sidecar-process.ts";
 
 interface Subject {
   readonly name: string;

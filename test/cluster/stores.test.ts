@@ -1,9 +1,13 @@
 /** Sites of the three frameworks beside real sidecars, on several nodes. */
 import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
-import { CookieJar } from "../support/cookie-jar.ts";
-import { type Framework, frameworks, type Site } from "../support/framework-sites.ts";
-import { eventually, ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
+import { CookieJar } from "../support/frameworks/cookie-jar.ts";
+import { type Framework, frameworks, type Site } from "../support/frameworks/framework-sites.ts";
+import {
+  eventually,
+  ProcessCluster,
+  type SidecarProcess,
+} from "../support/processes/sidecar-process.ts";
 
 /** The machine that runs tests may be busy with others for longer than users would wait. */
 const timeoutMs = 30_000;

@@ -4,8 +4,8 @@ import { createRequire } from "node:module";
 import { type TestContext, test } from "node:test";
 import { SessioncastStore } from "../../src/adapters/web.ts";
 import { type ClientOptions, connect } from "../../src/client/connect.ts";
-import { serveFake } from "../support/local-server.ts";
-import { eventually } from "../support/sidecar-process.ts";
+import { serveFake } from "../support/client/local-server.ts";
+import { eventually } from "../support/processes/sidecar-process.ts";
 
 /** This is the other build, so it shares no module with the clients here. */
 const { startTestSidecar }: typeof import("../../src/adapters/testing.ts") = createRequire(

@@ -7,20 +7,25 @@ import { after, before, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { type Client, createClient } from "../../src/client/connect.ts";
 import { readVersion } from "../../src/daemon/version.ts";
-import { backedSite, patiently } from "../support/backed-site.ts";
-import { runCommand } from "../support/command-line.ts";
-import { DiskSite } from "../support/disk-site.ts";
-import { startRedis } from "../support/engine-server.ts";
-import { freeUdpPort } from "../support/free-port.ts";
-import { expectInReach, isRefusal, judgeRounds, refusedOr } from "../support/judged-rounds.ts";
 import { withoutLongTests } from "../support/long-tests.ts";
-import { buildRelease, withoutCommit } from "../support/old-release.ts";
-import { RedisClient } from "../support/redis-client.ts";
-import { withoutRedis } from "../support/redis-process.ts";
-import type { RedisReply } from "../support/redis-replies.ts";
-import { RedisSite } from "../support/redis-site.ts";
-import { binPath, eventually, type SidecarProcess } from "../support/sidecar-process.ts";
-import { StallWatch } from "../support/stall-watch.ts";
+import { backedSite, patiently } from "../support/processes/backed-site.ts";
+import { runCommand } from "../support/processes/command-line.ts";
+import { DiskSite } from "../support/processes/disk-site.ts";
+import { freeUdpPort } from "../support/processes/free-port.ts";
+import {
+  expectInReach,
+  isRefusal,
+  judgeRounds,
+  refusedOr,
+} from "../support/processes/judged-rounds.ts";
+import { buildRelease, withoutCommit } from "../support/processes/old-release.ts";
+import { binPath, eventually, type SidecarProcess } from "../support/processes/sidecar-process.ts";
+import { StallWatch } from "../support/processes/stall-watch.ts";
+import { startRedis } from "../support/redis/engine-server.ts";
+import { RedisClient } from "../support/redis/redis-client.ts";
+import { withoutRedis } from "../support/redis/redis-process.ts";
+import type { RedisReply } from "../support/redis/redis-replies.ts";
+import { RedisSite } from "../support/redis/redis-site.ts";
 
 const previous = { commit: "c0074d3", version: "0.2.0" };
 /** Its nodes do not share a cluster with these, but its clients and directories have to work. */

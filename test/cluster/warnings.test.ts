@@ -1,9 +1,13 @@
 import { strict as assert } from "node:assert";
 import { join } from "node:path";
 import { test } from "node:test";
-import { runCommand } from "../support/command-line.ts";
 import { withoutLongTests } from "../support/long-tests.ts";
-import { eventually, ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
+import { runCommand } from "../support/processes/command-line.ts";
+import {
+  eventually,
+  ProcessCluster,
+  type SidecarProcess,
+} from "../support/processes/sidecar-process.ts";
 
 interface Mistake {
   readonly name: string;

@@ -14,12 +14,12 @@ import { Hono } from "hono";
 import Koa from "koa";
 import { createStaticHandler } from "react-router";
 import { createStorage, type Driver } from "unstorage";
-import { sharedClient } from "../../src/adapters/shared-client.ts";
+import { sharedClient } from "../../src/adapters/engine/shared-client.ts";
 import { SessioncastStore } from "../../src/adapters/web.ts";
-import { CookieJar } from "../support/cookie-jar.ts";
-import { listen } from "../support/framework-sites.ts";
+import { CookieJar } from "../support/frameworks/cookie-jar.ts";
+import { listen } from "../support/frameworks/framework-sites.ts";
 import { examplesOf } from "../support/manual-examples.ts";
-import { ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
+import { ProcessCluster, type SidecarProcess } from "../support/processes/sidecar-process.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const recipes = examplesOf("node-recipes.md");

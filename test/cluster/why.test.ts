@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { test } from "node:test";
-import { runCommand } from "../support/command-line.ts";
-import { RedisClient } from "../support/redis-client.ts";
-import { eventually, ProcessCluster } from "../support/sidecar-process.ts";
+import { runCommand } from "../support/processes/command-line.ts";
+import { eventually, ProcessCluster } from "../support/processes/sidecar-process.ts";
+import { RedisClient } from "../support/redis/redis-client.ts";
 
 test("any node tells what became of a session, and which nodes hold it", async (t) => {
   const cluster = await ProcessCluster.open();

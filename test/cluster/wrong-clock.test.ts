@@ -3,7 +3,11 @@ import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { eventually, ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
+import {
+  eventually,
+  ProcessCluster,
+  type SidecarProcess,
+} from "../support/processes/sidecar-process.ts";
 
 /**
  * The library that tells a process another time. The program faketime knows where it is; under that

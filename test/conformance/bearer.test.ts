@@ -13,7 +13,7 @@ import {
   koaBearer,
 } from "../../src/adapters/bearer.ts";
 import { type Client, connect } from "../../src/client/connect.ts";
-import { serveFake } from "../support/local-server.ts";
+import { serveFake } from "../support/client/local-server.ts";
 
 type User = { readonly user: string };
 type Serve = (t: TestContext, client: Client, options?: BearerOptions) => Promise<string>;

@@ -14,11 +14,11 @@ import fastify from "fastify";
 import { SessioncastStore } from "../../src/adapters/express.ts";
 import { SessioncastStore as FastifyStore } from "../../src/adapters/fastify.ts";
 import type { Client } from "../../src/client/connect.ts";
-import { CookieJar } from "../support/cookie-jar.ts";
-import type { FakeService } from "../support/fake-service.ts";
-import { frameworks, listen } from "../support/framework-sites.ts";
-import { serveFake } from "../support/local-server.ts";
-import { binPath, eventually } from "../support/sidecar-process.ts";
+import type { FakeService } from "../support/client/fake-service.ts";
+import { serveFake } from "../support/client/local-server.ts";
+import { CookieJar } from "../support/frameworks/cookie-jar.ts";
+import { frameworks, listen } from "../support/frameworks/framework-sites.ts";
+import { binPath, eventually } from "../support/processes/sidecar-process.ts";
 
 const timeoutMs = 60_000;
 const secret = "a secret of at least thirty-two characters";

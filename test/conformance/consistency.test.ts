@@ -7,10 +7,10 @@ import { SessioncastStore } from "../../src/adapters/express.ts";
 import { SessioncastError } from "../../src/client/connect.ts";
 import { stampText } from "../../src/client/stamp-text.ts";
 import type { Need } from "../../src/core/reads/doubts.ts";
-import { CookieJar, type Visited } from "../support/cookie-jar.ts";
-import { clockOf, openShop, type Shop } from "../support/framework-shop.ts";
-import { type Framework, frameworks, listen } from "../support/framework-sites.ts";
-import { serveFake } from "../support/local-server.ts";
+import { serveFake } from "../support/client/local-server.ts";
+import { CookieJar, type Visited } from "../support/frameworks/cookie-jar.ts";
+import { clockOf, openShop, type Shop } from "../support/frameworks/framework-shop.ts";
+import { type Framework, frameworks, listen } from "../support/frameworks/framework-sites.ts";
 
 const companion = "sessioncast.at";
 const options = { consistency: "session", consistencySecret: "shared" } as const;

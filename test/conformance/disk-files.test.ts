@@ -9,8 +9,8 @@ import { test } from "node:test";
 import { BlockSealer } from "../../src/disk/block-seal.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { clusterIdentity, Keyring } from "../../src/wire/keyring.ts";
-import { deltasIn, scan, scannerOf } from "../support/disk-blocks.ts";
 import { deltaFromJson, deltaToJson, readVectors } from "../support/golden-form.ts";
+import { deltasIn, scan, scannerOf } from "../support/replica/disk-blocks.ts";
 
 const folder = join(process.cwd(), "test", "conformance");
 /** Version 1 was sealed in this way; each golden block of deltas is one of its blocks. */

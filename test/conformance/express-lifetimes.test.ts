@@ -5,9 +5,9 @@ import { promisify } from "node:util";
 import express from "express";
 import session from "express-session";
 import { SessioncastStore } from "../../src/adapters/express.ts";
-import { CookieJar } from "../support/cookie-jar.ts";
-import { Gate, listen } from "../support/framework-sites.ts";
-import { virtualSidecars } from "../support/virtual-service.ts";
+import { CookieJar } from "../support/frameworks/cookie-jar.ts";
+import { Gate, listen } from "../support/frameworks/framework-sites.ts";
+import { virtualSidecars } from "../support/replica/virtual-service.ts";
 
 async function openStore(t: TestContext) {
   const { sockets, pass } = await virtualSidecars(t);

@@ -11,10 +11,10 @@ import {
 } from "../../src/adapters/express.ts";
 import { createClient } from "../../src/client/connect.ts";
 import { startServer } from "../../src/local/native/server.ts";
-import { CookieJar } from "../support/cookie-jar.ts";
-import { FakeService } from "../support/fake-service.ts";
-import { listen } from "../support/framework-sites.ts";
-import { serveFake, socketPathFor } from "../support/local-server.ts";
+import { FakeService } from "../support/client/fake-service.ts";
+import { serveFake, socketPathFor } from "../support/client/local-server.ts";
+import { CookieJar } from "../support/frameworks/cookie-jar.ts";
+import { listen } from "../support/frameworks/framework-sites.ts";
 
 /** What the app keeps in its sessions. */
 interface Visitor {

@@ -4,9 +4,9 @@ import { test } from "node:test";
 import Koa from "koa";
 import koaSession from "koa-session";
 import { SessioncastStore } from "../../src/adapters/koa.ts";
-import { CookieJar } from "../support/cookie-jar.ts";
-import { listen } from "../support/framework-sites.ts";
-import { serveFake } from "../support/local-server.ts";
+import { serveFake } from "../support/client/local-server.ts";
+import { CookieJar } from "../support/frameworks/cookie-jar.ts";
+import { listen } from "../support/frameworks/framework-sites.ts";
 
 test("the end that koa-session judges by is the sidecar's, and a touch moves it", async (t) => {
   const { path, service } = await serveFake(t);

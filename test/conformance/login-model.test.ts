@@ -1,10 +1,10 @@
 /** Random logins on two nodes, for every store. */
 import { test } from "node:test";
-import { maxAge } from "../support/framework-shop.ts";
-import { frameworks } from "../support/framework-sites.ts";
-import { checkLogins, loginRoutes, owner, seeds } from "../support/login-model.ts";
-import { virtualSidecars } from "../support/virtual-service.ts";
-import { webFrameworks } from "../support/web-sites.ts";
+import { maxAge } from "../support/frameworks/framework-shop.ts";
+import { frameworks } from "../support/frameworks/framework-sites.ts";
+import { checkLogins, loginRoutes, owner, seeds } from "../support/frameworks/login-model.ts";
+import { webFrameworks } from "../support/frameworks/web-sites.ts";
+import { virtualSidecars } from "../support/replica/virtual-service.ts";
 
 for (const framework of [...frameworks, ...webFrameworks]) {
   test(`${framework.name}: every cookie reads what the model of logins allows`, async (t) => {

@@ -7,10 +7,10 @@ import express, { type Request } from "express";
 import session, { MemoryStore, type Store } from "express-session";
 import { SessioncastStore } from "../../src/adapters/express.ts";
 import { limits } from "../../src/adapters/limits.ts";
-import { CookieJar } from "../support/cookie-jar.ts";
-import { listen, shown } from "../support/framework-sites.ts";
-import { seeds, stepsOf } from "../support/login-model.ts";
-import { virtualSidecars } from "../support/virtual-service.ts";
+import { CookieJar } from "../support/frameworks/cookie-jar.ts";
+import { listen, shown } from "../support/frameworks/framework-sites.ts";
+import { seeds, stepsOf } from "../support/frameworks/login-model.ts";
+import { virtualSidecars } from "../support/replica/virtual-service.ts";
 
 const passport = createRequire(import.meta.url)("passport");
 for (const step of ["serializeUser", "deserializeUser"]) {

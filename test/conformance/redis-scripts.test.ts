@@ -1,9 +1,9 @@
 /** Lua scripts get the replies that a real Redis gives. Each line of a group is one script. */
 import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
-import { RedisClient } from "../support/redis-client.ts";
-import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
-import { serveRedis } from "../support/served-redis.ts";
+import { RedisClient } from "../support/redis/redis-client.ts";
+import { RedisProcess, withoutRedis } from "../support/redis/redis-process.ts";
+import { serveRedis } from "../support/redis/served-redis.ts";
 
 const keys = ["3", "string", "hash", "set"];
 const values = ["1767225600123", "86400000", "a\0\xff\r\n", "1.5"];

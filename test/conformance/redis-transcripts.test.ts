@@ -4,12 +4,12 @@
  */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { LoneReplica, startWallMs } from "../support/lone-replica.ts";
-import { RedisClient } from "../support/redis-client.ts";
-import { redisConnection } from "../support/redis-connection.ts";
-import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
-import { allReplies, encodeCommand, type RedisReply } from "../support/redis-replies.ts";
-import { ReplicaService } from "../support/replica-service.ts";
+import { RedisClient } from "../support/redis/redis-client.ts";
+import { redisConnection } from "../support/redis/redis-connection.ts";
+import { RedisProcess, withoutRedis } from "../support/redis/redis-process.ts";
+import { allReplies, encodeCommand, type RedisReply } from "../support/redis/redis-replies.ts";
+import { LoneReplica, startWallMs } from "../support/replica/lone-replica.ts";
+import { ReplicaService } from "../support/replica/replica-service.ts";
 
 const release =
   'if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) ' +

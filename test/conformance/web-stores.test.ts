@@ -6,9 +6,9 @@ import { createCookie, createSession, isSession, type SessionStorage } from "rea
 import { SessioncastStore as HonoStore, type SessionEnv } from "../../src/adapters/hono.ts";
 import { SessioncastStorage } from "../../src/adapters/react-router.ts";
 import { SessioncastStore, type SessioncastStoreOptions } from "../../src/adapters/web.ts";
-import { CookieJar } from "../support/cookie-jar.ts";
-import { openFakeClient } from "../support/fake-client.ts";
-import { listen } from "../support/framework-sites.ts";
+import { openFakeClient } from "../support/client/fake-client.ts";
+import { CookieJar } from "../support/frameworks/cookie-jar.ts";
+import { listen } from "../support/frameworks/framework-sites.ts";
 
 const dayMs = 86_400_000;
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { KeyChain } from "../../src/backing/key-chain.ts";
 import { decodeNotice, encodeNotice } from "../../src/core/backing/notice.ts";
-import { readEngineUrl } from "../../src/engine/engine-url.ts";
-import { testKey } from "../support/test-keys.ts";
+import { readEngineUrl } from "../../src/redis-connector/engine-url.ts";
+import { testKey } from "../support/generators/test-keys.ts";
 import type { FuzzTarget } from "./target.ts";
 
 const notices: FuzzTarget = {

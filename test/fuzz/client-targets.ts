@@ -32,7 +32,7 @@ import {
   encodeWriteReply,
 } from "../../src/local/protocol/reply-codec.ts";
 import { readHello } from "../../src/local/socket/socket-probe.ts";
-import { packedView } from "../support/packed-view.ts";
+import { packedView } from "../support/replica/packed-view.ts";
 import { written } from "./server-targets.ts";
 import { type Features, type FuzzTarget, sized } from "./target.ts";
 

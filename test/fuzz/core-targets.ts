@@ -6,7 +6,7 @@ import { encodeMessage, IncomingMessages } from "../../src/core/messages/incomin
 import { BlockAssembler, framed } from "../../src/core/reconcile/block-assembler.ts";
 import { IncomingTransfer } from "../../src/core/reconcile/incoming-transfer.ts";
 import { packStubs, readStubs } from "../../src/core/reconcile/stub-block.ts";
-import type { Stub } from "../../src/core/store/stubs.ts";
+import type { Stub } from "../../src/core/store/digest/stubs.ts";
 import { Reassembly } from "../../src/core/stream/reassembly.ts";
 import { Tag } from "../../src/protocol/frames.ts";
 import { ByteReader } from "../../src/wire/byte-reader.ts";

@@ -5,7 +5,7 @@ import { type Attribute, copyOf } from "../../src/session/record.ts";
 import { ByteWriter } from "../../src/wire/byte-writer.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { runScript } from "../../src/wire/edit-script.ts";
-import { edited, edits, noise } from "../support/edited-values.ts";
+import { edited, edits, noise } from "../support/generators/edited-values.ts";
 import { type FuzzTarget, sized } from "./target.ts";
 import { encodedBlock, sampled } from "./wire-targets.ts";
 

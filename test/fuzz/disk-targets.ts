@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { blockStep, headBytes } from "../../src/disk/block-head.ts";
-import { scan, scannerOf, sealerOf } from "../support/disk-blocks.ts";
+import { scan, scannerOf, sealerOf } from "../support/replica/disk-blocks.ts";
 import { type FuzzTarget, sized } from "./target.ts";
 
 const contents = [0, 1, 400, 409, 900].map((length) => Buffer.alloc(length, length + 1));

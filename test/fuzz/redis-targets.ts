@@ -1,12 +1,12 @@
 /** What a client of the Redis protocol sends: cut into commands, and served. */
 import assert from "node:assert/strict";
 import { setImmediate as turn } from "node:timers/promises";
-import { CommandStream } from "../../src/local/redis/command-stream.ts";
-import { refusals } from "../../src/local/redis/refusals.ts";
-import { LoneReplica } from "../support/lone-replica.ts";
-import { redisConnection } from "../support/redis-connection.ts";
-import { allReplies, encodeCommand } from "../support/redis-replies.ts";
-import { ReplicaService } from "../support/replica-service.ts";
+import { refusals } from "../../src/local/redis/execution/refusals.ts";
+import { CommandStream } from "../../src/local/redis/resp/command-stream.ts";
+import { redisConnection } from "../support/redis/redis-connection.ts";
+import { allReplies, encodeCommand } from "../support/redis/redis-replies.ts";
+import { LoneReplica } from "../support/replica/lone-replica.ts";
+import { ReplicaService } from "../support/replica/replica-service.ts";
 import { piecesOf } from "./server-targets.ts";
 import { counted, type Features, type FuzzTarget, sized } from "./target.ts";
 

@@ -10,11 +10,11 @@ import { framesBytesMax } from "../../src/protocol/limits.ts";
 import type { SessionDelta } from "../../src/session/record.ts";
 import { ByteReader } from "../../src/wire/byte-reader.ts";
 import { readFrames } from "../../src/wire/frame-codec.ts";
-import { frameLists } from "../support/frame-arbitraries.ts";
+import { frameLists } from "../support/generators/frame-arbitraries.ts";
+import { deltas, everything } from "../support/generators/session-arbitraries.ts";
 import { readVectors } from "../support/golden-form.ts";
 import { limits } from "../support/limits.ts";
-import { blockOf, created, LoneReplica, peerHeartbeat } from "../support/lone-replica.ts";
-import { deltas, everything } from "../support/session-arbitraries.ts";
+import { blockOf, created, LoneReplica, peerHeartbeat } from "../support/replica/lone-replica.ts";
 import { breedSections, joinSections, splitSections } from "./sections.ts";
 import { counted, type Features, type FuzzTarget, sized } from "./target.ts";
 import {

@@ -7,10 +7,10 @@ import { LocalServer } from "../../src/local/native/server.ts";
 import { ServerCounters } from "../../src/local/native/server-counters.ts";
 import { MsgpackReader } from "../../src/local/protocol/msgpack-reader.ts";
 import { decodeReplyHead, type ReplyHead } from "../../src/local/protocol/reply-codec.ts";
-import { FakeSocket } from "../support/fake-socket.ts";
+import { FakeSocket } from "../support/client/fake-socket.ts";
 import { limits } from "../support/limits.ts";
-import { LoneReplica } from "../support/lone-replica.ts";
-import { ReplicaService } from "../support/replica-service.ts";
+import { LoneReplica } from "../support/replica/lone-replica.ts";
+import { ReplicaService } from "../support/replica/replica-service.ts";
 import { frameOf, piecesOf, plainFrames, requests, written } from "./server-targets.ts";
 import { counted, type Features, type FuzzTarget } from "./target.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Consistency } from "../../src/adapters/consistency.ts";
+import { Consistency } from "../../src/adapters/engine/consistency.ts";
 import { OperatorError } from "../../src/base/operator-error.ts";
 import { SessioncastError } from "../../src/client/errors.ts";
 import { parseStamp, stampText } from "../../src/client/stamp-text.ts";
@@ -12,7 +12,7 @@ import { schema } from "../../src/configuration/configuration-schema.ts";
 import { addKey, retireKey, useKey } from "../../src/keys/key-file-edit.ts";
 import { type KeyFileContent, nameOfKey, parseKeyFile } from "../../src/keys/key-file-text.ts";
 import { limits } from "../../src/protocol/limits.ts";
-import { testKey } from "../support/test-keys.ts";
+import { testKey } from "../support/generators/test-keys.ts";
 import { type Features, type FuzzTarget, sized } from "./target.ts";
 
 /** Either a configuration in which each value is allowed, or an error that a terminal can show. */

@@ -11,10 +11,10 @@ import { readFrames, writeFrame } from "../../src/wire/frame-codec.ts";
 import { readHeader, writeHeader } from "../../src/wire/header.ts";
 import { HeaderCheck } from "../../src/wire/header-check.ts";
 import { clusterIdentity, Keyring } from "../../src/wire/keyring.ts";
-import { frameLists, plain } from "../support/frame-arbitraries.ts";
+import { frameLists, plain } from "../support/generators/frame-arbitraries.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
+import { deltas, everything, joinOf } from "../support/generators/session-arbitraries.ts";
 import { readVectors } from "../support/golden-form.ts";
-import { fc } from "../support/seeded-fast-check.ts";
-import { deltas, everything, joinOf } from "../support/session-arbitraries.ts";
 import { breedSections } from "./sections.ts";
 import { type Breed, type FuzzTarget, sized } from "./target.ts";
 

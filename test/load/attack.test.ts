@@ -1,10 +1,14 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { Attack, type AttackMode } from "../support/attack.ts";
-import { KeyFiles } from "../support/key-files.ts";
-import { LoadWriter } from "../support/load-writer.ts";
-import { type LabHost, NetworkLab, withoutLab } from "../support/network-lab.ts";
-import { eventually, ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
+import { Attack, type AttackMode } from "../support/processes/attack.ts";
+import { KeyFiles } from "../support/processes/key-files.ts";
+import { LoadWriter } from "../support/processes/load-writer.ts";
+import { type LabHost, NetworkLab, withoutLab } from "../support/processes/network-lab.ts";
+import {
+  eventually,
+  ProcessCluster,
+  type SidecarProcess,
+} from "../support/processes/sidecar-process.ts";
 
 const skip = withoutLab();
 const sessions = 200;

@@ -2,8 +2,8 @@
 import { strict as assert } from "node:assert";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RedisClient } from "../support/redis-client.ts";
-import { eventually, ProcessCluster } from "../support/sidecar-process.ts";
+import { eventually, ProcessCluster } from "../support/processes/sidecar-process.ts";
+import { RedisClient } from "../support/redis/redis-client.ts";
 
 const room = 500;
 const namesOf = (kind: string, count: number) =>

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { connect } from "../../src/client/connect.ts";
 import { Verb } from "../../src/local/protocol/messages.ts";
+import { frameOf, helloFrame } from "../support/client/raw-client.ts";
 import { limits } from "../support/limits.ts";
-import { frameOf, helloFrame } from "../support/raw-client.ts";
-import { eventually, ProcessCluster } from "../support/sidecar-process.ts";
+import { eventually, ProcessCluster } from "../support/processes/sidecar-process.ts";
 
 /** One sidecar, and an app whose requests must go on being served. */
 async function shared(t: TestContext) {

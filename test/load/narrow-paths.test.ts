@@ -1,8 +1,12 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { LoadWriter } from "../support/load-writer.ts";
-import { NetworkLab, withoutLab } from "../support/network-lab.ts";
-import { eventually, ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
+import { LoadWriter } from "../support/processes/load-writer.ts";
+import { NetworkLab, withoutLab } from "../support/processes/network-lab.ts";
+import {
+  eventually,
+  ProcessCluster,
+  type SidecarProcess,
+} from "../support/processes/sidecar-process.ts";
 
 /** Paths that pass no large packets and send no word of it, with real sidecars. */
 

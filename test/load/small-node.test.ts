@@ -1,6 +1,10 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { eventually, ProcessCluster, type SidecarProcess } from "../support/sidecar-process.ts";
+import {
+  eventually,
+  ProcessCluster,
+  type SidecarProcess,
+} from "../support/processes/sidecar-process.ts";
 
 const sessionCount = 2_000;
 const room = sessionCount / 10;

@@ -6,11 +6,11 @@ import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
 import { Verb } from "../../src/local/protocol/messages.ts";
+import { frameOf, helloFrame } from "../support/client/raw-client.ts";
 import { limits } from "../support/limits.ts";
-import { frameOf, helloFrame } from "../support/raw-client.ts";
-import { eventually, ProcessCluster } from "../support/sidecar-process.ts";
+import { eventually, ProcessCluster } from "../support/processes/sidecar-process.ts";
 
-const workerPath = fileURLToPath(new URL("../support/worker-client.js", import.meta.url));
+const workerPath = fileURLToPath(new URL("../support/client/worker-client.js", import.meta.url));
 const times = 50;
 /** For whoever does not read: as much as has room, and one frame more. */
 const unsentBytesMax = limits.localUnsentBytesMax + limits.localFrameBytesMax;

@@ -54,8 +54,8 @@ import {
 import { commonVersion, type Versions } from "../../src/local/protocol/versions.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { ownerName } from "../../src/session/record.ts";
-import { packedView } from "../support/packed-view.ts";
-import { fc } from "../support/seeded-fast-check.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
+import { packedView } from "../support/replica/packed-view.ts";
 
 const requestIds = fc.integer({ min: 1, max: 4_294_967_295 });
 const names = fc

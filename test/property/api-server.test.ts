@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pack } from "msgpackr";
-import { serveFake } from "../support/local-server.ts";
-import { frameOf, frameOfBytes, helloFrame, RawClient } from "../support/raw-client.ts";
-import { fc } from "../support/seeded-fast-check.ts";
+import { serveFake } from "../support/client/local-server.ts";
+import { frameOf, frameOfBytes, helloFrame, RawClient } from "../support/client/raw-client.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
 
 const chunk = fc.oneof(
   fc.uint8Array({ maxLength: 100 }).map((bytes) => Buffer.from(bytes)),

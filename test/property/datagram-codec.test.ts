@@ -6,8 +6,14 @@ import { ByteWriter } from "../../src/wire/byte-writer.ts";
 import { DatagramCodec } from "../../src/wire/datagram-codec.ts";
 import { writeFrame } from "../../src/wire/frame-codec.ts";
 import { clusterIdentity } from "../../src/wire/keyring.ts";
-import { bootIds, damaged, damages, frameLists, plain } from "../support/frame-arbitraries.ts";
-import { fc } from "../support/seeded-fast-check.ts";
+import {
+  bootIds,
+  damaged,
+  damages,
+  frameLists,
+  plain,
+} from "../support/generators/frame-arbitraries.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
 
 const boot = "0123456789ab0123456789ab";
 const identity = clusterIdentity("property");

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { limits } from "../../src/protocol/limits.ts";
 import type { SessionDelta } from "../../src/session/record.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
-import { damaged, damages } from "../support/frame-arbitraries.ts";
-import { fc } from "../support/seeded-fast-check.ts";
-import { deltas, everything } from "../support/session-arbitraries.ts";
+import { damaged, damages } from "../support/generators/frame-arbitraries.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
+import { deltas, everything } from "../support/generators/session-arbitraries.ts";
 
 const delta = deltas(everything);
 const lists = fc.array(delta, { minLength: 1, maxLength: 5 });

@@ -4,17 +4,17 @@ import { copyOf, type SessionDelta } from "../../src/session/record.ts";
 import { ByteWriter } from "../../src/wire/byte-writer.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { runScript, writeScript } from "../../src/wire/edit-script.ts";
-import { edited, edits, noise } from "../support/edited-values.ts";
-import { limits } from "../support/limits.ts";
-import { fc } from "../support/seeded-fast-check.ts";
+import { edited, edits, noise } from "../support/generators/edited-values.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
 import {
   attributeLists,
   canonical,
   everything,
   fields,
   joinOf,
-} from "../support/session-arbitraries.ts";
-import { commandCluster } from "../support/virtual-commands.ts";
+} from "../support/generators/session-arbitraries.ts";
+import { limits } from "../support/limits.ts";
+import { commandCluster } from "../support/replica/virtual-commands.ts";
 
 const bytesOf = (text: string) => Buffer.from(text, "latin1");
 

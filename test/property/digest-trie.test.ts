@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DigestTrie, leafCount, leafLevel, leavesOf } from "../../src/core/store/digest-trie.ts";
-import { fc } from "../support/seeded-fast-check.ts";
+import {
+  DigestTrie,
+  leafCount,
+  leafLevel,
+  leavesOf,
+} from "../../src/core/store/digest/digest-trie.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
 
 const toggles = fc.array(
   fc.record({

@@ -6,10 +6,10 @@ import { walkState } from "../../src/disk/state-walk.ts";
 import { ownerName } from "../../src/session/record.ts";
 import { stampTimeOf } from "../../src/session/stamp.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
-import { deltasIn, scan, scannerOf, sealerOf } from "../support/disk-blocks.ts";
-import { fc } from "../support/seeded-fast-check.ts";
-import { type DeltaRanges, deltas } from "../support/session-arbitraries.ts";
-import { assertSound, storeWith } from "../support/store-model.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
+import { type DeltaRanges, deltas } from "../support/generators/session-arbitraries.ts";
+import { deltasIn, scan, scannerOf, sealerOf } from "../support/replica/disk-blocks.ts";
+import { assertSound, storeWith } from "../support/replica/store-model.ts";
 
 const startMs = 1_800_000_000_000;
 const ranges: DeltaRanges = {

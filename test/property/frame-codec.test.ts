@@ -5,9 +5,9 @@ import { fragmentBytesMax, framesBytesMax, limits } from "../../src/protocol/lim
 import { ByteReader } from "../../src/wire/byte-reader.ts";
 import { ByteWriter } from "../../src/wire/byte-writer.ts";
 import { readFrames, writeFrame } from "../../src/wire/frame-codec.ts";
-import { damaged, damages, frameLists, plain } from "../support/frame-arbitraries.ts";
-import { heartbeatOf } from "../support/neighbours.ts";
-import { fc } from "../support/seeded-fast-check.ts";
+import { damaged, damages, frameLists, plain } from "../support/generators/frame-arbitraries.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
+import { heartbeatOf } from "../support/replica/neighbours.ts";
 
 const runs = { numRuns: 300 };
 const lists = frameLists(3);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { HybridClock } from "../../src/session/hybrid-clock.ts";
 import { stampEpochMs, stampsPerMs, stampTimeOf, stampWallMs } from "../../src/session/stamp.ts";
-import { fc } from "../support/seeded-fast-check.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
 
 const driftMaxMs = 500;
 const nowMs = 1_800_000_000_000;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ExpiryWheel, isPast } from "../../src/core/store/expiry-wheel.ts";
+import { ExpiryWheel, isPast } from "../../src/core/store/expiry/expiry-wheel.ts";
 import {
   deadlinesOf,
   expiresAtMs,
@@ -8,12 +8,17 @@ import {
   isVisible,
   touchWindowMs,
   visibleUntilMs,
-} from "../../src/core/store/lifetime.ts";
-import { RecordRows } from "../../src/core/store/record-rows.ts";
+} from "../../src/core/store/expiry/lifetime.ts";
+import { RecordRows } from "../../src/core/store/packed/record-rows.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { stampTimeOf, stampWallMs } from "../../src/session/stamp.ts";
-import { fc } from "../support/seeded-fast-check.ts";
-import { crowded, type DeltaRanges, deltas, joinOf } from "../support/session-arbitraries.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
+import {
+  crowded,
+  type DeltaRanges,
+  deltas,
+  joinOf,
+} from "../support/generators/session-arbitraries.ts";
 
 const startMs = 1_800_000_000_000;
 const runs = { numRuns: 500 };

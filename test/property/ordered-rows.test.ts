@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { OrderedRows } from "../../src/core/store/ordered-rows.ts";
-import { fc } from "../support/seeded-fast-check.ts";
+import { OrderedRows } from "../../src/core/store/packed/ordered-rows.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
 
 const numbers = fc.array(fc.nat(3_000), { size: "max", maxLength: 4_000 });
 

@@ -1,16 +1,16 @@
 /** Sessions packed outside the heap, against records in a Map. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { PackedSessions } from "../../src/core/store/packed-sessions.ts";
+import { PackedSessions } from "../../src/core/store/packed/packed-sessions.ts";
 import { StoredRecord } from "../../src/core/store/stored-record.ts";
 import { hashId } from "../../src/session/fingerprint.ts";
 import { merge } from "../../src/session/merge.ts";
 import { ownerName, type SessionDelta, wholeDelta } from "../../src/session/record.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
-import { hashKey } from "../support/hash-key.ts";
-import { asContent, packedBytes } from "../support/packed-view.ts";
-import { fc } from "../support/seeded-fast-check.ts";
-import { canonical, deltas, everything } from "../support/session-arbitraries.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
+import { canonical, deltas, everything } from "../support/generators/session-arbitraries.ts";
+import { hashKey } from "../support/replica/hash-key.ts";
+import { asContent, packedBytes } from "../support/replica/packed-view.ts";
 
 function recordOf(id: string, sequence: readonly SessionDelta[]): StoredRecord {
   const record = new StoredRecord(id, hashId(hashKey, id));

@@ -1,17 +1,17 @@
 /** Tombstones outside the heap against records in a Map. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { PackedTombstones } from "../../src/core/store/packed-tombstones.ts";
+import { PackedTombstones } from "../../src/core/store/packed/packed-tombstones.ts";
 import { StoredRecord } from "../../src/core/store/stored-record.ts";
 import { hashId } from "../../src/session/fingerprint.ts";
 import { merge } from "../../src/session/merge.ts";
 import type { SessionDelta } from "../../src/session/record.ts";
 import { stampsPerMs, stampTimeOf } from "../../src/session/stamp.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
-import { hashKey } from "../support/hash-key.ts";
-import { asContent, packedBytes } from "../support/packed-view.ts";
-import { fc } from "../support/seeded-fast-check.ts";
-import { canonical, deltas, everything } from "../support/session-arbitraries.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
+import { canonical, deltas, everything } from "../support/generators/session-arbitraries.ts";
+import { hashKey } from "../support/replica/hash-key.ts";
+import { asContent, packedBytes } from "../support/replica/packed-view.ts";
 
 function recordOf(id: string, sequence: readonly SessionDelta[]): StoredRecord {
   const record = new StoredRecord(id, hashId(hashKey, id));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SessioncastError } from "../../src/client/errors.ts";
 import { PendingRequests } from "../../src/client/pending-requests.ts";
-import { fc } from "../support/seeded-fast-check.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
 
 const hour = 3_600_000;
 const never = () => assert.fail("nothing is decoded here");

@@ -7,10 +7,15 @@ import { emptyState, type SessionDelta } from "../../src/session/record.ts";
 import type { Stamp } from "../../src/session/stamp.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { Apart } from "../../src/wire/delta-layout.ts";
-import { hashKey } from "../support/hash-key.ts";
-import { packedBytes } from "../support/packed-view.ts";
-import { fc } from "../support/seeded-fast-check.ts";
-import { crowded, type DeltaRanges, deltas, everything } from "../support/session-arbitraries.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
+import {
+  crowded,
+  type DeltaRanges,
+  deltas,
+  everything,
+} from "../support/generators/session-arbitraries.ts";
+import { hashKey } from "../support/replica/hash-key.ts";
+import { packedBytes } from "../support/replica/packed-view.ts";
 
 const id = "séssion";
 const idHash = hashId(hashKey, id);

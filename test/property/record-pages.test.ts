@@ -1,10 +1,10 @@
 /** Memory for entries of any size against a Map of them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { contentAt, entriesOf, RecordPages } from "../../src/core/store/record-pages.ts";
+import { contentAt, entriesOf, RecordPages } from "../../src/core/store/packed/record-pages.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
-import { asContent } from "../support/packed-view.ts";
-import { fc } from "../support/seeded-fast-check.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
+import { asContent } from "../support/replica/packed-view.ts";
 
 /** Entries by the number of their owner, as whoever uses the pages keeps them. */
 class Owners {

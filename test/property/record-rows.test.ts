@@ -1,8 +1,8 @@
 /** The rows of sessions against a Set of their numbers. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Field, RecordRows, rowBytes } from "../../src/core/store/record-rows.ts";
-import { fc } from "../support/seeded-fast-check.ts";
+import { Field, RecordRows, rowBytes } from "../../src/core/store/packed/record-rows.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
 
 /** So many rows are taken, and then a stretch of all is given back. */
 const waves = fc.array(fc.tuple(fc.nat(15_000), fc.nat(15_000), fc.nat(20_000)), { maxLength: 6 });

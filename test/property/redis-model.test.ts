@@ -1,12 +1,12 @@
 /** A real Redis is the model: the same commands in the same order get the same replies. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
+import { fc } from "../support/generators/seeded-fast-check.ts";
 import { useLimits } from "../support/limits.ts";
-import { RedisClient } from "../support/redis-client.ts";
-import { RedisProcess, withoutRedis } from "../support/redis-process.ts";
-import type { RedisReply } from "../support/redis-replies.ts";
-import { fc } from "../support/seeded-fast-check.ts";
-import { serveRedis } from "../support/served-redis.ts";
+import { RedisClient } from "../support/redis/redis-client.ts";
+import { RedisProcess, withoutRedis } from "../support/redis/redis-process.ts";
+import type { RedisReply } from "../support/redis/redis-replies.ts";
+import { serveRedis } from "../support/redis/served-redis.ts";
 
 type Command = readonly string[];
 

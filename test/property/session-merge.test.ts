@@ -1,10 +1,10 @@
 /** The laws of session state; their numbers are those of PROTOCOL.md, "State laws". */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isVisible } from "../../src/core/store/lifetime.ts";
+import { isVisible } from "../../src/core/store/expiry/lifetime.ts";
 import { deltaSince, type SessionDelta, wholeDelta } from "../../src/session/record.ts";
 import { compareStamps } from "../../src/session/stamp.ts";
-import { fc } from "../support/seeded-fast-check.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
 import {
   canonical,
   crowded,
@@ -13,7 +13,7 @@ import {
   joinOf,
   mergeInto,
   snapshot,
-} from "../support/session-arbitraries.ts";
+} from "../support/generators/session-arbitraries.ts";
 
 const delta = deltas(crowded);
 const histories = fc.array(delta, { maxLength: 8 });

@@ -2,16 +2,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LRUCache } from "lru-cache";
-import { type CapacityBounds, StoreCapacity } from "../../src/core/store/capacity.ts";
-import { RecordRows } from "../../src/core/store/record-rows.ts";
+import { type CapacityBounds, StoreCapacity } from "../../src/core/store/eviction/capacity.ts";
+import { RecordRows } from "../../src/core/store/packed/record-rows.ts";
 import {
   measureBytes,
   StoredRecord,
   tombstoneBytesMax,
 } from "../../src/core/store/stored-record.ts";
 import { hashId } from "../../src/session/fingerprint.ts";
-import { hashKey } from "../support/hash-key.ts";
-import { fc } from "../support/seeded-fast-check.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
+import { hashKey } from "../support/replica/hash-key.ts";
 
 const stamp = { time: 1, tag: 1 };
 

@@ -1,15 +1,15 @@
 /** The store against a plain map of sessions, and its bounds under whatever comes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isVisible } from "../../src/core/store/lifetime.ts";
+import { isVisible } from "../../src/core/store/expiry/lifetime.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import type { StoredRecord } from "../../src/core/store/stored-record.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { ownerName, type SessionDelta } from "../../src/session/record.ts";
 import { stampTimeOf } from "../../src/session/stamp.ts";
-import { fc } from "../support/seeded-fast-check.ts";
-import { type DeltaRanges, deltas } from "../support/session-arbitraries.ts";
-import { assertSound, recordsOf, StoreModel, storeWith } from "../support/store-model.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
+import { type DeltaRanges, deltas } from "../support/generators/session-arbitraries.ts";
+import { assertSound, recordsOf, StoreModel, storeWith } from "../support/replica/store-model.ts";
 
 const startMs = 1_800_000_000_000;
 const retentionMs = 30_000;

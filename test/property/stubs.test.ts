@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Counters } from "../../src/core/counters.ts";
-import { DigestTrie } from "../../src/core/store/digest-trie.ts";
-import { isDead, type Stub, Stubs } from "../../src/core/store/stubs.ts";
-import { fc } from "../support/seeded-fast-check.ts";
+import { DigestTrie } from "../../src/core/store/digest/digest-trie.ts";
+import { isDead, type Stub, Stubs } from "../../src/core/store/digest/stubs.ts";
+import { fc } from "../support/generators/seeded-fast-check.ts";
 
 // Few ids, and fewer leaves: rows of one leaf are linked.
 const idHashes = fc.nat(39).map((number) => ({

@@ -22,8 +22,8 @@ import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { type Finding, findingOfRun, findingOfTests } from "./finding.ts";
-import { type PlantedBug, plantedBugs } from "./planted-bugs.ts";
+import { type Finding, findingOfRun, findingOfTests } from "./mutants/finding.ts";
+import { type PlantedBug, plantedBugs } from "./mutants/planted-bugs.ts";
 
 const dist = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
 const repository = join(dist, "..");
@@ -77,13 +77,13 @@ async function search(
 
 function simulate(folder: string, bug: PlantedBug, range: string[]): Promise<Finding> {
   const { test, named, seeds } = bug;
-  const path = (name: string) => join(folder, "test", "simulation", name);
+  const path = (name: string) => join(folder, "test", name);
   if (test !== undefined) {
     const only = named === undefined ? [] : [`--test-name-pattern=${named}`];
     return search(["--test-reporter=tap", ...only, path(`${test}.test.js`)], findingOfTests);
   }
   const kind = seeds === undefined ? [] : [`--${seeds}`];
-  return search([path("main.js"), ...range, "--json", ...kind], findingOfRun);
+  return search([path("simulation/main.js"), ...range, "--json", ...kind], findingOfRun);
 }
 
 /** A seed has caught a bug only if it passes without it. */

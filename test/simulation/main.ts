@@ -15,13 +15,13 @@
  * names the first failure: 127 something was thrown, 128 no convergence, 129 a broken invariant.
  */
 import { parseArgs } from "node:util";
-import { type DeployOptions, Deploys, drawDeploy } from "./deploys.ts";
-import { figures } from "./figures.ts";
+import { type Tally, whyUnproven } from "./judges/tally.ts";
+import { exitCodes } from "./judges/violation.ts";
 import { drawOptions, impairments, type SimulationOptions, type Wishes } from "./options.ts";
-import { drawOverload, Overload, type OverloadOptions } from "./overload.ts";
 import { failureOf, type Outcome, runSeed } from "./run.ts";
-import { type Tally, whyUnproven } from "./tally.ts";
-import { exitCodes } from "./violation.ts";
+import { figures } from "./scenarios/figures.ts";
+import { drawOverload, Overload, type OverloadOptions } from "./scenarios/overload.ts";
+import { type DeployOptions, Deploys, drawDeploy } from "./workloads/deploys.ts";
 
 function parse() {
   const { values } = parseArgs({

@@ -5,8 +5,8 @@
 
 import type { Prng } from "../../src/base/prng.ts";
 import { limits } from "../../src/protocol/limits.ts";
-import { between, integer, oneOf, prngFor, scaled } from "./chance.ts";
-import { settlesMsOf } from "./impair.ts";
+import { between, integer, oneOf, prngFor, scaled } from "./world/chance.ts";
+import { settlesMsOf } from "./world/impair.ts";
 
 /**
  * `swarm` makes all demands. `gentle` has light loss only, and demands that repair alone delivers

@@ -1,8 +1,8 @@
 import { useLimits } from "../support/limits.ts";
+import { type FailureKind, Violation } from "./judges/violation.ts";
 import { drawOptions, type SimulationOptions, type Wishes } from "./options.ts";
 import { Simulation, type Statistics } from "./simulation.ts";
-import { Trace } from "./trace.ts";
-import { type FailureKind, Violation } from "./violation.ts";
+import { Trace } from "./world/trace.ts";
 
 export interface Failure {
   readonly kind: FailureKind;

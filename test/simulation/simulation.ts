@@ -1,30 +1,19 @@
 import type { Prng } from "../../src/base/prng.ts";
 import type { Address, CoreEvent } from "../../src/core/outbox.ts";
 import type { BootId } from "../../src/protocol/frames.ts";
-import { EventQueue } from "../support/event-queue.ts";
 import { limits, useLimits } from "../support/limits.ts";
-import { Apps } from "./apps.ts";
-import { BackedApps } from "./backed-apps.ts";
-import { checkBounds, checkClock, NameWatch } from "./bounds.ts";
-import { between, prngFor } from "./chance.ts";
-import { Host } from "./cpu.ts";
-import { Faults } from "./faults.ts";
-import { InReach } from "./in-reach.ts";
-import { Issued } from "./issued.ts";
-import { JoinWatch } from "./join-watch.ts";
-import { LeaveWatch } from "./leave-watch.ts";
-import { LogoutWatch } from "./logout-watch.ts";
-import { MembershipWatch } from "./membership-watch.ts";
-import { Network, type Packet } from "./network.ts";
-import { retentionMsDefault, type SimulationOptions } from "./options.ts";
-import { PeerWaits } from "./peer-waits.ts";
-import { checkReach } from "./reach.ts";
-import { SimBacking } from "./sim-backing.ts";
-import { SimNode, type World } from "./sim-node.ts";
-import { SlowNode } from "./slow-node.ts";
-import type { StreamWatch } from "./stream-watch.ts";
-import { Tally } from "./tally.ts";
-import type { Trace } from "./trace.ts";
+import { EventQueue } from "../support/replica/event-queue.ts";
+import { checkBounds, checkClock, NameWatch } from "./judges/bounds.ts";
+import { InReach } from "./judges/in-reach.ts";
+import { Issued } from "./judges/issued.ts";
+import { JoinWatch } from "./judges/join-watch.ts";
+import { LeaveWatch } from "./judges/leave-watch.ts";
+import { LogoutWatch } from "./judges/logout-watch.ts";
+import { MembershipWatch } from "./judges/membership-watch.ts";
+import { PeerWaits } from "./judges/peer-waits.ts";
+import { checkReach } from "./judges/reach.ts";
+import type { StreamWatch } from "./judges/stream-watch.ts";
+import { Tally } from "./judges/tally.ts";
 import {
   checkContents,
   checkDestroyed,
@@ -41,10 +30,21 @@ import {
   suspectsOf,
   waysOf,
   whyNotConverged,
-} from "./verdict.ts";
-import { hold, Violation } from "./violation.ts";
-import { Workload } from "./workload.ts";
-import { WriteLedger } from "./write-ledger.ts";
+} from "./judges/verdict.ts";
+import { hold, Violation } from "./judges/violation.ts";
+import { WriteLedger } from "./judges/write-ledger.ts";
+import { retentionMsDefault, type SimulationOptions } from "./options.ts";
+import { SlowNode } from "./scenarios/slow-node.ts";
+import { Apps } from "./workloads/apps.ts";
+import { BackedApps } from "./workloads/backed-apps.ts";
+import { Workload } from "./workloads/workload.ts";
+import { between, prngFor } from "./world/chance.ts";
+import { Host } from "./world/cpu.ts";
+import { Faults } from "./world/faults.ts";
+import { Network, type Packet } from "./world/network.ts";
+import { SimBacking } from "./world/sim-backing.ts";
+import { SimNode, type World } from "./world/sim-node.ts";
+import type { Trace } from "./world/trace.ts";
 
 const convergeMsMax = 60_000;
 /** Repair and the ladder of heartbeats end well within this. */

@@ -15,8 +15,8 @@ import { stampTimeOf } from "../../src/session/stamp.ts";
 import { DatagramCodec } from "../../src/wire/datagram-codec.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { clusterIdentity } from "../../src/wire/keyring.ts";
-import { EventQueue } from "./event-queue.ts";
-import type { MemoryBacking } from "./memory-backing.ts";
+import { EventQueue } from "./replica/event-queue.ts";
+import type { MemoryBacking } from "./replica/memory-backing.ts";
 
 export interface NetworkFaults {
   /** Probabilities per datagram and receiver. */

@@ -33,14 +33,14 @@ const allowedImports: Readonly<Record<string, Allowed>> = {
   files: { folders: ["base"], packages: [], builtins: "any" },
   local: { folders: [...pureFolders, "core", "files"], packages: ["wasmoon"], builtins: "any" },
   keys: { folders: [...pureFolders, "wire", "files"], packages: [], builtins: "any" },
-  engine: { folders: [], packages: ["ioredis"], builtins: ["node:tls"] },
+  "redis-connector": { folders: [], packages: ["ioredis"], builtins: ["node:tls"] },
   backing: {
-    folders: [...pureFolders, "core", "wire", "engine"],
+    folders: [...pureFolders, "core", "wire", "redis-connector"],
     packages: ["ioredis"],
     builtins: "any",
   },
   configuration: {
-    folders: [...pureFolders, "engine/engine-url.ts", "core", "net", "files", "keys"],
+    folders: [...pureFolders, "redis-connector/engine-url.ts", "core", "net", "files", "keys"],
     packages: [],
     builtins: "any",
   },
@@ -62,7 +62,7 @@ const allowedImports: Readonly<Record<string, Allowed>> = {
       "keys",
       "configuration",
       "backing",
-      "engine",
+      "redis-connector",
     ],
     packages: [],
     builtins: "any",
@@ -74,14 +74,14 @@ const allowedImports: Readonly<Record<string, Allowed>> = {
   },
   migration: {
     // A check before the move has to know the sidecar's commands and the size of its records.
-    folders: ["base", "protocol", "engine", "local/redis", "core/store/stored-record.ts"],
+    folders: ["base", "protocol", "redis-connector", "local/redis", "core/store/stored-record.ts"],
     packages: ["ioredis"],
     builtins: "any",
   },
   cli: {
     folders: [
       "migration",
-      "engine",
+      "redis-connector",
       "client",
       "daemon",
       "base",
@@ -100,7 +100,7 @@ const packageOwners: ReadonlyMap<string, string> = new Map([
   // A general decoder builds what octets name: nothing reaches it but by the file that guards it.
   ["msgpackr", "src/client/values.ts"],
   // The app may not have it, and then has to be told.
-  ["express-session", "src/adapters/express-base.ts"],
+  ["express-session", "src/adapters/express/express-base.ts"],
   ["wasmoon", "src/local/redis/lua/lua-vm.ts"],
 ]);
 
@@ -109,7 +109,7 @@ const packageOwners: ReadonlyMap<string, string> = new Map([
  * client. The exporter and the bridge are processes of their own.
  */
 const streamModules = ["node:net", "node:tls", "node:http", "node:https", "node:http2"];
-const streamFolders = ["local", "client", "monitor", "engine"];
+const streamFolders = ["local", "client", "monitor", "redis-connector"];
 
 /** `@scope/name/part` and `name/part` belong to the packages `@scope/name` and `name`. */
 function packageOf(specifier: string): string {

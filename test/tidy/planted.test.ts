@@ -28,7 +28,7 @@ plant(
     ["src/base/prng.ts", 'import { limits } from "../protocol/limits.ts";'],
     ["src/session/stamp.ts", 'import type { Frame } from "../protocol/frames.ts";'],
     ["src/protocol/frames.ts", 'export type { Replica } from "../core/replica.ts";'],
-    ["src/core/store/records.ts", 'import { seal } from "../../wire/seal.ts";'],
+    ["src/core/store/store.ts", 'import { seal } from "../../wire/seal.ts";'],
     ["src/core/replica.ts", 'import { createSocket } from "node:dgram";'],
     ["src/core/replica.ts", 'import { pack } from "msgpackr/pack";'],
     ["src/client/connection.ts", 'import { unpack } from "msgpackr";'],
@@ -39,7 +39,7 @@ plant(
     ["src/core/replica.ts", 'import { plan } from "../../test/support/plan.ts";'],
     ["src/wire/seal.ts", 'import { createSocket } from "node:dgram";'],
     ["src/wire/seal.ts", 'import { randomBytes } from "crypto";'],
-    ["src/core/store/records.ts", 'import { LRUCache } from "lru-cache";'],
+    ["src/core/store/store.ts", 'import { LRUCache } from "lru-cache";'],
     ["src/net/driver.ts", 'import { connect } from "node:net";'],
     ["src/net/driver.ts", 'import { Server } from "../local/server.ts";'],
     ["src/daemon/start.ts", 'import { createServer } from "node:http";'],
@@ -47,7 +47,7 @@ plant(
     ["src/client/connect.ts", 'import { Replica } from "../core/replica.ts";'],
     ["src/client/connect.ts", 'import "../local/native/server.ts";'],
     ["src/adapters/express.ts", 'import session from "express-session";'],
-    ["src/local/redis/glob.ts", 'require.resolve("wasmoon/dist/glue.wasm");'],
+    ["src/local/redis/keyspace/glob.ts", 'require.resolve("wasmoon/dist/glue.wasm");'],
     ["src/cli/main.ts", "const verb = await import(place);"],
     ["src/cli/main.ts", `const verb = await import(${"`./commands/$"}{name}.ts${"`"});`],
     ["src/cli/main.ts", 'import "../net/driver.ts";'],
@@ -56,7 +56,7 @@ plant(
   ],
   [
     ["src/base/ring.ts", 'import { assert } from "./assert.ts";'],
-    ["src/core/store/records.ts", 'import { stampOrder } from "../../session/stamp.ts";'],
+    ["src/core/store/store.ts", 'import { stampOrder } from "../../session/stamp.ts";'],
     ["src/core/replica.ts", '// from "../wire/seal.ts"\nconst text = Array.from("../wire/a.ts");'],
     ["src/core/replica.ts", "const text = 'import \"node:net\"';"],
     ["src/wire/seal.ts", 'import { createCipheriv } from "node:crypto";'],
@@ -84,10 +84,10 @@ plant(
     ["src/protocol/limits.ts", "const at = performance.now();"],
     ["src/protocol/limits.ts", "const home = process.env;"],
     ["src/protocol/limits.ts", "const odd = globalThis;"],
-    ["src/core/store/records.ts", "let bytes: Buffer;"],
-    ["src/core/store/records.ts", "async function load() {}"],
-    ["src/core/store/records.ts", "const text = `at ${" + "Date.now()}`;"],
-    ["src/core/store/records.ts", '/// <reference types="node" />'],
+    ["src/core/store/store.ts", "let bytes: Buffer;"],
+    ["src/core/store/store.ts", "async function load() {}"],
+    ["src/core/store/store.ts", "const text = `at ${" + "Date.now()}`;"],
+    ["src/core/store/store.ts", '/// <reference types="node" />'],
   ],
   [
     [
@@ -126,7 +126,7 @@ plant(
     ["src/core/replica.ts", "assert(held);"],
     ["src/core/replica.ts", 'assert(has(a, "b"));'],
     ["src/local/server.ts", "throw new AssertionError(id);"],
-    ["src/daemon/log.ts", "write(inspect(record));"],
+    ["src/daemon/log/log.ts", "write(inspect(record));"],
   ],
   [
     ["src/core/replica.ts", 'assert(held.get(a, b) !== undefined, "there is a record");'],
@@ -198,8 +198,11 @@ plant(
     ["test/unit/store.test.ts", 'const { assert } = await import("fast-check");'],
   ],
   [
-    ["test/property/store.test.ts", 'import { fc } from "../support/seeded-fast-check.ts";'],
-    ["test/support/seeded-fast-check.ts", 'import fc from "fast-check";'],
+    [
+      "test/property/store.test.ts",
+      'import { fc } from "../support/generators/seeded-fast-check.ts";',
+    ],
+    ["test/support/generators/seeded-fast-check.ts", 'import fc from "fast-check";'],
   ],
 );
 

@@ -6,7 +6,7 @@ import { fragmentBytesMax } from "../../src/protocol/limits.ts";
 import { ByteWriter } from "../../src/wire/byte-writer.ts";
 import { writeFrame } from "../../src/wire/frame-codec.ts";
 import { limits } from "../support/limits.ts";
-import { heartbeatOf } from "../support/neighbours.ts";
+import { heartbeatOf } from "../support/replica/neighbours.ts";
 
 test("sizes and counts fit each other", () => {
   assert(

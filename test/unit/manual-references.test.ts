@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
-import { type CommandWords, nameOfCommand } from "../../src/cli/command.ts";
+import { type CommandWords, nameOfCommand } from "../../src/cli/arguments/command.ts";
 import { createParser } from "../../src/cli/main.ts";
 import { severityOf, warningCodes } from "../../src/daemon/health/warning-codes.ts";
 import { metricsOf } from "../../src/monitor/metrics.ts";

@@ -6,7 +6,7 @@ import { parseArgs } from "node:util";
 import { createGzip } from "node:zlib";
 import { OperatorError } from "../../base/operator-error.ts";
 import { print, printError } from "../output/output.ts";
-import { checkPlatform } from "../platform.ts";
+import { checkPlatform } from "../process/platform.ts";
 import { contentsOf, manifestOf } from "./contents.ts";
 import { licenseOf, portableRuntime } from "./node-runtime.ts";
 import { type Entry, tarOf } from "./tar.ts";

@@ -1,14 +1,14 @@
 import type { Argv } from "yargs";
-import { jsonOption } from "../client-session.ts";
-import type { Command } from "../command.ts";
+import type { Command } from "../arguments/command.ts";
 import {
   type ConfigurationArguments,
   configurationOptions,
   loadFromArguments,
-} from "../configuration-options.ts";
+} from "../arguments/configuration-options.ts";
 import { formatDuration, formatSize, printable } from "../output/format.ts";
 import { print, printJson } from "../output/output.ts";
 import { formatTable } from "../output/table.ts";
+import { jsonOption } from "../sidecar-client/client-session.ts";
 
 const options = { ...configurationOptions, ...jsonOption };
 

@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import type { InferredOptionTypes, Options } from "yargs";
-import { socketOption, withClient } from "../client-session.ts";
-import type { Command } from "../command.ts";
-import { UsageError } from "../usage-error.ts";
+import type { Command } from "../arguments/command.ts";
+import { UsageError } from "../arguments/usage-error.ts";
+import { socketOption, withClient } from "../sidecar-client/client-session.ts";
 
 const options = {
   ...socketOption,

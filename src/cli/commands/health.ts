@@ -1,7 +1,7 @@
 import type { InferredOptionTypes, Options } from "yargs";
-import { socketOption } from "../client-session.ts";
-import type { Command } from "../command.ts";
+import type { Command } from "../arguments/command.ts";
 import { isHealthy } from "../health-probe.ts";
+import { socketOption } from "../sidecar-client/client-session.ts";
 
 const options = {
   ...socketOption,

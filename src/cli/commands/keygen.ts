@@ -1,10 +1,10 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import { shellWord } from "../../base/shell-word.ts";
 import { requirePath } from "../../files/typed-path.ts";
-import type { Command } from "../command.ts";
-import { commandName } from "../command-name.ts";
+import type { Command } from "../arguments/command.ts";
+import { UsageError } from "../arguments/usage-error.ts";
+import { commandName } from "../output/command-name.ts";
 import { print } from "../output/output.ts";
-import { UsageError } from "../usage-error.ts";
 
 const options = {
   add: { type: "boolean", describe: "Rotation step 1: add a key that only decrypts" },

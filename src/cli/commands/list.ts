@@ -1,13 +1,13 @@
 import type { InferredOptionTypes, Options } from "yargs";
-import { jsonOption, socketOption, withClient } from "../client-session.ts";
-import type { Command } from "../command.ts";
-import { collect, type Listing } from "../listing.ts";
+import type { Command } from "../arguments/command.ts";
+import { UsageError } from "../arguments/usage-error.ts";
 import { count } from "../output/format.ts";
 import { print, printJson } from "../output/output.ts";
 import { formatEnd } from "../output/session-output.ts";
+import { fullOption, idField, shownId } from "../output/short-id.ts";
 import { formatTable } from "../output/table.ts";
-import { fullOption, idField, shownId } from "../short-id.ts";
-import { UsageError } from "../usage-error.ts";
+import { jsonOption, socketOption, withClient } from "../sidecar-client/client-session.ts";
+import { collect, type Listing } from "../sidecar-client/listing.ts";
 
 const limitDefault = 50;
 

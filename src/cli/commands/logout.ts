@@ -1,10 +1,10 @@
 import type { InferredOptionTypes, Options } from "yargs";
-import { jsonOption, socketOption, withClient } from "../client-session.ts";
-import type { Command } from "../command.ts";
-import { logRemoval } from "../log-removal.ts";
-import { meantId } from "../meant-id.ts";
+import type { Command } from "../arguments/command.ts";
+import { meantId } from "../arguments/meant-id.ts";
 import { count } from "../output/format.ts";
 import { print, printError, printJson } from "../output/output.ts";
+import { jsonOption, socketOption, withClient } from "../sidecar-client/client-session.ts";
+import { logRemoval } from "../sidecar-client/log-removal.ts";
 
 const options = {
   ...socketOption,

@@ -1,6 +1,6 @@
 import type { InferredOptionTypes, Options } from "yargs";
-import { socketOption, withClient } from "../client-session.ts";
-import type { Command } from "../command.ts";
+import type { Command } from "../arguments/command.ts";
+import { socketOption, withClient } from "../sidecar-client/client-session.ts";
 
 const options = socketOption satisfies Record<string, Options>;
 

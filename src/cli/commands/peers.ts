@@ -1,11 +1,11 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import { presentPeers } from "../../monitor/present-peers.ts";
 import { listOf } from "../../monitor/report-fields.ts";
-import { jsonOption, socketOption, withClient } from "../client-session.ts";
-import type { Command } from "../command.ts";
-import { formatCounters } from "../counters.ts";
+import type { Command } from "../arguments/command.ts";
+import { formatCounters } from "../output/counters.ts";
 import { print, printJson } from "../output/output.ts";
 import { formatPeers, peerTroubles } from "../output/peer-table.ts";
+import { jsonOption, socketOption, withClient } from "../sidecar-client/client-session.ts";
 
 const options = {
   ...socketOption,

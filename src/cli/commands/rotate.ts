@@ -1,10 +1,15 @@
 import type { InferredOptionTypes, Options } from "yargs";
-import { idPositional, jsonOption, socketOption, withClient } from "../client-session.ts";
-import type { Command } from "../command.ts";
-import { meantId } from "../meant-id.ts";
+import type { Command } from "../arguments/command.ts";
+import { meantId } from "../arguments/meant-id.ts";
 import { print, printJson } from "../output/output.ts";
 import { printNoSession } from "../output/session-output.ts";
-import { fullOption, idField, shownId } from "../short-id.ts";
+import { fullOption, idField, shownId } from "../output/short-id.ts";
+import {
+  idPositional,
+  jsonOption,
+  socketOption,
+  withClient,
+} from "../sidecar-client/client-session.ts";
 
 const options = { ...socketOption, ...jsonOption, ...fullOption } as const satisfies Record<
   string,

@@ -1,11 +1,11 @@
 import type { Argv } from "yargs";
-import type { Command } from "../command.ts";
+import type { Command } from "../arguments/command.ts";
 import {
   type ConfigurationArguments,
   configurationOptions,
   loadFromArguments,
-} from "../configuration-options.ts";
-import { checkPlatform } from "../platform.ts";
+} from "../arguments/configuration-options.ts";
+import { checkPlatform } from "../process/platform.ts";
 
 export const startCommand: Command<ConfigurationArguments> = {
   command: "start",
@@ -21,7 +21,7 @@ export const startCommand: Command<ConfigurationArguments> = {
   handler: async (argv) => {
     checkPlatform();
     const loaded = await loadFromArguments(argv);
-    const { runSidecar } = await import("../run-sidecar.ts");
+    const { runSidecar } = await import("../process/run-sidecar.ts");
     await runSidecar(loaded);
   },
 };

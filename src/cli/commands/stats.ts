@@ -1,12 +1,12 @@
 import type { InferredOptionTypes, Options } from "yargs";
-import { jsonOption, socketOption, withClient } from "../client-session.ts";
-import type { Command } from "../command.ts";
-import { type Counters, formatCounters } from "../counters.ts";
+import type { Command } from "../arguments/command.ts";
+import { type Counters, formatCounters } from "../output/counters.ts";
 import { jsonValue, print } from "../output/output.ts";
-import { formatOverview } from "../overview.ts";
-import { isPassing } from "../report-error.ts";
-import { formatWarnings } from "../warnings.ts";
-import { watch } from "../watch.ts";
+import { formatOverview } from "../output/overview.ts";
+import { isPassing } from "../output/report-error.ts";
+import { formatWarnings } from "../output/warnings.ts";
+import { jsonOption, socketOption, withClient } from "../sidecar-client/client-session.ts";
+import { watch } from "../sidecar-client/watch.ts";
 
 const options = {
   ...socketOption,

@@ -1,8 +1,8 @@
 import type { InferredOptionTypes, Options } from "yargs";
-import { socketOption } from "../client-session.ts";
-import type { Command } from "../command.ts";
-import { readDuration } from "../duration.ts";
-import { UsageError } from "../usage-error.ts";
+import type { Command } from "../arguments/command.ts";
+import { readDuration } from "../arguments/duration.ts";
+import { UsageError } from "../arguments/usage-error.ts";
+import { socketOption } from "../sidecar-client/client-session.ts";
 
 const options = {
   ...socketOption,
@@ -28,7 +28,7 @@ export const waitCommand: Command<InferredOptionTypes<typeof options>> = {
       .example("$0 wait", "before the next host is restarted, or before the app starts")
       .example("$0 start & $0 wait --pid $!", "in a script that starts the sidecar itself"),
   handler: async ({ socket, timeout, pid }) => {
-    const { waitUntilReady } = await import("../wait-ready.ts");
+    const { waitUntilReady } = await import("../process/wait-ready.ts");
     await waitUntilReady({
       socket,
       timeoutMs: timeout === undefined ? Number.POSITIVE_INFINITY : readDuration(timeout),

@@ -1,10 +1,10 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import type { SessionEvent } from "../../client/connect.ts";
-import { socketOption, withClient } from "../client-session.ts";
-import type { Command } from "../command.ts";
+import type { Command } from "../arguments/command.ts";
 import { print, printError, printJson } from "../output/output.ts";
-import { fullOption, idField, shownId } from "../short-id.ts";
-import { untilLeft } from "../watch.ts";
+import { fullOption, idField, shownId } from "../output/short-id.ts";
+import { socketOption, withClient } from "../sidecar-client/client-session.ts";
+import { untilLeft } from "../sidecar-client/watch.ts";
 
 const options = {
   ...socketOption,

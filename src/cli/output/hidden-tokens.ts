@@ -2,11 +2,11 @@
  * Better Auth repeats its secrets in the values that it stores, where shortening ids does not hide
  * them. An app chooses the prefix, so entries are recognized by the rest of their key and their form.
  */
-import { shortId } from "../short-id.ts";
+import { shortId } from "./short-id.ts";
 
 type Attributes = Readonly<Record<string, unknown>>;
 
-/** The attribute in which a store keeps its prefix; see adapters/namespace.ts. */
+/** The attribute in which a store keeps its prefix; see adapters/engine/namespace.ts. */
 const prefixName = "sessioncast.prefix";
 /** A code may have only six digits, which a digest would give away. */
 const hidden = "…";

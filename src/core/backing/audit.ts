@@ -1,4 +1,4 @@
-import { leafCount } from "../store/digest-trie.ts";
+import { leafCount } from "../store/digest/digest-trie.ts";
 import type { Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import { limits } from "./limits.ts";

@@ -1,7 +1,7 @@
 import { merge } from "../../session/merge.ts";
 import { emptyState, type SessionDelta, type SessionState } from "../../session/record.ts";
 import { compareStamps, stampWallMs } from "../../session/stamp.ts";
-import { deadlinesOf, isBefore } from "../store/lifetime.ts";
+import { deadlinesOf, isBefore } from "../store/expiry/lifetime.ts";
 
 const noHash = { high: 0, low: 0 };
 

@@ -2,7 +2,7 @@ import { BoundedMap } from "../../base/bounded-map.ts";
 import type { Now } from "../../base/now.ts";
 import type { SessionDelta } from "../../session/record.ts";
 import { stampWallMs } from "../../session/stamp.ts";
-import { leafCount } from "../store/digest-trie.ts";
+import { leafCount } from "../store/digest/digest-trie.ts";
 import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import { limits } from "./limits.ts";

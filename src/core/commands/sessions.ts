@@ -20,6 +20,7 @@ import type { Separations } from "../membership/separations.ts";
 import type { Renewals } from "../renewals/renewals.ts";
 import type { Stability } from "../renewals/stability.ts";
 import { isUse } from "../store/change.ts";
+import { heirMark, isOfLaterVisit, visitTime } from "../store/eviction/returning.ts";
 import {
   briefTermFor,
   deadlinesOf,
@@ -28,8 +29,7 @@ import {
   isVisible,
   touchSlackMs,
   touchWindowMs,
-} from "../store/lifetime.ts";
-import { heirMark, isOfLaterVisit, visitTime } from "../store/returning.ts";
+} from "../store/expiry/lifetime.ts";
 import type { Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import type {

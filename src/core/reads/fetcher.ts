@@ -13,7 +13,7 @@ import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
 import { donorsAmong } from "../reconcile/donors.ts";
 import type { IncomingTransfer } from "../reconcile/incoming-transfer.ts";
-import { leafLevel } from "../store/digest-trie.ts";
+import { leafLevel } from "../store/digest/digest-trie.ts";
 import type { Store } from "../store/store.ts";
 import { Census } from "./census.ts";
 import type { Freshness } from "./freshness.ts";

@@ -14,7 +14,7 @@ import { limits as lifecycleLimits } from "../lifecycle/limits.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
-import { leafLevel } from "../store/digest-trie.ts";
+import { leafLevel } from "../store/digest/digest-trie.ts";
 import type { Store } from "../store/store.ts";
 import type { OutgoingStream } from "../stream/outgoing-stream.ts";
 import type { IncomingTransfer } from "./incoming-transfer.ts";

@@ -8,7 +8,7 @@ import { stampTimeOf } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Outbox } from "../outbox.ts";
-import { leafLevel } from "../store/digest-trie.ts";
+import { leafLevel } from "../store/digest/digest-trie.ts";
 import type { Store } from "../store/store.ts";
 import { endOfTransfer } from "./incoming-transfer.ts";
 import { limits } from "./limits.ts";

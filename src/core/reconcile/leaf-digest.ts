@@ -1,7 +1,7 @@
 import { leavesBytesOf } from "../../protocol/datagram-room.ts";
 import type { LeafDigest, RecordDigest, TrieRange } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
-import { leafLevel, recordLevel } from "../store/digest-trie.ts";
+import { leafLevel, recordLevel } from "../store/digest/digest-trie.ts";
 import type { Store } from "../store/store.ts";
 
 /** The bytes that a leaf takes in the frame, and each of its records. */

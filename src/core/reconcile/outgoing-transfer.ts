@@ -4,9 +4,9 @@ import { type Chunk, type Credit, Tag, type TrieRange } from "../../protocol/fra
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { wholeDelta } from "../../session/record.ts";
 import type { Path } from "../membership/path.ts";
-import { isWithin, leavesOf } from "../store/digest-trie.ts";
+import { isWithin, leavesOf } from "../store/digest/digest-trie.ts";
+import type { Stub } from "../store/digest/stubs.ts";
 import type { Store } from "../store/store.ts";
-import type { Stub } from "../store/stubs.ts";
 import { framed } from "./block-assembler.ts";
 import { limits } from "./limits.ts";
 import { packStubs, stubsPerBlock } from "./stub-block.ts";

@@ -2,9 +2,9 @@ import type { TrieRange } from "../../protocol/frames.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
 import type { Counters } from "../counters.ts";
 import type { Peer } from "../membership/peer.ts";
-import { leafLevel } from "../store/digest-trie.ts";
+import { leafLevel } from "../store/digest/digest-trie.ts";
+import { isUnknown } from "../store/digest/stubs.ts";
 import type { Store } from "../store/store.ts";
-import { isUnknown } from "../store/stubs.ts";
 import { limits } from "./limits.ts";
 import type { Puller } from "./puller.ts";
 

@@ -1,5 +1,5 @@
 import { limits } from "../../protocol/limits.ts";
-import type { Stub } from "../store/stubs.ts";
+import type { Stub } from "../store/digest/stubs.ts";
 
 /**
  * A stub in a transfer is seven 32-bit numbers: hashed id (2), fingerprint (2), end slot, size,

@@ -1,7 +1,7 @@
 import { BoundedMap } from "../../base/bounded-map.ts";
 import type { TrieRange } from "../../protocol/frames.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
-import { isWithin, leavesOf, recordLevel } from "../store/digest-trie.ts";
+import { isWithin, leavesOf, recordLevel } from "../store/digest/digest-trie.ts";
 import type { Store } from "../store/store.ts";
 import { limits } from "./limits.ts";
 

@@ -14,8 +14,8 @@ import {
   tagMax,
 } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
-import { isVisible } from "../store/lifetime.ts";
-import { visitTime } from "../store/returning.ts";
+import { visitTime } from "../store/eviction/returning.ts";
+import { isVisible } from "../store/expiry/lifetime.ts";
 import type { Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import type { OutgoingStream } from "../stream/outgoing-stream.ts";

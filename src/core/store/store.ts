@@ -12,17 +12,8 @@ import {
 import { type Correction, earliestTime, restamp } from "../../session/restamp.ts";
 import { compareStamps, stampWallMs } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
-import { type CapacityBounds, StoreCapacity, type StoreMemory } from "./capacity.ts";
 import { changeOf, isUse, mayChangeOwner, type Observer } from "./change.ts";
-import { DigestTrie } from "./digest-trie.ts";
-import { ExpiryQueue } from "./expiry-queue.ts";
-import { currentSlot, isPast, slotOf } from "./expiry-wheel.ts";
-import { Journal } from "./journal.ts";
-import { latestEndMs } from "./lifetime.ts";
-import { LiveSessions, ownerOf } from "./live-sessions.ts";
-import { Records } from "./records.ts";
-import { countEviction, type Segment } from "./segments.ts";
-import { measureBytes, StoredRecord } from "./stored-record.ts";
+import { DigestTrie } from "./digest/digest-trie.ts";
 import {
   compareHashes,
   isDead,
@@ -32,7 +23,16 @@ import {
   stubOf,
   stubVersionMax,
   unknownFingerprint,
-} from "./stubs.ts";
+} from "./digest/stubs.ts";
+import { type CapacityBounds, StoreCapacity, type StoreMemory } from "./eviction/capacity.ts";
+import { countEviction, type Segment } from "./eviction/segments.ts";
+import { ExpiryQueue } from "./expiry/expiry-queue.ts";
+import { currentSlot, isPast, slotOf } from "./expiry/expiry-wheel.ts";
+import { latestEndMs } from "./expiry/lifetime.ts";
+import { Journal } from "./journal.ts";
+import { LiveSessions, ownerOf } from "./packed/live-sessions.ts";
+import { Records } from "./packed/records.ts";
+import { measureBytes, StoredRecord } from "./stored-record.ts";
 
 export interface StoreOptions extends CapacityBounds {
   readonly hashKey: HashKey;

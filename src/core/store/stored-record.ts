@@ -16,7 +16,7 @@ import {
   valueBytesOf,
 } from "../../session/record.ts";
 import { laterStamp, type Stamp, zeroStamp } from "../../session/stamp.ts";
-import { hasReturned, heirMark, isOfLaterVisit } from "./returning.ts";
+import { hasReturned, heirMark, isOfLaterVisit } from "./eviction/returning.ts";
 
 /** A table of packed records. */
 export interface RecordSource {

@@ -2,9 +2,9 @@ import type { Content, DeltaCodec, RecordReader } from "../../protocol/delta-cod
 import type { TrieRange } from "../../protocol/frames.ts";
 import type { Hash64, HashKey } from "../../session/fingerprint.ts";
 import { briefTermOf, isMinorEnd } from "../../session/record.ts";
-import { briefTerms } from "./lifetime.ts";
+import { briefTerms } from "./expiry/lifetime.ts";
 import { limits } from "./limits.ts";
-import { PackedTombstones } from "./packed-tombstones.ts";
+import { PackedTombstones } from "./packed/packed-tombstones.ts";
 import type { StoredRecord } from "./stored-record.ts";
 
 /**

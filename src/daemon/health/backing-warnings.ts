@@ -1,6 +1,6 @@
 import type { Replica } from "../../core/replica.ts";
-import type { BackingLink } from "../backing-link.ts";
 import { limits } from "../limits.ts";
+import type { BackingLink } from "../storage/backing-link.ts";
 import { Growth } from "./growth.ts";
 import type { Warning } from "./warnings.ts";
 

@@ -4,7 +4,7 @@ import type { EvictedKeys } from "../../local/evicted-keys.ts";
 import type { Driver } from "../../net/driver.ts";
 import { limits } from "../../net/limits.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import type { BackingLink } from "../backing-link.ts";
+import type { BackingLink } from "../storage/backing-link.ts";
 import { uplinkWarnings } from "../uplink.ts";
 import { BackingWarnings } from "./backing-warnings.ts";
 import { clockWarnings } from "./clock-warnings.ts";

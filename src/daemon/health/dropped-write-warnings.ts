@@ -1,4 +1,4 @@
-import type { DroppedWrite } from "../../local/redis/dropped-writes.ts";
+import type { DroppedWrite } from "../../local/redis/sessions/dropped-writes.ts";
 import { limits } from "../limits.ts";
 import { RecentCounts } from "./recent-counts.ts";
 import type { Warning } from "./warnings.ts";

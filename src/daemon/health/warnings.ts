@@ -1,6 +1,6 @@
 import { backOffMs } from "../../base/back-off.ts";
 import { limits } from "../limits.ts";
-import type { Log } from "../log.ts";
+import type { Log } from "../log/log.ts";
 import { compareWarnings, type WarningCode } from "./warning-codes.ts";
 
 /** An ongoing problem that an operator should not overlook. */

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { judgedPerExcused } from "../../support/judged-rounds.ts";
-import { overlaps, type Span } from "../../support/stall-watch.ts";
+import { judgedPerExcused } from "../../support/processes/judged-rounds.ts";
+import { overlaps, type Span } from "../../support/processes/stall-watch.ts";
 
 const checker = fileURLToPath(
   new URL("../../../../test/cluster/linearizability/", import.meta.url),

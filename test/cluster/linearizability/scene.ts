@@ -1,7 +1,7 @@
 import type { TestContext } from "node:test";
-import type { RedisSite } from "../../support/redis-site.ts";
-import { eventually, type SidecarProcess } from "../../support/sidecar-process.ts";
-import { StallWatch } from "../../support/stall-watch.ts";
+import { eventually, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import { StallWatch } from "../../support/processes/stall-watch.ts";
+import type { RedisSite } from "../../support/redis/redis-site.ts";
 import { libraryCalls, redisCalls } from "./calls.ts";
 import {
   assertHolds,

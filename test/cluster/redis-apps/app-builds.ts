@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { freeTcpPort } from "../../support/free-port.ts";
+import { freeTcpPort } from "../../support/processes/free-port.ts";
 import type { AppSite, Server } from "./app-site.ts";
 
 export const sources = resolve("test/cluster/redis-apps");

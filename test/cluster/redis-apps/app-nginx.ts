@@ -1,5 +1,5 @@
 import { userInfo } from "node:os";
-import { freeTcpPort } from "../../support/free-port.ts";
+import { freeTcpPort } from "../../support/processes/free-port.ts";
 import type { AppSite, Server } from "./app-site.ts";
 
 /** Starts an nginx that has these directives for all paths, and returns its port. */

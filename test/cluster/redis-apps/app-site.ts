@@ -8,10 +8,10 @@ import { connect } from "node:net";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { freeTcpPort } from "../../support/free-port.ts";
-import { RedisClient } from "../../support/redis-client.ts";
-import { withoutRedis } from "../../support/redis-process.ts";
-import { eventually, ProcessCluster } from "../../support/sidecar-process.ts";
+import { freeTcpPort } from "../../support/processes/free-port.ts";
+import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
+import { RedisClient } from "../../support/redis/redis-client.ts";
+import { withoutRedis } from "../../support/redis/redis-process.ts";
 
 /** What an app connects to. Redis has a password on both or on neither, so it has to know. */
 export type Way = "socket" | "port";

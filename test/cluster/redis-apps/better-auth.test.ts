@@ -2,8 +2,8 @@
 import { strict as assert } from "node:assert";
 import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { CookieJar } from "../../support/cookie-jar.ts";
-import { freeTcpPort } from "../../support/free-port.ts";
+import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
+import { freeTcpPort } from "../../support/processes/free-port.ts";
 import { build, built, sources } from "./app-builds.ts";
 import { appTest, type Server } from "./app-site.ts";
 

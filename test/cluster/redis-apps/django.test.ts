@@ -1,7 +1,7 @@
 /** Django with its admin, its sessions in one database, and its cache in another. */
 import { strict as assert } from "node:assert";
 import { execFileSync } from "node:child_process";
-import { freeTcpPort } from "../../support/free-port.ts";
+import { freeTcpPort } from "../../support/processes/free-port.ts";
 import { build, built, sources } from "./app-builds.ts";
 import { type AppSite, appTest, type Server } from "./app-site.ts";
 import { inParallel, Visitor } from "./visitor.ts";

@@ -1,6 +1,6 @@
 /** The shop in `php/`, in php-fpm behind nginx. */
 import { spawnSync } from "node:child_process";
-import { freeTcpPort } from "../../support/free-port.ts";
+import { freeTcpPort } from "../../support/processes/free-port.ts";
 import { build, sources } from "./app-builds.ts";
 import { startNginx } from "./app-nginx.ts";
 import type { AppSite, Server } from "./app-site.ts";

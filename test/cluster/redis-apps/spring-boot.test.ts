@@ -1,6 +1,6 @@
 /** Spring Boot with Spring Security and Spring Session, set up by properties alone. */
 import { strict as assert } from "node:assert";
-import { eventually } from "../../support/sidecar-process.ts";
+import { eventually } from "../../support/processes/sidecar-process.ts";
 import { addJavaClass, startJava } from "./app-builds.ts";
 import { type AppSite, appTest } from "./app-site.ts";
 import { logIn, logOut, prepareSpring, startSpring, toLogin } from "./spring-app.ts";

@@ -1,4 +1,4 @@
-import { CookieJar } from "../../support/cookie-jar.ts";
+import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
 
 /** A browser behind a balancer, whose requests go to the app servers in turn. */
 export class Visitor {

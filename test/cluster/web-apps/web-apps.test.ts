@@ -12,12 +12,12 @@ import { after, before, type TestContext, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import type { Page } from "playwright-core";
 import { SessioncastStore } from "../../../src/adapters/web.ts";
-import { openBrowser, withoutBrowser } from "../../support/browser.ts";
-import { CookieJar } from "../../support/cookie-jar.ts";
-import { listen } from "../../support/framework-sites.ts";
-import { freeTcpPort } from "../../support/free-port.ts";
+import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
+import { listen } from "../../support/frameworks/framework-sites.ts";
 import { examplesOf } from "../../support/manual-examples.ts";
-import { eventually, ProcessCluster } from "../../support/sidecar-process.ts";
+import { openBrowser, withoutBrowser } from "../../support/processes/browser.ts";
+import { freeTcpPort } from "../../support/processes/free-port.ts";
+import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { unlessWanted } from "../redis-apps/app-site.ts";
 import { files } from "./files.ts";
 

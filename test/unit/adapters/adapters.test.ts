@@ -1,12 +1,16 @@
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { test } from "node:test";
-import { Baseline } from "../../../src/adapters/baseline.ts";
-import { Consistency } from "../../../src/adapters/consistency.ts";
-import { cookieFrom, idleMsOf, partWithCookie } from "../../../src/adapters/cookie-session.ts";
-import { notePrefix } from "../../../src/adapters/namespace.ts";
-import { partsOf, valuesOf, withParts } from "../../../src/adapters/parts.ts";
-import { RecentMap } from "../../../src/adapters/recent-map.ts";
+import {
+  cookieFrom,
+  idleMsOf,
+  partWithCookie,
+} from "../../../src/adapters/cookies/cookie-session.ts";
+import { Baseline } from "../../../src/adapters/engine/baseline.ts";
+import { Consistency } from "../../../src/adapters/engine/consistency.ts";
+import { notePrefix } from "../../../src/adapters/engine/namespace.ts";
+import { partsOf, valuesOf, withParts } from "../../../src/adapters/engine/parts.ts";
+import { RecentMap } from "../../../src/adapters/engine/recent-map.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { notePrefix as hiddenPrefix } from "../../../src/session/record.ts";
 

@@ -5,8 +5,8 @@ import { packStubs } from "../../../src/core/reconcile/stub-block.ts";
 import { Tag } from "../../../src/protocol/frames.ts";
 import { hashId } from "../../../src/session/fingerprint.ts";
 import type { SessionDelta } from "../../../src/session/record.ts";
-import { hashKey } from "../../support/hash-key.ts";
 import { limits } from "../../support/limits.ts";
+import { hashKey } from "../../support/replica/hash-key.ts";
 import {
   blockOf,
   created,
@@ -14,8 +14,8 @@ import {
   peerBoot,
   peerHeartbeat,
   withReadyPeer,
-} from "../../support/lone-replica.ts";
-import { onlyOf } from "../../support/recording-outbox.ts";
+} from "../../support/replica/lone-replica.ts";
+import { onlyOf } from "../../support/replica/recording-outbox.ts";
 
 /** What a node does about a session of which it holds an update without the create. */
 

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import { type TestContext, test } from "node:test";
-import { Baseline } from "../../../src/adapters/baseline.ts";
-import { partsOf } from "../../../src/adapters/parts.ts";
-import { SessionEngine } from "../../../src/adapters/session-engine.ts";
-import { serveFake } from "../../support/local-server.ts";
+import { Baseline } from "../../../src/adapters/engine/baseline.ts";
+import { partsOf } from "../../../src/adapters/engine/parts.ts";
+import { SessionEngine } from "../../../src/adapters/engine/session-engine.ts";
+import { serveFake } from "../../support/client/local-server.ts";
 
 const idleMs = 60_000;
 

@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { SessionEngine } from "../../../src/adapters/session-engine.ts";
-import { type StoreOptions, storeOptionNames } from "../../../src/adapters/store-options.ts";
+import { SessionEngine } from "../../../src/adapters/engine/session-engine.ts";
+import { type StoreOptions, storeOptionNames } from "../../../src/adapters/engine/store-options.ts";
 import { createClient } from "../../../src/client/connect.ts";
+import { warningsOf } from "../../support/client/warnings-of.ts";
 import { limits } from "../../support/limits.ts";
-import { warningsOf } from "../../support/warnings-of.ts";
 
 /** Whatever a program in JavaScript may give. */
 function open(t: TestContext, options: object): SessionEngine {

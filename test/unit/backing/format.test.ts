@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { KeyChain } from "../../../src/backing/key-chain.ts";
 import { KeyNames } from "../../../src/backing/record-seal.ts";
 import { deltaCodec } from "../../../src/wire/delta-codec.ts";
-import { testKey } from "../../support/test-keys.ts";
+import { testKey } from "../../support/generators/test-keys.ts";
 
 /** The record was sealed under key 2 of the tests, which key 3 has replaced. Never change this file. */
 const golden = JSON.parse(

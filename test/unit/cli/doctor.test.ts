@@ -4,9 +4,9 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { runCommand } from "../../support/command-line.ts";
-import { freeUdpPort } from "../../support/free-port.ts";
-import { serveFake } from "../../support/local-server.ts";
+import { serveFake } from "../../support/client/local-server.ts";
+import { runCommand } from "../../support/processes/command-line.ts";
+import { freeUdpPort } from "../../support/processes/free-port.ts";
 
 function folder(t: TestContext): string {
   const path = mkdtempSync(join(tmpdir(), "sessioncast-doctor-"));

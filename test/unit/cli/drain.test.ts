@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { drain } from "../../../src/cli/drain.ts";
-import { serveFake } from "../../support/local-server.ts";
+import { drain } from "../../../src/cli/commands/drain/handover-proof.ts";
+import { serveFake } from "../../support/client/local-server.ts";
 
 const minuteMs = 60_000;
 const successor = { node: "app-2", state: "up", phase: "ready", hasAll: true };

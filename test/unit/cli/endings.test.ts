@@ -3,8 +3,8 @@ import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
-import { program } from "../../support/command-line.ts";
-import { served } from "../../support/served-client.ts";
+import { served } from "../../support/client/served-client.ts";
+import { program } from "../../support/processes/command-line.ts";
 import { until } from "../../support/until.ts";
 
 /** A pipe and no socket, as Node would make for a process: a shell has to make it. */

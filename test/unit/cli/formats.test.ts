@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { shellWord } from "../../../src/base/shell-word.ts";
-import { parseAssignments, parseValue } from "../../../src/cli/assignments.ts";
-import { commandName } from "../../../src/cli/command-name.ts";
-import { formatCounters } from "../../../src/cli/counters.ts";
-import { HopelessError, until } from "../../../src/cli/demo/deadline.ts";
-import { readDuration } from "../../../src/cli/duration.ts";
+import { readDuration } from "../../../src/cli/arguments/duration.ts";
+import { UsageError } from "../../../src/cli/arguments/usage-error.ts";
+import { HopelessError, until } from "../../../src/cli/commands/demo/deadline.ts";
+import { parseAssignments, parseValue } from "../../../src/cli/commands/set/assignments.ts";
+import { commandName } from "../../../src/cli/output/command-name.ts";
+import { formatCounters } from "../../../src/cli/output/counters.ts";
 import { formatBytes, formatDuration, printable } from "../../../src/cli/output/format.ts";
 import { jsonValue } from "../../../src/cli/output/output.ts";
 import { formatEnd } from "../../../src/cli/output/session-output.ts";
+import { idField, shortId, shownId } from "../../../src/cli/output/short-id.ts";
 import { formatPairs, formatTable, width } from "../../../src/cli/output/table.ts";
-import { idField, shortId, shownId } from "../../../src/cli/short-id.ts";
-import { UsageError } from "../../../src/cli/usage-error.ts";
-import { formatWarnings } from "../../../src/cli/warnings.ts";
+import { formatWarnings } from "../../../src/cli/output/warnings.ts";
 
 describe("durations", () => {
   test("each unit is read", () => {

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import { type TestContext, test } from "node:test";
 import { isHealthy } from "../../../src/cli/health-probe.ts";
-import { runCommand } from "../../support/command-line.ts";
-import { serveFake, socketPathFor } from "../../support/local-server.ts";
+import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
+import { runCommand } from "../../support/processes/command-line.ts";
 
 /** Exit codes of `health` and `health --ready`, which say nothing. */
 async function healthOf(socket: string): Promise<(number | null)[]> {

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sessioncastStorage } from "../../../src/adapters/better-auth.ts";
 import { withoutTokens } from "../../../src/cli/output/hidden-tokens.ts";
-import { shortId } from "../../../src/cli/short-id.ts";
-import { runCommand } from "../../support/command-line.ts";
-import { served } from "../../support/served-client.ts";
-import { accountOf, betterAuthApp } from "../../support/whole-session-sites.ts";
+import { shortId } from "../../../src/cli/output/short-id.ts";
+import { served } from "../../support/client/served-client.ts";
+import { accountOf, betterAuthApp } from "../../support/frameworks/whole-session-sites.ts";
+import { runCommand } from "../../support/processes/command-line.ts";
 
 const [link, longLink, code] = ["reset-password:s3cr3t", `s3cr3t${"x".repeat(300)}`, "c0de42"];
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type KeyHolder, nextStep } from "../../../src/cli/key-rotation.ts";
+import { type KeyHolder, nextStep } from "../../../src/cli/commands/keys/key-rotation.ts";
 
 const seal = (key: string) =>
   `safe: all hold ${key}, so let it seal if it is new: sessioncast keygen --use ${key}; or ` +

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { runCommand } from "../../support/command-line.ts";
+import { runCommand } from "../../support/processes/command-line.ts";
 
 function keyPath(t: TestContext): string {
   const directory = mkdtempSync(join(tmpdir(), "sessioncast-keygen-"));

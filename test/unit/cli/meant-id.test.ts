@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { meantId } from "../../../src/cli/meant-id.ts";
-import { shortId } from "../../../src/cli/short-id.ts";
-import { served } from "../../support/served-client.ts";
+import { meantId } from "../../../src/cli/arguments/meant-id.ts";
+import { shortId } from "../../../src/cli/output/short-id.ts";
+import { served } from "../../support/client/served-client.ts";
 
 test("an id may be typed as commands show it", async (t) => {
   const { client } = await served(t);

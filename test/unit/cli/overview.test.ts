@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { formatOverview } from "../../../src/cli/output/overview.ts";
 import { formatPeers, peerTroubles } from "../../../src/cli/output/peer-table.ts";
 import { width } from "../../../src/cli/output/table.ts";
-import { formatOverview } from "../../../src/cli/overview.ts";
 import { presentPeers } from "../../../src/monitor/present-peers.ts";
 
 const mebi = 1_048_576;

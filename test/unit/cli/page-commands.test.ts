@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { runCommand } from "../../support/command-line.ts";
+import { runCommand } from "../../support/processes/command-line.ts";
 
 const root = fileURLToPath(new URL("../../../../", import.meta.url));
 const manual = readdirSync(join(root, "config"), { recursive: true, encoding: "utf8" }).filter(

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { idsOfCookie } from "../../../src/cli/cookie-ids.ts";
-import { formatStory, storyJson } from "../../../src/cli/story.ts";
-import { runCommand } from "../../support/command-line.ts";
-import { serveFake } from "../../support/local-server.ts";
+import { idsOfCookie } from "../../../src/cli/commands/why/cookie-ids.ts";
+import { formatStory, storyJson } from "../../../src/cli/commands/why/story.ts";
+import { serveFake } from "../../support/client/local-server.ts";
+import { runCommand } from "../../support/processes/command-line.ts";
 
 const nowMs = Date.UTC(2026, 0, 2, 3, 4, 5);
 const hourAgo = nowMs - 3_600_000;

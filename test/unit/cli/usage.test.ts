@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { describe, test } from "node:test";
-import { runCommand as run } from "../../support/command-line.ts";
-import { socketPathFor } from "../../support/local-server.ts";
+import { socketPathFor } from "../../support/client/local-server.ts";
+import { runCommand as run } from "../../support/processes/command-line.ts";
 
 /** Nearly all the time goes into starting processes. */
 const together = { concurrency: 4 };

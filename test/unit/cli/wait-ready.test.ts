@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
-import { waitUntilReady } from "../../../src/cli/wait-ready.ts";
-import { serveFake, socketPathFor } from "../../support/local-server.ts";
+import { waitUntilReady } from "../../../src/cli/process/wait-ready.ts";
+import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
 
 const forEver = { timeoutMs: Number.POSITIVE_INFINITY, pid: undefined };
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { connect, createClient } from "../../../src/client/connect.ts";
+import { serveFake } from "../../support/client/local-server.ts";
+import { warningsOf } from "../../support/client/warnings-of.ts";
 import { limits } from "../../support/limits.ts";
-import { serveFake } from "../../support/local-server.ts";
-import { warningsOf } from "../../support/warnings-of.ts";
 
 async function connected(t: TestContext) {
   const fake = await serveFake(t);

@@ -3,10 +3,10 @@ import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { type ClientOptions, createClient } from "../../../src/client/connect.ts";
 import type { Lease } from "../../../src/local/service.ts";
+import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
+import { served } from "../../support/client/served-client.ts";
 import { limits } from "../../support/limits.ts";
-import { serveFake, socketPathFor } from "../../support/local-server.ts";
-import { served } from "../../support/served-client.ts";
-import { eventually } from "../../support/sidecar-process.ts";
+import { eventually } from "../../support/processes/sidecar-process.ts";
 
 const invalid = { code: "SESSIONCAST_INVALID" };
 const notDone = { code: "SESSIONCAST_NOT_DONE" };

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { chmodSync } from "node:fs";
 import { createServer, type Server, Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import { reportError } from "../../../src/cli/report-error.ts";
+import { reportError } from "../../../src/cli/output/report-error.ts";
 import {
   type Client,
   connect,
@@ -15,10 +15,10 @@ import { PendingRequests } from "../../../src/client/pending-requests.ts";
 import { startServer } from "../../../src/local/native/server.ts";
 import { localVersions, type Versions } from "../../../src/local/protocol/versions.ts";
 import { catchThrown } from "../../support/catch-thrown.ts";
-import { FakeService } from "../../support/fake-service.ts";
+import { FakeService } from "../../support/client/fake-service.ts";
+import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
+import { frameOf, greetingFrame } from "../../support/client/raw-client.ts";
 import { limits } from "../../support/limits.ts";
-import { serveFake, socketPathFor } from "../../support/local-server.ts";
-import { frameOf, greetingFrame } from "../../support/raw-client.ts";
 
 const hour = 3_600_000;
 

@@ -6,8 +6,8 @@ import {
   connect,
   SessioncastError,
 } from "../../../src/client/connect.ts";
+import { serveFake } from "../../support/client/local-server.ts";
 import { limits, useLimits } from "../../support/limits.ts";
-import { serveFake } from "../../support/local-server.ts";
 import { until } from "../../support/until.ts";
 
 const nearCache = { maxCount: 100, maxBytes: 1_000_000 };

@@ -8,7 +8,7 @@ import {
   sizeOption,
   textOption,
 } from "../../../src/client/option-values.ts";
-import { warningsOf } from "../../support/warnings-of.ts";
+import { warningsOf } from "../../support/client/warnings-of.ts";
 
 const invalid = (message: string) => ({ code: "SESSIONCAST_INVALID", message });
 

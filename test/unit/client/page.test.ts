@@ -9,8 +9,8 @@ import { promisify } from "node:util";
 import { Client } from "../../../src/client/connect.ts";
 import { clientOptionNames } from "../../../src/client/option-values.ts";
 import { ErrorCode } from "../../../src/local/protocol/messages.ts";
+import { serveFake } from "../../support/client/local-server.ts";
 import { limits } from "../../support/limits.ts";
-import { serveFake } from "../../support/local-server.ts";
 
 const root = fileURLToPath(new URL("../../../../", import.meta.url));
 const page = readFileSync(join(root, "config/manual/node-client.md"), "utf8");

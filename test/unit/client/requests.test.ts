@@ -3,7 +3,7 @@ import type { TestContext } from "node:test";
 import { test } from "node:test";
 import { pack, unpack } from "msgpackr";
 import { connect, SessioncastError } from "../../../src/client/connect.ts";
-import { serveFake } from "../../support/local-server.ts";
+import { serveFake } from "../../support/client/local-server.ts";
 
 async function connected(t: TestContext) {
   const fake = await serveFake(t);

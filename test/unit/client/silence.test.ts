@@ -7,9 +7,9 @@ import { Unpackr } from "msgpackr";
 import { connect, createClient } from "../../../src/client/connect.ts";
 import { FrameSplitter } from "../../../src/local/protocol/framing.ts";
 import { Verb } from "../../../src/local/protocol/messages.ts";
+import { socketPathFor } from "../../support/client/local-server.ts";
+import { frameOf, greetingFrame } from "../../support/client/raw-client.ts";
 import { limits } from "../../support/limits.ts";
-import { socketPathFor } from "../../support/local-server.ts";
-import { frameOf, greetingFrame } from "../../support/raw-client.ts";
 import { until } from "../../support/until.ts";
 
 const timedOut = { code: "SESSIONCAST_TIMEOUT" };

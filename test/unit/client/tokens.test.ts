@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { connect } from "../../../src/client/connect.ts";
+import { serveFake } from "../../support/client/local-server.ts";
 import { limits } from "../../support/limits.ts";
-import { serveFake } from "../../support/local-server.ts";
 
 async function connected(t: TestContext) {
   const fake = await serveFake(t);

@@ -11,9 +11,9 @@ import {
 import { startServer } from "../../../src/local/native/server.ts";
 import { EventKind } from "../../../src/local/protocol/messages.ts";
 import { catchThrown } from "../../support/catch-thrown.ts";
+import { serveFake } from "../../support/client/local-server.ts";
+import { frameOf, RawClient } from "../../support/client/raw-client.ts";
 import { limits } from "../../support/limits.ts";
-import { serveFake } from "../../support/local-server.ts";
-import { frameOf, RawClient } from "../../support/raw-client.ts";
 import { until } from "../../support/until.ts";
 
 async function connected(t: TestContext) {

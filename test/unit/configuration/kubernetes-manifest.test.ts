@@ -10,7 +10,7 @@ import {
   headlessService,
   preStopMs,
   sidecarSpec,
-} from "../../support/kubernetes-manifest.ts";
+} from "../../support/pods/kubernetes-manifest.ts";
 
 const { configuration } = loadConfiguration({ environment: environmentOf(sidecarSpec), flags: {} });
 const { gossip, local } = configuration;

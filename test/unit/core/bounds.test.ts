@@ -9,9 +9,9 @@ import { IncomingStream } from "../../../src/core/stream/incoming-stream.ts";
 import { Tag } from "../../../src/protocol/frames.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { deltaCodec } from "../../../src/wire/delta-codec.ts";
-import { created } from "../../support/lone-replica.ts";
-import { RecordingOutbox } from "../../support/recording-outbox.ts";
-import { recordsOf, storeWith } from "../../support/store-model.ts";
+import { created } from "../../support/replica/lone-replica.ts";
+import { RecordingOutbox } from "../../support/replica/recording-outbox.ts";
+import { recordsOf, storeWith } from "../../support/replica/store-model.ts";
 
 /** Bounds that once did not hold. */
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { limits } from "../../support/limits.ts";
-import { MemoryBacking } from "../../support/memory-backing.ts";
+import { type Ask, virtualRedis } from "../../support/redis/virtual-redis.ts";
+import { MemoryBacking } from "../../support/replica/memory-backing.ts";
 import type { ClusterOptions } from "../../support/virtual-cluster.ts";
-import { type Ask, virtualRedis } from "../../support/virtual-redis.ts";
 
 const spring = "spring:session:sessions:1";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
-import { leafLevel } from "../../../src/core/store/digest-trie.ts";
+import { leafLevel } from "../../../src/core/store/digest/digest-trie.ts";
 import { type Digest, type Frame, Tag } from "../../../src/protocol/frames.ts";
 import { fragmentBytesMax } from "../../../src/protocol/limits.ts";
 import { stampTimeOf, stampWallMs } from "../../../src/session/stamp.ts";
@@ -15,8 +15,8 @@ import {
   peerHeartbeat,
   startWallMs,
   withReadyPeer,
-} from "../../support/lone-replica.ts";
-import { onlyOf } from "../../support/recording-outbox.ts";
+} from "../../support/replica/lone-replica.ts";
+import { onlyOf } from "../../support/replica/recording-outbox.ts";
 import { VirtualCluster } from "../../support/virtual-cluster.ts";
 
 const byDefault = { idleMs: undefined, absoluteMs: undefined };

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { membershipWarnings } from "../../../src/daemon/health/peer-standing.ts";
 import { limits } from "../../support/limits.ts";
-import { peerBoot, peerHeartbeat, withReadyPeer } from "../../support/lone-replica.ts";
+import { peerBoot, peerHeartbeat, withReadyPeer } from "../../support/replica/lone-replica.ts";
 import { VirtualCluster, type VirtualNode } from "../../support/virtual-cluster.ts";
 
 const byDefault = { idleMs: undefined, absoluteMs: undefined };

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Tag } from "../../../src/protocol/frames.ts";
 import { wholeDelta } from "../../../src/session/record.ts";
 import { deltaCodec } from "../../../src/wire/delta-codec.ts";
-import { created, type LoneReplica, withReadyPeer } from "../../support/lone-replica.ts";
+import { created, type LoneReplica, withReadyPeer } from "../../support/replica/lone-replica.ts";
 
 function start(lone: LoneReplica, name = "own"): string[] {
   const { keyCommands } = lone.replica;

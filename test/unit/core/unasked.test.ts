@@ -10,8 +10,8 @@ import {
   peerBoot,
   peerHeartbeat,
   withReadyPeer,
-} from "../../support/lone-replica.ts";
-import { onlyOf } from "../../support/recording-outbox.ts";
+} from "../../support/replica/lone-replica.ts";
+import { onlyOf } from "../../support/replica/recording-outbox.ts";
 
 /** Answers to what was asked for, and to what was not, or is not any more: each of these counts. */
 

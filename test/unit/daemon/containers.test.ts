@@ -6,7 +6,7 @@ import { parse } from "yaml";
 import { parseDuration } from "../../../src/base/duration.ts";
 import { parseSize } from "../../../src/base/size.ts";
 import { loadConfiguration } from "../../../src/configuration/configuration.ts";
-import { memoryBudget } from "../../../src/daemon/memory-budget.ts";
+import { memoryBudget } from "../../../src/daemon/memory/memory-budget.ts";
 
 interface Service {
   readonly image: string;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { watchEventLoop } from "../../../src/daemon/event-loop-delay.ts";
+import { watchEventLoop } from "../../../src/daemon/stats/event-loop-delay.ts";
 
 test("a turn that takes long shows as a delay, and what was in time does not", async () => {
   const delays = watchEventLoop();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ExpiredSessions } from "../../../src/daemon/expired-sessions.ts";
+import { ExpiredSessions } from "../../../src/daemon/stats/expired-sessions.ts";
 import { emptyState, type SessionState } from "../../../src/session/record.ts";
 
 const stamp = { time: 900_000_000_000_000, tag: 2_000_000_001 };

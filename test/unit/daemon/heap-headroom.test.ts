@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
-import { growingPercent } from "../../../src/daemon/heap-headroom.ts";
+import { growingPercent } from "../../../src/daemon/memory/heap-headroom.ts";
 
 const mebi = 1_048_576;
 
@@ -11,7 +11,7 @@ test("a small heap may grow by the same bytes whatever its size, and a large one
 });
 
 test("this release of Node takes the flag, and does not complain in the log", () => {
-  const url = new URL("../../../src/daemon/heap-headroom.js", import.meta.url);
+  const url = new URL("../../../src/daemon/memory/heap-headroom.js", import.meta.url);
   // The tag is made of the flags of V8.
   const script = `
     import { cachedDataVersionTag } from "node:v8";

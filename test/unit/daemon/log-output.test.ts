@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { LogOutput } from "../../../src/daemon/log-output.ts";
+import { LogOutput } from "../../../src/daemon/log/log-output.ts";
 import { limits } from "../../support/limits.ts";
 
 /** A file with so much room left. */

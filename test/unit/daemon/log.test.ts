@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { LogLevel } from "../../../src/configuration/configuration-schema.ts";
-import { createLog } from "../../../src/daemon/log.ts";
+import { createLog } from "../../../src/daemon/log/log.ts";
 
 function capture(level: LogLevel = "debug") {
   const lines: string[] = [];

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { schema } from "../../../src/configuration/configuration-schema.ts";
-import { memoryBudget, memoryWarnings } from "../../../src/daemon/memory-budget.ts";
+import { memoryBudget, memoryWarnings } from "../../../src/daemon/memory/memory-budget.ts";
 import { limits } from "../../support/limits.ts";
 
 const mebi = 1_048_576;

@@ -3,11 +3,11 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { createLog } from "../../../src/daemon/log.ts";
+import { createLog } from "../../../src/daemon/log/log.ts";
 import { NodeKeys, reloadNodeKeys } from "../../../src/daemon/node-keys.ts";
 import { nameOfKey } from "../../../src/keys/key-file-text.ts";
 import type { KeyMaterial } from "../../../src/wire/keyring.ts";
-import { testKey } from "../../support/test-keys.ts";
+import { testKey } from "../../support/generators/test-keys.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "sessioncast-keys-"));
 after(() => rmSync(directory, { recursive: true, force: true }));

@@ -4,11 +4,11 @@ import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { parseSize } from "../../../src/base/size.ts";
 import { schema } from "../../../src/configuration/configuration-schema.ts";
-import { memoryBudget, memoryWarnings } from "../../../src/daemon/memory-budget.ts";
-import { sizing } from "../../../src/daemon/sizing.ts";
+import { memoryBudget, memoryWarnings } from "../../../src/daemon/memory/memory-budget.ts";
+import { sizing } from "../../../src/daemon/memory/sizing.ts";
 import { KeyCost } from "../../../src/migration/key-cost.ts";
-import { environmentOf, sidecarSpec } from "../../support/kubernetes-manifest.ts";
 import { limits } from "../../support/limits.ts";
+import { environmentOf, sidecarSpec } from "../../support/pods/kubernetes-manifest.ts";
 
 const mebi = 1_048_576;
 const config = new URL("../../../../config/", import.meta.url);

@@ -3,12 +3,12 @@ import { existsSync, lstatSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { loadConfiguration } from "../../../src/configuration/configuration.ts";
 import { closeLocalSockets, openLocalSockets } from "../../../src/daemon/local-sockets.ts";
-import { createLog } from "../../../src/daemon/log.ts";
+import { createLog } from "../../../src/daemon/log/log.ts";
 import { statsVerbs, Verb } from "../../../src/local/protocol/messages.ts";
-import { FakeService } from "../../support/fake-service.ts";
+import { FakeService } from "../../support/client/fake-service.ts";
+import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
+import { frameOf, RawClient } from "../../support/client/raw-client.ts";
 import { limits } from "../../support/limits.ts";
-import { serveFake, socketPathFor } from "../../support/local-server.ts";
-import { frameOf, RawClient } from "../../support/raw-client.ts";
 
 /** A request of each verb that is served on the socket for apps. */
 const argumentsOf: Record<keyof typeof Verb, unknown[]> = {

@@ -7,9 +7,9 @@ import {
   withoutOutdated,
 } from "../../../src/disk/file-names.ts";
 import { clusterIdentity, Keyring } from "../../../src/wire/keyring.ts";
-import { diskCluster, scan, scannerOf, sealerOf } from "../../support/disk-blocks.ts";
+import { testKey } from "../../support/generators/test-keys.ts";
 import { limits } from "../../support/limits.ts";
-import { testKey } from "../../support/test-keys.ts";
+import { diskCluster, scan, scannerOf, sealerOf } from "../../support/replica/disk-blocks.ts";
 
 const content = Buffer.from("sessions");
 const ringOf = (use: number, ...open: number[]) =>

@@ -7,10 +7,10 @@ import { inReadingOrder } from "../../../src/disk/file-names.ts";
 import type { SessionDelta } from "../../../src/session/record.ts";
 import { stampTimeOf } from "../../../src/session/stamp.ts";
 import { deltaCodec } from "../../../src/wire/delta-codec.ts";
-import { deltasIn, scan, scannerOf, sealerOf } from "../../support/disk-blocks.ts";
 import { limits } from "../../support/limits.ts";
-import { MemoryDisk } from "../../support/memory-disk.ts";
-import { storeWith } from "../../support/store-model.ts";
+import { deltasIn, scan, scannerOf, sealerOf } from "../../support/replica/disk-blocks.ts";
+import { MemoryDisk } from "../../support/replica/memory-disk.ts";
+import { storeWith } from "../../support/replica/store-model.ts";
 
 const startMs = 1_800_000_000_000;
 const flushMs = 1_000;

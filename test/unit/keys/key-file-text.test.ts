@@ -10,7 +10,7 @@ import {
 } from "../../../src/keys/key-file-edit.ts";
 import { nameOfKey, parseKeyFile } from "../../../src/keys/key-file-text.ts";
 import { limits } from "../../../src/protocol/limits.ts";
-import { keysOfOneMark, testKey } from "../../support/test-keys.ts";
+import { keysOfOneMark, testKey } from "../../support/generators/test-keys.ts";
 
 const file = "/etc/sessioncast/key";
 const line = (word: string, n: number) => `${word} ${testKey(n).toString("hex")}`;

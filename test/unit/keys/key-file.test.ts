@@ -23,8 +23,8 @@ import { NodeKeys } from "../../../src/daemon/node-keys.ts";
 import { createKeyFile, editKeyFile, readKeyFile } from "../../../src/keys/key-file.ts";
 import { addKey } from "../../../src/keys/key-file-edit.ts";
 import { nameOfKey } from "../../../src/keys/key-file-text.ts";
+import { testKey } from "../../support/generators/test-keys.ts";
 import { limits } from "../../support/limits.ts";
-import { testKey } from "../../support/test-keys.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "sessioncast-key-"));
 after(() => rmSync(directory, { recursive: true, force: true }));

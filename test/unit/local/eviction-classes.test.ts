@@ -1,13 +1,13 @@
 /** What the sockets write is classed by its record alone, and so alike on all nodes. */
 import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
-import type { EvictionClass } from "../../../src/core/store/eviction-class.ts";
+import type { EvictionClass } from "../../../src/core/store/eviction/eviction-class.ts";
 import { StoredRecord } from "../../../src/core/store/stored-record.ts";
 import { classifier } from "../../../src/local/eviction-classes.ts";
 import { lock } from "../../../src/local/native/atomic-commands.ts";
 import { Verb } from "../../../src/local/protocol/messages.ts";
-import type { RedisServerOptions } from "../../../src/local/redis/redis-server.ts";
-import { virtualRedis } from "../../support/virtual-redis.ts";
+import type { RedisServerOptions } from "../../../src/local/redis/server/redis-server.ts";
+import { virtualRedis } from "../../support/redis/virtual-redis.ts";
 
 const logoutRules = ["never=shop:*", "off=sess:cache:*"];
 const classify = classifier({ logoutRules, evictLast: ["token:*"] });

@@ -5,13 +5,13 @@ import { connect } from "../../../src/client/connect.ts";
 import { startServer } from "../../../src/local/native/server.ts";
 import { observedBySeveral } from "../../../src/local/shared-observer.ts";
 import { notePrefix } from "../../../src/session/record.ts";
+import { socketPathFor } from "../../support/client/local-server.ts";
+import { served } from "../../support/client/served-client.ts";
 import { limits } from "../../support/limits.ts";
-import { socketPathFor } from "../../support/local-server.ts";
-import { LoneReplica } from "../../support/lone-replica.ts";
-import { MemoryBacking } from "../../support/memory-backing.ts";
-import { served } from "../../support/served-client.ts";
+import { sortedItems, virtualRedis } from "../../support/redis/virtual-redis.ts";
+import { LoneReplica } from "../../support/replica/lone-replica.ts";
+import { MemoryBacking } from "../../support/replica/memory-backing.ts";
 import type { ClusterOptions } from "../../support/virtual-cluster.ts";
-import { sortedItems, virtualRedis } from "../../support/virtual-redis.ts";
 
 const note = `${notePrefix}digest`;
 const values = [{ name: "a", value: "\x01" }];

@@ -7,11 +7,11 @@ import { storeWarnings } from "../../../src/daemon/health/store-warnings.ts";
 import { EvictedKeys } from "../../../src/local/evicted-keys.ts";
 import { classifier } from "../../../src/local/eviction-classes.ts";
 import { limits } from "../../../src/local/limits.ts";
-import { Glob } from "../../../src/local/redis/glob.ts";
-import { patternOf, randomIdAt } from "../../../src/local/redis/key-patterns.ts";
-import { LogoutRules } from "../../../src/local/redis/logout-rules.ts";
+import { Glob } from "../../../src/local/redis/keyspace/glob.ts";
+import { patternOf, randomIdAt } from "../../../src/local/redis/sessions/key-patterns.ts";
+import { LogoutRules } from "../../../src/local/redis/sessions/logout-rules.ts";
 import { briefTermOf, isMinorEnd } from "../../../src/session/record.ts";
-import { virtualRedis } from "../../support/virtual-redis.ts";
+import { virtualRedis } from "../../support/redis/virtual-redis.ts";
 
 type Command = (string | number)[];
 

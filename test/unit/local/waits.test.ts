@@ -2,9 +2,9 @@ import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
 import { connect } from "../../../src/client/connect.ts";
 import { Waits } from "../../../src/local/waits.ts";
-import { serveFake } from "../../support/local-server.ts";
+import { serveFake } from "../../support/client/local-server.ts";
+import { virtualRedis } from "../../support/redis/virtual-redis.ts";
 import { until } from "../../support/until.ts";
-import { virtualRedis } from "../../support/virtual-redis.ts";
 
 const countsOf = ({ reads, saves, leases }: Waits) => [reads.count, saves.count, leases.count];
 

@@ -6,7 +6,7 @@ import { SessioncastError } from "../../../src/client/errors.ts";
 import { startExporter } from "../../../src/monitor/exporter.ts";
 import { History } from "../../../src/monitor/history.ts";
 import { limits } from "../../support/limits.ts";
-import { promtool, withoutPromtool } from "../../support/promtool.ts";
+import { promtool, withoutPromtool } from "../../support/processes/promtool.ts";
 
 /** An exporter of a sidecar that shows these `stats`; undefined: there is none. */
 async function exporterOf(t: TestContext, stats: () => Record<string, unknown> | undefined) {

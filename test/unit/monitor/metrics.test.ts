@@ -6,14 +6,14 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { connect } from "../../../src/client/connect.ts";
 import { loadConfiguration } from "../../../src/configuration/configuration.ts";
-import { createLog } from "../../../src/daemon/log.ts";
-import { publicWaits } from "../../../src/daemon/public-counters.ts";
+import { createLog } from "../../../src/daemon/log/log.ts";
 import { startSidecar } from "../../../src/daemon/sidecar.ts";
+import { publicWaits } from "../../../src/daemon/stats/public-counters.ts";
 import { Waits } from "../../../src/local/waits.ts";
 import { metricsOf } from "../../../src/monitor/metrics.ts";
 import { type Family, formatMetrics } from "../../../src/monitor/open-metrics.ts";
-import { freeUdpPort } from "../../support/free-port.ts";
-import { promtool, withoutPromtool } from "../../support/promtool.ts";
+import { freeUdpPort } from "../../support/processes/free-port.ts";
+import { promtool, withoutPromtool } from "../../support/processes/promtool.ts";
 
 const config = fileURLToPath(new URL("../../../../config/", import.meta.url));
 const skip = withoutPromtool();

@@ -7,13 +7,13 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { loadConfiguration } from "../../../src/configuration/configuration.ts";
 import type { Address } from "../../../src/core/outbox.ts";
-import { createLog } from "../../../src/daemon/log.ts";
+import { createLog } from "../../../src/daemon/log/log.ts";
 import { startSidecar } from "../../../src/daemon/sidecar.ts";
 import { Driver, type DriverOptions } from "../../../src/net/driver.ts";
 import type { BootId } from "../../../src/protocol/frames.ts";
 import { clusterIdentity, Keyring } from "../../../src/wire/keyring.ts";
-import { writeKeys } from "../../support/key-files.ts";
-import { testKey } from "../../support/test-keys.ts";
+import { testKey } from "../../support/generators/test-keys.ts";
+import { writeKeys } from "../../support/processes/key-files.ts";
 import { until } from "../../support/until.ts";
 
 const material = { identity: testKey(1), use: testKey(2), open: [] };

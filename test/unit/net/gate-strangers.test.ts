@@ -4,9 +4,9 @@ import { Prng } from "../../../src/base/prng.ts";
 import { UnprovenThrottle } from "../../../src/net/unproven-throttle.ts";
 import { type BootId, Tag } from "../../../src/protocol/frames.ts";
 import { stampsPerMs } from "../../../src/session/stamp.ts";
-import { GuardedReplica, Sender } from "../../support/guarded-replica.ts";
 import { limits } from "../../support/limits.ts";
-import { peerHeartbeat } from "../../support/lone-replica.ts";
+import { GuardedReplica, Sender } from "../../support/replica/guarded-replica.ts";
+import { peerHeartbeat } from "../../support/replica/lone-replica.ts";
 
 const bootOf = (index: number): BootId => `00000000dddd${index.toString(16).padStart(12, "0")}`;
 const attacker = "10.9.9.9:4000";

@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { protocolVersion, Tag } from "../../../src/protocol/frames.ts";
 import { Keyring } from "../../../src/wire/keyring.ts";
-import { GuardedReplica, keysOf, ownBoot, Sender } from "../../support/guarded-replica.ts";
 import { limits } from "../../support/limits.ts";
+import { GuardedReplica, keysOf, ownBoot, Sender } from "../../support/replica/guarded-replica.ts";
 import {
   blockOf,
   created,
   LoneReplica,
   peerAddress,
   peerHeartbeat,
-} from "../../support/lone-replica.ts";
+} from "../../support/replica/lone-replica.ts";
 
 const peerBoot = "00000000bbbb000000000002";
 const strangeBoot = "00000000eeee00000000000e";

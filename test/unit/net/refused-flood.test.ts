@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { checkGate, checkReplica } from "../../support/held.ts";
 import { limits } from "../../support/limits.ts";
-import { RefusedFlood, refusals } from "../../support/refused-flood.ts";
+import { RefusedFlood, refusals } from "../../support/processes/refused-flood.ts";
+import { checkGate, checkReplica } from "../../support/replica/held.ts";
 
 /** Long enough for more boots, at two in a millisecond, than there is room for sub-keys. */
 const fillMs = limits.subKeysMax / 2 + 200;
@@ -41,7 +41,9 @@ test("nothing that a flood leaves behind is ever more than its limit", () => {
 });
 
 test("a second flood leaves no more memory in use than the first", () => {
-  const program = fileURLToPath(new URL("../../support/refused-flood-memory.js", import.meta.url));
+  const program = fileURLToPath(
+    new URL("../../support/processes/refused-flood-memory.js", import.meta.url),
+  );
   const words = ["--expose-gc", program, String(floodMs)];
   const { first, second } = JSON.parse(execFileSync(process.execPath, words, { encoding: "utf8" }));
   assert(second <= first + grownBytesMax, `${second - first} octets more than ${first}`);

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { Tag } from "../../../src/protocol/frames.ts";
 import { DatagramCodec } from "../../../src/wire/datagram-codec.ts";
 import { clusterIdentity, Keyring } from "../../../src/wire/keyring.ts";
-import { keysOf, ownBoot } from "../../support/guarded-replica.ts";
 import { limits } from "../../support/limits.ts";
+import { keysOf, ownBoot } from "../../support/replica/guarded-replica.ts";
 
 const bootOf = (index: number) => `00000000dddd${index.toString(16).padStart(12, "0")}`;
 const cluster = clusterIdentity("seal", keysOf(1).identity);

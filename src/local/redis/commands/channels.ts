@@ -1,5 +1,5 @@
 import { limits } from "../../../protocol/limits.ts";
-import { argumentsFrom, type Call, type Command, type Run } from "../command.ts";
+import { argumentsFrom, type Call, type Command, type Run } from "../execution/command.ts";
 import { limits as redisLimits } from "../limits.ts";
 
 type Kind = "subscribe" | "unsubscribe" | "psubscribe" | "punsubscribe";

@@ -1,9 +1,9 @@
-import type { Channels } from "../channels.ts";
-import type { ClientState } from "../client-state.ts";
-import { type Call, type Command, type Run, refuseCount } from "../command.ts";
-import { eventsKey } from "../key-events.ts";
-import { databaseCount } from "../key-ids.ts";
-import { configurationLike, describeServer, redisVersion } from "../server-report.ts";
+import { type Call, type Command, type Run, refuseCount } from "../execution/command.ts";
+import { databaseCount } from "../keyspace/key-ids.ts";
+import type { Channels } from "../pubsub/channels.ts";
+import { eventsKey } from "../pubsub/key-events.ts";
+import { configurationLike, describeServer, redisVersion } from "../reporting/server-report.ts";
+import type { ClientState } from "../server/client-state.ts";
 
 /** Clients that get this text of Redis send AUTH next. */
 const helloWithoutPassword =

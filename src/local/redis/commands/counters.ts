@@ -1,8 +1,15 @@
 /** INCR and its relatives, on strings and on fields of hashes. */
 import type { Value } from "../../../session/record.ts";
-import { type Call, type Command, commit, oneKey, type Run, writing } from "../command.ts";
-import { decimalSum, floatOf, integerOf, isInt64 } from "../numbers.ts";
-import { rawOf, storedValue } from "../stored-value.ts";
+import {
+  type Call,
+  type Command,
+  commit,
+  oneKey,
+  type Run,
+  writing,
+} from "../execution/command.ts";
+import { rawOf, storedValue } from "../keyspace/stored-value.ts";
+import { decimalSum, floatOf, integerOf, isInt64 } from "../resp/numbers.ts";
 import { updateString } from "./strings.ts";
 
 /** Returns the sum with the old value, or refuses the command. */

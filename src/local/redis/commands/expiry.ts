@@ -1,7 +1,14 @@
-import { claim, claimKeys } from "../claims.ts";
-import { argumentsFrom, type Call, type Command, keyOf, oneKey, type Run } from "../command.ts";
-import { type ExpiryUnit, pastMs, readExpiry } from "../expiry-option.ts";
-import type { Entry } from "../record-layout.ts";
+import { claim, claimKeys } from "../execution/claims.ts";
+import {
+  argumentsFrom,
+  type Call,
+  type Command,
+  keyOf,
+  oneKey,
+  type Run,
+} from "../execution/command.ts";
+import type { Entry } from "../keyspace/record-layout.ts";
+import { type ExpiryUnit, pastMs, readExpiry } from "./expiry-option.ts";
 
 type Condition = (newMs: number, oldMs: number) => boolean;
 

@@ -1,6 +1,5 @@
 import type { Value } from "../../../session/record.ts";
-import type { Arguments } from "../arguments.ts";
-import { commitCounted } from "../claims.ts";
+import { commitCounted } from "../execution/claims.ts";
 import {
   type Call,
   type Command,
@@ -12,10 +11,11 @@ import {
   reading,
   refuseCount,
   writing,
-} from "../command.ts";
-import type { Item } from "../record-layout.ts";
-import { replyEach } from "../slices.ts";
-import { rawOf } from "../stored-value.ts";
+} from "../execution/command.ts";
+import { replyEach } from "../execution/slices.ts";
+import type { Item } from "../keyspace/record-layout.ts";
+import { rawOf } from "../keyspace/stored-value.ts";
+import type { Arguments } from "../resp/arguments.ts";
 import { countItems, onItem, onItems, removeItems, replyExists, scanItems } from "./items.ts";
 import { replyValue } from "./strings.ts";
 

@@ -1,13 +1,13 @@
 /** What hashes, sets and sorted sets have in common. */
 
 import type { Value } from "../../../session/record.ts";
-import { commitCounted } from "../claims.ts";
-import type { Slices } from "../client-state.ts";
-import { argumentsFrom, type Call, type Run, reading, writing } from "../command.ts";
-import type { Glob } from "../glob.ts";
-import { scoreText } from "../numbers.ts";
-import type { CollectionKind, Item } from "../record-layout.ts";
-import { eachOf, runSlices } from "../slices.ts";
+import { commitCounted } from "../execution/claims.ts";
+import { argumentsFrom, type Call, type Run, reading, writing } from "../execution/command.ts";
+import { eachOf, runSlices } from "../execution/slices.ts";
+import type { Glob } from "../keyspace/glob.ts";
+import type { CollectionKind, Item } from "../keyspace/record-layout.ts";
+import { scoreText } from "../resp/numbers.ts";
+import type { Slices } from "../server/client-state.ts";
 import { readScan } from "./keys.ts";
 
 export function removeItems(kind: CollectionKind): Run {

@@ -1,8 +1,8 @@
 import { limits as commandsLimits } from "../../../core/commands/limits.ts";
 import { limits as frameLimits } from "../../protocol/limits.ts";
-import { claimKeys } from "../claims.ts";
-import type { Slices } from "../client-state.ts";
-import { Collection } from "../collection.ts";
+import { Collection } from "../collections/collection.ts";
+import { chainOf } from "../collections/pages.ts";
+import { claimKeys } from "../execution/claims.ts";
 import {
   allKeys,
   type Call,
@@ -13,16 +13,16 @@ import {
   oneKey,
   type Run,
   replyOk,
-} from "../command.ts";
-import { Glob } from "../glob.ts";
-import { allKeysLike, estimateKeys, type KeyQuery, listKeys } from "../key-listing.ts";
+} from "../execution/command.ts";
+import type { Refusal } from "../execution/refusals.ts";
+import { replyEach, runSlices } from "../execution/slices.ts";
+import { Glob } from "../keyspace/glob.ts";
+import { allKeysLike, estimateKeys, type KeyQuery, listKeys } from "../keyspace/key-listing.ts";
+import { type Entry, isNative } from "../keyspace/record-layout.ts";
+import { storedValue } from "../keyspace/stored-value.ts";
 import { limits } from "../limits.ts";
-import { scoreText } from "../numbers.ts";
-import { chainOf } from "../pages.ts";
-import { type Entry, isNative } from "../record-layout.ts";
-import type { Refusal } from "../refusals.ts";
-import { replyEach, runSlices } from "../slices.ts";
-import { storedValue } from "../stored-value.ts";
+import { scoreText } from "../resp/numbers.ts";
+import type { Slices } from "../server/client-state.ts";
 
 function del(call: Call): void {
   const { client, keys, keyspace, reply } = call;

@@ -1,5 +1,5 @@
-import type { Arguments } from "../arguments.ts";
-import { type Call, type Command, oneKey } from "../command.ts";
+import { type Call, type Command, oneKey } from "../execution/command.ts";
+import type { Refusal } from "../execution/refusals.ts";
 import { limits } from "../limits.ts";
 import { knownScripts, release } from "../lua/known-scripts.ts";
 import { translate } from "../lua/lua-5-1.ts";
@@ -9,7 +9,7 @@ import { errorReply, isError, type Reply, writeReply } from "../lua/replies.ts";
 import type { Script } from "../lua/script-cache.ts";
 import { commandsFor } from "../lua/script-commands.ts";
 import { keyArgumentsOf } from "../lua/script-keys.ts";
-import type { Refusal } from "../refusals.ts";
+import type { Arguments } from "../resp/arguments.ts";
 
 const flags: ReadonlySet<string> = new Set([
   ...["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"],

@@ -1,5 +1,5 @@
-import { commitCounted } from "../claims.ts";
-import { Collection } from "../collection.ts";
+import { Collection } from "../collections/collection.ts";
+import { commitCounted } from "../execution/claims.ts";
 import {
   allKeys,
   argumentsFrom,
@@ -11,8 +11,8 @@ import {
   type RunOn,
   reading,
   writing,
-} from "../command.ts";
-import { replyEach } from "../slices.ts";
+} from "../execution/command.ts";
+import { replyEach } from "../execution/slices.ts";
 import { countItems, onItem, onItems, removeItems, replyExists, scanItems } from "./items.ts";
 
 const add: RunOn = (call, members) => {

@@ -1,8 +1,9 @@
 /** Sorted sets. No order is stored; that of a large one is kept in its index. */
 
 import type { Value } from "../../../session/record.ts";
-import { commitCounted } from "../claims.ts";
-import type { Collection } from "../collection.ts";
+import type { Collection } from "../collections/collection.ts";
+import type { SortedItems } from "../collections/sorted-items.ts";
+import { commitCounted } from "../execution/claims.ts";
 import {
   type Call,
   type Command,
@@ -13,14 +14,13 @@ import {
   type Run,
   reading,
   writing,
-} from "../command.ts";
-import { cut, type Parts, runParts } from "../command-parts.ts";
+} from "../execution/command.ts";
+import { cut, type Parts, runParts } from "../execution/command-parts.ts";
+import { replyEach, runSlices } from "../execution/slices.ts";
+import { type Item, scoreOf } from "../keyspace/record-layout.ts";
+import { rawOf, storedValue } from "../keyspace/stored-value.ts";
 import { limits } from "../limits.ts";
-import { floatOf, integerOf, scoreText } from "../numbers.ts";
-import { type Item, scoreOf } from "../record-layout.ts";
-import { replyEach, runSlices } from "../slices.ts";
-import type { SortedItems } from "../sorted-items.ts";
-import { rawOf, storedValue } from "../stored-value.ts";
+import { floatOf, integerOf, scoreText } from "../resp/numbers.ts";
 import { countItems, onItem, removeItems, scanItems } from "./items.ts";
 
 interface Scored {

@@ -10,13 +10,13 @@ import {
   type Run,
   refuseCount,
   replyOk,
-} from "../command.ts";
-import { type ExpiryUnit, isExpiryUnit, pastMs, readExpiry } from "../expiry-option.ts";
-import { refusalOfString, type StringWrite } from "../keyspace.ts";
-import { type Entry, type Slot, stringOf } from "../record-layout.ts";
-import type { Refusal } from "../refusals.ts";
-import { rawOf, storedValue } from "../stored-value.ts";
+} from "../execution/command.ts";
+import type { Refusal } from "../execution/refusals.ts";
+import { refusalOfString, type StringWrite } from "../keyspace/keyspace.ts";
+import { type Entry, type Slot, stringOf } from "../keyspace/record-layout.ts";
+import { rawOf, storedValue } from "../keyspace/stored-value.ts";
 import { expireAt } from "./expiry.ts";
+import { type ExpiryUnit, isExpiryUnit, pastMs, readExpiry } from "./expiry-option.ts";
 
 export function replyValue({ reply }: Call, value: Value | undefined): void {
   if (value === undefined) reply.null();

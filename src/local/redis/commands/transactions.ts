@@ -1,11 +1,11 @@
-import type { Arguments } from "../arguments.ts";
-import { allKeys, type Call, type Command } from "../command.ts";
-import type { IndexedItems } from "../indexed-items.ts";
-import type { IndexNeed } from "../indexes.ts";
-import { idOf, keyOfBytes } from "../key-ids.ts";
-import type { Keyspace } from "../keyspace.ts";
-import { childrenOf } from "../pages.ts";
-import { attributesOf, type Slot } from "../record-layout.ts";
+import type { IndexedItems } from "../collections/indexed-items.ts";
+import type { IndexNeed } from "../collections/indexes.ts";
+import { childrenOf } from "../collections/pages.ts";
+import { allKeys, type Call, type Command } from "../execution/command.ts";
+import { idOf, keyOfBytes } from "../keyspace/key-ids.ts";
+import type { Keyspace } from "../keyspace/keyspace.ts";
+import { attributesOf, type Slot } from "../keyspace/record-layout.ts";
+import type { Arguments } from "../resp/arguments.ts";
 
 /** The commands that use the index of a large key: for its size only, or for its items. */
 const counting: ReadonlySet<string> = new Set(["hlen", "scard", "zcard"]);

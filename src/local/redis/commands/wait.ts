@@ -1,5 +1,5 @@
 import { limits as protocolLimits } from "../../../protocol/limits.ts";
-import type { Command } from "../command.ts";
+import type { Command } from "../execution/command.ts";
 import { limits } from "../limits.ts";
 
 /** Blocks until so many peers hold the writes of the client, or until the timeout, where 0 is none. */

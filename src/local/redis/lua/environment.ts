@@ -1,6 +1,6 @@
 // What a script sees. The code here runs once, with all of Lua's libraries and the functions of the
 // host. A script gets only the globals that `sandbox` lists.
-import { redisVersion } from "../server-report.ts";
+import { redisVersion } from "../reporting/server-report.ts";
 import { bit, cmsgpack, struct } from "./binary-libraries.ts";
 import { cjson } from "./cjson.ts";
 import { standardLibraries } from "./lua-5-1.ts";

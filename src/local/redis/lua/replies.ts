@@ -1,4 +1,4 @@
-import type { ReplyWriter } from "../reply-writer.ts";
+import type { ReplyWriter } from "../resp/reply-writer.ts";
 
 /** A reply as a value, on its way to or from a script. Strings have one byte in each character. */
 export type Reply =

@@ -1,8 +1,9 @@
 // A script runs commands as a client does.
-import { Arguments } from "../arguments.ts";
-import type { ClientState } from "../client-state.ts";
-import type { Call } from "../command.ts";
-import { keyOfBytes } from "../key-ids.ts";
+
+import type { Call } from "../execution/command.ts";
+import { keyOfBytes } from "../keyspace/key-ids.ts";
+import { Arguments } from "../resp/arguments.ts";
+import type { ClientState } from "../server/client-state.ts";
 import { errorReply, isError, parseReply, type Reply } from "./replies.ts";
 import { ScriptKeys } from "./script-keys.ts";
 

@@ -1,5 +1,5 @@
 import type { SessionService } from "../../service.ts";
-import { LeaseNeeded } from "../lease-needed.ts";
+import { LeaseNeeded } from "../execution/lease-needed.ts";
 import { limits } from "../limits.ts";
 
 /** What is needed of the script's `Call`. */

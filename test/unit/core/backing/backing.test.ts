@@ -5,11 +5,11 @@ import { walkState } from "../../../../src/disk/state-walk.ts";
 import type { SessionService } from "../../../../src/local/service.ts";
 import { wholeDelta } from "../../../../src/session/record.ts";
 import { deltaCodec } from "../../../../src/wire/delta-codec.ts";
+import { idOf } from "../../../support/generators/session-id.ts";
 import { limits } from "../../../support/limits.ts";
-import { MemoryBacking } from "../../../support/memory-backing.ts";
-import { idOf } from "../../../support/session-id.ts";
+import { type Ask, sortedItems, virtualRedis } from "../../../support/redis/virtual-redis.ts";
+import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
 import type { ClusterOptions } from "../../../support/virtual-cluster.ts";
-import { type Ask, sortedItems, virtualRedis } from "../../../support/virtual-redis.ts";
 
 const login = `sess:${idOf(1)}`;
 

@@ -7,11 +7,11 @@ import { PeerSync } from "../../../../src/core/reads/peer-sync.ts";
 import { isSteady } from "../../../../src/core/routine.ts";
 import { startServer } from "../../../../src/local/native/server.ts";
 import { ownerName, wholeDelta } from "../../../../src/session/record.ts";
+import { socketPathFor } from "../../../support/client/local-server.ts";
 import { limits } from "../../../support/limits.ts";
-import { socketPathFor } from "../../../support/local-server.ts";
-import { MemoryBacking } from "../../../support/memory-backing.ts";
+import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
+import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
 import type { ClusterOptions, VirtualNode } from "../../../support/virtual-cluster.ts";
-import { virtualRedis } from "../../../support/virtual-redis.ts";
 
 const forEver = { idleMs: 0, absoluteMs: 0 };
 const ofAda = [{ name: ownerName, value: "ada" }];

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { ownerName, type SessionDelta } from "../../../../src/session/record.ts";
 import { stampsPerMs } from "../../../../src/session/stamp.ts";
 import { limits } from "../../../support/limits.ts";
-import { created, type LoneReplica, withReadyPeer } from "../../../support/lone-replica.ts";
+import { created, type LoneReplica, withReadyPeer } from "../../../support/replica/lone-replica.ts";
 import { VirtualCluster } from "../../../support/virtual-cluster.ts";
 
 const byDefault = { idleMs: undefined, absoluteMs: undefined };

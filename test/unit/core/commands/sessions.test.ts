@@ -3,13 +3,17 @@ import { test } from "node:test";
 import type { Lifetime, ListQuery } from "../../../../src/core/commands/commands.ts";
 import { Sessions } from "../../../../src/core/commands/sessions.ts";
 import { Counters } from "../../../../src/core/counters.ts";
-import { deadlinesOf, touchWindowMs, visibleUntilMs } from "../../../../src/core/store/lifetime.ts";
+import {
+  deadlinesOf,
+  touchWindowMs,
+  visibleUntilMs,
+} from "../../../../src/core/store/expiry/lifetime.ts";
 import type { Store } from "../../../../src/core/store/store.ts";
 import { HybridClock } from "../../../../src/session/hybrid-clock.ts";
 import { deltaSince, wholeDelta } from "../../../../src/session/record.ts";
 import { compareStamps, type Stamp } from "../../../../src/session/stamp.ts";
 import { limits } from "../../../support/limits.ts";
-import { storeWith } from "../../../support/store-model.ts";
+import { storeWith } from "../../../support/replica/store-model.ts";
 
 const startMs = 1_800_000_000_000;
 const idleMs = 1_800_000;

@@ -5,6 +5,7 @@ import { type Confirm, type Frame, Tag } from "../../../../src/protocol/frames.t
 import { fragmentBytesMax } from "../../../../src/protocol/limits.ts";
 import { stampTimeOf } from "../../../../src/session/stamp.ts";
 import { limits } from "../../../support/limits.ts";
+import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 import {
   blockOf,
   created,
@@ -14,11 +15,10 @@ import {
   peerHeartbeat,
   startWallMs,
   withReadyPeer,
-} from "../../../support/lone-replica.ts";
-import { onlyOf } from "../../../support/recording-outbox.ts";
+} from "../../../support/replica/lone-replica.ts";
+import { onlyOf } from "../../../support/replica/recording-outbox.ts";
+import { commandCluster } from "../../../support/replica/virtual-commands.ts";
 import type { VirtualNode } from "../../../support/virtual-cluster.ts";
-import { commandCluster } from "../../../support/virtual-commands.ts";
-import { virtualRedis } from "../../../support/virtual-redis.ts";
 
 const value = [{ name: "a", value: "v" }];
 const byDefault = { idleMs: undefined, absoluteMs: undefined };

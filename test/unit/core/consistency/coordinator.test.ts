@@ -5,7 +5,7 @@ import { Counters } from "../../../../src/core/counters.ts";
 import type { Peer } from "../../../../src/core/membership/peer.ts";
 import type { PeerTable } from "../../../../src/core/membership/peer-table.ts";
 import { type BootId, Tag } from "../../../../src/protocol/frames.ts";
-import { newBudget } from "../../../support/retry-budget.ts";
+import { newBudget } from "../../../support/replica/retry-budget.ts";
 
 const [self, member] = ["self", "member"] as [BootId, BootId];
 

@@ -1,7 +1,7 @@
 /** Leases through the failures of holders and coordinators. Time is virtual. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { commandCluster } from "../../../support/virtual-commands.ts";
+import { commandCluster } from "../../../support/replica/virtual-commands.ts";
 
 const many = Array.from({ length: 500 }, (_, at) => `key-${at}`);
 

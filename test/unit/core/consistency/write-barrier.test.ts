@@ -1,7 +1,7 @@
 /** Writes that wait for all peers, and what a peer answers that was left out. Time is virtual. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { commandCluster } from "../../../support/virtual-commands.ts";
+import { commandCluster } from "../../../support/replica/virtual-commands.ts";
 
 const large = "x".repeat(8_000);
 

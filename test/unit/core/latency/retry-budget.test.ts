@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { limits } from "../../../../src/core/latency/limits.ts";
 import { LocalHealth } from "../../../../src/core/latency/local-health.ts";
-import { newBudget } from "../../../support/retry-budget.ts";
+import { newBudget } from "../../../support/replica/retry-budget.ts";
 
 /** Counts the retries of the second ten seconds, if each of some peers always wants one. */
 function retriesPerSecond(peers: number, meanwhile = (_parts: Parts, _nowMs: number) => {}) {

@@ -2,7 +2,7 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import type { Heartbeat } from "../../../../src/protocol/frames.ts";
 import { limits } from "../../../support/limits.ts";
-import { created, LoneReplica, peerHeartbeat } from "../../../support/lone-replica.ts";
+import { created, LoneReplica, peerHeartbeat } from "../../../support/replica/lone-replica.ts";
 
 const sessions = 100;
 

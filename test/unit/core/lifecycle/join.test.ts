@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { framed } from "../../../../src/core/reconcile/block-assembler.ts";
-import { leavesOf } from "../../../../src/core/store/digest-trie.ts";
+import { leavesOf } from "../../../../src/core/store/digest/digest-trie.ts";
 import { type Heartbeat, Tag, type Want } from "../../../../src/protocol/frames.ts";
 import type { SessionDelta } from "../../../../src/session/record.ts";
 import { stampTimeOf } from "../../../../src/session/stamp.ts";
@@ -12,8 +12,8 @@ import {
   LoneReplica,
   peerHeartbeat,
   startWallMs,
-} from "../../../support/lone-replica.ts";
-import { onlyOf } from "../../../support/recording-outbox.ts";
+} from "../../../support/replica/lone-replica.ts";
+import { onlyOf } from "../../../support/replica/recording-outbox.ts";
 
 /** A node that joins, and peers whose answers the test writes. */
 class Joining {

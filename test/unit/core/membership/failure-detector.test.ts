@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Frame, Tag } from "../../../../src/protocol/frames.ts";
 import { limits } from "../../../support/limits.ts";
-import { bootAt, Neighbours } from "../../../support/neighbours.ts";
-import { onlyOf } from "../../../support/recording-outbox.ts";
+import { bootAt, Neighbours } from "../../../support/replica/neighbours.ts";
+import { onlyOf } from "../../../support/replica/recording-outbox.ts";
 
 /** Ticks when there is something to do, and no more, until then; others go on being heard. */
 function pass(node: Neighbours, fromMs: number, untilMs: number, others: readonly number[] = []) {

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { loadConfiguration, resolveNodeName } from "../../../../src/configuration/configuration.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
-import { created, peerHeartbeat, withReadyPeer } from "../../../support/lone-replica.ts";
-import { served } from "../../../support/served-client.ts";
+import { served } from "../../../support/client/served-client.ts";
+import { created, peerHeartbeat, withReadyPeer } from "../../../support/replica/lone-replica.ts";
 
 const names = ["constructor", "toString", "hasOwnProperty", "valueOf", "prototype", "__proto__"];
 const shared = [Object.prototype, Array.prototype, Function.prototype];

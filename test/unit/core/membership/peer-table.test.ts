@@ -3,8 +3,8 @@ import { test } from "node:test";
 import type { Peer } from "../../../../src/core/membership/peer.ts";
 import { type BootId, Tag } from "../../../../src/protocol/frames.ts";
 import { limits } from "../../../support/limits.ts";
-import { bootAt, heartbeatOf, Neighbours } from "../../../support/neighbours.ts";
-import { onlyOf } from "../../../support/recording-outbox.ts";
+import { bootAt, heartbeatOf, Neighbours } from "../../../support/replica/neighbours.ts";
+import { onlyOf } from "../../../support/replica/recording-outbox.ts";
 
 /** What a former start of a node is called here: it still speaks, but answers nothing. */
 function late(table: Neighbours, name: string, start: number, nowMs: number): Peer {

@@ -13,8 +13,8 @@ import {
   peerBoot,
   peerHeartbeat,
   withReadyPeer,
-} from "../../../support/lone-replica.ts";
-import { RecordingOutbox } from "../../../support/recording-outbox.ts";
+} from "../../../support/replica/lone-replica.ts";
+import { RecordingOutbox } from "../../../support/replica/recording-outbox.ts";
 import { VirtualCluster, type VirtualNode } from "../../../support/virtual-cluster.ts";
 
 /** By which ways nodes reach each other when multicast does not pass everywhere. */

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ReplayWindow } from "../../../../src/core/membership/replay-window.ts";
 import { stampsPerMs } from "../../../../src/session/stamp.ts";
+import { fc } from "../../../support/generators/seeded-fast-check.ts";
 import { limits } from "../../../support/limits.ts";
-import { fc } from "../../../support/seeded-fast-check.ts";
 
 const { replayWindow, freshMs } = limits;
 const via = "multicast";

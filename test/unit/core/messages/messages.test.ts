@@ -9,8 +9,8 @@ import {
 } from "../../../../src/core/messages/incoming-messages.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
 import { limits } from "../../../support/limits.ts";
+import { commandCluster } from "../../../support/replica/virtual-commands.ts";
 import type { ClusterOptions, VirtualNode } from "../../../support/virtual-cluster.ts";
-import { commandCluster } from "../../../support/virtual-commands.ts";
 
 const channel = Buffer.from("news");
 

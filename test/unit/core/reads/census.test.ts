@@ -5,7 +5,7 @@ import { Peer } from "../../../../src/core/membership/peer.ts";
 import { Census } from "../../../../src/core/reads/census.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
 import { limits } from "../../../support/limits.ts";
-import { RecordingOutbox } from "../../../support/recording-outbox.ts";
+import { RecordingOutbox } from "../../../support/replica/recording-outbox.ts";
 
 test("peers are asked until they have answered, and nothing is taken after the end", () => {
   const outbox = new RecordingOutbox();

@@ -12,8 +12,8 @@ import {
   peerBoot,
   peerHeartbeat,
   withReadyPeer,
-} from "../../../support/lone-replica.ts";
-import { onlyOf } from "../../../support/recording-outbox.ts";
+} from "../../../support/replica/lone-replica.ts";
+import { onlyOf } from "../../../support/replica/recording-outbox.ts";
 
 const peerTag = tagOf(peerBoot);
 const nothing = { life: undefined, floor: undefined, expiry: undefined };

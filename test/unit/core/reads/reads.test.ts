@@ -3,15 +3,15 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { Tag } from "../../../../src/protocol/frames.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
+import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 import {
   created,
   LoneReplica,
   peerBoot,
   peerHeartbeat,
   withReadyPeer,
-} from "../../../support/lone-replica.ts";
-import { commandCluster } from "../../../support/virtual-commands.ts";
-import { virtualRedis } from "../../../support/virtual-redis.ts";
+} from "../../../support/replica/lone-replica.ts";
+import { commandCluster } from "../../../support/replica/virtual-commands.ts";
 
 test("each state of a node has its own doubt", () => {
   assert.equal(new LoneReplica().replica.reads.check("s"), "joining");

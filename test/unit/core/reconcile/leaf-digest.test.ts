@@ -9,7 +9,7 @@ import { type LeafDigest, type RecordDigest, Tag } from "../../../../src/protoco
 import { framesBytesOf, limits } from "../../../../src/protocol/limits.ts";
 import { ByteWriter } from "../../../../src/wire/byte-writer.ts";
 import { writeFrame } from "../../../../src/wire/frame-codec.ts";
-import { recordsOf, storeWith } from "../../../support/store-model.ts";
+import { recordsOf, storeWith } from "../../../support/replica/store-model.ts";
 
 const stamp = { time: 1_000_000_000_000, tag: 3 };
 const record = (key: number, low: number): RecordDigest => ({ key, high: 7, low });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LoneReplica, peerHeartbeat } from "../../../support/lone-replica.ts";
+import { LoneReplica, peerHeartbeat } from "../../../support/replica/lone-replica.ts";
 
 test("an empty node denies no session while a peer has yet to read its disk", () => {
   const lone = new LoneReplica();

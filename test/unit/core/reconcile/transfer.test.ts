@@ -13,10 +13,10 @@ import { ByteWriter } from "../../../../src/wire/byte-writer.ts";
 import { deltaCodec } from "../../../../src/wire/delta-codec.ts";
 import { writeFrame } from "../../../../src/wire/frame-codec.ts";
 import { limits } from "../../../support/limits.ts";
-import { peerUp } from "../../../support/neighbours.ts";
-import { onlyOf, RecordingOutbox } from "../../../support/recording-outbox.ts";
-import { newBudget } from "../../../support/retry-budget.ts";
-import { recordsOf, storeWith } from "../../../support/store-model.ts";
+import { peerUp } from "../../../support/replica/neighbours.ts";
+import { onlyOf, RecordingOutbox } from "../../../support/replica/recording-outbox.ts";
+import { newBudget } from "../../../support/replica/retry-budget.ts";
+import { recordsOf, storeWith } from "../../../support/replica/store-model.ts";
 
 const wholeTrie: TrieRange = { level: 0, prefix: 0 };
 const stamp = { time: 1_000_000_000_000, tag: 3 };

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Tag } from "../../../../src/protocol/frames.ts";
 import { limits } from "../../../support/limits.ts";
-import { LoneReplica, peerHeartbeat } from "../../../support/lone-replica.ts";
+import { LoneReplica, peerHeartbeat } from "../../../support/replica/lone-replica.ts";
 
 const { sweptPerTurnMax, expirySlotMs } = limits;
 const count = 2 * sweptPerTurnMax + 1;

@@ -4,9 +4,14 @@ import { Feature } from "../../../../src/protocol/features.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
 import { stampsPerMs } from "../../../../src/session/stamp.ts";
 import { deltaCodec } from "../../../../src/wire/delta-codec.ts";
-import { noise } from "../../../support/edited-values.ts";
+import { noise } from "../../../support/generators/edited-values.ts";
 import { limits } from "../../../support/limits.ts";
-import { blockOf, created, peerBoot, withReadyPeer } from "../../../support/lone-replica.ts";
+import {
+  blockOf,
+  created,
+  peerBoot,
+  withReadyPeer,
+} from "../../../support/replica/lone-replica.ts";
 
 const dayMs = 86_400_000;
 const lifetime = { idleMs: 60_000, absoluteMs: 0 };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { storeWith } from "../../../support/store-model.ts";
+import { storeWith } from "../../../support/replica/store-model.ts";
 
 test("an id keeps its hash when the object that was prefetched names another one since", () => {
   const store = storeWith();

@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { withReadyPeer } from "../../../support/lone-replica.ts";
+import { withReadyPeer } from "../../../support/replica/lone-replica.ts";
 
 test("a record is one object, and counts for its leaf, until its changes are sent", () => {
   const lone = withReadyPeer();

@@ -2,7 +2,7 @@
 import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
 import { storeWarnings } from "../../../../src/daemon/health/store-warnings.ts";
-import { virtualRedis } from "../../../support/virtual-redis.ts";
+import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 
 const room = 200;
 const lifetime = { idleMs: 600_000, absoluteMs: 0 };

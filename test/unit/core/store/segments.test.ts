@@ -1,11 +1,11 @@
 /** Who gives way in a full store. An id begins with its class, or with the number of its database. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import type { Classifier } from "../../../../src/core/store/eviction-class.ts";
+import type { Classifier } from "../../../../src/core/store/eviction/eviction-class.ts";
 import { storeWarnings } from "../../../../src/daemon/health/store-warnings.ts";
 import { stampTimeOf } from "../../../../src/session/stamp.ts";
-import { created, LoneReplica, startWallMs } from "../../../support/lone-replica.ts";
-import { fc } from "../../../support/seeded-fast-check.ts";
+import { fc } from "../../../support/generators/seeded-fast-check.ts";
+import { created, LoneReplica, startWallMs } from "../../../support/replica/lone-replica.ts";
 import { VirtualCluster } from "../../../support/virtual-cluster.ts";
 
 const room = 200;

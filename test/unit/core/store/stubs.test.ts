@@ -2,12 +2,12 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { framed } from "../../../../src/core/reconcile/block-assembler.ts";
 import { packStubs, readStubs } from "../../../../src/core/reconcile/stub-block.ts";
-import { slotOf } from "../../../../src/core/store/expiry-wheel.ts";
+import { slotOf } from "../../../../src/core/store/expiry/expiry-wheel.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
 import { type Hash64, hashId } from "../../../../src/session/fingerprint.ts";
 import { tagOf } from "../../../../src/session/stamp.ts";
-import { hashKey } from "../../../support/hash-key.ts";
 import { limits } from "../../../support/limits.ts";
+import { hashKey } from "../../../support/replica/hash-key.ts";
 import {
   blockOf,
   created,
@@ -16,8 +16,8 @@ import {
   peerHeartbeat,
   startWallMs,
   withReadyPeer,
-} from "../../../support/lone-replica.ts";
-import { onlyOf } from "../../../support/recording-outbox.ts";
+} from "../../../support/replica/lone-replica.ts";
+import { onlyOf } from "../../../support/replica/recording-outbox.ts";
 
 /** Room for two sessions; of "old" there is only a stub. */
 function withStub(): LoneReplica {

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Tag } from "../../../../src/protocol/frames.ts";
-import { noise } from "../../../support/edited-values.ts";
+import { noise } from "../../../support/generators/edited-values.ts";
 import { limits } from "../../../support/limits.ts";
-import { peerHeartbeat, withReadyPeer } from "../../../support/lone-replica.ts";
+import { peerHeartbeat, withReadyPeer } from "../../../support/replica/lone-replica.ts";
+import { commandCluster } from "../../../support/replica/virtual-commands.ts";
 import type { ClusterOptions, VirtualNode } from "../../../support/virtual-cluster.ts";
-import { commandCluster } from "../../../support/virtual-commands.ts";
 
 const body = noise(1, 8_192);
 const page = (number: number) => `${body.slice(0, 300)}page=${number};${body.slice(300)}`;

@@ -10,11 +10,11 @@ import { fragmentBytesMax, framesBytesMax } from "../../../../src/protocol/limit
 import { ByteWriter } from "../../../../src/wire/byte-writer.ts";
 import { deltaCodec } from "../../../../src/wire/delta-codec.ts";
 import { writeFrame } from "../../../../src/wire/frame-codec.ts";
-import { knownPath } from "../../../support/known-path.ts";
 import { limits } from "../../../support/limits.ts";
-import { onlyOf, RecordingOutbox } from "../../../support/recording-outbox.ts";
-import { storeWith } from "../../../support/store-model.ts";
-import { streamSender } from "../../../support/stream-sender.ts";
+import { knownPath } from "../../../support/replica/known-path.ts";
+import { onlyOf, RecordingOutbox } from "../../../support/replica/recording-outbox.ts";
+import { storeWith } from "../../../support/replica/store-model.ts";
+import { streamSender } from "../../../support/replica/stream-sender.ts";
 
 const boot = "0".repeat(24);
 const tag = 7;

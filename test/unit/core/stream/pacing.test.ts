@@ -9,12 +9,12 @@ import { Pacer } from "../../../../src/core/stream/pacer.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
 import { fragmentBytesMax } from "../../../../src/protocol/limits.ts";
 import { deltaCodec } from "../../../../src/wire/delta-codec.ts";
-import { knownPath } from "../../../support/known-path.ts";
 import { limits } from "../../../support/limits.ts";
-import { LoneReplica, peerBoot, peerHeartbeat } from "../../../support/lone-replica.ts";
-import { onlyOf, RecordingOutbox } from "../../../support/recording-outbox.ts";
-import { storeWith } from "../../../support/store-model.ts";
-import { streamSender } from "../../../support/stream-sender.ts";
+import { knownPath } from "../../../support/replica/known-path.ts";
+import { LoneReplica, peerBoot, peerHeartbeat } from "../../../support/replica/lone-replica.ts";
+import { onlyOf, RecordingOutbox } from "../../../support/replica/recording-outbox.ts";
+import { storeWith } from "../../../support/replica/store-model.ts";
+import { streamSender } from "../../../support/replica/stream-sender.ts";
 
 const boot = "0".repeat(24);
 const tag = 7;

@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { PacedSender } from "../../../support/bottleneck.ts";
 import { limits } from "../../../support/limits.ts";
+import { PacedSender } from "../../../support/replica/bottleneck.ts";
 
 const mega = 1_000_000;
 

@@ -4,7 +4,7 @@ import { ClusterTime } from "../../../../src/core/time/cluster-time.ts";
 import { PeerClock } from "../../../../src/core/time/peer-clock.ts";
 import { stampEpochMs } from "../../../../src/session/stamp.ts";
 import { limits } from "../../../support/limits.ts";
-import { peerHeartbeat } from "../../../support/lone-replica.ts";
+import { peerHeartbeat } from "../../../support/replica/lone-replica.ts";
 
 const start = 1_800_000_000_000;
 const hour = 3_600_000;

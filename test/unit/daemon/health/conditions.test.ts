@@ -9,8 +9,8 @@ import {
 } from "../../../../src/daemon/health/store-warnings.ts";
 import { Strangers } from "../../../../src/daemon/health/strangers.ts";
 import { limits } from "../../../support/limits.ts";
+import { WatchedNode } from "../../../support/replica/watched-node.ts";
 import { VirtualCluster } from "../../../support/virtual-cluster.ts";
-import { WatchedNode } from "../../../support/watched-node.ts";
 
 const minute = 60_000;
 /** Time without anything else that happens. */

@@ -2,9 +2,9 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { ConsistencyWarnings } from "../../../../src/daemon/health/consistency-warnings.ts";
 import { latencyWarnings } from "../../../../src/daemon/health/latency-warnings.ts";
-import { CalmCluster } from "../../../simulation/calm-cluster.ts";
-import { impair } from "../../../simulation/impair.ts";
-import { commandCluster } from "../../../support/virtual-commands.ts";
+import { CalmCluster } from "../../../simulation/scenarios/calm-cluster.ts";
+import { impair } from "../../../simulation/world/impair.ts";
+import { commandCluster } from "../../../support/replica/virtual-commands.ts";
 
 test("a crash raises no warning, but a peer that stays left out is named", () => {
   const seen = ["crash", "cut"].map((fault) => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { diskWarnings } from "../../../../src/daemon/health/disk-warnings.ts";
 import type { FileReport } from "../../../../src/disk/restore.ts";
-import { scannerOf } from "../../../support/disk-blocks.ts";
+import { scannerOf } from "../../../support/replica/disk-blocks.ts";
 
 function foreign(name: string): FileReport {
   const report = { name, blocks: 0, isWhole: false, code: undefined, keys: new Set<number>() };

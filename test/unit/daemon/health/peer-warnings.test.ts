@@ -3,8 +3,8 @@ import { test } from "node:test";
 import type { GossipMode } from "../../../../src/core/membership/group.ts";
 import { peerWarnings } from "../../../../src/daemon/health/peer-warnings.ts";
 import { limits } from "../../../support/limits.ts";
+import { WatchedNode } from "../../../support/replica/watched-node.ts";
 import { VirtualCluster } from "../../../support/virtual-cluster.ts";
-import { WatchedNode } from "../../../support/watched-node.ts";
 
 const minute = 60_000;
 

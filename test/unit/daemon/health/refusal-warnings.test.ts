@@ -3,11 +3,11 @@ import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
 import { RefusalWarnings } from "../../../../src/daemon/health/refusal-warnings.ts";
 import { Warnings } from "../../../../src/daemon/health/warnings.ts";
-import { createLog } from "../../../../src/daemon/log.ts";
-import { freeTcpPort } from "../../../support/free-port.ts";
+import { createLog } from "../../../../src/daemon/log/log.ts";
 import { limits } from "../../../support/limits.ts";
-import { RedisClient } from "../../../support/redis-client.ts";
-import { serveRedis } from "../../../support/served-redis.ts";
+import { freeTcpPort } from "../../../support/processes/free-port.ts";
+import { RedisClient } from "../../../support/redis/redis-client.ts";
+import { serveRedis } from "../../../support/redis/served-redis.ts";
 
 async function watched(t: TestContext) {
   const port = { host: "127.0.0.1", port: await freeTcpPort(), password: "the right password" };

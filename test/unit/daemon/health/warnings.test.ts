@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { severityOf } from "../../../../src/daemon/health/warning-codes.ts";
 import { type Warning, Warnings } from "../../../../src/daemon/health/warnings.ts";
-import { createLog } from "../../../../src/daemon/log.ts";
+import { createLog } from "../../../../src/daemon/log/log.ts";
 import { limits } from "../../../support/limits.ts";
 
 class Scene {

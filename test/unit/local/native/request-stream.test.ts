@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RequestStream } from "../../../../src/local/native/request-stream.ts";
 import type { BadRequest, Request } from "../../../../src/local/protocol/requests.ts";
+import { frameOf } from "../../../support/client/raw-client.ts";
 import { limits } from "../../../support/limits.ts";
-import { frameOf } from "../../../support/raw-client.ts";
 
 const { localRequestsAheadMax: aheadMax } = limits;
 const get = (requestId: number) => frameOf([requestId, 2, `s-${requestId}`]);

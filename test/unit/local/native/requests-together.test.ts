@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startServer } from "../../../../src/local/native/server.ts";
 import { statsVerbs, Verb } from "../../../../src/local/protocol/messages.ts";
+import { serveFake, socketPathFor } from "../../../support/client/local-server.ts";
+import { frameOf, helloFrame, RawClient } from "../../../support/client/raw-client.ts";
 import { limits } from "../../../support/limits.ts";
-import { serveFake, socketPathFor } from "../../../support/local-server.ts";
-import { LoneReplica } from "../../../support/lone-replica.ts";
-import { frameOf, helloFrame, RawClient } from "../../../support/raw-client.ts";
-import { ReplicaService } from "../../../support/replica-service.ts";
+import { LoneReplica } from "../../../support/replica/lone-replica.ts";
+import { ReplicaService } from "../../../support/replica/replica-service.ts";
 import { until } from "../../../support/until.ts";
 
 const get = (requestId: number, id: string) => frameOf([requestId, Verb.get, id]);

@@ -3,9 +3,14 @@ import { Socket } from "node:net";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { pack, unpack } from "msgpackr";
+import { serveFake } from "../../../support/client/local-server.ts";
+import {
+  frameOf,
+  frameOfBytes,
+  helloFrame,
+  RawClient,
+} from "../../../support/client/raw-client.ts";
 import { limits } from "../../../support/limits.ts";
-import { serveFake } from "../../../support/local-server.ts";
-import { frameOf, frameOfBytes, helloFrame, RawClient } from "../../../support/raw-client.ts";
 import { until } from "../../../support/until.ts";
 
 const isServerSide = (socket: unknown) =>

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { Socket } from "node:net";
 import { test } from "node:test";
-import { serveFake } from "../../../support/local-server.ts";
-import { frameOf, RawClient } from "../../../support/raw-client.ts";
+import { serveFake } from "../../../support/client/local-server.ts";
+import { frameOf, RawClient } from "../../../support/client/raw-client.ts";
 import { until } from "../../../support/until.ts";
 
 const notKnownYet = () => {};

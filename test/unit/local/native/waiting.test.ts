@@ -1,10 +1,10 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { SessioncastStore } from "../../../../src/adapters/express.ts";
-import { reportError } from "../../../../src/cli/report-error.ts";
+import { reportError } from "../../../../src/cli/output/report-error.ts";
 import { connect } from "../../../../src/client/connect.ts";
-import { serveFake } from "../../../support/local-server.ts";
-import { frameOf, RawClient } from "../../../support/raw-client.ts";
+import { serveFake } from "../../../support/client/local-server.ts";
+import { frameOf, RawClient } from "../../../support/client/raw-client.ts";
 import { until } from "../../../support/until.ts";
 
 const notKnownYet = () => {};

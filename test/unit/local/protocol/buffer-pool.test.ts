@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { borrow } from "../../../../src/local/protocol/buffer-pool.ts";
 import { OutputBuffer } from "../../../../src/local/protocol/output-buffer.ts";
 import { ReplyGates } from "../../../../src/local/socket/reply-gates.ts";
-import { FakeSocket } from "../../../support/fake-socket.ts";
+import { FakeSocket } from "../../../support/client/fake-socket.ts";
 
 const bytes = 100_000;
 const textOf = ({ taken }: FakeSocket) => Buffer.concat(taken).toString("latin1");

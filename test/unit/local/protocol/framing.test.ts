@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FrameSplitter } from "../../../../src/local/protocol/framing.ts";
-import { frameOfBytes } from "../../../support/raw-client.ts";
+import { frameOfBytes } from "../../../support/client/raw-client.ts";
 
 const bodies = ["", "a", "hello", "x".repeat(300)];
 const stream = Buffer.concat(bodies.map((body) => frameOfBytes(Buffer.from(body))));

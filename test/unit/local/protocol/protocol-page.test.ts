@@ -6,9 +6,9 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { connect } from "../../../../src/client/connect.ts";
 import { ErrorCode, Verb } from "../../../../src/local/protocol/messages.ts";
-import { haveConversation } from "../../../support/conversation.ts";
+import { haveConversation } from "../../../support/client/conversation.ts";
+import { serveFake } from "../../../support/client/local-server.ts";
 import { limits } from "../../../support/limits.ts";
-import { serveFake } from "../../../support/local-server.ts";
 
 const root = fileURLToPath(new URL("../../../../../", import.meta.url));
 /** Where its lines break does not matter here, except in the conversation. */

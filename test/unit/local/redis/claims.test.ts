@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { slotsOf } from "../../../../src/core/consistency/lease-scope.ts";
 import { LeaseTable } from "../../../../src/core/consistency/lease-table.ts";
-import { idOf } from "../../../support/session-id.ts";
-import { virtualRedis } from "../../../support/virtual-redis.ts";
+import { idOf } from "../../../support/generators/session-id.ts";
+import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 
 const removeByScript = ["EVAL", "return redis.call('srem', KEYS[1], 'm')", "1", "k"];
 

@@ -3,7 +3,7 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { Prng } from "../../../../src/base/prng.ts";
 import { limits } from "../../../support/limits.ts";
-import { sortedItems, virtualRedis } from "../../../support/virtual-redis.ts";
+import { sortedItems, virtualRedis } from "../../../support/redis/virtual-redis.ts";
 
 const many = (count: number, prefix = "m") => Array.from({ length: count }, (_, at) => prefix + at);
 

@@ -3,12 +3,12 @@ import { strict as assert } from "node:assert";
 import type { Socket } from "node:net";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { RedisServer } from "../../../../src/local/redis/redis-server.ts";
+import { RedisServer } from "../../../../src/local/redis/server/redis-server.ts";
 import type { SessionService } from "../../../../src/local/service.ts";
-import { FakeSocket } from "../../../support/fake-socket.ts";
-import { LoneReplica } from "../../../support/lone-replica.ts";
-import { ReplicaService } from "../../../support/replica-service.ts";
-import { eventually } from "../../../support/sidecar-process.ts";
+import { FakeSocket } from "../../../support/client/fake-socket.ts";
+import { eventually } from "../../../support/processes/sidecar-process.ts";
+import { LoneReplica } from "../../../support/replica/lone-replica.ts";
+import { ReplicaService } from "../../../support/replica/replica-service.ts";
 
 function connected(options: { isLocal?: boolean; unsentBytesMax?: number } = {}) {
   const lone = new LoneReplica();

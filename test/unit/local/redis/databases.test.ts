@@ -1,12 +1,12 @@
 /** The numbers of SELECT keep keys apart, but not from what a release with one database stored. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { kindNames, stringName } from "../../../../src/local/redis/record-layout.ts";
-import { storedValue } from "../../../../src/local/redis/stored-value.ts";
+import { kindNames, stringName } from "../../../../src/local/redis/keyspace/record-layout.ts";
+import { storedValue } from "../../../../src/local/redis/keyspace/stored-value.ts";
 import type { SessionService } from "../../../../src/local/service.ts";
+import { idOf } from "../../../support/generators/session-id.ts";
 import { limits } from "../../../support/limits.ts";
-import { idOf } from "../../../support/session-id.ts";
-import { sortedItems, virtualRedis } from "../../../support/virtual-redis.ts";
+import { sortedItems, virtualRedis } from "../../../support/redis/virtual-redis.ts";
 
 const forever = { idleMs: 0, absoluteMs: 0 };
 const oddKeys = ["", "\xac\xed\x00\x05t", "j".repeat(4_096), "k".repeat(250), "\xc3\xa9", "\xe9"];

@@ -4,9 +4,9 @@ import { beforeEach, type TestContext, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { Prng } from "../../../../src/base/prng.ts";
 import { limits, useLimits } from "../../../support/limits.ts";
-import { MemoryBacking } from "../../../support/memory-backing.ts";
-import type { RedisReply } from "../../../support/redis-replies.ts";
-import { type Ask, virtualRedis } from "../../../support/virtual-redis.ts";
+import type { RedisReply } from "../../../support/redis/redis-replies.ts";
+import { type Ask, virtualRedis } from "../../../support/redis/virtual-redis.ts";
+import { MemoryBacking } from "../../../support/replica/memory-backing.ts";
 
 type Side = ReturnType<typeof virtualRedis>["sides"][number];
 

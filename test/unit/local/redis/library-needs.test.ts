@@ -1,13 +1,13 @@
 /** Single commands without which a whole library fails. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ScanCursors } from "../../../../src/local/redis/scan-cursors.ts";
+import { ScanCursors } from "../../../../src/local/redis/keyspace/scan-cursors.ts";
 import { Feature } from "../../../../src/protocol/features.ts";
 import { limits } from "../../../support/limits.ts";
-import { RedisClient } from "../../../support/redis-client.ts";
-import type { RedisReply } from "../../../support/redis-replies.ts";
-import { serveRedis } from "../../../support/served-redis.ts";
-import { virtualRedis } from "../../../support/virtual-redis.ts";
+import { RedisClient } from "../../../support/redis/redis-client.ts";
+import type { RedisReply } from "../../../support/redis/redis-replies.ts";
+import { serveRedis } from "../../../support/redis/served-redis.ts";
+import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 
 const list = (...items: RedisReply[]): RedisReply => ({ type: "*", items });
 

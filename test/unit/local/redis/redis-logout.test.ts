@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DroppedWriteWarnings } from "../../../../src/daemon/health/dropped-write-warnings.ts";
-import { LogoutRules } from "../../../../src/local/redis/logout-rules.ts";
+import { LogoutRules } from "../../../../src/local/redis/sessions/logout-rules.ts";
+import { idOf } from "../../../support/generators/session-id.ts";
 import { limits } from "../../../support/limits.ts";
-import { RedisClient } from "../../../support/redis-client.ts";
-import { serveRedis } from "../../../support/served-redis.ts";
-import { idOf } from "../../../support/session-id.ts";
+import { RedisClient } from "../../../support/redis/redis-client.ts";
+import { serveRedis } from "../../../support/redis/served-redis.ts";
 
 /** A slow request has read a session. */
 async function loggedIn(t: test.TestContext, key: string) {

@@ -1,16 +1,16 @@
 /** Where scripts differ from Redis on purpose: their limits, their keys and what they can reach. */
 import { strict as assert } from "node:assert";
 import { type TestContext, test } from "node:test";
+import { type Refusal, refusals } from "../../../../src/local/redis/execution/refusals.ts";
 import { shaOf } from "../../../../src/local/redis/lua/lua-engine.ts";
 import { ScriptCache } from "../../../../src/local/redis/lua/script-cache.ts";
-import { type Refusal, refusals } from "../../../../src/local/redis/refusals.ts";
 import { limits } from "../../../support/limits.ts";
-import { LoneReplica } from "../../../support/lone-replica.ts";
-import { RedisClient } from "../../../support/redis-client.ts";
-import { redisConnection } from "../../../support/redis-connection.ts";
-import { encodeCommand, type RedisReply } from "../../../support/redis-replies.ts";
-import { ReplicaService } from "../../../support/replica-service.ts";
-import { serveRedis } from "../../../support/served-redis.ts";
+import { RedisClient } from "../../../support/redis/redis-client.ts";
+import { redisConnection } from "../../../support/redis/redis-connection.ts";
+import { encodeCommand, type RedisReply } from "../../../support/redis/redis-replies.ts";
+import { serveRedis } from "../../../support/redis/served-redis.ts";
+import { LoneReplica } from "../../../support/replica/lone-replica.ts";
+import { ReplicaService } from "../../../support/replica/replica-service.ts";
 
 const list = (...items: RedisReply[]): RedisReply => ({ type: "*", items });
 

@@ -5,12 +5,16 @@ import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { doubts, type Resolved } from "../../../../src/core/reads/doubts.ts";
+import { idOf } from "../../../support/generators/session-id.ts";
 import { limits } from "../../../support/limits.ts";
-import { RedisClient } from "../../../support/redis-client.ts";
-import { encodeCommand, type RedisReply, ReplyReader } from "../../../support/redis-replies.ts";
-import { serveRedis } from "../../../support/served-redis.ts";
-import { idOf } from "../../../support/session-id.ts";
-import { eventually } from "../../../support/sidecar-process.ts";
+import { eventually } from "../../../support/processes/sidecar-process.ts";
+import { RedisClient } from "../../../support/redis/redis-client.ts";
+import {
+  encodeCommand,
+  type RedisReply,
+  ReplyReader,
+} from "../../../support/redis/redis-replies.ts";
+import { serveRedis } from "../../../support/redis/served-redis.ts";
 
 const list = (...items: RedisReply[]): RedisReply => ({ type: "*", items });
 

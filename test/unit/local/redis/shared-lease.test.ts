@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { virtualRedis } from "../../../support/virtual-redis.ts";
+import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 
 test("the conditional commands of a pipeline share a lease, and run in their order", async (t) => {
   const { sides } = virtualRedis(t);

@@ -1,8 +1,8 @@
 /** A key ends when Redis would end it, on every node. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { idOf } from "../../../support/session-id.ts";
-import { virtualRedis } from "../../../support/virtual-redis.ts";
+import { idOf } from "../../../support/generators/session-id.ts";
+import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 
 test("a key ends at its millisecond on both nodes, also after it was prolonged a little", async (t) => {
   const { cluster, one, two } = virtualRedis(t);

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ServerCounters } from "../../../../src/local/native/server-counters.ts";
 import { BusyPoll } from "../../../../src/local/socket/busy-poll.ts";
+import { serveFake } from "../../../support/client/local-server.ts";
+import { frameOf, RawClient } from "../../../support/client/raw-client.ts";
 import { limits } from "../../../support/limits.ts";
-import { serveFake } from "../../../support/local-server.ts";
-import { frameOf, RawClient } from "../../../support/raw-client.ts";
 import { until } from "../../../support/until.ts";
 
 const { busyPollAfter, busyPollRequestsMax } = limits;

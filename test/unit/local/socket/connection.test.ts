@@ -5,13 +5,13 @@ import { connect, type Socket } from "node:net";
 import { describe, type TestContext, test } from "node:test";
 import { startServer } from "../../../../src/local/native/server.ts";
 import { Verb } from "../../../../src/local/protocol/messages.ts";
-import { startRedisServer } from "../../../../src/local/redis/redis-server.ts";
+import { startRedisServer } from "../../../../src/local/redis/server/redis-server.ts";
 import { ownerAndGroup } from "../../../../src/local/socket/socket-access.ts";
-import { socketPathFor } from "../../../support/local-server.ts";
-import { LoneReplica } from "../../../support/lone-replica.ts";
-import { frameOf, helloFrame } from "../../../support/raw-client.ts";
-import { encodeCommand } from "../../../support/redis-replies.ts";
-import { ReplicaService } from "../../../support/replica-service.ts";
+import { socketPathFor } from "../../../support/client/local-server.ts";
+import { frameOf, helloFrame } from "../../../support/client/raw-client.ts";
+import { encodeCommand } from "../../../support/redis/redis-replies.ts";
+import { LoneReplica } from "../../../support/replica/lone-replica.ts";
+import { ReplicaService } from "../../../support/replica/replica-service.ts";
 import { until } from "../../../support/until.ts";
 
 const native = {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { ServerOptions } from "../../../../src/local/native/server.ts";
+import { type ServedFake, serveFake } from "../../../support/client/local-server.ts";
+import { frameOf, RawClient } from "../../../support/client/raw-client.ts";
 import { limits } from "../../../support/limits.ts";
-import { type ServedFake, serveFake } from "../../../support/local-server.ts";
-import { frameOf, RawClient } from "../../../support/raw-client.ts";
 import { until } from "../../../support/until.ts";
 
 type LogLine = readonly [string, Readonly<Record<string, string | number>>];

@@ -5,8 +5,8 @@ import { connect as connectSocket, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { connect } from "../../../../src/client/connect.ts";
 import { probeSocket } from "../../../../src/local/socket/socket-probe.ts";
-import { socketPathFor } from "../../../support/local-server.ts";
-import { greetingFrame } from "../../../support/raw-client.ts";
+import { socketPathFor } from "../../../support/client/local-server.ts";
+import { greetingFrame } from "../../../support/client/raw-client.ts";
 
 const greeting = greetingFrame().toString("hex");
 

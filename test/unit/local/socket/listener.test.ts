@@ -3,9 +3,9 @@ import { lstatSync, renameSync, rmSync, unlinkSync, writeFileSync } from "node:f
 import { createServer, Server } from "node:net";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { serveFake, socketPathFor } from "../../../support/local-server.ts";
-import { RawClient } from "../../../support/raw-client.ts";
-import { eventually } from "../../../support/sidecar-process.ts";
+import { serveFake, socketPathFor } from "../../../support/client/local-server.ts";
+import { RawClient } from "../../../support/client/raw-client.ts";
+import { eventually } from "../../../support/processes/sidecar-process.ts";
 
 const socketLookMs = 5;
 const ping = [2, 11];

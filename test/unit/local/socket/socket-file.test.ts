@@ -17,9 +17,9 @@ import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { startServer } from "../../../../src/local/native/server.ts";
 import { ownerAndGroup } from "../../../../src/local/socket/socket-access.ts";
-import { FakeService } from "../../../support/fake-service.ts";
-import { serveFake, socketPathFor } from "../../../support/local-server.ts";
-import { RawClient } from "../../../support/raw-client.ts";
+import { FakeService } from "../../../support/client/fake-service.ts";
+import { serveFake, socketPathFor } from "../../../support/client/local-server.ts";
+import { RawClient } from "../../../support/client/raw-client.ts";
 
 const service = new FakeService();
 const isRoot = process.getuid?.() === 0;

@@ -7,7 +7,7 @@ import {
   daemonSocketPath,
   socketCandidates,
 } from "../../../../src/local/socket/socket-path.ts";
-import { socketPathFor } from "../../../support/local-server.ts";
+import { socketPathFor } from "../../../support/client/local-server.ts";
 
 const ofSystem = "/run/sessioncast/sessioncast.sock";
 const user = { environment: {}, userId: 54_321, temporaryDirectory: "/nowhere" };

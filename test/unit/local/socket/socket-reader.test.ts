@@ -4,7 +4,7 @@ import { connect, createServer, type Socket } from "node:net";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { readChunks } from "../../../../src/local/socket/socket-reader.ts";
-import { socketPathFor } from "../../../support/local-server.ts";
+import { socketPathFor } from "../../../support/client/local-server.ts";
 
 async function accepted(t: test.TestContext, receive: (chunk: Buffer, socket: Socket) => void) {
   const path = socketPathFor(t);

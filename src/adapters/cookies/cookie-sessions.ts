@@ -1,0 +1,142 @@
+import type { Session } from "../../client/connect.ts";
+import { Baseline } from "../engine/baseline.ts";
+import type { Visit } from "../engine/consistency.ts";
+import { endName, endOf, isOver } from "../engine/fixed-end.ts";
+import { markName } from "../engine/namespace.ts";
+import { Composite, type Part, partsOf, withParts } from "../engine/parts.ts";
+import { type SessionEngine, touchWindowMs } from "../engine/session-engine.ts";
+import {
+  cookieEndOf,
+  cookieFrom,
+  idleMsOf,
+  partWithCookie,
+  type StoredSession,
+  storedLengthOf,
+} from "./cookie-session.ts";
+
+/** A lost session comes without; each framework makes one its own way. */
+export interface LoadedSession {
+  readonly session: StoredSession | undefined;
+  readonly baseline: Baseline;
+}
+
+/** The sessions of frameworks that hand their stores a session with its cookie in it. */
+export class CookieSessions {
+  readonly #engine: SessionEngine;
+  readonly #own: object;
+  readonly #isRenewed: (session: object) => boolean;
+
+  /**
+   * `own` is an object with all names that the framework's session objects have for themselves.
+   * `isRenewed` tells whether the framework will move the cookie's expiry at the end of the request.
+   */
+  constructor(engine: SessionEngine, own: object, isRenewed = (_session: object) => true) {
+    this.#engine = engine;
+    this.#own = own;
+    this.#isRenewed = isRenewed;
+  }
+
+  async load(id: string, visit: Visit | undefined): Promise<LoadedSession | "none" | "replaced"> {
+    const loaded = await this.#engine.loadNamed(id, visit);
+    if (loaded === "lost") return { session: undefined, baseline: new Baseline(id, "lost") };
+    return typeof loaded === "string" ? loaded : this.take(id, loaded);
+  }
+
+  take(id: string, stored: Session): (LoadedSession & { session: StoredSession }) | "none" {
+    if (isOver(stored)) return "none";
+    const { attributes, expiresAt } = stored;
+    const untoldMs = this.#engine.untoldEndOf(id, stored);
+    const cookie = cookieFrom(attributes.cookie, expiresAt, Date.now(), untoldMs);
+    const endMs = endOf(stored);
+    if (endMs !== undefined) Object.assign(cookie, { expires: new Date(endMs).toISOString() });
+    const { session, parts } = withParts({ ...attributes, cookie }, this.#own, partWithCookie);
+    if (endMs !== undefined) delete session[endName];
+    const idleMs = storedLengthOf(session) ?? this.#engine.idleMs;
+    const baseline = this.#engine.baselineOf(id, stored, parts, idleMs);
+    baseline.cookieEndMs = cookieEndOf(session);
+    return { session, baseline };
+  }
+
+  async save(baseline: Baseline, session: object, isWhole = false): Promise<void> {
+    if (this.#isPoll(baseline, session)) return this.#saveWithoutRenewal(baseline, session);
+    const parts = this.#partsOf(baseline, session);
+    const isEmpty = parts.size === Number(parts.has("cookie"));
+    // A login that failed leaves a new session behind, and frameworks save that, too.
+    if (isEmpty && baseline.standing === "absent" && this.#engine.isOut(baseline.id)) return;
+    if (baseline.standing === "lost") parts.delete("cookie");
+    const idleMs = this.#idleMsOf(baseline, session);
+    const owner = this.#engine.ownerOf(session);
+    await this.#engine.save(baseline, { parts, idleMs, owner, isWhole });
+  }
+
+  /** Whether a save would do more than prolong the session, or begin an empty one. */
+  isChanged(baseline: Baseline, session: object): boolean {
+    if (baseline.isUnsaved) return false;
+    try {
+      const parts = this.#partsOf(baseline, session);
+      if (baseline.standing === "absent") return parts.size > Number(parts.has("cookie"));
+      const { set, unset, owner } = baseline.changesTo(parts, this.#engine.ownerOf(session));
+      return set.size > 0 || owner !== undefined || unset.some((name) => name !== markName);
+    } catch {
+      // The save will report what cannot be stored.
+      return true;
+    }
+  }
+
+  /**
+   * Frameworks see no change in a cookie that is to live longer; it is stored all the same.
+   * Undefined: there is nothing to do.
+   */
+  touch(baseline: Baseline, session: object): Promise<void> | undefined {
+    const idleMs = this.#idleMsOf(baseline, session);
+    if (baseline.standing !== "stored") return this.#engine.touch(baseline, idleMs);
+    if (this.#isPoll(baseline, session)) return this.#saveWithoutRenewal(baseline, session);
+    const cookie = partWithCookie("cookie", Reflect.get(session, "cookie"));
+    const owner = this.#engine.ownerOf(session);
+    const isChanged = cookie instanceof Composite && !baseline.holds("cookie", cookie);
+    if (!isChanged && !baseline.has(endName) && baseline.isOwnedBy(owner)) {
+      return this.#engine.touch(baseline, idleMs);
+    }
+    const { parts } = baseline;
+    if (isChanged) parts.set("cookie", cookie);
+    parts.delete(endName);
+    return this.#engine.save(baseline, { parts, idleMs, owner });
+  }
+
+  #partsOf(baseline: Baseline, session: object): Map<string, Part> {
+    const parts = partsOf(session, this.#own, partWithCookie);
+    return this.#isPoll(baseline, session) ? parts.set(endName, baseline.cookieEndMs ?? 0) : parts;
+  }
+
+  /** An app can keep a request, such as a poll, from renewing the cookie. */
+  #isPoll({ cookieEndMs }: Baseline, session: object): boolean {
+    return (
+      cookieEndMs !== undefined && !this.#isRenewed(session) && cookieEndOf(session) === cookieEndMs
+    );
+  }
+
+  /**
+   * The sidecar takes every read and write for a use, so the session's end is stored until a request
+   * renews it. That end is read anew, since the user may have been active during a long poll.
+   */
+  async #saveWithoutRenewal(baseline: Baseline, session: object): Promise<void> {
+    const { id, idleMs = this.#engine.idleMs, loadedAtMs, cookieEndMs = 0 } = baseline;
+    const loaded = await this.load(id, undefined);
+    baseline.wasSaved = true;
+    if (typeof loaded === "string") {
+      baseline.hasEnded = true;
+      return;
+    }
+    const { cookieEndMs: endNowMs = cookieEndMs } = loaded.baseline;
+    const isOnlyOwnUse =
+      ![baseline, loaded.baseline].some((each) => each.has(endName)) &&
+      endNowMs <= loadedAtMs + idleMs + touchWindowMs(idleMs);
+    const parts = this.#partsOf(baseline, session);
+    parts.set(endName, isOnlyOwnUse ? cookieEndMs : endNowMs);
+    await this.#engine.save(baseline, { parts, idleMs, owner: this.#engine.ownerOf(session) });
+  }
+
+  #idleMsOf({ idleMs }: Baseline, session: object): number {
+    return idleMsOf(session, Date.now(), idleMs) ?? this.#engine.idleMs;
+  }
+}

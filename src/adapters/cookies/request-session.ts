@@ -1,0 +1,318 @@
+import { randomBytes } from "node:crypto";
+import type { EventEmitter } from "node:events";
+import type { Session } from "../../client/connect.ts";
+import { Baseline } from "../engine/baseline.ts";
+import { endName, endOf, isOver } from "../engine/fixed-end.ts";
+import { markName } from "../engine/namespace.ts";
+import { Json, type Part, partsOf, withParts } from "../engine/parts.ts";
+import { type SessionEngine, touchWindowMs } from "../engine/session-engine.ts";
+import { type SharedOptions, sharedEngine } from "../engine/shared-engine.ts";
+import type { StoreOptions } from "../engine/store-options.ts";
+import { limits } from "../limits.ts";
+import { afterFirstLogin, digestsOf, guestValuesFor } from "../login/double-click.ts";
+import { assign, formerOwnerName, Inheritance, lastOwnerOf } from "../login/inheritance.ts";
+import { digestOf } from "../login/rotations.ts";
+import { asDuration, durationMsMax } from "./cookie-session.ts";
+
+// biome-ignore lint/suspicious/noExplicitAny: without a type of the data, only the app knows it
+export type AnyData = Record<string, any>;
+
+/** It is declared as a method, so that a function for a narrower type of data fits as well. */
+type OwnerOf<Values> = { of(data: Values): string | number | null | undefined }["of"];
+
+export interface RequestSessionOptions<Values = AnyData>
+  extends SharedOptions,
+    Pick<StoreOptions, "idleMs" | "onUnavailable" | "loginGraceMs"> {
+  /**
+   * Returns the id of a session's user, or nothing for a guest. It lets `destroyAll` find a user's
+   * sessions, and makes a login as another user discard the previous user's data.
+   */
+  readonly owner?: OwnerOf<string extends keyof Values ? AnyData : Partial<Values>> | undefined;
+}
+
+/** When a session ends, if the store's `idleMs` does not decide that. */
+export interface Lifetime {
+  /** It ends at this time however it is used. */
+  readonly endMs?: number | undefined;
+  /** It ends when it has been unused for so long. */
+  readonly idleMs?: number | undefined;
+  /** The options of the login that has chosen this lifetime. Later steps of the login keep them. */
+  readonly choice?: LifetimeChoice | undefined;
+}
+
+export interface LifetimeChoice {
+  readonly maxAge?: number | null | undefined;
+  readonly idleMs?: number | undefined;
+}
+
+type Data = Record<string, unknown>;
+
+const idBytes = 24;
+const idleName = "sessioncast.idle";
+const choiceName = "sessioncast.lifetime";
+/** The names that the data of a session cannot have. */
+const reserved: object = Object.assign(Object.create(null), {
+  ["__proto__"]: null,
+  [endName]: null,
+  [idleName]: null,
+  [choiceName]: null,
+  [formerOwnerName]: null,
+  [markName]: null,
+});
+const nothing = new Baseline("", "absent");
+
+/**
+ * Sessions for frameworks that leave the ids to their store. No id is ever used again, and none that
+ * a browser has made up, so a login after a logout is a new session and a late save is dropped.
+ */
+export class RequestSessions {
+  readonly engine: SessionEngine;
+  /** The `idleMs` option, if the app has set it. */
+  readonly idleMsMax: number;
+
+  constructor(place: string, options: RequestSessionOptions<never>, events: EventEmitter) {
+    const names = ["idleMs", "onUnavailable", "owner", "loginGraceMs", "cookie"];
+    this.engine = sharedEngine(place, options as StoreOptions, names, events);
+    this.idleMsMax = options.idleMs === undefined ? durationMsMax : this.engine.idleMs;
+  }
+
+  /** Loads the live session among those that the cookies name, which counts as a use, or prepares a new one. */
+  async open(cookieValues: readonly unknown[]): Promise<RequestSession> {
+    const { engine } = this;
+    // Browsers send the newest cookie last.
+    const named = [...new Set(cookieValues.filter(isSessionId))]
+      .reverse()
+      .slice(0, limits.cookiesMax);
+    let found: Opened = { named };
+    for (const id of named) {
+      const loaded = await engine.loadNamed(id, undefined);
+      if (loaded === "lost")
+        return new RequestSession(this, { named, baseline: new Baseline(id, "lost") });
+      if (loaded === "replaced") found = { named, baseline: new Baseline(id, "replaced") };
+      if (typeof loaded === "string" || isOver(loaded)) continue;
+      const { session: data, parts } = withParts(loaded.attributes, reserved);
+      const lifetime = lifetimeOf(loaded, id);
+      const idleMs = this.idleMsOf(lifetime);
+      const baseline = engine.baselineOf(id, loaded, withLifetime(parts, lifetime, id), idleMs);
+      const lastOwner = lastOwnerOf(loaded, engine.ownerOf(data));
+      await engine.touch(baseline, Math.max(1, idleMs));
+      return new RequestSession(this, { named, baseline, data, lifetime, lastOwner });
+    }
+    return new RequestSession(this, found);
+  }
+
+  /** How long a session may be unused. One with a fixed end has no other limit unless the app sets one. */
+  idleMsOf({ endMs, idleMs }: Lifetime): number {
+    if (endMs === undefined) return idleMs ?? this.engine.idleMs;
+    return Math.min(asDuration(endMs - Date.now()), idleMs ?? this.idleMsMax);
+  }
+}
+
+interface Opened {
+  /** The ids that the browser has sent. Such a session may still be on its way to this node. */
+  readonly named: readonly string[];
+  /** Undefined: there is no session. A read draws no id, which Next.js forbids while it prerenders. */
+  readonly baseline?: Baseline;
+  readonly data?: Data;
+  readonly lifetime?: Lifetime;
+  readonly lastOwner?: string | undefined;
+}
+
+/** A login that has found its session gone, because a logout or another login came first. */
+interface LateLogin {
+  readonly id: string;
+  /** The values that the request had loaded, if they were a guest's. */
+  readonly loaded: Data | undefined;
+}
+
+/** The session of one request. */
+export class RequestSession {
+  readonly data: Data;
+  readonly #sessions: RequestSessions;
+  #inheritance: Inheritance;
+  #late: LateLogin | undefined;
+  #named: readonly string[];
+  #baseline: Baseline | undefined;
+  #lifetime: Lifetime;
+  #idleMs: number;
+
+  constructor(sessions: RequestSessions, opened: Opened) {
+    const { named, baseline, data = {}, lifetime = {}, lastOwner } = opened;
+    this.data = data;
+    this.#sessions = sessions;
+    this.#inheritance = new Inheritance(baseline ?? nothing, lastOwner);
+    if (baseline?.standing === "stored") this.#inheritance.watch(data);
+    this.#named = named;
+    this.#baseline = baseline;
+    this.#lifetime = lifetime;
+    this.#idleMs = baseline?.idleMs ?? sessions.idleMsOf(lifetime);
+  }
+
+  /** The user whose values the session holds, or undefined if it never had one. */
+  get lastOwner(): string | undefined {
+    return this.#inheritance.lastOwner;
+  }
+
+  /** Undefined until the session is stored, and while it cannot be loaded. */
+  get id(): string | undefined {
+    return this.#baseline?.standing === "stored" ? this.#baseline.id : undefined;
+  }
+
+  /** Whether this request has begun the session, and in place of none that another request knows. */
+  get isNew(): boolean {
+    return this.#baseline?.isNew === true && this.#baseline.regenerated === undefined;
+  }
+
+  get lifetime(): Lifetime {
+    return this.#lifetime;
+  }
+
+  /** Whether a save would be dropped. */
+  get isUnsaved(): boolean {
+    return this.#baseline?.isUnsaved === true;
+  }
+
+  /** Sets the lifetime for the next save. An end that has hardly moved is not worth a write. */
+  live(lifetime: Lifetime): void {
+    const [{ endMs, idleMs, choice }, before] = [lifetime, this.#lifetime];
+    const isNear =
+      endMs !== undefined &&
+      before.endMs !== undefined &&
+      Math.abs(endMs - before.endMs) <= touchWindowMs(endMs - Date.now());
+    const isSame = idleMs === before.idleMs && choice === before.choice;
+    if (isSame && (isNear || endMs === before.endMs)) return;
+    this.#lifetime = lifetime;
+    this.#idleMs = this.#sessions.idleMsOf(lifetime);
+  }
+
+  /** Throws if these values could not be stored. */
+  check(values: object): void {
+    partsOf({ ...this.data, ...values }, reserved);
+  }
+
+  /** Whether another opening of this session has found just what this one knows to be stored. */
+  isCurrent(other: RequestSession): boolean {
+    if (other.id === undefined || other.#baseline === undefined) return false;
+    const changes = this.#baseline?.changesTo(other.#baseline.parts);
+    return changes?.set.size === 0 && changes.unset.length === 0;
+  }
+
+  /**
+   * Stores what this request has changed, unless the session was destroyed meanwhile. Returns whether
+   * there was a change.
+   */
+  async save(): Promise<boolean> {
+    const { engine } = this.#sessions;
+    if (this.#late !== undefined && !(await this.#admit(this.#late))) return false;
+    this.#baseline ??= new Baseline(drawId(), "absent");
+    const baseline = this.#baseline;
+    const owner = engine.ownerOf(this.data);
+    const isWhole = this.#inheritance.handOver(this.data, owner);
+    const parts = withLifetime(
+      partsOf(this.data, reserved),
+      baseline.isUnsaved ? {} : this.#lifetime,
+      baseline.id,
+    );
+    const { set, unset } = baseline.changesTo(parts);
+    const { lastOwner } = this;
+    await engine.save(baseline, { parts, idleMs: this.#idleMs, owner, lastOwner, isWhole });
+    return set.size > 0 || unset.some((name) => !(name in reserved));
+  }
+
+  /**
+   * Moves the session to a new id. If a logout or another login has come first, only the values that
+   * this request has assigned stay, so that an old cookie cannot carry its user into a new session.
+   */
+  async regenerate(): Promise<void> {
+    const { engine } = this.#sessions;
+    const [sent = "", newId] = [this.#named[0], drawId()];
+    const old = this.#baseline ?? new Baseline(sent, "absent");
+    const isGuest = (stored: Session) =>
+      engine.ownerOf(withParts(stored.attributes, reserved).session) === null &&
+      lastOwnerOf(stored, null) === undefined;
+    const digests = (stored: Session) => (isGuest(stored) ? digestsOf(stored) : []);
+    const moved = old.standing === "stored" && (await engine.move(old, newId, digests));
+    if (moved) {
+      this.#named = this.#named.filter((id) => id !== old.id);
+      this.#baseline = old.under(newId);
+      this.#inheritance.lastOwner = lastOwnerOf(moved, undefined) ?? this.lastOwner;
+      return;
+    }
+    const wasGuest = old.standing === "stored" && this.lastOwner === undefined;
+    const late = this.#late;
+    await this.#end((id) => engine.destroy(id));
+    const loaded = this.#inheritance.strip(this.data);
+    this.#inheritance = new Inheritance(nothing, undefined);
+    if (old.id === "") return;
+    this.#late = late ?? { id: old.id, loaded: wasGuest ? loaded : undefined };
+    this.#named = [this.#late.id];
+    this.#baseline = engine.successorOf(old, newId);
+  }
+
+  /** Ends the session. A later save starts a new one. */
+  async destroy(): Promise<void> {
+    await this.#end((id) => this.#sessions.engine.logOut(id));
+    this.#inheritance = new Inheritance(nothing, undefined);
+  }
+
+  async #end(end: (id: string) => Promise<unknown>): Promise<void> {
+    await Promise.all([...new Set([...this.#named, this.id ?? []].flat())].map(end));
+    this.#named = [];
+    this.#baseline = undefined;
+    this.#late = undefined;
+    this.live({});
+  }
+
+  /**
+   * Returns whether a late login may store its session yet. One without a user must not, if its
+   * cookie would replace that of a login with a user.
+   */
+  async #admit({ id, loaded }: LateLogin): Promise<boolean> {
+    const { engine } = this.#sessions;
+    const isWaiting = loaded === undefined && Boolean(engine.ownerOf(this.data));
+    const graceOf = () => engine.graceOf(id);
+    const grace = await (isWaiting ? afterFirstLogin(graceOf) : graceOf());
+    if (typeof grace === "string") return true;
+    const owner = engine.ownerOf(this.data);
+    if (!owner) {
+      const isEmpty = Object.keys(this.data).length === 0;
+      return !isEmpty && grace.heirs.every((heir) => heir.owner === undefined);
+    }
+    this.#late = undefined;
+    for (const [name, value] of Object.entries(guestValuesFor(owner, grace, loaded))) {
+      if (!Object.hasOwn(this.data, name) && !(name in reserved)) assign(this.data, name, value);
+    }
+    return true;
+  }
+}
+
+function lifetimeOf(stored: Session, id: string): Lifetime {
+  const { [idleName]: idleMs, [choiceName]: tagged } = stored.attributes;
+  const { tag, ...choice } = tagged ? Object(tagged) : { tag: undefined };
+  return {
+    endMs: endOf(stored),
+    idleMs: typeof idleMs === "number" ? idleMs : undefined,
+    choice: tag !== undefined && tag === tagOf(id) ? choice : undefined,
+  };
+}
+
+/** A choice holds only for its own id, since an app of 0.3.0 carries it over to the next login. */
+function tagOf(id: string): string {
+  return digestOf(id).slice(0, 8);
+}
+
+function withLifetime(parts: Map<string, Part>, lifetime: Lifetime, id: string): Map<string, Part> {
+  const { endMs, idleMs, choice } = lifetime;
+  if (endMs !== undefined) parts.set(endName, endMs);
+  if (choice) parts.set(choiceName, new Json(JSON.stringify({ ...choice, tag: tagOf(id) })));
+  return idleMs === undefined ? parts : parts.set(idleName, idleMs);
+}
+
+/** A cookie that names anything else, such as a lock or a session of another app, is ignored. */
+export function isSessionId(value: unknown): value is string {
+  return typeof value === "string" && /^[0-9a-f]{48}$/.test(value);
+}
+
+function drawId(): string {
+  return randomBytes(idBytes).toString("hex");
+}

@@ -1,0 +1,161 @@
+/** The cookies of one request and its response, in the forms that frameworks have them. */
+import { wrongOption } from "../../client/option-values.ts";
+import { cookiesIn } from "../engine/consistency.ts";
+
+export interface CookieAttributes {
+  readonly httpOnly: true;
+  readonly secure: boolean;
+  readonly sameSite: "lax" | "strict" | "none";
+  readonly path: string;
+  readonly maxAge?: number;
+  readonly domain?: string;
+  readonly partitioned?: boolean;
+}
+
+/**
+ * A cookies object, such as Next.js's `await cookies()`, SvelteKit's `event.cookies` or
+ * `Astro.cookies`.
+ */
+export interface Cookies {
+  get(name: string): string | { readonly value: string } | undefined;
+  set(name: string, value: string, attributes: CookieAttributes): unknown;
+}
+
+/** A standard `Request`. */
+export interface WebRequest {
+  readonly url?: string;
+  readonly headers: { get(name: string): string | null };
+}
+
+/** The standard `Headers` of a response. */
+export interface ResponseHeaders {
+  append(name: string, value: string): unknown;
+  has?(name: string): boolean;
+  delete?(name: string): unknown;
+}
+
+/** A request of `node:http`, as in the Pages Router of Next.js. */
+export interface NodeRequest {
+  readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
+  readonly socket?: object;
+}
+
+export interface NodeResponse {
+  readonly headersSent: boolean;
+  getHeader(name: string): unknown;
+  setHeader(name: string, value: string[]): unknown;
+}
+
+/** The event of SvelteKit or h3, or `Astro`. */
+export type RequestEvent =
+  | { readonly request: WebRequest; readonly cookies: Cookies }
+  | { readonly node: { readonly req: NodeRequest; readonly res: NodeResponse } }
+  | { readonly req: WebRequest; readonly res: { readonly headers: ResponseHeaders } };
+
+export type SessionSource = Cookies | WebRequest | NodeRequest | RequestEvent;
+
+export interface Exchange {
+  /** The values of all cookies with this name, as far as the framework shows them. */
+  read(name: string): readonly unknown[];
+  /** Undefined: the app has given nothing to set a cookie on. */
+  readonly write: Cookies["set"] | undefined;
+  /** Throws if it is too late for a cookie. Undefined: only `write` can tell. */
+  readonly checkWritable?: () => void;
+  /** Whether the browser is known to use http, to a host for which it refuses `Secure` cookies. */
+  readonly isPlainHttp?: () => boolean;
+  /** Next.js renders a page anew after a Server Action only if that has set a cookie. */
+  readonly isNextAction?: boolean;
+  /** The objects by which a second `open` of the same request is recognized. */
+  readonly request?: object;
+  readonly response?: object;
+}
+
+export function exchangeOf(from: SessionSource, to?: ResponseHeaders | NodeResponse): Exchange {
+  const given = Object(from);
+  if (isWebRequest(given.req) && given.res?.headers) return ofRequest(given.req, given.res.headers);
+  if (given.node?.req) return ofRequest(given.node.req, given.node.res);
+  // This check comes first, since the request of proxy.js throws when its `request` is read.
+  if (given.headers && typeof given.headers === "object") return ofRequest(given, to);
+  if (isWebRequest(given.request) && typeof given.cookies?.set === "function") {
+    const { read, isPlainHttp } = ofRequest(given.request, undefined);
+    const { request, cookies: response } = given;
+    return { ...ofCookies(response), request, response, read, ...(isPlainHttp && { isPlainHttp }) };
+  }
+  if (typeof given.get === "function") return ofCookies(given);
+  const meant =
+    "a request, an event, or the cookies of a framework, such as await cookies() in Next.js";
+  throw wrongOption("the first argument of open()", from, meant);
+}
+
+function isWebRequest(request: Partial<WebRequest> | undefined): request is WebRequest {
+  return typeof request?.headers?.get === "function";
+}
+
+function ofCookies(cookies: Cookies): Exchange {
+  return {
+    read: (name) => [cookies.get(name)].map((one) => (typeof one === "object" ? one?.value : one)),
+    write: (name, value, attributes) => cookies.set(name, value, attributes),
+    // Of the frameworks, only Next.js has both methods.
+    isNextAction: "getAll" in cookies && "has" in cookies,
+  };
+}
+
+function ofRequest(
+  request: WebRequest | NodeRequest,
+  to?: ResponseHeaders | NodeResponse,
+): Exchange {
+  const { headers } = request;
+  const header = (name: string): string =>
+    String(
+      (typeof headers.get === "function" ? headers.get(name) : Reflect.get(headers, name)) ?? "",
+    );
+  const isPlainHttp = () => {
+    const url = "socket" in request ? undefined : (request as WebRequest).url;
+    const host = header("x-forwarded-host") || header("host") || (url && new URL(url).host) || "";
+    const scheme = header("x-forwarded-proto") || header("origin") || "";
+    return (
+      /^http\b/.test(scheme) && !/^(?:(?:.*\.)?localhost|127\.[\d.]+|\[::1\])(?::\d+)?$/.test(host)
+    );
+  };
+  const read = (name: string) => cookiesIn(header("cookie"), name);
+  if (to === undefined) return { read, isPlainHttp, write: undefined };
+  const { append, checkWritable } = outletOf(to);
+  const write: Cookies["set"] = (name, value, attributes) =>
+    append(lineOf(name, value, attributes));
+  return { read, isPlainHttp, write, checkWritable, request, response: to };
+}
+
+function outletOf(to: ResponseHeaders | NodeResponse) {
+  if (typeof (to as NodeResponse | null)?.setHeader === "function") {
+    const response = to as NodeResponse;
+    const lines = () => [response.getHeader("set-cookie") ?? []].flat().map(String);
+    return {
+      append: (line: string) => response.setHeader("Set-Cookie", [...lines(), line]),
+      checkWritable: () => void (response.headersSent && response.setHeader("Set-Cookie", lines())),
+    };
+  }
+  const headers = to as ResponseHeaders;
+  if (typeof headers?.append !== "function") {
+    const meant = "the Headers of the response, or a response of node:http";
+    throw wrongOption("the second argument of open()", to, meant);
+  }
+  // Next.js shows a cookie of proxy.js to the page of the same request only by this header.
+  const isOfProxy = ["next", "rewrite"].some((kind) => headers.has?.(`x-middleware-${kind}`));
+  const names = isOfProxy ? ["Set-Cookie", "x-middleware-set-cookie"] : ["Set-Cookie"];
+  return {
+    append(line: string) {
+      for (const name of names) headers.append(name, line);
+    },
+    checkWritable: () => void headers.delete?.("x-sessioncast"),
+  };
+}
+
+function lineOf(name: string, value: string, attributes: CookieAttributes): string {
+  const { path, sameSite, maxAge, domain, secure, partitioned } = attributes;
+  const parts = [`${name}=${value}`, `Path=${path}`, "HttpOnly", `SameSite=${sameSite}`];
+  if (maxAge !== undefined) parts.push(`Max-Age=${maxAge}`);
+  if (domain !== undefined) parts.push(`Domain=${domain}`);
+  if (secure) parts.push("Secure");
+  if (partitioned) parts.push("Partitioned");
+  return parts.join("; ");
+}

@@ -1,0 +1,118 @@
+import { createHash } from "node:crypto";
+import type { Session } from "../../client/connect.ts";
+import { wrongOption } from "../../client/option-values.ts";
+import { asDuration } from "../cookies/cookie-session.ts";
+import { Baseline } from "./baseline.ts";
+import { endName, endOf, isOver } from "./fixed-end.ts";
+import type { Part } from "./parts.ts";
+import type { SessionEngine } from "./session-engine.ts";
+
+export interface Entry {
+  readonly key: string;
+  readonly value: string;
+  /** In milliseconds since 1970, or undefined if the entry lives for as long as it is used. */
+  readonly endMs: number | undefined;
+}
+
+export interface SetOptions {
+  /** Seconds until the entry ends. Without them it ends when it has been unused for the store's idle time. */
+  readonly ttl: unknown;
+  /** Whether a write is dropped if the key was removed, so that a slow request cannot undo a logout. */
+  readonly isRemovalFinal: boolean;
+  readonly owner?: string | undefined;
+}
+
+/** The longest id that the client takes: `limits.sessionIdBytesMax`, which a test holds this to. */
+const idBytesMax = 255;
+const digestMark = "#";
+
+/**
+ * Texts by key, for frameworks that store each session as a whole. An entry is a session with the
+ * attribute `value`, so of two parallel writes the later one wins.
+ */
+export class KeyValues {
+  readonly #engine: SessionEngine;
+  readonly #idleMs: number;
+
+  /** `idleMs`: how long an entry without a fixed end lives unused. */
+  constructor(engine: SessionEngine, idleMs: number) {
+    this.#engine = engine;
+    this.#idleMs = idleMs;
+  }
+
+  /** Counts as a use of an entry without a fixed end. */
+  async get(key: string): Promise<string | null> {
+    const engine = this.#engine;
+    const id = this.#idOf(key);
+    const loaded = await engine.load(id, undefined);
+    const entry = typeof loaded === "object" ? entryOf(loaded) : undefined;
+    if (entry === undefined) return null;
+    if (entry.endMs === undefined) await engine.touch(new Baseline(id, "stored"), this.#idleMs);
+    return entry.value;
+  }
+
+  /** Returns false if the write was dropped. */
+  async set(key: string, value: string, options: SetOptions): Promise<boolean> {
+    if (typeof value !== "string") throw wrongOption("the value", value, "a string");
+    const engine = this.#engine;
+    const id = this.#idOf(key);
+    const ttlMs = ttlMsOf(options.ttl);
+    const parts = new Map<string, Part>([["value", value]]);
+    if (id !== key) parts.set("key", key);
+    if (ttlMs !== undefined) parts.set(endName, Date.now() + ttlMs);
+    const owner = options.owner && engine.sessions.ownerOf(options.owner);
+    const wanted = { parts, idleMs: ttlMs ?? this.#idleMs, owner };
+    if (await engine.replace(id, wanted)) return true;
+    if (options.isRemovalFinal) return false;
+    await engine.save(new Baseline(id, "absent"), wanted);
+    return true;
+  }
+
+  async remove(key: string): Promise<void> {
+    await this.#engine.destroy(this.#idOf(key));
+  }
+
+  /** Returns a value and removes it. Of all callers in the cluster, only one gets it. */
+  async take(key: string): Promise<string | null> {
+    const { client, sessions } = this.#engine;
+    const taken = await client.take(sessions.idOf(this.#idOf(key)));
+    return (taken && entryOf(taken)?.value) ?? null;
+  }
+
+  /** Adds 1, atomically in the cluster. Only the call that starts the counter sets its end. */
+  async increment(key: string, ttl: unknown): Promise<number> {
+    const { client, sessions } = this.#engine;
+    const lifetime = { idleMs: 0, absoluteMs: ttlMsOf(ttl) ?? 0 };
+    return client.increment(sessions.idOf(this.#idOf(key)), "value", lifetime);
+  }
+
+  /** All entries, or those of one user. */
+  async *entries(owner?: string): AsyncGenerator<Entry> {
+    for await (const session of this.#engine.sessions.each(owner)) {
+      const entry = entryOf(session);
+      if (entry !== undefined) yield entry;
+    }
+  }
+
+  /** A key that cannot be an id, or could be taken for a digest, is stored under its digest. */
+  #idOf(key: string): string {
+    if (typeof key !== "string") throw wrongOption("the key", key, "a string");
+    const fits = Buffer.byteLength(this.#engine.sessions.idOf(key)) <= idBytesMax;
+    if (fits && key !== "" && key.isWellFormed() && !key.startsWith(digestMark)) return key;
+    return digestMark + createHash("sha256").update(key, "utf16le").digest("base64url");
+  }
+}
+
+function entryOf(session: Session): Entry | undefined {
+  const { key = session.id, value } = session.attributes;
+  const isValue = typeof value === "string" || typeof value === "number";
+  if (!isValue || isOver(session)) return undefined;
+  return { key: String(key), value: String(value), endMs: endOf(session) };
+}
+
+/** Returns undefined for a time to live that is left out or 0, which both mean that there is none. */
+export function ttlMsOf(ttl: unknown): number | undefined {
+  if (ttl === undefined || ttl === null || ttl === 0) return undefined;
+  if (typeof ttl === "number" && ttl > 0) return asDuration(ttl * 1000);
+  throw wrongOption("ttl", ttl, "a number of seconds");
+}

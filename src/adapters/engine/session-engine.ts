@@ -1,0 +1,581 @@
+import type { EventEmitter } from "node:events";
+import { isDeepStrictEqual } from "node:util";
+import {
+  Client,
+  type DestroyAllResult,
+  isUnavailable,
+  type Session,
+  SessioncastError,
+  type WriteResult,
+} from "../../client/connect.ts";
+import { warnOnce, wrongOption } from "../../client/option-values.ts";
+import { limits } from "../limits.ts";
+import { formerOwnerName } from "../login/inheritance.ts";
+import { Rotations, type Succession } from "../login/rotations.ts";
+import { Baseline, type Changes, type Owner } from "./baseline.ts";
+import { type CompanionCookie, Consistency, type Visit } from "./consistency.ts";
+import { markName, Namespace, notePrefix, ownCopy } from "./namespace.ts";
+import { type Part, valuesOf } from "./parts.ts";
+import { RecentMap } from "./recent-map.ts";
+import { RecentOutages } from "./recent-outages.ts";
+import { sharedClient } from "./shared-client.ts";
+import { readStoreOptions, type StoreOptions, type StoreSettings } from "./store-options.ts";
+import { Turns } from "./turns.ts";
+
+/** `lost`: the sidecar could not be asked, and the policy is to go on without. */
+export type Loaded = Session | "none" | "lost";
+
+/** A session as a request wants it to be stored. */
+export interface Wanted {
+  readonly parts: Map<string, Part>;
+  /** How long it is to live unused; 0 or less: it is over. */
+  readonly idleMs: number;
+  /** As `SessionEngine.ownerOf` tells. */
+  readonly owner: Owner | undefined;
+  /** The last user that the session had, which is stored while it has none; see `Inheritance`. */
+  readonly lastOwner?: string | undefined;
+  /** Whether the parts also replace what parallel requests have saved. */
+  readonly isWhole?: boolean;
+}
+
+interface KnownEnd {
+  /** The end that the sidecar was told. */
+  readonly toldMs: number;
+  /** The end that a later touch would have set, if one was left out. */
+  untoldMs: number | undefined;
+}
+
+/** Removing this attribute tells a sidecar that the session's user has returned. */
+const heirMarkName = "sessioncast.inheritedStanding";
+
+const ownerMissingWarning =
+  "destroyAll() ends no session of this store, because the store has no owner option: set it to a " +
+  "function that returns the user of a session, such as (session) => session.userId";
+
+/**
+ * What the stores of all frameworks do, each in the words of its framework.
+ *
+ * Tells what went differently by events: `behind` (the write that a browser had seen could not be
+ * had, so it got what this node knows), `unavailable` and `dropped`, with the error (a session
+ * could not be loaded, or not be saved, and the request went on).
+ */
+export class SessionEngine {
+  readonly client: Client;
+  readonly consistency: Consistency | undefined;
+  /** The option that every save and logout is sent with. A mere touch has none. */
+  readonly ack: { readonly ack?: "all" };
+  readonly idleMs: number;
+  readonly sessions: Namespace;
+  readonly #settings: StoreSettings;
+  readonly #events: EventEmitter;
+  /** When sessions that were used a moment ago will end. */
+  readonly #ends = new RecentMap<KnownEnd>(limits.sessionsRemembered);
+  readonly #turns = new Turns();
+  readonly #rotations: Rotations;
+  /** The saves and logouts that wait for other nodes, by session. */
+  readonly #unconfirmed = new Map<string, Promise<unknown>>();
+  #outages = new RecentOutages();
+  /** The id that a browser has sent, by the id of the session that was begun instead. */
+  readonly #missed = new RecentMap<string>(limits.sessionsRemembered);
+  readonly #onConnect: () => void;
+  readonly #onDisconnect: () => void;
+
+  /**
+   * An engine with a "shared" connection needs no `close`, so hot reloading may just drop it. For
+   * that it leaves no listeners on its client, and does not emit `connect` and `disconnect`.
+   */
+  constructor(options: StoreOptions, events: EventEmitter, connection: "own" | "shared" = "own") {
+    const settings = readStoreOptions(options);
+    this.consistency = settings.consistency === "session" ? new Consistency(options) : undefined;
+    const { client, clientOptions } = settings;
+    this.client =
+      client ?? (connection === "own" ? new Client(clientOptions) : sharedClient(clientOptions));
+    // A client of 0.1.0, from another copy of this package, would refuse the option.
+    const canWait = "increment" in this.client;
+    this.ack = settings.consistency === "all" && canWait ? { ack: "all" } : {};
+    this.sessions = new Namespace(this.client, settings.prefix);
+    this.#rotations = new Rotations(this.client, this.sessions, this.ack, settings.loginGraceMs);
+    this.idleMs = settings.idleMs;
+    this.#settings = settings;
+    this.#events = events;
+    this.#onConnect = () => {
+      this.#outages = new RecentOutages();
+      events.emit("connect");
+    };
+    this.#onDisconnect = () => events.emit("disconnect");
+    if (connection === "shared") return;
+    this.client.on("connect", this.#onConnect);
+    this.client.on("disconnect", this.#onDisconnect);
+  }
+
+  /** Lets go of the client, and closes it when it is the store's own. */
+  async close(): Promise<void> {
+    this.client.off("connect", this.#onConnect);
+    this.client.off("disconnect", this.#onDisconnect);
+    if (this.#settings.client === undefined) await this.client.close();
+  }
+
+  /** What the near cache has of a session, at once; undefined: it has to be loaded. */
+  copyOf(id: string): Session | undefined {
+    return this.client.peek(this.sessions.idOf(id), ownCopy);
+  }
+
+  load(id: string, visit: Visit | undefined): Promise<Loaded> {
+    return this.#load(id, () => this.#read(this.sessions.idOf(id), visit));
+  }
+
+  /** Loads the session that a cookie names. `replaced`: its id is in grace; see `Rotations`. */
+  async loadNamed(id: string, visit: Visit | undefined): Promise<Loaded | "replaced"> {
+    const loaded = await this.load(id, visit);
+    if (loaded !== "none") return loaded;
+    const grace = await this.graceOf(id);
+    return typeof grace === "string" ? grace : "replaced";
+  }
+
+  graceOf(id: string): Promise<Succession | "none" | "lost"> {
+    return this.#load(id, () => this.#rotations.graceOf(id));
+  }
+
+  async #load<T>(id: string, read: () => Promise<T | undefined>): Promise<T | "none" | "lost"> {
+    if (this.sessions.idOf(id).startsWith(notePrefix)) return "none";
+    const startMs = performance.now();
+    try {
+      const session = await this.#turns.take(id, false, read);
+      this.#outages.forget(id);
+      return session ?? "none";
+    } catch (error) {
+      if (!isUnavailable(error)) throw error;
+      this.#outages.note(id, error, startMs);
+      if (!this.#settings.goesOn) throw error;
+      this.#events.emit("unavailable", error);
+      return "lost";
+    }
+  }
+
+  /** What a request knows of the session that it has loaded; `parts` is what it was given of it. */
+  baselineOf(id: string, loaded: Session, parts: Map<string, Part>, idleMs: number): Baseline {
+    const { attributes, owner } = loaded;
+    if (this.sessions.mark !== undefined && attributes[markName] === this.sessions.mark) {
+      parts.set(markName, this.sessions.mark);
+    }
+    const former = attributes[formerOwnerName];
+    if (typeof former === "string") parts.set(formerOwnerName, former);
+    return new Baseline(id, "stored", { parts, idleMs, owner });
+  }
+
+  /** Whose a session is by the word of the app; undefined: it does not say. */
+  ownerOf(session: object): Owner | undefined {
+    if (this.#settings.owner === undefined) return undefined;
+    const owner: unknown = this.#settings.owner(session);
+    if (owner === undefined || owner === null || owner === false || owner === "") return null;
+    if (typeof owner === "string" || typeof owner === "number" || typeof owner === "bigint") {
+      return this.sessions.ownerOf(String(owner));
+    }
+    throw wrongOption("the result of owner()", owner, "the id of a user, or nothing");
+  }
+
+  /**
+   * Stores what this request changed, of all the `parts` that the session has. One that was
+   * destroyed meanwhile stays so. Saves of one session that nobody awaits are done in their order.
+   */
+  async save(baseline: Baseline, wanted: Wanted): Promise<void> {
+    const { id, standing } = baseline;
+    const { parts, idleMs, owner, lastOwner } = wanted;
+    baseline.wasSaved = true;
+    if (baseline.isUnsaved) {
+      if (standing === "lost" && parts.size > 0) this.#events.emit("dropped");
+      return;
+    }
+    if (this.sessions.mark !== undefined) parts.set(markName, this.sessions.mark);
+    if (!owner && lastOwner !== undefined) parts.set(formerOwnerName, lastOwner);
+    const { saving } = baseline;
+    const write = (): Promise<unknown> => {
+      if (idleMs <= 0) return this.#destroy(id);
+      if (baseline.standing !== "stored") return this.#begin(baseline, wanted);
+      return wanted.isWhole ? this.#overwrite(baseline, wanted) : this.#change(baseline, wanted);
+    };
+    const saved = this.#write(
+      id,
+      () => this.#turns.take(id, standing === "absent", write),
+      "dropped",
+    );
+    // An earlier save of this request may have sent the changes, and still wait for other nodes.
+    baseline.saving = this.#track(id, saved);
+    await saved;
+    await saving;
+  }
+
+  /** Stores a whole session without having loaded it. False: it was destroyed, and stays so. */
+  async replace(id: string, { parts, idleMs, owner }: Wanted): Promise<boolean> {
+    if (this.sessions.mark !== undefined) parts.set(markName, this.sessions.mark);
+    const options = { idleMs, owner: owner ?? undefined, ...this.ack };
+    const write = () => this.client.set(this.sessions.idOf(id), valuesOf(parts), options);
+    const { applied } = await this.#turns.take(id, false, write);
+    if (applied) this.#used(id, idleMs);
+    return applied;
+  }
+
+  /**
+   * Moves a session to a new id, with what parallel requests have saved, and returns what it held.
+   * Returns undefined if a logout or another login has come first. The client's `rotate` would keep
+   * the absolute deadline, which has to count from the login.
+   */
+  async move(
+    { id, isNew, idleMs = this.idleMs }: Baseline,
+    newId: string,
+    guestValuesOf: (stored: Session) => readonly string[],
+  ): Promise<Session | undefined> {
+    const { client, sessions } = this;
+    const [from, to] = [sessions.idOf(id), sessions.idOf(newId)];
+    let moved: Session | undefined;
+    const write = async () => {
+      const stored = await client.get(from);
+      if (stored === undefined) return;
+      await this.#rotations.begin(id, guestValuesOf(stored));
+      // The copy and its link come first, so that a logout finds one of the two ids at any moment.
+      await client.create(to, stored.attributes, { idleMs, owner: stored.owner });
+      await this.#succeed(id, newId, idleMs, !isNew);
+      const [last = stored, wasLive] = await Promise.all([client.get(from), this.#destroy(id)]);
+      if (!wasLive) return void (await this.#destroy(newId));
+      moved = last;
+      if (isDeepStrictEqual(last.attributes, stored.attributes)) return;
+      // Another request has saved meanwhile. The cookie has to follow even if that is lost.
+      await client.set(to, last.attributes, { idleMs, owner: last.owner }).catch(ignoreOutage);
+    };
+    await this.#write(id, () => this.#turns.take(id, false, write));
+    return moved;
+  }
+
+  /** Ends a session for which the framework begins another. */
+  async retire({ id, standing }: Baseline): Promise<void> {
+    if (standing === "stored") await this.#write(id, () => this.#rotations.begin(id));
+    await this.destroy(id);
+  }
+
+  /** The same for a framework that says so only when the session has ended. */
+  retired(id: string): Promise<void> {
+    return this.#write(id, () => this.#rotations.begin(id), "dropped");
+  }
+
+  /** Returns the baseline of the session that takes the place of a retired one. */
+  successorOf(old: Baseline, newId: string): Baseline {
+    const from = old.standing === "stored" ? old.id : (this.#missed.get(old.id) ?? old.id);
+    const next = new Baseline(newId, "absent");
+    const isAfterSave = old.wasSaved && old.regenerated === undefined;
+    const isOfReturn = (old.standing === "stored" && !old.isNew) || !!old.regenerated?.isOfReturn;
+    next.regenerated = { from, isAfterSave, isOfReturn, isConcluded: false };
+    this.missed(from, newId);
+    return next;
+  }
+
+  /**
+   * Passport, and apps that follow express-session's manual, log out by regenerating the session.
+   * Call this when the request has filled the new one: if it has no user, its relatives end.
+   */
+  conclude({ id, regenerated }: Baseline, values: object): Promise<void> | undefined {
+    if (regenerated === undefined || regenerated.isConcluded) return undefined;
+    regenerated.isConcluded = true;
+    const isLogout = !this.ownerOf(values) && (regenerated.isAfterSave || isBlank(values));
+    return isLogout ? this.#endRelatives(id, this.#meantBy(regenerated.from), id) : undefined;
+  }
+
+  /** Resolves when the saves and logouts of these sessions that are under way have ended. */
+  unconfirmed(...ids: readonly (string | undefined)[]): Promise<unknown> | undefined {
+    const writes = ids.flatMap((id) => (id && this.#unconfirmed.get(id)) || []);
+    return writes.length === 0 ? undefined : Promise.all(writes);
+  }
+
+  /**
+   * The session was used. Does nothing if the sidecar would hardly let it live longer: a twentieth
+   * of the idle time, ten seconds at most. By so much a session may end too early. Undefined: there
+   * is nothing to do.
+   */
+  touch(baseline: Baseline, idleMs: number): Promise<void> | undefined {
+    const { id } = baseline;
+    if (baseline.isUnsaved || (idleMs > 0 && this.#skipsTouch(id, idleMs))) return undefined;
+    const write = (): Promise<unknown> =>
+      idleMs <= 0 ? this.#destroy(id) : this.#touch(id, idleMs);
+    return this.#write(id, () => this.#turns.take(id, false, write), "dropped");
+  }
+
+  /** The end that the last touch would have set if it was left out, unless a write has shortened the session. */
+  untoldEndOf(id: string, { expiresAt = 0 }: Session): number | undefined {
+    const endMs = this.#ends.get(id)?.untoldMs;
+    if (endMs === undefined) return undefined;
+    return endMs - expiresAt <= touchWindowMs(endMs - Date.now()) ? endMs : undefined;
+  }
+
+  /**
+   * A framework that does not find the session of a request begins another one, and the app can end
+   * only that. But the session that the browser named may have been started on another node, and be
+   * on its way: who logs out means that one.
+   */
+  missed(id: string, begunInstead: string): void {
+    if (id !== begunInstead) this.#missed.set(begunInstead, id);
+  }
+
+  /** Whether a write of this session has just been in vain, and the next would be, too. */
+  isOut(id: string): boolean {
+    return this.#outages.has(id);
+  }
+
+  /** The session was to be destroyed and begun anew under another id, and that has failed. */
+  renewedInVain(id: string, newId: string): void {
+    this.#outages.share(id, newId);
+  }
+
+  /** Ends a session, and the one that the browser had named instead. Returns whether it was live. */
+  async destroy(id: string): Promise<boolean> {
+    let wasLive = false;
+    const destroy = (each: string) => this.#turns.take(each, false, () => this.#destroy(each));
+    const destroyed = this.#write(id, async () => {
+      [wasLive = false] = await Promise.all(this.#meantBy(id).map(destroy));
+    });
+    void this.#track(id, destroyed);
+    await destroyed;
+    return wasLive;
+  }
+
+  /** Ends a session, and all that stem from it or from the same login. */
+  async logOut(id: string): Promise<void> {
+    await this.destroy(id);
+    await this.endRelatives(id);
+  }
+
+  endRelatives(id: string): Promise<void> {
+    return this.#endRelatives(id, this.#meantBy(id));
+  }
+
+  /** With a backing store that is down, only links in memory can be found, which new ones are. */
+  #endRelatives(id: string, origins: readonly string[], except?: string): Promise<void> {
+    const ends = origins.map((origin) => this.#rotations.end(origin, except).catch(ignoreOutage));
+    const ended = Promise.all(ends).then(() => {});
+    void this.#track(id, ended);
+    return ended;
+  }
+
+  /** Returns the id, and those in whose place this request has begun it. */
+  #meantBy(id: string): string[] {
+    const ids = new Set([id]);
+    for (const each of ids) ids.add(this.#missed.get(each) ?? id);
+    return [...ids];
+  }
+
+  /** "Log out everywhere"; `except`: the id of a session that stays. */
+  destroyAll(owner: string | number, except: string | undefined): Promise<DestroyAllResult> {
+    if (this.#settings.owner === undefined) warnOnce(ownerMissingWarning);
+    return this.client.destroyAll({
+      owner: this.sessions.ownerOf(String(owner)),
+      except: except ? this.sessions.idOf(except) : undefined,
+      ...this.ack,
+    });
+  }
+
+  async #destroy(id: string): Promise<boolean> {
+    this.#ends.delete(id);
+    const result = await this.client.destroy(this.sessions.idOf(id), this.ack);
+    this.#note(id, result);
+    return result.applied;
+  }
+
+  /** What a response has to carry; undefined: nothing. */
+  companionCookie(visit: Visit, id: string | undefined): CompanionCookie | undefined {
+    const storedId = id === undefined ? undefined : this.sessions.idOf(id);
+    return this.consistency?.cookieFor(visit, storedId, Date.now());
+  }
+
+  #read(id: string, visit: Visit | undefined): Promise<Session | undefined> {
+    const stamps = visit ? (this.consistency?.atLeast(visit, id, Date.now()) ?? []) : [];
+    if (visit === undefined || stamps.length === 0) return this.client.get(id, ownCopy);
+    return this.#readAfter(id, visit, stamps);
+  }
+
+  async #readAfter(
+    id: string,
+    visit: Visit,
+    stamps: readonly string[],
+  ): Promise<Session | undefined> {
+    try {
+      return await this.#readAll(id, stamps);
+    } catch (error) {
+      if (codeOf(error) !== "SESSIONCAST_BEHIND") throw error;
+      visit.isBehind = true;
+      this.#events.emit("behind");
+      return this.client.get(id, ownCopy);
+    }
+  }
+
+  /** What includes all of these writes is what was answered last. */
+  async #readAll(id: string, stamps: readonly string[]): Promise<Session | undefined> {
+    let latest: Session | undefined;
+    const reads = stamps.map(async (atLeast) => {
+      latest = await this.client.get(id, { atLeast, ...ownCopy });
+    });
+    await Promise.all(reads);
+    return latest;
+  }
+
+  /** A session that was not loaded: as a whole. */
+  async #begin(baseline: Baseline, { parts, idleMs, owner }: Wanted): Promise<void> {
+    const { id } = baseline;
+    const changes: Changes = { set: parts, unset: [], owner };
+    baseline.standing = "stored";
+    baseline.isNew = true;
+    baseline.idleMs = idleMs;
+    baseline.sent(changes);
+    try {
+      this.#note(id, await this.#create(this.sessions.idOf(id), valuesOf(parts), idleMs, owner));
+      this.#used(id, idleMs);
+    } catch (error) {
+      baseline.standing = "absent";
+      baseline.failed(changes);
+      throw error;
+    }
+    const { regenerated } = baseline;
+    if (regenerated === undefined) return;
+    this.#missed.delete(id);
+    await this.#succeed(regenerated.from, id, idleMs, regenerated.isOfReturn);
+  }
+
+  /** Links a stored session to the one that it replaces, whose standing in eviction it keeps. */
+  async #succeed(id: string, newId: string, idleMs: number, isOfReturn: boolean): Promise<void> {
+    await Promise.all([
+      isOfReturn && this.client.patch(this.sessions.idOf(newId), { unset: [heirMarkName] }),
+      this.#rotations.link(id, newId, idleMs),
+    ]).catch(ignoreOutage);
+  }
+
+  async #overwrite(baseline: Baseline, { parts, idleMs, owner }: Wanted): Promise<void> {
+    const { id } = baseline;
+    const options = { idleMs, owner: owner ?? undefined, ...this.ack };
+    const result = await this.client.set(this.sessions.idOf(id), valuesOf(parts), options);
+    baseline.sent(baseline.changesTo(parts, owner));
+    baseline.idleMs = idleMs;
+    baseline.hasEnded = !result.applied;
+    this.#note(id, result);
+    this.#used(id, idleMs);
+  }
+
+  /** An id that frameworks draw is free; one that an app chooses may be taken, and is replaced. */
+  async #create(
+    id: string,
+    values: object,
+    idleMs: number,
+    owner: Owner | undefined,
+  ): Promise<WriteResult> {
+    const options = { idleMs, owner: owner ?? undefined, ...this.ack };
+    try {
+      return await this.client.create(id, values, options);
+    } catch (error) {
+      if (codeOf(error) !== "SESSIONCAST_CONFLICT") throw error;
+    }
+    const replaced = await this.client.set(id, values, options);
+    // It was destroyed in between, so the id is free.
+    if (!replaced.applied) return this.#create(id, values, idleMs, owner);
+    return owner === null ? this.client.patch(id, { owner, ...this.ack }) : replaced;
+  }
+
+  async #change(baseline: Baseline, { parts, idleMs, owner }: Wanted): Promise<void> {
+    const { id, idleMs: idleMsBefore } = baseline;
+    const changes = baseline.changesTo(parts, owner);
+    const { set, unset } = changes;
+    if (set.size === 0 && unset.length === 0 && changes.owner === undefined) {
+      const isAlive = await this.#touch(id, idleMs);
+      if (!baseline.repeatsCookie) return;
+      baseline.hasEnded = !(isAlive ?? (await this.client.get(this.sessions.idOf(id))));
+      return;
+    }
+    baseline.sent(changes);
+    baseline.idleMs = idleMs;
+    try {
+      const storedId = this.sessions.idOf(id);
+      const patch = this.client.patch(storedId, { ...changes, set: valuesOf(set), ...this.ack });
+      // A change is a use, but leaves it to a touch how long the session may be unused.
+      const isAsLong = idleMs === idleMsBefore;
+      const touch = isAsLong ? undefined : this.client.touch(storedId, { idleMs, ...this.ack });
+      const [result] = await Promise.all([patch, touch]);
+      baseline.hasEnded = !result.applied;
+      this.#note(id, result);
+      this.#used(id, idleMs);
+    } catch (error) {
+      baseline.failed(changes);
+      baseline.idleMs = idleMsBefore;
+      throw error;
+    }
+  }
+
+  /** Returns whether the session lives, or undefined if the sidecar was not asked. */
+  async #touch(id: string, idleMs: number): Promise<boolean | undefined> {
+    if (this.#skipsTouch(id, idleMs)) return undefined;
+    this.#used(id, idleMs);
+    try {
+      return (await this.client.touch(this.sessions.idOf(id), { idleMs })).applied;
+    } catch (error) {
+      this.#ends.delete(id);
+      throw error;
+    }
+  }
+
+  /** Leaves a touch out, and returns true, if the sidecar was told of about the same end. */
+  #skipsTouch(id: string, idleMs: number): boolean {
+    const known = this.#ends.get(id);
+    const endMs = Date.now() + idleMs;
+    if (known === undefined || Math.abs(endMs - known.toldMs) > touchWindowMs(idleMs)) return false;
+    known.untoldMs = endMs;
+    return true;
+  }
+
+  #used(id: string, idleMs: number): void {
+    this.#ends.set(id, { toldMs: Date.now() + idleMs, untoldMs: undefined });
+  }
+
+  #note(id: string, { stamp }: WriteResult): void {
+    this.consistency?.noteWrite(this.sessions.idOf(id), stamp);
+  }
+
+  /** Notes a write for `unconfirmed`. The result never rejects: its caller hears of a failure. */
+  #track(id: string, write: Promise<void>): Promise<unknown> | undefined {
+    if (this.ack.ack === undefined) return undefined;
+    const all = Promise.allSettled([this.#unconfirmed.get(id), write]).then(() => {
+      if (this.#unconfirmed.get(id) === all) this.#unconfirmed.delete(id);
+    });
+    this.#unconfirmed.set(id, all);
+    return all;
+  }
+
+  /** `dropped`: what the policy for outages allows to leave undone. */
+  async #write(id: string, write: () => Promise<unknown>, dropped?: "dropped"): Promise<void> {
+    const startMs = performance.now();
+    try {
+      this.#outages.check(id);
+      await write();
+    } catch (error) {
+      if (!isUnavailable(error)) throw error;
+      this.#outages.note(id, error, startMs);
+      if (!this.#settings.goesOn || dropped === undefined) throw error;
+      this.#events.emit(dropped, error);
+    }
+  }
+}
+
+/** By how much the end of a session has to move before the sidecar is told. */
+export function touchWindowMs(idleMs: number): number {
+  return Math.min(idleMs / limits.touchWindowShare, limits.touchWindowMsMax);
+}
+
+/** Whether a session holds nothing but its cookie and empty values, such as `passport: {}`. */
+function isBlank(values: object): boolean {
+  return Object.entries(values).every(
+    ([name, value]) =>
+      name === "cookie" ||
+      (typeof value === "object" ? Object.keys(value ?? {}).length === 0 : !value),
+  );
+}
+
+function codeOf(error: unknown): string | undefined {
+  return error instanceof SessioncastError ? error.code : undefined;
+}
+
+function ignoreOutage(error: unknown): void {
+  if (!isUnavailable(error)) throw error;
+}

@@ -1,0 +1,107 @@
+import type { Client, ClientOptions } from "../../client/connect.ts";
+import {
+  checkNames,
+  choiceOption,
+  clientOptionNames,
+  type Duration,
+  durationOption,
+  warnOnce,
+  wrongOption,
+} from "../../client/option-values.ts";
+import { durationMsMax } from "../cookies/cookie-session.ts";
+import { limits } from "../limits.ts";
+import type { ConsistencyOptions } from "./consistency.ts";
+
+/** Options of the Express, Fastify and Koa stores, including those of their client. */
+export interface StoreOptions extends ClientOptions, ConsistencyOptions {
+  /**
+   * An existing client to use. The store does not close it, and ignores client options such as
+   * `socket` and `timeoutMs`.
+   */
+  readonly client?: Client | undefined;
+  /** A prefix for session ids, so that several apps can share a cluster. Empty by default. */
+  readonly prefix?: string | undefined;
+  /**
+   * The idle timeout of a session whose cookie has no lifetime: milliseconds, or a string such as
+   * "30m". 0 means no limit. Defaults to one day.
+   */
+  readonly idleMs?: Duration | undefined;
+  /**
+   * Decides what happens if the sidecar does not answer. With "error" (the default), the request
+   * fails with a `SessioncastError`. With "no-session", it continues with an empty session that is
+   * not saved, and the browser keeps its cookie. Destroying a session fails with either setting.
+   */
+  readonly onUnavailable?: "error" | "no-session" | undefined;
+  /**
+   * Returns the id of a session's user, or nothing for a guest. `destroyAll` needs it. Example:
+   * `(session) => session.passport?.user`.
+   */
+  // biome-ignore lint/suspicious/noExplicitAny: what a session looks like only the app knows
+  readonly owner?: ((session: any) => string | number | null | undefined) | undefined;
+  /**
+   * For this long after a login, a request with the previous id cannot set a cookie, so that it does
+   * not replace the login's. Defaults to 4 seconds, and may be up to 30. 0 turns it off.
+   */
+  readonly loginGraceMs?: Duration | undefined;
+}
+
+/** The options as the stores use them, beside those for the client and for consistency. */
+export interface StoreSettings {
+  readonly client: Client | undefined;
+  readonly clientOptions: ClientOptions;
+  readonly prefix: string;
+  readonly idleMs: number;
+  /** What the policy for outages is: to go on without the session. */
+  readonly goesOn: boolean;
+  readonly consistency: "all" | "local" | "session";
+  readonly owner: StoreOptions["owner"];
+  readonly loginGraceMs: number;
+}
+
+const place = "new SessioncastStore()";
+const idleMsDefault = 86_400_000;
+
+const ofStore: Readonly<Record<Exclude<keyof StoreOptions, keyof ClientOptions>, true>> = {
+  client: true,
+  prefix: true,
+  idleMs: true,
+  onUnavailable: true,
+  owner: true,
+  loginGraceMs: true,
+  consistency: true,
+  consistencySecret: true,
+  consistencyCookie: true,
+};
+
+export const storeOptionNames = [...clientOptionNames, ...Object.keys(ofStore)];
+
+export function readStoreOptions(options: StoreOptions): StoreSettings {
+  checkNames(place, options, storeOptionNames);
+  const { client, owner, prefix, idleMs, onUnavailable, consistency } = options;
+  const graceMs = options.loginGraceMs ?? limits.loginGraceMsDefault;
+  // Also one of another copy of this package; those of other databases have no such method.
+  if (client && typeof client.patch !== "function") {
+    throw wrongOption("client", client, "a sessioncast client, as from await connect()");
+  }
+  if (owner && typeof owner !== "function") {
+    throw wrongOption("owner", owner, "a function, such as (session) => session.userId");
+  }
+  const clientOptions = Object.entries(options).filter(
+    ([name, value]) => clientOptionNames.includes(name) && value !== undefined,
+  );
+  if (client && clientOptions.length > 0) {
+    const names = clientOptions.map(([name]) => name).join(" and ");
+    warnOnce(`${place} ignores ${names} because it has a client: pass client options to connect()`);
+  }
+  return {
+    client,
+    clientOptions: Object.fromEntries(clientOptions),
+    prefix: String(prefix ?? ""),
+    // For ever is as long as the sidecar takes.
+    idleMs: durationOption("idleMs", idleMs ?? idleMsDefault) || durationMsMax,
+    goesOn: choiceOption("onUnavailable", onUnavailable, ["error", "no-session"]) !== "error",
+    consistency: choiceOption("consistency", consistency, ["all", "local", "session"]),
+    owner,
+    loginGraceMs: durationOption("loginGraceMs", graceMs, { min: 0, max: limits.replacedIdMs }),
+  };
+}

@@ -1,0 +1,54 @@
+/**
+ * A double click sends two logins with the same cookie, and the second finds its id replaced. It may
+ * keep the guest's values, such as a cart, only if both logins name the same user.
+ */
+import { setTimeout } from "node:timers/promises";
+import type { Session } from "../../client/connect.ts";
+import { Composite, withParts } from "../engine/parts.ts";
+import { limits } from "../limits.ts";
+import { digestOf, type Succession } from "./rotations.ts";
+
+type Values = Record<string, unknown>;
+
+/** Returns a digest of each value. The note of the replaced id holds these instead of the values. */
+export function digestsOf(guest: Session): string[] {
+  return entriesOf(guest).map(({ digest }) => digest);
+}
+
+/**
+ * Returns the guest's values for a second login as `owner`. `loaded` is what that request has read
+ * itself, before the first login. Otherwise the values come from the first login's session, as far
+ * as it still has them unchanged, so a one-time code that was used does not come back.
+ */
+export function guestValuesFor(
+  owner: string,
+  { heirs, guestValues }: Succession,
+  loaded: Values | undefined,
+): Values {
+  if (heirs.some((heir) => heir.owner !== undefined && heir.owner !== owner)) return {};
+  if (loaded !== undefined) return loaded;
+  const first = heirs.find((heir) => heir.owner === owner);
+  const kept = first && entriesOf(first).filter(({ digest }) => guestValues.includes(digest));
+  return Object.fromEntries(kept?.map(({ name, value }) => [name, value]) ?? []);
+}
+
+/** The first login names its user a moment after it has replaced the id, so the second waits for that. */
+export async function afterFirstLogin<Other extends string>(
+  graceOf: () => Promise<Succession | Other>,
+): Promise<Succession | Other> {
+  for (let waitMs = 2; ; waitMs *= 2) {
+    const grace = await graceOf();
+    if (typeof grace === "string" || grace.guestValues.length === 0) return grace;
+    const isNamed = grace.heirs.some((heir) => heir.owner !== undefined);
+    if (isNamed || waitMs > limits.secondClickWaitMsMax) return grace;
+    await setTimeout(waitMs);
+  }
+}
+
+function entriesOf({ attributes }: Session): { name: string; value: unknown; digest: string }[] {
+  const { session, parts } = withParts(attributes, Object.create(null));
+  return Array.from(parts, ([name, part]) => {
+    const text = part instanceof Composite ? part.text : JSON.stringify(part);
+    return { name, value: session[name], digest: digestOf(JSON.stringify(name) + text) };
+  });
+}

@@ -1,0 +1,83 @@
+import type { Session } from "../../client/connect.ts";
+import type { Baseline, Owner } from "../engine/baseline.ts";
+import { partOf } from "../engine/parts.ts";
+
+/** The attribute that names the last user of a session whose user the app has removed. */
+export const formerOwnerName = "sessioncast.formerOwner";
+
+const inspectKey = Symbol.for("nodejs.util.inspect.custom");
+
+/**
+ * Tells the values that a request has loaded from those that it has assigned, so that a user
+ * inherits nothing from another. Comparing values is not enough: an app sets `needsCode = true` for
+ * each user, and removing that as the previous user's would skip the second factor. So loaded
+ * values are accessor properties, and an assignment turns one into a plain property.
+ */
+export class Inheritance {
+  /** The user whose values the session holds, or undefined if it never had one. */
+  lastOwner: string | undefined;
+  readonly #loaded: Baseline;
+
+  constructor(baseline: Baseline, lastOwner: string | undefined) {
+    this.#loaded = baseline.under(baseline.id);
+    this.lastOwner = lastOwner;
+  }
+
+  /** Call this before the app gets the data. In a copy, what was assigned in its `original` stays so. */
+  watch(data: object, original?: object): void {
+    for (const [name, value] of Object.entries(data)) {
+      if (original !== undefined && !isWatched(original, name)) continue;
+      Object.defineProperty(data, name, {
+        get: () => value,
+        set: (given: unknown) => assign(data, name, given),
+      });
+    }
+    // Without this, `console.log` would print "[Getter/Setter]" for each value.
+    Object.defineProperty(data, inspectKey, { value: plainCopy, configurable: true });
+  }
+
+  /** Removes the values that this request has neither assigned nor changed, and returns them. */
+  strip(data: object): Record<string, unknown> {
+    const inherited = Object.entries(data).filter(([name, value]) => {
+      if (!isWatched(data, name)) return false;
+      const part = partOf(name, value);
+      return part !== undefined && this.#loaded.holds(name, part);
+    });
+    for (const [name] of inherited) Reflect.deleteProperty(data, name);
+    return Object.fromEntries(inherited);
+  }
+
+  /** Strips the data if the session now belongs to another user, and returns whether it does. */
+  handOver(data: object, owner: Owner | undefined): boolean {
+    if (!owner) return false;
+    const isOther = this.lastOwner !== undefined && this.lastOwner !== owner;
+    this.lastOwner = owner;
+    if (isOther) this.strip(data);
+    return isOther;
+  }
+}
+
+/** `ownerNow` is what the `owner` option returns for the session's values. */
+export function lastOwnerOf(stored: Session, ownerNow: Owner | undefined): string | undefined {
+  const former = stored.attributes[formerOwnerName];
+  return ownerNow ?? stored.owner ?? (typeof former === "string" ? former : undefined);
+}
+
+/** Unlike `data[name] = value`, this is safe for the name `__proto__`. */
+export function assign(data: object, name: string, value: unknown): void {
+  const plain = { value, writable: true, enumerable: true, configurable: true };
+  Object.defineProperty(data, name, plain);
+}
+
+/** React reports an error in development if a client component is given an object with a symbol. */
+export function removeSymbols(data: object): void {
+  Reflect.deleteProperty(data, inspectKey);
+}
+
+function isWatched(data: object, name: string): boolean {
+  return Object.getOwnPropertyDescriptor(data, name)?.get !== undefined;
+}
+
+function plainCopy(this: object): object {
+  return { ...this };
+}

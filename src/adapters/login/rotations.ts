@@ -1,0 +1,135 @@
+import { createHash } from "node:crypto";
+import { type Client, type Session, SessioncastError } from "../../client/connect.ts";
+import { type Namespace, notePrefix } from "../engine/namespace.ts";
+import { limits } from "../limits.ts";
+
+/** What has become of a replaced id that is in its grace period. */
+export interface Succession {
+  /** The live sessions that stem from it. */
+  readonly heirs: readonly Session[];
+  /** The digests that `begin` was given. */
+  readonly guestValues: readonly unknown[];
+}
+
+const linkMark = "to ";
+
+/**
+ * Tracks which session ids stem from which. An id goes through these states:
+ *
+ *     live ──begin──► in grace ──graceMs──► replaced ──replacedIdMs──► unknown
+ *       └─────────────────┴──────── end ───────┴──────────────────────────┘
+ *
+ * Only a live id reads or writes a session. A request with an id in grace was probably sent before
+ * the login's response arrived, so it must not set a cookie. A logout with a replaced id still ends
+ * its heirs.
+ *
+ * The state is in records beside the sessions, which hold links and no values. The note of a
+ * replaced id links to its successors. Two successors of one id, as from a double click, are twins
+ * and link to each other, since nobody knows which cookie the browser has kept.
+ */
+export class Rotations {
+  readonly #client: Client;
+  readonly #sessions: Namespace;
+  readonly #ack: { readonly ack?: "all" };
+  readonly #graceMs: number;
+
+  constructor(client: Client, sessions: Namespace, ack: { readonly ack?: "all" }, graceMs: number) {
+    this.#client = client;
+    this.#sessions = sessions;
+    this.#ack = ack;
+    this.#graceMs = graceMs;
+  }
+
+  /** Call this before the id is destroyed, whose confirmation then covers the note too. */
+  async begin(id: string, guestValues: readonly string[] = []): Promise<void> {
+    const [noteId, twinsId] = recordsOf(this.#sessions.idOf(id));
+    const note = { ...(await this.#client.get(twinsId))?.attributes, guestValues };
+    const lifetime = { idleMs: 0, absoluteMs: limits.replacedIdMs };
+    await this.#client.create(noteId, note, lifetime).catch(ignoreFullOrTaken);
+  }
+
+  /** Records a successor that is stored now, and that may be unused for `idleMs`. */
+  async link(id: string, newId: string, idleMs: number): Promise<void> {
+    const [from, to] = [this.#sessions.idOf(id), this.#sessions.idOf(newId)];
+    const linked = this.#client.patch(recordsOf(from)[0], { set: linksTo([to]), ...this.#ack });
+    // After the confirmation, at least one of two concurrent logins sees the other.
+    if (!(await linked.catch(ignoreFullOrTaken))?.applied) return;
+    const twins = (await this.#walk(from)).heirs.flatMap((heir) => (heir.id === to ? [] : heir.id));
+    if (twins.length === 0) return;
+    const pairs = [[to, twins] as const, ...twins.map((twin) => [twin, [to]] as const)];
+    await Promise.all(pairs.map(([one, others]) => this.#pair(one, others, idleMs)));
+  }
+
+  /** Returns undefined unless the id is in grace. A logout of its heirs ends the grace at once. */
+  async graceOf(id: string): Promise<Succession | undefined> {
+    if (this.#graceMs === 0) return undefined;
+    const from = this.#sessions.idOf(id);
+    const note = await this.#client.get(recordsOf(from)[0]);
+    const ageMs = limits.replacedIdMs - ((note?.expiresAt ?? 0) - Date.now());
+    if (note === undefined || ageMs >= this.#graceMs) return undefined;
+    const { heirs, isUnderWay } = await this.#walk(from);
+    const guestValues = [note.attributes.guestValues].flat();
+    return heirs.length > 0 || isUnderWay ? { heirs, guestValues } : undefined;
+  }
+
+  /** Ends the heirs and twins of an id, apart from `except`, and forgets the links. */
+  async end(id: string, except?: string): Promise<void> {
+    const { heirs, records } = await this.#walk(this.#sessions.idOf(id));
+    const spared = except === undefined ? undefined : this.#sessions.idOf(except);
+    const ended = [...heirs, ...records].filter((each) => each.id !== spared);
+    await Promise.all(ended.map((each) => this.#client.destroy(each.id, this.#ack)));
+  }
+
+  /** Follows all links. A note without any belongs to a login that is still under way. */
+  async #walk(
+    from: string,
+  ): Promise<{ heirs: Session[]; records: Session[]; isUnderWay: boolean }> {
+    const ids = new Set([from]);
+    const [heirs, records]: [Session[], Session[]] = [[], []];
+    for (const id of ids) {
+      const sought = [...recordsOf(id), ...(id === from ? [] : [id])];
+      const [note, twins, heir] = await Promise.all(sought.map((each) => this.#client.get(each)));
+      if (heir !== undefined) heirs.push(heir);
+      for (const record of [note ?? [], twins ?? []].flat()) {
+        records.push(record);
+        for (const next of linksIn(record)) if (ids.size < limits.relatedIdsMax) ids.add(next);
+      }
+    }
+    return { heirs, records, isUnderWay: records.some((each) => linksIn(each).length === 0) };
+  }
+
+  /** The twin that no browser uses expires after `idleMs`, so the link need not last longer. */
+  async #pair(id: string, twins: readonly string[], idleMs: number): Promise<void> {
+    const [, twinsId] = recordsOf(id);
+    await this.#client.create(twinsId, {}, { idleMs, absoluteMs: 0 }).catch(ignoreFullOrTaken);
+    await this.#client
+      .patch(twinsId, { set: linksTo(twins), ...this.#ack })
+      .catch(ignoreFullOrTaken);
+  }
+}
+
+/** Returns the ids of the note and of the twins record of a stored id. */
+function recordsOf(id: string): [string, string] {
+  const noteId = notePrefix + digestOf(id);
+  return [noteId, `${noteId}:twins`];
+}
+
+function linksTo(ids: readonly string[]): Record<string, string> {
+  return Object.fromEntries(ids.map((id) => [linkMark + digestOf(id), id]));
+}
+
+function linksIn({ attributes }: Session): string[] {
+  return Object.entries(attributes).flatMap(([name, id]) =>
+    name.startsWith(linkMark) && typeof id === "string" ? id : [],
+  );
+}
+
+export function digestOf(text: string): string {
+  return createHash("sha256").update(text).digest("base64url");
+}
+
+/** Another login has created the record, or hundreds have filled it. Neither may fail this one. */
+function ignoreFullOrTaken(error: unknown): undefined {
+  const code = error instanceof SessioncastError ? error.code : undefined;
+  if (code !== "SESSIONCAST_CONFLICT" && code !== "SESSIONCAST_TOO_LARGE") throw error;
+}

@@ -1,0 +1,77 @@
+import type { InferredOptionTypes, Options } from "yargs";
+import type { LoadedConfiguration } from "../../configuration/configuration.ts";
+import { socketOption } from "../sidecar-client/client-session.ts";
+
+/** Texts throughout: the schema judges them, with the same words as for the environment. */
+export const configurationOptions = {
+  config: {
+    type: "string",
+    requiresArg: true,
+    describe: "Configuration file in JSON (default: SESSIONCAST_CONFIG)",
+  },
+  node: {
+    type: "string",
+    requiresArg: true,
+    describe: "Unique name of this node (default: the host name)",
+  },
+  cluster: {
+    type: "string",
+    requiresArg: true,
+    describe: "Cluster name; nodes of other clusters are ignored",
+  },
+  ...socketOption,
+  mode: { type: "string", requiresArg: true, describe: "How to reach peers: multicast or unicast" },
+  peers: {
+    type: "string",
+    requiresArg: true,
+    describe: "Comma-separated hosts of the other nodes; required without multicast",
+  },
+  group: { type: "string", requiresArg: true, describe: "Multicast group address" },
+  port: { type: "string", requiresArg: true, describe: "UDP port for replication" },
+  interface: {
+    type: "string",
+    requiresArg: true,
+    describe: 'Network interface: "loopback", "auto", a name or a local address',
+  },
+  "key-file": {
+    type: "string",
+    requiresArg: true,
+    describe: "Key file that encrypts cluster traffic; see sessioncast keygen",
+  },
+  "insecure-plaintext": {
+    type: "boolean",
+    describe: "Allow unencrypted, unauthenticated traffic to other hosts",
+  },
+  "backing-url": {
+    type: "string",
+    requiresArg: true,
+    describe: "Backing store (Valkey or Redis), such as redis://host:6379",
+  },
+  "log-level": { type: "string", requiresArg: true, describe: "debug, info, warn or error" },
+} as const satisfies Record<string, Options>;
+
+export type ConfigurationArguments = InferredOptionTypes<typeof configurationOptions>;
+
+export async function loadFromArguments(
+  argv: ConfigurationArguments,
+): Promise<LoadedConfiguration> {
+  const { loadConfiguration } = await import("../../configuration/configuration.ts");
+  return loadConfiguration({
+    file: argv.config,
+    environment: process.env,
+    flags: {
+      node: argv.node,
+      cluster: argv.cluster,
+      "local.socket": argv.socket,
+      "gossip.mode": argv.mode,
+      "gossip.peers": argv.peers,
+      "gossip.group": argv.group,
+      "gossip.port": argv.port,
+      "gossip.interface": argv.interface,
+      "gossip.keyFile": argv["key-file"],
+      "gossip.insecurePlaintext": argv["insecure-plaintext"],
+      "backing.url": argv["backing-url"],
+      "log.level": argv["log-level"],
+    },
+  });
+}

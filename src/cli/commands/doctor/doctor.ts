@@ -1,0 +1,34 @@
+import type { Argv } from "yargs";
+import type { Command } from "../../arguments/command.ts";
+import {
+  type ConfigurationArguments,
+  configurationOptions,
+  loadFromArguments,
+} from "../../arguments/configuration-options.ts";
+import { jsonOption } from "../../sidecar-client/client-session.ts";
+
+const options = { ...configurationOptions, ...jsonOption };
+
+export const doctorCommand: Command<ConfigurationArguments & { readonly json: boolean }> = {
+  command: "doctor",
+  synonyms: ["check", "diagnose"],
+  options,
+  describe: "List the local node's problems and their fixes, worst first",
+  builder: (yargs: Argv) =>
+    yargs
+      .options(options)
+      .example("$0 doctor", "exit code 0 only if there are no problems")
+      .example(
+        "$0 doctor --config sessioncast.json",
+        "if no sidecar runs, check that one could start",
+      )
+      .example("$0 doctor --json", "print JSON for scripts"),
+  handler: async (argv) => {
+    const { examine, formatExamination } = await import("./examination.ts");
+    const { print, printJson } = await import("../../output/output.ts");
+    const found = await examine(() => loadFromArguments(argv), argv.socket);
+    if (argv.json) printJson(found);
+    else print(formatExamination(found));
+    if (found.problems.length > 0) process.exitCode = 1;
+  },
+};

@@ -1,0 +1,121 @@
+import type { LoadedConfiguration } from "../../../configuration/configuration.ts";
+import { describeBacking } from "../../../monitor/backing-figures.ts";
+import { isUp, presentPeers } from "../../../monitor/present-peers.ts";
+import { askReport, type Problem, problemOf, problemOfError } from "../../../monitor/problems.ts";
+import { codeOf, isServiceDown } from "../../../monitor/remedies.ts";
+import { type Fields, numberOf, recordOf } from "../../../monitor/report-fields.ts";
+import { count, printable } from "../../output/format.ts";
+import { formatHeading } from "../../output/overview.ts";
+import { isPassing } from "../../output/report-error.ts";
+import { wrap } from "../../output/wrap.ts";
+import { withClient } from "../../sidecar-client/client-session.ts";
+
+/** What `doctor` has found. */
+export interface Examination {
+  /** Of the sidecar; "unknown": it does not answer. */
+  readonly state: string;
+  readonly node?: string;
+  readonly cluster?: string;
+  readonly problems: readonly Problem[];
+  /** What is no problem, and may still surprise. */
+  readonly remarks: readonly string[];
+}
+
+/**
+ * Asks the running node, which knows best. If there is none, it looks for what would keep one from
+ * starting with this configuration.
+ */
+export async function examine(
+  load: () => Promise<LoadedConfiguration>,
+  givenSocket: string | undefined,
+): Promise<Examination> {
+  const problems: Problem[] = [];
+  const loaded = await load().catch((error: unknown) => {
+    problems.push(problemOfError(error));
+    return undefined;
+  });
+  const socket = loaded === undefined ? givenSocket : loaded.configuration.local.socket;
+  let absence: Error | undefined;
+  const report = await askReport(() =>
+    withClient(socket || undefined, (client) => client.stats()).catch((error: unknown) => {
+      // Without a reason of the system somebody listens there, and is stopped or busy.
+      if (isPassing(error) && codeOf(error.cause) !== undefined) absence = error;
+      throw error;
+    }),
+  );
+  problems.unshift(...report.problems);
+  const { stats } = report;
+  if (stats !== undefined) {
+    const { node, cluster, state } = stats;
+    const remarks = [...remarksOn(stats), ...unconfirmedRemarks(stats)];
+    const harmless = isTrial(stats) ? problems.filter(({ code }) => ofClusters.includes(code)) : [];
+    if (stats.backing !== undefined)
+      remarks.push(`Its backing store is ${describeBacking(stats)}.`);
+    return {
+      state: String(state),
+      node: String(node),
+      cluster: String(cluster),
+      problems: problems.filter((problem) => !harmless.includes(problem)),
+      remarks: [...remarks, ...harmless.map(({ text }) => `Before you add a server: ${text}`)],
+    };
+  }
+  const unchecked = { state: "unknown", problems, remarks: [] };
+  if (absence === undefined || loaded === undefined) return unchecked;
+  const own = loaded.entries.filter(({ origin }) => origin !== "default").map(({ key }) => key);
+  // The service has its own settings, so findings about the defaults would mislead.
+  if (own.length === 0 && isServiceDown(absence)) return unchecked;
+  const { checkStart } = await import("../../../daemon/start-check.ts");
+  const findings = await checkStart(loaded);
+  problems.push(...findings.map(problemOf));
+  const isStartable = !findings.some(({ code }) => code.startsWith("E_"));
+  const remarks = isStartable ? ["Nothing prevents a sidecar from starting."] : [];
+  return { state: "unknown", problems, remarks: [...remarks, settingsRemark(own)] };
+}
+
+function settingsRemark(own: readonly string[]): string {
+  const settings = own.length === 0 ? "the defaults" : `your ${own.join(", ")}`;
+  return (
+    `Checked with ${settings}, as the current user. A service has its own settings and user: ` +
+    "journalctl --unit sessioncast shows why it exited."
+  );
+}
+
+/** A developer's first sidecar cannot avoid these warnings. */
+const ofClusters = ["no_key", "receive_buffer_small"];
+
+function isTrial(stats: Fields): boolean {
+  return isOnLoopback(stats) && presentPeers(stats).length === 0;
+}
+
+function isOnLoopback({ datagrams }: Fields): boolean {
+  return /^(?:127\.|\[::1\])/.test(String(recordOf(datagrams).address));
+}
+
+function remarksOn(stats: Fields): string[] {
+  const up = presentPeers(stats).filter(isUp).length;
+  if (up > 0) return [`It has ${count(up, "peer")}.`];
+  return [
+    isOnLoopback(stats)
+      ? "It has no peers. On loopback, only sidecars on this machine can find it (see --interface)."
+      : "It has no peers.",
+  ];
+}
+
+function unconfirmedRemarks({ consistency }: Fields): string[] {
+  const { writes, unconfirmed } = recordOf(consistency);
+  if (numberOf(unconfirmed) === 0) return [];
+  const all = count(numberOf(writes), "write");
+  return [`Since startup, ${unconfirmed} of ${all} returned before every peer had confirmed.`];
+}
+
+const columnsMax = 100;
+
+export function formatExamination(found: Examination): string {
+  const { problems, remarks, node } = found;
+  const warnings = problems.map(({ text }) => text);
+  const heading = node === undefined ? [] : [formatHeading({ ...found, warnings }, "problem")];
+  const told = problems.map(({ text, code }, at) => `${at + 1}. ${text} (${code})`);
+  const gap = told.length === 0 || remarks.length === 0 ? [] : [""];
+  const lines = [...heading, ...told, ...gap, ...remarks].map(printable);
+  return lines.flatMap((line) => wrap(line, columnsMax)).join("\n");
+}

@@ -1,0 +1,56 @@
+import { OperatorError } from "../../../base/operator-error.ts";
+import { isUp, presentPeers } from "../../../monitor/present-peers.ts";
+import { type Fields, numberOf, recordOf } from "../../../monitor/report-fields.ts";
+import { count, formatDuration, printable } from "../../output/format.ts";
+import { withClient } from "../../sidecar-client/client-session.ts";
+import { waitWhile } from "../../sidecar-client/patience.ts";
+
+/**
+ * Resolves with the proof that nothing is lost when this node stops. Peers take over what they lack
+ * by themselves; a sidecar that is told to stop waits for the same, and sends its last writes then.
+ */
+export async function drain(socket: string | undefined, timeoutMs: number): Promise<string> {
+  let proof = "";
+  const reason = await waitWhile(async () => {
+    const stats: Fields = await withClient(socket, async (client) => ({
+      ...(await client.stats()),
+    }));
+    const { unstored } = recordOf(stats.backing);
+    const sessions = numberOf(unstored ?? recordOf(stats.sessions).count);
+    const none = unstored === undefined ? "it has no sessions" : "the backing store has all";
+    const successor = presentPeers(stats).find(({ hasAll }) => hasAll === true);
+    if (sessions > 0 && successor === undefined) return whyNot(stats, sessions);
+    proof =
+      successor === undefined
+        ? `${stats.node} may stop: ${none}`
+        : `${stats.node} may stop: ${successor.node} has all ${count(sessions, "session")}, too`;
+    return undefined;
+  }, timeoutMs);
+  if (reason === undefined) return printable(proof);
+  throw new OperatorError(
+    "E_NOT_DRAINED",
+    `sessions would be lost if this node stopped now: ${reason}`,
+    timeoutMs === 0
+      ? "Wait for another node with sessioncast drain"
+      : `This is after ${formatDuration(timeoutMs)}. Start another node, or see sessioncast doctor`,
+  );
+}
+
+function whyNot(stats: Fields, sessions: number): string {
+  const up = presentPeers(stats).filter(isUp);
+  if (up.length > 0 && up.every(({ hasAll }) => hasAll === undefined)) {
+    throw new OperatorError(
+      "E_NOT_DRAINED",
+      "this sidecar still runs version 0.1.0, which cannot tell whether others have its sessions",
+      "Stop it once sessioncast wait has returned on another node",
+    );
+  }
+  if (up.length === 0) return `no other node is there, and it has ${count(sessions, "session")}`;
+  const all = up.map(({ node, phase, records, stubs }) => {
+    if (phase !== "ready") return `${node} is ${phase}, and has ${numberOf(records)} so far`;
+    const lacking = numberOf(stubs);
+    if (lacking > 0) return `${node} has evicted ${count(lacking, "session")}`;
+    return `${node} may lack some, and compares`;
+  });
+  return `${count(sessions, "session")} are here; ${all.join("; ")}`;
+}

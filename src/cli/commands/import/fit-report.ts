@@ -1,0 +1,86 @@
+/** What `import --check` prints. */
+import { sizing } from "../../../daemon/memory/sizing.ts";
+import type { Fit, KeyGroup } from "../../../migration/check-fit.ts";
+import type { MissingCommand } from "../../../migration/command-usage.ts";
+import { formatSize, printable } from "../../output/format.ts";
+import { formatTable } from "../../output/table.ts";
+import { describeUnprotected } from "./unprotected-report.ts";
+
+const mebi = 1_048_576;
+/** Further groups are summed up in one row. */
+const rowsMax = 20;
+
+export function hasToStay({ groups, missing }: Fit): boolean {
+  return (
+    groups.some(({ obstacles }) => obstacles.size > 0) ||
+    (Array.isArray(missing) && missing.length > 0)
+  );
+}
+
+export function describeFit({ groups, unprotected, missing }: Fit): string {
+  const moving = groups.filter(({ obstacles }) => obstacles.size === 0);
+  const staying = groups.filter(({ obstacles }) => obstacles.size > 0);
+  // An import also copies the keys beside one that must stay.
+  const sessionBytes = sumOf(groups, "bytes");
+  const { bytesMax, memoryLimit } = sizing({ sessionBytes });
+  return [
+    section("Keys that move", moving, "MEMORY", (some) => formatSize(sumOf(some, "bytes"))),
+    section("Keys that must stay on Redis", staying, "BECAUSE OF", (some) =>
+      namesOf(some, "obstacles"),
+    ),
+    describeCommands(missing),
+    ...describeUnprotected(unprotected),
+    "Redis keeps no statistics of options, so try each app on a sidecar and run sessioncast doctor.",
+    `Each node needs about ${formatSize(sessionBytes)} for the keys and the import's records of them. ` +
+      `Let sessions.bytesMax be ${bytesMax / mebi} MiB at least, with a memory limit of ` +
+      `${memoryLimit / mebi} MiB, and more if the keys will grow.`,
+  ].join("\n\n");
+}
+
+function section(
+  title: string,
+  groups: readonly KeyGroup[],
+  lastTitle: string,
+  lastOf: (some: readonly KeyGroup[]) => string,
+): string {
+  if (groups.length === 0) return `${title}: none`;
+  const row = (prefix: string, database: string, some: readonly KeyGroup[]) => [
+    ...[prefix, database, namesOf(some, "types")],
+    ...[String(sumOf(some, "keys")), lastOf(some)],
+  ];
+  const rows = groups.slice(0, rowsMax).map((group) => {
+    const prefix = group.prefix === "" ? "(no prefix)" : `${printable(group.prefix)}*`;
+    return row(prefix, String(group.database), [group]);
+  });
+  if (groups.length > rowsMax) rows.push(row("(others)", "", groups.slice(rowsMax)));
+  const columns = [{ title: "KEYS" }, { title: "DB" }, { title: "TYPES" }];
+  const last = [{ title: "COUNT", align: "right" } as const, { title: lastTitle }];
+  return `${title}\n${formatTable([...columns, ...last], rows)}`;
+}
+
+function describeCommands(missing: Fit["missing"]): string {
+  const title = "Commands that must stay on Redis";
+  if (typeof missing === "string") {
+    return `${title}: not known, since the server does not show its command statistics (${printable(missing)})`;
+  }
+  if (missing.length === 0) return `${title}: none since its statistics began`;
+  const rowOf = ({ name, calls, use }: MissingCommand) => [printable(name), String(calls), use];
+  const columns = [
+    { title: "COMMAND" },
+    { title: "CALLS", align: "right" } as const,
+    { title: "USE" },
+  ];
+  return (
+    `${title}\n${formatTable(columns, missing.map(rowOf))}\n` +
+    "Give the part of the app that sends them a connection of its own to Redis. Some libraries " +
+    "report success when such a command is refused, and lose the job."
+  );
+}
+
+function sumOf(groups: readonly KeyGroup[], field: "keys" | "bytes"): number {
+  return groups.reduce((sum, group) => sum + group[field], 0);
+}
+
+function namesOf(groups: readonly KeyGroup[], field: "types" | "obstacles"): string {
+  return printable([...new Set(groups.flatMap((group) => [...group[field]]))].sort().join(", "));
+}

@@ -1,0 +1,107 @@
+import { createReadStream } from "node:fs";
+import { stat } from "node:fs/promises";
+import type { InferredOptionTypes, Options } from "yargs";
+import { OperatorError } from "../../../base/operator-error.ts";
+import { isUrl } from "../../../redis-connector/engine-url.ts";
+import type { Command } from "../../arguments/command.ts";
+import { UsageError } from "../../arguments/usage-error.ts";
+import { count, formatSize } from "../../output/format.ts";
+import { print, printError } from "../../output/output.ts";
+import { Progress } from "../../output/progress.ts";
+import { socketOption } from "../../sidecar-client/client-session.ts";
+import { moveOptions, runCheck, runMove } from "./move-keys.ts";
+
+const options = {
+  ...socketOption,
+  ...moveOptions,
+  check: {
+    type: "boolean",
+    describe: "With a URL: dry run (exit code 1 if some keys cannot be imported)",
+  },
+  "even-old": {
+    type: "boolean",
+    default: false,
+    describe: "Accept a file older than the tombstone retention; this may undo logouts",
+  },
+} as const satisfies Record<string, Options>;
+type Arguments = InferredOptionTypes<typeof options> & { readonly file: string };
+
+export const importCommand: Command<Arguments> = {
+  command: "import <file>",
+  options,
+  describe: "Import sessions from a file or a Redis server (exit code 1 if incomplete)",
+  builder: (yargs) =>
+    yargs
+      .positional("file", {
+        type: "string",
+        demandOption: true,
+        describe: "File from sessioncast export, - for stdin, or redis://host:port",
+      })
+      .options(options)
+      .example("$0 import backup.sessions", "restore a backup; newer changes are kept")
+      .example(
+        "$0 import --check redis://redis.internal",
+        "show what can be imported and the memory needed",
+      )
+      .example("$0 import redis://redis.internal", "repeat until no app uses that Redis"),
+  handler: async (given) => {
+    const { file, evenOld, socket } = given;
+    if (isUrl(file)) {
+      return await (given.check ? runCheck(file, given) : runMove("import", file, given));
+    }
+    if (given.check) throw new UsageError("--check needs a URL such as redis://host:6379");
+    const { StateStream } = await import("../../../client/state-stream.ts");
+    const size = file === "-" ? undefined : await sizeOf(file);
+    const stream = new StateStream(socket);
+    const progress = new Progress();
+    let read = 0;
+    const pieces = async function* (): AsyncGenerator<Uint8Array> {
+      const source = file === "-" ? process.stdin : createReadStream(file);
+      for await (const piece of source as AsyncIterable<Uint8Array>) {
+        read += piece.length;
+        yield piece;
+      }
+    };
+    const tell = ({ records }: { readonly records: number }) => {
+      const share = size === undefined ? "" : ` (${Math.floor((read / size) * 100)} %)`;
+      progress.tell(`${formatSize(read)}${share}, ${count(records, "session")}`);
+    };
+    try {
+      const imported = await stream.give(pieces(), evenOld, tell);
+      const { records, withoutRoom, damagedBytes, isWhole } = imported;
+      progress.end();
+      print(`merged ${count(records, "session")}, destroyed ones included`);
+      if (withoutRoom > 0) {
+        process.exitCode = 1;
+        printError(
+          `sessioncast: the file does not fit: the sidecar had no room for ${count(withoutRoom, "session")}. ` +
+            "Raise sessions.bytesMax or sessions.countMax on every node, and import the file again",
+        );
+      }
+      // A journal of sessions.directory has no end.
+      if ((isWhole || file.endsWith(".journal")) && damagedBytes === 0) return;
+      process.exitCode = 1;
+      printError(
+        `sessioncast: the file is not whole (${damagedBytes} damaged bytes): sessions may be ` +
+          "missing. Import another copy as well, if there is one",
+      );
+    } finally {
+      progress.end();
+      stream.close();
+    }
+  },
+};
+
+async function sizeOf(path: string): Promise<number> {
+  try {
+    return (await stat(path)).size;
+  } catch (cause) {
+    const code = cause instanceof Error && "code" in cause ? String(cause.code) : "unknown error";
+    throw new OperatorError(
+      "E_IMPORT_FILE",
+      `${path} cannot be read (${code})`,
+      "Name a file that sessioncast export has written",
+      { cause },
+    );
+  }
+}

@@ -1,0 +1,145 @@
+import { closeSync, openSync } from "node:fs";
+import type { InferredOptionTypes, Options } from "yargs";
+import { OperatorError } from "../../../base/operator-error.ts";
+import { readText } from "../../../files/text-file.ts";
+import type { Endpoint } from "../../../migration/endpoint.ts";
+import type { Move, Summary } from "../../../migration/move-keys.ts";
+import type { EngineOptions } from "../../../redis-connector/connector.ts";
+import { isUrl, readEngineUrl } from "../../../redis-connector/engine-url.ts";
+import { UsageError } from "../../arguments/usage-error.ts";
+import { count } from "../../output/format.ts";
+import { print, printError } from "../../output/output.ts";
+import { Progress } from "../../output/progress.ts";
+import { describeFit, hasToStay } from "./fit-report.ts";
+
+export const moveOptions = {
+  match: {
+    type: "string",
+    requiresArg: true,
+    describe: "With a URL: copy only keys that match this pattern",
+  },
+  fresh: {
+    type: "boolean",
+    describe: "With a URL: ignore earlier runs; use it after emptying the target",
+  },
+  "password-file": {
+    type: "string",
+    requiresArg: true,
+    describe: "With a URL: file that holds the Redis password",
+  },
+  "ca-file": {
+    type: "string",
+    requiresArg: true,
+    describe: "With a URL: certificate of a private CA, in PEM",
+  },
+  "redis-socket": {
+    type: "string",
+    requiresArg: true,
+    describe: "With a URL: the sidecar's Redis socket, or the URL of its Redis port",
+  },
+} as const satisfies Record<string, Options>;
+
+const fileBytesMax = 1_048_576;
+
+type Given = InferredOptionTypes<typeof moveOptions>;
+
+/** The password of a file counts before that of the URL. */
+function engineAt(url: string, passwordFile?: string, caFile?: string): EngineOptions {
+  const address = readEngineUrl(url);
+  if (typeof address === "string") throw new UsageError(`the URL cannot be used: ${address}`);
+  if ((address.database ?? 0) > 15) throw new UsageError("the URL names a database above 15");
+  return {
+    ...address,
+    password: textIn(passwordFile) ?? address.password,
+    ca: textIn(caFile, "ca"),
+  };
+}
+
+async function sidecarOf(given: Given): Promise<Endpoint> {
+  const { SESSIONCAST_LOCAL_REDIS_SOCKET: socket, SESSIONCAST_LOCAL_REDIS_PASSWORD_FILE: file } =
+    process.env;
+  const place = given["redis-socket"] || socket;
+  if (!place) throw new UsageError("name the sidecar's local.redisSocket with --redis-socket");
+  const { Endpoint } = await import("../../../migration/endpoint.ts");
+  if (!isUrl(place)) return new Endpoint(engineAt("redis://localhost"), place);
+  const options = engineAt(place, file);
+  return new Endpoint(options, options.hosts[0]);
+}
+
+/** Runs `import --check`, which needs no sidecar. */
+export async function runCheck(url: string, given: Given): Promise<void> {
+  const engine = engineAt(url, given["password-file"], given["ca-file"]);
+  const { Endpoint } = await import("../../../migration/endpoint.ts");
+  const { checkFit } = await import("../../../migration/check-fit.ts");
+  const progress = new Progress();
+  const tell = (keys: number) => progress.tell(`checked ${count(keys, "key")}`);
+  const checking = checkFit(new Endpoint(engine), engine.database, given.match ?? "*", tell);
+  const fit = await checking.finally(() => progress.end());
+  print(describeFit(fit));
+  if (hasToStay(fit)) process.exitCode = 1;
+}
+
+/** Runs `import` or `export` with the URL of a Redis. */
+export async function runMove(
+  direction: Move["direction"],
+  url: string,
+  given: Given,
+): Promise<void> {
+  const engine = engineAt(url, given["password-file"], given["ca-file"]);
+  const { database } = engine;
+  if (database === undefined && direction === "export") {
+    throw new UsageError("name the database in the URL, as in redis://host:6379/0");
+  }
+  const sidecar = await sidecarOf(given);
+  const { Endpoint } = await import("../../../migration/endpoint.ts");
+  const { moveKeys } = await import("../../../migration/move-keys.ts");
+  const progress = new Progress();
+  const summary = await moveKeys({
+    direction,
+    redis: new Endpoint(engine),
+    sidecar,
+    database,
+    pattern: given.match ?? "*",
+    isFresh: given.fresh === true,
+    onProgress: (sum) => progress.tell(describe(sum)),
+  }).finally(() => progress.end());
+  print(describe(summary));
+  if (direction === "export" && summary.deleted > 0) {
+    printError(
+      `sessioncast: did not copy ${count(summary.deleted, "key")} that Redis has deleted since ` +
+        "the last run. If it was emptied or has lost its data, run the command again with --fresh",
+    );
+  }
+  for (const [reason, keys] of summary.notMoved) {
+    printError(`sessioncast: left out ${count(keys, "key")} ${reason}`);
+    process.exitCode = 1;
+  }
+}
+
+function describe({ counts }: Summary): string {
+  const { copied, removed, prolonged, unchanged, kept } = counts;
+  return (
+    `copied ${count(copied, "key")}, removed ${removed}, prolonged ${prolonged}; ` +
+    `${unchanged} unchanged, ${kept} newer in the target`
+  );
+}
+
+function textIn(
+  path: string | undefined,
+  kind: "password" | "ca" = "password",
+): string | undefined {
+  if (!path) return undefined;
+  try {
+    const descriptor = openSync(path, "r");
+    const text = readText(descriptor, fileBytesMax);
+    closeSync(descriptor);
+    if (text !== undefined) return text.trim();
+    throw Object.assign(new Error(), { code: "EFBIG" });
+  } catch (cause) {
+    const fact = `file ${path} cannot be read (${(cause as NodeJS.ErrnoException).code})`;
+    if (kind === "ca")
+      throw new OperatorError("E_MIGRATION", `the ${fact}`, "Check its path and mode");
+    const remedy = "Name a file that has the password as its only line";
+    throw new OperatorError("E_PASSWORD_FILE", `the password ${fact}`, remedy);
+  }
+}

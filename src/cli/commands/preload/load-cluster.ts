@@ -1,0 +1,114 @@
+import { randomInt } from "node:crypto";
+import { setTimeout as delay } from "node:timers/promises";
+import { OperatorError } from "../../../base/operator-error.ts";
+import { askPreload } from "../../../client/operator-reports.ts";
+import { limits } from "../../../daemon/limits.ts";
+import type { Amounts, PreloadState } from "../../../daemon/storage/preload.ts";
+import { count, formatDuration, formatSize, printable } from "../../output/format.ts";
+import { print } from "../../output/output.ts";
+import { Progress } from "../../output/progress.ts";
+
+interface Report {
+  readonly own: PreloadState;
+  readonly answers: readonly PreloadState[];
+  readonly peers: number;
+  readonly isUnderstood: boolean;
+}
+
+const lookEveryMs = 200;
+const settings: readonly (readonly [keyof Amounts, string, (amount: number) => string])[] = [
+  ["bytes", "sessions.bytesMax", formatSize],
+  ["sessions", "sessions.countMax", String],
+  ["tombstones", "sessions.tombstonesMax", String],
+];
+
+/** Measures the backing store, loads it onto all nodes if it fits, and waits for their verification. */
+export async function preload(socket: string | undefined, isCheck: boolean, timeoutMs: number) {
+  const job = randomInt(1, 2 ** 32);
+  const measured = await follow(() => askPreload(socket, job, false), false, timeoutMs);
+  checkFit(measured);
+  const nodes = isCheck
+    ? measured
+    : await follow(() => askPreload(socket, job, true), true, timeoutMs);
+  const [{ found, unreadable }] = nodes;
+  const what = `${count(found.sessions, "session")} (${formatSize(found.bytes)})`;
+  print(
+    `${what} ${isCheck ? "would fit" : "are verified in the memory of"} ${count(nodes.length, "node")}`,
+  );
+  if (unreadable > 0) {
+    throw failure(
+      `${count(unreadable, "more session")} cannot be read, and would be lost with the backing store`,
+      "Put the key of that time back as an open key, and run the command again",
+    );
+  }
+  if (!isCheck) print("Now restart one node after the other without backing.url");
+}
+
+type Nodes = readonly [own: PreloadState, ...peers: PreloadState[]];
+
+async function follow(ask: () => Promise<unknown>, isLoading: boolean, timeoutMs: number) {
+  const progress = new Progress();
+  let [last, movedMs] = ["", performance.now()];
+  try {
+    for (; ; await delay(lookEveryMs)) {
+      const report = (await ask()) as Report;
+      const nodes = nodesIn(report, isLoading);
+      const working = (isLoading ? nodes : [report.own]).filter(isWorking);
+      const silent = report.peers - report.answers.length;
+      if (working.length === 0 && silent <= 0) return nodes;
+      const steps = working.map((node) => describe(node, isLoading));
+      const text = printable(steps.join("; ") || `no answer from ${count(silent, "node")}`);
+      progress.tell(text);
+      const state = JSON.stringify(working);
+      if (state !== last) [last, movedMs] = [state, performance.now()];
+      if (performance.now() < movedMs + timeoutMs) continue;
+      const fact = `nothing has moved for ${formatDuration(timeoutMs)} (${text})`;
+      throw failure(fact, "Keep the backing store, and see sessioncast doctor");
+    }
+  } finally {
+    progress.end();
+  }
+}
+
+function nodesIn({ own, answers, isUnderstood }: Report, isLoading: boolean): Nodes {
+  if (own.state === "none") {
+    throw failure(`${own.node} has no backing store`, "Run the command on a node that has it");
+  }
+  if (!isUnderstood) throw failure("some nodes run an earlier release", "Update all nodes first");
+  const full = [own, ...answers].find(({ state }) => isLoading && state === "full");
+  if (full === undefined) return [own, ...answers];
+  throw failure(
+    `${full.node} does not have enough memory for all sessions`,
+    "Keep the backing store, or raise sessions.bytesMax and run the command again",
+  );
+}
+
+function isWorking({ state }: PreloadState): boolean {
+  return state !== "done" && state !== "none";
+}
+
+function describe({ node, state, pass, share }: PreloadState, isLoading: boolean): string {
+  if (state === "waiting") return `${node} waits for the backing store`;
+  const verb = !isLoading ? "measures" : pass === 1 ? "loads" : "verifies";
+  return `${node} ${verb}, ${Math.floor(100 * share)} %`;
+}
+
+/** A margin is left for the logins until the restarts. */
+function checkFit(nodes: Nodes): void {
+  const [{ found, share }] = nodes;
+  const lacks = settings.flatMap(([name, setting, format]) => {
+    const needed = Math.ceil(found[name] / share / limits.nearlyFullShare);
+    const short = nodes.filter(({ room }) => room[name] < needed);
+    const each = short.map(({ node, room }) => `${node} has ${format(room[name])}`);
+    return short.length === 0 ? [] : `${setting} of ${format(needed)}, and ${each.join(", ")}`;
+  });
+  if (lacks.length === 0) return;
+  throw failure(
+    `nothing was loaded: the sessions need ${lacks.join("; ")}`,
+    "Raise that on each node, and its memory if need be, or keep the backing store",
+  );
+}
+
+function failure(fact: string, remedy: string): OperatorError {
+  return new OperatorError("E_PRELOAD", fact, remedy);
+}

@@ -1,0 +1,30 @@
+import type { InferredOptionTypes, Options } from "yargs";
+import type { Command } from "../../arguments/command.ts";
+import { readDuration } from "../../arguments/duration.ts";
+import { socketOption } from "../../sidecar-client/client-session.ts";
+
+const options = {
+  ...socketOption,
+  check: { type: "boolean", default: false, describe: "Only check that the sessions would fit" },
+  timeout: {
+    type: "string",
+    requiresArg: true,
+    default: "1m",
+    describe: "Fail if no node makes progress for this long",
+  },
+} as const satisfies Record<string, Options>;
+
+export const preloadCommand: Command<InferredOptionTypes<typeof options>> = {
+  command: "preload",
+  options,
+  describe: "Load the whole backing store onto every node, so that it can be turned off",
+  builder: (yargs) =>
+    yargs
+      .options(options)
+      .example("$0 preload", "run on one node, then restart each node without backing.url")
+      .example("$0 preload --check", "check that each node has enough memory"),
+  handler: async ({ socket, check, timeout }) => {
+    const { preload } = await import("./load-cluster.ts");
+    await preload(socket, check, readDuration(timeout));
+  },
+};

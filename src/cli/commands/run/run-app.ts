@@ -1,0 +1,76 @@
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { constants } from "node:os";
+import { isatty } from "node:tty";
+import { OperatorError } from "../../../base/operator-error.ts";
+import { shellWord } from "../../../base/shell-word.ts";
+import type { LoadedConfiguration } from "../../../configuration/configuration.ts";
+import { reportError } from "../../output/report-error.ts";
+import { AppSidecar } from "../../process/app-sidecar.ts";
+
+const endingSignals = ["SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT"] as const;
+const otherSignals = ["SIGUSR1", "SIGUSR2"] as const;
+/** A terminal sends these to the app itself; twice would mean something else to many. */
+const terminalSignals: readonly NodeJS.Signals[] = ["SIGINT", "SIGHUP", "SIGQUIT"];
+
+/**
+ * Starts a sidecar, then the app, and stops them in the opposite order: the app saves its last
+ * sessions, and the sidecar hands them over. Resolves with the exit code that a shell would tell.
+ */
+export async function runApp(
+  command: readonly string[],
+  loaded: LoadedConfiguration,
+): Promise<number> {
+  const sidecar = new AppSidecar(loaded);
+  let app: ChildProcess | undefined;
+  /** Those that came while there was no app: the first stops the sidecar, the next ends it. */
+  const own: NodeJS.Signals[] = [];
+  const hasTerminal = [0, 1, 2].some((descriptor) => isatty(descriptor));
+  const pass = (signal: NodeJS.Signals) => {
+    if (!hasTerminal || !terminalSignals.includes(signal)) app?.kill(signal);
+  };
+  for (const name of otherSignals) process.on(name, pass);
+  for (const name of endingSignals) {
+    process.on(name, () => {
+      if (app !== undefined && name === "SIGTERM") sidecar.noteTermination();
+      if (app !== undefined) pass(name);
+      else if (own.push(name) === 1) sidecar.stop();
+      else sidecar.kill();
+    });
+  }
+  try {
+    const socket = await sidecar.ready();
+    if (own.length === 0) app = startApp(command, socket);
+    if (app !== undefined) return await exitCodeOf(app);
+  } catch (error) {
+    if (own.length === 0) throw error;
+  } finally {
+    app = undefined;
+    sidecar.stop();
+    await sidecar.ended;
+  }
+  return codeOfSignal(own[0]);
+}
+
+function startApp([file = "", ...words]: readonly string[], socket: string): ChildProcess {
+  const env = { ...process.env, SESSIONCAST_SOCKET: socket };
+  return spawn(file, words, { stdio: "inherit", env });
+}
+
+/** As shells have it, also where the app cannot be run at all. */
+async function exitCodeOf(app: ChildProcess): Promise<number> {
+  try {
+    const [code, signal] = await once(app, "exit");
+    return code ?? codeOfSignal(signal);
+  } catch (error) {
+    const isMissing = error instanceof Error && "code" in error && error.code === "ENOENT";
+    const reason = isMissing ? "there is no program" : "nobody may run";
+    const fact = `the app was not started, as ${reason} ${shellWord(app.spawnfile)}`;
+    reportError(new OperatorError("E_APP", fact, "Write its command behind --, as in a shell"));
+    return isMissing ? 127 : 126;
+  }
+}
+
+function codeOfSignal(signal: NodeJS.Signals | undefined): number {
+  return 128 + (signal === undefined ? 0 : constants.signals[signal]);
+}

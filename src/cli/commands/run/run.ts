@@ -1,0 +1,36 @@
+import type { Command } from "../../arguments/command.ts";
+import {
+  type ConfigurationArguments,
+  configurationOptions,
+  loadFromArguments,
+} from "../../arguments/configuration-options.ts";
+import { checkPlatform } from "../../process/platform.ts";
+
+type Arguments = ConfigurationArguments & { readonly app: readonly string[] };
+
+export const runCommand: Command<Arguments> = {
+  command: "run <app..>",
+  synonyms: ["exec"],
+  options: configurationOptions,
+  runsAnother: true,
+  describe: "Run an app with its own sidecar, and exit with the app's exit code",
+  builder: (yargs) =>
+    yargs
+      .options(configurationOptions)
+      .positional("app", {
+        type: "string",
+        array: true,
+        demandOption: true,
+        describe: "The app's command and arguments",
+      })
+      .example("$0 run -- node app.js", "the app finds the sidecar automatically")
+      .example("$0 run -- npm test", "isolated from any other running sidecar")
+      .example("$0 run --key-file cluster.key -- node app.js", "join that cluster"),
+  handler: async (argv) => {
+    checkPlatform();
+    const loaded = await loadFromArguments(argv);
+    const { isolated } = await import("../../process/isolation.ts");
+    const { runApp } = await import("./run-app.ts");
+    process.exitCode = await runApp(argv.app, await isolated(loaded));
+  },
+};

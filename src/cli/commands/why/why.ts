@@ -1,0 +1,40 @@
+import type { InferredOptionTypes, Options } from "yargs";
+import type { Command } from "../../arguments/command.ts";
+import { fullOption } from "../../output/short-id.ts";
+import { idPositional, jsonOption, socketOption } from "../../sidecar-client/client-session.ts";
+
+const options = {
+  ...socketOption,
+  ...jsonOption,
+  ...fullOption,
+  prefix: { type: "string", requiresArg: true, describe: "The prefix that the app's store uses" },
+} as const satisfies Record<string, Options>;
+type Arguments = InferredOptionTypes<typeof options> & { readonly id: string };
+
+export const whyCommand: Command<Arguments> = {
+  command: "why <id>",
+  options,
+  describe: "Show a session's history, such as why a user was logged out",
+  builder: (yargs) =>
+    yargs
+      .positional("id", { ...idPositional, describe: "The session id, or its cookie" })
+      .options(options)
+      .example("$0 why 3kQzT0aXv2", "look up a session id")
+      .example("$0 why s%3A3kQzT0aXv2.c2lnbmF0dXJl", "look up an Express cookie"),
+  handler: async ({ id, socket, json, full, prefix }) => {
+    const { askStory } = await import("../../../client/operator-reports.ts");
+    const { idsOfCookie } = await import("./cookie-ids.ts");
+    const { formatStory, storyJson } = await import("./story.ts");
+    const { print, printError, printJson } = await import("../../output/output.ts");
+    const ask = async (meant: string) => ({ meant, story: await askStory(socket, meant) });
+    const [first = id, ...others] = idsOfCookie(id, prefix);
+    const likeliest = await ask(first);
+    const more = likeliest.story.state === "unknown" ? await Promise.all(others.map(ask)) : [];
+    const { meant, story } = more.find((each) => each.story.state !== "unknown") ?? likeliest;
+    if (json) printJson(storyJson(story, meant, full));
+    else print(formatStory(story, { id: meant, isFull: full, nowMs: Date.now() }));
+    if (!json && story.state === "unknown") {
+      printError("An id includes the prefix of its store or Redis key. Pass that with --prefix");
+    }
+  },
+};

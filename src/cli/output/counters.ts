@@ -1,0 +1,67 @@
+import { formatBytes, formatDuration, printable } from "./format.ts";
+import { formatPairs } from "./table.ts";
+
+/** What `stats` prints is whatever the sidecar counts: no list here that could fall behind it. */
+export type Counters = Readonly<Record<string, unknown>>;
+
+/** Single values first, then one block for each group and each record of a list, all sorted. */
+export function formatCounters(counters: Counters): string {
+  const blocks: string[] = [];
+  const pairs = pairsOf(counters);
+  if (pairs.length > 0) blocks.push(formatPairs(pairs));
+  for (const [name, value] of sortedEntries(counters)) {
+    if (isGroup(value)) blocks.push(formatGroup(name, value));
+  }
+  for (const [name, value] of sortedEntries(counters)) {
+    if (!isRecordList(value)) continue;
+    for (const record of value) blocks.push(formatGroup(`${name} ${record.node}`, record));
+  }
+  return blocks.filter((block) => block !== "").join("\n\n");
+}
+
+function formatGroup(name: string, group: Counters): string {
+  const pairs = pairsOf(group, name);
+  return pairs.length === 0 ? "" : `${printable(name)}:\n${formatPairs(pairs, "  ")}`;
+}
+
+/** `group`: the name of that which they are of; groups in it become names such as `naks.sent`. */
+function pairsOf(counters: Counters, group?: string): (readonly [string, string])[] {
+  const pairs: (readonly [string, string])[] = [];
+  for (const [name, value] of sortedEntries(counters)) {
+    if (isGroup(value)) {
+      if (group === undefined) continue;
+      for (const [inner, text] of pairsOf(value, name))
+        pairs.push([`${printable(name)}.${inner}`, text]);
+    } else if (!isRecordList(value)) {
+      pairs.push([printable(name), formatValue(name, group, value)]);
+    }
+  }
+  return pairs;
+}
+
+const shownBootCharacters = 8;
+
+/** Units are the last words of a name, or of that of its group. */
+function formatValue(name: string, group: string | undefined, value: unknown): string {
+  if (typeof value === "number") {
+    if (/Ms$/.test(name) || /Ms$/.test(group ?? "")) return formatDuration(value);
+    if (/bytes/i.test(name)) return formatBytes(value);
+    return Number.isInteger(value) ? String(value) : value.toFixed(2);
+  }
+  if (typeof value === "bigint" || typeof value === "boolean") return String(value);
+  if (value === undefined || value === null) return "-";
+  if (typeof value !== "string") return printable(JSON.stringify(value));
+  return printable(name === "boot" ? value.slice(0, shownBootCharacters) : value);
+}
+
+function sortedEntries(counters: Counters): [string, unknown][] {
+  return Object.entries(counters).sort(([left], [right]) => (left < right ? -1 : 1));
+}
+
+function isGroup(value: unknown): value is Counters {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+function isRecordList(value: unknown): value is readonly Counters[] {
+  return Array.isArray(value) && value.length > 0 && value.every(isGroup);
+}

@@ -1,0 +1,92 @@
+import { describeBacking } from "../../monitor/backing-figures.ts";
+import { isUp, presentPeers } from "../../monitor/present-peers.ts";
+import { type Fields, numberOf, recordOf, textsOf } from "../../monitor/report-fields.ts";
+import { count, formatDuration, formatSize, printable } from "./format.ts";
+import { formatPeers } from "./peer-table.ts";
+import { formatPairs } from "./table.ts";
+import { warningTexts } from "./warnings.ts";
+import { wrap } from "./wrap.ts";
+
+const columnsMax = 80;
+/** Of warnings and peers together, so that all of it fits a terminal of 30 lines. */
+const listedLinesMax = 15;
+const peerLinesMin = 4;
+
+/** One screen for somebody who has just been woken up; `counters.ts` shows the rest. */
+export function formatOverview(stats: Fields): string {
+  const peers = presentPeers(stats);
+  const reserved = Math.min(peerLinesMin, peers.length);
+  const warnings = warningLines(stats, listedLinesMax - reserved);
+  const shown = peers.slice(0, Math.max(reserved, listedLinesMax - warnings.length));
+  const more = peers.length - shown.length;
+  const table = { digest: stats.digest, columnsMax, addresses: false };
+  return [
+    ...wrap(formatHeading(stats), columnsMax),
+    ...warnings,
+    "",
+    formatPairs(figures(stats, peers)),
+    ...(shown.length === 0 ? [] : ["", formatPeers(shown, table)]),
+    ...(more === 0 ? [] : [`and ${more} more: sessioncast peers`]),
+    "",
+    "All counters: sessioncast stats --all",
+  ].join("\n");
+}
+
+const states: Readonly<Record<string, string>> = {
+  joining: "is joining, and does not have all sessions yet",
+  leaving: "is leaving, and hands its sessions over",
+};
+
+export function formatHeading(
+  { node, cluster, state, warnings }: Fields,
+  noun = "warning",
+): string {
+  const faults = textsOf(warnings).length;
+  const trouble = faults === 0 ? "no problems found" : `${count(faults, noun)}:`;
+  const what = states[String(state)] ?? `is ${state}`;
+  return printable(`${node} of cluster ${cluster} ${what}; ${trouble}`);
+}
+
+/** Whole warnings, as many as there is room for, and the names of the others. */
+function warningLines(stats: Fields, linesMax: number): string[] {
+  const texts = warningTexts(stats).map((text) => wrap(text, columnsMax, "  "));
+  const lines: string[] = [];
+  for (const [at, text] of texts.entries()) {
+    const isLast = at === texts.length - 1;
+    if (at > 0 && lines.length + text.length + (isLast ? 0 : 1) > linesMax) {
+      const names = textsOf(stats.warningCodes).slice(at).join(", ");
+      const others = printable(`  and ${texts.length - at} more (see --all): ${names}`);
+      return [...lines, others.slice(0, columnsMax)];
+    }
+    lines.push(...text);
+  }
+  return lines;
+}
+
+function figures(stats: Fields, peers: readonly Fields[]): (readonly [string, string])[] {
+  const sessions = recordOf(stats.sessions);
+  const [bytes, bytesMax] = [sessions.bytes, sessions.bytesMax].map(numberOf).map(formatSize);
+  const stubs = numberOf(sessions.stubs);
+  const elsewhere = stubs === 0 ? "" : `, and ${stubs} evicted from this node`;
+  return [
+    ["sessions", `${numberOf(sessions.count)}, in ${bytes} of ${bytesMax}${elsewhere}`],
+    ...(stats.backing === undefined ? [] : [["backing", describeBacking(stats)] as const]),
+    ["memory", formatSize(numberOf(recordOf(stats.memory).residentBytes))],
+    ["clients", `${numberOf(recordOf(stats.local).clients)}, commands included`],
+    ["running", `${formatDuration(numberOf(stats.uptimeMs))}, version ${stats.version}`],
+    ["peers", describePeers(stats, peers)],
+  ];
+}
+
+/** `2 up with the same sessions, 1 down`. */
+function describePeers({ digest }: Fields, peers: readonly Fields[]): string {
+  const present = peers.filter(isUp);
+  const isEqual = present.every((peer) => peer.digest === digest || peer.isBacked === true);
+  const sameness = isEqual ? "with the same sessions" : "not all with the same sessions now";
+  const absent = new Set(peers.filter((peer) => !isUp(peer)).map(({ state }) => String(state)));
+  const counts = [...absent].map((state) => {
+    return `${peers.filter((peer) => peer.state === state).length} ${state}`;
+  });
+  if (present.length > 0) counts.unshift(`${present.length} up ${sameness}`);
+  return counts.join(", ") || "none";
+}

@@ -1,0 +1,47 @@
+import { traceOf } from "../../base/error-trace.ts";
+import { OperatorError } from "../../base/operator-error.ts";
+import { codeOf, isSessioncastError, remedyOf } from "../../monitor/remedies.ts";
+import { UsageError } from "../arguments/usage-error.ts";
+import { printable } from "./format.ts";
+import { printError } from "./output.ts";
+
+/**
+ * Says on stderr what is wrong and returns the exit code. A stack is shown only for our bugs, and
+ * without the message: it may quote a session. `command`: its name, if one was typed.
+ */
+export function reportError(error: unknown, command?: string): number {
+  if (error instanceof UsageError) {
+    const remedy = `See sessioncast ${command === undefined ? "" : `${command} `}--help`;
+    printError(`sessioncast: ${sentences(error.message, remedy)} (E_USAGE)`);
+    return 2;
+  }
+  if (error instanceof OperatorError) {
+    printError(`sessioncast: ${sentences(error.fact, error.remedy)} (${error.code})`);
+    return 1;
+  }
+  if (isSessioncastError(error)) {
+    const remedy = remedyOf(error);
+    printError(`sessioncast: ${sentences(error.message, remedy)} (${error.code})`);
+    return 1;
+  }
+  printError(`sessioncast: this is a bug in sessioncast (E_UNEXPECTED)\n${traceOf(error)}`);
+  return 1;
+}
+
+/** What Node prints of an error that nobody caught has its message and all of its properties. */
+export function reportCrashes(): void {
+  process.on("uncaughtException", (error) => process.exit(reportError(error)));
+}
+
+const passing: ReadonlySet<string> = new Set(["SESSIONCAST_UNAVAILABLE", "SESSIONCAST_TIMEOUT"]);
+
+/** There is no sidecar yet, or it is busy: who waits may find one that answers. */
+export function isPassing(error: unknown): error is Error {
+  return isSessioncastError(error) && passing.has(error.code) && codeOf(error.cause) !== "EACCES";
+}
+
+function sentences(...parts: readonly (string | undefined)[]): string {
+  const known = parts.filter((part) => part !== undefined);
+  const text = known.map((part) => printable(part).replace(/\.$/, "")).join(". ");
+  return text.replaceAll("?. ", "? ");
+}

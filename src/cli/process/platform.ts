@@ -1,0 +1,19 @@
+import { OperatorError } from "../../base/operator-error.ts";
+
+/** Throws where a sidecar cannot run, since it would fail there in ways that do not tell why. */
+export function checkPlatform(): void {
+  if (process.platform === "win32") {
+    throw new OperatorError(
+      "E_PLATFORM",
+      "the sidecar does not run on Windows itself, where Node has no Unix sockets",
+      "Run it and your app in WSL or in a container",
+    );
+  }
+  if (process.versions.deno !== undefined) {
+    throw new OperatorError(
+      "E_PLATFORM",
+      "the sidecar does not run on Deno",
+      "Start it with Node, by npx sessioncast; your app can stay on Deno",
+    );
+  }
+}

@@ -1,0 +1,62 @@
+import { OperatorError } from "../../base/operator-error.ts";
+import { numberOf, recordOf } from "../../monitor/report-fields.ts";
+import { count, formatDuration, printable } from "../output/format.ts";
+import { isPassing } from "../output/report-error.ts";
+import { withClient } from "../sidecar-client/client-session.ts";
+import { waitWhile } from "../sidecar-client/patience.ts";
+
+export interface WaitOptions {
+  readonly socket: string | undefined;
+  /** Infinity: as long as it takes. */
+  readonly timeoutMs: number;
+  /** The process of the sidecar, if known: without it there is nothing to wait for. */
+  readonly pid: number | undefined;
+}
+
+/** Until the sidecar has all sessions. Rejects with an OperatorError (E_NOT_READY). */
+export async function waitUntilReady({ socket, timeoutMs, pid }: WaitOptions): Promise<void> {
+  const reason = await waitWhile(async () => {
+    const obstacle = await whyNotReady(socket);
+    if (obstacle !== undefined && pid !== undefined && !isRunning(pid)) throw ended(pid);
+    return obstacle;
+  }, timeoutMs);
+  if (reason !== undefined) throw notReady(reason, timeoutMs);
+}
+
+async function whyNotReady(socket: string | undefined): Promise<string | undefined> {
+  try {
+    const { state, sessions, waitsFor } = await withClient(socket, (client) => client.stats());
+    if (state === "ready") return undefined;
+    if (typeof waitsFor === "string") return `the sidecar is ${state}: ${printable(waitsFor)}`;
+    const held = count(numberOf(recordOf(sessions).count), "session");
+    return `the sidecar is ${state} and has ${held} so far`;
+  } catch (error) {
+    if (isPassing(error)) return error.message;
+    throw error;
+  }
+}
+
+/** That of another user runs, too: then the system refuses to signal it. */
+function isRunning(pid: number): boolean {
+  try {
+    return process.kill(pid, 0);
+  } catch (error) {
+    return error instanceof Error && "code" in error && error.code === "EPERM";
+  }
+}
+
+function ended(pid: number): OperatorError {
+  return new OperatorError(
+    "E_NOT_READY",
+    `process ${pid}, which was to become ready, has ended`,
+    "Its log says why",
+  );
+}
+
+function notReady(reason: string, timeoutMs: number): OperatorError {
+  return new OperatorError(
+    "E_NOT_READY",
+    `not ready after ${formatDuration(timeoutMs)}: ${reason}`,
+    "Wait for longer (--timeout), or look at the log of the sidecar",
+  );
+}

@@ -1,0 +1,306 @@
+import { assert } from "../../../base/assert.ts";
+import { hasLife } from "../../../session/record.ts";
+import { limits } from "../limits.ts";
+import type { PackedSessions } from "../packed/packed-sessions.ts";
+import { type StoredRecord, tombstoneBytesMax } from "../stored-record.ts";
+import type { Tombstones } from "../tombstones.ts";
+import type { Classifier } from "./eviction-class.ts";
+import { type Segment, Segments, type Shortage } from "./segments.ts";
+
+export interface CapacityBounds {
+  readonly bytesMax: number;
+  readonly countMax: number;
+  readonly tombstonesMax: number;
+  /** By default all records are sessions. */
+  readonly classify?: Classifier;
+  /** Told of each evicted key that was in use, which may have been a session that nobody knows. */
+  readonly onReusedKeyEvicted?: ((record: StoredRecord) => void) | undefined;
+}
+
+/** Memory in bytes, as sessions are charged. */
+export interface StoreMemory {
+  /** The charge of sessions and tombstones together. */
+  readonly chargedBytes: number;
+  /** The limit for both together, whatever the other bounds are. Lowering it evicts at once. */
+  memoryMax: number;
+  /** The present limit for sessions. */
+  readonly bytesMax: number;
+  readonly countMax: number;
+}
+
+/** The operations of the store that `StoreCapacity` needs for eviction. */
+export interface Leavers {
+  read(row: number): StoredRecord;
+  /** The record has to leave the store. It is in no order of use any more. */
+  evicted(record: StoredRecord, from: Segment): void;
+  /** Whether the record should stay if another one can leave. */
+  isPinned(record: StoredRecord): boolean;
+  /** Whether it has to stay even if only pinned ones can leave. */
+  isRetained(record: StoredRecord): boolean;
+  /** The oldest tombstone has to leave. */
+  dropTombstone(): void;
+}
+
+/** Records that no client here asks for are taken in up to this share of the limits... */
+const fullShare = 0.97;
+/** ...and evicted records are fetched again only below this share. The gap prevents oscillation. */
+const roomyShare = 0.8;
+
+/**
+ * Enforces the limits of the store. Sessions are limited by bytes and by count, and `Segments`
+ * chooses which to evict.
+ *
+ * Tombstones have their own limits. Both share the available memory: tombstones use what sessions
+ * leave, and never evict one except to keep a small reserve.
+ */
+export class StoreCapacity implements StoreMemory {
+  readonly #bounds: CapacityBounds;
+  readonly #leavers: Leavers;
+  readonly #packed: Pick<PackedSessions, "isFull">;
+  readonly #segments: Segments;
+  readonly #classify: Classifier;
+  readonly #tombstones: Pick<Tombstones, "size" | "bytes" | "isFull">;
+  #memoryMax = Number.POSITIVE_INFINITY;
+
+  constructor(
+    bounds: CapacityBounds,
+    sessions: Pick<PackedSessions, "rows" | "isFull">,
+    tombstones: Pick<Tombstones, "size" | "bytes" | "isFull">,
+    leavers: Leavers,
+  ) {
+    this.#bounds = bounds;
+    this.#packed = sessions;
+    this.#segments = new Segments(sessions.rows);
+    this.#classify = bounds.classify ?? (() => "session");
+    this.#tombstones = tombstones;
+    this.#leavers = leavers;
+  }
+
+  get sessions(): number {
+    return this.#segments.size;
+  }
+
+  get tombstones(): number {
+    return this.#tombstones.size;
+  }
+
+  /** The charge of the sessions. */
+  get bytes(): number {
+    return this.#segments.bytes;
+  }
+
+  get chargedBytes(): number {
+    return this.bytes + this.#tombstones.bytes;
+  }
+
+  get memoryMax(): number {
+    return this.#memoryMax;
+  }
+
+  set memoryMax(bytes: number) {
+    this.#memoryMax = bytes;
+    this.#makeRoom();
+  }
+
+  get countMax(): number {
+    return this.#bounds.countMax;
+  }
+
+  get bytesMax(): number {
+    return Math.min(this.#bounds.bytesMax, this.#memoryMax * (1 - limits.tombstoneReserveShare));
+  }
+
+  /**
+   * A session was used. The order of use is kept only once the store is half full, since moving a
+   * record in it costs as much as finding the record. Earlier uses do not matter by the time it is
+   * full.
+   */
+  used(row: number): void {
+    const isHalfFull = this.sessions * 2 > this.#bounds.countMax || this.bytes * 2 > this.bytesMax;
+    if (isHalfFull) this.#segments.of(row).use(row);
+  }
+
+  /**
+   * Ends the probation of a session whose user has returned. Returns false if it was not on
+   * probation.
+   */
+  protect(row: number): boolean {
+    const { isProbation, promoted } = this.#segments.of(row);
+    if (!isProbation) return false;
+    const { bytes } = this.#leavers.read(row);
+    this.#segments.remove(row, bytes);
+    this.#segments.add(row, bytes, promoted);
+    return true;
+  }
+
+  /** Whether a live record that is not here matters more than those that it would evict. */
+  outranks(record: StoredRecord): boolean {
+    const target = this.#segmentFor(record, undefined);
+    const shortage =
+      this.#countLeft() > 0 ? this.#ofBytes(target, record.charge) : this.#ofRows(target);
+    return this.#segments.outranks({ ...shortage, target });
+  }
+
+  /** Makes room for a new or changed record, which was packed where it belongs. `isLoaded`: see `Shortage`. */
+  put(record: StoredRecord, isLoaded = false): void {
+    if (!record.life.alive && hasLife(record)) {
+      record.place = "tombstones";
+      this.#makeRoom();
+      return;
+    }
+    const bytes = record.charge;
+    const before = record.place === "sessions" ? this.#segments.of(record.row) : undefined;
+    const segment = this.#segmentFor(record, before);
+    // A record whose charge is the same keeps its turn.
+    if (segment === before && bytes === record.bytes) return;
+    this.take(record);
+    record.bytes = bytes;
+    this.#putSession(record, segment, isLoaded);
+  }
+
+  /** The session leaves the order of use, and is charged for no longer. */
+  take(record: StoredRecord): void {
+    if (record.place === "sessions") this.#segments.remove(record.row, record.bytes);
+    record.place = "none";
+  }
+
+  /** Whether there is room for one more record of this charge; 0: a tombstone. */
+  hasRoomFor(bytes: number): boolean {
+    return bytes === 0
+      ? this.#deadLeft() >= 1
+      : bytes <= this.#bytesLeft() && this.#countLeft() > 0;
+  }
+
+  /** The same for several records: each successful call of `takes` reserves a part. */
+  get room(): { takes(bytes: number): boolean } {
+    let bytesLeft = this.#bytesLeft();
+    let countLeft = this.#countLeft();
+    let deadLeft = this.#deadLeft();
+    const takes = (bytes: number) => {
+      if (bytes === 0) return deadLeft-- >= 1;
+      if (bytes > bytesLeft || countLeft <= 0) return false;
+      bytesLeft -= bytes;
+      countLeft -= 1;
+      return true;
+    };
+    return { takes };
+  }
+
+  /** Whether there is enough room to fetch evicted records again. */
+  get roomy(): boolean {
+    const { countMax } = this.#bounds;
+    return this.bytes < this.bytesMax * roomyShare && this.sessions < countMax * roomyShare;
+  }
+
+  #bytesLeft(): number {
+    return this.bytesMax * fullShare - this.bytes;
+  }
+
+  #countLeft(): number {
+    return this.#bounds.countMax * fullShare - this.sessions;
+  }
+
+  #deadLeft(): number {
+    const bytesLeft = this.#tombstoneBytesMax() - this.#tombstones.bytes;
+    return Math.min(this.#bounds.tombstonesMax - this.tombstones, bytesLeft / tombstoneBytesMax);
+  }
+
+  #tombstoneBytesMax(): number {
+    return this.#memoryMax - Math.min(this.bytes, this.bytesMax);
+  }
+
+  #segmentFor(record: StoredRecord, before: Segment | undefined): Segment {
+    const first = this.#segments.firstOf(this.#classify(record));
+    return before === first.promoted || record.hasReturned ? first.promoted : first;
+  }
+
+  #ofBytes(target: Segment | undefined, added: number, isLoaded = false): Shortage {
+    return { of: "bytes", max: this.bytesMax, target, added, isLoaded };
+  }
+
+  #ofRows(target: Segment, isLoaded = false): Shortage {
+    const max = Math.min(this.#bounds.countMax, this.sessions);
+    return { of: "size", max, target, added: 1, isLoaded };
+  }
+
+  #putSession(record: StoredRecord, segment: Segment, isLoaded: boolean): void {
+    const { bytesMax } = this;
+    const { bytes } = record;
+    if (bytes > bytesMax) {
+      this.#evict(record, segment);
+      return;
+    }
+    while (this.bytes + bytes > bytesMax)
+      this.#evictOldest(this.#ofBytes(segment, bytes, isLoaded));
+    // Room is made first, or a record that is alone in its segment might evict itself.
+    while (this.sessions >= this.#bounds.countMax)
+      this.#evictOldest(this.#ofRows(segment, isLoaded));
+    record.place = "sessions";
+    this.#segments.add(record.row, bytes, segment);
+    // Large sessions have pages of their own, and the number of pages is limited.
+    while (this.#packed.isFull) this.#evictOldest(this.#ofRows(segment, isLoaded), record);
+    while (this.#tombstones.bytes > this.#tombstoneBytesMax()) this.#leavers.dropTombstone();
+  }
+
+  /** Drops the tombstones that are beyond their limits, and the sessions that are beyond a lower one. */
+  #makeRoom(): void {
+    const { tombstonesMax } = this.#bounds;
+    const deadBytesMax = this.#tombstoneBytesMax();
+    while (
+      this.tombstones > tombstonesMax ||
+      this.#tombstones.bytes > deadBytesMax ||
+      this.#tombstones.isFull
+    ) {
+      this.#leavers.dropTombstone();
+    }
+    while (this.bytes > this.bytesMax) this.#evictOldest(this.#ofBytes(undefined, 0));
+  }
+
+  /**
+   * Pinned sessions get another turn. If a segment seems to have no others, another one gives.
+   * `put`: the record that was just put, and is not pinned yet. If it has to go itself, its caller
+   * must see that.
+   */
+  #evictOldest(shortage: Shortage, put?: StoredRecord): void {
+    let segment = this.#segments.giving(shortage);
+    assert(segment.oldest > 0, "without sessions there is room for one");
+    const oldestOf = ({ oldest }: Segment) =>
+      oldest === put?.row ? put : this.#leavers.read(oldest);
+    let record = oldestOf(segment);
+    const skipsMax = Math.min(limits.pinnedSkipsMax, 2 * (this.sessions + limits.pinnedSkipsInRow));
+    let inRow = 0;
+    let untried: Segment[] | undefined;
+    for (let skips = 1; skips <= skipsMax; skips++) {
+      const shouldStay = this.#leavers.isPinned(record) || this.#leavers.isRetained(record);
+      if (!shouldStay && (record !== put || skips === 1)) break;
+      segment.use(record.row);
+      if (++inRow >= Math.min(limits.pinnedSkipsInRow, segment.size)) {
+        if (!untried?.length)
+          untried = this.#segments.substitutes.filter((other) => other !== segment);
+        segment = untried.shift() ?? segment;
+        inRow = 0;
+      }
+      record = oldestOf(segment);
+    }
+    if (this.#leavers.isRetained(record)) {
+      segment = this.#segments.substitutes.find((other) => this.#skipsRetained(other)) ?? segment;
+      record = oldestOf(segment);
+    }
+    this.take(record);
+    this.#evict(record, segment);
+  }
+
+  #evict(record: StoredRecord, from: Segment): void {
+    if (from.holds === "keys" && !from.isProbation) this.#bounds.onReusedKeyEvicted?.(record);
+    this.#leavers.evicted(record, from);
+  }
+
+  /** Gives retained sessions another turn. Returns false if the segment has no others. */
+  #skipsRetained(segment: Segment): boolean {
+    for (let left = segment.size; left > 0; left--) {
+      if (!this.#leavers.isRetained(this.#leavers.read(segment.oldest))) return true;
+      segment.use(segment.oldest);
+    }
+    return false;
+  }
+}

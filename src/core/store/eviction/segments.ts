@@ -1,0 +1,192 @@
+import type { Counters } from "../../counters.ts";
+import { limits } from "../limits.ts";
+import type { RecordRows } from "../packed/record-rows.ts";
+import type { EvictionClass } from "./eviction-class.ts";
+import { numberOfOrder, UseOrder } from "./use-order.ts";
+
+/** One LRU list of a class: either its records on probation, or those that were used again. */
+export class Segment extends UseOrder {
+  readonly holds: "sessions" | "locks" | "keys";
+  /** Where a record goes when somebody comes back for it. */
+  readonly promoted: Segment;
+
+  constructor(rows: RecordRows, number: number, holds: Segment["holds"], promoted?: Segment) {
+    super(rows, number);
+    this.holds = holds;
+    this.promoted = promoted ?? this;
+  }
+
+  get isProbation(): boolean {
+    return this.promoted !== this;
+  }
+}
+
+export function countEviction(counters: Counters["store"], { holds, isProbation }: Segment): void {
+  counters.evicted += 1;
+  if (isProbation) counters.evictedOneVisit += 1;
+  if (holds === "keys") counters.evictedKeys += 1;
+  else if (holds === "locks") counters.evictedLocks += 1;
+  else if (!isProbation) counters.evictedUsers += 1;
+}
+
+/** The bound that is reached, and the record that needs the room. */
+export interface Shortage {
+  readonly of: "bytes" | "size";
+  readonly max: number;
+  /** The segment that the record enters, or undefined if the limit was lowered. */
+  readonly target: Segment | undefined;
+  /** The amount that the record adds to that segment. */
+  readonly added: number;
+  /** Whether it comes from a backing store, where whatever it evicts is safe. */
+  readonly isLoaded: boolean;
+}
+
+/**
+ * Chooses what a full store evicts. Sessions, and the other keys of each database, each have a
+ * segmented LRU (Karedla, Love and Wherry 1994): a record is on probation until it is used again,
+ * and records on probation are evicted first, so that a crawler evicts only its own sessions.
+ *
+ * Returning users and locks are evicted last. A share of the capacity is reserved for the rest, or
+ * no new user's session would survive until the next visit, and no counter could count. Probable
+ * sessions belong to that rest, so that a wrong guess costs no known user anything. Within it they
+ * are evicted last, in the same way.
+ */
+export class Segments {
+  readonly #rows: RecordRows;
+  readonly #all: Segment[] = [];
+  readonly #users: Segment;
+  readonly #visitors: Segment;
+  readonly #locks: Segment;
+  readonly #probable: Segment;
+  /** The probation segment of each database that has had a key, by its number and as a list. */
+  readonly #byDatabase: (Segment | undefined)[] = [];
+  readonly #databases: Segment[] = [];
+  #size = 0;
+  #bytes = 0;
+
+  constructor(rows: RecordRows) {
+    this.#rows = rows;
+    this.#users = this.#make("sessions");
+    this.#visitors = this.#make("sessions", this.#users);
+    this.#locks = this.#make("locks");
+    this.#probable = this.#make("keys");
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** The segment of a row that is in one. */
+  of(row: number): Segment {
+    return this.#all[numberOfOrder(this.#rows, row)] as Segment;
+  }
+
+  /** Where a record of this class begins. */
+  firstOf(evictionClass: EvictionClass): Segment {
+    if (typeof evictionClass === "number") {
+      return this.#byDatabase[evictionClass] ?? this.#addDatabase(evictionClass);
+    }
+    if (evictionClass === "session") return this.#visitors;
+    if (evictionClass === "probable") return this.#probable;
+    return evictionClass === "kept" ? this.#users : this.#locks;
+  }
+
+  add(row: number, bytes: number, segment: Segment): void {
+    segment.add(row, bytes);
+    this.#size += 1;
+    this.#bytes += bytes;
+  }
+
+  remove(row: number, bytes: number): void {
+    this.of(row).remove(row, bytes);
+    this.#size -= 1;
+    this.#bytes -= bytes;
+  }
+
+  /**
+   * The non-empty segments, in the order in which they are tried if the chosen one cannot evict.
+   */
+  get substitutes(): Segment[] {
+    const keys = [...this.#databases, ...this.#databases.map(({ promoted }) => promoted)];
+    const others = [this.#visitors, this.#probable, this.#users, this.#locks];
+    return [...keys, ...others].filter(({ size }) => size > 0);
+  }
+
+  /** The segment whose oldest record has to go. It is empty only if all are. */
+  giving(shortage: Shortage): Segment {
+    const { of, max, target, added } = shortage;
+    const users = amountOf(this.#users, of);
+    const visitors = amountOf(this.#visitors, of);
+    const locks = amountOf(this.#locks, of);
+    const share = max * limits.probationShare;
+    // Any small key that is set with NX looks like a lock, and a cache may have many of those.
+    const surplusLocks = locks > share ? locks : 0;
+    const probable = amountOf(this.#probable, of);
+    const keys = amountOf(this, of) - users - visitors - probable - locks + surplusLocks;
+    const rest = keys + visitors + probable;
+    if (rest === 0) return users > 0 ? this.#users : this.#locks;
+    const isKey = target?.holds === "keys";
+    const restAfter = isKey || target === this.#visitors ? rest + added : rest;
+    if (users > 0 && restAfter <= share) return this.#users;
+    // With a backing store, returning users always fill the store, and a large key must still fit.
+    if (isKey && shortage.isLoaded && users > rest) return this.#users;
+    if (probable > keys + visitors) {
+      const isSqueezed = restAfter - probable <= share || (isKey && shortage.isLoaded);
+      if (isSqueezed || probable === rest) return this.#probable;
+    }
+    if (visitors >= keys) return this.#visitors;
+    const largest = this.#largestDatabase(of);
+    const unread = largest === undefined ? 0 : amountOf(largest, of);
+    // A crawler must not evict keys that are in use: they may be sessions that no rule knows.
+    const isCrawled = target?.holds === "sessions" && visitors > share;
+    if (isCrawled && visitors >= unread) return this.#visitors;
+    if (largest === undefined || surplusLocks > totalOf(largest, of)) return this.#locks;
+    return unread > totalOf(largest, of) * limits.probationShare ? largest : largest.promoted;
+  }
+
+  /** Whether a record for this segment matters more than the one that it would evict. */
+  outranks(shortage: Shortage & { readonly target: Segment }): boolean {
+    const giving = this.giving(shortage);
+    const { target } = shortage;
+    if (giving === this.#probable) return target === this.#users || target === this.#locks;
+    return giving.size > 0 && ![this.#users, target, target.promoted].includes(giving);
+  }
+
+  /** Returns the probation segment of the largest database, or undefined if all are empty. */
+  #largestDatabase(of: Shortage["of"]): Segment | undefined {
+    let largest: Segment | undefined;
+    let most = 0;
+    for (const database of this.#databases) {
+      const total = totalOf(database, of);
+      if (total <= most) continue;
+      largest = database;
+      most = total;
+    }
+    return largest;
+  }
+
+  #addDatabase(database: number): Segment {
+    const probation = this.#make("keys", this.#make("keys"));
+    this.#byDatabase[database] = probation;
+    this.#databases.push(probation);
+    return probation;
+  }
+
+  #make(holds: Segment["holds"], promoted?: Segment): Segment {
+    const segment = new Segment(this.#rows, this.#all.length, holds, promoted);
+    this.#all.push(segment);
+    return segment;
+  }
+}
+
+function amountOf(records: Segment | Segments, of: Shortage["of"]): number {
+  return of === "bytes" ? records.bytes : records.size;
+}
+
+function totalOf(probation: Segment, of: Shortage["of"]): number {
+  return amountOf(probation, of) + amountOf(probation.promoted, of);
+}

@@ -1,0 +1,70 @@
+import type { SessionState } from "../../../session/record.ts";
+import { limits } from "../limits.ts";
+import type { Records } from "../packed/records.ts";
+import type { StoredRecord } from "../stored-record.ts";
+import { ExpiryWheel, isPast } from "./expiry-wheel.ts";
+import { forgetAtMs, tombstoneEndMs } from "./lifetime.ts";
+
+const { sweptPerTurnMax } = limits;
+
+/**
+ * Schedules the removal of expired records. A million sessions created together also expire
+ * together, and clients must not wait until all are removed. So they are removed in batches, with a
+ * turn of the event loop after each. No digests are compared until this is done, since nodes
+ * progress at different speeds.
+ */
+export class ExpiryQueue {
+  readonly #records: Records;
+  readonly #wheel: ExpiryWheel;
+  /** How long tombstones are kept, including those that are there already. */
+  retentionMs: number;
+  /** Whether those with a brief term end before that; see `Retention`. */
+  endsEarly = true;
+
+  constructor(records: Records, retentionMs: number) {
+    this.#records = records;
+    this.#wheel = new ExpiryWheel(records.sessions.rows);
+    this.retentionMs = retentionMs;
+  }
+
+  /** See `forgetAtMs` in lifetime.ts. */
+  forgetAtMs(state: SessionState): number {
+    return forgetAtMs(state, this.retentionMs, this.endsEarly);
+  }
+
+  /**
+   * Call it for a new session, and when the end of one may have become earlier. Tombstones need not
+   * be scheduled, since they end in the order of their age.
+   */
+  schedule(row: number, atMs: number, wallMs: number): void {
+    this.#wheel.schedule(row, atMs, wallMs);
+  }
+
+  /** The session has left for another reason. */
+  remove(row: number): void {
+    this.#wheel.remove(row);
+  }
+
+  /** The records that are past their end. If those are only a part of them, it is `behind`. */
+  past(wallMs: number): StoredRecord[] {
+    const past: StoredRecord[] = [];
+    for (const row of this.#wheel.due(wallMs, sweptPerTurnMax)) {
+      const record = this.#records.read(row);
+      const atMs = this.forgetAtMs(record);
+      if (isPast(atMs, wallMs)) past.push(record);
+      else this.schedule(row, atMs, wallMs);
+    }
+    const isForgotten = (time: number, term: number) =>
+      isPast(tombstoneEndMs(time, this.endsEarly ? term : 0, this.retentionMs), wallMs);
+    const left = sweptPerTurnMax - past.length;
+    for (const record of this.#records.tombstones.past(isForgotten, left)) {
+      past.push(this.#records.current(record));
+    }
+    return past;
+  }
+
+  /** Whether some expired record is left. */
+  get behind(): boolean {
+    return this.#wheel.behind || this.#records.tombstones.behind;
+  }
+}

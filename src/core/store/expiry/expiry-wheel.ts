@@ -1,0 +1,151 @@
+import { limits } from "../../../protocol/limits.ts";
+import { Field, type RecordRows } from "../packed/record-rows.ts";
+
+/**
+ * A timing wheel of sessions that may be due to expire. Its slots follow the wall clock, so that
+ * all nodes drop a record from their digests together. A session is in one slot at a time. When its
+ * lifetime is extended it stays there, and is rescheduled when the slot comes up. The sessions of a
+ * slot form a linked list through their rows.
+ */
+export class ExpiryWheel {
+  readonly #rows: RecordRows;
+  /** The first row of each slot. */
+  readonly #slots = new Map<number, number>();
+  #swept = 0;
+  /** The sessions of slots that have come and were not taken out yet. */
+  readonly #come = new Map<number, number>();
+  /** The first slot that got a session since the last sweep, and the latest present slot seen. */
+  #earliest = Number.POSITIVE_INFINITY;
+  #latest = 0;
+  /** Whether a slot has come again before all of it was taken out, as the clock was set back. */
+  #comesAgain = false;
+
+  constructor(rows: RecordRows) {
+    this.#rows = rows;
+  }
+
+  /** Schedules a session for `atMs` (0: never), unless it waits in an earlier slot. */
+  schedule(row: number, atMs: number, wallMs: number): void {
+    if (atMs === 0) return;
+    // A session never goes into a slot that has come. The clock says which ones have, not the last
+    // sweep, since it may have been set back.
+    const now = currentSlot(wallMs);
+    this.#latest = Math.max(this.#latest, now);
+    const slot = Math.max(slotOf(atMs), now + 1);
+    const waitsIn = this.#rows.get(row, Field.slot);
+    if (waitsIn > 0 && waitsIn <= slot) return;
+    this.remove(row);
+    this.#earliest = Math.min(this.#earliest, slot);
+    this.#push(this.#slots, slot, row);
+  }
+
+  /** The session has left for another reason. */
+  remove(row: number): void {
+    const rows = this.#rows;
+    const slot = rows.get(row, Field.slot);
+    if (slot === 0) return;
+    const before = rows.get(row, Field.slotBefore);
+    const after = rows.get(row, Field.slotAfter);
+    if (after > 0) rows.set(after, Field.slotBefore, before);
+    if (before > 0) rows.set(before, Field.slotAfter, after);
+    else {
+      const slots = this.#slots.get(slot) === row ? this.#slots : this.#come;
+      if (after > 0) slots.set(slot, after);
+      else slots.delete(slot);
+    }
+    rows.set(row, Field.slot, 0);
+  }
+
+  /**
+   * Takes out up to `countMax` sessions whose slot has come; some of them may not be at their end.
+   * If any are left the wheel is `behind`.
+   */
+  due(wallMs: number, countMax: number): number[] {
+    this.#turnTo(currentSlot(wallMs));
+    const found: number[] = [];
+    for (const first of this.#come.values()) {
+      for (let row = first; row > 0; ) {
+        if (found.length === countMax) return found;
+        const after = this.#rows.get(row, Field.slotAfter);
+        this.remove(row);
+        found.push(row);
+        row = after;
+      }
+    }
+    return found;
+  }
+
+  /** Whether there may be sessions left whose slot has come. */
+  get behind(): boolean {
+    return this.#come.size > 0 || this.#comesAgain;
+  }
+
+  #push(slots: Map<number, number>, slot: number, row: number): void {
+    const rows = this.#rows;
+    const first = slots.get(slot) ?? 0;
+    rows.set(row, Field.slot, slot);
+    rows.set(row, Field.slotBefore, 0);
+    rows.set(row, Field.slotAfter, first);
+    if (first > 0) rows.set(first, Field.slotBefore, row);
+    slots.set(slot, row);
+  }
+
+  /**
+   * Sets slots that have come apart, since a session put into the same slot now has to come up
+   * again.
+   */
+  #turnTo(now: number): void {
+    let earliest = Number.POSITIVE_INFINITY;
+    for (const slot of this.#comeUp(now)) {
+      const first = this.#slots.get(slot);
+      if (first === undefined) continue;
+      if (this.#come.has(slot)) {
+        earliest = Math.min(earliest, slot);
+        continue;
+      }
+      this.#slots.delete(slot);
+      this.#come.set(slot, first);
+    }
+    this.#swept = now;
+    this.#latest = now;
+    this.#earliest = earliest;
+    this.#comesAgain = earliest <= now;
+  }
+
+  /**
+   * The slots that have come: counted up from the last sweep, or searched after a jump ahead. After
+   * the clock was set back it is all slots, since what the wrong clock scheduled waits in slots far
+   * ahead.
+   */
+  #comeUp(now: number): number[] {
+    if (now < this.#latest) return [...this.#slots.keys()];
+    // This is earlier than the last sweep if the clock was back for a moment, between two sweeps.
+    const first = Math.min(this.#swept + 1, this.#earliest);
+    if (now - first >= this.#slots.size) {
+      return [...this.#slots.keys()].filter((slot) => slot <= now);
+    }
+    const slots: number[] = [];
+    for (let slot = first; slot <= now; slot++) {
+      if (this.#slots.has(slot)) slots.push(slot);
+    }
+    return slots;
+  }
+}
+
+/** Whether the slot of this time has come. */
+export function isPast(atMs: number, wallMs: number): boolean {
+  return atMs > 0 && slotOf(atMs) <= currentSlot(wallMs);
+}
+
+/** The slot that contains this time. */
+export function currentSlot(wallMs: number): number {
+  return Math.floor(wallMs / limits.expirySlotMs);
+}
+
+/** The last slot is in 2106, long after the last possible stamp: stubs have 32 bits for a slot. */
+const lastSlot = 0x7ffffffe;
+
+/** The slot in which a record that ends at this time is forgotten; 0: never, as with `atMs`. */
+export function slotOf(atMs: number): number {
+  return Math.min(Math.ceil(atMs / limits.expirySlotMs), lastSlot);
+}

@@ -1,0 +1,119 @@
+import { limits } from "../../../protocol/limits.ts";
+import {
+  briefTermOf,
+  type Expiry,
+  type SessionDelta,
+  type SessionHead,
+  type SessionState,
+} from "../../../session/record.ts";
+import { stampWallMs } from "../../../session/stamp.ts";
+import { isOfLaterVisit } from "../eviction/returning.ts";
+
+/**
+ * Returns the touch window: how far a session's replicated deadline may lag. A touch is replicated
+ * only when it moves the deadline by more than this. So any copy of the deadline may lag behind
+ * uses on other nodes, and every node adds the window: none expires a session before its idle time
+ * has passed since its last use anywhere.
+ */
+export function touchWindowMs(idleMs: number): number {
+  const window = Math.max(limits.touchWindowMsMin, idleMs / limits.touchWindowIdleDivisor);
+  return Math.floor(Math.min(window, idleMs / limits.touchWindowIdleShare));
+}
+
+/** Idle times that differ by no more than this count as one: a quarter of the least window. */
+export function touchSlackMs(idleMs: number): number {
+  return Math.min(touchWindowMs(idleMs), limits.touchWindowMsMin) / limits.touchWindowIdleShare;
+}
+
+/** The fields that decide when a live session expires; see `Life` and `Expiry`. */
+export interface Deadlines {
+  readonly idleMs: number;
+  readonly idleDeadlineMs: number;
+  readonly absoluteDeadlineMs: number;
+}
+
+/** When the session is over, in milliseconds since 1970; 0: never. */
+export function visibleUntilMs(deadlines: Deadlines): number {
+  return earlier(idleEndMs(deadlines), deadlines.absoluteDeadlineMs);
+}
+
+/**
+ * Returns the expiry time reported to clients, or 0 for never: the idle time after the latest use
+ * that this node knows of, replicated or local. Because of the touch window, the session may expire
+ * a little later.
+ */
+export function expiresAtMs(deadlines: Deadlines, ownDeadlineMs: number | undefined): number {
+  const idleEnd = Math.max(deadlines.idleDeadlineMs, ownDeadlineMs ?? 0);
+  return earlier(idleEnd, deadlines.absoluteDeadlineMs);
+}
+
+export function isVisible(state: SessionState, wallMs: number): boolean {
+  return state.life.alive && isBefore(wallMs, deadlinesOf(state));
+}
+
+/** Whether a session with these deadlines is not over yet. */
+export function isBefore(wallMs: number, deadlines: Deadlines): boolean {
+  const end = visibleUntilMs(deadlines);
+  return end === 0 || wallMs < end;
+}
+
+export function deadlinesOf({ life, expiry }: SessionHead): Deadlines {
+  const { idleMs, idleDeadlineMs } = expiry;
+  return { idleMs, idleDeadlineMs, absoluteDeadlineMs: life.absoluteDeadlineMs };
+}
+
+/**
+ * Returns when the record itself may be removed, in milliseconds since 1970, or 0 for never. This
+ * depends only on replicated fields, so that all nodes remove it together and their digests stay
+ * equal.
+ */
+export function forgetAtMs(state: SessionState, retentionMs: number, endsEarly = true): number {
+  const { life } = state;
+  if (life.alive) return visibleUntilMs(deadlinesOf(state));
+  if (life.stamp.time > 0) {
+    return tombstoneEndMs(life.stamp.time, endsEarly ? briefTermOf(life) : 0, retentionMs);
+  }
+  let newest = Math.max(state.floor.time, state.expiry.stamp.time);
+  for (const attribute of state.attributes) newest = Math.max(newest, attribute.stamp.time);
+  return stampWallMs(newest) + limits.unbornRetentionMs;
+}
+
+/** The same, of a session that was destroyed at this stamp time; `term`: see `briefTermOf`. */
+export function tombstoneEndMs(time: number, term: number, retentionMs: number): number {
+  return stampWallMs(time) + (term === 0 ? retentionMs : Math.min(termMs(term), retentionMs));
+}
+
+/**
+ * Chooses the shortest term for the tombstone of a key that outlasts its value. Afterwards the value
+ * has expired wherever it may still be: on a node that was away, on a disk or in a backing store.
+ */
+export function briefTermFor(deleted: SessionHead, wallMs: number): number {
+  const endMs = deleted.life.alive ? visibleUntilMs(deadlinesOf(deleted)) : 0;
+  // If the TTL was changed later, an older copy may have a longer one.
+  if (endMs === 0 || isOfLaterVisit(deleted.expiry.stamp, deleted.life.stamp)) return 0;
+  const neededMs = endMs - wallMs + limits.briefTombstoneMarginMs;
+  return briefTerms.find((term) => termMs(term) >= neededMs) ?? 0;
+}
+
+export const briefTerms: readonly number[] = [1, 2, 3];
+
+function termMs(term: number): number {
+  return limits.briefTombstoneMs * limits.briefTombstoneFactor ** (term - 1);
+}
+
+/**
+ * Returns the latest time at which a live record can expire once this delta is merged, 0 for never,
+ * or undefined if the delta does not change the expiry.
+ */
+export function latestEndMs({ expiry }: SessionDelta): number | undefined {
+  return expiry === undefined ? undefined : idleEndMs(expiry);
+}
+
+function idleEndMs({ idleMs, idleDeadlineMs }: Pick<Expiry, "idleMs" | "idleDeadlineMs">): number {
+  return idleDeadlineMs > 0 ? idleDeadlineMs + touchWindowMs(idleMs) : 0;
+}
+
+function earlier(left: number, right: number): number {
+  if (left === 0) return right;
+  return right === 0 ? left : Math.min(left, right);
+}

@@ -1,0 +1,97 @@
+import { assert } from "../../../base/assert.ts";
+import { isNote, ownerName, type Value } from "../../../session/record.ts";
+import type { StoredRecord } from "../stored-record.ts";
+import { OrderedRows } from "./ordered-rows.ts";
+import { compareBytes } from "./packed-id.ts";
+import type { PackedSessions } from "./packed-sessions.ts";
+
+/**
+ * Indexes the live sessions of this node by id, in byte order, and by owner. The sort keys are read
+ * from the packed records, so a session is added after it is packed, and removed before its packed
+ * form changes. Notes are left out, so that nothing lists or counts them.
+ */
+export class LiveSessions {
+  readonly #sessions: PackedSessions;
+  readonly #ids: OrderedRows;
+  /** The sessions that have an owner, those of the same owner together; see `ownedText`. */
+  readonly #owned: OrderedRows;
+
+  constructor(sessions: PackedSessions) {
+    this.#sessions = sessions;
+    this.#ids = new OrderedRows((row) => sessions.idBytes(row));
+    this.#owned = new OrderedRows((row) => ownedText(sessions.ownerOf(row), sessions.idBytes(row)));
+  }
+
+  get size(): number {
+    return this.#ids.size;
+  }
+
+  /** The number of ids with this prefix. No UTF-8 has the byte 255. */
+  countWith(prefix: string): number {
+    const first = this.#sessions.utf8Of(prefix);
+    return this.#ids.rank(Uint8Array.of(...first, 255)) - this.#ids.rank(first);
+  }
+
+  add(record: StoredRecord): void {
+    if (isNote(record.id)) return;
+    this.#ids.add(record.row, this.#sessions.idBytes(record.row));
+    this.own(record);
+  }
+
+  remove(record: StoredRecord, owner: Value | undefined): void {
+    if (isNote(record.id)) return;
+    this.#ids.remove(this.#sessions.idBytes(record.row));
+    this.disown(record, owner);
+  }
+
+  own(record: StoredRecord): void {
+    const owner = ownerOf(record);
+    if (owner === undefined || isNote(record.id)) return;
+    this.#owned.add(record.row, this.#ownedText(owner, record.id));
+  }
+
+  disown(record: StoredRecord, owner: Value | undefined): void {
+    if (owner === undefined || isNote(record.id)) return;
+    this.#owned.remove(this.#ownedText(owner, record.id));
+  }
+
+  /**
+   * Ids with this prefix, in order, behind `after`; of one owner, or of all if that is undefined.
+   * Sessions must not change meanwhile.
+   */
+  *ids(prefix: string, after: string, owner: Value | undefined): Generator<string> {
+    const sessions = this.#sessions;
+    const last = sessions.utf8Of(after);
+    const isBehind = compareBytes(last, 0, last.length, sessions.utf8Of(prefix)) > 0;
+    const start = isBehind ? after : prefix;
+    const rows =
+      owner === undefined
+        ? this.#ids.from(sessions.utf8Of(start))
+        : this.#owned.from(this.#ownedText(owner, start));
+    for (const row of rows) {
+      if (owner !== undefined && sessions.ownerOf(row) !== owner) return;
+      const id = sessions.idOf(row);
+      if (!id.startsWith(prefix)) return;
+      if (id !== after) yield id;
+    }
+  }
+
+  #ownedText(owner: Value, id: string): Uint8Array {
+    return ownedText(owner, this.#sessions.utf8Of(id));
+  }
+}
+
+/** The owner between its length and the id. So no text of one owner is among those of another. */
+function ownedText(owner: Value | undefined, id: Uint8Array): Uint8Array {
+  assert(owner !== undefined, "sessions without an owner are not in this order");
+  const { length } = owner;
+  const text = new Uint8Array(4 + length + id.length);
+  for (let index = 0; index < 4; index++) text[index] = length >>> (24 - 8 * index);
+  for (let index = 0; index < length; index++) text[4 + index] = owner.charCodeAt(index);
+  text.set(id, 4 + length);
+  return text;
+}
+
+export function ownerOf(record: StoredRecord): Value | undefined {
+  return record.life.alive ? record.attribute(ownerName)?.value : undefined;
+}

@@ -1,0 +1,291 @@
+import { assert } from "../../../base/assert.ts";
+import type { Content, DeltaCodec, RecordReader } from "../../../protocol/delta-codec.ts";
+import type { TrieRange } from "../../../protocol/frames.ts";
+import { type Hash64, type HashKey, hashId } from "../../../session/fingerprint.ts";
+import { ownerName, type Value } from "../../../session/record.ts";
+import { isWithin, leafCount } from "../digest/digest-trie.ts";
+import { type RecordSource, StoredRecord } from "../stored-record.ts";
+import { LeafTable } from "./leaf-table.ts";
+import { isPackedId } from "./packed-id.ts";
+import { contentAt, RecordPages } from "./record-pages.ts";
+import { Field, RecordRows } from "./record-rows.ts";
+
+/** Marks a record of which peers may have more: its create is missing, or a later state. */
+const partMark = 1 << 31;
+/** Says that the distance is in seconds. */
+const secondsMark = 1 << 30;
+const distanceMax = secondsMark - 1;
+/** The processor itself loads what follows. */
+const prefetchedBytes = 128;
+
+/**
+ * All sessions that were not destroyed, packed outside the heap. A record is packed in the wire
+ * format of a delta with its whole state, so one codec serves both, and sending it can be a plain
+ * copy. Data that is not replicated is kept in the record's row.
+ */
+export class PackedSessions implements RecordSource {
+  readonly rows = new RecordRows();
+  readonly #pages: RecordPages;
+  readonly #table: LeafTable;
+  readonly #codec: DeltaCodec;
+  readonly #reader: RecordReader;
+  /** For `StoredRecord`, which may be used while somebody reads in place. */
+  readonly #ownReader: RecordReader;
+  /** The row whose head that reader has read; a command goes through one record several times. */
+  #openRow = 0;
+  readonly #hashKey: HashKey;
+  #parts = 0;
+  #removals = 0;
+
+  constructor(codec: DeltaCodec, hashKey: HashKey) {
+    const { rows } = this;
+    this.#pages = new RecordPages(codec);
+    this.#codec = codec;
+    this.#ownReader = codec.reader();
+    this.#reader = codec.reader();
+    this.#hashKey = hashKey;
+    this.#table = new LeafTable({
+      next: (row) => rows.get(row, Field.next),
+      setNext: (row, next) => rows.set(row, Field.next, next),
+      high: (row) => rows.get(row, Field.high),
+    });
+  }
+
+  /** The number of records of which peers may have more. */
+  get parts(): number {
+    return this.#parts;
+  }
+
+  /** The bytes of all pages, holes included. */
+  get pageBytes(): number {
+    return this.#pages.bytes;
+  }
+
+  /** Whether no more records can be kept, however small they are. */
+  get isFull(): boolean {
+    return this.#pages.isFull;
+  }
+
+  /** The row of a session; 0: there is none. */
+  find(id: string, { high }: Readonly<Hash64>): number {
+    const { rows } = this;
+    let row = this.#table.first(high);
+    while (row > 0 && !(rows.get(row, Field.high) === high && this.#isOf(row, id))) {
+      row = rows.get(row, Field.next);
+    }
+    return row;
+  }
+
+  /**
+   * Loads what a read of these sessions needs into the processor's cache. Each step of a search
+   * waits for memory whose place is known only after the step before. Done for several sessions at
+   * once, the waits overlap (as in Chen et al. 2004, "Improving Hash Join Performance through
+   * Prefetching").
+   */
+  prefetch(hashes: readonly Readonly<Hash64>[]): void {
+    const places = hashes.map(({ high }) => this.#table.first(high));
+    const { rows } = this;
+    for (let isOpen = true; isOpen; ) {
+      isOpen = false;
+      for (let index = 0; index < places.length; index++) {
+        const row = places[index] as number;
+        if (row === 0 || rows.get(row, Field.high) === hashes[index]?.high) continue;
+        places[index] = rows.get(row, Field.next);
+        isOpen = true;
+      }
+    }
+    for (let index = 0; index < places.length; index++) {
+      const row = places[index] as number;
+      places[index] = row === 0 ? 0 : rows.get(row, Field.entry);
+    }
+    let sum = 0;
+    for (const entry of places) {
+      if (entry === 0) continue;
+      const { bytes } = this.#pages.pageOf(entry >>> 0);
+      const at = this.#codec.idAt(bytes, contentAt(entry >>> 0));
+      for (let line = 0; line < prefetchedBytes; line += 64) sum += bytes[at + line] ?? 0;
+    }
+    // The compiler would drop reads whose result nobody uses.
+    assert(sum >= 0, "bytes are not negative");
+  }
+
+  /** The row of the session with this hash; 0: there is none. */
+  findHash({ high, low }: Readonly<Hash64>): number {
+    const { rows } = this;
+    let row = this.#table.first(high);
+    for (; row > 0; row = rows.get(row, Field.next)) {
+      if (rows.get(row, Field.high) !== high) continue;
+      if (hashId(this.#hashKey, this.idOf(row)).low === low) return row;
+    }
+    return 0;
+  }
+
+  /** Reads a record without unpacking its attributes. `id` and `hash`: if they are known. */
+  read(row: number, id?: string, hash?: Readonly<Hash64>): StoredRecord {
+    const entry = this.#entryOf(row);
+    const reader = this.#openOwn(row);
+    const ownId = id ?? reader.id();
+    const record = new StoredRecord(ownId, hash ?? hashId(this.#hashKey, ownId));
+    record.read(this, reader);
+    record.row = row;
+    record.removalsBefore = this.#removals;
+    record.place = "sessions";
+    record.gaveUp = this.#pages.hasFlag(entry);
+    record.bytes = record.charge;
+    record.ownDeadlineMs = this.ownDeadlineMs(row, record.expiry.idleDeadlineMs);
+    return record;
+  }
+
+  openRecord(record: StoredRecord): RecordReader | undefined {
+    // The row of a copy may have been given to another session since.
+    const isSure = record.isHeld || record.removalsBefore === this.#removals;
+    const row = isSure ? record.row : this.find(record.id, record.idHash);
+    return row === 0 ? undefined : this.#openOwn(row);
+  }
+
+  /** See `StoredRecord.ownDeadlineMs`. */
+  ownDeadlineMs(row: number, idleDeadlineMs: number): number | undefined {
+    const own = this.rows.get(row, Field.own) & ~partMark;
+    return own === 0 ? undefined : idleDeadlineMs + distanceOf(own);
+  }
+
+  /** Writes the packed form of a record, which gets a row if it has none. */
+  write(record: StoredRecord, content: Content): void {
+    const { rows } = this;
+    this.#openRow = 0;
+    if (record.row === 0) {
+      record.row = rows.take();
+      rows.set(record.row, Field.high, record.idHash.high);
+      rows.set(record.row, Field.entry, this.#pages.add(record.row, record.gaveUp, content));
+      this.#table.link(record.row, record.idHash.high);
+    } else if (!this.#pages.rewrite(this.#entryOf(record.row), record.gaveUp, content)) {
+      this.#pages.remove(this.#entryOf(record.row));
+      rows.set(record.row, Field.entry, this.#pages.add(record.row, record.gaveUp, content));
+    }
+    record.attach(this);
+    this.noteUse(record);
+  }
+
+  /** Keeps the deadline that was moved by uses on this node. */
+  noteUse({ row, ownDeadlineMs, expiry }: StoredRecord): void {
+    const distanceMs = (ownDeadlineMs ?? 0) - expiry.idleDeadlineMs;
+    const part = this.rows.get(row, Field.own) & partMark;
+    this.rows.set(row, Field.own, part | (distanceMs > 0 ? packedDistance(distanceMs) : 0));
+  }
+
+  isPart(row: number): boolean {
+    return this.rows.get(row, Field.own) < 0;
+  }
+
+  setPart(row: number, isPart: boolean): void {
+    const own = this.rows.get(row, Field.own);
+    if (own < 0 === isPart) return;
+    this.rows.set(row, Field.own, own ^ partMark);
+    this.#parts += isPart ? 1 : -1;
+  }
+
+  /** The record must be in no other structure any more. */
+  remove(record: StoredRecord): void {
+    const { row } = record;
+    this.#openRow = 0;
+    this.setPart(row, false);
+    this.#table.unlink(row, record.idHash.high);
+    this.#pages.remove(this.#entryOf(row));
+    this.rows.give(row);
+    this.#removals += 1;
+    record.row = 0;
+  }
+
+  hasLeaf(leaf: number): boolean {
+    return this.#table.hasLeaf(leaf);
+  }
+
+  /** The rows of a leaf, in no particular order. */
+  ofLeaf(leaf: number): readonly number[] {
+    return this.#table.ofLeaf(leaf);
+  }
+
+  /**
+   * Reads the sessions of a leaf in place, as far as they are in the range. Nothing may change
+   * meanwhile.
+   */
+  *inPlace(leaf: number, range: TrieRange): Generator<RecordReader> {
+    for (const row of this.#table.ofLeaf(leaf)) {
+      if (isWithin(range, { high: this.rows.get(row, Field.high) })) yield this.open(row);
+    }
+  }
+
+  /** All rows. The caller may write each record when its turn comes. */
+  *all(): Generator<number> {
+    for (let leaf = 0; leaf < leafCount; leaf++) yield* this.#table.ofLeaf(leaf);
+  }
+
+  idOf(row: number): string {
+    return this.#openOwn(row).id();
+  }
+
+  ownerOf(row: number): Value | undefined {
+    const reader = this.#openOwn(row);
+    for (let left = reader.count; left > 0; left--) {
+      reader.next();
+      if (reader.isNamed(ownerName)) return reader.attribute().value;
+    }
+    return undefined;
+  }
+
+  /** Reads a record in place. The next call uses the same reader. */
+  open(row: number): RecordReader {
+    return this.#openWith(this.#reader, row);
+  }
+
+  utf8Of(id: string): Uint8Array {
+    return this.#codec.utf8(id);
+  }
+
+  /** The UTF-8 of a session's id, as it lies in the page. */
+  idBytes(row: number): Uint8Array {
+    const entry = this.#entryOf(row);
+    const { bytes } = this.#pages.pageOf(entry);
+    const at = this.#codec.idAt(bytes, contentAt(entry));
+    return new Uint8Array(bytes.buffer, bytes.byteOffset + at + 1, bytes[at]);
+  }
+
+  /** Closes holes between packed records; to be called after changes. */
+  tidy(): void {
+    if (!this.#pages.hasManyHoles) return;
+    this.#openRow = 0;
+    this.#pages.tidy((row, _, to) => this.rows.set(row, Field.entry, to));
+  }
+
+  #openOwn(row: number): RecordReader {
+    if (row === this.#openRow) this.#ownReader.rewind();
+    else this.#openWith(this.#ownReader, row);
+    this.#openRow = row;
+    return this.#ownReader;
+  }
+
+  #openWith(reader: RecordReader, row: number): RecordReader {
+    const entry = this.#entryOf(row);
+    reader.open(this.#pages.pageOf(entry).bytes, contentAt(entry));
+    return reader;
+  }
+
+  #isOf(row: number, id: string): boolean {
+    const entry = this.#entryOf(row);
+    const { bytes } = this.#pages.pageOf(entry);
+    return isPackedId(bytes, this.#codec.idAt(bytes, contentAt(entry)), id, this.#codec.utf8);
+  }
+
+  #entryOf(row: number): number {
+    return this.rows.get(row, Field.entry) >>> 0;
+  }
+}
+
+/** A distance in 31 bits: in milliseconds, or in seconds if it is more than twelve days. */
+function packedDistance(ms: number): number {
+  return ms <= distanceMax ? ms : secondsMark | Math.min(Math.floor(ms / 1_000), distanceMax);
+}
+
+function distanceOf(packed: number): number {
+  return (packed & secondsMark) > 0 ? (packed & distanceMax) * 1_000 : packed;
+}

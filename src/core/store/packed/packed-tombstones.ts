@@ -1,0 +1,197 @@
+import type { Content, DeltaCodec, RecordReader } from "../../../protocol/delta-codec.ts";
+import type { TrieRange } from "../../../protocol/frames.ts";
+import { type Hash64, type HashKey, hashId } from "../../../session/fingerprint.ts";
+import { isWithin } from "../digest/digest-trie.ts";
+import { TombstoneAges } from "../expiry/tombstone-ages.ts";
+import { type RecordSource, StoredRecord } from "../stored-record.ts";
+import { LeafTable } from "./leaf-table.ts";
+import { isPackedId } from "./packed-id.ts";
+import { contentAt, entriesOf, RecordPages } from "./record-pages.ts";
+
+/** The average bytes that a tombstone takes in the hash table. */
+const tableBytes = 6;
+
+/**
+ * The records of destroyed sessions, packed outside the heap. They may be a whole day's logouts of
+ * a busy site, so they have no rows: they are only looked up by id, and removed by age.
+ */
+export class PackedTombstones implements RecordSource {
+  readonly #pages: RecordPages;
+  readonly #table: LeafTable;
+  readonly #ages: TombstoneAges;
+  readonly #codec: DeltaCodec;
+  readonly #reader: RecordReader;
+  /** For all but `inPlace`. */
+  readonly #ownReader: RecordReader;
+  readonly #hashKey: HashKey;
+  #size = 0;
+  #behind = false;
+
+  constructor(codec: DeltaCodec, hashKey: HashKey) {
+    const pages = new RecordPages(codec);
+    this.#pages = pages;
+    this.#codec = codec;
+    this.#ownReader = codec.reader();
+    this.#reader = codec.reader();
+    this.#hashKey = hashKey;
+    this.#ages = new TombstoneAges(pages, (entry) => this.#open(entry).lifeTime);
+    this.#table = new LeafTable({
+      next: (entry) => pages.linkOf(entry),
+      setNext: (entry, next) => pages.setLink(entry, next),
+      high: (entry) => this.#hashOf(entry).high,
+    });
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  /** The memory that they take, without holes. */
+  get bytes(): number {
+    return this.#pages.held + this.#size * tableBytes;
+  }
+
+  get pageBytes(): number {
+    return this.#pages.bytes;
+  }
+
+  get isFull(): boolean {
+    return this.#pages.isFull;
+  }
+
+  /** The session must have been destroyed, and have no tombstone yet. */
+  add(record: StoredRecord, content: Content): void {
+    const entry = this.#pages.add(0, record.gaveUp, content);
+    record.attach(this);
+    this.#ages.note(entry, record.life.stamp.time);
+    this.#table.link(entry, record.idHash.high);
+    this.#size += 1;
+  }
+
+  /** The session must have a tombstone. */
+  remove({ id, idHash }: StoredRecord): void {
+    const entry = this.#find(id, idHash);
+    this.#table.unlink(entry, idHash.high);
+    this.#pages.remove(entry);
+    this.#size -= 1;
+  }
+
+  has(id: string, hash: Readonly<Hash64>): boolean {
+    return this.#size > 0 && this.#find(id, hash) > 0;
+  }
+
+  /** A copy of the record. */
+  find(id: string, hash: Readonly<Hash64>): StoredRecord | undefined {
+    if (this.#size === 0) return undefined;
+    const entry = this.#find(id, hash);
+    return entry === 0 ? undefined : this.#read(entry);
+  }
+
+  openRecord({ id, idHash }: StoredRecord): RecordReader | undefined {
+    const entry = this.#find(id, idHash);
+    return entry === 0 ? undefined : this.#open(entry);
+  }
+
+  /** Whether there is a tombstone with this hash. */
+  holds({ high, low }: Readonly<Hash64>): boolean {
+    if (this.#size === 0) return false;
+    let entry = this.#table.first(high);
+    for (; entry > 0; entry = this.#pages.linkOf(entry)) {
+      const hash = this.#hashOf(entry);
+      if (hash.high === high && hash.low === low) return true;
+    }
+    return false;
+  }
+
+  hasLeaf(leaf: number): boolean {
+    return this.#size > 0 && this.#table.hasLeaf(leaf);
+  }
+
+  /** Copies of the records of a leaf, in no particular order. */
+  ofLeaf(leaf: number): StoredRecord[] {
+    return this.#size === 0 ? [] : this.#table.ofLeaf(leaf).map((entry) => this.#read(entry));
+  }
+
+  /** See packed-sessions.ts. */
+  *inPlace(leaf: number, range: TrieRange): Generator<RecordReader> {
+    if (this.#size === 0) return;
+    for (const entry of this.#table.ofLeaf(leaf)) {
+      if (!isWithin(range, this.#hashOf(entry))) continue;
+      this.#reader.open(this.#pages.pageOf(entry).bytes, contentAt(entry));
+      yield this.#reader;
+    }
+  }
+
+  /** The caller may remove each record when its turn comes, and add it again. */
+  *all(): Generator<StoredRecord> {
+    this.#pages.seal();
+    for (const page of [...this.#pages.byAge()]) {
+      for (const entry of entriesOf(page)) yield this.#read(entry);
+    }
+  }
+
+  get oldest(): StoredRecord | undefined {
+    const entry = this.#ages.oldest();
+    return entry === undefined ? undefined : this.#read(entry);
+  }
+
+  /**
+   * Finds the sessions that were destroyed long ago. `isPast` tells that from the stamp time of the
+   * destroy. The caller is to remove them. There are `countMax` at most; if that was only a part of
+   * them, the table is `behind`.
+   */
+  past(isPast: (time: number) => boolean, countMax: number): StoredRecord[] {
+    const found: StoredRecord[] = [];
+    this.#behind = false;
+    for (const entry of this.#ages.past(isPast)) {
+      this.#behind = found.length === countMax;
+      if (this.#behind) break;
+      found.push(this.#read(entry));
+    }
+    return found;
+  }
+
+  /** Whether the last search for them left some. */
+  get behind(): boolean {
+    return this.#behind;
+  }
+
+  /** Closes holes between tombstones; to be called after changes. */
+  tidy(): void {
+    if (!this.#pages.hasManyHoles) return;
+    this.#pages.tidy((_, from, to) => {
+      this.#table.replace(from, to, this.#hashOf(to).high);
+      this.#ages.note(to, this.#open(to).lifeTime);
+    });
+  }
+
+  #find(id: string, { high }: Readonly<Hash64>): number {
+    let entry = this.#table.first(high);
+    while (entry > 0) {
+      const { bytes } = this.#pages.pageOf(entry);
+      const at = this.#codec.idAt(bytes, contentAt(entry));
+      if (isPackedId(bytes, at, id, this.#codec.utf8)) break;
+      entry = this.#pages.linkOf(entry);
+    }
+    return entry;
+  }
+
+  #read(entry: number): StoredRecord {
+    const reader = this.#open(entry);
+    const id = reader.id();
+    const record = new StoredRecord(id, hashId(this.#hashKey, id));
+    record.read(this, reader);
+    record.place = "tombstones";
+    record.gaveUp = this.#pages.hasFlag(entry);
+    return record;
+  }
+
+  #hashOf(entry: number): Hash64 {
+    return hashId(this.#hashKey, this.#open(entry).id());
+  }
+
+  #open(entry: number): RecordReader {
+    this.#ownReader.open(this.#pages.pageOf(entry).bytes, contentAt(entry));
+    return this.#ownReader;
+  }
+}

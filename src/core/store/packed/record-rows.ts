@@ -1,0 +1,123 @@
+import { assert } from "../../../base/assert.ts";
+
+/**
+ * The numbers of a row. All links lead to other rows; 0: there is none.
+ *
+ * `next`: the next row in the same list of the hash table. `high`: the first half of the hashed id.
+ * `entry`: the packed record; see record-pages.ts. `usedBefore`, `usedAfter`: the neighbours in the
+ * order of use. `slot`: the expiry slot that the record waits in; 0: none. `slotBefore`,
+ * `slotAfter`: its neighbours there. `own`: what only this node knows; see packed-sessions.ts.
+ */
+export const Field = {
+  next: 0,
+  high: 1,
+  entry: 2,
+  usedBefore: 3,
+  usedAfter: 4,
+  slot: 5,
+  slotBefore: 6,
+  slotAfter: 7,
+  own: 8,
+} as const;
+export type Field = (typeof Field)[keyof typeof Field];
+const fieldCount = 9;
+
+const chunkBits = 12;
+const rowsPerChunk = 1 << chunkBits;
+
+const noRows = new Int32Array(0);
+
+interface ChunkUse {
+  readonly number: number;
+  /** The number of its rows in use. */
+  count: number;
+  /** The last row that was given back; the others follow through `next`. 0: there is none. */
+  free: number;
+}
+
+/** The bytes of a row. */
+export const rowBytes = fieldCount * 4;
+
+/**
+ * One row of 32-bit integers for each session, with its positions in the store's data structures.
+ * Rows are kept outside the heap in chunks, so that growing copies nothing. A row keeps its number
+ * when the packed record moves. Rows are numbered from 1.
+ */
+export class RecordRows {
+  /** A chunk without rows in use has no memory. */
+  readonly #chunks: Int32Array[] = [];
+  readonly #uses: ChunkUse[] = [];
+  /** The chunks that have free rows. Rows are taken from the last. */
+  readonly #roomy: ChunkUse[] = [];
+  #spare: ChunkUse | undefined;
+  #size = 0;
+
+  /** The number of rows in use. */
+  get size(): number {
+    return this.#size;
+  }
+
+  get(row: number, field: Field): number {
+    const chunk = this.#chunks[row >>> chunkBits] as Int32Array;
+    return chunk[(row & (rowsPerChunk - 1)) * fieldCount + field] as number;
+  }
+
+  set(row: number, field: Field, value: number): void {
+    const chunk = this.#chunks[row >>> chunkBits] as Int32Array;
+    chunk[(row & (rowsPerChunk - 1)) * fieldCount + field] = value;
+  }
+
+  /** A row whose numbers are all 0. */
+  take(): number {
+    const use = this.#roomy.at(-1) ?? this.#addChunk();
+    if (this.#chunks[use.number] === noRows) {
+      this.#chunks[use.number] = new Int32Array(rowsPerChunk * fieldCount);
+    }
+    const row = use.free || use.number * rowsPerChunk + use.count;
+    if (use.free > 0) {
+      use.free = this.get(row, Field.next);
+      const first = (row & (rowsPerChunk - 1)) * fieldCount;
+      this.#chunks[use.number]?.fill(0, first, first + fieldCount);
+    }
+    this.#size += 1;
+    use.count += 1;
+    if (use.count === rowsPerChunk) this.#roomy.pop();
+    return row;
+  }
+
+  /** The row is in no structure any more. */
+  give(row: number): void {
+    const use = this.#uses[row >>> chunkBits];
+    assert(row > 0 && use !== undefined && use.count > 0, "a row is given back once");
+    if (use.count === rowsPerChunk) this.#roomy.push(use);
+    this.#size -= 1;
+    use.count -= 1;
+    this.set(row, Field.next, use.free);
+    use.free = row;
+    if (use.count === 0) this.#empty(use);
+  }
+
+  /** The memory of all chunks. */
+  get bytes(): number {
+    return this.#chunks.reduce((bytes, { byteLength }) => bytes + byteLength, 0);
+  }
+
+  #addChunk(): ChunkUse {
+    const number = this.#uses.length;
+    // Row 0 counts as taken.
+    const use = { number, count: number === 0 ? 1 : 0, free: 0 };
+    this.#chunks.push(noRows);
+    this.#uses.push(use);
+    this.#roomy.push(use);
+    return use;
+  }
+
+  /** The chunk that emptied last keeps its memory, so that this does not go to and fro. */
+  #empty(use: ChunkUse): void {
+    const spare = this.#spare;
+    this.#spare = use;
+    if (spare === undefined || spare === use || spare.count > 0) return;
+    this.#chunks[spare.number] = noRows;
+    spare.free = 0;
+  }
+}

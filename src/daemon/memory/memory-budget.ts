@@ -1,0 +1,114 @@
+import { freemem, totalmem } from "node:os";
+import { getHeapStatistics } from "node:v8";
+import type { Configuration } from "../../configuration/configuration.ts";
+import type { StoreMemory } from "../../core/store/eviction/capacity.ts";
+import { limits as storeLimits } from "../../core/store/limits.ts";
+import { limits as nativeLimits } from "../../local/native/limits.ts";
+import type { Warning } from "../health/warnings.ts";
+import { limits } from "../limits.ts";
+import { sizing } from "./sizing.ts";
+
+/** What this process may have at most. */
+export interface ProcessMemory {
+  /** Of V8, which ends the process when that is full. */
+  readonly heapBytes: number;
+  /** Of its container or machine, whose system ends it when that is full. */
+  readonly totalBytes: number;
+  /** What other processes of the machine leave at present. */
+  readonly freeBytes: number;
+}
+
+/** How that memory is divided among sessions and the data that is kept about them. */
+export interface MemoryBudget {
+  /** For sessions and tombstones together, as the store charges them. */
+  readonly storeBytes: number;
+  readonly stubsMax: number;
+  /** For the lists of copies that clients keep, as a number of sessions. */
+  readonly trackedMax: number;
+  /** For the indexes of large collections of Redis. */
+  readonly indexBytesMax: number;
+  /** Whether the heap may keep more garbage than V8 would; see heap-headroom.ts. */
+  readonly hasHeadroom: boolean;
+}
+
+export function processMemory(): ProcessMemory {
+  const constrained = process.constrainedMemory() || Number.POSITIVE_INFINITY;
+  const { heap_size_limit: heapBytes } = getHeapStatistics();
+  const totalBytes = Math.min(constrained, totalmem());
+  return { heapBytes, totalBytes, freeBytes: Math.min(totalBytes, freemem()) };
+}
+
+/** Bounds a store by the memory that there is. */
+export function boundMemory(
+  store: StoreMemory,
+  sessions: Configuration["sessions"],
+  hasBridge = false,
+): MemoryBudget & { readonly warnings: readonly Warning[] } {
+  const memory = processMemory();
+  // The bridge to a backing store shares the container, and there are no stubs then.
+  const left = { ...memory, totalBytes: memory.totalBytes - limits.bridgeBytes };
+  const budget = hasBridge ? memoryBudget(left, { stubsMax: 0 }) : memoryBudget(memory, sessions);
+  store.memoryMax = budget.storeBytes;
+  return { ...budget, warnings: memoryWarnings(memory, budget, sessions, hasBridge) };
+}
+
+/** Only lists of copies and indexes are in the heap; sessions, tombstones and stubs lie outside. */
+export function memoryBudget(
+  { heapBytes, totalBytes }: ProcessMemory,
+  { stubsMax }: Pick<Configuration["sessions"], "stubsMax">,
+): MemoryBudget {
+  const heap = Math.min(heapBytes, limits.heapBytesMax, heapBudget(totalBytes));
+  const spare = (heap - limits.heapBytesMin) * (1 - limits.indexHeapShare);
+  const tracked = Math.floor(spare / limits.trackedBytes);
+  const outside = totalBytes - heap - limits.memoryOutsideHeapBytes;
+  // Stubs are worth less than the sessions that there would be room for instead.
+  const shared = outside - limits.storeBytesBeforeStubs;
+  const stubs = Math.max(limits.stubsMaxMin, Math.floor(shared / 3 / limits.stubBytes));
+  const stubsKept = Math.min(stubsMax, stubs);
+  const storeBytes = outside - stubsKept * limits.stubBytes;
+  return {
+    storeBytes: Math.min(limits.storeBytesMax, Math.max(limits.storeBytesMin, storeBytes)),
+    stubsMax: stubsKept,
+    trackedMax: Math.min(nativeLimits.trackedMax, Math.max(limits.trackedMaxMin, tracked)),
+    indexBytesMax: Math.floor(heap * limits.indexHeapShare),
+    hasHeadroom: heap >= limits.heapBytesMin,
+  };
+}
+
+/**
+ * V8's limit says little about a small container: it is 259 MiB in one of 256 MiB. The heap stays
+ * far below that while few copies are tracked, so it gets what it needs there, and half of any
+ * further memory.
+ */
+function heapBudget(totalBytes: number): number {
+  return limits.smallHeapBytes + Math.max(0, totalBytes - limits.smallContainerBytes) / 2;
+}
+
+const mebi = 1_048_576;
+
+export function memoryWarnings(
+  { totalBytes, freeBytes }: ProcessMemory,
+  { storeBytes }: MemoryBudget,
+  { bytesMax, stubsMax }: Pick<Configuration["sessions"], "bytesMax" | "stubsMax">,
+  hasBridge = false,
+): Warning[] {
+  const inMebi = (bytes: number) => `${Math.floor(bytes / mebi)} MiB`;
+  const wanted = `sessions.bytesMax is ${inMebi(bytesMax)}, and`;
+  // Tombstones yield to sessions, except for their reserve.
+  const share = 1 - storeLimits.tombstoneReserveShare;
+  const roomBytes = storeBytes * share;
+  if (roomBytes < bytesMax) {
+    const { memoryLimit } = sizing({ bytesMax }, { stubsMax, hasBridge });
+    const isPossible = bytesMax <= limits.storeBytesMax * share;
+    const remedy = isPossible ? `Give it ${inMebi(memoryLimit)}, or lower` : "Lower";
+    const text =
+      `${wanted} there is room for ${inMebi(roomBytes)} in the ${inMebi(totalBytes)} of memory ` +
+      `that this process may have. ${remedy} sessions.bytesMax`;
+    return [{ code: "memory_short", text }];
+  }
+  if (freeBytes >= bytesMax) return [];
+  const text =
+    `${wanted} only ${inMebi(freeBytes)} of memory were free at the start: the system may end ` +
+    "this process when it has that many sessions. Free some memory, or lower sessions.bytesMax";
+  return [{ code: "memory_short", text }];
+}

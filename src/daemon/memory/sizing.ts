@@ -1,0 +1,35 @@
+/**
+ * The advice on memory, for commands, warnings and the manual. It is a rounded inverse of
+ * memory-budget.ts, with room for probes in the same container; a test compares the two.
+ */
+import { type Configuration, schema } from "../../configuration/configuration-schema.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
+import { limits } from "../limits.ts";
+
+const mebi = 1_048_576;
+
+/** Both are whole MiB, in bytes. */
+export interface Sizing {
+  readonly bytesMax: number;
+  /** Of the sidecar's container or service. */
+  readonly memoryLimit: number;
+}
+
+/** What a node needs, given the charge of its sessions or the `bytesMax` that was chosen. */
+export function sizing(
+  given: { readonly sessionBytes: number } | Pick<Configuration["sessions"], "bytesMax">,
+  { stubsMax = schema["sessions.stubsMax"].default, hasBridge = false } = {},
+): Sizing {
+  const wanted = "bytesMax" in given ? given.bytesMax : given.sessionBytes / limits.advisedShare;
+  const bytesMax = roundUp(Math.max(wanted, 2 * protocolLimits.sessionBytesMax));
+  const small = limits.smallLimitFactor * bytesMax + limits.smallLimitBytes;
+  const large = limits.largeLimitFactor * bytesMax + limits.largeLimitBytes;
+  const moreStubs = Math.max(0, stubsMax - schema["sessions.stubsMax"].default);
+  // A node with a backing store has no stubs.
+  const more = hasBridge ? limits.bridgeBytes : moreStubs * limits.stubBytes;
+  return { bytesMax, memoryLimit: roundUp(Math.min(small, large) + more) };
+}
+
+function roundUp(bytes: number): number {
+  return Math.ceil(bytes / mebi) * mebi;
+}

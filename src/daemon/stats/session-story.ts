@@ -1,0 +1,193 @@
+import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
+import { backOffMs } from "../../base/back-off.ts";
+import { BoundedMap } from "../../base/bounded-map.ts";
+import type { PeerName } from "../../core/outbox.ts";
+import type { Holding } from "../../core/reads/census.ts";
+import { limits as readsLimits } from "../../core/reads/limits.ts";
+import type { Observer } from "../../core/store/change.ts";
+import { deadlinesOf, expiresAtMs, isVisible } from "../../core/store/expiry/lifetime.ts";
+import type { Driver } from "../../net/driver.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
+import { isRenamedEnd, type SessionState } from "../../session/record.ts";
+import { compareStamps, type Stamp, stampWallMs, tagOf } from "../../session/stamp.ts";
+import { limits } from "../limits.ts";
+import { ExpiredSessions } from "./expired-sessions.ts";
+
+/** When something was done, and on which node; that is unknown after a restart of this node. */
+export interface Mark {
+  readonly atMs: number;
+  readonly by: string | undefined;
+}
+
+/** What the nodes know of the life of one session. Times are milliseconds since 1970. */
+export interface SessionStory {
+  readonly state: "alive" | "destroyed" | "expired" | "unknown";
+  readonly created?: Mark;
+  readonly written?: Mark;
+  readonly usedMs?: number | undefined;
+  /** When it ends if it is not used; 0: never. */
+  readonly endsMs?: number;
+  readonly ended?: Mark;
+  /** The session that it has become, under another id. */
+  readonly movedTo?: string | undefined;
+  /** A Redis client has moved it to another key, which its tombstone does not name. */
+  readonly isRenamed?: true;
+  /** What the backing store has of it, if there is one. */
+  readonly stored?: "held" | "absent" | "silent";
+  /** The names of the nodes that have this of it, and of those that are silent or unreachable. */
+  readonly nodes: Readonly<Record<Holding | "silent", readonly string[]>>;
+  /** This node, which remembers all that has expired since then. */
+  readonly node: string;
+  readonly sinceMs: number;
+}
+
+type Life = Omit<SessionStory, "nodes" | "node" | "sinceMs">;
+
+/**
+ * Tells what became of a session. Records and tombstones say when and where it was created, written
+ * and destroyed; every node has them, and each is asked what it holds now. Of sessions that have
+ * expired nothing is left, so these are remembered here.
+ */
+export class StoryTeller {
+  readonly expired = new ExpiredSessions();
+  readonly #driver: Driver;
+  readonly #node: string;
+  readonly #startedMs: number;
+  /** The names of nodes by the tags of their starts, which their stamps carry. */
+  readonly #writers = new BoundedMap<number, string>(limits.writersKnownMax);
+  /** Whoever else observes the store. */
+  #observer: Observer | undefined;
+
+  constructor(driver: Driver, self: Pick<PeerName, "name" | "boot">) {
+    this.#driver = driver;
+    this.#node = self.name;
+    this.#startedMs = driver.now().wallMs;
+    this.met(self);
+    const { store } = driver.replica;
+    store.observe((id, change, state, end) => {
+      if (change === "expired" && state) this.expired.note(state, driver.now().wallMs);
+      this.#observer?.(id, change, state, end);
+    });
+  }
+
+  observe(observer: Observer | undefined): void {
+    this.#observer = observer;
+  }
+
+  met({ name, boot }: Pick<PeerName, "name" | "boot">): void {
+    this.#writers.set(tagOf(boot), name);
+  }
+
+  async tell(id: string): Promise<SessionStory> {
+    const { store } = this.#driver.replica;
+    const here = store.has(id) ? "held" : store.hasStub(id) ? "evicted" : "absent";
+    const nodes = await this.#askAll(id, here);
+    const stored = await this.#askBacking(id);
+    const life = this.#lifeOf(id) ?? { state: nodes.held.length > 0 ? "alive" : "unknown" };
+    const { ended, state } = life;
+    const movedTo = state === "destroyed" && ended ? await this.#successorOf(id) : undefined;
+    const sinceMs = Math.max(this.#startedMs, this.expired.sinceMs);
+    return { ...life, movedTo, ...(stored && { stored }), nodes, node: this.#node, sinceMs };
+  }
+
+  /** Takes the session into memory, or remembers it if it has expired. */
+  async #askBacking(id: string): Promise<SessionStory["stored"]> {
+    const driver = this.#driver;
+    const { backing } = driver.replica;
+    if (backing === undefined) return undefined;
+    driver.wake();
+    const [found] = await Promise.all([
+      new Promise<SessionState | "none" | "unavailable">((resolve) =>
+        backing.scans.peek(id, driver.now(), resolve),
+      ),
+      new Promise((resolve) => backing.load(id, false, resolve)),
+    ]);
+    if (typeof found === "string") return found === "none" ? "absent" : "silent";
+    const { wallMs } = driver.now();
+    if (found.life.alive && !isVisible(found, wallMs)) this.expired.note(found, wallMs);
+    return "held";
+  }
+
+  async #askAll(id: string, here: Holding): Promise<SessionStory["nodes"]> {
+    const { peers, fetcher, discovery } = this.#driver.replica;
+    const question = fetcher.census.open(id);
+    for (let tries = 0; question && fetcher.census.ask(question, peers.up()); tries++) {
+      const pauseMs = backOffMs(readsLimits.fetchRetryMs, tries);
+      if (pauseMs >= protocolLimits.fetchMsMax) break;
+      await delay(pauseMs);
+    }
+    if (question !== undefined) fetcher.census.close(question);
+    const nodes: Record<Holding | "silent", string[]> = {
+      held: [],
+      evicted: [],
+      absent: [],
+      silent: [],
+    };
+    nodes[here].push(this.#node);
+    for (const peer of peers.up()) {
+      nodes[question?.answers.get(peer) ?? "silent"].push(peer.name);
+    }
+    const unreachable = discovery.unreachable();
+    const named = new Set(unreachable.map(({ address }) => address));
+    const unnamed = discovery.unanswered().filter((address) => !named.has(address));
+    const silent = new Set([...nodes.silent, ...unreachable.map(({ name }) => name), ...unnamed]);
+    return { ...nodes, silent: [...silent] };
+  }
+
+  /** As this node has it, with all that the others have just told. */
+  #lifeOf(id: string): Life | undefined {
+    const record = this.#driver.replica.store.peek(id);
+    if (record === undefined || record.life.stamp.time === 0) {
+      const expired = this.expired.find(id);
+      if (expired === undefined) return undefined;
+      const { endedMs, usedMs, created } = expired;
+      const ended = { atMs: endedMs, by: undefined };
+      return {
+        state: "expired",
+        created: this.#markOf(created),
+        usedMs: usedMs || undefined,
+        ended,
+      };
+    }
+    const { life, newest, expiry, ownDeadlineMs = 0 } = record;
+    if (!life.alive) {
+      const ended = this.#markOf(life.stamp);
+      return { state: "destroyed", ended, ...(isRenamedEnd(life) && { isRenamed: true }) };
+    }
+    const isOver = !isVisible(record, this.#driver.now().wallMs);
+    const written = this.#markOf(newest);
+    const usedMs = Math.max(expiry.idleDeadlineMs, ownDeadlineMs) - expiry.idleMs;
+    return {
+      state: isOver ? "expired" : "alive",
+      created: this.#markOf(life.stamp),
+      written,
+      usedMs: expiry.idleMs > 0 ? Math.max(usedMs, written.atMs) : undefined,
+      endsMs: expiresAtMs(deadlinesOf(record), ownDeadlineMs),
+    };
+  }
+
+  #markOf({ time, tag }: Stamp): Mark {
+    return { atMs: stampWallMs(time), by: this.#writers.get(tag) };
+  }
+
+  /**
+   * The session that took the place of a destroyed one: moving a session to another id destroys and
+   * creates under one stamp. All sessions are looked through, a few at a time.
+   */
+  async #successorOf(id: string): Promise<string | undefined> {
+    const { store } = this.#driver.replica;
+    const stamp = store.peek(id)?.life.stamp;
+    let after = "";
+    for (let left = 0; stamp !== undefined && left === 0; await nextTurn()) {
+      left = limits.movedScanMax;
+      for (const other of store.live.ids("", after, undefined)) {
+        const life = store.peek(other)?.life;
+        if (life !== undefined && compareStamps(life.stamp, stamp) === 0) return other;
+        after = other;
+        left -= 1;
+        if (left === 0) break;
+      }
+    }
+    return undefined;
+  }
+}

@@ -1,0 +1,238 @@
+import type { Now } from "../../base/now.ts";
+import { isAwaited } from "../../core/consistency/write-barrier.ts";
+import type { Counters } from "../../core/counters.ts";
+import type { Peer } from "../../core/membership/peer.ts";
+import type { Store } from "../../core/store/store.ts";
+import { showFingerprint } from "../../keys/key-file-text.ts";
+import type { Driver } from "../../net/driver.ts";
+import { featureNames } from "../../protocol/features.ts";
+import { describeSearch } from "../health/discovery-warnings.ts";
+import { describeReachability } from "../health/peer-reachability.ts";
+import { standingOf } from "../health/peer-standing.ts";
+import type { Warnings } from "../health/warnings.ts";
+import type { LocalSockets } from "../local-sockets.ts";
+import type { NodeKeys } from "../node-keys.ts";
+import type { BackingLink } from "../storage/backing-link.ts";
+import type { SessionDisk } from "../storage/session-disk.ts";
+import type { EventLoopDelayMs } from "./event-loop-delay.ts";
+import type { ExpiredSessions } from "./expired-sessions.ts";
+import { publicCounters, publicWaits } from "./public-counters.ts";
+
+export interface StatsSources {
+  readonly version: string;
+  readonly node: string;
+  readonly cluster: string;
+  readonly startedMs: number;
+  readonly driver: Driver;
+  /** Not open yet at the start. */
+  readonly sockets: LocalSockets;
+  readonly eventLoopDelayMs: () => EventLoopDelayMs;
+  readonly warnings: Warnings;
+  readonly expired: ExpiredSessions;
+  /** Undefined: datagrams are not sealed. */
+  readonly keys: NodeKeys | undefined;
+  /** Undefined: sessions are not kept on disk. */
+  readonly disk: SessionDisk | undefined;
+  /** Undefined: there is no backing store. */
+  readonly link?: BackingLink | undefined;
+}
+
+/** What `sessioncast stats` shows: plain data, numbers only grow unless they are sizes. */
+export function collectStats(sources: StatsSources): Record<string, unknown> {
+  const { driver } = sources;
+  const { replica, transport } = driver;
+  const { store } = replica;
+  const counters = (group: keyof Counters) => publicCounters(replica.counters, group);
+  const now = driver.now();
+  const memory = process.memoryUsage();
+  const warnings = sources.warnings.look(now.monotonicMs);
+  return {
+    version: sources.version,
+    pid: process.pid,
+    node: sources.node,
+    cluster: sources.cluster,
+    ...(sources.keys && { keys: { ...describeKeys(replica), older: sources.keys.older } }),
+    state: replica.state,
+    waitsFor: describeSearch(replica),
+    uptimeMs: Math.round(now.monotonicMs - sources.startedMs),
+    sessions: describeSessions(store),
+    peers: [...replica.peers.all()].map((peer) => ({
+      ...describePeer(peer, now),
+      ...(replica.mode === "multicast" ? describeReachability(peer, now.monotonicMs) : {}),
+    })),
+    unreachable: replica.discovery
+      .unreachable()
+      .map(({ name, address }) => ({ node: name, address })),
+    digest: hex(store.trie.root.high) + hex(store.trie.root.low),
+    warnings: warnings.map(({ text }) => text),
+    /** What each of these is called in the log. */
+    warningCodes: warnings.map(({ code }) => code),
+    datagrams: {
+      ...transport?.counters,
+      rejected: driver.rejects,
+      address: transport?.address,
+      receiveBufferBytes: transport?.receiveBufferBytes,
+      groupNarrowed: driver.shield.narrowed,
+      groupIsNarrow: driver.shield.isNarrow,
+    },
+    pacing: {
+      ...replica.pacing(now.wallMs),
+      ...counters("pacing"),
+      backlogBytes: driver.sendQueueBytes,
+    },
+    naks: counters("naks"),
+    confirmations: counters("confirmations"),
+    consistency: { ...counters("consistency"), isBehind: !replica.reads.isFresh },
+    leases: { ...counters("leases"), coordinator: coordinatorOf(sources) },
+    messages: counters("messages"),
+    stream: counters("stream"),
+    reconcile: counters("reconcile"),
+    membership: counters("membership"),
+    guard: counters("guard"),
+    paths: {
+      mode: replica.mode,
+      ...counters("paths"),
+      seedLookups: driver.seeds.counters.lookups,
+      seedFailures: driver.seeds.counters.failures,
+    },
+    clock: { ...counters("clock"), machineAheadMs: Math.round(replica.time.machineAheadMs) },
+    store: counters("store"),
+    ...(sources.disk && { disk: sources.disk.stats }),
+    ...describeBacking(sources, now),
+    buffers: { ...driver.buffers, expiredSessions: sources.expired.size },
+    local: describeSockets(sources.sockets),
+    /** Of both sockets. */
+    waits: sources.sockets.apps && publicWaits(sources.sockets.apps.waits),
+    cpuMicros: Math.round(process.cpuUsage().user + process.cpuUsage().system),
+    eventLoopDelayMs: sources.eventLoopDelayMs(),
+    memory: {
+      residentBytes: memory.rss,
+      heapUsedBytes: memory.heapUsed,
+      heapTotalBytes: memory.heapTotal,
+      /** Buffers are in it, and it is no part of the heap. */
+      externalBytes: memory.external,
+    },
+  };
+}
+
+function describeBacking({ driver: { replica }, link }: StatsSources, now: Now): object {
+  const { backing, counters } = replica;
+  if (backing === undefined) return {};
+  return {
+    backing: {
+      isReachable: backing.isReachable,
+      lagMs: Math.round(backing.lagMs(now.monotonicMs)),
+      backlog: backing.backlog.size,
+      backlogBytes: backing.backlog.bytes,
+      backlogBytesMax: backing.backlogBytesMax,
+      /** The backlog, and the records that an audit has yet to compare. */
+      unstored: backing.unstored,
+      ...publicCounters(counters, "backing"),
+      ...backing.buffers,
+      rollbacks: link?.rollbacks,
+      shardsDown: link?.status?.shardsDown.length,
+      bridgeRestarts: link?.restarts,
+      bridgeResidentBytes: link?.status?.residentBytes,
+    },
+  };
+}
+
+/** The name of the node that grants leases; undefined: no node is ready. */
+function coordinatorOf({ driver: { replica }, node }: StatsSources): string | undefined {
+  const boot = replica.leases.coordinator;
+  return boot && (replica.peers.get(boot)?.name ?? node);
+}
+
+function describeSessions(store: Store): Record<string, number> {
+  return {
+    count: store.live.size,
+    bytes: store.bytes,
+    /** As configured, or what memory there is for them. */
+    bytesMax: Math.floor(store.memory.bytesMax),
+    tombstones: store.tombstoneCount,
+    /** The longest that this node or a peer is configured for. */
+    tombstoneRetentionMs: store.tombstoneRetentionMs,
+    stubs: store.stubs.size,
+    stubBytes: store.stubs.bytes,
+  };
+}
+
+function describeSockets({ apps, stats, redis }: LocalSockets): Record<string, unknown> {
+  return {
+    clients: apps?.clients ?? 0,
+    statsClients: stats?.clients ?? 0,
+    watching: apps?.watching ?? 0,
+    tracked: apps?.tracked ?? 0,
+    backlogBytes: apps?.heldBytes ?? 0,
+    /** Of both sockets. */
+    ...apps?.counters,
+    ...(redis && {
+      redis: {
+        clients: redis.clients,
+        unauthenticated: redis.unauthenticated,
+        backlogBytes: redis.heldBytes,
+        indexBytes: redis.databases.indexes.bytes,
+        ...redis.counters,
+        refusedCommands: redis.refused.counts,
+      },
+    }),
+  };
+}
+
+function describePeer(peer: Peer, now: Now): Record<string, unknown> {
+  const clockOffsetMs = peer.clock.aheadMs(now);
+  const { confirmMs } = peer.roundTrips;
+  return {
+    node: peer.name,
+    address: peer.address,
+    state: standingOf(peer),
+    phase: peer.phase,
+    ...describeKeys(peer),
+    boot: peer.boot,
+    features: featureNames(peer.features ?? 0),
+    lastHeardMs: Math.round(now.monotonicMs - peer.lastHeardMs),
+    records: peer.count,
+    stubs: peer.stubs,
+    /** Whether nothing is lost if this node stops in order. */
+    hasAll: hasAll(peer),
+    ...(peer.isBacked && { isBacked: true }),
+    digest: hex(peer.digest.high) + hex(peer.digest.low),
+    /** The largest that reaches it. */
+    datagramBytes: peer.path.datagramBytes,
+    missingSequences: peer.incoming.missingCount,
+    skewMs: peer.skewMs,
+    clockOffsetMs: clockOffsetMs === undefined ? undefined : Math.round(clockOffsetMs),
+    tombstoneRetentionMs: peer.tombstoneRetentionMs,
+    /** Of what this node sent lately, the share that it missed. */
+    missedShare: Math.round(peer.feedback.share * 1_000) / 1_000,
+    /** Whether it misses so much that it is left to anti-entropy. */
+    lags: peer.feedback.isLaggard,
+    /** Whether the writes of this node wait for it. */
+    isAwaited: isAwaited(peer),
+    /** Whether it is left out for being far slower than the others. */
+    isSlow: peer.isSlow,
+    /** The smoothed time in which it confirms writes. It is null until one has waited for it. */
+    confirmMs: confirmMs === undefined ? null : Math.round(confirmMs * 100) / 100,
+  };
+}
+
+/** Apart from writes that are on their way. */
+function hasAll(peer: Peer): boolean {
+  const { phase, stubs, sync, isBacked } = peer;
+  return (
+    standingOf(peer) === "up" &&
+    phase === "ready" &&
+    stubs === 0 &&
+    (isBacked ? isAwaited(peer) : !sync.mayLack)
+  );
+}
+
+/** Nothing for a peer that has told of none. */
+function describeKeys({ keys: [use, ...open] }: Pick<Peer, "keys">): Record<string, unknown> {
+  if (use === undefined) return {};
+  return { uses: showFingerprint(use), opens: open.map(showFingerprint) };
+}
+
+function hex(half: number): string {
+  return (half >>> 0).toString(16).padStart(8, "0");
+}

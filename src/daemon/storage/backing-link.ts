@@ -1,0 +1,234 @@
+import { type ChildProcess, fork } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import {
+  type BridgeSettings,
+  type BridgeStatus,
+  type FromBridge,
+  noStatus,
+  type ToBridge,
+} from "../../backing/bridge-messages.ts";
+import { limits as bridgeLimits } from "../../backing/limits.ts";
+import type { Loss } from "../../backing/marks.ts";
+import { OperatorError } from "../../base/operator-error.ts";
+import type { Configuration } from "../../configuration/configuration.ts";
+import type { BackingStore } from "../../core/backing/backing-store.ts";
+import { readEnginePassword } from "../../keys/password-file.ts";
+import type { Driver } from "../../net/driver.ts";
+import type { BootId } from "../../protocol/frames.ts";
+import type { EngineOptions } from "../../redis-connector/connector.ts";
+import { readEngineUrl } from "../../redis-connector/engine-url.ts";
+import { limits } from "../limits.ts";
+import type { Log } from "../log/log.ts";
+import type { NodeKeys } from "../node-keys.ts";
+import { OldContentJudge } from "./old-content.ts";
+
+const bridgeMain = new URL("../../backing/bridge-main.js", import.meta.url);
+
+/**
+ * Runs the bridge to the backing store, and starts it again whenever it ends or hangs. It is a
+ * process of its own, so that the sidecar loads no foreign code and opens no TCP connection, and so
+ * that sealing takes no time from reads.
+ */
+export class BackingLink implements BackingStore {
+  /** The last word of the bridge, or undefined before its first. */
+  status: BridgeStatus | undefined;
+  restarts = 0;
+  /** How often the engine has gone back in time, and what is in doubt since that began lately. */
+  rollbacks = 0;
+  loss: Loss | undefined;
+  /** How often this node has had old content ignored. */
+  voids = 0;
+  /** The nodes that use the engine, and that this one has never met; each with since when. */
+  strangers = new Map<string, number>();
+  readonly #writer: string;
+  readonly #oldContent = new OldContentJudge();
+  #voidMs: number | undefined;
+  readonly #configuration: Configuration;
+  readonly #keys: NodeKeys;
+  readonly #log: Log;
+  #engine: EngineOptions;
+  #driver: Driver | undefined;
+  #child: ChildProcess | undefined;
+  #timer: NodeJS.Timeout | undefined;
+
+  /** Throws OperatorError. */
+  constructor(
+    configuration: Configuration,
+    { boot, node, keys }: { boot: BootId; node: string; keys: NodeKeys | undefined },
+    log: Log,
+  ) {
+    this.#writer = `${boot} ${node}`;
+    this.#engine = checkBacking(configuration);
+    this.#configuration = configuration;
+    this.#keys = keys as NodeKeys;
+    this.#log = log;
+  }
+
+  /** Resolves when the bridge has said whether it reaches the engine, or has taken too long. */
+  async start(driver: Driver): Promise<void> {
+    this.#driver = driver;
+    const signal = AbortSignal.timeout(limits.bridgeStartMsMax);
+    await once(this.#fork(), "message", { signal }).catch(() => {});
+    const untilMs = driver.now().monotonicMs + limits.oldContentHoldMs;
+    if (this.status?.old !== undefined) driver.replica.join.notBefore(untilMs);
+  }
+
+  #fork(): ChildProcess {
+    const child = fork(bridgeMain, {
+      serialization: "advanced",
+      stdio: ["ignore", "ignore", "inherit", "ipc"],
+      execArgv: [`--max-semi-space-size=${limits.bridgeSemiSpaceMiB}`],
+    });
+    this.#child = child;
+    this.#timer = setTimeout(() => this.#checkSilence(child), bridgeLimits.bridgeSilentMsMax);
+    child.on("message", (message: FromBridge) => this.#receive(message));
+    // Any error ends in `close`, also that of a process that could not be started.
+    child.on("error", () => child.kill("SIGKILL"));
+    child.once("close", (code, signal) => this.#ended(String(signal ?? code)));
+    child.send({ kind: "settings", ...this.#settings() });
+    return child;
+  }
+
+  send(message: ToBridge): void {
+    if (this.#child?.connected) this.#child.send(message);
+  }
+
+  /** Tells the bridge what to do with old content, as soon as that is known. */
+  judgeOldContent(): void {
+    const [old, driver] = [this.status?.old, this.#driver];
+    if (old === undefined || driver === undefined) return;
+    const { monotonicMs, wallMs } = driver.now();
+    const verdict = this.#oldContent.judge(old, driver.replica, wallMs);
+    if (verdict === "unsure") driver.replica.join.notBefore(monotonicMs + limits.oldContentHoldMs);
+    if (verdict === "void") this.voids += 1;
+    if (verdict === "use" || verdict === "void") {
+      this.send({ kind: "verdict", voidMs: verdict === "void" ? wallMs : 0 });
+    }
+  }
+
+  /** Passes on the keys, and the password as it is now. */
+  reload(): void {
+    try {
+      this.#engine = checkBacking(this.#configuration);
+    } catch (error) {
+      if (!(error instanceof OperatorError)) throw error;
+      this.#log.warn("backing_not_reloaded", { code: error.code, text: error.message });
+    }
+    this.send({ kind: "settings", ...this.#settings() });
+  }
+
+  close(): void {
+    this.#driver = undefined;
+    clearTimeout(this.#timer);
+    this.#child?.kill("SIGKILL");
+  }
+
+  #settings(): BridgeSettings {
+    const { identity, use, open, olderCount } = this.#keys.material;
+    const { cluster, sessions } = this.#configuration;
+    const [engine, writer, idleMsMax] = [this.#engine, this.#writer, sessions.tombstoneRetentionMs];
+    return { engine, cluster, identity, keys: { use, open, olderCount }, writer, idleMsMax };
+  }
+
+  #receive(message: FromBridge): void {
+    const driver = this.#driver;
+    if (driver === undefined) return;
+    if (message.kind === "reply") driver.replica.backing?.answered(message, driver.now());
+    else this.#takeStatus(message, driver);
+    driver.wake();
+  }
+
+  #takeStatus(status: BridgeStatus, driver: Driver): void {
+    const { replica } = driver;
+    const { backing, peers } = replica;
+    const nowMs = driver.now().monotonicMs;
+    const { storeId, losses, loss, voidMs } = status;
+    const hasLost = losses > (this.status?.losses ?? 0);
+    this.#timer?.refresh();
+    this.status = status;
+    backing?.reached(storeId);
+    if (hasLost && loss !== undefined) this.#noteLoss(loss);
+    if (hasLost || (storeId !== 0 && voidMs !== (this.#voidMs ?? voidMs))) backing?.lostWrites();
+    if (storeId !== 0) this.#voidMs = voidMs;
+    const isStranger = (writer: string) =>
+      writer !== this.#writer && !peers.get(writer.replace(/ .*/s, "") as BootId)?.wasUp;
+    const strangers = storeId === 0 ? [] : status.writers.filter(isStranger);
+    this.strangers = new Map(strangers.map((one) => [one, this.strangers.get(one) ?? nowMs]));
+    if (strangers.length > 0) backing?.suspectUnseenWrites();
+    if (this.#voidMs === undefined) this.#oldContent.watch(replica, nowMs);
+    this.judgeOldContent();
+  }
+
+  /** Several nodes may report one loss, each with what it knows. */
+  #noteLoss(loss: Loss): void {
+    const last = this.loss;
+    const isSame = last?.shard === loss.shard && loss.fromMs < last.untilMs;
+    if (!isSame) this.rollbacks += 1;
+    this.loss = { ...loss, fromMs: isSame ? Math.min(last.fromMs, loss.fromMs) : loss.fromMs };
+  }
+
+  /** After a pause of this process the messages are read first. */
+  #checkSilence(child: ChildProcess): void {
+    const { status } = this;
+    setImmediate(() => status === this.status && child.kill("SIGKILL"));
+  }
+
+  #ended(how: string): void {
+    clearTimeout(this.#timer);
+    if (this.#driver === undefined) return;
+    this.restarts += 1;
+    if (this.status?.storeId !== 0) this.#log.warn("bridge_ended", { how });
+    this.#receive({ ...noStatus, error: `the bridge has ended (${how})` });
+    this.#timer = setTimeout(() => this.#fork(), bridgeLimits.bridgeRestartMs);
+  }
+}
+
+/** Undefined: there is no backing store. Throws OperatorError. */
+export function makeBackingLink(
+  ...[configuration, node, log]: ConstructorParameters<typeof BackingLink>
+): BackingLink | undefined {
+  return configuration.backing.url ? new BackingLink(configuration, node, log) : undefined;
+}
+
+/** Returns how to reach the engine. Throws OperatorError for what would keep that from working. */
+export function checkBacking({ backing, gossip }: Configuration): EngineOptions {
+  const address = readEngineUrl(backing.url);
+  if (typeof address === "string") throw new Error("backing.url was checked when it was read");
+  if (gossip.keyFile === "") {
+    throw unusable(
+      "sessions go to a backing store only sealed, and there is no key",
+      "Make one with sessioncast keygen, and start the sidecar with --key-file",
+    );
+  }
+  try {
+    createRequire(import.meta.url).resolve("ioredis");
+  } catch {
+    throw unusable(
+      "backing.url needs the package ioredis",
+      "Run npm install ioredis beside sessioncast (with --global, if sessioncast is global)",
+    );
+  }
+  if (backing.caFile !== "" && !address.hasTls) {
+    throw unusable("backing.caFile is set, but backing.url has no TLS", "Begin it with rediss://");
+  }
+  const password = backing.passwordFile ? readEnginePassword(backing.passwordFile) : undefined;
+  return { ...address, password, ca: backing.caFile ? readAuthorities(backing.caFile) : undefined };
+}
+
+function readAuthorities(path: string): string {
+  let text = "";
+  try {
+    text = readFileSync(path, "latin1");
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    throw unusable(`backing.caFile ${path} cannot be read (${code})`, "Check its path and mode");
+  }
+  if (text.includes("-----BEGIN CERTIFICATE-----")) return text;
+  throw unusable(`backing.caFile ${path} has no certificate`, "Name a file in PEM format");
+}
+
+function unusable(fact: string, remedy: string): OperatorError {
+  return new OperatorError("E_BACKING", fact, remedy);
+}

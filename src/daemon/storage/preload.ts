@@ -1,0 +1,162 @@
+import { limits as backingLimits } from "../../core/backing/limits.ts";
+import type { ScanPage } from "../../core/backing/scans.ts";
+import { Topic } from "../../core/messages/questions.ts";
+import { forgetAtMs } from "../../core/store/expiry/lifetime.ts";
+import { measureBytes } from "../../core/store/stored-record.ts";
+import type { SessionService } from "../../local/service.ts";
+import type { Driver } from "../../net/driver.ts";
+import { limits } from "../limits.ts";
+
+export interface Amounts {
+  bytes: number;
+  sessions: number;
+  tombstones: number;
+}
+
+/** How far one node has come. */
+export interface PreloadState {
+  readonly node: string;
+  readonly room: Amounts;
+  /** `none`: it has no backing store. `full`: it evicts what it loads. */
+  readonly state: "none" | "scanning" | "waiting" | "done" | "full";
+  /** The first pass loads, and the others verify. */
+  readonly pass: number;
+  /** The share of the backing store that this pass has covered, and what it has found there. */
+  readonly share: number;
+  readonly found: Amounts;
+  readonly unreadable: number;
+}
+
+interface Job {
+  readonly name: string;
+  readonly mayLoad: boolean;
+  state: PreloadState["state"];
+  pass: Pass;
+}
+
+interface Pass extends Amounts {
+  readonly number: number;
+  /** The node's evictions before it began. */
+  readonly evicted: number;
+  cursor: string;
+  share: number;
+  unreadable: number;
+  missing: number;
+}
+
+/**
+ * Loads the whole backing store onto each node, so that it can be turned off. Each node scans it until
+ * one pass finds nothing that memory lacks. The command repeats its request, and so renews a scan that
+ * has failed, and reaches nodes that join meanwhile.
+ */
+export class Preload {
+  readonly #driver: Driver;
+  readonly #node: string;
+  readonly #tombstonesMax: number;
+  #job: Job | undefined;
+
+  constructor(driver: Driver, node: string, tombstonesMax: number) {
+    this.#driver = driver;
+    this.#node = node;
+    this.#tombstonesMax = tombstonesMax;
+    driver.replica.messages.questions.answerWith(Topic.preload, (question) => {
+      const name = Buffer.from(question).toString("latin1");
+      if (name !== "") this.#goOn(name, true);
+      return Buffer.from(JSON.stringify(this.#state()));
+    });
+  }
+
+  /** Until it may load, only this node scans, and measures what it finds. */
+  readonly ask: SessionService["preload"] = (job, mayLoad, done) => {
+    const { replica } = this.#driver;
+    const name = `${replica.boot} ${job}`;
+    this.#goOn(name, mayLoad);
+    const peers = [...replica.peers.up()].length;
+    const report = (answers: readonly Uint8Array[], isUnderstood = true) =>
+      done({ own: this.#state(), peers, answers: answers.flatMap(parsed), isUnderstood });
+    const question = Buffer.from(mayLoad ? name : "", "latin1");
+    const nowMs = this.#driver.now().monotonicMs;
+    if (!replica.messages.questions.ask(Topic.preload, question, nowMs, report)) report([], false);
+    this.#driver.wake();
+  };
+
+  #state(): PreloadState {
+    const { store, backing } = this.#driver.replica;
+    const { state = "waiting", pass = this.#newPass(0) } = this.#job ?? {};
+    const { bytes, sessions, tombstones, share, unreadable } = pass;
+    const { bytesMax, countMax } = store.memory;
+    return {
+      node: this.#node,
+      room: { bytes: bytesMax, sessions: countMax, tombstones: this.#tombstonesMax },
+      state: backing === undefined ? "none" : state,
+      pass: pass.number,
+      share,
+      found: { bytes, sessions, tombstones },
+      unreadable,
+    };
+  }
+
+  #goOn(name: string, mayLoad: boolean): void {
+    const { backing, phase } = this.#driver.replica;
+    if (this.#job?.name !== name || this.#job.mayLoad !== mayLoad) {
+      this.#job = { name, mayLoad, state: "waiting", pass: this.#newPass(1) };
+    }
+    const job = this.#job;
+    if (job.state === "done" && job.mayLoad && this.#hasEvicted(job.pass)) job.state = "full";
+    if (job.state !== "waiting" || phase === "joining" || backing === undefined) return;
+    job.state = "scanning";
+    const step = () => {
+      const { cursor } = job.pass;
+      const query = { owner: undefined, cursor, count: backingLimits.backingScanCount };
+      const now = () => this.#driver.now();
+      backing.scans.scan({ ...query, isKept: mayLoad }, now, (page) => {
+        if (typeof page === "string") job.state = "waiting";
+        else this.#take(job, page);
+        if (page === "cursorInvalid") job.pass = this.#newPass(job.pass.number);
+        if (job === this.#job && job.state === "scanning") step();
+      });
+    };
+    step();
+  }
+
+  #take(job: Job, { records, cursor, share, unreadable, missing }: ScanPage): void {
+    const { store } = this.#driver.replica;
+    const { wallMs } = this.#driver.now();
+    const { pass } = job;
+    for (const record of records) {
+      const endMs = forgetAtMs(record, store.tombstoneRetentionMs);
+      if (endMs > 0 && endMs <= wallMs) continue;
+      pass[record.life.alive ? "sessions" : "tombstones"] += 1;
+      if (record.life.alive) pass.bytes += measureBytes(record);
+    }
+    pass.cursor = cursor;
+    pass.share = cursor === "" ? 1 : Math.min(1, pass.share + share);
+    pass.unreadable += unreadable;
+    pass.missing += missing;
+    // A store of any size may be measured, since the rest is projected once it cannot fit.
+    if (pass.bytes > store.memory.bytesMax) job.state = job.mayLoad ? "full" : "done";
+    else if (cursor !== "") return;
+    else if (!job.mayLoad) job.state = "done";
+    else if (pass.number > 1 && pass.missing === 0 && !this.#hasEvicted(pass)) job.state = "done";
+    else if (pass.number < limits.preloadPassesMax) job.pass = this.#newPass(pass.number + 1);
+    else job.state = "full";
+  }
+
+  #hasEvicted({ evicted }: Pass): boolean {
+    return this.#driver.replica.counters.backing.evicted > evicted;
+  }
+
+  #newPass(number: number): Pass {
+    const { evicted } = this.#driver.replica.counters.backing;
+    const none = { bytes: 0, sessions: 0, tombstones: 0, share: 0, unreadable: 0, missing: 0 };
+    return { ...none, number, evicted, cursor: "" };
+  }
+}
+
+function parsed(answer: Uint8Array): unknown[] {
+  try {
+    return [JSON.parse(Buffer.from(answer).toString())];
+  } catch {
+    return [];
+  }
+}

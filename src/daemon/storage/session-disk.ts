@@ -1,0 +1,345 @@
+import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { OperatorError } from "../../base/operator-error.ts";
+import type { Configuration } from "../../configuration/configuration.ts";
+import { saltBytes } from "../../disk/block-head.ts";
+import type { ScannedBlock } from "../../disk/block-scanner.ts";
+import { BlockOpener, BlockSealer } from "../../disk/block-seal.ts";
+import { Directory } from "../../disk/directory.ts";
+import { DiskKeeper } from "../../disk/disk-keeper.ts";
+import { DiskLog } from "../../disk/disk-log.ts";
+import { lacksRanges, withoutOutdated } from "../../disk/file-names.ts";
+import { limits } from "../../disk/limits.ts";
+import { MemberFile } from "../../disk/member-file.ts";
+import { type FileReport, lastBlocks, readFiles } from "../../disk/restore.ts";
+import { defaultKeyFile } from "../../keys/key-file.ts";
+import type { SocketAccess } from "../../local/socket/socket-access.ts";
+import { holdSocketLock, type SocketLock } from "../../local/socket/socket-lock.ts";
+import type { Driver } from "../../net/driver.ts";
+import { deltaCodec } from "../../wire/delta-codec.ts";
+import {
+  type ClusterIdentity,
+  clusterIdentity,
+  type KeyMaterial,
+  Keyring,
+} from "../../wire/keyring.ts";
+import {
+  type DiskTrouble,
+  diskWarnings,
+  isUnread,
+  needsRewriting,
+} from "../health/disk-warnings.ts";
+import type { Warning } from "../health/warnings.ts";
+import { limits as daemonLimits } from "../limits.ts";
+import type { Log } from "../log/log.ts";
+import type { NodeKeys } from "../node-keys.ts";
+
+export interface SessionDiskOptions {
+  readonly path: string;
+  readonly flushMs: number;
+  readonly driver: Driver;
+  readonly cluster: ClusterIdentity;
+  readonly keys: KeyMaterial;
+  readonly log: Log;
+}
+
+interface FilesFound {
+  readonly names: readonly string[];
+  /** Files that are left alone; see `withoutOutdated`. */
+  readonly outdated: readonly string[];
+  readonly opener: BlockOpener;
+  /** The block that was written last. */
+  readonly last: ScannedBlock | undefined;
+}
+
+/**
+ * Keeps the sessions of this node in a directory, and takes them back when it starts. Whatever is
+ * wrong with the directory is a warning: the node serves its clients all the same, and tries again.
+ */
+export class SessionDisk {
+  readonly #options: SessionDiskOptions;
+  readonly #directory: Directory;
+  readonly #diskLog: DiskLog;
+  readonly #keeper: DiskKeeper;
+  readonly #members: MemberFile;
+  #ring: Keyring;
+  #lock: SocketLock | undefined;
+  #hasRead = false;
+  /** This node has run without the directory, so the files lack what it has. */
+  #isLate = false;
+  #isClosed = false;
+  #trouble: DiskTrouble = {
+    refused: undefined,
+    reports: [],
+    outdated: [],
+    isPartial: false,
+  };
+  #retry: NodeJS.Timeout | undefined;
+  #working: Promise<void> = Promise.resolve();
+
+  constructor(options: SessionDiskOptions) {
+    const { path, flushMs, driver, cluster, keys } = options;
+    const { store } = driver.replica;
+    this.#options = options;
+    this.#ring = new Keyring(keys);
+    this.#directory = new Directory(path);
+    const newSealer = () =>
+      new BlockSealer(this.#ring.use, cluster, randomBytes(saltBytes), driver.replica.time);
+    const wake = () => this.#keeper.wake();
+    this.#diskLog = new DiskLog({ store, codec: deltaCodec, flushMs, newSealer, wake });
+    this.#keeper = new DiskKeeper(this.#diskLog, this.#directory, () => driver.now());
+    const seal = (content: Buffer) => newSealer().seal(content, driver.now().wallMs, true);
+    this.#members = new MemberFile(this.#directory, seal);
+  }
+
+  /** Begins to take back what is there. The node does not get ready before it has that. */
+  open(): void {
+    this.#options.driver.replica.restoration.begin();
+    this.#working = this.#open();
+  }
+
+  /** Whether all sessions are on disk, but for the changes of the last moments. */
+  get isKeeping(): boolean {
+    return this.#lock !== undefined && this.#diskLog.isComplete && this.#lateMs() === 0;
+  }
+
+  /** How long the oldest change has waited, if that is far too long. A device that hangs gives no error. */
+  #lateMs(): number {
+    const { driver, flushMs } = this.#options;
+    const pendingMs = this.#diskLog.pendingMs(driver.now().monotonicMs);
+    return pendingMs > flushMs + daemonLimits.diskLateMs ? pendingMs : 0;
+  }
+
+  /** All stamps have changed: what is on disk does not fit any more. */
+  renew(): void {
+    if (this.#lock !== undefined) this.#diskLog.renew();
+    this.#members.invalidate();
+    this.noteMembers();
+  }
+
+  /** Call it when the members may have changed. */
+  noteMembers(): void {
+    if (!this.#isClosed) void this.#writeMembers();
+  }
+
+  async #writeMembers(): Promise<void> {
+    if (this.#lock === undefined || !this.#hasRead) return;
+    await this.#members.write(this.#options.driver.replica.evidence.membersToRecall());
+  }
+
+  /** Writes everything anew under the key that seals now. */
+  rekey(material: KeyMaterial): void {
+    const { use } = this.#ring;
+    this.#ring = new Keyring(material);
+    if (this.#ring.use.fingerprint !== use.fingerprint) this.renew();
+    this.#options.driver.replica.keys = this.keys;
+  }
+
+  /**
+   * The fingerprints of this node's keys. As long as a file needs another key than the one that
+   * seals, that one comes first: peers, and `sessioncast keys`, take it for one in use.
+   */
+  get keys(): readonly number[] {
+    const { fingerprints, use } = this.#ring;
+    const needed = [...this.#diskLog.files.keys].filter((key) => key !== use.fingerprint);
+    const held = needed.filter((key) => fingerprints.includes(key));
+    return [...new Set([...held, ...fingerprints])];
+  }
+
+  /** Call it every few seconds. */
+  look(): readonly Warning[] {
+    if (this.#lock?.isHeld() === false) this.#lost();
+    this.noteMembers();
+    this.#options.driver.replica.keys = this.keys;
+    const { path } = this.#options;
+    const { reports, outdated } = this.#trouble;
+    const isThere = (name: string) => existsSync(join(path, name));
+    const left = reports.filter((report) => !isUnread(report) || isThere(report.name));
+    const trouble = { ...this.#trouble, reports: left, outdated: outdated.filter(isThere) };
+    return diskWarnings(path, { fault: this.#diskLog.fault, lateMs: this.#lateMs() }, trouble);
+  }
+
+  get stats(): Record<string, unknown> {
+    const { files, fault, pendingBytes } = this.#diskLog;
+    const nowMs = this.#options.driver.now().monotonicMs;
+    return {
+      directory: this.#options.path,
+      isKeeping: this.isKeeping,
+      ...(fault && { fault: fault.code }),
+      bytes: files.bytes,
+      snapshotBytes: files.snapshotBytes,
+      journalBytes: files.journalBytes,
+      files: files.count,
+      pendingBytes,
+      /** How long the oldest change has waited to be on disk. */
+      pendingMs: Math.ceil(this.#diskLog.pendingMs(nowMs)),
+      restoredDeltas: this.#options.driver.replica.restoration.deltas,
+    };
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    clearTimeout(this.#retry);
+    await this.#working;
+    await this.#writeMembers();
+    await this.#keeper.close();
+    this.#lock?.release();
+  }
+
+  async #open(): Promise<void> {
+    const { driver, path } = this.#options;
+    let lock: SocketLock | undefined;
+    let refused: OperatorError | undefined;
+    try {
+      lock = await holdSocketLock(join(path, "lock"), access);
+    } catch (error) {
+      if (!(error instanceof OperatorError)) throw error;
+      refused = error;
+    }
+    this.#trouble = { ...this.#trouble, refused };
+    const found = await this.#directory.list().catch(() => []);
+    this.#lock = lock;
+    if (lock !== undefined) this.#diskLog.open(found);
+    // Another process that holds the lock has these sessions. Without one they can still be read.
+    const isTheirs = refused?.code === "E_SOCKET_BUSY";
+    if (lock !== undefined || (!this.#hasRead && !isTheirs)) await this.#restore(found);
+    driver.replica.restoration.end();
+    driver.wake();
+    if (this.#lock !== undefined || this.#isClosed) return;
+    this.#isLate = true;
+    const again = () => {
+      this.#working = this.#open();
+    };
+    this.#retry = setTimeout(again, limits.diskRetryMs).unref();
+  }
+
+  async #restore(found: Awaited<ReturnType<Directory["list"]>>): Promise<void> {
+    const { driver, cluster } = this.#options;
+    const opener = new BlockOpener(this.#ring, cluster);
+    driver.replica.evidence.recall(await this.#members.read(opener));
+    this.#members.invalidate();
+    this.#hasRead = true;
+    const isPartial = lacksRanges(found.map(({ name }) => name));
+    this.#trouble = { ...this.#trouble, isPartial };
+    const { time, ownRetentionMs, phase, restoration } = driver.replica;
+    if (phase === "joining") restoration.begin();
+    const blocks = await lastBlocks(this.#directory, found, opener);
+    const isOld = (block: ScannedBlock | undefined) =>
+      block !== undefined && time.since(block, driver.now()) - block.wallMs > ownRetentionMs;
+    const names = withoutOutdated(found, (name) => isOld(blocks.get(name)));
+    const [last] = [...blocks.values()].sort((left, right) => right.wallMs - left.wallMs);
+    const outdated = found.map(({ name }) => name).filter((name) => !names.includes(name));
+    const files = { names, outdated, opener, last };
+    if (isOld(last)) this.#spare(files);
+    else await this.#read(files, true);
+  }
+
+  /**
+   * Peers may have forgotten which of these sessions were destroyed. So they are taken back only if
+   * nobody else has any.
+   */
+  #spare(files: FilesFound): void {
+    const { driver, log } = this.#options;
+    const { restoration } = driver.replica;
+    const use = (isWanted: boolean) => {
+      if (isWanted) restoration.begin();
+      else log.warn("disk_too_old", { directory: this.#options.path });
+      this.#working = this.#read(files, isWanted).then(() => {
+        restoration.end();
+        driver.wake();
+      });
+    };
+    if (driver.replica.phase === "joining") restoration.offerSpare(use);
+    else use(false);
+  }
+
+  /** `isTaken`: the node takes back what it reads; otherwise it only sees what others may need. */
+  async #read({ names, outdated, opener, last }: FilesFound, isTaken: boolean): Promise<void> {
+    const { driver, log } = this.#options;
+    const { restoration, store } = driver.replica;
+    const beganMs = performance.now();
+    if (isTaken && restoration.isOpen && last !== undefined) restoration.goOn(last, driver.now());
+    const reports = await readFiles(this.#directory, names, opener, ({ content, wallMs }) => {
+      if (!isTaken) return;
+      if (restoration.isOpen) restoration.take(content, wallMs, driver.now());
+      else this.#bring(content, wallMs);
+    });
+    const ms = Math.round(performance.now() - beganMs);
+    if (isTaken) log.info("disk_read", { files: names.length, sessions: store.live.size, ms });
+    this.#report(reports, outdated);
+    this.#begin(isTaken && !reports.some((report) => needsRewriting(report, this.#ring.use)));
+  }
+
+  /** The directory came late. The snapshot to come has these sessions, so the journal need not. */
+  #bring(content: Uint8Array, wallMs: number): void {
+    const { driver } = this.#options;
+    const { store, restoration } = driver.replica;
+    store.journal.without(() => restoration.bring(content, wallMs, driver.now()));
+  }
+
+  #begin(isSound: boolean): void {
+    const isWhole = !this.#isLate && !this.#trouble.isPartial;
+    if (this.#lock !== undefined) this.#diskLog.begin(isSound && isWhole);
+  }
+
+  #report(reports: readonly FileReport[], outdated: readonly string[]): void {
+    const { files } = this.#diskLog;
+    for (const name of outdated) files.keep(name);
+    for (const { name, keys, blocks, faults, code } of reports) {
+      for (const key of keys) files.grow(name, 0, key);
+      const isForeign = faults.keylessBytes + faults.foreignBytes + faults.newerBytes > 0;
+      if ((blocks === 0 && isForeign) || code !== undefined) files.keep(name);
+    }
+    this.#trouble = { ...this.#trouble, reports, outdated };
+  }
+
+  /** Somebody has removed the directory, or what is in it. */
+  #lost(): void {
+    this.#lock?.release();
+    this.#lock = undefined;
+    this.#isLate = true;
+    this.#working = this.#open();
+  }
+}
+
+const access: SocketAccess = {
+  mode: 0o600,
+  directoryMode: 0o700,
+  insecureDirectory: undefined,
+  key: "sessions.directory",
+};
+
+/** Undefined: sessions are not kept on disk. Throws OperatorError (E_DISK_KEY). */
+export function makeSessionDisk(
+  { cluster, sessions, gossip }: Configuration,
+  driver: Driver,
+  keys: NodeKeys | undefined,
+  log: Log,
+): SessionDisk | undefined {
+  guardDisk(sessions, gossip);
+  if (sessions.directory === "" || keys === undefined) return undefined;
+  const { material } = keys;
+  return new SessionDisk({
+    path: sessions.directory,
+    flushMs: sessions.flushMs,
+    driver,
+    cluster: clusterIdentity(cluster, material.identity),
+    keys: material,
+    log,
+  });
+}
+
+/** Sessions are bearer secrets, so no file has them unsealed. */
+export function guardDisk(
+  { directory }: Pick<Configuration["sessions"], "directory">,
+  { keyFile }: Pick<Configuration["gossip"], "keyFile">,
+): void {
+  if (directory === "" || keyFile !== "") return;
+  throw new OperatorError(
+    "E_DISK_KEY",
+    `sessions.directory is ${directory}, and there is no key to seal its files with`,
+    `Make a key, copy it to all nodes and start them with it: sessioncast keygen ` +
+      `${defaultKeyFile}; sessioncast start --key-file ${defaultKeyFile}`,
+  );
+}

@@ -1,0 +1,152 @@
+import { randomBytes } from "node:crypto";
+import { BoundedMap } from "../../base/bounded-map.ts";
+import { saltBytes } from "../../disk/block-head.ts";
+import { BlockScanner, type ScannedBlock } from "../../disk/block-scanner.ts";
+import { BlockOpener, BlockSealer } from "../../disk/block-seal.ts";
+import { walkState } from "../../disk/state-walk.ts";
+import { showFingerprint } from "../../keys/key-file-text.ts";
+import type { StatePiece } from "../../local/protocol/reply-codec.ts";
+import type { SessionService, StateReport } from "../../local/service.ts";
+import type { Driver } from "../../net/driver.ts";
+import { isNote } from "../../session/record.ts";
+import { deltaCodec } from "../../wire/delta-codec.ts";
+import { clusterIdentity, Keyring } from "../../wire/keyring.ts";
+import { limits } from "../limits.ts";
+import type { NodeKeys } from "../node-keys.ts";
+
+interface ExportJob {
+  readonly sealer: BlockSealer;
+  readonly blocks: Iterator<Uint8Array>;
+  isOver: boolean;
+}
+
+interface ImportJob {
+  readonly scanner: BlockScanner;
+  records: number;
+  withoutRoom: number;
+}
+
+const keyless =
+  "this sidecar has no key, and sessions leave it only sealed: make one with sessioncast keygen, " +
+  "and start the sidecar with --key-file";
+const onlyCached =
+  "this sidecar holds only a part of the sessions, and its backing store all: back that up instead";
+const backlogFull =
+  "too many changes wait for the backing store: see sessioncast doctor, and import the file again";
+const unknownJob = "this sidecar knows of no such export or import any more: begin it anew";
+
+/**
+ * Makes files of all sessions for operators, and merges such files, piece by piece. They are sealed
+ * and opened here, so the command that reads and writes them needs no key.
+ */
+export class StateJobs implements Pick<SessionService, "exportState" | "importState"> {
+  readonly #driver: Driver;
+  readonly #cluster: string;
+  readonly #keys: NodeKeys | undefined;
+  readonly #exports = new BoundedMap<number, ExportJob>(limits.stateJobsMax);
+  readonly #imports = new BoundedMap<number, ImportJob>(limits.stateJobsMax);
+  #lastJob = 0;
+
+  constructor(driver: Driver, cluster: string, keys: NodeKeys | undefined) {
+    this.#driver = driver;
+    this.#cluster = cluster;
+    this.#keys = keys;
+  }
+
+  readonly exportState = (asked: number): StatePiece | string => {
+    if (this.#keys === undefined) return keyless;
+    const { store, backing } = this.#driver.replica;
+    if (backing !== undefined) return onlyCached;
+    const job = asked === 0 ? this.#begin(this.#exports, this.#newExport(this.#keys)) : asked;
+    const under = this.#exports.get(job);
+    if (under === undefined) return unknownJob;
+    const about = { job, recordsInAll: store.recordCount };
+    if (under.isOver) {
+      this.#exports.delete(job);
+      return { ...about, records: 0, bytes: nothing };
+    }
+    const { done, value } = under.blocks.next();
+    under.isOver = done === true;
+    const content = under.isOver ? nothing : (value as Uint8Array);
+    const records = deltaCodec.open(content)?.filter(({ id }) => !isNote(id)).length ?? 0;
+    const bytes = under.sealer.seal(content, this.#driver.now().wallMs, under.isOver);
+    return { ...about, records, bytes };
+  };
+
+  readonly importState = (asked: number, evenOld: boolean, bytes: Buffer): StateReport | string => {
+    if (this.#keys === undefined) return keyless;
+    const job = asked === 0 ? this.#begin(this.#imports, this.#newImport(this.#keys)) : asked;
+    const under = this.#imports.get(job);
+    if (under === undefined) return unknownJob;
+    if ((this.#driver.replica.backing?.fullness ?? 0) >= 1) return backlogFull;
+    const { scanner } = under;
+    scanner.feed(bytes.length === 0 ? undefined : bytes);
+    for (let block = scanner.next(); block !== undefined; block = scanner.next()) {
+      const refusal = evenOld ? undefined : this.#tooOld(block);
+      if (refusal !== undefined) return refusal;
+      const { restoration } = this.#driver.replica;
+      const before = this.#withoutRoom();
+      under.records += restoration.bring(block.content, block.wallMs, this.#driver.now()) ?? 0;
+      under.withoutRoom += this.#withoutRoom() - before;
+    }
+    this.#driver.wake();
+    if (bytes.length === 0) this.#imports.delete(job);
+    const { damagedBytes } = scanner.faults;
+    const unread = unreadReason(scanner);
+    const { records, withoutRoom } = under;
+    return unread ?? { job, records, withoutRoom, damagedBytes, isWhole: scanner.isWhole };
+  };
+
+  /** A session that grows evicts others. A backing store keeps what does not fit in memory. */
+  #withoutRoom(): number {
+    const { backing, counters, restoration } = this.#driver.replica;
+    return backing === undefined ? restoration.withoutRoom + counters.store.evicted : 0;
+  }
+
+  #begin<T>(jobs: Map<number, T>, job: T): number {
+    jobs.set(++this.#lastJob, job);
+    return this.#lastJob;
+  }
+
+  #newExport({ material }: NodeKeys): ExportJob {
+    const cluster = clusterIdentity(this.#cluster, material.identity);
+    const { store, time } = this.#driver.replica;
+    const { use } = new Keyring(material);
+    const sealer = new BlockSealer(use, cluster, randomBytes(saltBytes), time);
+    return { sealer, blocks: walkState(store, deltaCodec.packer()), isOver: false };
+  }
+
+  #newImport({ material }: NodeKeys): ImportJob {
+    const cluster = clusterIdentity(this.#cluster, material.identity);
+    return {
+      scanner: new BlockScanner(new BlockOpener(new Keyring(material), cluster)),
+      records: 0,
+      withoutRoom: 0,
+    };
+  }
+
+  #tooOld(block: ScannedBlock): string | undefined {
+    const { time, store } = this.#driver.replica;
+    const ageMs = time.since(block, this.#driver.now()) - block.wallMs;
+    if (ageMs <= store.tombstoneRetentionMs) return undefined;
+    const days = Math.round(ageMs / 86_400_000);
+    return (
+      `the file is ${days} days old, and no node remembers so long who has logged out: ` +
+      "sessions that were destroyed since would come back. To take it all the same, add --even-old"
+    );
+  }
+}
+
+const nothing = Buffer.alloc(0);
+
+function unreadReason({ faults }: BlockScanner): string | undefined {
+  if (faults.keylessBytes > 0) {
+    const key = showFingerprint(faults.missingKey);
+    return `the file needs the key ${key}: add it to the key file as open, and reload`;
+  }
+  if (faults.foreignBytes > 0) {
+    return "the file is of another cluster: import it where cluster and key file are the same";
+  }
+  if (faults.newerBytes > 0) return "a later release wrote the file: update this node";
+  return undefined;
+}

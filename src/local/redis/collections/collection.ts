@@ -1,0 +1,334 @@
+import type { Held } from "../../../core/commands/key-commands.ts";
+import { limits as commandsLimits } from "../../../core/commands/limits.ts";
+import { attributeBytes } from "../../../core/store/stored-record.ts";
+import { limits as protocolLimits } from "../../../protocol/limits.ts";
+import { type Attribute, type Value, valueBytesOf } from "../../../session/record.ts";
+import { compareStamps, stampTimeOf } from "../../../session/stamp.ts";
+import type { KeyService } from "../../service.ts";
+import type { Refusal } from "../execution/refusals.ts";
+import { reservedPrefix, treePrefix } from "../keyspace/key-ids.ts";
+import type { Keyspace } from "../keyspace/keyspace.ts";
+import {
+  attributesOf,
+  type Change,
+  type CollectionKind,
+  databaseMark,
+  type Item,
+  isItem,
+  itemOf,
+  kindNames,
+  nameOfItem,
+  packItem,
+  type Slot,
+  unpackItem,
+} from "../keyspace/record-layout.ts";
+import { emptyText } from "../keyspace/stored-value.ts";
+import { limits } from "../limits.ts";
+import type { ReadSet } from "../sessions/read-set.ts";
+import type { IndexedItems } from "./indexed-items.ts";
+import {
+  chainOf,
+  childOf,
+  depthMax,
+  digitsOf,
+  linksOf,
+  linkTo,
+  newTree,
+  ownerIdName,
+  ownerIdValue,
+  PageMissing,
+} from "./pages.ts";
+import { SortedItems } from "./sorted-items.ts";
+
+/** A command that seeks more names in one record is served sooner by unpacking all of it. */
+const soughtMax = 6;
+const blankBytes = bytesOf("", "");
+
+/** One record of a collection, with what the command has changed in it so far. */
+class Page {
+  readonly id: string;
+  readonly held: Held | undefined;
+  readonly changes = new Map<string, Value | undefined>();
+  /** The attributes that were sought in the record. */
+  readonly #stored = new Map<string, Attribute | undefined>();
+  #isUnpacked = false;
+  #load: { count: number; bytes: number } | undefined;
+
+  constructor(id: string, held: Held | undefined) {
+    this.id = id;
+    this.held = held;
+  }
+
+  stored(name: string): Attribute | undefined {
+    const stored = this.#stored;
+    if (name === this.held?.access?.name) return this.held.access;
+    if (this.#isUnpacked || stored.has(name)) return stored.get(name);
+    this.#isUnpacked = stored.size === soughtMax;
+    if (!this.#isUnpacked) stored.set(name, this.held?.record.attribute(name));
+    else for (const each of this.held?.record.attributes ?? []) stored.set(each.name, each);
+    return stored.get(name);
+  }
+
+  get(name: string): Value | undefined {
+    return this.changes.has(name) ? this.changes.get(name) : this.stored(name)?.value;
+  }
+
+  set(name: string, value: Value | undefined): void {
+    if (this.#load !== undefined) {
+      const before = this.get(name);
+      if (before === undefined) this.#load.count += 1;
+      this.#load.bytes += bytesOf(name, value) - bytesOf(name, before);
+    }
+    this.changes.set(name, value);
+  }
+
+  /** A removal counts until it can be shed, so that a busy collection spreads over pages. */
+  load(nowMs: number): { count: number; bytes: number } {
+    if (this.#load !== undefined) return this.#load;
+    const settledTime = stampTimeOf(nowMs - commandsLimits.redisTogetherMs);
+    const load = { count: this.changes.size, bytes: 0 };
+    for (const [name, value] of this.changes) load.bytes += bytesOf(name, value);
+    const count = (attribute: Attribute | undefined, sign: 1 | -1) => {
+      if (attribute === undefined) return;
+      const valueBytes = valueBytesOf(attribute);
+      const isKept = valueBytes >= 0;
+      if (isKept || attribute.stamp.time > settledTime) load.count += sign;
+      // The bytes of a name are known without unpacking it, and are no fewer than its characters.
+      const nameBytes = attribute.nameBytes ?? attribute.name.length;
+      if (isKept) load.bytes += sign * (nameBytes + valueBytes + blankBytes);
+    };
+    for (const attribute of this.held?.record.inPlace() ?? []) count(attribute, 1);
+    for (const name of new Set([...this.changes.keys(), databaseMark.name])) {
+      count(this.stored(name), -1);
+    }
+    this.#load = load;
+    return load;
+  }
+}
+
+function bytesOf(name: string, value: Value | undefined): number {
+  return value === undefined ? 0 : attributeBytes({ name, value });
+}
+
+/**
+ * A hash, set or sorted set, as one command works on it. Each field or member is an attribute, so
+ * changes of different ones on different nodes all count. The first ones lie in the record of the
+ * key, and further ones in pages; see pages.ts. Any call may throw `PageMissing` or `IndexPending`,
+ * so nothing is written before `commit`.
+ */
+export class Collection {
+  readonly #keyspace: Keyspace;
+  readonly #keys: KeyService;
+  readonly #slot: Slot;
+  readonly #kind: CollectionKind;
+  readonly #top: Page;
+  readonly #pages = new Map<string, Page>();
+  readonly #chain: string[];
+  readonly #trees: string[];
+  /** Whether the key had items when the command began. */
+  readonly existed: boolean;
+  /** Whether the command can wait for an index; see indexes.ts. */
+  readonly #mayWait: boolean;
+  #hasAdded = false;
+  #refusal: Refusal | undefined;
+
+  constructor(
+    keyspace: Keyspace,
+    slot: Slot,
+    kind: CollectionKind,
+    existed: boolean,
+    mayWait = false,
+  ) {
+    this.#mayWait = mayWait;
+    this.#keyspace = keyspace;
+    this.#keys = keyspace.keys;
+    this.#slot = slot;
+    this.#kind = kind;
+    this.existed = existed;
+    const held = slot.kind === kind ? slot.held : undefined;
+    this.#top = new Page(slot.id, held);
+    this.#chain = held === undefined ? [] : chainOf(this.#keys, held);
+    this.#trees = held === undefined ? [] : linksOf(held.record);
+    if (kind !== "hash" && !existed) this.#top.set(kindNames[kind], emptyText);
+  }
+
+  /** `item`: a field or member, one character a byte. */
+  get(item: string): Value | undefined {
+    const name = nameOfItem(this.#kind, item);
+    const packed = this.#holders(name)[0]?.get(name);
+    return packed === undefined ? undefined : unpackItem(this.#kind, name, packed)[1];
+  }
+
+  /** This and the next two tell of the items as they were when the command began. */
+  count(): number {
+    return this.#index(false)?.size ?? this.#attributesOfItems().length;
+  }
+
+  /** A snapshot. */
+  all(): Item[] {
+    return this.#index(true)?.items() ?? this.#ownItems();
+  }
+
+  /** It is valid in this turn only. */
+  sorted(): SortedItems {
+    return this.#index(true)?.order ?? new SortedItems(this.#ownItems());
+  }
+
+  /** Returns whether the item is new. A member of a set has no value. */
+  put(item: string, value?: Value): boolean {
+    const name = nameOfItem(this.#kind, item);
+    const [holder, ...others] = this.#holders(name);
+    if (holder !== undefined && value === undefined) return false;
+    const packed = packItem(name, item, value ?? emptyText);
+    const bytes = bytesOf(name, packed);
+    if (bytes > protocolLimits.sessionBytesMax) this.#refusal ??= "tooLarge";
+    for (const page of others) page.set(name, undefined);
+    const grownBytes = bytes - bytesOf(name, holder?.get(name));
+    const stays = holder !== undefined && (grownBytes <= 0 || this.#fits(holder, grownBytes));
+    if (!stays) holder?.set(name, undefined);
+    (stays ? holder : this.#pageFor(name, bytes)).set(name, packed);
+    this.#hasAdded = true;
+    return holder === undefined;
+  }
+
+  /** Returns whether the item was there. */
+  remove(item: string): boolean {
+    const name = nameOfItem(this.#kind, item);
+    const holders = this.#holders(name);
+    for (const page of holders) page.set(name, undefined);
+    return holders.length > 0;
+  }
+
+  /** Writes all changes, or none. `isNew`: as for a string; see `StringWrite`. */
+  commit(readSet: ReadSet, isNew: boolean): Refusal | undefined {
+    if (this.#refusal !== undefined || !(this.existed || this.#hasAdded)) return this.#refusal;
+    const outcome = this.#keyspace.change(this.#slot, this.#kind, changesOf(this.#top), {
+      begins: !this.existed,
+      isNew,
+      hasPages: this.#hasPages(),
+      readSet,
+    });
+    if (outcome !== undefined) return outcome === "late" ? undefined : outcome;
+    for (const page of this.#pages.values()) if (page.changes.size > 0) this.#write(page);
+    if (!this.#hasAdded) this.#keyspace.mayBeEmpty(this.#slot.key);
+    return undefined;
+  }
+
+  #hasPages(): boolean {
+    return this.#chain.length + this.#trees.length > 0;
+  }
+
+  /** Undefined: there is no page, and reading the record of the key costs little. */
+  #index(hasContent: boolean): IndexedItems | undefined {
+    const { held } = this.#top;
+    if (held === undefined || !this.#hasPages()) return undefined;
+    const need = { hasContent, mayWait: this.#mayWait };
+    return this.#keyspace.indexes.complete(held, this.#kind, need);
+  }
+
+  #attributesOfItems(): Attribute[] {
+    const attributes = this.#top.held === undefined ? [] : attributesOf(this.#top.held);
+    return attributes.filter((attribute) => isItem(this.#kind, attribute));
+  }
+
+  #ownItems(): Item[] {
+    return this.#attributesOfItems().map((attribute) => itemOf(this.#kind, attribute));
+  }
+
+  #write(page: Page): void {
+    const { id, held } = page;
+    const attributes = changesOf(page);
+    if (held !== undefined) {
+      this.#keys.edit(id, held, {
+        begins: false,
+        keeps: "all",
+        attributes,
+        expiresAtMs: undefined,
+      });
+    } else if (id.startsWith(reservedPrefix)) {
+      const edit = { begins: true, keeps: "all", attributes, expiresAtMs: 0 } as const;
+      this.#keys.edit(id, undefined, { ...edit, isUnlimited: true });
+    } else {
+      const expiresAtMs = this.#top.held?.expiresAtMs ?? 0;
+      const edit = { begins: true, keeps: "concurrent", attributes, expiresAtMs } as const;
+      this.#keys.edit(id, this.#keys.lookUp(id, false), edit);
+    }
+  }
+
+  /** The pages that have an item, the latest first. Nodes that add it at once may choose two. */
+  #holders(name: string): Page[] {
+    const pages = [this.#top];
+    for (const id of this.#chain) pages.push(this.#page(id));
+    for (const tree of this.#trees) pages.push(...this.#path(tree, name));
+    const stampIn = (page: Page) => page.stored(name)?.stamp ?? { time: 0, tag: 0 };
+    return pages
+      .filter((page) => page.get(name) !== undefined)
+      .sort((a, b) => compareStamps(stampIn(b), stampIn(a)));
+  }
+
+  #path(tree: string, name: string): Page[] {
+    const digits = digitsOf(tree, name);
+    let page = this.#page(treePrefix + tree);
+    const path = [page];
+    for (const digit of digits) {
+      if (page.get(linkTo(digit)) === undefined) break;
+      page = this.#page(childOf(page.id, digit));
+      path.push(page);
+    }
+    return path;
+  }
+
+  #page(id: string): Page {
+    const known = this.#pages.get(id);
+    if (known !== undefined) return known;
+    const held = this.#keys.lookUp(id, true);
+    if (!held?.isVisible) throw new PageMissing(id);
+    return this.#add(id, held);
+  }
+
+  #add(id: string, held?: Held): Page {
+    const page = new Page(id, held);
+    this.#pages.set(id, page);
+    return page;
+  }
+
+  #fits(page: Page, bytes: number): boolean {
+    return page.load(this.#keys.nowMs()).bytes + bytes <= protocolLimits.sessionBytesMax;
+  }
+
+  #pageFor(name: string, bytes: number): Page {
+    const nowMs = this.#keys.nowMs();
+    const top = this.#top;
+    if (top.load(nowMs).count < protocolLimits.attributesPerSessionMax && this.#fits(top, bytes))
+      return top;
+    const tree = this.#trees[0] ?? this.#plant();
+    const path = this.#path(tree, name);
+    const roomy = path.find((page) => {
+      const load = page.load(nowMs);
+      return (
+        load.count < limits.redisPageItemsMax && load.bytes + bytes <= limits.redisPageBytesMax
+      );
+    });
+    const last = path.at(-1) as Page;
+    if (roomy !== undefined || path.length > depthMax) return roomy ?? last;
+    const digit = digitsOf(tree, name).charAt(path.length - 1);
+    last.set(linkTo(digit), emptyText);
+    const page = this.#add(childOf(last.id, digit));
+    // A node may get a page before its key, and has to know then whether a cache's is to be evicted.
+    const { id, key } = this.#slot;
+    if (!this.#keyspace.belongsToSessions(key)) page.set(ownerIdName, ownerIdValue(id));
+    return page;
+  }
+
+  #plant(): string {
+    const tree = newTree();
+    this.#trees.push(tree);
+    this.#top.set(linkTo(tree), emptyText);
+    this.#add(treePrefix + tree).set(ownerIdName, ownerIdValue(this.#slot.id));
+    return tree;
+  }
+}
+
+function changesOf({ changes }: Page): Change[] {
+  return Array.from(changes, ([name, value]) => ({ name, value }));
+}

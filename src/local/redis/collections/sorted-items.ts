@@ -1,0 +1,90 @@
+import type { Item } from "../keyspace/record-layout.ts";
+import { limits } from "../limits.ts";
+
+/**
+ * The members of a sorted set: by score, then by their bytes. They lie in sorted blocks, so a change
+ * costs two binary searches and a short shift, and a rank the sum of the blocks' lengths.
+ */
+export class SortedItems {
+  /** None of them is empty. */
+  readonly #blocks: Item[][];
+  #size: number;
+
+  /** It keeps the array. */
+  constructor(items: Item[] = []) {
+    this.#blocks = items.length === 0 ? [] : [items.sort(compare)];
+    this.#size = items.length;
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  add(item: Item): void {
+    const blocks = this.#blocks;
+    const isBefore = (other: Item) => compare(other, item) < 0;
+    const at = Math.min(this.#blocksWhere(isBefore), blocks.length - 1);
+    const block = blocks[at];
+    this.#size += 1;
+    if (block === undefined) {
+      blocks.push([item]);
+      return;
+    }
+    block.splice(leading(block, isBefore), 0, item);
+    if (block.length <= limits.redisSortedBlockMax) return;
+    const half = block.length >> 1;
+    blocks.splice(at, 1, block.slice(0, half), block.slice(half));
+  }
+
+  /** The item has to be there. */
+  remove(item: Item): void {
+    const isBefore = (other: Item) => compare(other, item) < 0;
+    const at = this.#blocksWhere(isBefore);
+    const block = this.#blocks[at] as Item[];
+    this.#size -= 1;
+    if (block.length === 1) this.#blocks.splice(at, 1);
+    else block.splice(leading(block, isBefore), 1);
+  }
+
+  /** The number of items before a bound. `isBefore` holds for the first ones and for no later one. */
+  rank(isBefore: (item: Item) => boolean): number {
+    const at = this.#blocksWhere(isBefore);
+    let rank = leading(this.#blocks[at] ?? [], isBefore);
+    for (let before = 0; before < at; before++) rank += (this.#blocks[before] as Item[]).length;
+    return rank;
+  }
+
+  /** Returns a copy of the items from rank `start` up to, but not including, `end`. */
+  slice(start: number, end: number): Item[] {
+    const items: Item[] = [];
+    let first = 0;
+    for (const block of this.#blocks) {
+      if (first >= end) break;
+      const last = Math.min(block.length, end - first);
+      for (let at = Math.max(0, start - first); at < last; at++) items.push(block[at] as Item);
+      first += block.length;
+    }
+    return items;
+  }
+
+  /** The number of blocks that lie wholly before a bound. */
+  #blocksWhere(isBefore: (item: Item) => boolean): number {
+    return leading(this.#blocks, (block) => isBefore(block[block.length - 1] as Item));
+  }
+}
+
+function compare(one: Item, other: Item): number {
+  if (one.score !== other.score) return one.score < other.score ? -1 : 1;
+  return one.name < other.name ? -1 : one.name > other.name ? 1 : 0;
+}
+
+/** A binary search for the number of elements at the start that pass a test. */
+function leading<T>(elements: readonly T[], test: (element: T) => boolean): number {
+  let [low, high] = [0, elements.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (test(elements[middle] as T)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

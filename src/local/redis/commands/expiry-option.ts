@@ -1,0 +1,44 @@
+import type { Call } from "../execution/command.ts";
+import { integerOf, isInt64 } from "../resp/numbers.ts";
+
+/** How a time is given: in seconds or not, from now or from 1970. */
+const units = {
+  EX: { unitMs: 1_000, isTime: false },
+  PX: { unitMs: 1, isTime: false },
+  EXAT: { unitMs: 1_000, isTime: true },
+  PXAT: { unitMs: 1, isTime: true },
+} as const;
+
+/** Stands for any end that is not in the future. */
+export const pastMs = 1;
+
+export type ExpiryUnit = keyof typeof units;
+
+export function isExpiryUnit(word: string): word is ExpiryUnit {
+  return Object.hasOwn(units, word);
+}
+
+/**
+ * Returns the end that an argument names, in milliseconds since 1970, or refuses the command. The
+ * end may be `pastMs`, but is never 0. `mayBePast`: the number itself may be 0 or negative.
+ */
+export function readExpiry(
+  { args, command, keyspace, reply }: Call,
+  unit: ExpiryUnit,
+  index: number,
+  mayBePast = false,
+): number | undefined {
+  const { unitMs, isTime } = units[unit];
+  const nowMs = keyspace.keys.nowMs();
+  const fromMs = isTime ? 0 : nowMs;
+  const small = args.integer(index) ?? 0;
+  if (!isTime && small > 0 && small < 2 ** 42) return nowMs + small * unitMs;
+  const given = integerOf(args.raw(index));
+  if (given === undefined) return void reply.refuse("notInteger");
+  const ms = given * BigInt(unitMs);
+  if ((given <= 0n && !mayBePast) || !isInt64(ms) || !isInt64(ms + BigInt(fromMs))) {
+    return void reply.refuse("notTimeout", `ERR invalid expire time in '${command.name}' command`);
+  }
+  const endMs = Math.min(Number(ms) + fromMs, Number.MAX_SAFE_INTEGER);
+  return endMs > nowMs ? endMs : pastMs;
+}

@@ -1,0 +1,48 @@
+/**
+ * Apps claim a job, a token or a first visit by the count that `ZREM`, `SADD` or `DEL` returns. So a
+ * command needs a lease if that count would not be 0. It finds that out before it writes.
+ */
+import type { LeaseScope } from "../../../core/consistency/lease-scope.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { Collection } from "../collections/collection.ts";
+import type { Arguments } from "../resp/arguments.ts";
+import { type Call, type Command, commit } from "./command.ts";
+import { LeaseNeeded } from "./lease-needed.ts";
+
+/**
+ * Call it before a write of which the reply says that this client was the one to make it. Sessions
+ * are exempt: a logout must not wait for a coordinator, and no library relies on its count. Their
+ * locks are, too, since only the holder deletes one.
+ */
+export function claim({ keys, keyspace, mayClaim }: Call): void {
+  const isExempt = (key: string) => keyspace.isProtected(key) || keyspace.isSessionLock(key);
+  if (!mayClaim && !keys.every(isExempt)) throw new LeaseNeeded();
+}
+
+/** The same for a command that ends its keys, if there are any. */
+export function claimKeys(call: Call): void {
+  const { keys, keyspace, mayClaim } = call;
+  if (!mayClaim && keys.some((key) => keyspace.find(key) !== undefined)) claim(call);
+}
+
+/** Writes the changes of a collection, and replies with the number of items added or removed. */
+export function commitCounted(call: Call, items: Collection, count: number): void {
+  if (count > 0) claim(call);
+  if (commit(call, items)) call.reply.integer(count);
+}
+
+/** What a claim leases: only its fields or members, so that nodes do not queue on a shared set. */
+export function scopesOf(
+  command: Command,
+  args: Arguments,
+  ids: readonly string[],
+): readonly LeaseScope[] {
+  const list = command.list?.(args);
+  if (list?.writtenTo === undefined || args.count > limits.leaseSlotsMax) return ids;
+  const scopes: LeaseScope[] = [];
+  const first = list.first + (list.writtenTo === "zset" ? list.step - 1 : 0);
+  for (let index = first; index < args.count; index += list.step) {
+    for (const id of ids) scopes.push({ id, item: args.raw(index) });
+  }
+  return scopes.length > 0 ? scopes : ids;
+}

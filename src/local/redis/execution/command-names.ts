@@ -1,0 +1,57 @@
+import type { Arguments } from "../resp/arguments.ts";
+import { findCommand } from "./command-table.ts";
+
+/** Commands of Redis that apps send and the sidecar may lack, so that a warning can name them. */
+const known = wordsOf(`
+  LPUSH RPUSH LPUSHX RPUSHX LPOP RPOP LMPOP BLPOP BRPOP BLMPOP LLEN LRANGE LINDEX LINSERT LPOS LREM
+  LSET LTRIM LMOVE BLMOVE RPOPLPUSH BRPOPLPUSH SORT SORT_RO
+  XADD XREAD XREADGROUP XACK XCLAIM XAUTOCLAIM XDEL XGROUP XINFO XLEN XPENDING XRANGE XREVRANGE XTRIM
+  SPOP SRANDMEMBER SMISMEMBER SMOVE SSCAN SDIFF SDIFFSTORE SINTER SINTERCARD SINTERSTORE SUNION
+  SUNIONSTORE ZINCRBY ZCOUNT ZLEXCOUNT ZRANK ZREVRANK ZMSCORE ZSCAN ZPOPMIN ZPOPMAX BZPOPMIN BZPOPMAX
+  ZMPOP BZMPOP ZRANDMEMBER ZRANGEBYLEX ZREVRANGEBYLEX ZRANGESTORE ZREMRANGEBYLEX ZREMRANGEBYRANK
+  ZREMRANGEBYSCORE ZDIFF ZDIFFSTORE ZINTER ZINTERCARD ZINTERSTORE ZUNION ZUNIONSTORE
+  HINCRBYFLOAT HRANDFIELD HEXPIRE HPEXPIRE HEXPIREAT HPEXPIREAT HPERSIST HTTL HPTTL HGETEX HSETEX
+  HGETDEL INCRBYFLOAT SETRANGE MSETNX MSETEX LCS SETBIT GETBIT BITCOUNT BITFIELD BITOP BITPOS
+  PFADD PFCOUNT PFMERGE GEOADD GEODIST GEOHASH GEOPOS GEORADIUS GEOSEARCH
+  COPY MOVE DUMP RESTORE MIGRATE OBJECT TOUCH RANDOMKEY SWAPDB FLUSHDB FLUSHALL
+  FCALL FCALL_RO FUNCTION PUBSUB SPUBLISH SSUBSCRIBE SUNSUBSCRIBE
+  SAVE BGSAVE BGREWRITEAOF SHUTDOWN MONITOR DEBUG REPLICAOF SLAVEOF SYNC PSYNC`);
+
+const modulePrefixes = wordsOf("JSON. FT. TS. BF. CF. CMS. TOPK. TDIGEST. GRAPH. CL.");
+
+const withSubcommands = wordsOf("CLIENT CONFIG SCRIPT");
+const subcommands = wordsOf(`
+  TRACKING CACHING REPLY KILL PAUSE UNPAUSE UNBLOCK SET REWRITE RESETSTAT LOAD FLUSH DEBUG`);
+
+/**
+ * What clients and monitors send to find out what the server is. They expect an error. Libraries
+ * keep adding such subcommands of CLIENT, so all but the named ones count as probes, too.
+ */
+const probes = wordsOf(`
+  HELLO PING INFO COMMAND CLIENT CLUSTER SENTINEL READONLY READWRITE ASKING MODULE ACL WAITAOF
+  SLOWLOG LATENCY MEMORY LASTSAVE LOLWUT`);
+
+function wordsOf(text: string): ReadonlySet<string> {
+  return new Set(text.trim().split(/\s+/));
+}
+
+/**
+ * Returns the name of a command for the log, or undefined for a harmless probe. Only words of Redis
+ * are returned, since a client may send anything in place of a name, even a password.
+ */
+export function loggedNameOf(args: Arguments): string | undefined {
+  const name = wordAt(args, 0);
+  const second = wordAt(args, 1);
+  if (withSubcommands.has(name) && subcommands.has(second)) return `${name} ${second}`;
+  if (probes.has(name) || (name === "PUBSUB" && second === "SHARDNUMSUB")) return undefined;
+  if (known.has(name) || findCommand(args) !== undefined) return name;
+  const prefix = name.slice(0, name.indexOf(".") + 1);
+  return modulePrefixes.has(prefix) ? `${prefix}*` : "other commands";
+}
+
+/** No word of Redis is longer. */
+const wordBytesMax = 32;
+
+function wordAt(args: Arguments, index: number): string {
+  return index < args.count && args.bytesOf(index) <= wordBytesMax ? args.word(index) : "";
+}

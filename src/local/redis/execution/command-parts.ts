@@ -1,0 +1,126 @@
+/**
+ * A command with very many keys or items runs as a series of short ones, one in each slice. Each part
+ * takes the way of an ordinary command: it waits for its own records, may be refused, and its reply
+ * waits for the peers. Their replies are joined into one.
+ */
+
+import { digitsOf, linksOf } from "../collections/pages.ts";
+import { keyOfBytes } from "../keyspace/key-ids.ts";
+import type { Keyspace } from "../keyspace/keyspace.ts";
+import { type CollectionKind, nameOfItem } from "../keyspace/record-layout.ts";
+import { limits } from "../limits.ts";
+import type { Arguments } from "../resp/arguments.ts";
+import type { Slices } from "../server/client-state.ts";
+import type { Call, Command, Part } from "./command.ts";
+import { refusals } from "./refusals.ts";
+
+/** Undefined stands for a slice that was spent on sorting. */
+export type Parts = Iterable<Part | undefined>;
+
+/** The collection to which a command writes its items. */
+interface Target {
+  readonly keyspace: Keyspace;
+  readonly key: string;
+  readonly kind: CollectionKind;
+  readonly itemAt: (place: number) => string;
+}
+
+const reads: ReadonlySet<string> = new Set(["exists", "touch", "mget", "hmget", "smismember"]);
+/** Few trees have pages below this level. */
+const sortedDigits = 3;
+
+/** Undefined: the command runs as a whole. */
+export function partsOf(command: Command, args: Arguments, keyspace: Keyspace): Parts | undefined {
+  const list = args.count > limits.redisAtOnceMax ? command.list?.(args) : undefined;
+  if (list === undefined) return undefined;
+  const { first, step, writtenTo: kind } = list;
+  const count = (args.count - first) / step;
+  if (!Number.isInteger(count) || count <= limits.redisAtOnceMax) return undefined;
+  // A field comes before its value, and a member after its score.
+  const itemAt = (place: number) =>
+    args.raw(first + place * step + (kind === "zset" ? step - 1 : 0));
+  const target = kind && { keyspace, key: keyOfBytes(args.raw(1)), kind, itemAt };
+  return cut(count, target, (places) => {
+    const indexes = placesFrom(0, first);
+    for (const place of places) indexes.push(...placesFrom(first + place * step, step));
+    return { command, args: args.pick(indexes) };
+  });
+}
+
+/**
+ * Cuts a list of this length. The items for a collection with pages are sorted by their paths first,
+ * or each part would write as many pages as it has items. Equal items keep their order.
+ */
+export function* cut(
+  count: number,
+  target: Target | undefined,
+  partOf: (places: number[]) => Part,
+): Parts {
+  const size = limits.redisPartItems;
+  for (let next = 0; next < count; next += size) {
+    const held = target?.keyspace.locate(target.key, false).held;
+    const [tree] = held?.isVisible ? linksOf(held.record) : [];
+    if (target !== undefined && tree !== undefined) {
+      const sorted = yield* sortByPath(target, tree, next, count);
+      for (let at = 0; at < sorted.length; at += size) yield partOf(sorted.slice(at, at + size));
+      return;
+    }
+    yield partOf(placesFrom(next, Math.min(size, count - next)));
+  }
+}
+
+function* sortByPath(
+  { kind, itemAt }: Target,
+  tree: string,
+  start: number,
+  end: number,
+): Generator<undefined, number[]> {
+  const buckets: number[][] = [];
+  for (let place = start; place < end; place++) {
+    const digits = digitsOf(tree, nameOfItem(kind, itemAt(place)));
+    const bucket = Number.parseInt(digits.slice(0, sortedDigits), 16);
+    buckets[bucket] ??= [];
+    buckets[bucket].push(place);
+    if ((place + 1) % limits.redisSliceItems === 0) yield;
+  }
+  return buckets.flat();
+}
+
+function placesFrom(first: number, count: number): number[] {
+  const places: number[] = [];
+  for (let at = 0; at < count; at++) places.push(first + at);
+  return places;
+}
+
+/** Integers are added, and arrays joined. The first error ends the command. */
+export function* runParts(call: Pick<Call, "client" | "reply" | "runPart">, parts: Parts): Slices {
+  const { client, reply } = call;
+  const [single, elements] = [reply.fork(), reply.fork()];
+  let type = "";
+  let sum = 0;
+  for (const part of parts) {
+    if (part !== undefined) call.runPart(part, client, single);
+    // A client is blocked while its part waits, so the next slice finds the reply.
+    yield elements.position;
+    if (part === undefined) continue;
+    const written = single.written();
+    const lineEnd = written.indexOf("\r\n");
+    const line = written.toString("latin1", 1, lineEnd);
+    if (written.toString("latin1", 0, 1) === "-") {
+      // Clients take the usual errors for "not done".
+      const mayHaveWritten = type !== "" && !reads.has(part.command.name);
+      const reason = line.replace(/ nothing was \w+:/, "");
+      if (mayHaveWritten) reply.refuse("partlyDone", `${refusals.partlyDone}: ${reason}`);
+      else reply.append(written);
+      return;
+    }
+    type = written.toString("latin1", 0, 1);
+    if (type !== "+") sum += Number(line);
+    elements.append(written.subarray(lineEnd + 2));
+    single.clear();
+  }
+  if (type === "+") reply.ok();
+  else if (type === "*") reply.array(sum);
+  else reply.integer(sum);
+  reply.append(elements.written());
+}

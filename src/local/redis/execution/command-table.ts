@@ -1,0 +1,82 @@
+import { channelCommands } from "../commands/channels.ts";
+import { connectionCommands } from "../commands/connection.ts";
+import { counterCommands } from "../commands/counters.ts";
+import { expiryCommands } from "../commands/expiry.ts";
+import { hashCommands } from "../commands/hashes.ts";
+import { keyCommands } from "../commands/keys.ts";
+import { scriptCommands } from "../commands/scripts.ts";
+import { setCommands } from "../commands/sets.ts";
+import { sortedSetCommands } from "../commands/sorted-sets.ts";
+import { stringCommands } from "../commands/strings.ts";
+import { transactionCommands } from "../commands/transactions.ts";
+import { waitCommand } from "../commands/wait.ts";
+import type { Arguments } from "../resp/arguments.ts";
+import type { ReplyWriter } from "../resp/reply-writer.ts";
+import { argumentsFrom, type Command } from "./command.ts";
+import { isWrite } from "./write-commands.ts";
+
+/** Its ACL categories, tips, key specifications and subcommands are empty. */
+function describe(reply: ReplyWriter, command: Command): void {
+  const { name, arity, keys, keyCountAt } = command;
+  const flag = isWrite(command) ? "write" : keys ? "readonly" : keyCountAt && "movablekeys";
+  reply.array(10);
+  reply.bulk(name);
+  reply.integer(arity);
+  reply.set(flag ? 1 : 0);
+  if (flag) reply.status(flag);
+  for (const place of keys ?? [0, 0, 0]) reply.integer(place);
+  for (let part = 0; part < 4; part++) reply.set(0);
+}
+
+/** What `redis-cli` asks when a person begins to type, and libraries to find the keys of commands. */
+const commandCommand: Command = {
+  name: "command",
+  arity: -1,
+  subcommands: ["count", "docs", "info"],
+  run: (call) => {
+    const { args, reply } = call;
+    const word = args.count > 1 ? args.word(1) : "INFO";
+    if (word === "COUNT") return reply.integer(all.length);
+    if (word === "DOCS") return reply.map(0);
+    if (word !== "INFO") return reply.refuse("unknownSubcommand");
+    const shown = args.count > 2 ? argumentsFrom(call, 2).map(commandNamed) : all;
+    reply.array(shown.length);
+    for (const command of shown) {
+      if (command === undefined) reply.null();
+      else describe(reply, command);
+    }
+  },
+};
+
+const all: readonly Command[] = [
+  ...stringCommands,
+  ...connectionCommands,
+  ...keyCommands,
+  ...expiryCommands,
+  ...counterCommands,
+  ...hashCommands,
+  ...scriptCommands,
+  ...transactionCommands,
+  ...setCommands,
+  ...sortedSetCommands,
+  ...channelCommands,
+  waitCommand,
+  commandCommand,
+];
+
+/** The commands by the lowest five bits of their first letter, which both cases share. */
+const byInitial = Array.from({ length: 32 }, (_, bits) =>
+  all.filter(({ name }) => (name.charCodeAt(0) & 31) === bits),
+);
+
+/** The command that the first argument names, in whatever case. */
+export function findCommand(args: Arguments): Command | undefined {
+  for (const command of byInitial[args.initial & 31] as Command[]) {
+    if (args.isNamed(command.name)) return command;
+  }
+  return undefined;
+}
+
+export function commandNamed(name: string): Command | undefined {
+  return all.find((command) => command.name === name.toLowerCase());
+}

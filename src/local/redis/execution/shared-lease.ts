@@ -1,0 +1,61 @@
+/**
+ * Lettuce and ioredis send all commands of an app server over one connection. If each conditional
+ * command waited for its own lease, they would take turns. So one lease covers those that are there
+ * already, and they run in their order when it comes. Several leases at a time could deadlock with
+ * those of another node.
+ */
+import type { LeaseScope } from "../../../core/consistency/lease-scope.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { SharedLease } from "../server/client-state.ts";
+import { scopesOf } from "./claims.ts";
+import { type Call, keysOf } from "./command.ts";
+import { findCommand } from "./command-table.ts";
+import { isConditional } from "./conditional-commands.ts";
+
+/** What to lease, and how many commands follow up to the last one that may need it. */
+export interface LeasePlan {
+  readonly scopes: readonly LeaseScope[];
+  readonly followers: number;
+}
+
+/** A wrong guess does no harm: a command that the lease does not cover takes its own. */
+export function planLease(call: Call): LeasePlan {
+  const { client, keyspace } = call;
+  const upcoming = client.slices === undefined ? client.input.upcoming : [];
+  const scopes = [...scopesOf(call.command, call.args, call.ids)];
+  let followers = 0;
+  /** The ids of the transaction that is open at this point. */
+  let queued: string[] | undefined;
+  for (const [index, args] of upcoming.entries()) {
+    const command = findCommand(args);
+    if (command === undefined || endsPlan.has(command.name)) break;
+    if (command.name === "multi") queued = [];
+    if (args.count < Math.abs(command.arity)) break;
+    if (queued === undefined && !command.isCounting && !isConditional(command, args)) continue;
+    const named = keyspace.idsOf(keysOf(command, args));
+    if (queued !== undefined && command.name !== "exec") {
+      queued = queued.concat(named);
+      continue;
+    }
+    const needed = queued ?? scopesOf(command, args, named);
+    if (scopes.length + needed.length > limits.leaseSlotsMax) break;
+    scopes.push(...needed);
+    followers = index + 1;
+    queued = undefined;
+  }
+  return { scopes, followers };
+}
+
+/** After these, it is hard to tell which records a command means. */
+const endsPlan: ReadonlySet<string> = new Set(["select", "reset", "discard", "watch"]);
+
+export function covers({ lease, scopes }: SharedLease, { command, args, ids }: Call): boolean {
+  const isLeased = (needed: LeaseScope) => scopes.some((leased) => includes(leased, needed));
+  return scopesOf(command, args, ids).every(isLeased) && lease.isValid();
+}
+
+function includes(leased: LeaseScope, needed: LeaseScope): boolean {
+  if (typeof needed === "string") return leased === needed;
+  if (typeof leased === "string") return leased === needed.id;
+  return leased.id === needed.id && leased.item === needed.item;
+}

@@ -1,0 +1,43 @@
+import type { SessionState } from "../../../session/record.ts";
+import type { KeyService } from "../../service.ts";
+import { databaseCount, flushesId } from "./key-ids.ts";
+import { emptyText } from "./stored-value.ts";
+
+/**
+ * Knows when each database was last flushed. A flush is one replicated write, whose stamp hides all
+ * keys that were begun before it. So it is atomic, and also covers keys that this node has evicted,
+ * or that come back from a disk or from the other side of a partition.
+ */
+export class Flushes {
+  readonly #keys: KeyService;
+  readonly #times: number[] = new Array(databaseCount).fill(0);
+
+  constructor(keys: KeyService) {
+    this.#keys = keys;
+    this.refresh();
+  }
+
+  /** The stamp time of the last flush; 0: there was none. */
+  timeOf(database: number): number {
+    return this.#times[database] as number;
+  }
+
+  flush(databases: readonly number[]): void {
+    const held = this.#keys.lookUp(flushesId, true);
+    const attributes = databases.map((database) => ({ name: String(database), value: emptyText }));
+    const edit = { begins: true, keeps: "all", attributes, expiresAtMs: 0 } as const;
+    this.#keys.edit(flushesId, held, { ...edit, isUnlimited: true });
+  }
+
+  /** Call it when the record has changed. The times outlast its eviction. */
+  changed(state: SessionState | undefined): void {
+    for (const { name, stamp } of state?.attributes ?? []) {
+      if (this.#times[Number(name)] !== undefined) this.#times[Number(name)] = stamp.time;
+    }
+  }
+
+  /** Keeps the record from being evicted, and finds one that has come back unannounced. */
+  refresh(): void {
+    this.changed(this.#keys.lookUp(flushesId, true)?.record);
+  }
+}

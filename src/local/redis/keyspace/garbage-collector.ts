@@ -1,0 +1,199 @@
+import { limits as backingLimits } from "../../../core/backing/limits.ts";
+import type { Held } from "../../../core/commands/key-commands.ts";
+import { stampWallMs } from "../../../session/stamp.ts";
+import type { KeyService, SessionService } from "../../service.ts";
+import type { Indexes } from "../collections/indexes.ts";
+import { chainOf, linksOf, ownerIdName, pagesPrefixOf } from "../collections/pages.ts";
+import { limits } from "../limits.ts";
+import type { Flushes } from "./flushes.ts";
+import { databaseCount, flushesId, isPlain, pagePrefix, parseId, treePrefix } from "./key-ids.ts";
+import { isMarked, kindOf, stringName, valueIn } from "./record-layout.ts";
+import { rawOf } from "./stored-value.ts";
+
+type Ending = "expiry" | "tombstone";
+
+const stepMax = limits.redisCollectedPerStepMax;
+
+/**
+ * Frees records that no client can see any more: keys that a flush hides, collections without items,
+ * and trees whose key has ended in whatever way. No reply depends on it, so it works in small steps.
+ */
+export class GarbageCollector {
+  readonly #service: SessionService;
+  readonly #keys: KeyService;
+  readonly #flushes: Flushes;
+  readonly #indexes: Indexes;
+  /** Since when each of these ids looks like garbage, the oldest first. */
+  readonly #emptied = new Map<string, { sinceMs: number; by: Ending }>();
+  readonly #orphans = new Map<string, number>();
+  #treeCursor = "";
+  /** The last page of an orphaned tree that was ended. */
+  #pageCursor = "";
+  /** Undefined: no flush is being collected. */
+  #flushCursor: string | undefined;
+  /** Where the walk through the backing store goes on; undefined: a step is under way. */
+  #storedCursor: string | undefined = "";
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(service: SessionService, flushes: Flushes, indexes: Indexes) {
+    this.#indexes = indexes;
+    this.#service = service;
+    this.#keys = service.keys;
+    this.#flushes = flushes;
+    this.#schedule(false);
+  }
+
+  stop(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+  }
+
+  emptied(id: string, by: Ending): void {
+    this.#emptied.delete(id);
+    if (this.#emptied.size < limits.redisGarbageMax) {
+      this.#emptied.set(id, { sinceMs: this.#keys.nowMs(), by });
+    }
+  }
+
+  flushed(): void {
+    this.#flushCursor = "";
+    if (this.#timer !== undefined) this.#schedule(this.#collectFlushed());
+  }
+
+  /** Returns whether more is to be done at once. */
+  step(): boolean {
+    this.#flushes.refresh();
+    const dueMs = this.#keys.nowMs() - limits.redisGarbageAgeMs;
+    // The other side of a partition may have added to what looks like garbage here.
+    if (this.#keys.mayBeBehind()) return this.#collectFlushed();
+    this.#findOrphans();
+    this.#sweepStored();
+    const more = [this.#collectFlushed(), this.#collectEmptied(dueMs), this.#collectOrphans(dueMs)];
+    return more.includes(true);
+  }
+
+  #schedule(isBusy: boolean): void {
+    clearTimeout(this.#timer);
+    const delayMs = isBusy ? limits.redisFlushEveryMs : limits.redisCollectEveryMs;
+    this.#timer = setTimeout(() => this.#schedule(this.step()), delayMs).unref();
+  }
+
+  /** Reads the next records of the backing store, and loads those that may be garbage. */
+  #sweepStored(): void {
+    const { backing } = this.#service;
+    const cursor = this.#storedCursor;
+    if (cursor === undefined || !backing?.isSweeper() || !backing.isReachable()) return;
+    if (!backing.isValid(flushesId)) {
+      this.#service.resolve([flushesId], "read", () => {});
+      return;
+    }
+    this.#storedCursor = undefined;
+    backing.scan({ owner: undefined, cursor, count: backingLimits.backingScanCount }, (page) => {
+      if (typeof page === "string") this.#storedCursor = page === "unavailable" ? cursor : "";
+      else {
+        this.#storedCursor = page.cursor;
+        for (const held of page.records) this.#sweep(held);
+      }
+    });
+  }
+
+  #sweep(stored: Held): void {
+    const { id, newest } = stored.record;
+    const load = (wanted: string, then: (held: Held | undefined) => void) =>
+      this.#service.resolve([wanted], "read", (failure) => {
+        if (failure === undefined) then(this.#keys.lookUp(wanted, false));
+      });
+    const discardIf = (isGarbage: (held: Held) => boolean) =>
+      load(id, (held) => held?.isVisible && isGarbage(held) && this.#keys.discard(held, "expiry"));
+    const isOld = stampWallMs(newest.time) < this.#keys.nowMs() - limits.redisGarbageAgeMs;
+    if (this.#isFlushed(stored)) discardIf((held) => this.#isFlushed(held));
+    else if (id.startsWith(treePrefix)) load(id, () => {});
+    else if (id.startsWith(pagePrefix) && isOld) {
+      const top = treePrefix + id.slice(pagePrefix.length, id.indexOf("/"));
+      load(top, (held) => held?.isVisible || discardIf(() => true));
+    }
+  }
+
+  #isFlushed(held: Held): boolean {
+    return held.isVisible && held.record.life.stamp.time < this.#flushTimeOf(held);
+  }
+
+  #collectFlushed(): boolean {
+    if (this.#flushCursor === undefined) return false;
+    const ids = this.#keys.ids("", this.#flushCursor, stepMax);
+    for (const id of ids) {
+      const held = this.#keys.lookUp(id, false);
+      if (held !== undefined && this.#isFlushed(held)) this.#discard(held, "expiry");
+    }
+    this.#flushCursor = ids.length < stepMax ? undefined : ids.at(-1);
+    return this.#flushCursor !== undefined;
+  }
+
+  /** A hash without a mark may be a session of the native socket, and is never removed. */
+  #flushTimeOf({ record }: Held): number {
+    const database = isMarked(record) ? 0 : parseId(record.id)?.database;
+    if (database !== undefined) return this.#flushes.timeOf(database) ?? 0;
+    const isKey = /set/.test(kindOf(record)) || valueIn(record, stringName) !== undefined;
+    if (!isKey || !isPlain(record.id)) return 0;
+    return Math.min(...Array.from({ length: databaseCount }, (_, at) => this.#flushes.timeOf(at)));
+  }
+
+  #collectEmptied(dueMs: number): boolean {
+    let left: number = stepMax;
+    for (const [id, { sinceMs, by }] of this.#emptied) {
+      if (sinceMs > dueMs || left-- === 0) break;
+      this.#emptied.delete(id);
+      const held = this.#keys.lookUp(id, false);
+      if (!held?.isVisible) continue;
+      const kind = kindOf(held.record);
+      if (kind === "string" || this.#indexes.hasItems(this.#keys, held, kind)) continue;
+      this.#discard(held, by);
+    }
+    return left < 0;
+  }
+
+  #discard(held: Held, by: Ending): void {
+    const pages = chainOf(this.#keys, held).map((id) => this.#keys.lookUp(id, false));
+    for (const page of [held, ...pages]) if (page !== undefined) this.#keys.discard(page, by);
+  }
+
+  #findOrphans(): void {
+    const ids = this.#keys.ids(treePrefix, this.#treeCursor, stepMax);
+    for (const id of ids) {
+      const isNew = !this.#orphans.has(id) && this.#orphans.size < limits.redisGarbageMax;
+      if (isNew && this.#isOrphan(id)) this.#orphans.set(id, this.#keys.nowMs());
+    }
+    this.#treeCursor = ids.length < stepMax ? "" : (ids.at(-1) as string);
+  }
+
+  #isOrphan(treeId: string): boolean {
+    const top = this.#keys.lookUp(treeId, false);
+    const owner = top?.isVisible ? valueIn(top.record, ownerIdName) : undefined;
+    if (owner === undefined) return false;
+    const id = Buffer.from(rawOf(owner), "latin1").toString();
+    const held = this.#keys.lookUp(id, false);
+    if (!held?.isVisible) return !this.#keys.isEvicted(id);
+    return !linksOf(held.record).includes(treeId.slice(treePrefix.length));
+  }
+
+  /** The top of a tree goes last, so that any node finds what is left if this one stops. */
+  #collectOrphans(dueMs: number): boolean {
+    let left: number = stepMax;
+    for (const [treeId, sinceMs] of this.#orphans) {
+      if (sinceMs > dueMs) break;
+      const prefix = pagesPrefixOf(treeId);
+      const after = this.#pageCursor.startsWith(prefix) ? this.#pageCursor : "";
+      const ids = this.#isOrphan(treeId)
+        ? [...this.#keys.ids(prefix, after, left + 1), treeId]
+        : [];
+      for (const id of ids) {
+        if (left-- === 0) return true;
+        const held = this.#keys.lookUp(id, false);
+        if (held?.isVisible) this.#keys.discard(held, "expiry");
+        this.#pageCursor = id;
+      }
+      this.#orphans.delete(treeId);
+    }
+    return false;
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * Maps the keys of the 16 databases to ids of records. A key of database 0 is its own id where it can
+ * be, so that operators and the client library find it. All other ids begin with `reservedPrefix`.
+ *
+ * In the code a key is a text. One that is no UTF-8 has a lone surrogate for each byte above 127,
+ * which no valid text has.
+ */
+import { isUtf8 } from "node:buffer";
+import { createHash } from "node:crypto";
+import { limits } from "../../../protocol/limits.ts";
+import { isNote } from "../../../session/record.ts";
+
+export const databaseCount = 16;
+
+export const reservedPrefix = "sessioncast.";
+
+/** The record with the times of the last flushes, and the prefixes of pages; see pages.ts. */
+export const flushesId = `${reservedPrefix}flushes`;
+export const treePrefix = `${reservedPrefix}tree:`;
+export const pagePrefix = `${reservedPrefix}page:`;
+export const chainMark = "\0page";
+
+const ownIds = /^sessioncast\.(?:db(\d\d?)([:#])|tree:|page:|flushes$)/;
+const surrogateBase = 0xdc00;
+const loneSurrogate = /\p{Surrogate}/u;
+const nonAscii = /[^\p{ASCII}]/u;
+
+/** `raw`: bytes, one character each. */
+export function keyOfBytes(raw: string): string {
+  if (!nonAscii.test(raw)) return raw;
+  const bytes = Buffer.from(raw, "latin1");
+  if (isUtf8(bytes)) return bytes.toString();
+  return raw.replace(/[\x80-\xff]/g, (byte) =>
+    String.fromCharCode(surrogateBase + byte.charCodeAt(0)),
+  );
+}
+
+export function bytesOfKey(key: string): string {
+  if (!nonAscii.test(key)) return key;
+  // Latin-1 keeps the low byte of each surrogate.
+  return Buffer.from(key, loneSurrogate.test(key) ? "latin1" : "utf8").toString("latin1");
+}
+
+/** Whether it is a text of 1 to so many bytes. */
+export function isShortText(key: string, bytesMax: number): boolean {
+  if (key === "" || key.length > bytesMax) return false;
+  return !nonAscii.test(key) || (!loneSurrogate.test(key) && Buffer.byteLength(key) <= bytesMax);
+}
+
+/** Whether the key can be its own id. */
+export function isPlain(key: string): boolean {
+  if (!isShortText(key, limits.sessionIdBytesMax) || key.includes(chainMark)) return false;
+  return !key.startsWith(reservedPrefix) || !(ownIds.test(key) || isNote(key));
+}
+
+/** What the ids of a database begin with: those that go on with the key, and those with its hash. */
+export function prefixesOf(database: number): readonly [named: string, hashed: string] {
+  return [`${reservedPrefix}db${database}:`, `${reservedPrefix}db${database}#`];
+}
+
+export function idOf(database: number, key: string): string {
+  const isText = isPlain(key);
+  if (isText && database === 0) return key;
+  const [named, hashed] = prefixesOf(database);
+  const id = named + key;
+  return isText && isShortText(id, limits.sessionIdBytesMax)
+    ? id
+    : hashed + hashOf(bytesOfKey(key));
+}
+
+/** Takes an id apart that is not plain. A hashed one has no `key`, and a page no database. */
+export function parseId(id: string): { database: number; key: string | undefined } | undefined {
+  const [prefix = "", database, kind] = ownIds.exec(id) ?? [];
+  if (database === undefined) return undefined;
+  return { database: Number(database), key: kind === ":" ? id.slice(prefix.length) : undefined };
+}
+
+/** Clients choose keys and members, so the hash has to resist collisions. */
+export function hashOf(raw: string): string {
+  return createHash("sha256").update(raw, "latin1").digest("base64url");
+}

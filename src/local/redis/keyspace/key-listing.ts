@@ -1,0 +1,75 @@
+/** Lists the keys of a database, in the order of their ids. */
+
+import { limits } from "../limits.ts";
+import type { Glob } from "./glob.ts";
+import { bytesOfKey, isPlain, keyOfBytes, parseId, prefixesOf, reservedPrefix } from "./key-ids.ts";
+import type { Keyspace } from "./keyspace.ts";
+import { keyName, valueIn } from "./record-layout.ts";
+import { rawOf } from "./stored-value.ts";
+
+export interface KeyQuery {
+  /** A pattern of bytes. */
+  readonly glob: Glob;
+  readonly type: string | undefined;
+  readonly count: number;
+}
+
+/**
+ * Returns about `count` keys as bytes, and where to go on; empty: nowhere. A position is the number
+ * of a range of ids, and the last id that was looked at. It stays valid while keys come and go.
+ */
+export function listKeys(
+  keyspace: Keyspace,
+  { glob, type, count }: KeyQuery,
+  position: string,
+  idsMax: number = Math.max(count, limits.redisScanMin),
+): { keys: string[]; position: string } {
+  const [prefix = ""] = /^\p{ASCII}*/u.exec(glob.prefix) ?? [];
+  const [named, hashed] = prefixesOf(keyspace.database);
+  const ranges = [prefix, named + prefix, hashed];
+  const keys: string[] = [];
+  let left = idsMax;
+  let after = position.slice(1);
+  for (let range = Number(position.charAt(0)); range < ranges.length; range++) {
+    for (const id of keyspace.keys.ids(ranges[range] as string, after, left + 1)) {
+      if (left-- === 0 || keys.length >= count) return { keys, position: range + after };
+      after = id;
+      const key = range > 0 ? keyOfId(keyspace, id) : isPlain(id) ? id : undefined;
+      if (key === undefined || !glob.matches(bytesOfKey(key))) continue;
+      const slot = keyspace.locate(key, false);
+      const isWanted = slot.id === id && (type === undefined || type === slot.kind);
+      if (isWanted && keyspace.exists(slot)) keys.push(bytesOfKey(key));
+    }
+    after = "";
+  }
+  return { keys, position: "" };
+}
+
+/** The keys that match, a slice's worth at a time. */
+export function* allKeysLike(
+  keyspace: Keyspace,
+  glob: Glob,
+): Generator<ReturnType<typeof listKeys>> {
+  const query = { glob, type: undefined, count: limits.redisSliceIds };
+  let position = "";
+  do {
+    const page = listKeys(keyspace, query, position, limits.redisSliceIds);
+    yield page;
+    position = page.position;
+  } while (position !== "");
+}
+
+/** Counts ids by their prefixes, which takes no time, and so also some keys that have just ended. */
+export function estimateKeys({ database, keys }: Keyspace): number {
+  const [named, hashed] = prefixesOf(database);
+  const plain = database === 0 ? keys.count("") - keys.count(reservedPrefix) : 0;
+  return plain + keys.count(named) + keys.count(hashed);
+}
+
+function keyOfId({ keys }: Keyspace, id: string): string | undefined {
+  const key = parseId(id)?.key;
+  if (key !== undefined) return key;
+  const held = keys.lookUp(id, false);
+  const value = held && valueIn(held.record, keyName);
+  return value === undefined ? undefined : keyOfBytes(rawOf(value));
+}

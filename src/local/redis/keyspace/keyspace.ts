@@ -1,0 +1,394 @@
+import type { Edit, Held } from "../../../core/commands/key-commands.ts";
+import { heirMark } from "../../../core/store/eviction/returning.ts";
+import { attributeBytes } from "../../../core/store/stored-record.ts";
+import type { RecordReader } from "../../../protocol/delta-codec.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { copyOf, type Value } from "../../../session/record.ts";
+import type { KeyService, SessionService } from "../../service.ts";
+import type { Indexes } from "../collections/indexes.ts";
+import { chainOf, linksOf, ownerIdName, ownerIdValue } from "../collections/pages.ts";
+import type { Refusal } from "../execution/refusals.ts";
+import type { DroppedWrites } from "../sessions/dropped-writes.ts";
+import { isLockLike, isRenewedLock } from "../sessions/lock-keys.ts";
+import { isPartialSpringSave, type LogoutRules } from "../sessions/logout-rules.ts";
+import type { ReadSet } from "../sessions/read-set.ts";
+import { isProbableSession } from "../sessions/session-signs.ts";
+import { accessField, isSpringRenewal } from "../sessions/spring-access.ts";
+import { hasStanding, mayBeMarked } from "../sessions/succession.ts";
+import type { Flushes } from "./flushes.ts";
+import type { GarbageCollector } from "./garbage-collector.ts";
+import { bytesOfKey, idOf, isPlain, parseId, treePrefix } from "./key-ids.ts";
+import {
+  attributesOf,
+  type Change,
+  type CollectionKind,
+  databaseMark,
+  type Entry,
+  isMarked,
+  keyName,
+  kindOf,
+  lockMark,
+  type Slot,
+  stringName,
+} from "./record-layout.ts";
+import { emptyText, storedValue } from "./stored-value.ts";
+
+/** What the databases of a server share. */
+export interface KeyspaceParts {
+  readonly service: SessionService;
+  readonly flushes: Flushes;
+  readonly garbage: GarbageCollector;
+  readonly indexes: Indexes;
+  readonly rules: LogoutRules;
+  readonly dropped: DroppedWrites;
+  /** Whether writes do not wait for peers. */
+  readonly isLocal: boolean;
+  /** Whether all numbers name one database. */
+  readonly isShared: boolean;
+  /** Whether the commands are those of a script. */
+  readonly isScripted?: boolean;
+}
+
+/** How a string is written. */
+export interface StringWrite {
+  readonly value: Value;
+  /** In milliseconds since 1970; 0: never; undefined: as it is. */
+  readonly expiresAtMs: number | undefined;
+  /** Whether it surely saves no old session, as with NX, so that no logout rule applies. */
+  readonly isNew?: boolean;
+}
+
+/** How the record of a collection is written. */
+export interface CollectionWrite {
+  readonly begins: boolean;
+  /** As for a string. */
+  readonly isNew: boolean;
+  /** Whether some of its items lie in other records. */
+  readonly hasPages: boolean;
+  readonly readSet: ReadSet;
+}
+
+/**
+ * The keys of one database, as records. A key has an id of its own in each database; see
+ * key-ids.ts. Releases with one database stored every key under its plain id, and nobody knows
+ * through which number. So such a record is found through all numbers, and is written in place
+ * until it ends. While members of those releases are about, new keys are made in that form, too.
+ */
+export class Keyspace {
+  readonly database: number;
+  readonly keys: KeyService;
+  readonly indexes: Indexes;
+  readonly #parts: KeyspaceParts;
+  #scripted: Keyspace | undefined;
+
+  constructor(database: number, parts: KeyspaceParts) {
+    this.database = database;
+    this.keys = parts.service.keys;
+    this.indexes = parts.indexes;
+    this.#parts = parts;
+  }
+
+  /** The same database on other records. */
+  over(keys: KeyService): Keyspace {
+    const { service } = this.#parts;
+    return new Keyspace(this.database, { ...this.#parts, service: { ...service, keys } });
+  }
+
+  /** The same database for the commands of scripts. */
+  get scripted(): Keyspace {
+    this.#scripted ??= new Keyspace(this.database, { ...this.#parts, isScripted: true });
+    return this.#scripted;
+  }
+
+  /** The ids under which these keys may lie. */
+  idsOf(keys: readonly string[]): readonly string[] {
+    if (this.database === 0 && keys.every(isPlain)) return keys;
+    return keys.flatMap((key) => {
+      const id = idOf(this.database, key);
+      if (id === key || !isPlain(key)) return [id];
+      // A key that is there under its own id does not cost a read of the backing store.
+      const isOwn = this.#parts.service.backing && this.#slot(key, id, false).kind !== undefined;
+      return isOwn ? [id] : [id, key];
+    });
+  }
+
+  /** `isUse`: whether it counts in the order of eviction. */
+  locate(key: string, isUse = true): Slot {
+    const own = this.#slot(key, idOf(this.database, key), isUse);
+    if (own.kind !== undefined || own.id === key || !isPlain(key)) return own;
+    const plain = this.#slot(key, key, false);
+    if (!plain.held?.isVisible) return own;
+    return plain.kind === undefined || isMarked(plain.held.record)
+      ? own
+      : this.#slot(key, key, isUse);
+  }
+
+  belongsToSessions(key: string): boolean {
+    return this.#parts.rules.belongsToSessions(key);
+  }
+
+  /** Whether a logout rule keeps the key from coming back. */
+  isProtected(key: string): boolean {
+    return this.#parts.rules.isProtected(key);
+  }
+
+  isSessionLock(key: string): boolean {
+    return this.#parts.rules.isSessionLock(key);
+  }
+
+  exists(slot: Slot): slot is Entry {
+    if (slot.kind === undefined || slot.held === undefined) return false;
+    return slot.kind === "string" || this.indexes.hasItems(this.keys, slot.held, slot.kind);
+  }
+
+  find(key: string): Entry | undefined {
+    const slot = this.locate(key);
+    return this.exists(slot) ? slot : undefined;
+  }
+
+  /**
+   * Finds a string in the store's memory without copying it: it is the attribute that the reader has
+   * read last, until the next command. Undefined: `find` has to tell.
+   */
+  locateString(key: string, id: string, readSet: ReadSet): RecordReader | undefined {
+    const flushTime = this.#parts.flushes.timeOf(this.database);
+    const record = this.#parts.service.read(id, true)?.record;
+    if (record === undefined || record.lifeTime < flushTime) return undefined;
+    for (let left = record.count; left > 0; left--) {
+      record.next();
+      if (record.valueBytes < 0 || !record.isNamed(stringName)) continue;
+      readSet.read(key, record.lifeTime, record.floorTime);
+      return record;
+    }
+    return undefined;
+  }
+
+  /** Sets a key to a string, whatever it held. A write that a logout rule drops is no refusal. */
+  setString(slot: Slot, write: StringWrite, readSet: ReadSet): Refusal | undefined {
+    const { key, held } = slot;
+    const string = { name: stringName, value: write.value };
+    const refusal = refusalOfString(key, write.value);
+    if (refusal !== undefined) return refusal;
+    const begins = !this.exists(slot);
+    // PHP stores an empty session when it has found none, which may just be on its way from a peer.
+    // Without an attribute it removes nothing, and a tombstone stays.
+    const isBlank =
+      write.value === emptyText &&
+      !write.isNew &&
+      readSet.hasMissed(key) &&
+      !readSet.isReplacing(key);
+    if (isBlank && (!begins || isTombstone(held))) return undefined;
+    if (!write.isNew && this.#isLate(slot, readSet)) return undefined;
+    if (slot.kind !== "string") this.#destroyChain(slot);
+    const attributes: Change[] = isBlank ? [] : [string];
+    // A counter leaves the TTL as it is.
+    const isSet = !isBlank && write.expiresAtMs !== undefined;
+    const isLock = begins
+      ? isSet && this.#takesLock(slot, attributes, write.isNew)
+      : isRenewedLock(slot, write.value);
+    if (isLock) attributes.push(lockMark);
+    const isHeir = begins
+      ? !isBlank && readSet.succession.begins(key, this.keys)
+      : held?.record.has(heirMark.name);
+    if (isHeir) attributes.push(heirMark);
+    const stamp = this.keys.edit(slot.id, held, {
+      begins,
+      keeps: isBlank ? "concurrent" : "none",
+      attributes: this.#withMark(slot, attributes),
+      expiresAtMs: write.expiresAtMs ?? (begins ? 0 : undefined),
+      mayRenew: true,
+    });
+    readSet.wrote(key, stamp.time);
+    return undefined;
+  }
+
+  /** Writes to the record of a collection. `late`: a logout rule has dropped the write. */
+  change(
+    slot: Slot,
+    kind: CollectionKind,
+    changes: Change[],
+    { begins, isNew, hasPages, readSet }: CollectionWrite,
+  ): Refusal | "late" | undefined {
+    const { key, id, held } = slot;
+    if (!begins) {
+      if (changes.length === 0) return undefined;
+      // The mark is a removal, and would be shed with the oldest ones.
+      if (held !== undefined && isMarked(held.record)) changes.push(databaseMark);
+      this.keys.edit(id, held, {
+        begins,
+        keeps: "all",
+        attributes: changes,
+        expiresAtMs: undefined,
+        mayRenew: !hasPages,
+        accessName:
+          kind === "hash" && held && isSpringRenewal(held, changes) ? accessField : undefined,
+      });
+      return undefined;
+    }
+    const refusal = refusalOf(key);
+    if (refusal !== undefined) return refusal;
+    // A set is no session but an index of them, which often has their prefix.
+    const maybeSession = kind === "hash";
+    if (maybeSession && !isNew && this.#isLate(slot, readSet, changes)) return "late";
+    // What slow requests have written on other nodes since a logout must not show again.
+    const isAfterLogout = maybeSession && isTombstone(held) && this.#parts.rules.isReused(key);
+    const keeps: Edit["keeps"] = slot.kind === kind ? "all" : isAfterLogout ? "none" : "concurrent";
+    if (this.#takesLock(slot, changes, isNew)) changes.push(lockMark);
+    if (maybeSession && readSet.succession.begins(key, this.keys)) changes.push(heirMark);
+    const attributes = this.#withMark(slot, changes);
+    this.keys.edit(id, held, { begins, keeps, attributes, expiresAtMs: 0 });
+    return undefined;
+  }
+
+  /**
+   * Items were removed. A collection without any stays as a record for a while, since a tombstone
+   * would also end an item that another node is adding.
+   */
+  mayBeEmpty(key: string): void {
+    const slot = this.locate(key);
+    if (slot.kind === undefined || this.exists(slot)) return;
+    // A logout rule would take a tombstone for a logout.
+    const isRuled = slot.kind === "hash" && this.#parts.rules.ruleOf(key) !== "off";
+    this.#parts.garbage.emptied(slot.id, isRuled ? "expiry" : "tombstone");
+  }
+
+  /** `expiresAtMs`: in milliseconds since 1970; 0: never. */
+  expire({ id, held }: Entry, expiresAtMs: number): void {
+    const edit = { begins: false, keeps: "all", attributes: [], expiresAtMs } as const;
+    const chain = chainOf(this.keys, held);
+    this.keys.edit(id, held, { ...edit, mayRenew: chain.length === 0 });
+    for (const page of chain) this.keys.edit(page, this.keys.lookUp(page, true), edit);
+  }
+
+  /** Returns whether there was such a key. `isRenamed`: its end is no event for subscribers. */
+  delete(key: string, readSet: ReadSet, isRenamed = false): boolean {
+    const slot = this.locate(key);
+    const existed = this.exists(slot);
+    readSet.deleted(key);
+    if (existed && !isRenamed) this.#bequeath(slot, readSet);
+    // What a flush hides may be a session of the native socket.
+    if (slot.kind !== undefined || !slot.held?.isVisible) this.#destroy(slot, isRenamed);
+    if (slot.kind === undefined || this.database === 0) return existed;
+    const other = this.locate(key);
+    if (other.kind !== undefined) this.#destroy(other, isRenamed);
+    else if (slot.id === key && other.id !== key && this.isProtected(key)) {
+      // The next write looks for the tombstone under the id of this database.
+      const edit = { begins: true, keeps: "none", attributes: [], expiresAtMs: 0 } as const;
+      this.keys.edit(other.id, other.held, edit);
+      this.#destroy(other, true);
+    }
+    return existed;
+  }
+
+  /** Moves a key without a chain over another one. Its trees stay where they are. */
+  rename(source: Entry, newKey: string, readSet: ReadSet): Refusal | undefined {
+    const refusal = refusalOf(newKey);
+    if (refusal !== undefined) return refusal;
+    const trees = linksOf(source.held.record);
+    const content = contentOf(source.held);
+    if (mayBeMarked(source) && hasStanding(source, this.keys)) content.push(heirMark);
+    const target = this.locate(newKey);
+    this.#destroyChain(target);
+    this.keys.edit(target.id, target.held, {
+      begins: true,
+      keeps: "none",
+      attributes: this.#withMark(target, content),
+      expiresAtMs: source.held.expiresAtMs,
+    });
+    for (const tree of trees) {
+      const attributes = [{ name: ownerIdName, value: ownerIdValue(target.id) }];
+      const edit = { begins: false, keeps: "all", attributes, expiresAtMs: undefined } as const;
+      this.keys.edit(treePrefix + tree, undefined, edit);
+    }
+    this.delete(source.key, readSet, true);
+    return undefined;
+  }
+
+  /** Passes the standing of a session that is being deleted on to its successor; see succession.ts. */
+  #bequeath(ending: Entry, { succession }: ReadSet): void {
+    if (!this.#isSession(ending) || !hasStanding(ending, this.keys)) return;
+    const key = succession.ends(ending.key, this.keys);
+    const heir = key === undefined ? undefined : this.locate(key, false);
+    if (heir === undefined || !this.exists(heir) || !mayBeMarked(heir)) return;
+    const edit = { begins: false, keeps: "all", expiresAtMs: undefined } as const;
+    this.keys.edit(heir.id, heir.held, { ...edit, attributes: [heirMark] });
+  }
+
+  /** Whether the key is a session by its name, or probably one by its behaviour. */
+  #isSession({ key, held, kind }: Slot): boolean {
+    const { rules } = this.#parts;
+    if (rules.isSession(key)) return true;
+    return kind !== undefined && held !== undefined && isProbableSession(key, held.record, rules);
+  }
+
+  #slot(key: string, id: string, isUse: boolean): Slot {
+    const flushTime = this.#parts.flushes.timeOf(this.database);
+    const held = this.keys.lookUp(id, isUse);
+    const isThere = held?.isVisible === true && held.record.life.stamp.time >= flushTime;
+    return { key, id, held, kind: isThere ? kindOf(held.record) : undefined };
+  }
+
+  /** Libraries begin the key of a lock with NX, or in a script. */
+  #takesLock(slot: Slot, content: readonly Change[], isNew = false): boolean {
+    const { isScripted, rules } = this.#parts;
+    return (isNew || isScripted === true) && isLockLike(slot, content, rules);
+  }
+
+  /** Adds what tells the database or the key of a record that is begun or replaced. */
+  #withMark({ key, id }: Slot, attributes: Change[]): Change[] {
+    if (id === key) {
+      if (this.database === 0 && !this.#parts.isShared) attributes.push(databaseMark);
+    } else if (parseId(id)?.key === undefined) {
+      attributes.push({ name: keyName, value: storedValue(bytesOfKey(key)) });
+    }
+    return attributes;
+  }
+
+  /** Whether a write comes from a request that began before a logout; see logout-rules.ts. */
+  #isLate({ key, held, kind }: Slot, readSet: ReadSet, fields?: readonly Change[]): boolean {
+    const { rules, dropped } = this.#parts;
+    if (readSet.isReplacing(key)) return false;
+    let isLate = false;
+    if (kind !== undefined && held !== undefined)
+      isLate = readSet.isOfEarlierLife(key, held.record);
+    else if (fields !== undefined && isPartialSpringSave(fields)) {
+      isLate = rules.dropsPartialSave(key, isTombstone(held));
+    }
+    isLate ||= isTombstone(held) && readSet.isBeforeLogout(key, held.record.life.stamp.time);
+    if (isLate) dropped.note(rules.matchOf(key));
+    return isLate;
+  }
+
+  #destroy(slot: Slot, isRenamed: boolean): void {
+    const { service, isLocal, rules } = this.#parts;
+    this.#destroyChain(slot);
+    // A guess must not displace real logouts. A renewed key keeps its tombstone for the day anyway.
+    const isMinor = !rules.isSession(slot.key);
+    const isConfirmed = !isLocal || !rules.isProtected(slot.key);
+    service.destroy(slot.id, { isConfirmed, isMinor, isRenamed });
+  }
+
+  #destroyChain({ held, kind }: Slot): void {
+    if (held === undefined || kind === undefined) return;
+    for (const id of chainOf(this.keys, held)) this.#parts.service.destroy(id, { isMinor: true });
+  }
+}
+
+function isTombstone(held: Held | undefined): held is Held {
+  return held?.record.place === "tombstones";
+}
+
+function contentOf(held: Held): Change[] {
+  const isContent = ({ name, value }: Change) => value !== undefined && name !== keyName;
+  return attributesOf(held).filter(isContent).map(copyOf);
+}
+
+function refusalOf(key: string): Refusal | undefined {
+  const max = limits.redisKeyBytesMax;
+  return 3 * key.length > max && bytesOfKey(key).length > max ? "keyInvalid" : undefined;
+}
+
+export function refusalOfString(key: string, value: Value): Refusal | undefined {
+  const isLarge = attributeBytes({ name: stringName, value }) > limits.sessionBytesMax;
+  return isLarge ? "tooLarge" : refusalOf(key);
+}

@@ -1,0 +1,165 @@
+/** Which attributes the record of a key has. LAYOUT.md describes that for readers of the files. */
+import type { Held } from "../../../core/commands/key-commands.ts";
+import type { StoredRecord } from "../../../core/store/stored-record.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { type Attribute, ownerName, type Value, valueBytesOf } from "../../../session/record.ts";
+import { floatOf } from "../resp/numbers.ts";
+import { bytesOfKey, hashOf, isShortText, keyOfBytes, reservedPrefix } from "./key-ids.ts";
+import { emptyText, headerBytesOf, rawOf, storedValue } from "./stored-value.ts";
+
+export type CollectionKind = "hash" | "set" | "zset";
+export type Kind = "string" | CollectionKind;
+
+export interface Change {
+  readonly name: string;
+  readonly value: Value | undefined;
+}
+
+/** A field or member. */
+export interface Item {
+  /** One character a byte. */
+  readonly name: string;
+  /** Empty unless it is of a hash. */
+  readonly value: Value;
+  /** 0 unless it is of a sorted set. */
+  readonly score: number;
+}
+
+/** Where a key lies, or would be made. */
+export interface Slot {
+  readonly key: string;
+  readonly id: string;
+  readonly held: Held | undefined;
+  /** What the record holds, which may be a collection without items; undefined: it is over. */
+  readonly kind: Kind | undefined;
+}
+
+/** A key that exists. */
+export interface Entry extends Slot {
+  readonly held: Held;
+  readonly kind: Kind;
+}
+
+export const stringName = `${reservedPrefix}string`;
+/** Holds the key if the id has only its hash. */
+export const keyName = `${reservedPrefix}key`;
+/** These tell what a record is, unless it is a hash. */
+export const kindNames = {
+  set: `${reservedPrefix}set`,
+  zset: `${reservedPrefix}sorted-set`,
+} as const;
+
+/**
+ * Says that a record with a plain id is a key of database 0. Without it, it may be a session of the
+ * native socket or a key of a release with one database, and shows in all databases. It is an
+ * attribute that was removed, so no client of any release sees it.
+ */
+export const databaseMark: Change = { name: "\0", value: undefined };
+
+/** Says that a key was taken as locks are, so that it is evicted last. No client sees it either. */
+export const lockMark: Change = { name: `${reservedPrefix}lock`, value: undefined };
+
+export const memberPrefix = "=";
+/** An item whose name is binary or long has its hash as the name, and itself before the value. */
+export const hashedPrefix = `${reservedPrefix}#`;
+
+/**
+ * A record that never had attributes is an empty string. Two nodes may begin a key as different kinds
+ * at once, and hold its attributes in different orders. So a string beats a set, that beats a sorted
+ * set, and that beats a hash.
+ */
+export function kindOf(record: StoredRecord): Kind {
+  let kind: Kind | undefined;
+  let others = record.count;
+  for (const attribute of record.inPlace(reservedPrefix)) {
+    const { name } = attribute;
+    if (name === keyName) others -= 1;
+    if (valueBytesOf(attribute) < 0) continue;
+    if (name === stringName) return "string";
+    if (name === kindNames.set) kind = "set";
+    else if (name === kindNames.zset) kind ??= "zset";
+  }
+  return kind ?? (others > 1 || (others === 1 && !isMarked(record)) ? "hash" : "string");
+}
+
+/** Whether the record is the first of a set or a sorted set. */
+export function isSet(record: StoredRecord): boolean {
+  return record.has(kindNames.set) || record.has(kindNames.zset);
+}
+
+export function isMarked(record: StoredRecord): boolean {
+  const mark = record.attribute(databaseMark.name);
+  return mark !== undefined && mark.value === undefined;
+}
+
+/** Whether the record has an owner or a value of a type that Redis lacks. */
+export function isNative(record: StoredRecord): boolean {
+  return record.some(({ name, value }) => {
+    if (value === undefined) return false;
+    return name === ownerName || headerBytesOf(value.charCodeAt(0)) === 0;
+  });
+}
+
+/** The attributes as clients see them. They are valid until the store changes. */
+export function attributesOf({ record, access }: Held): Attribute[] {
+  const attributes = record.inPlace();
+  if (access === undefined) return attributes;
+  return attributes.map((each) => (each.name === access.name ? access : each));
+}
+
+export function valueIn(record: StoredRecord, name: string): Value | undefined {
+  return record.attribute(name)?.value;
+}
+
+export function stringOf({ held, kind }: Entry): Value | undefined {
+  return kind === "string" ? (valueIn(held.record, stringName) ?? emptyText) : undefined;
+}
+
+/** The name of the attribute of a field or member, which is given as bytes. */
+export function nameOfItem(kind: CollectionKind, item: string): string {
+  const name = kind === "hash" ? keyOfBytes(item) : memberPrefix + item;
+  const isOwn = name.startsWith(reservedPrefix) || name === databaseMark.name;
+  return isOwn || !isShortText(name, limits.attributeNameBytesMax)
+    ? hashedPrefix + hashOf(item)
+    : name;
+}
+
+export function isItem(kind: Kind, attribute: Change): boolean {
+  if (valueBytesOf(attribute) < 0) return false;
+  const { name } = attribute;
+  if (name === ownerName) return false;
+  if (name.startsWith(reservedPrefix)) return name.startsWith(hashedPrefix);
+  return kind === "hash" || name.startsWith(memberPrefix);
+}
+
+export function holdsItems(kind: Kind, record: StoredRecord): boolean {
+  return record.some((attribute) => isItem(kind, attribute));
+}
+
+/** What the attribute of an item holds. */
+export function packItem(name: string, item: string, value: Value): Value {
+  return name.startsWith(hashedPrefix)
+    ? storedValue(`${item.length}:${item}${rawOf(value)}`)
+    : value;
+}
+
+export function scoreOf(value: Value): number {
+  return floatOf(rawOf(value)) ?? 0;
+}
+
+/** `attribute`: one for which `isItem` holds. */
+export function itemOf(kind: CollectionKind, attribute: Attribute): Item {
+  const [name, value] = unpackItem(kind, attribute.name, attribute.value ?? emptyText);
+  if (kind === "hash") return { name, value, score: 0 };
+  return { name, value: emptyText, score: kind === "zset" ? scoreOf(value) : 0 };
+}
+
+export function unpackItem(kind: CollectionKind, name: string, packed: Value): [string, Value] {
+  if (!name.startsWith(hashedPrefix)) {
+    return [kind === "hash" ? bytesOfKey(name) : name.slice(memberPrefix.length), packed];
+  }
+  const raw = rawOf(packed);
+  const start = raw.indexOf(":") + 1;
+  const end = start + Number.parseInt(raw, 10);
+  return [raw.slice(start, end), storedValue(raw.slice(end))];
+}

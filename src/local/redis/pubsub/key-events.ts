@@ -1,0 +1,67 @@
+import type { Change } from "../../../core/store/change.ts";
+import type { StoredRecord } from "../../../core/store/stored-record.ts";
+import { linksOf } from "../collections/pages.ts";
+import type { Flushes } from "../keyspace/flushes.ts";
+import { bytesOfKey, isPlain, parseId } from "../keyspace/key-ids.ts";
+import { holdsItems, isMarked, keyName, kindOf, valueIn } from "../keyspace/record-layout.ts";
+import { rawOf } from "../keyspace/stored-value.ts";
+import type { Channels } from "./channels.ts";
+
+export const eventsKey = "notify-keyspace-events";
+/** What it is always set to: all events, in both kinds of channels. */
+export const eventLetters = "AKE";
+
+/**
+ * Publishes the end of keys, on whatever node it was caused, to clients of this one. An app that
+ * subscribes need not set anything first, as a setting would be gone when this node restarts.
+ */
+export class KeyEvents {
+  readonly #channels: Channels;
+  readonly #flushes: Flushes;
+  /** A record that shows in all databases is announced in those that clients have selected. */
+  readonly #selected = new Set([0]);
+  #isWanted = false;
+
+  constructor(channels: Channels, flushes: Flushes) {
+    this.#channels = channels;
+    this.#flushes = flushes;
+  }
+
+  /** A client has subscribed. Until the first does, nobody looks at changes. */
+  begin(): void {
+    this.#isWanted = true;
+  }
+
+  selected(database: number): void {
+    this.#selected.add(database);
+  }
+
+  changed(id: string, change: Change, state: StoredRecord | undefined): void {
+    if (!this.#isWanted || state === undefined) return;
+    const name = eventOf(change, state);
+    if (name === undefined) return;
+    const parsed = isPlain(id)
+      ? { key: id, database: isMarked(state) ? 0 : undefined }
+      : parseId(id);
+    if (parsed === undefined) return;
+    const stored = valueIn(state, keyName);
+    const key = parsed.key === undefined ? stored && rawOf(stored) : bytesOfKey(parsed.key);
+    if (key === undefined) return;
+    const { time } = state.life.stamp;
+    for (const database of parsed.database === undefined ? this.#selected : [parsed.database]) {
+      if (time > 0 && time < this.#flushes.timeOf(database)) continue;
+      this.#channels.publish(`__keyevent@${database}__:${name}`, key);
+      this.#channels.publish(`__keyspace@${database}__:${key}`, name);
+    }
+  }
+}
+
+/** A collection without pages ends with its last item, and any other with its record. */
+function eventOf(change: Change, state: StoredRecord): "del" | "expired" | undefined {
+  if (change !== "changed" && change !== "destroyed" && change !== "expired") return undefined;
+  const kind = kindOf(state);
+  const isEmptied = kind !== "string" && !holdsItems(kind, state) && linksOf(state).length === 0;
+  if (change === "changed") return isEmptied ? "del" : undefined;
+  if (isEmptied) return undefined;
+  return change === "expired" ? "expired" : "del";
+}

@@ -1,0 +1,85 @@
+import { loggedNameOf } from "../execution/command-names.ts";
+import type { Refusal } from "../execution/refusals.ts";
+import type { Arguments } from "../resp/arguments.ts";
+
+/** Why a command that may work with Redis was refused here. Each cause has its own remedy. */
+export type Cause = "unsupported" | "options" | "limit" | "evicted" | "lua" | "script" | "password";
+
+/** Answers that Redis gives, too. */
+type Ordinary =
+  | `not${"Integer" | "Float" | "Number" | "Range" | "Timeout"}`
+  | ("overflow" | "wrongType" | "noSuchKey" | "noScript" | "scriptFailed" | "databaseInvalid")
+  | ("nestedMulti" | "watchInMulti" | "withoutMulti" | "transactionAborted" | "subscriberOnly")
+  | ("protocolUnsupported" | "noPassword");
+
+/** These end the connection, or come with a state of the node that `doctor` shows anyway. */
+type Noticed =
+  | ("protocolError" | "clientsTooMany" | "stillJoining" | "leaseMissing")
+  | ("backingUnavailable" | "backlogFull" | "peersSilent" | "partlyDone")
+  | ("passwordLate" | "unauthenticatedTooMany" | "unauthenticatedTooLong" | "http");
+
+/**
+ * The compiler demands a cause for each other refusal. An error of syntax has one, because it is
+ * also the answer to an option that the sidecar lacks.
+ */
+const causes: Partial<Record<Refusal, Cause>> = {
+  unknownCommand: "unsupported",
+  unknownSubcommand: "unsupported",
+  notSupported: "unsupported",
+  syntax: "options",
+  wrongArguments: "options",
+  keyInvalid: "limit",
+  tooLarge: "limit",
+  messageTooLarge: "limit",
+  keysTooMany: "limit",
+  channelsTooMany: "limit",
+  queueTooLong: "limit",
+  cursorUnknown: "limit",
+  pageMissing: "evicted",
+  scriptUnknown: "lua",
+  keyUndeclared: "script",
+  scriptTooLong: "script",
+  scriptTooSlow: "script",
+  scriptTooLarge: "script",
+  wrongPassword: "password",
+  passwordMissing: "password",
+} satisfies Record<Exclude<Refusal, Ordinary | Noticed>, Cause>;
+
+export interface RefusedCommand {
+  readonly command: string;
+  readonly cause: Cause;
+  count: number;
+}
+
+/**
+ * Counts refused commands by their names, because some libraries take an error for success, and
+ * nobody else would notice. The names come from a fixed list, which bounds the table.
+ */
+export class RefusedCommands {
+  readonly #all = new Map<string, RefusedCommand>();
+
+  note(reason: Refusal, args: Arguments): void {
+    const cause = causes[reason];
+    if (cause === undefined) return;
+    const name = reason === "wrongPassword" ? "AUTH" : loggedNameOf(args);
+    if (name === undefined) return;
+    // Whoever lacks the password has no say in what the log shows.
+    const command = reason === "passwordMissing" ? "commands before AUTH" : name;
+    const key = `${cause} ${command}`;
+    const refused = this.#all.get(key) ?? { command, cause, count: 0 };
+    refused.count += 1;
+    this.#all.set(key, refused);
+  }
+
+  /** The count of each command, whatever the cause. */
+  get counts(): Record<string, number> {
+    const counts: Record<string, number> = {};
+    for (const { command, count } of this.all) counts[command] = (counts[command] ?? 0) + count;
+    return counts;
+  }
+
+  /** In the order in which each was first refused. */
+  get all(): readonly Readonly<RefusedCommand>[] {
+    return [...this.#all.values()];
+  }
+}

@@ -1,0 +1,204 @@
+import { isUtf8 } from "node:buffer";
+import type { Value } from "../../../session/record.ts";
+import { bytesTag, headerBytesOf, textTag } from "../keyspace/stored-value.ts";
+
+/** Native methods of Buffer that its type declarations omit; half the cost of `toString`. */
+interface NativeBuffer extends Buffer {
+  latin1Slice(start: number, end: number): string;
+  utf8Slice(start: number, end: number): string;
+}
+
+/** Below this length a loop finds out faster than a native call whether bytes are a text. */
+const shortBytes = 64;
+const keptMax = 256;
+
+/**
+ * The arguments of one command, its name included. They are read in place: the bytes before each
+ * argument are its length, as RESP has it, and are not needed any more.
+ */
+export class Arguments {
+  #buffer: NativeBuffer = Buffer.alloc(0) as NativeBuffer;
+  /** Where the command begins; offsets count from there. */
+  #base = 0;
+  #count = 0;
+  /** They may be longer than `count`, since shortening them costs more than the rest of a read. */
+  #starts: number[] = [];
+  #ends: number[] = [];
+  #isAscii = false;
+  #first: string | undefined;
+
+  /** A command of these words, which have one byte in each character. */
+  static of(words: readonly string[]): Arguments {
+    const args = new Arguments();
+    let text = "";
+    for (const word of words) {
+      // The gap is room for the header that `value` writes.
+      text += `     ${word}`;
+      args.add(text.length - word.length, text.length);
+    }
+    args.locate(Buffer.from(text, "latin1"), 0);
+    return args;
+  }
+
+  get count(): number {
+    return this.#count;
+  }
+
+  /** The bytes from the command's first to the last one that was added. */
+  get bytes(): number {
+    return this.#count === 0 ? 0 : (this.#ends[this.#count - 1] as number);
+  }
+
+  clear(): void {
+    // One long command must not keep its memory for good.
+    if (this.#count > keptMax) {
+      this.#starts = [];
+      this.#ends = [];
+    }
+    this.#count = 0;
+    this.#first = undefined;
+  }
+
+  /** `start` and `end` count from the command's first byte. */
+  add(start: number, end: number): void {
+    this.#starts[this.#count] = start;
+    this.#ends[this.#count] = end;
+    this.#count += 1;
+  }
+
+  /** Says where the command lies, and whether all bytes there are known to be ASCII. */
+  locate(buffer: Buffer, base: number, isAscii = false): void {
+    this.#isAscii = isAscii;
+    this.#buffer = buffer as NativeBuffer;
+    this.#base = base;
+  }
+
+  /** The same with memory of its own, for a command that is served later. */
+  copy(): Arguments {
+    const copy = new Arguments();
+    copy.#buffer = Buffer.from(
+      this.#buffer.subarray(this.#base, this.#base + this.bytes),
+    ) as NativeBuffer;
+    copy.#count = this.#count;
+    copy.#starts = this.#starts.slice(0, this.#count);
+    copy.#ends = this.#ends.slice(0, this.#count);
+    return copy;
+  }
+
+  /** Some of the arguments, in the same memory. */
+  pick(indexes: readonly number[]): Arguments {
+    const picked = new Arguments();
+    picked.locate(this.#buffer, this.#base, this.#isAscii);
+    for (const at of indexes) picked.add(this.#starts[at] as number, this.#ends[at] as number);
+    return picked;
+  }
+
+  bytesOf(index: number): number {
+    return (this.#ends[index] as number) - (this.#starts[index] as number);
+  }
+
+  /** The raw bytes, one character each. */
+  raw(index: number): string {
+    return this.#buffer.latin1Slice(this.#startOf(index), this.#endOf(index));
+  }
+
+  /** An option or a subcommand, whose case does not matter. */
+  word(index: number): string {
+    return this.raw(index).toUpperCase();
+  }
+
+  /** The first byte of the command's name. */
+  get initial(): number {
+    return this.#buffer[this.#startOf(0)] as number;
+  }
+
+  /** Whether the command has this name in whatever case. `name`: in lower case. */
+  isNamed(name: string): boolean {
+    if (this.bytesOf(0) !== name.length) return false;
+    const start = this.#startOf(0);
+    for (let at = 0; at < name.length; at++) {
+      const byte = this.#buffer[start + at] as number;
+      const small = byte >= 0x41 && byte <= 0x5a ? byte | 0x20 : byte;
+      if (small !== name.charCodeAt(at)) return false;
+    }
+    return true;
+  }
+
+  /** The first argument as a text, which is the key of most commands. */
+  get id(): string {
+    if (this.#first === undefined) this.#first = (this.count > 1 && this.#decode(1)) || "";
+    return this.#first;
+  }
+
+  /** Undefined: it is not UTF-8. */
+  text(index: number): string | undefined {
+    return index === 1 && this.id !== "" ? this.id : this.#decode(index);
+  }
+
+  #decode(index: number): string | undefined {
+    const start = this.#startOf(index);
+    const end = this.#endOf(index);
+    const buffer = this.#buffer;
+    for (let at = this.#isAscii ? end : start; at < end; at++) {
+      if ((buffer[at] as number) < 0x80) continue;
+      return isUtf8(buffer.subarray(start, end)) ? buffer.utf8Slice(start, end) : undefined;
+    }
+    return buffer.latin1Slice(start, end);
+  }
+
+  /** Undefined: it is no integer, or JavaScript cannot count so far. */
+  integer(index: number): number | undefined {
+    const buffer = this.#buffer;
+    const end = this.#endOf(index);
+    let at = this.#startOf(index);
+    const isNegative = buffer[at] === 0x2d;
+    if (isNegative) at += 1;
+    if (at === end || end - at > 16 || (buffer[at] === 0x30 && end - at > 1)) return undefined;
+    let value = 0;
+    for (; at < end; at++) {
+      const digit = (buffer[at] as number) - 0x30;
+      if (digit < 0 || digit > 9) return undefined;
+      value = value * 10 + digit;
+    }
+    if (isNegative && value === 0) return undefined;
+    return Number.isSafeInteger(value) ? (isNegative ? -value : value) : undefined;
+  }
+
+  /**
+   * The value as the store keeps it; see stored-value.ts. Its header takes the place of the
+   * argument's length, which is never shorter, so that one call reads both as one string.
+   */
+  value(index: number): Value {
+    const start = this.#startOf(index);
+    const end = this.#endOf(index);
+    const bytes = end - start;
+    const tag = this.#isText(start, end) ? textTag(bytes) : bytesTag(bytes);
+    const from = start - headerBytesOf(tag);
+    const buffer = this.#buffer;
+    buffer[from] = tag;
+    for (let at = start - 1, rest = bytes; at > from; at--) {
+      buffer[at] = rest;
+      rest = Math.floor(rest / 256);
+    }
+    return buffer.latin1Slice(from, end);
+  }
+
+  #isText(start: number, end: number): boolean {
+    if (this.#isAscii) return true;
+    const buffer = this.#buffer;
+    if (end - start < shortBytes) {
+      let at = start;
+      while (at < end && (buffer[at] as number) < 0x80) at += 1;
+      if (at === end) return true;
+    }
+    return isUtf8(buffer.subarray(start, end));
+  }
+
+  #startOf(index: number): number {
+    return this.#base + (this.#starts[index] as number);
+  }
+
+  #endOf(index: number): number {
+    return this.#base + (this.#ends[index] as number);
+  }
+}

@@ -1,0 +1,186 @@
+import type { Value } from "../../../session/record.ts";
+import { OutputBuffer } from "../../protocol/output-buffer.ts";
+import { type Refusal, type RefusalCounters, refusals } from "../execution/refusals.ts";
+import { headerBytesOf } from "../keyspace/stored-value.ts";
+import type { Arguments } from "./arguments.ts";
+
+const zero = 0x30;
+
+type OnRefused = (reason: Refusal, command: Arguments) => void;
+
+/** Writes replies in RESP2 or RESP3, whichever the client has asked for. */
+export class ReplyWriter extends OutputBuffer {
+  /** Of the client that is served now. */
+  isResp3 = false;
+  /** The command that is answered now. */
+  command: Arguments | undefined;
+  readonly #counters: RefusalCounters;
+  readonly #onRefused: OnRefused | undefined;
+
+  constructor(counters: RefusalCounters, onRefused?: OnRefused) {
+    super();
+    this.#onRefused = onRefused;
+    this.#counters = counters;
+  }
+
+  /** A writer for the same command with memory of its own, which may be kept over several turns. */
+  fork(): ReplyWriter {
+    const fork = new ReplyWriter(this.#counters, this.#onRefused);
+    fork.isResp3 = this.isResp3;
+    fork.command = this.command;
+    return fork;
+  }
+
+  /** What a fork has written. */
+  append(written: Buffer): void {
+    this.copy(written, 0, written.length);
+  }
+
+  ok(): void {
+    this.#line("+OK\r\n");
+  }
+
+  /** A status, such as PONG. */
+  status(text: string): void {
+    this.#line(`+${text}\r\n`);
+  }
+
+  /** `text`: the error in place of the reason's usual one. */
+  refuse(reason: Refusal, text: string = refusals[reason]): void {
+    this.#counters[reason] += 1;
+    if (this.command !== undefined) this.#onRefused?.(reason, this.command);
+    this.#line(`-${text.replace(/[\r\n]/g, " ")}\r\n`);
+  }
+
+  integer(value: number | bigint): void {
+    if (typeof value === "number" && value >= 0 && value < 10) {
+      this.reserve(4);
+      this.buffer[this.end++] = 0x3a;
+      this.buffer[this.end++] = zero + value;
+      this.#lineEnd();
+    } else this.#line(`:${value}\r\n`);
+  }
+
+  null(): void {
+    this.#line(this.isResp3 ? "_\r\n" : "$-1\r\n");
+  }
+
+  /** In place of an array. */
+  nullArray(): void {
+    this.#line(this.isResp3 ? "_\r\n" : "*-1\r\n");
+  }
+
+  /** Bytes, one character each. */
+  bulk(raw: string): void {
+    this.#header(0x24, raw.length);
+    this.latin1(raw);
+    this.#end();
+  }
+
+  text(text: string): void {
+    this.bulk(Buffer.from(text).toString("latin1"));
+  }
+
+  /** Text for people: verbatim in RESP3. */
+  verbatim(text: string, format = "txt"): void {
+    if (this.isResp3) this.#line(`=${text.length + 4}\r\n${format}:${text}\r\n`);
+    else this.bulk(text);
+  }
+
+  /** A stored value without its header, which lies for a moment where the length comes. */
+  value(value: Value): void {
+    const headerBytes = headerBytesOf(value.charCodeAt(0));
+    const bytes = value.length - headerBytes;
+    // A value of another writer may have a longer header than it needs.
+    if (headerBytes > 3 + digitsOf(bytes)) {
+      this.bulk(value.slice(headerBytes));
+      return;
+    }
+    this.reserve(value.length + 16);
+    const start = this.end;
+    const from = start + 3 + digitsOf(bytes) - headerBytes;
+    this.end = from;
+    this.latin1(value);
+    const { end } = this;
+    this.end = start;
+    this.#header(0x24, bytes);
+    this.end = end;
+    this.#end();
+  }
+
+  /** The same of a value that lies in the store. */
+  copyValue(source: Uint8Array, start: number, bytes: number): void {
+    const headerBytes = headerBytesOf(source[start] as number);
+    this.#header(0x24, bytes - headerBytes);
+    this.copy(source, start + headerBytes, bytes - headerBytes);
+    this.#end();
+  }
+
+  array(count: number): void {
+    this.#header(0x2a, count);
+  }
+
+  /** Followed by so many pairs. */
+  map(pairs: number): void {
+    if (this.isResp3) this.#header(0x25, pairs);
+    else this.#header(0x2a, 2 * pairs);
+  }
+
+  set(count: number): void {
+    this.#header(this.isResp3 ? 0x7e : 0x2a, count);
+  }
+
+  /** What comes without having been asked for. */
+  push(count: number): void {
+    this.#header(this.isResp3 ? 0x3e : 0x2a, count);
+  }
+
+  double(value: string): void {
+    if (this.isResp3) this.#line(`,${value}\r\n`);
+    else this.bulk(value);
+  }
+
+  boolean(value: boolean): void {
+    if (this.isResp3) this.#line(value ? "#t\r\n" : "#f\r\n");
+    else this.integer(value ? 1 : 0);
+  }
+
+  bigNumber(digits: string): void {
+    if (this.isResp3) this.#line(`(${digits}\r\n`);
+    else this.bulk(digits);
+  }
+
+  #header(tag: number, count: number): void {
+    this.reserve(16);
+    this.buffer[this.end] = tag;
+    const digits = digitsOf(count);
+    let rest = count;
+    for (let at = this.end + digits; at > this.end; at--) {
+      const shorter = Math.floor(rest / 10);
+      this.buffer[at] = zero + rest - 10 * shorter;
+      rest = shorter;
+    }
+    this.end += 1 + digits;
+    this.#lineEnd();
+  }
+
+  #line(line: string): void {
+    this.latin1(line);
+  }
+
+  #end(): void {
+    this.reserve(2);
+    this.#lineEnd();
+  }
+
+  #lineEnd(): void {
+    this.buffer[this.end++] = 0x0d;
+    this.buffer[this.end++] = 0x0a;
+  }
+}
+
+function digitsOf(count: number): number {
+  let digits = 1;
+  for (let bound = 10; count >= bound; bound *= 10) digits += 1;
+  return digits;
+}

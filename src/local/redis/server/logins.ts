@@ -1,0 +1,92 @@
+import { createHash, timingSafeEqual } from "node:crypto";
+import type { Connection } from "../../socket/connection.ts";
+import type { Connections } from "../../socket/connections.ts";
+import type { Refusal, RefusalCounters } from "../execution/refusals.ts";
+import { limits } from "../limits.ts";
+import type { Arguments } from "../resp/arguments.ts";
+
+export interface LoginOptions {
+  readonly password: string;
+  /** Bounds in place of those in `limits`. */
+  readonly unauthenticatedMax?: number;
+  readonly unauthenticatedMsMax?: number;
+}
+
+/**
+ * The password of the TCP port, and the connections that have not given it yet. Every user of the
+ * host can make those, so they take no place of an app, and cause no line in the log. If there are
+ * too many, the oldest is closed: an app sends its password at once, and so it still gets in.
+ */
+export class Logins {
+  readonly #digest: Buffer;
+  readonly #countMax: number;
+  readonly #msMax: number;
+  readonly #connections: Connections;
+  readonly #refusals: RefusalCounters;
+  /** The oldest comes first. */
+  readonly #waiting = new Map<Connection, NodeJS.Timeout>();
+
+  constructor(options: LoginOptions, connections: Connections, refusals: RefusalCounters) {
+    this.#digest = digestOf(Buffer.from(options.password));
+    this.#countMax = options.unauthenticatedMax ?? limits.redisUnauthenticatedMax;
+    this.#msMax = options.unauthenticatedMsMax ?? limits.redisUnauthenticatedMsMax;
+    this.#connections = connections;
+    this.#refusals = refusals;
+  }
+
+  get waiting(): number {
+    return this.#waiting.size;
+  }
+
+  add(connection: Connection): void {
+    if (this.#waiting.size >= this.#countMax) {
+      const [oldest] = this.#waiting.keys();
+      if (oldest !== undefined) this.#drop(oldest, "unauthenticatedTooMany");
+    }
+    const drop = () => this.#drop(connection, "passwordLate");
+    this.#waiting.set(connection, setTimeout(drop, this.#msMax).unref());
+  }
+
+  /**
+   * Gives the connection a place among the clients if the password, one character a byte, is right.
+   * Digests have equal lengths, so the time of the comparison tells nothing about the password.
+   */
+  logIn(connection: Connection, password: string): Refusal | undefined {
+    const given = digestOf(Buffer.from(password, "latin1"));
+    if (!timingSafeEqual(given, this.#digest)) return "wrongPassword";
+    if (!this.#waiting.has(connection)) return undefined;
+    if (this.#connections.isFull) return "clientsTooMany";
+    this.delete(connection);
+    this.#connections.add(connection);
+    return undefined;
+  }
+
+  delete(connection: Connection): void {
+    clearTimeout(this.#waiting.get(connection));
+    this.#waiting.delete(connection);
+  }
+
+  shutDown(): void {
+    for (const connection of this.#waiting.keys()) connection.destroy();
+  }
+
+  #drop(connection: Connection, reason: Refusal): void {
+    this.#refusals[reason] += 1;
+    this.delete(connection);
+    connection.destroy();
+  }
+}
+
+function digestOf(password: Buffer): Buffer {
+  return createHash("sha256").update(password).digest();
+}
+
+/** Whether a command may run before the password was given. */
+export function needsNoPassword(args: Arguments): boolean {
+  return ["auth", "hello", "quit", "reset"].some((name) => args.isNamed(name));
+}
+
+/** A web page can make a browser send a request to the port, whose body would be commands. */
+export function isHttp(args: Arguments): boolean {
+  return /^HTTP\/\d\.\d$/.test(args.raw(args.count - 1)) || args.word(0) === "HOST:";
+}

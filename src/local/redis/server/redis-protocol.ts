@@ -1,0 +1,162 @@
+import type { Connection, Protocol } from "../../socket/connection.ts";
+import type { ClientRole, Connections } from "../../socket/connections.ts";
+import { limits as socketLimits } from "../../socket/limits.ts";
+import type { SocketCounters } from "../../socket/socket-counters.ts";
+import { endSubscriptions } from "../commands/connection.ts";
+import type { CommandRunner } from "../execution/command-runner.ts";
+import type { Refusal } from "../execution/refusals.ts";
+import { limits } from "../limits.ts";
+import type { Channels } from "../pubsub/channels.ts";
+import type { Arguments } from "../resp/arguments.ts";
+import { CommandStream } from "../resp/command-stream.ts";
+import type { ReplyWriter } from "../resp/reply-writer.ts";
+import { ReadSet, type SharedReads } from "../sessions/read-set.ts";
+import type { ClientState, Slices, Transaction, Watch } from "./client-state.ts";
+import { isHttp, type Logins, needsNoPassword } from "./logins.ts";
+
+/** What all clients of a server share. */
+export interface RedisContext {
+  readonly runner: CommandRunner;
+  readonly channels: Channels;
+  readonly reads: SharedReads;
+  readonly reply: ReplyWriter;
+  readonly counters: SocketCounters;
+  readonly connections: Connections;
+}
+
+interface Message {
+  readonly pattern: string | undefined;
+  readonly channel: string;
+  readonly text: string;
+}
+
+let lastId = 0;
+
+/** The Redis protocol on one connection. Its commands run strictly one after another. */
+export class RedisProtocol implements Protocol, ClientState {
+  readonly id = ++lastId;
+  readonly connection: Connection;
+  readonly input: CommandStream;
+  readonly logins: Logins | undefined;
+  isAuthenticated: boolean;
+  isBlocked = false;
+  sharedLease: ClientState["sharedLease"];
+  slices: Slices | undefined;
+  name = "";
+  database = 0;
+  isResp3 = false;
+  transaction: Transaction | undefined;
+  writes: ClientState["writes"];
+  readonly watched = new Map<string, Watch>();
+  readonly readSet: ReadSet;
+  readonly channels = new Set<string>();
+  readonly patterns = new Set<string>();
+  readonly #context: RedisContext;
+  /** Messages of its channels that wait for its turn. */
+  readonly #messages: Message[] = [];
+  #messageBytes = 0;
+  /** The last command, if it had to wait or has slices left. */
+  #command: Arguments | undefined;
+  /** What its slices keep between them. */
+  #sliceBytes = 0;
+  /** The number of commands since it was last authenticated. */
+  #unauthenticated = 0;
+
+  constructor(connection: Connection, context: RedisContext, logins?: Logins) {
+    this.logins = logins;
+    this.isAuthenticated = logins === undefined;
+    this.connection = connection;
+    this.#context = context;
+    this.readSet = new ReadSet(context.reads);
+    this.input = new CommandStream((commands) => context.runner.prefetch(commands));
+  }
+
+  get role(): ClientRole {
+    return this.isAuthenticated ? "app" : "unknown";
+  }
+
+  get heldBytes(): number {
+    const commandBytes = this.slices === undefined ? 0 : (this.#command?.bytes ?? 0);
+    const inputBytes = Math.max(this.input.heldBytes, commandBytes);
+    return inputBytes + this.#sliceBytes + this.#messageBytes + (this.transaction?.bytes ?? 0);
+  }
+
+  tell(pattern: string | undefined, channel: string, text: string): void {
+    const bytes = text.length + socketLimits.localEventBytes;
+    this.#messages.push({ pattern, channel, text });
+    this.#messageBytes += bytes;
+    this.#context.connections.grew(bytes);
+    this.connection.wake();
+  }
+
+  writeEvents(): void {
+    const { reply } = this.#context;
+    // The writer is shared, and the replies that follow are for this client, too.
+    reply.isResp3 = this.isResp3;
+    reply.command = this.#command;
+    // A long command may be in the middle of its reply.
+    if (this.#messages.length === 0 || this.slices !== undefined) return;
+    for (const { pattern, channel, text } of this.#messages.splice(0)) {
+      reply.push(pattern === undefined ? 3 : 4);
+      reply.bulk(pattern === undefined ? "message" : "pmessage");
+      if (pattern !== undefined) reply.bulk(pattern);
+      reply.bulk(channel);
+      reply.bulk(text);
+    }
+    this.#messageBytes = 0;
+  }
+
+  runNext(countMax: number): number {
+    if (this.isBlocked) return 0;
+    if (this.slices !== undefined) return this.#runSlice(this.slices);
+    // Keys are looked up when commands are cut ahead, and nobody without a password may cause that.
+    const args = this.input.next(this.isAuthenticated ? countMax : 1);
+    if (args === undefined) {
+      const { fault, bytesSinceCommand } = this.input;
+      if (fault !== undefined) this.refuse("protocolError", `ERR Protocol error: ${fault}`);
+      else if (!this.isAuthenticated && bytesSinceCommand > limits.redisUnauthenticatedBytesMax) {
+        this.refuse("unauthenticatedTooLong");
+      }
+      return 0;
+    }
+    this.#context.counters.requests += 1;
+    this.#context.reply.command = args;
+    if (this.isAuthenticated) this.#context.runner.run(args, this);
+    else this.#runUnauthenticated(args);
+    this.#command = this.isBlocked || this.slices !== undefined ? args : undefined;
+    if (this.slices !== undefined) return socketLimits.localRequestsPerTurnMax;
+    return 1 + Math.floor(args.bytes / socketLimits.localBytesPerRequest);
+  }
+
+  refuse(reason: Refusal, text?: string): void {
+    this.#context.reply.refuse(reason, text);
+    this.connection.close(this.isAuthenticated ? reason : undefined);
+  }
+
+  release(): void {
+    endSubscriptions(this, this.#context.channels);
+    this.logins?.delete(this.connection);
+  }
+
+  /** A slice costs a whole turn. */
+  #runSlice(slices: Slices): number {
+    const next = slices.next();
+    const before = this.#sliceBytes;
+    this.#sliceBytes = next.done ? 0 : next.value;
+    if (next.done) this.slices = this.#command = undefined;
+    else if (next.value > before) this.#context.connections.grew(next.value - before);
+    return socketLimits.localRequestsPerTurnMax;
+  }
+
+  #runUnauthenticated(args: Arguments): void {
+    this.#unauthenticated += 1;
+    const isTooLong =
+      args.bytes > limits.redisUnauthenticatedBytesMax ||
+      this.#unauthenticated > limits.redisUnauthenticatedCommandsMax;
+    if (isHttp(args)) this.refuse("http");
+    else if (isTooLong) this.refuse("unauthenticatedTooLong");
+    else if (needsNoPassword(args)) this.#context.runner.run(args, this);
+    else this.#context.reply.refuse("passwordMissing");
+    if (this.isAuthenticated) this.#unauthenticated = 0;
+  }
+}

@@ -1,0 +1,111 @@
+import type { Socket } from "node:net";
+import { assert } from "../../../base/assert.ts";
+import type { Connection, Protocol } from "../../socket/connection.ts";
+import { LoopbackPort, type PortAddress } from "../../socket/loopback-port.ts";
+import { SocketCounters } from "../../socket/socket-counters.ts";
+import { type SocketOptions, SocketServer } from "../../socket/socket-server.ts";
+import type { Waits } from "../../waits.ts";
+import { CommandRunner } from "../execution/command-runner.ts";
+import { createRefusalCounters } from "../execution/refusals.ts";
+import { type DatabaseOptions, Databases } from "../keyspace/databases.ts";
+import { limits } from "../limits.ts";
+import { Channels } from "../pubsub/channels.ts";
+import { Activity } from "../reporting/activity.ts";
+import { RefusedCommands } from "../reporting/refused-commands.ts";
+import { ReplyWriter } from "../resp/reply-writer.ts";
+import { type LoginOptions, Logins } from "./logins.ts";
+import { type RedisContext, RedisProtocol } from "./redis-protocol.ts";
+
+export interface RedisPortOptions extends PortAddress, LoginOptions {}
+
+/** With an empty `path` there is no Unix socket. */
+export interface RedisServerOptions extends SocketOptions, Omit<DatabaseOptions, "log"> {
+  readonly port?: RedisPortOptions | undefined;
+  /** Where waits are counted; by default it has its own. */
+  readonly waits?: Waits;
+}
+
+export class RedisCounters extends SocketCounters {
+  /** Writes that were dropped since their session was destroyed before; see logout-rules.ts. */
+  lateWrites = 0;
+  /** See indexes.ts. */
+  indexesBuilt = 0;
+  indexesEvicted = 0;
+  readonly refusals = createRefusalCounters();
+}
+
+/** The server for clients of Redis, on a Unix socket, a TCP port of loopback, or both. */
+export class RedisServer extends SocketServer<RedisCounters> {
+  readonly refused: RefusedCommands;
+  readonly databases: Databases;
+  readonly #context: RedisContext;
+  readonly #options: RedisServerOptions;
+  readonly #logins: Logins | undefined;
+  #port: LoopbackPort | undefined;
+
+  constructor(options: RedisServerOptions) {
+    const counters = new RedisCounters();
+    const refused = new RefusedCommands();
+    const reply = new ReplyWriter(counters.refusals, (why, args) => refused.note(why, args));
+    super({ directClientsMax: limits.redisDirectClientsMax, ...options }, counters, reply);
+    const { connections } = this;
+    const channels = new Channels(options);
+    this.databases = new Databases(options, channels, counters);
+    const activity = new Activity(this, options.port?.port ?? 0);
+    const runner = new CommandRunner(options, reply, channels, this.databases, activity);
+    this.#context = { reply, counters, connections, channels, runner, reads: this.databases.reads };
+    this.#options = options;
+    this.refused = refused;
+    this.#logins = options.port && new Logins(options.port, connections, counters.refusals);
+  }
+
+  override async listen(): Promise<this> {
+    const { port, log } = this.#options;
+    if (this.path !== "") await super.listen();
+    if (port === undefined) return this;
+    try {
+      this.#port = await LoopbackPort.open(
+        port,
+        "local.redisPort",
+        (socket) => this.acceptOnPort(socket),
+        (code) => log?.("accept_failed", { port: port.port, code }),
+      );
+    } catch (error) {
+      await this.close();
+      throw error;
+    }
+    return this;
+  }
+
+  /** The client has to give the password before anything else. */
+  acceptOnPort(socket: Socket): void {
+    const logins = this.#logins;
+    assert(logins !== undefined, "a server with a port has a password");
+    logins.add(this.connect(socket, (made) => new RedisProtocol(made, this.#context, logins)));
+  }
+
+  /** The number of connections to the port that have not given the password yet. */
+  get unauthenticated(): number {
+    return this.#logins?.waiting ?? 0;
+  }
+
+  override async close(): Promise<void> {
+    const port = this.#port;
+    this.#port = undefined;
+    this.#logins?.shutDown();
+    this.databases.garbage.stop();
+    await Promise.all([port?.close(), super.close()]);
+  }
+
+  protected speak(connection: Connection): Protocol {
+    return new RedisProtocol(connection, this.#context);
+  }
+
+  get isCrowded(): boolean {
+    return this.connections.isFull;
+  }
+}
+
+export function startRedisServer(options: RedisServerOptions): Promise<RedisServer> {
+  return new RedisServer(options).listen();
+}

@@ -1,0 +1,32 @@
+import { limits } from "../limits.ts";
+import type { RuleMatch } from "./logout-rules.ts";
+
+export interface DroppedWrite extends RuleMatch {
+  count: number;
+}
+
+/** Counts the writes that logout rules have dropped, since their clients were told OK. */
+export class DroppedWrites {
+  readonly #counters: { lateWrites: number };
+  readonly #all = new Map<string, DroppedWrite>();
+
+  constructor(counters: { lateWrites: number }) {
+    this.#counters = counters;
+  }
+
+  note({ rule, keys: given }: RuleMatch): void {
+    this.#counters.lateWrites += 1;
+    // A prefix is a client's text, of which there may be any number.
+    const shown = given.slice(-limits.redisDroppedPrefixBytesMax).replace(/[^ -~]/g, "?");
+    const hasRoom = this.#all.size < limits.redisDroppedPrefixesMax;
+    const keys = hasRoom || this.#all.has(`${rule}=${shown}`) ? shown : "other keys";
+    const dropped = this.#all.get(`${rule}=${keys}`) ?? { rule, keys, count: 0 };
+    dropped.count += 1;
+    this.#all.set(`${rule}=${keys}`, dropped);
+  }
+
+  /** In the order in which each was first dropped. */
+  get all(): readonly Readonly<DroppedWrite>[] {
+    return [...this.#all.values()];
+  }
+}

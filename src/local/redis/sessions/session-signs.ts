@@ -1,0 +1,82 @@
+/**
+ * Recognises sessions and their indexes where no rule knows their names. A guess decides what is
+ * evicted and how long a deletion is remembered, and never whether a write is dropped.
+ */
+import { heirMark, visitTime } from "../../../core/store/eviction/returning.ts";
+import type { StoredRecord } from "../../../core/store/stored-record.ts";
+import { type Attribute, isFixed, valueBytesOf } from "../../../session/record.ts";
+import { stampWallMs } from "../../../session/stamp.ts";
+import { reservedPrefix } from "../keyspace/key-ids.ts";
+import { databaseMark, isSet, keyName, memberPrefix } from "../keyspace/record-layout.ts";
+import { rawOf } from "../keyspace/stored-value.ts";
+import { limits } from "../limits.ts";
+import { randomIdAt } from "./key-patterns.ts";
+import { isLock } from "./lock-keys.ts";
+import type { LogoutRules } from "./logout-rules.ts";
+
+const otherUses = /cache|(?<![bc])lock|limit|throttl|^sessioncast:moved:/i;
+const indexNames = /sessions|session[_:.-]?(?:ids|index|keys)|user[_:.-]?sess|(?<![a-z])sids\b/i;
+const number = /^[\d.e+-]+$/;
+
+/** Nobody may guess the id of a session. Caches and limiters hash their names, but often say what they are. */
+export function mayNameSession(key: string): boolean {
+  const at = randomIdAt(key);
+  if (at < 0) return false;
+  const head = key.slice(0, at);
+  return !otherUses.test(head) || /cache.{0,64}sess/i.test(head);
+}
+
+/**
+ * Whether a string or hash with a random id has had a long TTL renewed after its first visit. A cache
+ * entry is mostly written once, after a miss. The stamps show this, so all nodes agree.
+ */
+export function isProbableSession(key: string, record: StoredRecord, rules: LogoutRules): boolean {
+  const { life, expiry } = record;
+  const ttlMs = expiry.idleDeadlineMs - stampWallMs(expiry.stamp.time);
+  if (!isFixed(expiry) || ttlMs < limits.redisSessionTtlMsMin) return false;
+  // A mere read stamps the expiry exactly one visit after the start; see `Sessions.visited`.
+  const isRenewed = expiry.stamp.time > life.stamp.time + visitTime;
+  if (!isRenewed && !record.has(heirMark.name)) return false;
+  if (isLock(record) || isSet(record)) return false;
+  return mayNameSession(key) && !isCounter(record) && !rules.isOff(key);
+}
+
+/** A rate limiter changes its numbers whenever it renews them. A session that is just a user's id does not. */
+function isCounter(record: StoredRecord): boolean {
+  const isChanging = record.expiry.stamp.time <= record.newest.time + visitTime;
+  return isChanging && !record.some(isText);
+}
+
+function isText(attribute: Attribute): boolean {
+  const bytes = valueBytesOf(attribute);
+  if (bytes < 0 || attribute.name === keyName) return false;
+  return bytes > limits.redisCounterBytesMax || !number.test(rawOf(attribute.value ?? ""));
+}
+
+/** Whether a collection, or a page of one, probably lists sessions, as for "log out everywhere". */
+export function isProbableIndex(key: string, record: StoredRecord, rules: LogoutRules): boolean {
+  const member = firstMemberOf(record);
+  // A bare id may be that of anything.
+  const listsSessions = /[:._]/.test(member) && rules.belongsToSessions(member);
+  return (listsSessions || isIndexName(key, member !== "" || isSet(record))) && !rules.isOff(key);
+}
+
+/** A hash such as `sessions:<id>` is a session, which a crawler can make, and no index. */
+export function isIndexName(key: string, isOfSet: boolean): boolean {
+  return indexNames.test(key) && (isOfSet || /sessions$/i.test(key) || randomIdAt(key) < 0);
+}
+
+/** An index holds nothing but sessions, so any member tells. Empty: the record has none. */
+function firstMemberOf(record: StoredRecord): string {
+  let member = "";
+  record.some(({ name }) => {
+    if (name.startsWith(memberPrefix)) member = name.slice(memberPrefix.length);
+    return member !== "" || !isOwnName(name);
+  });
+  return member;
+}
+
+/** Any other name that is no member's is a field of a hash. */
+function isOwnName(name: string): boolean {
+  return name === databaseMark.name || name.startsWith(reservedPrefix);
+}

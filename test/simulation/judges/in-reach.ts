@@ -1,0 +1,83 @@
+import { limits } from "../../../src/protocol/limits.ts";
+import type { Network } from "../world/network.ts";
+import type { Life, SimNode } from "../world/sim-node.ts";
+
+export interface InReachShell {
+  readonly nowMs: number;
+  readonly nodes: readonly SimNode[];
+  readonly network: Network;
+}
+
+/** A write that was answered after it had waited for all peers. */
+export interface Answered {
+  readonly writer: SimNode;
+  readonly writtenMs: number;
+  /** Whether a node has this write, or a later one. */
+  isAt(node: SimNode): boolean;
+}
+
+/** The time that the manual gives nodes to meet again after they were out of reach. */
+const meetMs = 3_000;
+
+/**
+ * Tells by what has happened to datagrams and processes, and not by what nodes believe, where the
+ * promises of config/manual/guarantees.md end.
+ */
+export class InReach {
+  readonly #shell: InReachShell;
+
+  constructor(shell: InReachShell) {
+    this.#shell = shell;
+  }
+
+  /** Whether the two were out of reach at some time from `atMs` on. */
+  wereCut(one: SimNode, other: SimNode, atMs: number): boolean {
+    const { network } = this.#shell;
+    const cutMs = Math.max(
+      network.cutMs(one.index, other.index),
+      network.cutMs(other.index, one.index),
+    );
+    return cutMs >= atMs - meetMs;
+  }
+
+  wasAnyCut(atMs: number): boolean {
+    const { nodes } = this.#shell;
+    return nodes.some((one) => nodes.some((other) => this.wereCut(one, other, atMs)));
+  }
+
+  /** Whether the node has ever stood still, restarted or had a bad link. */
+  wasImpaired(node: SimNode): boolean {
+    const { nodes, network } = this.#shell;
+    const isBad = (other: SimNode) =>
+      this.wereCut(node, other, 0) || network.lossy.has(network.linkOf(node.index, other.index));
+    return node.inbox.troubledMs > 0 || node.hasRestarted || nodes.some(isBad);
+  }
+
+  /** Whether a ready peer could answer a node's questions all the time from `atMs` on. */
+  answers(peer: SimNode, node: SimNode, atMs: number): boolean {
+    const isSteady = peer.serving && peer.inbox.troubledMs < atMs - meetMs;
+    const isKnownReady = readyMsOf(peer.life) < atMs - 2 * limits.heartbeatMs;
+    return isSteady && isKnownReady && !this.wereCut(peer, node, atMs);
+  }
+
+  /** Whether a read that began at `beganMs` may miss the write. */
+  mayMiss(reader: SimNode, write: Answered, beganMs: number): boolean {
+    return this.wereCut(write.writer, reader, beganMs) || this.cannotGet(reader, write, beganMs);
+  }
+
+  /** Whether the reader was away during the write, and nobody who has it could answer. */
+  cannotGet(reader: SimNode, write: Answered, beganMs: number): boolean {
+    const { writer, writtenMs } = write;
+    const wasAway =
+      readyMsOf(reader.life) >= writtenMs ||
+      reader.inbox.troubledMs >= writtenMs - meetMs ||
+      writer.inbox.troubledMs >= writtenMs - meetMs ||
+      this.wereCut(writer, reader, writtenMs);
+    const gives = (peer: SimNode) => this.answers(peer, reader, beganMs) && write.isAt(peer);
+    return wasAway && !this.#shell.nodes.some((peer) => peer !== reader && gives(peer));
+  }
+}
+
+function readyMsOf(life: Life | undefined): number {
+  return life?.readyMs ?? Number.POSITIVE_INFINITY;
+}

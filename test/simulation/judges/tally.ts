@@ -1,0 +1,75 @@
+import type { Wishes } from "../options.ts";
+
+/** How many answers a judge has checked, and how many the limits of the manual have excused. */
+export class Tally {
+  reads = 0;
+  readsExcused = 0;
+  /** Conditional commands, and with a backing store all writes. */
+  commands = 0;
+  commandsExcused = 0;
+  /** Sessions whose end is compared with their last request. */
+  renewals = 0;
+  renewalsExcused = 0;
+}
+
+/** The bounds below hold for so many seeds or more. */
+export const seedsPerVerdict = 20;
+
+interface Bound {
+  /** How many answers an average seed has to have judged. */
+  readonly judgedMin: number;
+  /** The largest share of all answers that may be excused. */
+  readonly excusedMax: number;
+}
+
+const none: Bound = { judgedMin: 0, excusedMax: 0 };
+// A deaf, mute or distant node is out of reach for half of its run.
+const ofSlowNodes = { commands: { judgedMin: 50, excusedMax: 0.5 }, renewals: none };
+
+const bounds = {
+  swarm: { reads: { judgedMin: 5, excusedMax: 0.1 }, commands: none, renewals: none },
+  consistency: {
+    reads: { judgedMin: 200, excusedMax: 0.05 },
+    commands: { judgedMin: 150, excusedMax: 0.25 },
+    renewals: { judgedMin: 4, excusedMax: 0.2 },
+  },
+  slow: { reads: { judgedMin: 100, excusedMax: 0.05 }, ...ofSlowNodes },
+  // Among seeds of only these kinds, such a node is cut off in each.
+  oneWay: { reads: { judgedMin: 100, excusedMax: 0.12 }, ...ofSlowNodes },
+  backing: {
+    reads: { judgedMin: 200, excusedMax: 0.05 },
+    commands: { judgedMin: 100, excusedMax: 0.25 },
+    renewals: none,
+  },
+} satisfies Record<string, Record<"reads" | "commands" | "renewals", Bound>>;
+
+/** However few the seeds are, their judges may excuse no more than this share. */
+const excusedShareMax = 0.9;
+
+/**
+ * Says why these runs prove too little. Returns undefined if they prove enough. `single` marks the
+ * replay of one seed, which is to show its fault, and may be nearly all partition.
+ */
+export function whyUnproven(
+  tallies: readonly Tally[],
+  wishes: Wishes & { readonly single?: boolean },
+): string | undefined {
+  if (wishes.single) return undefined;
+  const seeds = tallies.length;
+  // The mean of fewer seeds varies more, so their bounds widen as its standard error does.
+  const slack = Math.sqrt(Math.max(1, seedsPerVerdict / seeds));
+  const kind = (["backing", "slow", "consistency"] as const).find((name) => wishes[name]);
+  const bound =
+    bounds[wishes.slow === "deaf" || wishes.slow === "mute" ? "oneWay" : (kind ?? "swarm")];
+  // Many ordinary seeds draw no write that waits for all peers, and so have no read to judge.
+  const mayBeEmpty = kind === undefined && seeds < seedsPerVerdict;
+  const sum = (name: keyof Tally) => tallies.reduce((total, tally) => total + tally[name], 0);
+  for (const name of ["reads", "commands", "renewals"] as const) {
+    const { judgedMin, excusedMax } = bound[name];
+    const [judged, excused] = [sum(name), sum(`${name}Excused`)];
+    const fact = `${seeds} seeds have judged ${judged} ${name}, and excused ${excused}`;
+    if (!mayBeEmpty && judged < (judgedMin * seeds) / slack) return fact;
+    if (excused > Math.min(excusedMax * slack, excusedShareMax) * (judged + excused)) return fact;
+  }
+  return undefined;
+}

@@ -1,0 +1,185 @@
+/** Nodes that take back what they had before they were started, in simulated time. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Written } from "../../../src/core/time/cluster-time.ts";
+import { walkState } from "../../../src/disk/state-walk.ts";
+import { deltaCodec } from "../../../src/wire/delta-codec.ts";
+import { VirtualCluster, type VirtualNode } from "../../support/virtual-cluster.ts";
+
+const sessions = 4_000;
+const lifetime = { idleMs: 600_000, absoluteMs: undefined };
+
+interface Kept {
+  readonly blocks: readonly Uint8Array[];
+  readonly written: Written;
+}
+
+function create(node: VirtualNode, id: string, idleMs = lifetime.idleMs): void {
+  const { applied } = node.replica.sessions.create(id, [], { ...lifetime, idleMs }, node.now);
+  assert(applied);
+}
+
+function keep({ replica, now }: VirtualNode): Kept {
+  const blocks = [...walkState(replica.store, deltaCodec.packer())];
+  const machineMs = now.wallMs + replica.time.machineAheadMs;
+  return { blocks, written: { wallMs: now.wallMs, machineMs } };
+}
+
+function takeBack(node: VirtualNode, { blocks, written }: Kept): void {
+  const { restoration } = node.replica;
+  restoration.begin();
+  restoration.goOn(written, node.now);
+  for (const block of blocks) assert(restoration.take(block, written.wallMs, node.now));
+  restoration.end();
+  node.wake();
+}
+
+function filled(nodes: number): VirtualCluster {
+  const cluster = new VirtualCluster({ seed: 4, nodes });
+  cluster.startAll();
+  assert(cluster.advanceUntil(() => cluster.ready, 5_000));
+  for (let index = 0; index < sessions; index++) create(cluster.node(0), `s-${index}`);
+  cluster.node(0).wake();
+  assert(cluster.advanceUntil(() => cluster.converged, 20_000));
+  return cluster;
+}
+
+test("a node that comes back asks only for what has changed", () => {
+  const cluster = filled(3);
+  const [first, back] = [cluster.node(0), cluster.node(2)];
+  const kept = keep(back);
+  back.kill();
+  cluster.advance(5_000);
+  const changed = 40;
+  for (let index = 0; index < changed / 2; index++) {
+    first.replica.sessions.destroy(`s-${index}`, first.now);
+    create(first, `new-${index}`);
+  }
+  first.wake();
+  cluster.advance(1_000);
+  back.start();
+  takeBack(back, kept);
+  assert(cluster.advanceUntil(() => back.replica.phase === "ready", 20_000));
+  assert.equal(back.digest, first.digest);
+  const { recordsReceived } = back.replica.counters.reconcile;
+  assert(recordsReceived <= changed * 1.5, `${recordsReceived} records for ${changed} changes`);
+});
+
+test("a session that ended meanwhile is not shown, not even for a moment", () => {
+  const cluster = filled(2);
+  const [first, back] = [cluster.node(0), cluster.node(1)];
+  const kept = keep(back);
+  back.kill();
+  cluster.advance(5_000);
+  first.replica.sessions.destroy("s-1", first.now);
+  first.wake();
+  // So that there is time to ask before all is compared.
+  cluster.faults.delayMs = 20;
+  back.start();
+  takeBack(back, kept);
+  cluster.advance(1);
+  const outcomes = ["s-1", "s-2"].map((id) => {
+    assert.notEqual(back.replica.reads.check(id), undefined, "a peer has to say so");
+    return back.resolve(id);
+  });
+  assert(cluster.advanceUntil(() => outcomes.every((outcome) => outcome()), 2_000));
+  assert.deepEqual(
+    outcomes.map((outcome) => outcome()),
+    ["known", "known"],
+  );
+  assert.equal(back.replica.sessions.get("s-1", back.now), undefined);
+  assert(back.replica.sessions.get("s-2", back.now) !== undefined);
+});
+
+test("nodes that all come back have what any of them had", () => {
+  const cluster = filled(3);
+  const kept = cluster.nodes.map((node, index) => {
+    create(node, `last of ${index}`);
+    return keep(node);
+  });
+  for (const node of cluster.nodes) node.kill();
+  cluster.advance(5_000);
+  for (const [index, node] of cluster.nodes.entries()) {
+    node.start();
+    takeBack(node, kept[index] as Kept);
+    cluster.advance(100);
+  }
+  assert(cluster.advanceUntil(() => cluster.ready && cluster.converged, 20_000));
+  assert.equal(cluster.node(0).replica.store.live.size, sessions + 3);
+  const received = cluster.nodes.map(({ replica }) => replica.counters.reconcile.recordsReceived);
+  assert(Math.max(...received) < 20, `${received} records for one change of each`);
+});
+
+test("the time does not go back, so what has expired stays expired", () => {
+  const cluster = new VirtualCluster({ seed: 4, nodes: 1 });
+  const node = cluster.node(0);
+  node.start();
+  cluster.advance(1_000);
+  create(node, "short", 60_000);
+  create(node, "used", 60_000);
+  const before = keep(node);
+  cluster.advance(50_000);
+  node.replica.sessions.touch("used", undefined, node.now);
+  const after = keep(node);
+  cluster.advance(30_000);
+  const last = keep(node);
+  node.kill();
+  node.machineAheadMs = -3_600_000;
+  node.start();
+  for (const kept of [after, before, last]) takeBack(node, kept);
+  assert(cluster.advanceUntil(() => node.replica.phase === "ready", 5_000));
+  cluster.advance(3_000);
+  assert.equal(node.replica.sessions.get("short", node.now), undefined);
+  assert(node.replica.sessions.get("used", node.now) !== undefined);
+  create(node, "short");
+  assert(node.replica.sessions.get("short", node.now) !== undefined, "a later write wins");
+});
+
+test("the cluster's time goes on, though clocks were set right since it began", () => {
+  for (const setMs of [7_200_000, -7_200_000]) {
+    const cluster = new VirtualCluster({ seed: 4, nodes: 2 });
+    for (const node of cluster.nodes) node.machineAheadMs = -setMs;
+    cluster.startAll();
+    assert(cluster.advanceUntil(() => cluster.ready, 5_000));
+    create(cluster.node(0), "short", 60_000);
+    create(cluster.node(0), "long");
+    cluster.node(0).wake();
+    for (const node of cluster.nodes) node.machineAheadMs = 0;
+    assert(cluster.advanceUntil(() => cluster.converged, 5_000));
+    const kept = cluster.nodes.map(keep);
+    for (const node of cluster.nodes) node.kill();
+    cluster.advance(90_000);
+    for (const [index, node] of cluster.nodes.entries()) {
+      node.start();
+      create(node, `new-${index}`);
+      takeBack(node, kept[index] as Kept);
+    }
+    assert(cluster.advanceUntil(() => cluster.ready && cluster.converged, 20_000));
+    for (const { replica, now } of cluster.nodes) {
+      assert.equal(
+        replica.sessions.get("short", now),
+        undefined,
+        "it was over while all were down",
+      );
+      assert(replica.sessions.get("long", now) !== undefined);
+      for (const id of ["new-0", "new-1"]) assert(replica.sessions.get(id, now) !== undefined);
+    }
+  }
+});
+
+test("what somebody wrote whose clock was ahead is brought in as if written now", () => {
+  const cluster = new VirtualCluster({ seed: 4, nodes: 2 });
+  const [ahead, node] = [cluster.node(0), cluster.node(1)];
+  ahead.machineAheadMs = 3_600_000;
+  ahead.start();
+  assert(cluster.advanceUntil(() => ahead.replica.phase === "ready", 5_000));
+  create(ahead, "short", 60_000);
+  const { blocks, written } = keep(ahead);
+  ahead.kill();
+  node.start();
+  assert(cluster.advanceUntil(() => node.replica.phase === "ready", 5_000));
+  for (const block of blocks) node.replica.restoration.bring(block, written.wallMs, node.now);
+  assert(node.replica.sessions.get("short", node.now) !== undefined);
+  cluster.advance(90_000);
+  assert.equal(node.replica.sessions.get("short", node.now), undefined);
+});

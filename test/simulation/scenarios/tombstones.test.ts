@@ -1,0 +1,174 @@
+/** Clusters that have deleted more than they can remember. Time is virtual. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { tombstoneWarnings } from "../../../src/daemon/health/store-warnings.ts";
+import { Feature } from "../../../src/protocol/features.ts";
+import { commandCluster } from "../../support/replica/virtual-commands.ts";
+import type { VirtualNode } from "../../support/virtual-cluster.ts";
+
+const minuteMs = 60_000;
+
+function createAndDelete(node: VirtualNode, id: string, ttlMs = 0, isMinor = true): void {
+  const { sessions } = node.replica;
+  sessions.create(id, [], { idleMs: 0, absoluteMs: ttlMs }, node.now);
+  sessions.destroy(id, node.now, { isMinor });
+  node.wake();
+}
+
+/** A cluster that has deleted so many keys, and has room for 20 tombstones and 100 stubs. */
+function aged(deleted: number, isMinor: boolean, nodes = 3) {
+  const site = commandCluster({ nodes: 3, replica: { tombstonesMax: 20, stubsMax: 100 } });
+  if (nodes === 2) site.nodes[2].leave();
+  for (let at = 0; at < deleted; at++) {
+    createAndDelete(site.nodes[0], `old-${at}`, 0, isMinor);
+    site.cluster.advance(100);
+  }
+  return site;
+}
+
+for (const [deleted, isMinor] of [60, 400].flatMap((n) =>
+  [true, false].map((is) => [n, is] as const),
+)) {
+  const what = `${deleted} ${isMinor ? "released locks" : "logouts"}`;
+
+  test(`after ${what} all nodes keep a write to a reused key`, () => {
+    const { nodes, save, held } = aged(deleted, isMinor);
+    const id = `old-${deleted - 30}`;
+    assert.equal(save(nodes[0], id, "new").result, 2);
+    for (const node of nodes) assert.equal(held(node, id), "new");
+  });
+
+  test(`after ${what} the last node answers for old and new ids`, () => {
+    const { cluster, nodes, read } = aged(deleted, isMinor, 2);
+    nodes[1].kill();
+    cluster.advance(15_000);
+    for (const id of ["old-0", `old-${deleted - 30}`, "new"]) {
+      assert.equal(read(nodes[0], id), undefined);
+    }
+  });
+
+  test(`after ${what} the nodes agree, look for nothing, and let a new one join`, () => {
+    const { cluster, nodes } = aged(deleted, isMinor);
+    assert(cluster.converged);
+    for (const { replica } of nodes) {
+      assert.deepEqual(
+        [replica.store.isIncomplete, replica.counters.reconcile.refills],
+        [false, 0],
+      );
+    }
+    cluster.add().start();
+    assert(cluster.advanceUntil(() => cluster.ready && cluster.converged, 20_000));
+    assert.equal(cluster.node(3).replica.store.isIncomplete, false);
+  });
+}
+
+test("the operator is told for how long logouts are remembered, until that is a day again", () => {
+  const warningsOf = ({ replica, now }: VirtualNode, laterMs: number) =>
+    tombstoneWarnings(replica, now.wallMs + laterMs).map(({ text }) => text);
+  assert.deepEqual(warningsOf(aged(60, true).nodes[1], 0), []);
+  const [, node] = aged(60, false).nodes;
+  assert.match(warningsOf(node, 5 * minuteMs).join(), /only 5 of 1440 minutes/);
+  assert.deepEqual(warningsOf(node, 1_440 * minuteMs), []);
+});
+
+test("a node that has joined drops the oldest logouts first", () => {
+  const { cluster, nodes } = aged(0, false);
+  for (let at = 0; at < 15; at++) {
+    createAndDelete(nodes[0], `old-${at}`, 0, false);
+    cluster.advance(2_000);
+  }
+  const joined = cluster.add();
+  joined.start();
+  cluster.advance(3_000);
+  for (let at = 0; at < 12; at++) createAndDelete(nodes[0], `new-${at}`, 0, false);
+  cluster.advance(100);
+  const isKept = Array.from({ length: 15 }, (_, at) => joined.replica.store.has(`old-${at}`));
+  assert.deepEqual(isKept, [...Array(7).fill(false), ...Array(8).fill(true)]);
+});
+
+test("the last node accepts logins although it has evicted more than it has stubs for", () => {
+  const each = [{ countMax: 10, stubsMax: 10 }];
+  const { cluster, nodes, save, read } = commandCluster({ each });
+  for (let at = 0; at < 50; at++) save(nodes[1], `s-${at}`, "1");
+  assert(nodes[0].replica.store.stubs.isIncomplete);
+  for (const node of nodes.slice(1)) node.kill();
+  cluster.advance(15_000);
+  assert.equal(read(nodes[0], "new"), undefined);
+  assert.equal(read(nodes[0], "s-35"), false, "a session that is known to exist is not denied");
+});
+
+test("a tombstone outlasts the deleted value, and only logouts and lasting keys keep theirs", () => {
+  const { cluster, nodes } = commandCluster();
+  const ttls = { lock: 30_000, page: 10 * minuteMs, hour: 60 * minuteMs, never: 0 };
+  for (const [id, ttlMs] of Object.entries(ttls)) createAndDelete(nodes[0], id, ttlMs);
+  createAndDelete(nodes[0], "logout", 30_000, false);
+  const leftAfter = (ms: number) => {
+    cluster.advance(ms);
+    assert(cluster.converged);
+    return [...Object.keys(ttls), "logout"].filter((id) => nodes[2].replica.store.has(id));
+  };
+  assert.deepEqual(leftAfter(1.5 * minuteMs), ["lock", "page", "hour", "never", "logout"]);
+  assert.deepEqual(leftAfter(9.5 * minuteMs), ["page", "hour", "never", "logout"]);
+  assert.deepEqual(leftAfter(6 * minuteMs), ["hour", "never", "logout"]);
+});
+
+test("a key whose TTL was shortened keeps its tombstone, since a disk may have the longer one", () => {
+  const { cluster, nodes } = commandCluster();
+  const { sessions, store } = nodes[0].replica;
+  sessions.create("key", [], { idleMs: 600 * minuteMs, absoluteMs: 0 }, nodes[0].now);
+  cluster.advance(5_000);
+  sessions.touch("key", 30_000, nodes[0].now);
+  sessions.destroy("key", nodes[0].now, { isMinor: true });
+  cluster.advance(3 * minuteMs);
+  assert(store.has("key"));
+});
+
+test("a key that is deleted in a partition stays deleted, although the other side renews it", () => {
+  const { cluster, nodes, held } = commandCluster();
+  const renew = ({ replica, now }: VirtualNode) =>
+    replica.sessions.set(
+      "key",
+      [{ name: "v", value: "1" }],
+      { idleMs: 30_000, absoluteMs: 0 },
+      now,
+    );
+  renew(nodes[0]);
+  nodes[0].wake();
+  cluster.advance(100);
+  cluster.linked = (from, to) => from !== 2 && to !== 2;
+  cluster.advance(5_000);
+  nodes[0].replica.sessions.destroy("key", nodes[0].now, { isMinor: true });
+  for (let round = 0; round < 20; round++) {
+    renew(nodes[2]);
+    cluster.advance(10_000);
+  }
+  cluster.linked = () => true;
+  cluster.advance(10_000);
+  for (const node of nodes) assert.equal(held(node, "key"), undefined);
+});
+
+test("no tombstone ends early while a peer is there that would keep it", () => {
+  const { cluster, nodes } = commandCluster();
+  const old = nodes[0].replica.peers.get(nodes[2].replica.boot);
+  assert(old);
+  const features = (old.features ?? 0) & ~Feature.briefTombstones;
+  Object.defineProperty(old, "features", { get: () => features, set: () => {} });
+  createAndDelete(nodes[0], "lock", 30_000);
+  cluster.advance(3 * minuteMs);
+  assert(nodes[0].replica.store.has("lock"));
+  nodes[2].leave();
+  cluster.advance(minuteMs);
+  assert(!nodes[0].replica.store.has("lock") && cluster.converged);
+});
+
+test("tombstones give way to sessions", () => {
+  const { nodes, write } = commandCluster({ replica: { bytesMax: 900_000 } });
+  const { store, counters } = nodes[0].replica;
+  store.memory.memoryMax = 1_000_000;
+  for (let at = 0; at < 1_400; at++) {
+    for (let lock = 0; lock < 10; lock++) createAndDelete(nodes[0], `lock-${at}-${lock}`);
+    if (at % 2 === 0) write(nodes[0], `s-${at}`, "x".repeat(1_000));
+    assert(store.memory.chargedBytes <= 1_000_000);
+  }
+  assert.deepEqual([counters.store.evicted, store.live.size], [0, 700]);
+});

@@ -1,0 +1,123 @@
+import assert from "node:assert/strict";
+import type { Socket } from "node:net";
+import { setImmediate as turn } from "node:timers/promises";
+import { BlockScanner } from "../../../src/disk/block-scanner.ts";
+import { BlockOpener, BlockSealer } from "../../../src/disk/block-seal.ts";
+import { DiskLog, type DiskWork } from "../../../src/disk/disk-log.ts";
+import { inReadingOrder } from "../../../src/disk/file-names.ts";
+import { RedisServer } from "../../../src/local/redis/server/redis-server.ts";
+import { deltaCodec } from "../../../src/wire/delta-codec.ts";
+import { clusterIdentity, Keyring, keyBytes } from "../../../src/wire/keyring.ts";
+import { FakeSocket } from "../../support/client/fake-socket.ts";
+import { encodeCommand, type RedisReply, ReplyReader } from "../../support/redis/redis-replies.ts";
+import { virtualService } from "../../support/replica/virtual-service.ts";
+import type { VirtualCluster, VirtualNode } from "../../support/virtual-cluster.ts";
+
+const identity = Buffer.alloc(keyBytes, 1);
+const sealed = clusterIdentity("soak", identity);
+const ring = new Keyring({ identity, use: Buffer.alloc(keyBytes, 2), open: [] });
+
+/** One server of the soak test: a virtual node, its Redis socket, and maybe a disk in memory. */
+export class SoakHost {
+  readonly node: VirtualNode;
+  readonly #cluster: VirtualCluster;
+  readonly #files: Map<string, Buffer[]> | undefined;
+  #server: RedisServer | undefined;
+  #socket = new FakeSocket(true, () => {});
+  #log: DiskLog | undefined;
+  #salts = 0;
+
+  constructor(cluster: VirtualCluster, node: VirtualNode, hasDisk: boolean) {
+    this.#cluster = cluster;
+    this.node = node;
+    this.#files = hasDisk ? new Map() : undefined;
+  }
+
+  get diskBytes(): number {
+    return this.#listFiles().reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  start(): void {
+    this.node.start();
+    if (this.#files !== undefined) this.#openDisk(this.#files);
+    this.#server = new RedisServer({ path: "", service: virtualService(this.#cluster, this.node) });
+    this.#socket = new FakeSocket(true, () => {});
+    this.#server.accept(this.#socket as unknown as Socket);
+  }
+
+  async stop(how: "kill" | "leave"): Promise<void> {
+    this.flushDisk();
+    this.#log = undefined;
+    this.#socket.destroy();
+    await this.#server?.close();
+    this.node[how]();
+    assert(this.#cluster.advanceUntil(() => !this.node.running, 120_000));
+  }
+
+  /** Sends the commands as one pipeline, and lets time pass until all are answered. */
+  async send(commands: readonly string[][]): Promise<RedisReply[]> {
+    const [reader, replies] = [new ReplyReader(), [] as RedisReply[]];
+    if (commands.length > 0) this.#socket.emit("data", Buffer.concat(commands.map(encodeCommand)));
+    for (const endMs = this.#cluster.nowMs + 20_000; replies.length < commands.length; ) {
+      assert(this.#cluster.nowMs < endMs, `no reply to ${commands[replies.length]}`);
+      await turn();
+      this.#cluster.advance(0.5);
+      for (const chunk of this.#socket.taken.splice(0)) reader.feed(chunk);
+      for (let reply = reader.next(); reply !== undefined; reply = reader.next())
+        replies.push(reply);
+    }
+    return replies;
+  }
+
+  flushDisk(): void {
+    const log = this.#log;
+    for (let work = log?.next(this.node.now); work !== undefined; work = log?.next(this.node.now)) {
+      if (this.#files !== undefined) perform(work, this.#files);
+      log?.done(this.node.now, 0, undefined);
+    }
+  }
+
+  #listFiles(): { name: string; bytes: number }[] {
+    return [...(this.#files ?? [])].map(([name, parts]) => ({
+      name,
+      bytes: parts.reduce((sum, { length }) => sum + length, 0),
+    }));
+  }
+
+  #openDisk(files: Map<string, Buffer[]>): void {
+    const { store, restoration, time } = this.node.replica;
+    const newSealer = () => {
+      const salt = Buffer.alloc(16);
+      salt.writeUInt32BE(++this.#salts);
+      return new BlockSealer(ring.use, sealed, salt, time);
+    };
+    this.#log = new DiskLog({ store, codec: deltaCodec, flushMs: 0, newSealer, wake: () => {} });
+    this.#log.open(this.#listFiles());
+    restoration.begin();
+    for (const name of inReadingOrder([...files.keys()])) {
+      const scanner = new BlockScanner(new BlockOpener(ring, sealed));
+      for (const part of [...(files.get(name) ?? []), undefined]) {
+        scanner.feed(part);
+        for (let block = scanner.next(); block !== undefined; block = scanner.next()) {
+          if (block.content.length > 0)
+            restoration.take(block.content, block.wallMs, this.node.now);
+        }
+      }
+    }
+    restoration.end();
+    this.#log.begin(true);
+    this.node.wake();
+  }
+}
+
+function perform(work: DiskWork, files: Map<string, Buffer[]>): void {
+  if (work.kind === "remove") for (const name of work.files) files.delete(name);
+  else if (work.kind === "rename") {
+    files.set(work.to, files.get(work.file) ?? []);
+    files.delete(work.file);
+  } else {
+    const parts = files.get(work.file) ?? [];
+    parts.push(Buffer.from(work.bytes));
+    files.set(work.file, parts);
+  }
+}

@@ -1,0 +1,146 @@
+import type { Prng } from "../../../src/base/prng.ts";
+import type { BootId } from "../../../src/protocol/frames.ts";
+import type { InReach, InReachShell } from "../judges/in-reach.ts";
+import type { Tally } from "../judges/tally.ts";
+import { hold } from "../judges/violation.ts";
+import type { AppOptions, SimulationOptions } from "../options.ts";
+import { exponential, prngFor } from "../world/chance.ts";
+import type { Faults } from "../world/faults.ts";
+import { type Reply, Request } from "../world/request.ts";
+import type { SimBacking } from "../world/sim-backing.ts";
+import type { SimNode } from "../world/sim-node.ts";
+import { ConditionalKeys } from "./conditional-keys.ts";
+import { PlainKeys } from "./plain-keys.ts";
+import { RenewedKeys } from "./renewed-keys.ts";
+
+export interface AppsShell extends InReachShell {
+  readonly options: SimulationOptions;
+  readonly faults: Faults;
+  readonly reach: InReach;
+  readonly tally: Tally;
+  readonly backing: SimBacking | undefined;
+  at(atMs: number, run: () => void): void;
+}
+
+/** The apps of a cluster without sticky sessions, which take it for one store. */
+export class Apps {
+  readonly reach: InReach;
+  readonly tally: Tally;
+  readonly #shell: AppsShell;
+  readonly #options: AppOptions;
+  readonly #prng: Prng;
+  readonly #isOver: (atMs: number) => boolean;
+  readonly #plain: PlainKeys;
+  readonly #conditional: ConditionalKeys;
+  readonly #renewed: RenewedKeys;
+  readonly #open = new Set<Request>();
+  operations = 0;
+
+  constructor(shell: AppsShell, options: AppOptions, isOver: (atMs: number) => boolean) {
+    const { seed } = shell.options;
+    this.#shell = shell;
+    this.#options = options;
+    this.#prng = prngFor(seed, "apps");
+    this.#isOver = isOver;
+    this.reach = shell.reach;
+    this.tally = shell.tally;
+    this.#plain = new PlainKeys(this, seed);
+    this.#conditional = new ConditionalKeys(this, seed);
+    this.#renewed = new RenewedKeys(this, seed);
+    if (options.visitors > 0 && options.impairment === null) this.#renewed.addUser();
+    for (let count = 0; count < options.visitors; count++) {
+      this.#plain.addVisitor();
+      this.#plain.addReader();
+    }
+    for (let count = 0; count < options.competitors; count++) this.#conditional.addApp();
+  }
+
+  get nowMs(): number {
+    return this.#shell.nowMs;
+  }
+
+  get nodes(): readonly SimNode[] {
+    return this.#shell.nodes;
+  }
+
+  get faults(): Faults {
+    return this.#shell.faults;
+  }
+
+  get rolledBackMs(): number {
+    return this.#shell.backing?.rolledBackMs ?? Number.NEGATIVE_INFINITY;
+  }
+
+  get hasMajority(): boolean {
+    return 2 * this.#options.nodesMin > this.nodes.length;
+  }
+
+  /** Call it before a process ends. */
+  onEnd(boot: BootId): void {
+    const node = this.nodes.find(({ life }) => life?.boot === boot);
+    if (node !== undefined) this.#renewed.onEnd(node);
+  }
+
+  /** Call it when the cluster has come to rest. */
+  check(read = (node: SimNode, id: string) => node.life?.service.get(id)?.attributes[0]?.value) {
+    for (const { node, sentMs } of this.#open) {
+      hold(false, "requests-are-answered", () => `${node.label} keeps one of ${sentMs} ms`);
+    }
+    const serving = this.nodes.filter((node) => node.serving);
+    if (serving[0] !== undefined) this.#conditional.check(serving[0], read);
+    if (serving[0] !== undefined) this.#renewed.check(serving[0]);
+    for (const node of serving) this.#plain.readAll(node);
+  }
+
+  afterThinking(act: () => void): void {
+    const atMs = this.nowMs + exponential(this.#prng, this.#options.thinkMs);
+    if (this.#isOver(atMs)) return;
+    this.#shell.at(atMs, () => {
+      if (!this.#isOver(atMs)) act();
+    });
+  }
+
+  /** A balancer needs a moment to notice that a node stands still. */
+  anyNode(): SimNode | undefined {
+    const takesPaused = this.#prng.chance(0.1);
+    return this.#prng.pick(
+      this.nodes.filter((node) => node.serving && (takesPaused || !node.paused)),
+    );
+  }
+
+  /** `onReply` is called outside the node's turn, as a socket would. */
+  request(
+    node: SimNode | undefined,
+    onReply: (reply: Reply, request: Request) => void,
+  ): Request | undefined {
+    if (node === undefined) return undefined;
+    this.operations += 1;
+    const request: Request = new Request(this.#shell, node, (reply) => {
+      this.#open.delete(request);
+      this.#shell.at(this.nowMs, () => onReply(reply, request));
+    });
+    this.#open.add(request);
+    return request;
+  }
+
+  /** A number as a value of the run's size. */
+  padded(number: number): string {
+    return String(number).padEnd(this.#prng.below(this.#options.valueBytes));
+  }
+
+  /** Whether the node was ready, ran, and had enough nodes in reach all through the request. */
+  mustServe({ node, life, sentMs }: Request, counts = (_peer: SimNode) => true): boolean {
+    const { reach, nodes } = this;
+    if (life.readyMs > sentMs || node.inbox.troubledMs >= sentMs) return false;
+    // The requests of a node that its peers find slow may fail.
+    if (life.patientMs >= sentMs && reach.wasImpaired(node)) return false;
+    // So may a command whose key, or whose lease, waits for a backing store.
+    const { backing } = this.#shell;
+    if (backing && nodes.some((one) => backing.troubledMs(one) >= sentMs - 1_000)) return false;
+    // A lossy node may be slow, and so may the locks that it holds. `SlowNode` judges the others.
+    if (this.#shell.network.lossy.size > 0) return false;
+    const peers = nodes.filter((peer) => peer !== node && reach.answers(peer, node, sentMs));
+    if (peers.length === 0 && life.replica.peers.mayKnowMore) return false;
+    return !reach.wasAnyCut(sentMs) && peers.filter(counts).length + 1 >= this.#options.nodesMin;
+  }
+}

@@ -1,0 +1,217 @@
+import type { Prng } from "../../../src/base/prng.ts";
+import { hasLife } from "../../../src/session/record.ts";
+import type { Answered } from "../judges/in-reach.ts";
+import type { Tally } from "../judges/tally.ts";
+import { hold } from "../judges/violation.ts";
+import { oneOf, prngFor } from "../world/chance.ts";
+import { failoverMsMax } from "../world/faults.ts";
+import type { Reply, Request } from "../world/request.ts";
+import type { Life, SimNode } from "../world/sim-node.ts";
+import type { Apps } from "./apps.ts";
+
+/** What a key holds; undefined: there is no such key. */
+type State = string | undefined;
+
+/** A conditional command as it ran on one key. */
+interface Step {
+  readonly where: string;
+  readonly saw: State;
+  readonly left: State;
+  /** Whether a limit of the manual applies, so that the key is judged no further. */
+  readonly isExcused: boolean;
+  reply?: Reply;
+}
+
+interface Key {
+  readonly id: string;
+  readonly steps: Step[];
+  readonly beganMs: number;
+  answered?: Answered & { readonly holders: readonly Life[] };
+}
+
+/** Keys are replaced after so many commands, so that an excuse does not last for the whole run. */
+const stepsPerKey = 25;
+/** What is "at once" under loss. */
+const promptMsMax = 1_000;
+/** The manual lets a command fail only if no lease has come in this time. */
+const leaseWaitMs = 5_000;
+
+/**
+ * Apps that compete for counters, locks and one-time codes. A lease is exclusive, so the order in
+ * which commands ran has to be a linearization: each one sees what the one before it left. A
+ * command with an uncertain outcome may take effect or not.
+ */
+export class ConditionalKeys {
+  readonly #apps: Apps;
+  readonly #prng: Prng;
+  readonly #all: Key[] = [];
+  readonly #present = new Map<string, Key>();
+  #tokens = 0;
+
+  constructor(apps: Apps, seed: number) {
+    this.#apps = apps;
+    this.#prng = prngFor(seed, "conditional keys");
+  }
+
+  addApp(): void {
+    const again = () => this.addApp();
+    this.#apps.afterThinking(() => {
+      const kind = oneOf(this.#prng, ["count", "count two", "lock", "code"]);
+      if (kind === "lock") this.#lock(again);
+      else if (kind === "code") this.#code(again);
+      else this.#count(kind === "count" ? ["counter"] : ["counter", "total"], again);
+    });
+  }
+
+  /** The last step on each key is what the node holds in the end. */
+  check(node: SimNode, read: (node: SimNode, id: string) => State): void {
+    const { nowMs, tally } = this.#apps;
+    for (const key of this.#all) {
+      const saw = read(node, key.id);
+      const isExcused = this.#isExcused(key, { node, sentMs: nowMs });
+      key.steps.push({ where: "the end", saw, left: saw, isExcused, reply: "done" });
+      checkSteps(key, tally);
+    }
+  }
+
+  #count(names: readonly string[], done: () => void): void {
+    const keys = names.map((name) => this.#key(name));
+    this.#run(keys, (saw) => String(Number(saw ?? 0) + 1), done);
+  }
+
+  /** Takes the lock if it is free, and then deletes it on any node if it is still this app's. */
+  #lock(done: () => void): void {
+    const keys = [this.#key("lock")];
+    const token = this.#token();
+    const unlock = () => this.#run(keys, (saw) => (saw === token ? undefined : saw), done);
+    this.#run(keys, (saw) => saw ?? token, unlock);
+  }
+
+  /** Issues a code, which several nodes are then asked for at once. */
+  #code(done: () => void): void {
+    const keys = [this.#key("code")];
+    const token = this.#token();
+    const take = (then: () => void) => this.#run(keys, () => undefined, then);
+    const takeAll = () => {
+      for (const then of [() => {}, () => {}, done]) take(then);
+    };
+    this.#run(keys, (saw) => saw ?? token, takeAll);
+  }
+
+  #token(): string {
+    this.#tokens += 1;
+    return this.#apps.padded(this.#tokens);
+  }
+
+  #key(name: string): Key {
+    const present = this.#present.get(name);
+    if (present !== undefined && present.steps.length < stepsPerKey) return present;
+    const key = { id: `${name}-${this.#all.length}`, steps: [], beganMs: this.#apps.nowMs };
+    this.#all.push(key);
+    this.#present.set(name, key);
+    return key;
+  }
+
+  #run(keys: readonly Key[], change: (saw: State) => State, done: () => void): void {
+    const apps = this.#apps;
+    const ran: { key: Key; step: Step; writtenMs: number }[] = [];
+    const refused = apps.nodes.map(deltasRefusedBy);
+    const request = apps.request(apps.anyNode(), (reply, sent) => {
+      for (const { key, step, writtenMs } of ran) {
+        step.reply = reply;
+        const isLatest = writtenMs >= (key.answered?.writtenMs ?? 0);
+        if (reply === "done" && isLatest) this.#noteAnswer(key, step, sent.node, writtenMs);
+      }
+      // A peer with a full backlog does not hold the write, which may leave too few that do.
+      const holds = (peer: SimNode) => deltasRefusedBy(peer) === refused[peer.index];
+      this.#checkProgress(sent, reply, reply === "uncertain" ? holds : undefined);
+      done();
+    });
+    if (request === undefined) done();
+    const ids = keys.map(({ id }) => id);
+    request?.conditional(ids, () => {
+      for (const key of keys) {
+        const saw = request.get(key.id);
+        const where = `${request.node.label} at ${apps.nowMs} ms`;
+        const step = { where, saw, left: change(saw), isExcused: this.#isExcused(key, request) };
+        if (step.left !== saw) request.put(key.id, step.left);
+        key.steps.push(step);
+        ran.push({ key, step, writtenMs: apps.nowMs });
+      }
+    });
+  }
+
+  #noteAnswer(key: Key, { saw, left }: Step, writer: SimNode, writtenMs: number): void {
+    if (saw === left) return;
+    const time = latestTime(writer, key.id);
+    const isAt = (node: SimNode) => latestTime(node, key.id) >= time;
+    const holders = this.#apps.nodes.filter(isAt).flatMap(({ life }) => life ?? []);
+    key.answered = { writer, writtenMs, isAt, holders };
+  }
+
+  #isExcused(key: Key, { node, sentMs }: Pick<Request, "node" | "sentMs">): boolean {
+    const { reach, hasMajority, nodes, rolledBackMs } = this.#apps;
+    const { answered } = key;
+    if (rolledBackMs >= key.beganMs && !answered?.isAt(node)) return true;
+    if (!hasMajority && reach.wasAnyCut(sentMs)) return true;
+    if (answered === undefined || answered.isAt(node)) return false;
+    // A majority helps only while the nodes that have confirmed a command keep their memory.
+    const isKept = answered.holders.every((life) => nodes.some((one) => one.life === life));
+    return !(hasMajority && isKept) && reach.cannotGet(node, answered, sentMs);
+  }
+
+  #checkProgress(request: Request, reply: Reply, counts?: (peer: SimNode) => boolean): void {
+    const { nowMs, faults } = this.#apps;
+    const { node, life, sentMs } = request;
+    if (node.life !== life || !node.serving || !this.#apps.mustServe(request, counts)) return;
+    const fact = () => `${node.label} replies ${reply} at ${nowMs} ms, asked at ${sentMs} ms`;
+    const isCalm = faults.lostMs < sentMs - failoverMsMax;
+    const sinceMs = Math.max(sentMs, faults.lostMs);
+    const mostMs = isCalm ? promptMsMax : failoverMsMax;
+    hold(nowMs <= sinceMs + mostMs, "conditional-commands-go-on", fact);
+    const isLate = nowMs >= sentMs + leaseWaitMs;
+    hold(reply === "done" || isLate, "conditional-commands-succeed", fact);
+  }
+}
+
+function checkSteps({ id, steps }: Key, tally: Tally): void {
+  let certain: State;
+  const uncertain = new Set<State>();
+  const excusedFrom = steps.findIndex(({ isExcused }) => isExcused);
+  const judged = excusedFrom < 0 ? steps : steps.slice(0, excusedFrom);
+  tally.commandsExcused += steps
+    .slice(judged.length)
+    .filter(({ reply }) => reply === "done").length;
+  for (const [index, { saw, left, reply }] of judged.entries()) {
+    const isPossible = saw === certain || uncertain.has(saw);
+    if (reply !== "done") {
+      if (isPossible) uncertain.add(left);
+      continue;
+    }
+    const last = () => steps.slice(Math.max(0, index - 5), index + 1);
+    hold(
+      isPossible,
+      "conditional-commands-are-atomic",
+      () => `${id}: ${last().map(told).join("; ")}`,
+    );
+    certain = left;
+    if (left !== saw) uncertain.clear();
+    tally.commands += 1;
+  }
+}
+
+function deltasRefusedBy({ life }: SimNode): number | undefined {
+  return life?.replica.counters.backing.deltasRefused;
+}
+
+function told({ where, saw, left, reply }: Step): string {
+  return `${where} made ${left?.trim()} of ${saw?.trim()}, ${reply}`;
+}
+
+/** The time of the latest write to the key that the node can show, or 0. */
+export function latestTime({ life }: SimNode, id: string): number {
+  const record = life?.replica.store.peek(id);
+  // An update without its create is of no use.
+  if (record === undefined || !hasLife(record)) return 0;
+  return Math.max(...[record.life, ...record.attributes].map(({ stamp }) => stamp.time));
+}

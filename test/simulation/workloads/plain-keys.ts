@@ -1,0 +1,152 @@
+import type { Prng } from "../../../src/base/prng.ts";
+import { hasLife } from "../../../src/session/record.ts";
+import type { Answered } from "../judges/in-reach.ts";
+import { hold } from "../judges/violation.ts";
+import { integer, prngFor } from "../world/chance.ts";
+import type { Request } from "../world/request.ts";
+import type { Life, SimNode } from "../world/sim-node.ts";
+import type { Apps } from "./apps.ts";
+
+/** A session whose versions count from 1. The version after `lastVersion` is its logout. */
+interface Visit {
+  readonly id: string;
+  readonly lastVersion: number;
+  answered?: Answered & { readonly version: number };
+}
+
+/** What the manual allows a dead or slow peer to cost. */
+const delayMsMax = 200;
+/** What it allows on a node that is the slow one. */
+const slowDelayMsMax = 10_000;
+/** Differences of times are rounded. */
+const roundingMs = 1e-6;
+
+/**
+ * Visitors whose requests follow one another on any node, and readers beside them. No read may miss
+ * a write that was answered before it began.
+ */
+export class PlainKeys {
+  readonly #apps: Apps;
+  readonly #prng: Prng;
+  readonly #visits: Visit[] = [];
+  /** The last write on each node that has waited for a peer in vain. */
+  readonly #delayed = new WeakMap<Life, { writtenMs: number; answeredMs: number }>();
+  /** For each node, the peers that have delayed a write when they were new. */
+  readonly #newcomers = new WeakMap<Life, Life[]>();
+
+  constructor(apps: Apps, seed: number) {
+    this.#apps = apps;
+    this.#prng = prngFor(seed, "plain keys");
+  }
+
+  addVisitor(): void {
+    const visit = { id: `visit-${this.#visits.length}`, lastVersion: integer(this.#prng, 1, 12) };
+    this.#visits.push(visit);
+    this.#apps.afterThinking(() => this.#write(visit, 1));
+  }
+
+  /** Reads sessions that were written lately, so that requests also wait at nodes that stand still. */
+  addReader(): void {
+    this.#apps.afterThinking(() => {
+      const visit = this.#prng.pick(this.#visits.slice(-20));
+      if (visit !== undefined) this.#read(visit, this.#apps.anyNode());
+      this.addReader();
+    });
+  }
+
+  readAll(node: SimNode): void {
+    for (const visit of this.#visits) this.#read(visit, node);
+  }
+
+  #write(visit: Visit, version: number): void {
+    const apps = this.#apps;
+    let writtenMs: number | undefined;
+    const request = apps.request(apps.anyNode(), (reply, sent) => {
+      if (reply === "refused") this.#checkRefusal(sent, visit);
+      // Nobody knows what became of it, so the session has no certain version any more.
+      if (reply !== "done" || writtenMs === undefined) return this.addVisitor();
+      const isAt = (node: SimNode) => heldVersion(node, visit) >= version;
+      visit.answered = { writer: sent.node, writtenMs, version, isAt };
+      this.#checkDelay(sent, writtenMs);
+      this.#read(visit, apps.anyNode());
+      if (version > visit.lastVersion) this.addVisitor();
+      else apps.afterThinking(() => this.#write(visit, version + 1));
+    });
+    if (request === undefined) this.addVisitor();
+    request?.plain(visit.id, () => {
+      if (!this.#checkRead(visit, visit.answered, request)) return;
+      writtenMs = apps.nowMs;
+      request.put(visit.id, version > visit.lastVersion ? undefined : apps.padded(version));
+    });
+  }
+
+  #read(visit: Visit, node: SimNode | undefined): void {
+    const { answered } = visit;
+    const request = this.#apps.request(node, (reply, sent) => {
+      if (reply === "refused") this.#checkRefusal(sent, visit);
+    });
+    request?.plain(visit.id, () => this.#checkRead(visit, answered, request));
+  }
+
+  /** Returns whether the read includes the write. */
+  #checkRead(visit: Visit, write: Visit["answered"], request: Request): boolean {
+    if (write === undefined) return true;
+    const { node, sentMs } = request;
+    const value = request.get(visit.id);
+    // The logout may be under way, and a node need not have a tombstone to show that.
+    const isOut = write.version >= visit.lastVersion && value === undefined;
+    const isRight =
+      write.version > visit.lastVersion ? isOut : heldVersion(node, visit) >= write.version;
+    const fact = () =>
+      `${node.label} shows ${value?.trim()} of ${visit.id} at ${this.#apps.nowMs} ms, asked at ${sentMs} ms; ` +
+      `${write.writer.label} wrote ${write.version} at ${write.writtenMs} ms`;
+    const isExcused = () => this.#apps.reach.mayMiss(node, write, sentMs);
+    hold(isRight || isExcused(), "reads-include-answered-writes", fact);
+    this.#apps.tally[isRight ? "reads" : "readsExcused"] += 1;
+    return isRight;
+  }
+
+  #checkRefusal(request: Request, visit: Visit): void {
+    const fact = () => `${request.node.label} refuses a request of ${request.sentMs} ms`;
+    const isExcused = !this.#apps.mustServe(request) || this.#awaitsSilentPeer(request, visit);
+    hold(isExcused, "no-request-fails", fact);
+  }
+
+  /** Whether the node has a part of the session, and only a silent peer could have the rest. */
+  #awaitsSilentPeer({ node, life, sentMs }: Request, visit: Visit): boolean {
+    const { nodes, reach } = this.#apps;
+    const peers = nodes.filter((peer) => peer !== node);
+    const answering = peers.filter((peer) => reach.answers(peer, node, sentMs));
+    const isHeld = answering.some((peer) => heldVersion(peer, visit) > 0);
+    return life.replica.store.needsFetch(visit.id) && !isHeld && answering.length < peers.length;
+  }
+
+  #checkDelay({ node, life }: Request, writtenMs: number): void {
+    const { nowMs, faults, reach } = this.#apps;
+    const delayMs = nowMs - writtenMs;
+    if (delayMs < delayMsMax - roundingMs || node.inbox.troubledMs >= writtenMs) return;
+    const fact = () => `${node.label} answers a write of ${writtenMs} ms after ${delayMs} ms`;
+    const isSlow = life.patientMs > writtenMs - slowDelayMsMax && reach.wasImpaired(node);
+    const mostMs = isSlow ? slowDelayMsMax : delayMsMax;
+    hold(delayMs <= mostMs + roundingMs, "writes-wait-briefly", fact);
+    if (isSlow) return;
+    const before = this.#delayed.get(life);
+    if (before !== undefined && writtenMs < before.answeredMs) return;
+    this.#delayed.set(life, { writtenMs, answeredMs: nowMs });
+    const sinceMs = before?.writtenMs ?? 0;
+    if (faults.changedMs >= sinceMs) return;
+    // Each peer may delay a write once, so also one that has joined since.
+    const met = this.#newcomers.get(life) ?? [life];
+    const lives = this.#apps.nodes.flatMap((each) => each.life ?? []);
+    const newcomer = lives.find((each) => each.readyMs >= sinceMs && !met.includes(each));
+    hold(newcomer !== undefined, "peers-delay-writes-once", fact);
+    this.#newcomers.set(life, [...met, newcomer as Life]);
+  }
+}
+
+function heldVersion({ life, now }: SimNode, { id, lastVersion }: Visit): number {
+  const record = life?.replica.store.peek(id);
+  if (record === undefined || !hasLife(record)) return 0;
+  if (!record.life.alive) return lastVersion + 1;
+  return Number(life?.replica.sessions.get(id, now)?.attributes[0]?.value ?? 0);
+}

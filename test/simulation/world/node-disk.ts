@@ -1,0 +1,225 @@
+import type { Now } from "../../../src/base/now.ts";
+import type { Prng } from "../../../src/base/prng.ts";
+import { isPlausible, type Written } from "../../../src/core/time/cluster-time.ts";
+import { readHead } from "../../../src/disk/block-head.ts";
+import { BlockScanner, type ScannedBlock } from "../../../src/disk/block-scanner.ts";
+import { BlockOpener, BlockSealer } from "../../../src/disk/block-seal.ts";
+import { DiskLog, type DiskWork } from "../../../src/disk/disk-log.ts";
+import { inReadingOrder } from "../../../src/disk/file-names.ts";
+import { deltaCodec } from "../../../src/wire/delta-codec.ts";
+import { clusterIdentity, Keyring, keyBytes } from "../../../src/wire/keyring.ts";
+import { MemoryDisk } from "../../support/replica/memory-disk.ts";
+import { isOver, type ModelSession } from "../judges/model.ts";
+import { hold } from "../judges/violation.ts";
+import type { DiskOptions } from "../options.ts";
+import { between } from "./chance.ts";
+import type { Life, SimNode } from "./sim-node.ts";
+
+const identity = Buffer.alloc(keyBytes, 1);
+const cluster = clusterIdentity("simulated", identity);
+const ring = new Keyring({ identity, use: Buffer.alloc(keyBytes, 2), open: [] });
+/** Reading takes so long at most. */
+const readMsMax = 400;
+
+/** What a disk needs of the world around it. */
+export interface DiskShell {
+  readonly nowMs: number;
+  readonly nodes: readonly SimNode[];
+  at(atMs: number, run: () => void): void;
+}
+
+/** A start from files that another host wrote, so that two clocks measure the downtime. */
+interface MovedStart {
+  readonly atMs: number;
+  /** The cluster time that follows from the two clocks, less the simulation's time. */
+  readonly offsetMs: number;
+  /** The processes that had joined by then, and so knew the cluster time. */
+  readonly joined: readonly Life[];
+}
+
+/** The disk of one host, which outlives its processes; the product's own code writes to it. */
+export class NodeDisk {
+  readonly movedStarts: MovedStart[] = [];
+  #files = new MemoryDisk();
+  readonly #options: DiskOptions;
+  readonly #shell: DiskShell;
+  readonly #node: SimNode;
+  readonly #prng: Prng;
+  readonly #seals = new Set<string>();
+  /** The times in the blocks that this host wrote. */
+  readonly #ownTimes = new Set<string>();
+  #log: DiskLog | undefined;
+  /** What the device had of all sessions when nothing was pending; undefined: that is not known. */
+  #durable: ReadonlyMap<string, ModelSession> | undefined;
+  #expected: ReadonlyMap<string, ModelSession> | undefined;
+  #past: MemoryDisk | undefined;
+
+  constructor(shell: DiskShell, node: SimNode, options: DiskOptions, prng: Prng) {
+    this.#shell = shell;
+    this.#node = node;
+    this.#options = options;
+    this.#prng = prng;
+  }
+
+  /** A process begins: it takes back what is there, and serves meanwhile. */
+  start(life: Life): void {
+    const { store, restoration, time } = life.replica;
+    const newSealer = () => {
+      const salt = Buffer.alloc(16);
+      for (let at = 0; at < 16; at += 4) salt.writeUInt32BE(this.#prng.uint32(), at);
+      return new BlockSealer(ring.use, cluster, salt, time);
+    };
+    const { flushMs } = this.#options;
+    const wake = () => this.#shell.at(this.#shell.nowMs, () => this.#run(log));
+    const log = new DiskLog({ store, codec: deltaCodec, flushMs, newSealer, wake });
+    this.#log = log;
+    const found = this.#files.list();
+    log.open(found);
+    restoration.begin();
+    this.#shell.at(this.#shell.nowMs + between(this.#prng, 0, readMsMax), () => {
+      if (this.#log !== log) return;
+      this.#read(life, inReadingOrder(found.map(({ name }) => name)));
+      restoration.end();
+      log.begin(true);
+      this.#checkRestored();
+      this.#node.wake();
+    });
+  }
+
+  /** Whether the device has all but the changes of the last moments. */
+  get isKeeping(): boolean {
+    return this.#log?.isComplete === true;
+  }
+
+  /** Its stamps have changed. */
+  timeMoved(): void {
+    this.#durable = undefined;
+    this.#log?.renew();
+  }
+
+  /** The process is gone, and with it what it had not written; maybe the power as well. */
+  stop(): void {
+    this.#log = undefined;
+    this.#expected = this.#durable;
+    this.#durable = undefined;
+    const { lies, loses, ages, strays } = this.#options;
+    if (this.#prng.chance(0.5)) this.#files.losePower((bytes) => this.#prng.below(bytes + 1));
+    if (this.#prng.chance(lies)) this.#forget(() => this.#files.forgetEnds(this.#prng));
+    if (this.#prng.chance(loses)) {
+      this.#forget(() => {
+        this.#files = new MemoryDisk();
+      });
+    }
+    const past = this.#past;
+    this.#past = this.#files.copy();
+    if (this.#prng.chance(ages) && past !== undefined) {
+      this.#forget(() => {
+        this.#files = past;
+      });
+    }
+    const other = this.#shell.nodes[this.#prng.below(this.#shell.nodes.length)]?.disk;
+    if (this.#prng.chance(strays) && other !== undefined) this.copyFrom(other);
+  }
+
+  /** Replaces the directory with a copy of another host's. */
+  copyFrom(other: NodeDisk): void {
+    this.#forget(() => {
+      this.#files = other.#files.copy();
+    });
+  }
+
+  /** Who loses what a disk said to have cannot be expected to have it. */
+  #forget(harm: () => void): void {
+    this.#expected = undefined;
+    harm();
+  }
+
+  #read({ replica: { restoration } }: Life, names: readonly string[]): void {
+    const blocks = names.flatMap((name) => [...this.#blocksOf(name)]);
+    const [last] = [...blocks].sort((left, right) => right.wallMs - left.wallMs);
+    if (last !== undefined) {
+      if (!this.#ownTimes.has(timesOf(last))) this.#noteMovedStart(last);
+      restoration.goOn(last, this.#node.now);
+    }
+    for (const { content, wallMs } of blocks) {
+      const isRead = content.length === 0 || restoration.take(content, wallMs, this.#node.now);
+      hold(isRead, "blocks-are-valid", () => `${this.#node.label} cannot read its disk`);
+    }
+  }
+
+  #noteMovedStart({ wallMs, machineMs }: Written): void {
+    const { nowMs, nodes } = this.#shell;
+    const shownMs = this.#node.clock.at(nowMs).wallMs;
+    if (!isPlausible(machineMs) || !isPlausible(shownMs)) return;
+    const offsetMs = wallMs + Math.max(0, shownMs - machineMs) - nowMs;
+    const running = nodes.flatMap(({ life, foreign }) => (foreign ? [] : (life ?? [])));
+    const joined = running.filter(({ replica }) => replica.phase !== "joining");
+    this.movedStarts.push({ atMs: nowMs, offsetMs, joined });
+  }
+
+  *#blocksOf(name: string): Generator<ScannedBlock> {
+    const scanner = new BlockScanner(new BlockOpener(ring, cluster));
+    scanner.feed(this.#files.files.get(name)?.bytes);
+    scanner.feed();
+    for (let block = scanner.next(); block !== undefined; block = scanner.next()) yield block;
+  }
+
+  /** All that the device had, unless it has ended since. */
+  #checkRestored(): void {
+    const expected = this.#expected;
+    this.#expected = undefined;
+    const { life, label, retentionMs, now } = this.#node;
+    if (expected === undefined || life?.stores === undefined || this.#node.tiny) return;
+    for (const [id, model] of expected) {
+      if (isOver(model.forgetAtMs(retentionMs), now.wallMs, -2)) continue;
+      const known = life.stores.known(id);
+      const missing = known === undefined ? "all" : model.missingFrom(known);
+      const fact = () => `${label} lacks ${missing} of ${id}, which was on its disk`;
+      hold(missing === undefined, "what-is-on-disk-comes-back", fact);
+    }
+  }
+
+  #run(log: DiskLog): void {
+    if (this.#log !== log) return;
+    for (;;) {
+      const work = log.next(this.#now);
+      if (work === undefined) break;
+      if (work.kind === "append") this.#checkSeals(work);
+      log.done(this.#now, 0, this.#files.perform(work));
+    }
+    this.#noteDurable(log);
+    const waitMs = log.dueMs - this.#now.monotonicMs;
+    if (waitMs < Number.POSITIVE_INFINITY) {
+      this.#shell.at(this.#shell.nowMs + Math.max(1, waitMs), () => this.#run(log));
+    }
+  }
+
+  #noteDurable(log: DiskLog): void {
+    const { life } = this.#node;
+    if (life?.stores === undefined || life.replica.restoration.isOpen) return;
+    if (!log.isComplete || log.pendingBytes > 0) return;
+    const all = [...life.stores.all()].map(([id, model]) => [id, model.clone()] as const);
+    this.#durable = new Map(all);
+  }
+
+  /** One salt with one number is one key with one nonce. */
+  #checkSeals({ bytes }: Extract<DiskWork, { kind: "append" }>): void {
+    for (let at = 0; at < bytes.length; at += 512) {
+      const head = readHead(bytes.subarray(at));
+      if (typeof head === "string") continue;
+      const seal = `${Buffer.from(head.salt).toString("hex")} ${head.number}`;
+      const fact = () => `${this.#node.label} seals two blocks alike`;
+      hold(!this.#seals.has(seal), "no-nonce-comes-twice", fact);
+      this.#seals.add(seal);
+      this.#ownTimes.add(timesOf(head));
+    }
+  }
+
+  get #now(): Now {
+    return this.#node.now;
+  }
+}
+
+function timesOf({ wallMs, machineMs }: Written): string {
+  return `${wallMs} ${machineMs}`;
+}

@@ -1,0 +1,82 @@
+import { strict as assert } from "node:assert";
+import type { Socket } from "node:net";
+import type { TestContext } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import {
+  RedisServer,
+  type RedisServerOptions,
+} from "../../../src/local/redis/server/redis-server.ts";
+import { FakeSocket } from "../client/fake-socket.ts";
+import { limits } from "../limits.ts";
+import { virtualService } from "../replica/virtual-service.ts";
+import { type ClusterOptions, VirtualCluster, type VirtualNode } from "../virtual-cluster.ts";
+import { encodeCommand, type RedisReply, ReplyReader } from "./redis-replies.ts";
+
+/** Sends a command and returns its reply, or with no command the next message. */
+export type Ask = (...command: (string | number)[]) => Promise<RedisReply>;
+
+/** The Redis protocol on two virtual nodes. Virtual time passes only while a reply is awaited. */
+export function virtualRedis(
+  t: TestContext,
+  options: Partial<RedisServerOptions> = {},
+  clusterOptions: Partial<ClusterOptions> = {},
+) {
+  const cluster = new VirtualCluster({ seed: 1, nodes: 2, ...clusterOptions });
+  cluster.startAll();
+  cluster.advance(3_000 + limits.cautionMs);
+  assert(cluster.ready);
+
+  function serve(node: VirtualNode) {
+    const service = virtualService(cluster, node);
+    const server = new RedisServer({ path: "", service, ...options });
+    t.after(() => server.close());
+    /** Sends the commands in one chunk, on a connection of their own. */
+    const pipeline = async (commands: readonly string[][]) => {
+      const ask = connect(server, Buffer.concat(commands.map(encodeCommand)));
+      const replies: RedisReply[] = [];
+      while (replies.length < commands.length) replies.push(await ask());
+      return replies;
+    };
+    return { node, server, service, pipeline, connect: () => connect(server) };
+  }
+
+  function connect(server: RedisServer, first?: Buffer): Ask {
+    const replies = new ReplyReader();
+    const socket = new FakeSocket(true, () => {});
+    server.accept(socket as unknown as Socket);
+    if (first !== undefined) socket.emit("data", first);
+    return async (...command) => {
+      if (command.length > 0) socket.emit("data", encodeCommand(command.map(String)));
+      for (let left = 100_000; left > 0; left--) {
+        for (const chunk of socket.taken.splice(0)) replies.feed(chunk);
+        const reply = replies.next();
+        if (reply !== undefined) return reply;
+        await turn();
+        cluster.advance(0.25);
+      }
+      assert.fail(`no reply to ${command[0]}`);
+    };
+  }
+
+  const sides = [serve(cluster.node(0)), serve(cluster.node(1))] as const;
+  return {
+    cluster,
+    sides,
+    serve,
+    one: sides[0].connect(),
+    two: sides[1].connect(),
+    /** Lets the garbage get old, and both nodes collect it. */
+    collect(): void {
+      for (let round = 0; round < 3; round++) {
+        for (const { server } of sides) while (server.databases.garbage.step());
+        cluster.advance(limits.redisGarbageAgeMs);
+      }
+    },
+  };
+}
+
+/** The items of an array, set or map, in order of their text. */
+export function sortedItems(reply: RedisReply): RedisReply[] {
+  assert(reply !== null && typeof reply !== "string", `a list, and not ${reply}`);
+  return [...reply.items].sort();
+}

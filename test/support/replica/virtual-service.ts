@@ -1,0 +1,71 @@
+import { strict as assert } from "node:assert";
+import type { TestContext } from "node:test";
+import type { ReplicaOptions } from "../../../src/core/replica.ts";
+import { sessionService } from "../../../src/daemon/session-service.ts";
+import { startServer } from "../../../src/local/native/server.ts";
+import type { SessionService } from "../../../src/local/service.ts";
+import { FakeService } from "../client/fake-service.ts";
+import { socketPathFor } from "../client/local-server.ts";
+import { limits } from "../limits.ts";
+import { VirtualCluster, type VirtualNode } from "../virtual-cluster.ts";
+
+/** The service of the local sockets on a virtual node. `onWake` hears that it has work to do. */
+export function virtualService(
+  cluster: VirtualCluster,
+  node: VirtualNode,
+  onWake = () => {},
+): SessionService {
+  const { replica } = node;
+  // The timers of a server are real, and may fire after its node was killed.
+  const now = () => (node.running ? node.now : cluster.now);
+  // As in the driver, no tick comes in the middle of a command.
+  let isWaking = false;
+  const wake = () => {
+    if (isWaking) return;
+    isWaking = true;
+    cluster.queue.push(cluster.nowMs, () => {
+      isWaking = false;
+      node.wake();
+    });
+    onWake();
+  };
+  const about = new FakeService();
+  return sessionService(
+    { replica, now, wake, wakeForWrites: wake },
+    { observe: (observer) => replica.store.observe(observer), tell: assert.fail },
+    {
+      hello: () => about.hello(),
+      stats: () => ({}),
+      reloadKeys: () => "",
+      exportState: () => "",
+      importState: () => "",
+      preload: () => {},
+      logRemoval: () => {},
+    },
+    { beginBatch: () => {}, now },
+  );
+}
+
+/**
+ * Two real replicas with real sockets, in virtual time that `Date` follows. It passes by `pass`, and
+ * by one round trip after each write.
+ */
+export async function virtualSidecars(t: TestContext, replica: Partial<ReplicaOptions> = {}) {
+  const cluster = new VirtualCluster({ seed: 1, nodes: 2, replica });
+  cluster.startAll();
+  cluster.advance(3_000 + limits.cautionMs);
+  t.mock.timers.enable({ apis: ["Date"], now: cluster.now.wallMs });
+  const pass = (ms: number) => {
+    cluster.advance(ms);
+    t.mock.timers.tick(ms);
+  };
+  const sockets: string[] = [];
+  for (const node of cluster.nodes) {
+    const service = virtualService(cluster, node, () => void setImmediate(pass, 2));
+    const path = socketPathFor(t);
+    const server = await startServer({ path, service });
+    t.after(() => server.close());
+    sockets.push(path);
+  }
+  return { sockets, pass, cluster };
+}
