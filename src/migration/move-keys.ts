@@ -9,7 +9,7 @@ import { type Change, Conflict, type Content, KeyAccess, NotMoved } from "./key-
 import { KeyCost } from "./key-cost.ts";
 import { limits } from "./limits.ts";
 import { Notes, noteBytes, notesDatabase, notesPrefix, prefixOfNotes } from "./notes.ts";
-import { SidecarRoom } from "./sidecar-room.ts";
+import { noRoomError, SidecarRoom } from "./sidecar-room.ts";
 import { merge, type Outcome } from "./three-way.ts";
 
 export interface Move {
@@ -21,6 +21,8 @@ export interface Move {
   readonly pattern: string;
   /** Whether the notes of earlier runs do not count. */
   readonly isFresh: boolean;
+  /** Whether a full sidecar may evict other keys for those of an import. */
+  readonly mayEvict: boolean;
   readonly onProgress: (summary: Summary) => void;
 }
 
@@ -38,10 +40,12 @@ export async function moveKeys(move: Move): Promise<Summary> {
   try {
     const databases =
       move.database === undefined ? await databasesOf(move, summary) : [move.database];
+    let hasFitted = true;
     for (const database of databases) {
-      await moveDatabase(move, database, summary);
+      if (!(await moveDatabase(move, database, summary))) hasFitted = false;
       for (const endpoint of [move.redis, move.sidecar]) endpoint.close();
     }
+    if (!hasFitted) throw noRoomError();
     return summary;
   } finally {
     for (const endpoint of [move.redis, move.sidecar]) endpoint.close();
@@ -101,11 +105,13 @@ async function* inBatches(keys: AsyncIterable<Buffer>): AsyncGenerator<Buffer[]>
   if (batch.length > 0) yield batch;
 }
 
-async function moveDatabase(move: Move, database: number, summary: Summary): Promise<void> {
+/** Returns false if keys were left out for lack of room. */
+async function moveDatabase(move: Move, database: number, summary: Summary): Promise<boolean> {
   const [source, target] =
     move.direction === "import" ? [move.redis, move.sidecar] : [move.sidecar, move.redis];
   const batches = inBatches(keysOf(move, source, database));
-  const room = move.direction === "import" ? await SidecarRoom.open(move.sidecar) : undefined;
+  const isGuarded = move.direction === "import" && !move.mayEvict;
+  const room = isGuarded ? await SidecarRoom.open(move.sidecar) : undefined;
   const work = async () => {
     const [from, to] = [new KeyAccess(source, database), new KeyAccess(target, database)];
     const notes = new Notes(move.sidecar, prefixOfNotes(move.redis, database), move.isFresh);
@@ -117,7 +123,8 @@ async function moveDatabase(move: Move, database: number, summary: Summary): Pro
   };
   const results = await Promise.allSettled(Array.from({ length: limits.migrationWorkers }, work));
   for (const result of results) if (result.status === "rejected") throw result.reason;
-  await room?.check();
+  await room?.fits(0);
+  return room?.isShort !== true;
 }
 
 interface Route {
@@ -125,7 +132,7 @@ interface Route {
   readonly to: KeyAccess;
   readonly target: Endpoint;
   readonly notes: Notes;
-  /** Undefined: the target is a Redis. */
+  /** It is undefined if the target is a Redis, or may evict. */
   readonly room: SidecarRoom | undefined;
   readonly database: number;
 }
@@ -174,10 +181,12 @@ class Mover {
       }
       return [];
     });
-    const taken = steps.filter(({ outcome }) => outcome !== "kept");
+    let taken = steps.filter(({ outcome }) => outcome !== "kept");
     const growth = room === undefined ? 0 : this.#growthOf(taken);
     const refused = await this.#route.target.inTurn(async () => {
-      if (growth > 0) await room?.check(growth);
+      // Logouts need no room, and must reach a full sidecar too.
+      if (growth > 0 && (await room?.fits(growth)) === false)
+        taken = taken.filter(({ outcome }) => outcome === "removed");
       const refused = await to.write(taken.filter(({ outcome }) => outcome !== "unchanged"));
       await notes.set(taken.filter(({ key }) => !refused.has(key)));
       return refused;

@@ -10,13 +10,15 @@ interface Usage {
 }
 
 /**
- * Ends an import before it fills the sidecar. A full sidecar accepts every write and evicts other keys
+ * Keeps an import from filling the sidecar. A full sidecar accepts every write and evicts other keys
  * for it, which the next run would take for logouts.
  */
 export class SidecarRoom {
   readonly #sidecar: Endpoint;
   readonly #connection: Redis;
   readonly #evictedBefore: number;
+  /** Whether keys were left out for lack of room. */
+  isShort = false;
 
   private constructor(sidecar: Endpoint, connection: Redis, evictedBefore: number) {
     this.#sidecar = sidecar;
@@ -30,28 +32,32 @@ export class SidecarRoom {
   }
 
   /**
-   * Rejects unless so many more bytes fit. It also rejects after an eviction, since apps may fill the
+   * Whether so many more bytes fit. It rejects after an eviction, since apps may fill the
    * sidecar meanwhile, and INFO does not show `sessions.countMax`.
    */
-  async check(bytes = 0): Promise<void> {
+  async fits(bytes: number): Promise<boolean> {
     const { freeBytes, evicted } = await usageOf(this.#sidecar, this.#connection);
     if (evicted > this.#evictedBefore) {
       throw new OperatorError(
         "E_MIGRATION",
         `the keys do not fit: the sidecar has evicted ${evicted - this.#evictedBefore} during the import`,
         "Raise sessions.bytesMax or sessions.countMax on every node. Then run the command again " +
-          "with --fresh, or the evicted keys count as deleted",
+          "with --fresh, or the evicted keys count as deleted. If it holds a cache, add --evict instead",
       );
     }
-    if (bytes > Math.max(0, freeBytes)) {
-      throw new OperatorError(
-        "E_MIGRATION",
-        "the keys do not fit: the import has stopped, since the sidecar would evict others for the rest",
-        "Raise sessions.bytesMax on every node, to what import --check names plus what the cluster " +
-          "held before. Then run the command again",
-      );
-    }
+    const fits = bytes <= Math.max(0, freeBytes);
+    this.isShort ||= !fits;
+    return fits;
   }
+}
+
+export function noRoomError(): OperatorError {
+  return new OperatorError(
+    "E_MIGRATION",
+    "the keys do not fit: some were left out, since the sidecar would evict others for them",
+    "Raise sessions.bytesMax on every node, to what import --check names plus what the cluster " +
+      "held before. Then run the command again. If a cache fills the sidecar, add --evict instead",
+  );
 }
 
 async function usageOf(sidecar: Endpoint, connection: Redis): Promise<Usage> {

@@ -62,6 +62,25 @@ test("an import that does not fit fails, evicts nothing, and can go on", { skip 
   assert.equal(sortedItems(await ours.ask("KEYS", "sess:*")).length, 700);
 });
 
+test("a sidecar that a cache has filled gets logouts, and logins with --evict", {
+  skip,
+}, async (t) => {
+  const small = { SESSIONCAST_SESSIONS_BYTES_MAX: "2MiB" };
+  const [{ redis, url }, { ours, run }] = await Promise.all([
+    startRedis(t),
+    startSidecar(t, small),
+  ]);
+  await redis.ask("SETEX", "sess:old", "3600", "alice");
+  assert.match(await run("import", url), /^0 /);
+  for (let at = 0; at < 300; at++) await ours.ask("SET", `cache:${at}`, "x".repeat(10_000));
+  await redis.ask("DEL", "sess:old");
+  await fill(redis, 50, sessions(2_000));
+  assert.match(await run("import", url), /^1 .*do not fit.*--evict/s);
+  assert.equal(await ours.ask("GET", "sess:old"), null);
+  assert.match(await run("import", url, "--evict"), /^0 copied 50 keys/);
+  assert.equal(sortedItems(await ours.ask("KEYS", "sess:*")).length, 50);
+});
+
 test("an import fails if the sidecar evicts keys meanwhile", { skip }, async (t) => {
   const few = { SESSIONCAST_SESSIONS_COUNT_MAX: "10" };
   const [{ redis, url }, { run }] = await Promise.all([startRedis(t), startSidecar(t, few)]);

@@ -86,6 +86,7 @@ class Subject {
     const tombstones = this.#tombstones;
     const dead = {
       isFull: false,
+      logoutBytes: 0,
       get size() {
         return tombstones.size;
       },

@@ -22,7 +22,6 @@ import type { Stability } from "../renewals/stability.ts";
 import { isUse } from "../store/change.ts";
 import { heirMark, isOfLaterVisit, visitTime } from "../store/eviction/returning.ts";
 import {
-  briefTermFor,
   deadlinesOf,
   expiresAtMs,
   isBefore,
@@ -283,7 +282,8 @@ export class Sessions {
     const isKnown = held === undefined ? this.#store.hasStub(id) : held.place !== "tombstones";
     if (!isKnown) return nothingWritten;
     const stamp = this.stamp(wallMs);
-    const term = ending.isMinor && held !== undefined ? briefTermFor(held, wallMs) : 0;
+    const term =
+      ending.isMinor && held !== undefined ? this.#store.tombstoneTermFor(held, wallMs) : 0;
     // A member that is cut off may go on renewing the value.
     const end = tombstone(id, stamp, ending, term > 0 && !this.mayBeBehind ? term : 0);
     return { ...this.write(end, wallMs, stamp), applied: visible };

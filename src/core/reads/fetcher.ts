@@ -329,9 +329,7 @@ export class Fetcher {
     const { write, without } = fetch;
     if (write !== undefined && !up.some((peer) => wrote(peer, write))) return false;
     if (up.length > 0) return up.every((peer) => without.has(peer));
-    // A node that has dropped stubs suspects every id, and would refuse all logins when it is alone.
-    const isKnown = store.has(fetch.id) || store.hasStub(fetch.id);
-    return !isKnown || !all.some(({ state }) => state === "down");
+    return !all.some(({ state }) => state === "down");
   }
 
   /** Asks two peers at a time, drawn anew for each try: one may be dead, and one may be joining. */

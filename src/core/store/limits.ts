@@ -14,4 +14,6 @@ export const limits = {
   pinnedSkipsMax: 1_024,
   /** Tombstones give way to sessions, but keep this share of the store's memory. */
   tombstoneReserveShare: 1 / 16,
+  /** Tombstones of logouts displace caches and one-time visitors up to this share of it. */
+  logoutShareMax: 1 / 2,
 } as const;

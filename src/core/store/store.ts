@@ -2,6 +2,7 @@ import type { DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import type { Hash64, HashKey } from "../../session/fingerprint.ts";
 import { merge, mergeHead } from "../../session/merge.ts";
 import {
+  briefTermOf,
   hasLife,
   isMinorEnd,
   isNote,
@@ -28,7 +29,7 @@ import { type CapacityBounds, StoreCapacity, type StoreMemory } from "./eviction
 import { countEviction, type Segment } from "./eviction/segments.ts";
 import { ExpiryQueue } from "./expiry/expiry-queue.ts";
 import { currentSlot, isPast, slotOf } from "./expiry/expiry-wheel.ts";
-import { latestEndMs } from "./expiry/lifetime.ts";
+import { briefTermFor, latestEndMs } from "./expiry/lifetime.ts";
 import { Journal } from "./journal.ts";
 import { LiveSessions, ownerOf } from "./packed/live-sessions.ts";
 import { Records } from "./packed/records.ts";
@@ -148,6 +149,12 @@ export class Store {
     this.#expiryQueue.endsEarly = endsEarly;
   }
 
+  /** The term for the tombstone of a key that is deleted now; see `briefTermOf`. */
+  tombstoneTermFor(record: StoredRecord, wallMs: number): number {
+    const isRecreated = this.records.sessions.hasReplacedTombstone(record.row);
+    return isRecreated ? 0 : briefTermFor(record, wallMs);
+  }
+
   /** The time of the latest logout whose tombstone found no room here, or 0. */
   get logoutDroppedMs(): number {
     return this.#logoutDroppedMs;
@@ -265,6 +272,9 @@ export class Store {
     }
     if (record.row > 0) {
       if (life.stamp.time === 0) this.records.sessions.setPart(record.row, !hasLife(record));
+      // Any later tombstone of the key outlasts one with the shortest term.
+      else if (!life.alive && briefTermOf(life) !== 1)
+        this.records.sessions.markReplacedTombstone(record.row);
       this.#expiryQueue.schedule(record.row, forgetAt, wallMs);
     }
     // A record that comes back from a peer existed all the time, unless it has ended meanwhile.

@@ -36,6 +36,10 @@ export class Tombstones {
     return bytes;
   }
 
+  get logoutBytes(): number {
+    return this.#logouts.bytes;
+  }
+
   get isFull(): boolean {
     return this.#tables.some((table) => table.isFull);
   }

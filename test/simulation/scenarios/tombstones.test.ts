@@ -1,6 +1,7 @@
 /** Clusters that have deleted more than they can remember. Time is virtual. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Classifier } from "../../../src/core/store/eviction/eviction-class.ts";
 import { tombstoneWarnings } from "../../../src/daemon/health/store-warnings.ts";
 import { Feature } from "../../../src/protocol/features.ts";
 import { commandCluster } from "../../support/replica/virtual-commands.ts";
@@ -86,15 +87,14 @@ test("a node that has joined drops the oldest logouts first", () => {
   assert.deepEqual(isKept, [...Array(7).fill(false), ...Array(8).fill(true)]);
 });
 
-test("the last node accepts logins although it has evicted more than it has stubs for", () => {
+test("a lone node that has dropped stubs denies no session, since any id may exist", () => {
   const each = [{ countMax: 10, stubsMax: 10 }];
   const { cluster, nodes, save, read } = commandCluster({ each });
   for (let at = 0; at < 50; at++) save(nodes[1], `s-${at}`, "1");
   assert(nodes[0].replica.store.stubs.isIncomplete);
   for (const node of nodes.slice(1)) node.kill();
   cluster.advance(15_000);
-  assert.equal(read(nodes[0], "new"), undefined);
-  assert.equal(read(nodes[0], "s-35"), false, "a session that is known to exist is not denied");
+  for (const id of ["s-15", "s-35", "new"]) assert.equal(read(nodes[0], id), false, id);
 });
 
 test("a tombstone outlasts the deleted value, and only logouts and lasting keys keep theirs", () => {
@@ -121,6 +121,23 @@ test("a key whose TTL was shortened keeps its tombstone, since a disk may have t
   sessions.destroy("key", nodes[0].now, { isMinor: true });
   cluster.advance(3 * minuteMs);
   assert(store.has("key"));
+});
+
+test("a key that is set again keeps the long tombstone of its earlier value", () => {
+  const { cluster, nodes } = commandCluster();
+  for (const [id, ttlMs] of [
+    ["token", 600 * minuteMs],
+    ["lock", 30_000],
+  ] as const) {
+    createAndDelete(nodes[0], id, ttlMs);
+    cluster.advance(1_000);
+    createAndDelete(nodes[1], id, 30_000);
+  }
+  cluster.advance(3 * minuteMs);
+  assert.deepEqual(
+    ["token", "lock"].map((id) => nodes[2].replica.store.has(id)),
+    [true, false],
+  );
 });
 
 test("a key that is deleted in a partition stays deleted, although the other side renews it", () => {
@@ -171,4 +188,22 @@ test("tombstones give way to sessions", () => {
     assert(store.memory.chargedBytes <= 1_000_000);
   }
   assert.deepEqual([counters.store.evicted, store.live.size], [0, 700]);
+});
+
+test("logouts displace a cache, and give way to returning users", () => {
+  const classify: Classifier = ({ id }) => (id.startsWith("cache") ? 0 : "kept");
+  const { nodes, write } = commandCluster({ replica: { bytesMax: 2_000_000, classify } });
+  const [node] = nodes;
+  const { store, counters } = node.replica;
+  store.memory.memoryMax = 1_000_000;
+  for (let at = 0; at < 2_000; at++) {
+    write(node, `cache-${at}`, "x".repeat(1_000));
+    createAndDelete(node, `logout-${at}`, 0, false);
+    createAndDelete(node, `lock-${at}`);
+    assert(store.memory.chargedBytes <= 1_000_000);
+  }
+  assert.equal(counters.store.tombstonesDropped, 0);
+  for (let at = 0; at < 690; at++) write(node, `user-${at}`, "x".repeat(1_000));
+  assert.equal(store.live.countWith("user-"), 690);
+  assert(counters.store.tombstonesDropped > 0 && store.memory.chargedBytes <= 1_000_000);
 });

@@ -29,9 +29,9 @@ export type Step = readonly [expected: RedisReply, ...command: string[]];
 
 const sessionKey = (id: string) => `PHPREDIS_SESSION:${id}`;
 const contentOf = (id: string) => id.repeat(16);
-/** A lease takes most of the test's time and leaves nothing behind, so only one lock in eight has NX. */
+/** A lease takes most of the test's time and leaves nothing behind, so only one lock in 32 has NX. */
 function lock(id: string): Step {
-  return ["+OK", "SET", `${sessionKey(id)}_LOCK`, id, "EX", "30", ...(id < "2" ? ["NX"] : [])];
+  return ["+OK", "SET", `${sessionKey(id)}_LOCK`, id, "EX", "30", ...(id < "08" ? ["NX"] : [])];
 }
 const unlock = (id: string): Step => [":1", "DEL", `${sessionKey(id)}_LOCK`];
 const read = (id: string): Step => [contentOf(id), "GET", sessionKey(id)];

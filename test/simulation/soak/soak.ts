@@ -161,7 +161,7 @@ function cpuMicros(): number {
 
 function timeControl(): number {
   const before = cpuMicros();
-  for (let round = 0; round < 300; round++) createHash("md5").update(`${round}`).digest("hex");
+  for (let round = 0; round < 100; round++) createHash("md5").update(`${round}`).digest("hex");
   return cpuMicros() - before;
 }
 

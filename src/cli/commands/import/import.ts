@@ -14,6 +14,7 @@ import { moveOptions, runCheck, runMove } from "./move-keys.ts";
 const options = {
   ...socketOption,
   ...moveOptions,
+  evict: { type: "boolean", describe: "With a URL: let a full sidecar evict other keys" },
   check: {
     type: "boolean",
     describe: "With a URL: dry run (exit code 1 if some keys cannot be imported)",

@@ -41,7 +41,7 @@ export const moveOptions = {
 
 const fileBytesMax = 1_048_576;
 
-type Given = InferredOptionTypes<typeof moveOptions>;
+type Given = InferredOptionTypes<typeof moveOptions> & { readonly evict?: boolean | undefined };
 
 /** The password of a file counts before that of the URL. */
 function engineAt(url: string, passwordFile?: string, caFile?: string): EngineOptions {
@@ -101,6 +101,7 @@ export async function runMove(
     database,
     pattern: given.match ?? "*",
     isFresh: given.fresh === true,
+    mayEvict: given.evict === true,
     onProgress: (sum) => progress.tell(describe(sum)),
   }).finally(() => progress.end());
   print(describe(summary));

@@ -41,6 +41,8 @@ export interface Leavers {
   dropTombstone(): void;
 }
 
+type TombstoneSizes = Pick<Tombstones, "size" | "bytes" | "logoutBytes" | "isFull">;
+
 /** Records that no client here asks for are taken in up to this share of the limits... */
 const fullShare = 0.97;
 /** ...and evicted records are fetched again only below this share. The gap prevents oscillation. */
@@ -50,8 +52,9 @@ const roomyShare = 0.8;
  * Enforces the limits of the store. Sessions are limited by bytes and by count, and `Segments`
  * chooses which to evict.
  *
- * Tombstones have their own limits. Both share the available memory: tombstones use what sessions
- * leave, and never evict one except to keep a small reserve.
+ * Tombstones have their own limits. Both share the available memory: tombstones have a small
+ * reserve, and use what sessions leave. Those of logouts also take memory from caches and one-time
+ * visitors, but never from returning users.
  */
 export class StoreCapacity implements StoreMemory {
   readonly #bounds: CapacityBounds;
@@ -59,13 +62,13 @@ export class StoreCapacity implements StoreMemory {
   readonly #packed: Pick<PackedSessions, "isFull">;
   readonly #segments: Segments;
   readonly #classify: Classifier;
-  readonly #tombstones: Pick<Tombstones, "size" | "bytes" | "isFull">;
+  readonly #tombstones: TombstoneSizes;
   #memoryMax = Number.POSITIVE_INFINITY;
 
   constructor(
     bounds: CapacityBounds,
     sessions: Pick<PackedSessions, "rows" | "isFull">,
-    tombstones: Pick<Tombstones, "size" | "bytes" | "isFull">,
+    tombstones: TombstoneSizes,
     leavers: Leavers,
   ) {
     this.#bounds = bounds;
@@ -107,7 +110,16 @@ export class StoreCapacity implements StoreMemory {
   }
 
   get bytesMax(): number {
-    return Math.min(this.#bounds.bytesMax, this.#memoryMax * (1 - limits.tombstoneReserveShare));
+    return this.#bytesMaxWith(0);
+  }
+
+  /** `lastBytes` is the charge of a returning user or lock that is about to be added. */
+  #bytesMaxWith(lastBytes: number): number {
+    const most = this.#memoryMax * (1 - limits.tombstoneReserveShare);
+    const forUsers = (this.#segments.lastBytes + lastBytes) / (1 - limits.probationShare);
+    const least = Math.max(this.#memoryMax * (1 - limits.logoutShareMax), Math.ceil(forUsers));
+    const besideLogouts = Math.max(least, most - this.#tombstones.logoutBytes);
+    return Math.min(this.#bounds.bytesMax, most, besideLogouts);
   }
 
   /**
@@ -116,7 +128,9 @@ export class StoreCapacity implements StoreMemory {
    * full.
    */
   used(row: number): void {
-    const isHalfFull = this.sessions * 2 > this.#bounds.countMax || this.bytes * 2 > this.bytesMax;
+    const { bytesMax, countMax } = this.#bounds;
+    const leastMax = Math.min(bytesMax, this.#memoryMax * (1 - limits.logoutShareMax));
+    const isHalfFull = this.sessions * 2 > countMax || this.bytes * 2 > leastMax;
     if (isHalfFull) this.#segments.of(row).use(row);
   }
 
@@ -224,14 +238,14 @@ export class StoreCapacity implements StoreMemory {
   }
 
   #putSession(record: StoredRecord, segment: Segment, isLoaded: boolean): void {
-    const { bytesMax } = this;
     const { bytes } = record;
+    const bytesMax = this.#bytesMaxWith(this.#segments.isLast(segment) ? bytes : 0);
     if (bytes > bytesMax) {
       this.#evict(record, segment);
       return;
     }
     while (this.bytes + bytes > bytesMax)
-      this.#evictOldest(this.#ofBytes(segment, bytes, isLoaded));
+      this.#evictOldest({ ...this.#ofBytes(segment, bytes, isLoaded), max: bytesMax });
     // Room is made first, or a record that is alone in its segment might evict itself.
     while (this.sessions >= this.#bounds.countMax)
       this.#evictOldest(this.#ofRows(segment, isLoaded));

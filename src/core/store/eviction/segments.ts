@@ -80,6 +80,16 @@ export class Segments {
     return this.#bytes;
   }
 
+  /** The charge of the records that are evicted last: returning users and locks. */
+  get lastBytes(): number {
+    return this.#users.bytes + this.#locks.bytes;
+  }
+
+  /** Whether the segment counts in `lastBytes`. */
+  isLast(segment: Segment): boolean {
+    return segment === this.#users || segment === this.#locks;
+  }
+
   /** The segment of a row that is in one. */
   of(row: number): Segment {
     return this.#all[numberOfOrder(this.#rows, row)] as Segment;
@@ -138,7 +148,8 @@ export class Segments {
       const isSqueezed = restAfter - probable <= share || (isKey && shortage.isLoaded);
       if (isSqueezed || probable === rest) return this.#probable;
     }
-    if (visitors >= keys) return this.#visitors;
+    // Probable sessions may be a cache, which must not evict the fewer sessions that are certain.
+    if (visitors >= keys) return isKey && probable > visitors ? this.#probable : this.#visitors;
     const largest = this.#largestDatabase(of);
     const unread = largest === undefined ? 0 : amountOf(largest, of);
     // A crawler must not evict keys that are in use: they may be sessions that no rule knows.
@@ -152,7 +163,7 @@ export class Segments {
   outranks(shortage: Shortage & { readonly target: Segment }): boolean {
     const giving = this.giving(shortage);
     const { target } = shortage;
-    if (giving === this.#probable) return target === this.#users || target === this.#locks;
+    if (giving === this.#probable) return this.isLast(target);
     return giving.size > 0 && ![this.#users, target, target.promoted].includes(giving);
   }
 

@@ -12,9 +12,12 @@ import { Field, RecordRows } from "./record-rows.ts";
 
 /** Marks a record of which peers may have more: its create is missing, or a later state. */
 const partMark = 1 << 31;
-/** Says that the distance is in seconds. */
-const secondsMark = 1 << 30;
-const distanceMax = secondsMark - 1;
+/** See `hasReplacedTombstone`. */
+const replacedMark = 1 << 30;
+const marks = partMark | replacedMark;
+/** The other 30 bits hold a distance: in milliseconds up to eleven days, and coarsely above. */
+const exactMsMax = 1_000_000_000;
+const coarseMs = 10_000;
 /** The processor itself loads what follows. */
 const prefetchedBytes = 128;
 
@@ -145,7 +148,7 @@ export class PackedSessions implements RecordSource {
 
   /** See `StoredRecord.ownDeadlineMs`. */
   ownDeadlineMs(row: number, idleDeadlineMs: number): number | undefined {
-    const own = this.rows.get(row, Field.own) & ~partMark;
+    const own = this.rows.get(row, Field.own) & ~marks;
     return own === 0 ? undefined : idleDeadlineMs + distanceOf(own);
   }
 
@@ -169,8 +172,8 @@ export class PackedSessions implements RecordSource {
   /** Keeps the deadline that was moved by uses on this node. */
   noteUse({ row, ownDeadlineMs, expiry }: StoredRecord): void {
     const distanceMs = (ownDeadlineMs ?? 0) - expiry.idleDeadlineMs;
-    const part = this.rows.get(row, Field.own) & partMark;
-    this.rows.set(row, Field.own, part | (distanceMs > 0 ? packedDistance(distanceMs) : 0));
+    const marked = this.rows.get(row, Field.own) & marks;
+    this.rows.set(row, Field.own, marked | (distanceMs > 0 ? packedDistance(distanceMs) : 0));
   }
 
   isPart(row: number): boolean {
@@ -184,11 +187,21 @@ export class PackedSessions implements RecordSource {
     this.#parts += isPart ? 1 : -1;
   }
 
+  /** Whether the record took the place of a tombstone, which an old copy of the key may outlive. */
+  hasReplacedTombstone(row: number): boolean {
+    return (this.rows.get(row, Field.own) & replacedMark) > 0;
+  }
+
+  markReplacedTombstone(row: number): void {
+    this.rows.set(row, Field.own, this.rows.get(row, Field.own) | replacedMark);
+  }
+
   /** The record must be in no other structure any more. */
   remove(record: StoredRecord): void {
     const { row } = record;
     this.#openRow = 0;
     this.setPart(row, false);
+    this.rows.set(row, Field.own, 0);
     this.#table.unlink(row, record.idHash.high);
     this.#pages.remove(this.#entryOf(row));
     this.rows.give(row);
@@ -281,11 +294,11 @@ export class PackedSessions implements RecordSource {
   }
 }
 
-/** A distance in 31 bits: in milliseconds, or in seconds if it is more than twelve days. */
 function packedDistance(ms: number): number {
-  return ms <= distanceMax ? ms : secondsMark | Math.min(Math.floor(ms / 1_000), distanceMax);
+  const coarse = exactMsMax + Math.floor((ms - exactMsMax) / coarseMs);
+  return ms <= exactMsMax ? ms : Math.min(coarse, replacedMark - 1);
 }
 
 function distanceOf(packed: number): number {
-  return (packed & secondsMark) > 0 ? (packed & distanceMax) * 1_000 : packed;
+  return packed <= exactMsMax ? packed : exactMsMax + (packed - exactMsMax) * coarseMs;
 }

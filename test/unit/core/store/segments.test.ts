@@ -70,6 +70,17 @@ for (const bound of ["countMax", "bytesMax"] as const) {
     assert(probable >= 10 && keys >= 5, `${probable} probable sessions, ${keys} keys`);
   });
 
+  test(`${bound}: a cache that looks like sessions leaves new visitors their room`, () => {
+    const { add, held } = smallStore(bound);
+    add("visit", 60);
+    add("probable", 140);
+    for (let key = 0; key < 30; key++) {
+      add("0", 1);
+      add("probable", 10);
+    }
+    assert.deepEqual(held("visit"), [60]);
+  });
+
   test(`${bound}: a crawler evicts its own, and no key that is in use`, () => {
     const { add, held } = smallStore(bound);
     add("lock", 5);
