@@ -1,26 +1,28 @@
-/** The clear part of a block, which its seal covers as well; see FORMAT.md. */
+/** The header of a block, which is authenticated but not encrypted; see FORMAT.md. */
 export interface BlockHead {
-  /** The fingerprint of the key of which the key of the file was derived. */
+  /** The fingerprint of the cluster key from which the file's key was derived. */
   readonly key: number;
   readonly clusterTag: number;
-  /** Whether a whole state ends with this block. */
+  /** Whether this block ends a complete snapshot. */
   readonly isLast: boolean;
-  /** Its place among the blocks that were sealed with the same salt, counted from 0. */
+  /** The block's index among those sealed with the same salt, starting at 0. */
   readonly number: number;
-  /** The bytes of its content. */
+  /** The length of the content in bytes. */
   readonly length: number;
-  /** The cluster's time when it was sealed, in milliseconds since 1970. */
+  /** The cluster time at which the block was sealed, in milliseconds since 1970. */
   readonly wallMs: number;
-  /** What the clock of the machine showed then. */
+  /** The host's clock at the same moment. */
   readonly machineMs: number;
   /** 16 bytes. */
   readonly salt: Uint8Array;
 }
 
-/** `newer`: a later release has written it in another way. */
+/** Why a header is unreadable: the bytes are not a header, or a later release wrote them. */
 export type HeadFault = "none" | "newer";
 
-/** Blocks begin at multiples of this, so that the next one is found behind a damaged one. */
+/**
+ * Blocks are aligned to this size, so that a reader can find the next block after a damaged one.
+ */
 export const blockStep = 512;
 export const headBytes = 48;
 export const tagBytes = 16;
@@ -30,7 +32,7 @@ const mark = Buffer.from("SCD");
 const version = 1;
 const lastFlag = 1;
 
-/** What a block with a content of so many bytes takes in a file. */
+/** Returns the size in the file of a block with `length` bytes of content, including padding. */
 export function bytesOfBlock(length: number): number {
   return Math.ceil((headBytes + length + tagBytes) / blockStep) * blockStep;
 }
@@ -48,7 +50,9 @@ export function writeHead(block: Buffer, head: BlockHead): void {
   block.set(head.salt, 32);
 }
 
-/** `block` has `headBytes` at least. The salt is a view. */
+/**
+ * Parses a header. `block` must have at least `headBytes` bytes, and the salt shares its memory.
+ */
 export function readHead(block: Buffer): BlockHead | HeadFault {
   if (block.compare(mark, 0, 3, 0, 3) !== 0) return "none";
   const written = block[3] as number;

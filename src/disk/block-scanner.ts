@@ -16,23 +16,23 @@ export interface ScannedBlock extends Written {
   readonly content: Uint8Array;
 }
 
-/** What a file holds that could not be read. All of it is zero for a sound file. */
+/** Counts the unreadable bytes of a file by cause. All fields are zero for an intact file. */
 export interface ScanFaults {
-  /** Bytes that are no block, or that were changed since. */
+  /** Bytes that are not a block, or that fail authentication. */
   damagedBytes: number;
-  /** Those of them that no sound block follows. */
+  /** The damaged bytes after the last intact block, as a torn write leaves them. */
   tornBytes: number;
-  /** Bytes of a later release, of another cluster, and sealed with a key that is not held here. */
+  /** Bytes written by a later release, by another cluster, and with a key that this node lacks. */
   newerBytes: number;
   foreignBytes: number;
   keylessBytes: number;
-  /** The fingerprint of such a key. */
+  /** The fingerprint of the last key that was found missing. */
   missingKey: number;
 }
 
 /**
- * Finds the blocks in the bytes of a file, which come in pieces. Behind a damaged block it goes on
- * with the next one that opens, so damage costs only what it has hit.
+ * Finds the blocks of a file that is read in chunks. After a damaged block it continues with the
+ * next one that decrypts, so only the damaged blocks are lost.
  */
 export class BlockScanner {
   readonly faults: ScanFaults = {
@@ -43,49 +43,49 @@ export class BlockScanner {
     keylessBytes: 0,
     missingKey: 0,
   };
-  /** The fingerprints of the keys that were needed. */
+  /** The fingerprints of the keys that decrypted the blocks. */
   readonly keys = new Set<number>();
   readonly #opener: BlockOpener;
   #buffer = Buffer.allocUnsafe(2 * limits.diskBlockBytes);
   #start = 0;
   #end = 0;
-  #isOver = false;
+  #isAtEnd = false;
   #blocks = 0;
-  #blocksInAll = 0;
+  #blocksExpected = 0;
 
   constructor(opener: BlockOpener) {
     this.#opener = opener;
   }
 
-  /** Whether all blocks up to a last one were read, so that nothing is missing. */
+  /** Whether the final block and all blocks before it were read. */
   get isWhole(): boolean {
-    return this.#blocksInAll > 0 && this.#blocks === this.#blocksInAll;
+    return this.#blocksExpected > 0 && this.#blocks === this.#blocksExpected;
   }
 
-  /** Copies the piece. No pieces: the file is over. */
-  feed(piece?: Uint8Array): void {
-    if (piece === undefined) {
-      this.#isOver = true;
+  /** Copies the next chunk of the file. Call it without an argument at the end of the file. */
+  feed(chunk?: Uint8Array): void {
+    if (chunk === undefined) {
+      this.#isAtEnd = true;
       return;
     }
     const left = this.#end - this.#start;
-    if (this.#end + piece.length > this.#buffer.length) {
-      const needed = left + piece.length;
+    if (this.#end + chunk.length > this.#buffer.length) {
+      const needed = left + chunk.length;
       const target = needed > this.#buffer.length ? Buffer.allocUnsafe(needed * 2) : this.#buffer;
       this.#buffer.copy(target, 0, this.#start, this.#end);
       this.#buffer = target;
       this.#start = 0;
       this.#end = left;
     }
-    this.#buffer.set(piece, this.#end);
-    this.#end += piece.length;
+    this.#buffer.set(chunk, this.#end);
+    this.#end += chunk.length;
   }
 
-  /** The next block; undefined: there is none before more is fed. */
+  /** Returns the next block, or undefined if more input is needed. */
   next(): ScannedBlock | undefined {
     for (;;) {
       const left = this.#end - this.#start;
-      if (left < blockStep && !this.#isOver) return undefined;
+      if (left < blockStep && !this.#isAtEnd) return undefined;
       if (left < headBytes) {
         this.#skip(left, "damagedBytes");
         return undefined;
@@ -99,7 +99,7 @@ export class BlockScanner {
         this.#skip(blockStep, "damagedBytes");
         continue;
       }
-      if (left < bytesOfBlock(head.length) && !this.#isOver) return undefined;
+      if (left < bytesOfBlock(head.length) && !this.#isAtEnd) return undefined;
       const found = this.#open(head);
       if (found !== undefined) return found;
     }
@@ -110,9 +110,9 @@ export class BlockScanner {
     const isOurs = this.#opener.isOurs(head);
     const isReadable = isOurs && this.#opener.holdsKey(head);
     if (!isReadable && head.isLast && head.number === 0 && head.length === 0) {
-      // Whoever has written this snapshot had no sessions of its range.
+      // This is an empty snapshot, so nothing is lost although it cannot be decrypted.
       this.#blocks += 1;
-      this.#blocksInAll = 1;
+      this.#blocksExpected = 1;
       this.#start = Math.min(this.#start + bytes, this.#end);
     } else if (!isOurs) this.#skip(bytes, "foreignBytes");
     else if (!isReadable) {
@@ -126,7 +126,7 @@ export class BlockScanner {
         this.#blocks += 1;
         this.keys.add(head.key);
         this.faults.tornBytes = 0;
-        if (head.isLast) this.#blocksInAll = head.number + 1;
+        if (head.isLast) this.#blocksExpected = head.number + 1;
         this.#start = Math.min(this.#start + bytes, this.#end);
         return { content, wallMs: head.wallMs, machineMs: head.machineMs };
       }

@@ -8,14 +8,13 @@ import { type BlockHead, bytesOfBlock, headBytes, tagBytes, writeHead } from "./
 const algorithm = "aes-256-gcm";
 const gcmOptions = { authTagLength: tagBytes };
 const nonceBytes = 12;
-/** The numbers of blocks have 32 bits. */
+/** Block numbers have 32 bits. */
 const blocksMax = 2 ** 32;
 
 /**
- * Seals the blocks of one file with AES-256-GCM, under a key that is derived from the cluster's key
- * and the salt. The salt is random and belongs to this object alone, and the nonce is the number of
- * the block. So no nonce comes twice under one key, as long as nothing is appended to a file after
- * a restart.
+ * Seals the blocks of one file with AES-256-GCM, under a key derived from the cluster key and a
+ * salt. Each sealer has its own random salt, and the nonce is the block number. So a nonce is never
+ * reused under one key, provided that nothing is appended to a file after a restart.
  */
 export class BlockSealer {
   readonly #key: Key;
@@ -25,7 +24,7 @@ export class BlockSealer {
   readonly #time: Pick<ClusterTime, "machineAheadMs">;
   #number = 0;
 
-  /** `salt`: 16 random bytes that were never used before. */
+  /** `salt` must be 16 random bytes that were never used before. */
   constructor(
     key: Key,
     cluster: ClusterIdentity,
@@ -39,12 +38,12 @@ export class BlockSealer {
     this.#secret = fileKey(key, cluster, salt);
   }
 
-  /** The fingerprint of the cluster's key that opens what this one seals. */
+  /** The fingerprint of the cluster key that is needed to read these blocks. */
   get key(): number {
     return this.#key.fingerprint;
   }
 
-  /** Returns the next block, ready to be written. `isLast`: a whole state ends with it. */
+  /** Returns the next block, ready to be written. `isLast` marks the end of a snapshot. */
   seal(content: Uint8Array, wallMs: number, isLast = false): Buffer {
     assert(this.#number < blocksMax, "a file has fewer blocks than there are numbers");
     const block = Buffer.alloc(bytesOfBlock(content.length));
@@ -68,7 +67,7 @@ export class BlockSealer {
   }
 }
 
-/** Opens blocks with the keys of a node. The key of the file that was read last is kept. */
+/** Decrypts blocks with a node's keys, and caches the derived key of the last file. */
 export class BlockOpener {
   readonly #ring: Keyring;
   readonly #cluster: ClusterIdentity;
@@ -80,7 +79,7 @@ export class BlockOpener {
     this.#cluster = cluster;
   }
 
-  /** Whether the block says that it is of this cluster. */
+  /** Whether the header names this cluster. */
   isOurs({ clusterTag }: BlockHead): boolean {
     return clusterTag === this.#cluster.clusterTag;
   }
@@ -90,7 +89,7 @@ export class BlockOpener {
     return this.#ring.find(key >>> 16)?.fingerprint === key;
   }
 
-  /** The content of a block, in memory of its own; undefined: it is not as it was sealed. */
+  /** Returns the decrypted content in a new buffer, or undefined if authentication fails. */
   open(head: BlockHead, block: Buffer): Buffer | undefined {
     const end = headBytes + head.length;
     const decipher = createDecipheriv(

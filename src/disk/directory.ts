@@ -4,24 +4,27 @@ import type { DiskWork } from "./disk-log.ts";
 import { readFileName } from "./file-names.ts";
 import { limits } from "./limits.ts";
 
-/** The only place that touches the files. Whatever fails rejects with the error of the system. */
+/** Does all file I/O in the sessions directory. Failures reject with the system's error. */
 export class Directory {
   readonly path: string;
-  /** The files that this process has made, as far as it may go on writing to them. */
+  /** The files that this process has created and may still append to. */
   readonly #open = new Map<string, FileHandle>();
 
   constructor(path: string) {
     this.path = path;
   }
 
-  /** Our files, with their sizes. */
+  /** Lists the journals and snapshots, including unfinished ones, with their sizes. */
   async list(): Promise<{ readonly name: string; readonly bytes: number }[]> {
     const names = (await readdir(this.path)).filter((name) => readFileName(name) !== undefined);
     const sizes = names.map(async (name) => (await stat(join(this.path, name))).size);
     return (await Promise.all(sizes)).map((bytes, index) => ({ name: names[index] ?? "", bytes }));
   }
 
-  /** Reads a file from `start` on. Each piece is valid until the next one is asked for. */
+  /**
+   * Reads a file from offset `start`. The buffer is reused, so a chunk is valid only until the
+   * next.
+   */
   async *read(name: string, start = 0): AsyncGenerator<Buffer> {
     const file = await open(join(this.path, name), "r");
     try {
@@ -45,7 +48,7 @@ export class Directory {
       case "rename":
         await this.#release(work.file);
         await rename(join(this.path, work.file), join(this.path, work.to));
-        await this.#syncNames();
+        await this.#syncDirectory();
         return;
       case "remove":
         for (const file of work.files) await this.#remove(file);
@@ -62,14 +65,14 @@ export class Directory {
   async #append(name: string, bytes: Buffer, sync: boolean): Promise<void> {
     const known = this.#open.get(name);
     const isNew = known === undefined;
-    // Whoever else has made a file of this name keeps it.
+    // The exclusive flag protects a file of this name that another process has created.
     const file = known ?? (await open(join(this.path, name), "ax", 0o600));
     this.#open.set(name, file);
-    // `appendFile` would cut this into pieces, and come back to a busy event loop after each.
+    // `appendFile` would split the write, and wait for a busy event loop after each chunk.
     for (let at = 0; at < bytes.length; ) at += (await file.write(bytes, at)).bytesWritten;
     if (sync) await file.datasync();
-    // A part is of no use before it gets its final name.
-    if (isNew && readFileName(name)?.kind !== "part") await this.#syncNames();
+    // An unfinished snapshot is useless until it is renamed, so its name need not be durable.
+    if (isNew && readFileName(name)?.kind !== "part") await this.#syncDirectory();
   }
 
   async #remove(name: string): Promise<void> {
@@ -79,15 +82,15 @@ export class Directory {
     });
   }
 
-  /** After a failed write, closing fails as well on some systems. */
+  /** Closes a file and ignores errors: on some systems, closing fails too after a failed write. */
   async #release(name: string): Promise<void> {
     const file = this.#open.get(name);
     this.#open.delete(name);
     await file?.close().catch(() => {});
   }
 
-  /** A file whose name the device does not have is lost with the power. */
-  async #syncNames(): Promise<void> {
+  /** Syncs the directory. Without this, a power cut can lose a new or renamed file. */
+  async #syncDirectory(): Promise<void> {
     const directory = await open(this.path, "r");
     try {
       await directory.sync();

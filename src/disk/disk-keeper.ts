@@ -3,7 +3,9 @@ import type { Directory } from "./directory.ts";
 import type { DiskLog } from "./disk-log.ts";
 import { codeOf } from "./restore.ts";
 
-/** Does what a log names, one thing after the other, as long as there is anything to do. */
+/**
+ * Performs the file operations that a `DiskLog` requests, one at a time, until there are none left.
+ */
 export class DiskKeeper {
   readonly #log: DiskLog;
   readonly #directory: Directory;
@@ -18,13 +20,13 @@ export class DiskKeeper {
     this.#now = now;
   }
 
-  /** Call it when there may be something to do. */
+  /** Call this whenever the log may have new work. */
   wake(): void {
     if (this.#running !== undefined) this.#log.notePending(this.#now().monotonicMs);
     if (!this.#isClosed) this.#running ??= this.#run();
   }
 
-  /** Writes all that waits, and closes the files. */
+  /** Writes all pending changes, and closes the files. */
   async close(): Promise<void> {
     this.#log.hurry();
     this.wake();
@@ -36,7 +38,7 @@ export class DiskKeeper {
 
   async #run(): Promise<void> {
     clearTimeout(this.#timer);
-    // The caller may be about to change the store.
+    // Yield first, because the caller may be about to change the store.
     await undefined;
     for (;;) {
       const beganMs = performance.now();

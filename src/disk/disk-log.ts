@@ -10,82 +10,83 @@ import { limits } from "./limits.ts";
 import { PendingDeltas } from "./pending-deltas.ts";
 import { Snapshot } from "./snapshot.ts";
 
-/** What is to be done next with the files. Only one such thing is under way at a time. */
+/** The next file operation. Only one is in progress at a time. */
 export type DiskWork =
-  /** Appends to a file, which is made if it is not there; `sync`: until the device has it. */
+  /** Appends to a file, creating it if needed. With `sync`, it waits until the data is durable. */
   | {
       readonly kind: "append";
       readonly file: string;
       readonly bytes: Buffer;
       readonly sync: boolean;
     }
-  /** Gives a file its final name, for good. */
+  /** Renames a file durably. */
   | { readonly kind: "rename"; readonly file: string; readonly to: string }
   | { readonly kind: "remove"; readonly files: readonly string[] };
 
 export interface DiskLogOptions {
   readonly store: Store;
   readonly codec: DeltaCodec;
-  /** A change is on disk after this time at the latest. */
+  /** The maximum time until a change is on disk. */
   readonly flushMs: number;
-  /** Seals one file, with a salt of its own. */
+  /** Creates the sealer for one file, with a fresh salt. */
   readonly newSealer: () => BlockSealer;
-  /** There is something to do, where there was nothing. */
+  /** Called when an idle log gets new work. */
   readonly wake: () => void;
 }
 
-/** Why sessions are not kept at present, or no new snapshot can be made. */
+/** The reason why changes or snapshots cannot be written at present. */
 export interface DiskFault {
-  /** The code of the system; `SLOW`: changes came faster than the disk took them. */
+  /** The system's error code, or `SLOW` if changes came faster than the disk could write them. */
   readonly code: string;
   readonly sinceMs: number;
 }
 
 /**
- * Decides what is written to disk, and when. Each change of the store goes to a journal; see
- * core/store/journal.ts. When the journals have grown, a snapshot of one range of the sessions takes
- * the place of the oldest one, and a new journal begins with it. So the newest snapshot of each
- * range and the journals since the oldest of these hold everything, and all other files are
- * removed. As one range is written at a time, the files hold few sessions twice for that.
+ * Decides what is written to disk, and when.
  *
- * Every failure has the same answer: the disk is tried again with a new journal and new snapshots,
- * and the older files stay until those are complete. If only a snapshot fails, the journal goes on
- * meanwhile.
+ * Each change of the store is appended to a journal; see core/store/journal.ts. When the journals
+ * have grown, the range of sessions with the oldest snapshot gets a new one, and a new journal
+ * starts. The newest snapshot of each range and the journals since the oldest of those hold
+ * everything, so all other files are removed. Writing one range at a time limits the extra disk
+ * space that this needs.
  *
- * Nothing here waits or touches a file: `next` names the work, and `done` tells how it went. So the
- * simulator runs the same code on disks of its own.
+ * All failures are handled alike: the log retries with a new journal and new snapshots, and keeps
+ * the older files until those are complete. If only a snapshot fails, the journal continues.
+ *
+ * This class neither waits nor does I/O: `next` returns an operation, and `done` receives its
+ * result. So the simulator can run the same code on simulated disks.
  */
 export class DiskLog {
   readonly files = new FileSet();
   readonly #options: DiskLogOptions;
   readonly #pending: PendingDeltas;
-  /** Since when the oldest change waits, and the oldest of those that are being written. */
+  /** The times of the oldest pending change, and of the oldest change that is being written. */
   #pendingSinceMs = Number.POSITIVE_INFINITY;
   #writingSinceMs = Number.POSITIVE_INFINITY;
-  /** A snapshot waits for what is pending. */
+  /** Whether a snapshot is waiting for the pending changes to be written. */
   #isFlushing = false;
   #journal: { readonly file: string; readonly sealer: BlockSealer } | undefined;
   #snapshot: Snapshot | undefined;
   /**
-   * Whether the journal has all changes from before the end of the snapshot. Without them a session
-   * that got another id meanwhile could have both.
+   * Whether the journal was flushed after the snapshot's last block. Otherwise a session whose id
+   * was rotated meanwhile could be restored under both ids.
    */
   #isCovered = false;
   #number = 0;
   #work: DiskWork | undefined;
   #obsolete: readonly string[] = [];
-  /** Whether the store has all that was on disk, so that a snapshot may begin. */
-  #isBegun = false;
+  /** Whether the files were restored into the store. No snapshot may begin before that. */
+  #isRestored = false;
   #isClosing = false;
-  #isCollecting = false;
-  /** Snapshots with lower numbers lack some of what the store had, or should be written anew. */
+  #isJournaling = false;
+  /** Snapshots with a lower number are incomplete or outdated, and must be rewritten. */
   #soundFrom = 0;
-  /** How much more was written to journals than to snapshots, since that was last made up for. */
+  /** While snapshots are behind: how many more bytes went to journals than to snapshots. */
   #journalLead = 0;
   #fault: DiskFault | undefined;
   #retryAtMs = Number.NEGATIVE_INFINITY;
   #retries = 0;
-  #signDueMs = Number.POSITIVE_INFINITY;
+  #keepAliveDueMs = Number.POSITIVE_INFINITY;
   #nowMs = 0;
 
   constructor(options: DiskLogOptions) {
@@ -93,75 +94,75 @@ export class DiskLog {
     this.#pending = new PendingDeltas(options.codec);
   }
 
-  /** Writes all changes from now on to new files, beside these. Snapshots wait for `begin`. */
+  /** Starts writing changes to new files beside the given ones. Snapshots wait for `begin`. */
   open(files: readonly { readonly name: string; readonly bytes: number }[]): void {
     this.files.reset(files);
     this.#obsolete = files.flatMap(({ name }) => (name.endsWith(".part") ? [name] : []));
     this.#snapshot = undefined;
     this.#journal = undefined;
     this.#number = this.files.lastNumber + 1;
-    this.#isBegun = false;
-    this.#isCollecting = true;
-    this.#options.store.journal.attach(this.#note);
+    this.#isRestored = false;
+    this.#isJournaling = true;
+    this.#options.store.journal.attach(this.#onChange);
   }
 
-  /** What was on disk has been taken back. `isSound`: it need not be written anew. */
+  /** Call this once the files are restored. Unless `isSound`, all snapshots are rewritten. */
   begin(isSound: boolean): void {
-    this.#isBegun = true;
-    // A file that newer ones seem to replace was not read when these were written: a key or a right
-    // was missing, or somebody has put it there. What it had is nowhere else.
-    if (!isSound || this.files.replaced().length > 0) this.#distrust();
+    this.#isRestored = true;
+    // A file that newer ones seem to replace was not read when those were written: a key or a
+    // permission was missing, or it was copied in later. So its data is in no other file.
+    if (!isSound || this.files.replaced().length > 0) this.#invalidateSnapshots();
     this.#options.wake();
   }
 
-  /** What is on disk does not fit any more: other keys are in use, or the stamps have changed. */
+  /** Rewrites all snapshots. Call this when the keys or the stamps have changed. */
   renew(): void {
-    this.#distrust();
-    this.#giveUpSnapshot();
+    this.#invalidateSnapshots();
+    this.#abortSnapshot();
     this.#options.wake();
   }
 
-  /** All that waits is due now, and no snapshot begins any more. */
+  /** Prepares for shutdown: makes all pending changes due now, and stops taking snapshots. */
   hurry(): void {
     this.#options.store.journal.flush();
     this.#isClosing = true;
-    this.#giveUpSnapshot();
-    this.#signDueMs = Number.NEGATIVE_INFINITY;
+    this.#abortSnapshot();
+    this.#keepAliveDueMs = Number.NEGATIVE_INFINITY;
   }
 
   get fault(): DiskFault | undefined {
     return this.#fault;
   }
 
-  /** Whether the disk has all but what is pending. */
+  /** Whether the files hold everything except the pending changes. */
   get isComplete(): boolean {
-    return this.#isBegun && this.#isCollecting && this.files.oldest.number >= this.#soundFrom;
+    return this.#isRestored && this.#isJournaling && this.files.oldest.number >= this.#soundFrom;
   }
 
   get pendingBytes(): number {
     return this.#pending.bytes + this.#options.store.journal.waitingBytes;
   }
 
-  /** Call it when woken, also while a work is under way, which may hang. */
+  /** Starts the clock for pending changes. Call it also during a file operation, which may hang. */
   notePending(nowMs: number): void {
     if (this.#pending.bytes > 0) this.#pendingSinceMs = Math.min(this.#pendingSinceMs, nowMs);
   }
 
-  /** How long the oldest change waits that the device does not have. */
+  /** Returns the age of the oldest change that is not yet durable. */
   pendingMs(nowMs: number): number {
     return Math.max(0, nowMs - Math.min(this.#pendingSinceMs, this.#writingSinceMs));
   }
 
-  /** When to call `next` again, if it has named nothing and nobody wakes it. */
+  /** When to call `next` again if it returned emptyContent, unless `wake` is called earlier. */
   get dueMs(): number {
     if (this.#isClosing) return Number.POSITIVE_INFINITY;
-    if (!this.#isCollecting) return this.#retryAtMs;
+    if (!this.#isJournaling) return this.#retryAtMs;
     const retryMs = this.#fault === undefined ? Number.POSITIVE_INFINITY : this.#retryAtMs;
     const restMs = this.#snapshot?.pauseUntilMs ?? retryMs;
-    return Math.min(this.#flushDueMs(), restMs, this.#signDueMs);
+    return Math.min(this.#flushDueMs(), restMs, this.#keepAliveDueMs);
   }
 
-  /** The next thing to do; undefined: nothing at present, or `done` has yet to be called. */
+  /** Returns the next file operation, or undefined if none is due or one is still in progress. */
   next(now: Now): DiskWork | undefined {
     if (this.#work !== undefined) return undefined;
     this.#nowMs = now.monotonicMs;
@@ -173,8 +174,8 @@ export class DiskLog {
   }
 
   /**
-   * The work is done; `code`: it has failed. `busyMs`: how long this process was busy with it,
-   * apart from waiting.
+   * Reports the result of the current operation. `code` is its error code if it failed, and
+   * `busyMs` is how long preparing it blocked this process.
    */
   done({ monotonicMs }: Now, busyMs: number, code?: string): void {
     const work = this.#work;
@@ -183,7 +184,7 @@ export class DiskLog {
     this.#writingSinceMs = Number.POSITIVE_INFINITY;
     if (work === undefined) return;
     if (work.kind === "remove") {
-      // What cannot be removed is tried again after the next snapshot.
+      // A failed removal is retried after the next snapshot.
       this.#obsolete = this.#obsolete.filter((file) => !work.files.includes(file));
       if (code === undefined) for (const file of work.files) this.files.remove(file);
     } else if (code !== undefined) this.#failed(work, code);
@@ -200,26 +201,26 @@ export class DiskLog {
     }
   }
 
-  readonly #note = (change: SessionDelta | Block): void => {
-    if (!this.#isCollecting) return;
+  readonly #onChange = (change: SessionDelta | Block): void => {
+    if (!this.#isJournaling) return;
     const isFirst = this.#pending.bytes === 0;
     this.#pending.add(change);
     if (isFirst) this.#options.wake();
-    else if (this.#pending.bytes > limits.diskPendingBytesMax) this.#stop("SLOW");
+    else if (this.#pending.bytes > limits.diskPendingBytesMax) this.#stopJournaling("SLOW");
   };
 
-  /** Half of the time is left for writing. */
+  /** A flush starts after half of `flushMs`, which leaves the other half for the write. */
   #flushDueMs(): number {
     return this.#pendingSinceMs + (this.#isFlushing ? 0 : this.#options.flushMs / 2);
   }
 
-  /** Journals grow faster than snapshots replace them, so these get half of the disk. */
+  /** Whether journals outgrow the snapshots. Snapshots then get half of the disk's throughput. */
   #isBehind(): boolean {
-    return this.#hasJournals(limits.diskJournalShareMax);
+    return this.#journalsExceed(limits.diskJournalShareMax);
   }
 
-  /** Whether the journals take more than this share of what the snapshots take. */
-  #hasJournals(share: number): boolean {
+  /** Whether the journals are larger than `share` times the size of the snapshots. */
+  #journalsExceed(share: number): boolean {
     const { journalBytes, snapshotBytes } = this.files;
     return journalBytes > Math.max(limits.diskJournalBytesMin, snapshotBytes * share);
   }
@@ -229,18 +230,18 @@ export class DiskLog {
     this.notePending(nowMs);
     const isFull = this.#pending.bytes >= limits.diskBlockBytes * limits.diskBlocksPerWrite;
     const isDue = hasPending && (isFull || this.#isClosing || nowMs >= this.#flushDueMs());
-    if (!this.#isCollecting || (!isDue && nowMs < this.#signDueMs)) return undefined;
+    if (!this.#isJournaling || (!isDue && nowMs < this.#keepAliveDueMs)) return undefined;
     this.#journal ??= {
       file: journalName(this.#number),
       sealer: this.#options.newSealer(),
     };
     const { file, sealer } = this.#journal;
-    const contents = hasPending ? this.#pending.take(limits.diskBlocksPerWrite) : [nothing];
+    const contents = hasPending ? this.#pending.take(limits.diskBlocksPerWrite) : [emptyContent];
     const bytes = Buffer.concat(contents.map((content) => sealer.seal(content, wallMs)));
     this.#writingSinceMs = this.#pendingSinceMs;
     if (this.#pending.bytes === 0) this.#pendingSinceMs = Number.POSITIVE_INFINITY;
     this.#isFlushing &&= this.#pending.bytes > 0;
-    this.#signDueMs = this.#isClosing ? Number.POSITIVE_INFINITY : nowMs + limits.diskSignMs;
+    this.#keepAliveDueMs = this.#isClosing ? Number.POSITIVE_INFINITY : nowMs + limits.diskKeepAliveMs;
     return { kind: "append", file, bytes, sync: true };
   }
 
@@ -259,23 +260,23 @@ export class DiskLog {
   }
 
   #isSnapshotDue(nowMs: number): boolean {
-    if (!this.#isBegun || this.#isClosing || this.#snapshot !== undefined) return false;
+    if (!this.#isRestored || this.#isClosing || this.#snapshot !== undefined) return false;
     if (this.#fault !== undefined && nowMs < this.#retryAtMs) return false;
     if (!this.isComplete || this.files.count > limits.diskFilesMax) return true;
-    return this.#hasJournals(limits.diskJournalShare) || this.#hasShrunk();
+    return this.#journalsExceed(limits.diskJournalShare) || this.#hasShrunk();
   }
 
-  /** Many sessions have ended since the snapshots were written. */
+  /** Whether so many sessions have ended that the snapshots are much larger than the store. */
   #hasShrunk(): boolean {
     const stateBytes = this.#options.store.memory.chargedBytes;
     const expectedBytes = Math.max(limits.diskJournalBytesMin, stateBytes);
     return this.files.snapshotBytes > expectedBytes * limits.diskSnapshotShareMax;
   }
 
-  /** Changes that still wait go to the new journal, and are in the snapshot as well. */
+  /** Pending changes go to the new journal, and are in the snapshot as well. */
   #beginSnapshot(): void {
     const { store, codec, newSealer } = this.#options;
-    this.#isCollecting = true;
+    this.#isJournaling = true;
     this.#number += 1;
     this.#journal = undefined;
     this.#isCovered = false;
@@ -283,7 +284,7 @@ export class DiskLog {
     this.#snapshot = new Snapshot(this.#number, range, store, codec, newSealer());
   }
 
-  #giveUpSnapshot(): void {
+  #abortSnapshot(): void {
     if (this.#snapshot !== undefined) this.#obsolete = [...this.#obsolete, this.#snapshot.part];
     this.#snapshot = undefined;
   }
@@ -303,31 +304,31 @@ export class DiskLog {
       this.#pauseAfter(code);
       return;
     }
-    // A part of it may have been written, and has to go with the other files.
+    // The write may have partly succeeded, so the file is tracked in order to be removed later.
     if (work.kind === "append") this.files.grow(file, work.bytes.length);
-    this.#stop(code);
+    this.#stopJournaling(code);
   }
 
-  /** Changes are lost for the disk, until a new snapshot has them. */
-  #stop(code: string): void {
+  /** Stops journaling. Changes from now on reach the disk only with the next snapshots. */
+  #stopJournaling(code: string): void {
     this.#pending.drop();
     this.#pendingSinceMs = Number.POSITIVE_INFINITY;
-    this.#signDueMs = Number.POSITIVE_INFINITY;
-    this.#isCollecting = false;
-    this.#distrust();
+    this.#keepAliveDueMs = Number.POSITIVE_INFINITY;
+    this.#isJournaling = false;
+    this.#invalidateSnapshots();
     this.#pauseAfter(code);
   }
 
-  #distrust(): void {
+  #invalidateSnapshots(): void {
     this.#soundFrom = this.#number + 1;
   }
 
   #pauseAfter(code: string): void {
-    this.#giveUpSnapshot();
+    this.#abortSnapshot();
     this.#fault = { code, sinceMs: this.#fault?.sinceMs ?? this.#nowMs };
     this.#retryAtMs =
       this.#nowMs + backOffMs(limits.diskRetryMs, this.#retries++, limits.diskRetryMsMax);
   }
 }
 
-const nothing = Buffer.alloc(0);
+const emptyContent = Buffer.alloc(0);

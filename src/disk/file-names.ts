@@ -1,15 +1,15 @@
 import { limits } from "./limits.ts";
 
 /**
- * The files of a directory: journals and snapshots, numbered together. A snapshot holds one range
- * of the sessions. It is a part as long as it is being written.
+ * Journals and snapshots share one sequence of numbers. A snapshot holds one range of the sessions,
+ * and has the extension `.part` while it is being written.
  */
 export type FileKind = "journal" | "snapshot" | "part";
 
 export interface FileName {
   readonly number: number;
   readonly kind: FileKind;
-  /** Undefined: it may hold any session. */
+  /** Undefined if the file may hold sessions of any range. */
   readonly range: number | undefined;
 }
 
@@ -23,7 +23,7 @@ export function snapshotName(number: number, range: number, kind: "snapshot" | "
   return `${digits(number, 10)}-${digits(range, 2)}.${kind}`;
 }
 
-/** Undefined: it is no file of ours. */
+/** Returns undefined if the name is not that of a journal or a snapshot. */
 export function readFileName(name: string): FileName | undefined {
   const [, number, range, kind] = pattern.exec(name) ?? [];
   if (number === undefined || kind === undefined) return undefined;
@@ -34,14 +34,14 @@ export function readFileName(name: string): FileName | undefined {
   };
 }
 
-/** Snapshots first, and then journals, each in the order of their numbers. */
+/** Returns the snapshots and then the journals, each sorted by number. */
 export function inReadingOrder(names: readonly string[]): string[] {
   const ofKind = (kind: FileKind) =>
     names.filter((name) => readFileName(name)?.kind === kind).sort();
   return [...ofKind("snapshot"), ...ofKind("journal")];
 }
 
-/** The number of the newest snapshot of each range; 0: there is none. */
+/** Returns the number of each range's newest snapshot, or 0 for a range without one. */
 export function newestSnapshots(names: Iterable<string>): number[] {
   const newest = Array.from({ length: limits.diskRanges }, () => 0);
   for (const name of names) {
@@ -56,8 +56,8 @@ export function newestSnapshots(names: Iterable<string>): number[] {
 }
 
 /**
- * The files whose place newer snapshots take, in the order of their numbers. Snapshots with a
- * number below `soundFrom` take the place of nothing.
+ * Returns the files that newer snapshots make obsolete, sorted by number. Snapshots with a number
+ * below `soundFrom` do not count as replacements.
  */
 export function replacedFiles(names: readonly string[], soundFrom = 0): string[] {
   const newest = newestSnapshots(names);
@@ -71,8 +71,8 @@ export function replacedFiles(names: readonly string[], soundFrom = 0): string[]
 }
 
 /**
- * Whether some ranges have no snapshot, and no file tells what was in them: a journal from before
- * all snapshots.
+ * Whether data is missing: some ranges have a snapshot and others do not, and there is no journal
+ * from before the first snapshot that would cover those.
  */
 export function lacksRanges(names: readonly string[]): boolean {
   const newest = newestSnapshots(names);
@@ -87,8 +87,8 @@ export function lacksRanges(names: readonly string[]): boolean {
 }
 
 /**
- * The names of these files but for those that a snapshot had replaced and that are old. Such a file
- * is left where it could not be read, and what it holds may have been destroyed since.
+ * Returns the file names, except for old files that a snapshot has replaced. Such a file remains if
+ * it was unreadable at the time, and its sessions may have been destroyed since.
  */
 export function withoutOutdated(
   files: readonly { readonly name: string }[],

@@ -2,24 +2,24 @@ import { newestSnapshots, readFileName, replacedFiles } from "./file-names.ts";
 
 interface KnownFile {
   bytes: number;
-  /** The fingerprints of the keys that open it. */
+  /** The fingerprints of the keys that are needed to read the file. */
   readonly keys: Set<number>;
 }
 
-/** What is known of the files in the directory, without looking there. */
+/** Tracks the names, sizes and keys of the directory's files in memory. */
 export class FileSet {
   readonly #files = new Map<string, KnownFile>();
-  /** Files that this node cannot read, and that somebody else may still want. */
+  /** Files that this node cannot read, and keeps because they may still be needed. */
   readonly #kept = new Set<string>();
 
-  /** Forgets all, and knows these. */
+  /** Replaces the whole set with these files. */
   reset(files: readonly { readonly name: string; readonly bytes: number }[]): void {
     this.#files.clear();
     this.#kept.clear();
     for (const { name, bytes } of files) this.grow(name, bytes);
   }
 
-  /** The file has grown, or is new. */
+  /** Adds bytes to a file's size, and registers the file if it is new. */
   grow(name: string, bytes: number, key?: number): void {
     const file = this.#files.get(name) ?? { bytes: 0, keys: new Set() };
     this.#files.set(name, file);
@@ -27,7 +27,7 @@ export class FileSet {
     if (key !== undefined) file.keys.add(key);
   }
 
-  /** It is never removed, and counts for nothing. */
+  /** Protects a file from removal, and excludes it from all totals. */
   keep(name: string): void {
     this.#files.delete(name);
     this.#kept.add(name);
@@ -44,12 +44,12 @@ export class FileSet {
     this.#files.delete(name);
   }
 
-  /** The files whose place newer ones take; see `replacedFiles`. */
+  /** Returns the files that newer snapshots make obsolete; see `replacedFiles`. */
   replaced(soundFrom = 0): string[] {
     return replacedFiles([...this.#files.keys()], soundFrom);
   }
 
-  /** The range whose snapshot is the oldest, and the number of that snapshot; 0: it has none. */
+  /** The range with the oldest snapshot, and that snapshot's number, which is 0 if it has none. */
   get oldest(): { readonly range: number; readonly number: number } {
     const newest = newestSnapshots(this.#files.keys());
     const number = Math.min(...newest);
@@ -73,7 +73,7 @@ export class FileSet {
     return this.#sum(() => true);
   }
 
-  /** The bytes of complete snapshots; there is one of each range, or none yet. */
+  /** The total size of the finished snapshots. */
   get snapshotBytes(): number {
     return this.#sum((name) => readFileName(name)?.kind === "snapshot");
   }
@@ -82,7 +82,7 @@ export class FileSet {
     return this.#sum((name) => readFileName(name)?.kind === "journal");
   }
 
-  /** The keys without which some file could not be read. */
+  /** The fingerprints of all keys that are needed to read the files. */
   get keys(): ReadonlySet<number> {
     return new Set([...this.#files.values()].flatMap(({ keys }) => [...keys]));
   }

@@ -1,32 +1,35 @@
 export const limits = {
-  /** Records are packed into blocks of about this size, as `transferBlockBytes` is on the wire. */
+  /** Records are packed into blocks of about this size, like `transferBlockBytes` between nodes. */
   diskBlockBytes: 65_536,
-  /** How many blocks are sealed in one turn, so that no request waits for long. */
+  /**
+   * How many blocks are sealed in one turn of the event loop, so that requests do not wait long.
+   */
   diskBlocksPerWrite: 16,
   /** How much is read from a file at a time. */
   diskReadBytes: 1_048_576,
-  /** How long sessions are taken back in one turn. */
+  /** How long restoring may run before it yields to the event loop. */
   diskReadTurnMs: 4,
-  /** Changes that wait for a slow disk. With more, a new snapshot takes their place. */
+  /** The most changes that may wait for a slow disk. Beyond it, new snapshots replace them. */
   diskPendingBytesMax: 67_108_864,
-  /** So many ranges of sessions have a snapshot each; see FORMAT.md. */
+  /** The number of ranges of sessions, each with its own snapshot; see FORMAT.md. */
   diskRanges: 8,
-  /** A range is written anew when the journals take this share of all snapshots... */
+  /** A new snapshot starts when the journals reach this fraction of the snapshots' size. */
   diskJournalShare: 0.9,
-  /** ...and more than this, or when there are too many files because of restarts... */
+  /** Smaller journals never start a snapshot. */
   diskJournalBytesMin: 1_048_576,
+  /** A new snapshot also starts when restarts have left more files than this. */
   diskFilesMax: 64,
-  /** ...or when the snapshots take this share of the memory that sessions take now. */
+  /** A new snapshot also starts when the snapshots are this many times the size of the store. */
   diskSnapshotShareMax: 1.5,
-  /** The share of the time that a snapshot takes... */
+  /** The fraction of the process's time that writing a snapshot may take. */
   diskWalkShare: 0.1,
-  /** ...unless the journals have outgrown this share of all snapshots. */
+  /** Snapshots are not throttled while the journals exceed this multiple of the snapshots' size. */
   diskJournalShareMax: 1.1,
-  /** After so many bytes a snapshot waits until the device has them. */
+  /** A snapshot is synced each time it has grown by this many bytes. */
   diskSyncBytes: 4_194_304,
-  /** When a disk that failed is tried again, and the longest interval after that. */
+  /** The first and the longest delay before a failed disk is retried. */
   diskRetryMs: 1_000,
   diskRetryMsMax: 30_000,
-  /** How often a quiet node writes that it is still there; see `DiskLog`. */
-  diskSignMs: 600_000,
+  /** How often an idle node appends an empty block, which records that it was still running. */
+  diskKeepAliveMs: 600_000,
 } as const;

@@ -9,8 +9,8 @@ const partName = "members.part";
 export type SealFile = (content: Buffer) => Buffer;
 
 /**
- * The file that names the members which run beside this node. After a restart these may have
- * changes that the directory lacks. FORMAT.md has the format.
+ * Stores the names of the members that run alongside this node. After a restart, they may have
+ * changes that this directory lacks. FORMAT.md describes the file.
  */
 export class MemberFile {
   readonly #directory: Directory;
@@ -24,7 +24,7 @@ export class MemberFile {
     this.#seal = seal;
   }
 
-  /** Returns no names if the file is missing or does not open. */
+  /** Returns no names if the file is missing or cannot be decrypted. */
   async read(opener: BlockOpener): Promise<string[]> {
     let text = "";
     await readFile(this.#directory, fileName, opener, ({ content }) => {
@@ -42,7 +42,7 @@ export class MemberFile {
     return this.#writing;
   }
 
-  /** The file is gone or needs another key, so the next `write` replaces it in any case. */
+  /** Forces the next `write` to replace the file, because it is gone or needs another key. */
   invalidate(): void {
     this.#written = undefined;
   }
@@ -57,7 +57,7 @@ export class MemberFile {
         await this.#directory.perform({ kind: "rename", file: partName, to: fileName });
       }
     } catch (error) {
-      // This throws what is no error of the system. The journal reports faults of the device.
+      // `codeOf` rethrows anything but a system error. The journal reports disk faults.
       codeOf(error);
       this.invalidate();
     }

@@ -2,7 +2,9 @@ import type { Block, DeltaCodec, DeltaPacker } from "../protocol/delta-codec.ts"
 import type { SessionDelta } from "../session/record.ts";
 import { limits } from "./limits.ts";
 
-/** Changes that are not on disk yet, packed at once, since a record goes on to change. */
+/**
+ * Holds the changes that are not on disk yet. They are packed at once, since records keep changing.
+ */
 export class PendingDeltas {
   readonly #packer: DeltaPacker;
   #full: Uint8Array[] = [];
@@ -22,7 +24,7 @@ export class PendingDeltas {
     if (this.#packer.bytes >= limits.diskBlockBytes) this.#close();
   }
 
-  /** Takes out the first blocks. */
+  /** Removes and returns the oldest blocks. */
   take(countMax: number): Uint8Array[] {
     if (this.#full.length < countMax && this.#packer.count > 0) this.#close();
     const taken = this.#full.splice(0, countMax);

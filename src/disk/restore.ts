@@ -6,22 +6,22 @@ import type { Directory } from "./directory.ts";
 import { inReadingOrder } from "./file-names.ts";
 import { limits } from "./limits.ts";
 
-/** What came of reading a file. */
+/** The result of reading a file. */
 export interface FileReport {
   readonly name: string;
   readonly blocks: number;
   readonly faults: Readonly<ScanFaults>;
-  /** Whether it has all blocks of a whole state. */
+  /** Whether the file is a snapshot of which no block is missing. */
   readonly isWhole: boolean;
-  /** The code of the system, if the file could not be read to its end. */
+  /** The system's error code, if the file could not be read to its end. */
   readonly code: string | undefined;
-  /** The fingerprints of the keys that opened its blocks. */
+  /** The fingerprints of the keys that decrypted its blocks. */
   readonly keys: ReadonlySet<number>;
 }
 
 /**
- * Reads files, whatever their state is, and passes each block on. Clients are served meanwhile.
- * Journals come after snapshots, though any order would do.
+ * Passes each readable block of these files to `take`, and yields regularly so that clients are
+ * served. Snapshots are read before journals, although any order gives the same result.
  */
 export async function readFiles(
   directory: Directory,
@@ -57,8 +57,8 @@ export async function readFile(
     }
   };
   try {
-    for await (const piece of directory.read(name, start)) {
-      scanner.feed(piece);
+    for await (const chunk of directory.read(name, start)) {
+      scanner.feed(chunk);
       await takeAll();
     }
   } catch (error) {
@@ -71,8 +71,8 @@ export async function readFile(
 }
 
 /**
- * The block of each file that was written last, by its own account: the dates of files change when
- * they are copied. A file whose end cannot be read has none.
+ * Returns the newest block of each file, by the time in its header, since copying changes a file's
+ * own timestamps. A file whose end is unreadable has no entry.
  */
 export async function lastBlocks(
   directory: Directory,
@@ -91,7 +91,7 @@ export async function lastBlocks(
 }
 
 export function codeOf(error: unknown): string {
-  const isSystems = error instanceof Error && "code" in error && typeof error.code === "string";
-  if (!isSystems) throw error;
+  const isSystemError = error instanceof Error && "code" in error && typeof error.code === "string";
+  if (!isSystemError) throw error;
   return error.code as string;
 }

@@ -6,8 +6,8 @@ import { limits } from "./limits.ts";
 import { walkState } from "./state-walk.ts";
 
 /**
- * A snapshot of one range that is being written, a few blocks at a time. It takes a small share of
- * the time of its process, unless it has to hurry.
+ * Produces the snapshot of one range, a few blocks at a time. Unless it is hurried, it pauses
+ * between steps so that it takes only a small share of the process's time.
  */
 export class Snapshot {
   readonly sealer: BlockSealer;
@@ -25,7 +25,9 @@ export class Snapshot {
     this.#blocks = walkState(store, codec.packer(), range);
   }
 
-  /** What to append next, and whether the device has to have it; undefined: it is complete. */
+  /**
+   * Returns the next bytes to append and whether to sync them, or undefined after the last block.
+   */
   next(
     wallMs: number,
     isHurried: boolean,
@@ -46,7 +48,7 @@ export class Snapshot {
     return { bytes, sync };
   }
 
-  /** The last step has kept the process busy for `busyMs`. */
+  /** Schedules a pause in proportion to `busyMs`, the time that the last step took. */
   rest(nowMs: number, busyMs: number): void {
     this.pauseUntilMs = nowMs + busyMs / limits.diskWalkShare - busyMs;
   }

@@ -7,9 +7,8 @@ import { limits } from "./limits.ts";
 const everything = { level: 0, prefix: 0 };
 
 /**
- * Copies the records of a store into blocks, one at each step: all, or those of one range. The
- * store may change between the steps. What changes behind the walk has to be written elsewhere, as
- * it is for a peer that joins.
+ * Yields the records of a store, or of one range, as blocks. The store may change between blocks.
+ * The caller must save changes to records that were already visited, as for a joining peer.
  */
 export function* walkState(
   store: Store,
@@ -19,7 +18,7 @@ export function* walkState(
   const leaves = leafCount / limits.diskRanges;
   const end = range === undefined ? leafCount : (range + 1) * leaves;
   for (let leaf = store.nextLeaf((range ?? 0) * leaves, end); leaf < end; ) {
-    // Packed records may move or go while this waits, so those of a leaf are copied at once.
+    // Packed records may move or be freed during a `yield`, so a whole leaf is copied at once.
     const full: Uint8Array[] = [];
     for (const { state } of store.backing?.backlog.spilledOf(leaf) ?? []) {
       packer.add(wholeDelta(state), Number.POSITIVE_INFINITY);

@@ -3,10 +3,10 @@ import { type Fields, numberOf, recordOf } from "./report-fields.ts";
 export interface BackingFigures {
   readonly isReachable: boolean;
   readonly lagMs: number;
-  /** The sessions that wait to be stored, and which share of their room they take. */
+  /** The number of sessions that wait to be stored, and how full that backlog is. */
   readonly backlog: number;
   readonly backlogPercent: number;
-  /** Of the commands since the start, those that did not wait for the backing store. */
+  /** The percentage of commands since startup that did not wait for the backing store. */
   readonly hitPercent: number;
 }
 
@@ -25,7 +25,7 @@ export function backingFiguresOf({ backing }: Fields): BackingFigures {
   };
 }
 
-/** `up, lag 80 ms, backlog 12 (0 %), hit rate 97 %`. */
+/** Returns a summary such as `up, lag 80 ms, backlog 12 (0 %), hit rate 97 %`. */
 export function describeBacking(stats: Fields): string {
   const { isReachable, lagMs, backlog, backlogPercent, hitPercent } = backingFiguresOf(stats);
   const waiting = `lag ${lagMs} ms, backlog ${backlog} (${backlogPercent} %)`;

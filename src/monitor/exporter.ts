@@ -30,25 +30,26 @@ interface Answer {
 }
 
 /**
- * Serves metrics and the status page of one sidecar by HTTP. It is a process of its own, so that
- * the sidecar opens no TCP port, and goes on when the sidecar does not. It only reads.
+ * Serves the metrics and the status page of one sidecar over HTTP, read-only. The exporter is a
+ * separate process, so the sidecar needs no TCP port for it, and it keeps reporting when the
+ * sidecar is down.
  */
 export async function startExporter(options: ExporterOptions): Promise<Exporter> {
   const { host, port } = options;
-  const watch = new Watch(options.ask);
-  const pages = pagesOf(watch);
+  const poller = new Poller(options.ask);
+  const pages = pagesOf(poller);
   const server = createServer((request, response) => {
     void answer(request, host, pages).then((found) => send(response, request, found));
   });
   server.maxConnections = limits.exporterConnectionsMax;
   await listen(server, host, port);
-  const noting = setInterval(() => void watch.note(), limits.historyEveryMs);
-  void watch.note();
+  const sampling = setInterval(() => void poller.sample(), limits.historyEveryMs);
+  void poller.sample();
   const address = server.address();
   return {
     port: typeof address === "object" ? (address?.port ?? port) : port,
     async close() {
-      clearInterval(noting);
+      clearInterval(sampling);
       server.closeAllConnections();
       server.close();
       await once(server, "close");
@@ -67,8 +68,8 @@ async function listen(server: Server, host: string, port: number): Promise<void>
   }
 }
 
-/** What is known of the sidecar. All who ask at one time share one question to it. */
-class Watch {
+/** Polls the sidecar. Requests that arrive at about the same time share one `stats` call. */
+class Poller {
   readonly history = new History();
   readonly #ask: ExporterOptions["ask"];
   #latest: Promise<Report> | undefined;
@@ -78,7 +79,7 @@ class Watch {
     this.#ask = ask;
   }
 
-  look(): Promise<Report> {
+  report(): Promise<Report> {
     const nowMs = performance.now();
     if (this.#latest === undefined || nowMs >= this.#askedMs + limits.exporterFreshMs) {
       this.#latest = askReport(this.#ask);
@@ -87,46 +88,49 @@ class Watch {
     return this.#latest;
   }
 
-  /** For the charts. */
-  async note(): Promise<void> {
-    const { stats } = await this.look();
+  /** Adds the current figures to the charts. */
+  async sample(): Promise<void> {
+    const { stats } = await this.report();
     this.history.add(stats, performance.now());
   }
 }
 
 type Pages = ReadonlyMap<string, (request: IncomingMessage) => Answer | Promise<Answer>>;
 
-function pagesOf(watch: Watch): Pages {
+function pagesOf(poller: Poller): Pages {
   const page = statusPage();
-  const isWell = (of: (report: Report) => boolean) => async (): Promise<Answer> => {
-    const well = of(await watch.look());
-    return { type: "text/plain", body: well ? "ok\n" : "no\n", code: well ? 200 : 503 };
+  const probe = (of: (report: Report) => boolean) => async (): Promise<Answer> => {
+    const passes = of(await poller.report());
+    return { type: "text/plain", body: passes ? "ok\n" : "no\n", code: passes ? 200 : 503 };
   };
   return new Map<string, (request: IncomingMessage) => Answer | Promise<Answer>>([
     ["/", () => page],
-    ["/healthz", isWell(({ stats }) => stats !== undefined)],
-    ["/readyz", isWell(({ stats }) => stats?.state === "ready")],
+    ["/healthz", probe(({ stats }) => stats !== undefined)],
+    ["/readyz", probe(({ stats }) => stats?.state === "ready")],
     [
       "/metrics",
       async ({ headers }) => {
-        const isNew = headers.accept?.includes("application/openmetrics-text") ?? false;
-        const format = isNew ? "openmetrics" : "prometheus";
-        const body = formatMetrics(metricsOf(await watch.look()), format);
+        const wantsOpenMetrics = headers.accept?.includes("application/openmetrics-text") ?? false;
+        const format = wantsOpenMetrics ? "openmetrics" : "prometheus";
+        const body = formatMetrics(metricsOf(await poller.report()), format);
         return { type: contentTypes[format], body };
       },
     ],
     [
       "/status.json",
       async () => {
-        const { charts } = watch.history;
-        const status = statusOf(await watch.look(), { charts, everyMs: limits.historyEveryMs });
+        const { charts } = poller.history;
+        const status = statusOf(await poller.report(), { charts, everyMs: limits.historyEveryMs });
         return { type: "application/json", body: JSON.stringify(status) };
       },
     ],
   ]);
 }
 
-/** The page may run its own script and use its own style, and nothing else from anywhere. */
+/**
+ * Returns the status page, with a content security policy that allows only its inline script and
+ * style.
+ */
 function statusPage(): Answer {
   const file = new URL("../../../src/monitor/status-page.html", import.meta.url);
   // A browser turns CRLF into LF before it compares the hashes.
@@ -151,17 +155,17 @@ const text = "text/plain; charset=utf-8";
 async function answer(request: IncomingMessage, host: string, pages: Pages): Promise<Answer> {
   const { method = "", url = "" } = request;
   if (!["GET", "HEAD"].includes(method)) return { type: text, code: 405, body: "only GET\n" };
-  if (!isMeant(request, host)) return { type: text, code: 421, body: "ask for localhost\n" };
+  if (!hasExpectedHost(request, host)) return { type: text, code: 421, body: "ask for localhost\n" };
   const page = pages.get(url.replace(/[?#].*/s, ""));
   if (page !== undefined) return await page(request);
   return { type: text, code: 404, body: `there are ${[...pages.keys()].join(" ")}\n` };
 }
 
 /**
- * A name of the web may be made to lead to loopback, so that its page reads what is served there
- * in the browser of whoever looks at it. Such requests carry that name.
+ * Checks the `Host` header against DNS rebinding: an attacker can point a domain at loopback, and
+ * read the exporter through a visitor's browser. Such requests carry the attacker's domain.
  */
-function isMeant({ headers }: IncomingMessage, host: string): boolean {
+function hasExpectedHost({ headers }: IncomingMessage, host: string): boolean {
   const isLocal = /^(?:localhost|127\.|::1$)/;
   const asked = (headers.host ?? "").replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
   return !isLocal.test(host) || /^(?:localhost|127\.[\d.]+|::1)$/.test(asked);

@@ -1,18 +1,18 @@
 import { limits } from "./limits.ts";
 import { type Fields, numberOf, recordOf } from "./report-fields.ts";
 
-/** What the charts show: each has a number every few seconds, and null where none was known. */
+/** The time series of the status page. A sample is null if its value was unknown. */
 export interface Charts {
   readonly sessions: (number | null)[];
   readonly updatesPerSecond: (number | null)[];
   readonly lagMs: (number | null)[];
-  /** Datagrams that were asked for again, and those that were given up. */
+  /** The rates of datagrams that were requested again, and of those that repair gave up on. */
   readonly repairsPerSecond: (number | null)[];
   readonly lossesPerSecond: (number | null)[];
   readonly residentBytes: (number | null)[];
 }
 
-/** The last hour of one node. */
+/** Keeps the last hour of one node's figures. */
 export class History {
   readonly charts: Charts = {
     sessions: [],
@@ -25,7 +25,7 @@ export class History {
   #last: Fields | undefined;
   #lastMs = 0;
 
-  /** `stats`: undefined if the sidecar did not answer. */
+  /** Appends a sample to each chart. `stats` is undefined if the sidecar did not answer. */
   add(stats: Fields | undefined, nowMs: number): void {
     const { sessions, pacing, memory } = stats ?? {};
     const last = this.#last;
@@ -36,13 +36,13 @@ export class History {
         return names.reduce((total, name) => total + numberOf(recordOf(of[group])[name]), 0);
       };
       const grown = sum(stats) - sum(last);
-      // The counters of a sidecar that was started anew begin anew.
+      // A counter that has decreased was reset by a restart of the sidecar.
       return Math.round((grown < 0 ? sum(stats) : grown) / seconds);
     };
     const size = (group: unknown, name: string) => {
       return stats === undefined ? null : numberOf(recordOf(group)[name]);
     };
-    const moment: { readonly [K in keyof Charts]: number | null } = {
+    const sample: { readonly [K in keyof Charts]: number | null } = {
       sessions: size(sessions, "count"),
       updatesPerSecond: rate("stream", "deltasSent", "deltasApplied"),
       lagMs: size(pacing, "lagMs"),
@@ -51,8 +51,8 @@ export class History {
       residentBytes: size(memory, "residentBytes"),
     };
     for (const [name, values] of Object.entries(this.charts)) {
-      values.push(moment[name as keyof Charts]);
-      if (values.length > limits.historyMomentsMax) values.shift();
+      values.push(sample[name as keyof Charts]);
+      if (values.length > limits.historySamplesMax) values.shift();
     }
     this.#last = stats;
     this.#lastMs = nowMs;

@@ -1,8 +1,8 @@
 export const limits = {
-  /** The exporter: for how long an answer of the sidecar serves all who ask for it... */
+  /** How long the exporter caches a reply of the sidecar. */
   exporterFreshMs: 200,
-  /** ...how often it notes the numbers of its charts, and how many of these make an hour. */
+  /** The interval between two samples of the charts, and the number of samples kept (one hour). */
   historyEveryMs: 5_000,
-  historyMomentsMax: 720,
+  historySamplesMax: 720,
   exporterConnectionsMax: 64,
 } as const;

@@ -3,7 +3,7 @@ import { isUp, memberKey, presentPeers, unreachableMembers } from "./present-pee
 import type { Report } from "./problems.ts";
 import { type Fields, numberOf, recordOf } from "./report-fields.ts";
 
-/** A number of `stats`: its path there, the name and the help text of the metric. */
+/** Maps a number in `stats`, given by its path, to a metric's name and help text. */
 type Row = readonly [path: string, name: string, help: string];
 
 const counters: readonly Row[] = [
@@ -136,7 +136,7 @@ const gauges: readonly Row[] = [
   ["memory.heapUsedBytes", "heap_used_bytes", "JavaScript heap used by the sidecar."],
 ];
 
-/** Prometheus has times in seconds. */
+/** These are converted from milliseconds to seconds, the unit that Prometheus expects. */
 const secondCounters: readonly Row[] = [
   [
     "pacing.limitedMs",
@@ -160,7 +160,7 @@ const secondGauges: readonly Row[] = [
   ],
 ];
 
-/** The paths begin in `waits`. */
+/** These paths are relative to `stats.waits`. */
 const histograms: readonly Row[] = [
   ["reads", "read_wait_seconds", "How long reads waited for peers or the backing store."],
   ["saves", "save_wait_seconds", "How long saves waited for peers or the backing store."],
@@ -196,9 +196,9 @@ export function metricsOf({ stats, problems }: Report): Family[] {
     ...from(secondGauges, "gauge", 1e-3),
     ...from(counters, "counter"),
     ...from(secondCounters, "counter", 1e-3),
-    ...ofWaits(recordOf(stats.waits)),
-    ...ofProcess(stats),
-    ...ofPeers(stats),
+    ...waitMetrics(recordOf(stats.waits)),
+    ...processMetrics(stats),
+    ...peerMetrics(stats),
   ];
 }
 
@@ -206,8 +206,8 @@ function gauge(name: string, help: string, samples: readonly Sample[]): Family {
   return { name: `sessioncast_${name}`, type: "gauge", help, samples };
 }
 
-/** A sidecar of an earlier release has none. */
-function ofWaits(waits: Fields): Family[] {
+/** Returns the histograms of wait times, or none if the sidecar does not report them. */
+function waitMetrics(waits: Fields): Family[] {
   const { boundsMs } = waits;
   return histograms.flatMap(([path, name, help]): Family[] => {
     const { buckets, count, sumMs } = recordOf(waits[path]);
@@ -227,7 +227,7 @@ function ofWaits(waits: Fields): Family[] {
 
 const quantiles = { p50: "0.5", p99: "0.99", p999: "0.999", max: "1" } as const;
 
-function ofProcess({ cpuMicros, eventLoopDelayMs, datagrams }: Fields): Family[] {
+function processMetrics({ cpuMicros, eventLoopDelayMs, datagrams }: Fields): Family[] {
   const delays = recordOf(eventLoopDelayMs);
   const rejected = Object.entries(recordOf(recordOf(datagrams).rejected));
   return [
@@ -254,8 +254,8 @@ function ofProcess({ cpuMicros, eventLoopDelayMs, datagrams }: Fields): Family[]
   ];
 }
 
-function ofPeers(stats: Fields): Family[] {
-  // A series may appear only once, and a node that starts again and again has several entries.
+function peerMetrics(stats: Fields): Family[] {
+  // A series may appear only once, but a node that keeps restarting has several entries.
   const peers = new Map(presentPeers(stats).map((peer) => [memberKey(peer), peer]));
   const unreachable = [...(unreachableMembers(stats)?.values() ?? [])];
   const labelsOf = ({ node, address }: Fields) => ({

@@ -1,23 +1,22 @@
-/** One number, with what tells it from others of its family. */
+/** One value of a metric. Its labels distinguish it from the other values of that metric. */
 export interface Sample {
-  /** What a histogram adds to the name of its family. */
+  /** The suffix that a histogram appends to the metric's name. */
   readonly suffix?: "_bucket" | "_sum" | "_count";
   readonly labels?: Readonly<Record<string, string>>;
   readonly value: number;
 }
 
 export interface Family {
-  /** Without the `_total` of counters. */
+  /** The metric's name, without the `_total` suffix of counters. */
   readonly name: string;
   readonly type: "counter" | "gauge" | "summary" | "histogram";
   readonly help: string;
   readonly samples: readonly Sample[];
 }
 
-/** `openmetrics` is what Prometheus asks for since 2.5; `prometheus` is the older text format. */
+/** Prometheus 2.5 and later request `openmetrics`; `prometheus` is the older text format. */
 export type MetricsFormat = "openmetrics" | "prometheus";
 
-/** What HTTP calls these formats. */
 export const contentTypes: Readonly<Record<MetricsFormat, string>> = {
   openmetrics: "application/openmetrics-text; version=1.0.0; charset=utf-8",
   prometheus: "text/plain; version=0.0.4; charset=utf-8",

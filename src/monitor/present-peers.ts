@@ -1,6 +1,9 @@
 import { type Fields, listOf, recordOf } from "./report-fields.ts";
 
-/** Of those in `stats`, without former starts of nodes that are there; in trouble ones first. */
+/**
+ * Returns the peers in `stats`, those that are not up first. Entries for earlier boots of a node
+ * that is up again are left out.
+ */
 export function presentPeers(stats: Fields): readonly Fields[] {
   const peers = listOf(stats.peers).map(recordOf);
   const there = new Set(peers.filter(isUp).map(({ node }) => node));

@@ -4,19 +4,22 @@ import { type Severity, severityOf } from "../daemon/health/warning-codes.ts";
 import { isSessioncastError, remedyOf } from "./remedies.ts";
 import { type Fields, textsOf } from "./report-fields.ts";
 
-/** What is wrong with a node, as the log, `stats`, `doctor`, metrics and the page all call it. */
+/**
+ * A problem of a node. The log, `stats`, `doctor`, the metrics and the status page use the same
+ * code.
+ */
 export interface Problem {
   readonly code: string;
   readonly severity: Severity;
-  /** The fact, the place and the remedy. */
+  /** Says what is wrong, where, and how to fix it. */
   readonly text: string;
 }
 
-/** What could be learnt of a node. */
+/** The result of checking a node's health. */
 export interface Report {
-  /** Undefined: it does not answer. */
+  /** Undefined if the sidecar does not answer. */
   readonly stats: Fields | undefined;
-  /** The worst first. */
+  /** Sorted by severity, the worst first. */
   readonly problems: readonly Problem[];
 }
 
@@ -24,7 +27,7 @@ export function problemOf({ code, text }: Pick<Problem, "code" | "text">): Probl
   return { code, severity: severityOf(code), text };
 }
 
-/** Asks a sidecar how it is. That it does not answer is a problem, too, and not an error. */
+/** Fetches a sidecar's health. Reports an unreachable sidecar as a problem instead of throwing. */
 export async function askReport(ask: () => ReturnType<Client["stats"]>): Promise<Report> {
   try {
     const stats: Fields = { ...(await ask()) };
@@ -34,13 +37,16 @@ export async function askReport(ask: () => ReturnType<Client["stats"]>): Promise
   }
 }
 
-/** Sidecars of 0.1.0 name no codes. */
+/** A warning without a code, as from a sidecar of 0.1.0, gets the code "warning". */
 function problemsIn({ warnings, warningCodes }: Fields): Problem[] {
   const codes = textsOf(warningCodes);
   return textsOf(warnings).map((text, at) => problemOf({ code: codes[at] ?? "warning", text }));
 }
 
-/** Throws what is no error for an operator, but a bug. */
+/**
+ * Converts an operator error or a client error to a problem. Rethrows any other error, which is a
+ * bug.
+ */
 export function problemOfError(error: unknown): Problem {
   if (error instanceof OperatorError) return problemOf({ code: error.code, text: error.message });
   if (!isSessioncastError(error)) throw error;

@@ -7,7 +7,10 @@ export interface CodedError extends Error {
   readonly code: string;
 }
 
-/** By its name: importing the client library only to compare classes would slow every command. */
+/**
+ * Checks the error's name, since importing the client library for `instanceof` would slow every
+ * command.
+ */
 export function isSessioncastError(error: unknown): error is CodedError {
   return (
     error instanceof Error &&
@@ -17,7 +20,10 @@ export function isSessioncastError(error: unknown): error is CodedError {
   );
 }
 
-/** The library says what is the case; what to do about it differs for apps and for a command. */
+/**
+ * Advice for command-line users. The client library's errors have none, since apps need other
+ * advice.
+ */
 const remedies: ReadonlyMap<string, string> = new Map([
   ["SESSIONCAST_TIMEOUT", "Try again; if it stays so, look at the log of the sidecar"],
   ["SESSIONCAST_FORBIDDEN", "Name the socket that apps use with --socket (local.socket)"],
@@ -28,8 +34,8 @@ const remedies: ReadonlyMap<string, string> = new Map([
   ],
 ]);
 
-/** Why the socket cannot be connected to, as the system says it. */
-const remediesOfSilence: ReadonlyMap<string | undefined, string> = new Map([
+/** Advice by the system's error code for a failed connection to the socket. */
+const remediesByConnectError: ReadonlyMap<string | undefined, string> = new Map([
   ["EACCES", "Run this with sudo, or as a user in the group of the socket and its directory"],
   [
     "ECONNREFUSED",
@@ -47,7 +53,7 @@ export function remedyOf(error: CodedError): string | undefined {
   if (isServiceDown(error)) {
     return "journalctl --unit sessioncast shows why the service stopped; then run systemctl start sessioncast";
   }
-  return remediesOfSilence.get(codeOf(error.cause)) ?? remedyOfAbsence();
+  return remediesByConnectError.get(codeOf(error.cause)) ?? missingSocketRemedy();
 }
 
 /** Where the manual installs the systemd unit. */
@@ -64,8 +70,8 @@ export function codeOf(cause: unknown): string | undefined {
   return cause instanceof Error && "code" in cause ? String(cause.code) : undefined;
 }
 
-/** Whoever names a wrong socket may have a sidecar at one of the usual places. */
-function remedyOfAbsence(): string {
+/** Returns advice for a missing socket, and points to a default socket if one exists. */
+function missingSocketRemedy(): string {
   const usual = socketCandidates().find(existsSync);
   const start = "Run sessioncast start, or name its socket with --socket";
   return usual === undefined ? start : `${start}; there is one at ${shellWord(usual)}`;

@@ -1,4 +1,4 @@
-/** What `stats` shows is whatever the sidecar knows of; one of another version may lack a field. */
+/** An object in `stats`. It is untyped, because a sidecar of another version may lack any field. */
 export type Fields = Readonly<Record<string, unknown>>;
 
 export function recordOf(value: unknown): Fields {

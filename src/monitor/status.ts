@@ -4,9 +4,9 @@ import { isUp, memberKey, presentPeers, unreachableMembers } from "./present-pee
 import type { Problem, Report } from "./problems.ts";
 import { type Fields, numberOf, recordOf } from "./report-fields.ts";
 
-/** What the status page is told every second. */
+/** The JSON that the status page polls every second. */
 export interface Status {
-  /** Undefined: no sidecar answers. */
+  /** Undefined if the sidecar does not answer. */
   readonly node?: {
     readonly name: string;
     readonly cluster: string;
@@ -20,29 +20,29 @@ export interface Status {
   };
   readonly problems: readonly Problem[];
   readonly peers: readonly Link[];
-  /** Of the last hour, `everyMs` apart; the newest comes last. */
+  /** The samples of the last hour, `everyMs` apart, oldest first. */
   readonly charts: Charts;
   readonly everyMs: number;
 }
 
-type Way = "multicast" | "copies" | "nothing";
+type Route = "multicast" | "copies" | "nothing";
 
-/** A peer, and how it and this node hear each other. */
+/** A peer, and how datagrams travel between it and this node in each direction. */
 interface Link {
   readonly name: string;
   readonly address: string;
   readonly state: string;
-  /** Whether the node misses this member. Older sidecars do not say. */
+  /** Whether this node cannot reach the member. Older sidecars do not report this. */
   readonly isUnreachable?: boolean;
   /** 0 for a member that is not in the node's peer table. */
   readonly lastHeardMs: number;
-  readonly isHeardBy: Way;
-  readonly hearsBy: Way;
-  /** Of what this node sent lately, the share that it missed. */
+  readonly isHeardBy: Route;
+  readonly hearsBy: Route;
+  /** The fraction of this node's recent datagrams that the peer missed. */
   readonly missedShare: number;
-  /** How long it takes to confirm a write, once one has waited for it. */
+  /** How long the peer takes to confirm a write. Absent until a write has waited for it. */
   readonly confirmMs?: number;
-  /** Whether writes go on without it. */
+  /** Set if the peer is so slow that writes no longer wait for it. */
   readonly isSlow?: true;
 }
 
@@ -76,18 +76,18 @@ function linksOf(stats: Fields): Link[] {
   const unreachable = unreachableMembers(stats);
   if (unreachable === undefined) return peers.map((peer) => linkOf(peer, stats));
   const known = new Set(peers.map(memberKey));
-  const unmet = [...unreachable.values()]
+  const unlisted = [...unreachable.values()]
     .filter((member) => !known.has(memberKey(member)))
     .map((member) => ({ ...member, state: "down" }));
-  return [...unmet, ...peers].map((peer) => {
+  return [...unlisted, ...peers].map((peer) => {
     return { ...linkOf(peer, stats), isUnreachable: unreachable.has(memberKey(peer)) };
   });
 }
 
 function linkOf(peer: Fields, { paths }: Fields): Link {
-  // Without multicast each datagram is sent to each peer by itself.
+  // Without multicast, every peer gets its own unicast copy of each datagram.
   const hasGroup = recordOf(paths).mode !== "unicast";
-  const wayOf = (getsCopies: boolean): Way => {
+  const routeOf = (getsCopies: boolean): Route => {
     if (!isUp(peer)) return "nothing";
     return hasGroup && !getsCopies ? "multicast" : "copies";
   };
@@ -96,8 +96,8 @@ function linkOf(peer: Fields, { paths }: Fields): Link {
     address: String(peer.address),
     state: isUp(peer) && peer.phase !== "ready" ? String(peer.phase) : String(peer.state),
     lastHeardMs: numberOf(peer.lastHeardMs),
-    isHeardBy: wayOf(peer.multicast === false),
-    hearsBy: wayOf(peer.getsCopies === true),
+    isHeardBy: routeOf(peer.multicast === false),
+    hearsBy: routeOf(peer.getsCopies === true),
     missedShare: numberOf(peer.missedShare),
     ...(typeof peer.confirmMs === "number" && { confirmMs: peer.confirmMs }),
     ...(peer.isSlow === true && { isSlow: true }),

@@ -104,6 +104,6 @@ test("charts have rates, gaps where nothing was known, and an hour at most", () 
   history.add(statsOf(50), 15_000);
   history.add(statsOf(10), 20_000);
   assert.deepEqual(rates, [null, 100, null, null, 2]);
-  for (let at = 0; at < limits.historyMomentsMax; at++) history.add(statsOf(10), 25_000 + at);
-  assert.equal(rates.length, limits.historyMomentsMax);
+  for (let at = 0; at < limits.historySamplesMax; at++) history.add(statsOf(10), 25_000 + at);
+  assert.equal(rates.length, limits.historySamplesMax);
 });
