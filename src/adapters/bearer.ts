@@ -25,7 +25,7 @@ interface Headers {
 
 interface Refusal {
   readonly status: 400 | 401;
-  /** For the header `WWW-Authenticate`. */
+  /** The value of the `WWW-Authenticate` header. */
   readonly challenge: string;
 }
 
@@ -104,7 +104,7 @@ class Gate {
   /** Returns the refusal to send, or undefined after setting `holder.token` for a valid token. */
   async judge(headers: Headers, holder: Authorized): Promise<Refusal | undefined> {
     const { authorization = "" } = headers;
-    // Who brings no token, or proves himself otherwise, has made no error yet.
+    // A request without a token, or with another scheme, gets a challenge without an error code.
     if (!/^bearer(?: |$)/i.test(authorization)) return { status: 401, challenge: this.#challenge };
     const [, token] = /^bearer +([\w.~+/-]+=*) *$/i.exec(authorization) ?? [];
     if (token === undefined) return this.#refusal(400, "invalid_request");
@@ -124,7 +124,7 @@ class Gate {
     } catch (error) {
       const isOutage =
         error instanceof SessioncastError && /_(?:UNAVAILABLE|TIMEOUT|CLOSED)$/.test(error.code);
-      // By this the frameworks choose the status of their answer.
+      // The frameworks take the status of their error response from `statusCode`.
       throw isOutage ? Object.assign(error, { statusCode: 503 }) : error;
     }
   }

@@ -31,7 +31,7 @@ export function sessioncastStorage(options: SessioncastStorageOptions = {}): Ses
   const settings = { ...options, prefix: options?.prefix ?? "better-auth:" };
   const engine = sharedEngine("sessioncastStorage()", settings, []);
   const entries = new KeyValues(engine, durationMsMax);
-  // Better Auth calls some of these without their object.
+  // Better Auth calls some of these methods unbound, so they must not use `this`.
   return {
     client: engine.client,
     async get(key) {
@@ -56,8 +56,9 @@ function userOfSession(key: string, value: string): string | undefined {
 }
 
 /**
- * Better Auth reads the list, changes it and writes it back, so one of two parallel logins drops out
- * of it, and could then not be revoked. The sidecar knows each session's user, and fills the gaps.
+ * Adds missing sessions to a user's list. Better Auth updates the list by read-modify-write, so one
+ * of two parallel logins can drop out of it, and could then not be revoked. The sidecar knows each
+ * session's user.
  */
 async function completedList(
   entries: KeyValues,

@@ -32,10 +32,10 @@ type Next = (error?: unknown) => void;
 type Generate = (request: SessionRequest) => void;
 
 const { Store: ExpressStore, Cookie, Session } = loadExpressSession();
-/** What session objects have, besides their methods. */
+/** Has every name that express-session's session objects reserve. */
 const sessionLike: object = Object.assign(Object.create(Session.prototype), { id: "", req: null });
 const { touch: renewCookie } = Session.prototype;
-/** The one name that not even a plain object can hold. */
+/** Reserves only `__proto__`, which not even a plain object can hold. */
 const plainLike: object = Object.assign(Object.create(null), { ["__proto__"]: null });
 
 /**
@@ -54,15 +54,15 @@ export class SessioncastStore extends ExpressStore {
   readonly #sessions: CookieSessions;
   readonly #baselines = new WeakMap<object, Baseline>();
   readonly #visits = new WeakMap<object, Visit>();
-  /** The responses of requests that do not lead to theirs. */
+  /** Maps a request to its response, for servers that do not set `request.res`. */
   readonly #responses = new WeakMap<object, object>();
   /** The requests whose responses wait for their saves. */
   readonly #held = new WeakSet<object>();
-  /** The responses that have ended, and wait for express-session to save these sessions. */
+  /** Maps a session to its response, while that has ended and waits for express-session to save. */
   readonly #ended = new WeakMap<object, HttpResponse>();
-  /** The request that express-session is being called for at this moment. */
+  /** The current request's state, set only during the synchronous call of express-session. */
   #visit: Visit | undefined;
-  /** The replaced id for which express-session is being told at this moment that it has no session. */
+  /** Set while `get` reports to express-session that this replaced id has no session. */
   #replacedId: string | undefined;
   #generate: Generate | undefined;
   /** Whether each response repeats the cookie. That is assumed until one has shown otherwise. */
@@ -74,7 +74,7 @@ export class SessioncastStore extends ExpressStore {
       if (baseline !== undefined) baseline.standing = "lost";
     },
   };
-  /** Listeners that express-session is about to add, and that would undo the policy. */
+  /** The events whose next listener is ignored; see `on`. */
   readonly #deafTo = new Set<string | symbol>();
 
   constructor(options: SessioncastStoreOptions = {}) {
@@ -208,7 +208,7 @@ export class SessioncastStore extends ExpressStore {
     queueMicrotask(() => this.#deafTo.clear());
     this.#generate = (request) => {
       this.#requireVisit(request);
-      // As the browser named it; a request that has a session already only changes its id.
+      // This is the id from the cookie. A request that already has a session is regenerating it.
       const asked = request.session ? undefined : request.sessionID;
       generate?.(request);
       const { session, sessionID: id = "" } = request;
@@ -253,7 +253,7 @@ export class SessioncastStore extends ExpressStore {
     const baseline = this.#baselines.get(session);
     if (baseline?.standing === "lost") this.#lend(request, session as StoredSession);
     if (baseline !== undefined) this.#guardCookie(request, request.res, baseline);
-    // A live session has no room for the names of its own methods. What is stored there stays.
+    // Attributes named like a session's methods are hidden from the app, but stay stored.
     for (const name of Object.keys(session)) {
       if (baseline === undefined || !(name in sessionLike)) continue;
       Reflect.deleteProperty(session, name);
@@ -277,7 +277,9 @@ export class SessioncastStore extends ExpressStore {
     };
   }
 
-  /** Outside Express a request does not lead to its response, so only the wrapper can guard that. */
+  /**
+   * Guards the cookie on servers without `request.res`, where only the wrapper sees the response.
+   */
   #guarded(inner: Middleware): Middleware {
     return (request, response, next) =>
       inner(request, response, (error) => {
@@ -303,7 +305,9 @@ export class SessioncastStore extends ExpressStore {
     };
   }
 
-  /** Keeps express-session from sending an id that has ended, which could replace that of a login. */
+  /**
+   * Keeps express-session from sending an ended id, which could overwrite the cookie of a login.
+   */
   #guardCookie(request: SessionRequest, given: object | undefined, baseline: Baseline): void {
     const response = given as HttpResponse | undefined;
     if (typeof response?.getHeader !== "function") return;
@@ -335,7 +339,10 @@ export class SessioncastStore extends ExpressStore {
     this.#hold(request, response, undefined);
   }
 
-  /** Without `next`, express-session meets a failure again when it saves, and reports it. */
+  /**
+   * Holds the response while saves are unconfirmed. Without `next`, a failure is reported by
+   * express-session, whose own save then fails too.
+   */
   #hold(request: SessionRequest, response: HttpResponse, next: Next | undefined): void {
     const firstId = request.sessionID;
     let savesAtEnd = next !== undefined;
@@ -377,7 +384,7 @@ export class SessioncastStore extends ExpressStore {
     try {
       await this.#sessions.save(baseline, session);
     } catch (error) {
-      // express-session would send the page, and so tell of a login that has not happened.
+      // Otherwise express-session would send the page, and report a login that was not stored.
       const response = this.#ended.get(session);
       if (response !== undefined && this.#isChanged(session)) response.destroy();
       throw error;
@@ -390,7 +397,9 @@ export class SessioncastStore extends ExpressStore {
     return baseline?.id === id ? baseline : new Baseline(id, "absent");
   }
 
-  /** An empty session that keeps the id, so that the browser keeps its cookie. */
+  /**
+   * Gives a substitute session a default cookie and the old id, so the browser keeps its cookie.
+   */
   #lend(request: SessionRequest, session: StoredSession): void {
     const id = request.sessionID;
     this.#generate?.(request);
@@ -399,7 +408,7 @@ export class SessioncastStore extends ExpressStore {
     if (id !== undefined) request.sessionID = id;
   }
 
-  /** A new session that holds nothing is not saved before express-session wants it to. */
+  /** An empty new session is not saved early; express-session decides whether to save it. */
   #isWorthSaving(session: object): boolean {
     const isNew = this.#baselines.get(session)?.standing === "absent";
     return !isNew || Object.keys(session).some((name) => name !== "cookie");
@@ -427,15 +436,16 @@ function renewsCookie(session: object): boolean {
 }
 
 /**
- * express-openid-connect saves a new object each time, in which only `data` is the one that it has
- * loaded. Taking that for a new session would let a slow request undo a logout.
+ * Returns the `data` of an express-openid-connect session. That library saves a new object each
+ * time, and reuses only `data`. Treating it as a new session would let a slow request undo a
+ * logout.
  */
 function oidcValuesOf(session: object): object | undefined {
   const { header, data } = session as StoredSession;
   return header && data && typeof data === "object" ? data : undefined;
 }
 
-/** It goes where the session's cookie goes, and ends with the browser. */
+/** Serializes the companion cookie with the session cookie's scope, and without an expiry. */
 function headerOf({ name, value }: CompanionCookie, sessionCookie: object = {}): string {
   const { data } = sessionCookie as { readonly data?: object };
   const expires = value === "" ? new Date(0) : null;

@@ -21,7 +21,7 @@ import { cookiesExcept } from "./login/outdated-cookie.ts";
 export type { StoredSession } from "./cookies/cookie-session.ts";
 export type SessioncastStoreOptions = StoreOptions;
 
-/** The parts of Fastify that are used; its own types are not at hand in an app without it. */
+/** The parts of Fastify that are used, declared here because an app may not have its types. */
 interface App {
   addHook(name: "onRequest", hook: (...given: HookArguments) => void): unknown;
   addHook(
@@ -41,23 +41,23 @@ interface Reply {
   getHeader(name: string): unknown;
   removeHeader(name: string): unknown;
   header(name: string, value: string[]): unknown;
-  /** Of `@fastify/cookie`, which the plugin needs. */
+  /** Added by `@fastify/cookie`, which the session plugin requires. */
   setCookie(name: string, value: string, options: object): unknown;
 }
 
 type Done = (error?: Error) => void;
 type HookArguments = [request: Request, reply: Reply, done: Done];
 
-/** One request on its way through the plugin. */
+/** The store's state for one request. */
 interface Passage {
-  /** Undefined: consistency is not `session`. */
+  /** Undefined unless `consistency` is "session". */
   readonly visit: Visit | undefined;
-  /** The session that was asked for and is not here. */
+  /** The id that the browser sent, if this node has no session for it. */
   missed: { readonly id: string; readonly isReplaced: boolean } | undefined;
-  /** The session that the request began with, unless that is a new one. */
+  /** The baseline of the session that the request started with, unless that is new. */
   baseline: Baseline | undefined;
   id: string | undefined;
-  /** The cookie of its session. */
+  /** The cookie options of the request's session. */
   cookie: object | undefined;
 }
 
@@ -65,19 +65,19 @@ interface Ending {
   readonly id: string;
   readonly error: unknown;
   readonly wasLive: boolean;
-  /** Whether the plugin has begun another session in its place, so that it was no logout. */
+  /** Whether the plugin created another session in its place, so that this was not a logout. */
   isRenewed: boolean;
 }
 
 /**
- * Rides on the cookie of what `get` returns into the options that the plugin keeps with the live
- * session: it makes that by itself, as a copy, and hands it to nobody before it comes to `set`.
+ * The key under which the baseline travels on the cookie that `get` returns. The plugin copies that
+ * cookie into the options of its own session object, which the store first sees in `set`.
  */
 const baselineKey = Symbol("sessioncast.baseline");
 
 const unseen = { missed: undefined, baseline: undefined, id: undefined, cookie: undefined };
 
-/** What session objects have of their own, under which they cannot hold an attribute. */
+/** Has every name that the plugin's session objects reserve. */
 const sessionLike = {
   options: undefined,
   touch: undefined,
@@ -108,11 +108,11 @@ export class SessioncastStore extends EventEmitter {
   readonly #sessions: CookieSessions;
   readonly #baselines = new WeakMap<object, Baseline>();
   readonly #passages = new WeakMap<object, Passage>();
-  /** The ids under which requests with a replaced id go on. Nothing is stored there. */
+  /** The ids of placeholder sessions for requests with a replaced id. They are never stored. */
   readonly #standIns = new RecentMap<true>(limits.sessionsRemembered);
-  /** The request that the plugin is being called for at this moment. */
+  /** The current request's state, set only during the synchronous call of the plugin. */
   #passage: Passage | undefined;
-  /** The session whose end, or whose error, the plugin is being told of at this moment. */
+  /** Set while `destroy` calls the plugin back with its result. */
   #ended: Ending | undefined;
 
   constructor(options: SessioncastStoreOptions = {}) {
@@ -209,7 +209,7 @@ export class SessioncastStore extends EventEmitter {
       });
       done();
     };
-    // The hooks are to be those of the whole app, as the plugin's own are.
+    // This makes the hooks apply to the whole app, like those of the plugin.
     return Object.assign(outer, { [Symbol.for("skip-override")]: true }) as unknown as P;
   }
 
@@ -223,13 +223,16 @@ export class SessioncastStore extends EventEmitter {
     const { baseline, session = { cookie: {} } } = loaded;
     if (passage !== undefined) passage.baseline = baseline;
     baseline.repeatsCookie = passage !== undefined;
-    // Of a lost session only the id is known: its cookie is the one that is configured.
+    // A session that could not be loaded has no stored cookie, so it gets the configured one.
     const cookie = { ...session.cookie, [baselineKey]: baseline };
     this.#baselines.set(session, baseline);
     return Object.assign(session, { cookie });
   }
 
-  /** Without a session the plugin would clear the login's cookie, which only the wrapper can prevent. */
+  /**
+   * Returns a placeholder session. Without the wrapper, null would make the plugin clear the cookie
+   * that a login has just set.
+   */
   #standIn(id: string): StoredSession {
     this.#standIns.set(id, true);
     return { cookie: { [baselineKey]: new Baseline(id, "replaced") } as object };
@@ -269,8 +272,8 @@ export class SessioncastStore extends EventEmitter {
   }
 
   /**
-   * Before 11.2 it destroys a session, and stores another one as soon as it hears of that, whether
-   * it has failed or not.
+   * Before 11.2, the plugin regenerates by destroying the session and storing another from the
+   * callback, even if the destroy failed.
    */
   async #renew(ended: Ending, newId: string, session: object): Promise<void> {
     ended.isRenewed = true;
@@ -332,7 +335,9 @@ export class SessioncastStore extends EventEmitter {
     next();
   }
 
-  /** A session that was destroyed has left the request when it ends. */
+  /**
+   * Remembers the session's id and cookie, since a destroyed session is removed from the request.
+   */
   #see(request: Request): Passage | undefined {
     const passage = this.#passages.get(request);
     const { session } = request;
@@ -343,7 +348,10 @@ export class SessioncastStore extends EventEmitter {
     return passage;
   }
 
-  /** The companion cookie goes where the session's goes, and ends with the browser. */
+  /**
+   * Drops an outdated session cookie from the reply, and sets the companion cookie with the session
+   * cookie's scope and without an expiry.
+   */
   #leave(request: Request, reply: Reply, cookieName: string): void {
     const { visit, id, baseline, cookie: sessionCookie } = this.#see(request) ?? {};
     if (baseline?.isOutdated && request.session?.sessionId === baseline.id) {
@@ -363,7 +371,7 @@ function isRegenerated(session: object, id: string): boolean {
   return generationOf(session, id) !== id && isMovable(session);
 }
 
-/** A generation that equals the record's id is not stored, since it would show the id as a value. */
+/** Omits the generation. It equals the record's id, which must not be exposed as a value. */
 function valuesIn(session: object | null | undefined): object {
   const { [metadataName]: _implied, ...values } = session as StoredSession;
   // The `owner` option may call `session.get`.

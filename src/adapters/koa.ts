@@ -31,10 +31,10 @@ interface KoaSession {
   [attribute: string]: unknown;
 }
 
-/** What the store knows of one request. */
+/** The store's state for one request. */
 interface Passage {
   readonly visit: Visit | undefined;
-  /** The sessions that it works on, by key. */
+  /** The baselines of the request's sessions, by key. */
   readonly baselines: Map<string, Baseline>;
   /** The key that the browser has sent, if it has no session here. */
   missed?: { readonly key: string; readonly isReplaced: boolean };
@@ -45,11 +45,11 @@ interface Passage {
 }
 
 const graceMsMax = 1_000;
-/** The end is the sidecar's to know: it moves with every use. */
+/** koa-session's expiry field. It is not stored, since the sidecar moves the expiry on each use. */
 const endName = "_expire";
-/** What koa-session stores for itself; it does not take over other names like these. */
+/** koa-session's own fields. It does not load other names that start with an underscore. */
 const ownNames = ["_maxAge", "_session"];
-/** What a session of koa-session has of its own, under which it cannot hold an attribute. */
+/** Has every name that koa-session's session objects reserve. */
 const sessionLike = {
   isNew: false,
   _requireSave: false,
@@ -187,9 +187,10 @@ export class SessioncastStore extends EventEmitter {
   }
 
   /**
-   * koa-session makes the session object after `get`, so it is watched when the app first reads it.
-   * An object that the app puts in its place is watched too while it is the same user's, as after
-   * `ctx.session = { ...ctx.session, seenAt }`.
+   * Starts tracking which values the app assigns; see `Inheritance`. koa-session creates the
+   * session object after `get`, so tracking starts when the app first reads it. A replacement
+   * object is tracked too if it has the same user, as after `ctx.session = { ...ctx.session, seenAt
+   * }`.
    */
   #watch(
     ctx: object | undefined,
@@ -222,7 +223,7 @@ export class SessioncastStore extends EventEmitter {
     Object.defineProperty(ctx, "session", { get, set, configurable: true });
   }
 
-  /** Keeps koa-session from sending a key that has ended, which could replace that of a login. */
+  /** Keeps koa-session from sending an ended key, which could overwrite the cookie of a login. */
   #guardCookie(ctx: Circumstances["ctx"], passage: Passage): void {
     if (passage.isGuarded || typeof ctx?.res?.writeHead !== "function") return;
     passage.isGuarded = true;
@@ -246,7 +247,7 @@ export class SessioncastStore extends EventEmitter {
     };
   }
 
-  /** A key that the request has not loaded is one that koa-session has drawn for a new session. */
+  /** A key that the request has not loaded is one that koa-session generated for a new session. */
   #baselineOf({ baselines, missed }: Passage, key: string): Baseline {
     const known = baselines.get(key);
     if (known !== undefined) return known;
@@ -265,20 +266,20 @@ export class SessioncastStore extends EventEmitter {
     return passage;
   }
 
-  /** koa-session asks its store to keep a session for 10 s more than the session itself says. */
+  /** Prefers the session's own `_maxAge`, since koa-session adds 10 s to the `maxAge` argument. */
   #idleMsOf(session: object, maxAge?: unknown): number {
     const own: unknown = Reflect.get(session, "_maxAge");
     const lengthMs = typeof own === "number" ? own : maxAge;
     return typeof lengthMs === "number" ? asDuration(lengthMs) : this.#engine.idleMs;
   }
 
-  /** Puts the companion cookie on the response, while it can still be. */
+  /** Sets the companion cookie, unless the headers are already sent. */
   #answer(ctx: Context | undefined, key: string): void {
     const { visit } = this.#passageOf(ctx);
     if (ctx === undefined || visit === undefined || ctx.headerSent) return;
     const cookie = this.#engine.companionCookie(visit, key);
     if (cookie === undefined) return;
-    // It goes where the session's cookie goes, and ends with the browser.
+    // It gets the session cookie's scope, and no expiry.
     ctx.cookies.set(cookie.name, cookie.value, {
       ...ctx.sessionOptions,
       httpOnly: true,
@@ -294,7 +295,9 @@ function isTakenOver(name: string): boolean {
   return ownNames.includes(name) || !name.startsWith("_");
 }
 
-/** koa-session judges by this whether a session is over; one that is still there is not. */
+/**
+ * Adds the expiry that koa-session checks. It is in the future, since the sidecar has the session.
+ */
 function withEnd(stored: KoaSession, expiresAt: number | undefined): KoaSession {
   const { [endName]: _stored, _maxAge: lengthMs, ...session } = stored;
   if (typeof lengthMs !== "number") return session;

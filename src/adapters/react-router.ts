@@ -111,7 +111,7 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
     options?: CommitOptions,
   ): Promise<string> => {
     const opened = await this.#openedOf(session);
-    // Only a copy keeps the id of a session that has ended.
+    // Only a copied session object still has an id after its session has ended.
     if (session.id !== "" && opened.id === undefined) return "";
     const { maxAge, expires = this.#cookie.expires } = options ?? {};
     const endMs = typeof maxAge === "number" ? Date.now() + maxAge * 1000 : expires?.getTime();
@@ -166,7 +166,7 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
   }
 }
 
-/** The sessions from `sessionOf`, which need no copying to and from their `RequestSession`. */
+/** The sessions from `sessionOf`, which share their data with their `RequestSession`. */
 const views = new WeakSet<object>();
 
 /** Assigns only the values that differ, since the others still count as inherited. */
@@ -178,7 +178,7 @@ function takeChanges(from: AnyData, data: AnyData): void {
   }
 }
 
-/** Gives a session the keys that a login has added, and takes those that it has removed. */
+/** Updates a foreign session object with the keys that a login has added or removed. */
 function follow(session: Session, { data }: RequestSession): void {
   if (views.has(session)) return;
   const before = session.data;

@@ -62,7 +62,9 @@ export async function startTestSidecar(test?: TestContext): Promise<TestSidecar>
   return { socket, redisSocket, stop };
 }
 
-/** Sidecars may stop in any order, so one that has replaced this one takes over what to restore. */
+/**
+ * Unregisters a sidecar. They may stop in any order, so a later one inherits the path to restore.
+ */
 function withdraw(socket: string): void {
   const { running } = testSidecars();
   const before = running.get(socket);

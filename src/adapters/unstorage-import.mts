@@ -1,6 +1,6 @@
 /**
- * What Node imports as `sessioncast/unstorage`. It would take all exports of the CommonJS build for
- * the default one. Through this file, `import` and `require` still get the same build.
+ * The ES module entry of `sessioncast/unstorage`. Without it, Node would use the whole CommonJS
+ * exports object as the default export. `import` and `require` still get the same build.
  */
 import { sessioncastDriver } from "./unstorage.ts";
 

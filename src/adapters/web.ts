@@ -105,7 +105,7 @@ export class SessioncastStore<Data extends object = Record<string, unknown>> ext
     return (await session) as WebSession as WebSession<Data>;
   }
 
-  /** A long request may open its session again to notice a logout, so the store is always asked. */
+  /** Always reloads, since a long request may open its session again to notice a logout. */
   async #open(exchange: Exchange, opening: Opening | undefined): Promise<CookieSession> {
     const known = await opening;
     if (known !== undefined && known.id === undefined) return known;
@@ -128,8 +128,8 @@ export class SessioncastStore<Data extends object = Record<string, unknown>> ext
 }
 
 /**
- * The cookie is set only when the id is new. Otherwise the response to a slow request could put an
- * old id in place of the one that a login has set meanwhile.
+ * Sets the cookie only when the id is new. Otherwise the response to a slow request could overwrite
+ * the id that a login has set meanwhile.
  */
 class CookieSession implements WebSession {
   readonly #session: RequestSession;
@@ -220,7 +220,7 @@ class CookieSession implements WebSession {
     return isAgain && this.#cookie.isLonger(choice) ? {} : choice;
   }
 
-  /** The app's function may throw for a part of a session, as `data.user.id` does. */
+  /** The `owner` function may throw for partial data, as `data.user.id` does. */
   #namesUser(values: object): boolean {
     try {
       return Boolean(this.#sessions.engine.ownerOf(values));
@@ -236,7 +236,9 @@ class CookieSession implements WebSession {
     this.#idInCookie = id;
   }
 
-  /** A session must not move to an id that its browser cannot be told. */
+  /**
+   * Throws if no cookie can be set, since the browser would then never learn the session's new id.
+   */
   #checkWritable(): void {
     const { write, checkWritable } = this.#exchange;
     if (write === undefined) {

@@ -1,11 +1,11 @@
-/** The process of the bridge. A sidecar starts it, and it ends when that sidecar has gone. */
+/** The entry point of the bridge process. A sidecar starts it, and it exits with that sidecar. */
 import { setTimeout as pause } from "node:timers/promises";
 import { Bridge } from "./bridge.ts";
 import type { FromBridge, ToBridge } from "./bridge-messages.ts";
 import { limits } from "./limits.ts";
 
 let bridge: Bridge | undefined;
-/** Ends the pause before the next look. */
+/** Aborts the pause before the next check of the engine. */
 let hurry = new AbortController();
 
 function send(message: FromBridge): void {
@@ -13,7 +13,7 @@ function send(message: FromBridge): void {
 }
 
 async function watch(started: Bridge): Promise<never> {
-  // A look may take several timeouts, and the sidecar must hear that this process lives.
+  // A check may take several timeouts, and the sidecar must know that this process is alive.
   setInterval(() => send(started.status), limits.bridgeSilentMsMax / 4);
   for (;;) {
     await started.look();
@@ -35,5 +35,5 @@ process.on("message", (message: ToBridge) => {
   }
 });
 process.on("disconnect", () => process.exit(0));
-// These signals often go to all processes of a group, and a sidecar that stops has writes to save.
+// These signals often go to a whole process group, and a stopping sidecar still has to save.
 for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(signal, () => {});

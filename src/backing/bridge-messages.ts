@@ -1,4 +1,4 @@
-/** What a sidecar and its bridge send each other, over a socket that only the two have. */
+/** The messages between a sidecar and its bridge, which travel over a private IPC channel. */
 import type { BackingReply, BackingRequest } from "../core/backing/backing-store.ts";
 import type { EngineOptions } from "../redis-connector/connector.ts";
 import type { ClusterKeys } from "./key-chain.ts";
@@ -11,14 +11,14 @@ export interface BridgeSettings {
   readonly keys: ClusterKeys;
   /** The boot id of the node, a space, and its name. */
   readonly writer: string;
-  /** Content that no bridge has used for longer is old. */
+  /** Content that no bridge has used for longer than this counts as old. */
   readonly idleMsMax: number;
 }
 
 /** Content that may lack logouts which no node remembers. It is not used before a `Verdict`. */
 export interface OldContent {
   readonly storeId: number;
-  /** Infinity: it has neither marks nor a time in `meta`, as if only nodes of 0.2.0 had used it. */
+  /** The time since its last use, or Infinity if it has no marks and no time in `meta` (0.2.0). */
   readonly idleMs: number;
   /** Whether this bridge has seen newer content there. */
   readonly isRolledBack: boolean;
@@ -26,26 +26,26 @@ export interface OldContent {
 
 export interface Verdict {
   readonly kind: "verdict";
-  /** The cluster's time if the old content is to be ignored, or 0 if it is to be used. */
+  /** The cluster time if the old content is to be ignored, or 0 if it is to be used. */
   readonly voidMs: number;
 }
 
-/** The first message has the settings, and another one comes when keys or password have changed. */
+/** The settings are sent first, and again whenever the keys or the password change. */
 export type ToBridge = BackingRequest | Verdict | ({ readonly kind: "settings" } & BridgeSettings);
 
 export interface BridgeStatus {
   readonly kind: "status";
-  /** The random number that the engine keeps, or 0 if it cannot be used. */
+  /** The random id stored in the engine, or 0 if the engine cannot be used. */
   readonly storeId: number;
   /** Why the engine cannot be used, or else why the last request has failed. */
   readonly error: string | undefined;
   /** The primaries that do not answer, each with its share of the keys. */
   readonly shardsDown: readonly { name: string; error: string; share: number }[];
-  /** How often the engine has gone back in time since this bridge began, and the last time. */
+  /** How often the engine has rolled back since this bridge started, and the latest such loss. */
   readonly losses: number;
   readonly loss: Loss | undefined;
   readonly old: OldContent | undefined;
-  /** What was stored before this time is ignored; 0: nothing is. */
+  /** Values stored before this time are ignored. With 0, none are. */
   readonly voidMs: number;
   /** The `writer` of each bridge that uses the engine. */
   readonly writers: readonly string[];

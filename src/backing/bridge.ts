@@ -50,7 +50,7 @@ export class Bridge {
     this.#chain.rekey(keys);
   }
 
-  /** This never rejects. */
+  /** Runs a request. It never rejects, and reports failures in the reply. */
   async run(request: BackingRequest): Promise<FromBridge> {
     const about = { kind: "reply", ticket: request.ticket } as const;
     const failure = { ...about, block: new Uint8Array(0), failed: "all" } as const;
@@ -81,7 +81,7 @@ export class Bridge {
     };
   }
 
-  /** Finds out whether the engine can be used, and whether it still has what it had. */
+  /** Checks whether the engine is usable, and whether it has lost data. */
   async look(): Promise<void> {
     try {
       await this.#engine.refresh();
@@ -124,7 +124,7 @@ export class Bridge {
     const copy = this.#engine.kind === "cluster" ? facts.copy : undefined;
     await this.#marks.renew(this.#engine, readings, copy);
     await this.#noteUse(readings, facts);
-    // A replica shows only by refusing the mark, if this user may not run INFO.
+    // If this user may not run INFO, a replica is detected only when it refuses the mark.
     const { shards } = this.#engine;
     if (shards.every(({ redis }) => redis === undefined)) throw shards[0]?.error;
   }
@@ -156,8 +156,8 @@ function nowMsOf(readings: readonly Reading[]): number {
 }
 
 /**
- * For how long no bridge has used the engine. Missing marks do not show old content, since an engine
- * may evict any key. The coarser time in `meta` stands in for them.
+ * Returns how long no bridge has used the engine. Missing marks do not prove that content is old,
+ * since an engine may evict any key. The less precise time in `meta` is used then.
  */
 function idleMsOf(readings: readonly Reading[], { usedMs }: StoreFacts): number {
   const byMarks = Math.min(...readings.map(({ idleMs }) => idleMs));

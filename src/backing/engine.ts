@@ -14,19 +14,19 @@ import { limits } from "./limits.ts";
 import { script } from "./script.ts";
 import { Shard } from "./shard.ts";
 
-/** Undefined stands for a key whose shard has not answered. */
+/** One result per key, which is undefined if the key's shard did not answer. */
 export type Each<T> = (T | undefined)[];
 
 const probe = script<number>("return 1");
 
 /**
- * Sends each command to the primary that has its key: the one server, the master that Sentinels
- * name, or a node of a cluster. The cluster client of ioredis cannot tell one shard from another.
+ * Routes each command to the primary that holds its key: a single server, the master that Sentinels
+ * name, or a cluster node. The cluster client of ioredis is not used, since it hides the shards.
  */
 export class Engine {
   /** Why the last command has failed. */
   lastError: unknown;
-  /** `hidden`: one endpoint in front of shards, which allows a script one slot only. */
+  /** `hidden` is one endpoint in front of several shards, where a script may use only one slot. */
   kind: "single" | "cluster" | "hidden" = "single";
   #options: EngineOptions;
   #shards = new Map<string, Shard>();
@@ -40,23 +40,23 @@ export class Engine {
     this.#options = options;
   }
 
-  /** They count for the next connection. */
+  /** New options apply from the next connection on. */
   set options(options: EngineOptions) {
     this.#options = options;
   }
 
-  /** In the order of their slots. */
+  /** The shards that own slots, in slot order. */
   get shards(): Shard[] {
     return [...this.#shards.values()].filter(({ primary }) => primary.slots.length > 0);
   }
 
-  /** Follows failovers, and connects anew. Rejects if no primary answers. */
+  /** Follows failovers, and reconnects. Rejects if no primary answers. */
   async refresh(): Promise<void> {
     const isUp = () => this.shards.some(({ redis }) => redis !== undefined);
     this.#finding ??= this.#findLayout(isUp()).finally(() => {
       this.#finding = undefined;
     });
-    // What is up is used, although a Sentinel or another shard is silent.
+    // A silent Sentinel or shard must not delay the use of the shards that are up.
     await (isUp() ? within(limits.bridgeLookMs, this.#finding.catch(this.#note)) : this.#finding);
     const checks = Promise.all(this.shards.map((shard) => shard.check()));
     await within(limits.bridgeLookMs, checks);
@@ -69,7 +69,7 @@ export class Engine {
     for (const shard of this.#shards.values()) shard.close();
   }
 
-  /** One slot for each part of the engine that may fail or go back in time by itself. */
+  /** The first slot of each slot range that can fail or roll back independently. */
   get parts(): number[] {
     if (this.kind !== "hidden") return this.shards.map(firstSlotOf);
     return Array.from({ length: limits.bridgeHiddenParts }, (_, at) => at * hiddenSlots);
@@ -84,7 +84,9 @@ export class Engine {
     return this.#ofSlots[this.kind === "cluster" ? slotOf(key) : 0];
   }
 
-  /** Follows one redirection. The command is sent before this returns. */
+  /**
+   * Runs a command on the key's shard, following one redirection. It is sent before this returns.
+   */
   async ask<T>(key: string, command: (redis: Redis) => Promise<T>): Promise<T> {
     const shard = this.shardOf(key);
     if (shard === undefined) throw new Error("no node of the cluster has a slot");
@@ -104,12 +106,12 @@ export class Engine {
     }
   }
 
-  /** Returns undefined in place of a failure. */
+  /** Like `ask`, but returns undefined on failure, and keeps the error in `lastError`. */
   try<T>(key: string, command: (redis: Redis) => Promise<T>): Promise<T | undefined> {
     return this.ask(key, command).catch(this.#note);
   }
 
-  /** Null: there is no such key. */
+  /** Returns each key's value, or null if the key does not exist. */
   async get(keys: readonly string[], timeoutMs: number): Promise<Each<Buffer | null>> {
     if (this.kind !== "cluster" && keys[0] !== undefined) {
       return await this.ask(keys[0], (redis) => redis.mgetBuffer([...keys]));
@@ -122,7 +124,7 @@ export class Engine {
     return [...results];
   }
 
-  /** Sends the commands for one server in one write. */
+  /** Batches the commands that `send` issues into one write per server. */
   together<T>(send: () => T): T {
     const streams = this.shards.flatMap(({ redis }) => redis?.stream ?? []);
     for (const stream of streams) stream.cork();
@@ -150,7 +152,7 @@ export class Engine {
     if (known) return this.#adopt(known);
     this.#sentinel?.disconnect();
     this.#sentinel = undefined;
-    // The hosts of the URL may be gone, while others that they have named are back.
+    // The hosts in the URL may be gone, while shards that were discovered through them are back.
     const found = await connector.discover().catch((error) => {
       if (this.shards.length === 0) throw error;
     });
@@ -166,7 +168,7 @@ export class Engine {
 
   #adopt({ primaries }: Layout): void {
     const shards = primaries.map((primary) => Object.assign(this.#shardAt(primary), { primary }));
-    // A node that imports its first slot is in no layout yet, and is connected to again.
+    // A node that is importing its first slot is in no layout yet, and is reconnected on demand.
     for (const shard of this.#shards.values()) if (!shards.includes(shard)) shard.close();
     this.#shards = new Map(shards.map((shard) => [shard.name, shard]));
     this.#ofSlots.length = 0;
@@ -202,7 +204,7 @@ async function kindBehind(endpoint: Redis): Promise<"single" | "hidden"> {
   }
 }
 
-/** Undefined: the time was over first. */
+/** Resolves like the promise, or with undefined after the timeout. */
 function within<T>(timeoutMs: number, promise: Promise<T>): Promise<T | undefined> {
   let timer: NodeJS.Timeout | undefined;
   const timeout = new Promise<undefined>((resolve) => {

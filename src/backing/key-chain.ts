@@ -11,25 +11,27 @@ import {
 export interface ClusterKeys {
   readonly use: Uint8Array;
   readonly open: readonly Uint8Array[];
-  /** So many of the open keys, the first ones, were in use before. */
+  /** How many keys at the start of `open` were in use earlier. */
   readonly olderCount: number;
 }
 
 const fieldForm = /^key:([\da-f]{8}):([\da-f]{8})$/;
 
 /**
- * Lets keys be rotated without sealing any record anew. The engine keeps each earlier storage key,
- * sealed under the one in use (envelope encryption). So a node that has only the newest key of the
- * cluster opens all records, and a retired key opens none that was written after it.
+ * Allows key rotation without re-encrypting any record. The engine keeps each earlier storage key,
+ * encrypted under the current one (envelope encryption). So a node with only the newest cluster key
+ * can read all records, and a retired key cannot read any record written after it.
  */
 export class KeyChain {
   readonly opener = new RecordOpener();
   #sealer: RecordSealer;
-  /** It seals from the next `exchange` on, so that the engine names it before any value has it. */
+  /**
+   * Used for sealing from the next `exchange` on, so the engine lists it before any value needs it.
+   */
   #inUse: StorageKey;
-  /** The keys that are about to be used. An older key must not give these away. */
+  /** The keys that will be used later. They must not be stored under an older key. */
   #coming = new Set<number>();
-  /** The keys that have followed one of ours. */
+  /** The keys that have replaced one that this node knows. */
   readonly #successors = new Set<number>();
   #voidMs = 0;
 
@@ -42,7 +44,7 @@ export class KeyChain {
     return this.#sealer;
   }
 
-  /** What was stored before this time is ignored; 0: nothing is. */
+  /** Values stored before this time are ignored. With 0, none are. */
   get voidMs(): number {
     return this.#voidMs;
   }
@@ -61,14 +63,16 @@ export class KeyChain {
     return inUse;
   }
 
-  /** Whether a value that cannot be opened is of an earlier key, and not of nodes that are ahead. */
+  /**
+   * Whether an unreadable value uses a lost earlier key, rather than a newer key of other nodes.
+   */
   isRetired(value: Buffer): boolean {
     const fingerprint = value.readUInt32BE(1);
     const isLost = !this.#successors.has(fingerprint) && !this.opener.keys.has(fingerprint);
     return value[0] === formatVersion && isLost;
   }
 
-  /** Takes the keys out of the engine's fields. */
+  /** Decrypts the earlier keys that are stored in the fields of `meta`. */
   learn(fields: Readonly<Record<string, Buffer>>): void {
     const { keys } = this.opener;
     for (let size = 0; size < keys.size; ) {
@@ -84,7 +88,10 @@ export class KeyChain {
     }
   }
 
-  /** The same, and returns the fields that the engine lacks. */
+  /**
+   * Like `learn`, but also switches to the active key, and returns the key fields that `meta`
+   * lacks.
+   */
   exchange(fields: Readonly<Record<string, Buffer>>): Record<string, Buffer> {
     const { keys } = this.opener;
     const { fingerprint: inUse } = this.#inUse;

@@ -1,27 +1,29 @@
 export const limits = {
-  /** The backing store keeps a record this long beyond its end, for touches that are saved late. */
+  /**
+   * How long the backing store keeps a record after its expiry, for touches that are saved late.
+   */
   backingGraceMs: 600_000,
-  /** The engine is asked this often whether it is there, and each command may take this long. */
+  /** How often the engine is checked, and how long each command may take. */
   bridgeLookMs: 500,
   bridgeCommandMsMax: 2_000,
   /** The slots of a cluster are read this often, and after a redirection. */
   bridgeLayoutMs: 2_000,
-  /** A bridge marks each shard at least this often, and removes the marks of others after this time. */
+  /** A bridge marks each shard at least this often, and removes others' marks at the second age. */
   bridgeMarkMs: 1_000,
   bridgeMarkKeptMs: 60_000,
-  /** The time of the last use in `meta` is renewed when it is this old... */
+  /** The time of last use in `meta` is updated when it is this old. */
   bridgeUsedMs: 60_000,
-  /** ...or has this share of the age at which content is old, if that is less. */
+  /** It is updated sooner if it reaches this fraction of the age at which content counts as old. */
   bridgeUsedShare: 0.25,
-  /** The slots behind an endpoint that hides its shards are marked in so many equal ranges. */
+  /** Behind an endpoint that hides its shards, this many equal slot ranges each get a mark. */
   bridgeHiddenParts: 16,
-  /** A read gives up the keys of a cluster's silent node after this time, and returns the others. */
+  /** After this time a read returns without the keys of a cluster node that does not answer. */
   bridgeReadMsMax: 500,
-  /** A bridge that is silent for this long is killed, and one that has ended restarted after this. */
+  /** A bridge is killed after this much silence, and restarted this long after it exits. */
   bridgeSilentMsMax: 10_000,
   bridgeRestartMs: 500,
-  /** How often a save is tried whose record others change meanwhile. */
+  /** How often a save is tried while other nodes keep changing the record. */
   bridgeSwapTriesMax: 8,
-  /** The bridge keeps the keys of so many salts. */
+  /** How many derived keys the bridge caches, one per salt. */
   bridgeSaltsMax: 4_096,
 } as const;

@@ -4,25 +4,27 @@ import type { Engine } from "./engine.ts";
 import { limits } from "./limits.ts";
 import { script } from "./script.ts";
 
-/** Writes of this span of the engine's time may be gone. `fromMs` 0: all before its end. */
+/**
+ * Writes in this span of the engine's time may be lost. A `fromMs` of 0 means all earlier writes.
+ */
 export interface Loss {
   readonly fromMs: number;
   readonly untilMs: number;
   readonly shard: string;
 }
 
-/** What the marks of one part of the engine say. */
+/** The result of reading the marks of one slot range. */
 export interface Reading {
   readonly part: number;
-  /** The time by its clock. */
+  /** The time on the engine's clock. */
   readonly nowMs: number;
-  /** For how long no bridge has used it; Infinity: it has no marks. */
+  /** How long no bridge has used the range, or Infinity if it has no marks. */
   readonly idleMs: number;
   /** The bridges that use it now. */
   readonly writers: readonly string[];
-  /** A loss that this bridge has not known before. */
+  /** A loss that is new to this bridge. */
   readonly loss: Loss | undefined;
-  /** A copy of the hash `meta`, for the time in which its own shard is down. */
+  /** A copy of the hash `meta`, for use while the shard that holds the original is down. */
   readonly meta: string | undefined;
 }
 
@@ -42,7 +44,10 @@ local now = time[1] * 1000 + math.floor(time[2] / 1000)`;
 const read = script<[now: number, fields: Buffer[]]>(`${nowInLua}
 return { now, redis.call('HGETALL', KEYS[1]) }`);
 
-/** The arguments are the own field, its last value, and fields to remove. It never covers a loss. */
+/**
+ * Updates a bridge's mark, unless the stored mark is older than expected, which would hide a loss.
+ * The arguments are the bridge's field, its last value, and stale fields to remove.
+ */
 const write = script<number>(`${nowInLua}
 local function get(field) return tonumber(redis.call('HGET', KEYS[1], field)) or 0 end
 local function set(field, ms) redis.call('HSET', KEYS[1], field, string.format('%.0f', ms)) end
@@ -61,22 +66,25 @@ return own`);
 const writerPrefix = "w:";
 
 /**
- * Notices an engine that has gone back in time, as after a restart from a snapshot or a failover.
- * Behind each save, and once a second, a bridge writes the time to its field of a hash on the same
- * shard. A server loses the end of its history, so if a save is gone, a mark is older than it was.
+ * Detects an engine that has rolled back, as after a restart from a snapshot or a failover. After
+ * each save, and once a second, a bridge writes the time (its mark) to its field of a hash on the
+ * same shard. A server loses only its most recent writes, so if a save is lost, a mark has gone
+ * back too.
  */
 export class Marks {
   readonly #prefix: string;
   readonly #own: string;
   readonly #known = new Map<number, Known>();
 
-  /** `writer` names this bridge's node, and has to be unique to its start. */
+  /** `writer` names this bridge's node, and must be unique to its boot. */
   constructor(prefix: string, writer: string) {
     this.#prefix = prefix;
     this.#own = writerPrefix + writer;
   }
 
-  /** Returns whether the part vouches for what was sent to it before this call. */
+  /**
+   * Writes a mark. Returns true if it was stored, so that a loss of earlier writes will be noticed.
+   */
   async mark(engine: Engine, part: number): Promise<boolean> {
     const [key, known] = [this.#keyOf(part), this.#knownOf(part)];
     const values = [this.#own, known.times.get(this.#own) ?? 0, ...known.stale];
@@ -90,7 +98,7 @@ export class Marks {
     return Boolean(timeMs);
   }
 
-  /** Shows that the engine is in use, and copies `meta` to the parts that lack it. */
+  /** Renews the marks that are due, and copies `meta` to the slot ranges that lack it. */
   async renew(engine: Engine, readings: readonly Reading[], meta: string | undefined) {
     const renew = async ({ part, meta: copy }: Reading) => {
       const key = this.#keyOf(part);
@@ -101,7 +109,7 @@ export class Marks {
     await Promise.all(readings.map(renew));
   }
 
-  /** Returns the readings of the parts that have answered. */
+  /** Returns the readings of the slot ranges that answered. */
   async read(engine: Engine): Promise<Reading[]> {
     const { parts } = engine;
     for (const part of this.#known.keys()) if (!parts.includes(part)) this.#known.delete(part);
@@ -123,7 +131,7 @@ export class Marks {
     known.times = new Map(writers.map((field) => [field, timeOf(field)]));
     known.times.set(this.#own, Math.max(ownMs, timeOf(this.#own)));
     known.stale = writers.filter((field) => timeOf(field) < nowMs - limits.bridgeMarkKeptMs);
-    // A bridge that has seen nothing of the lost time learns of it from one that has.
+    // A bridge that saw none of the lost marks learns of the loss from the field `lost`.
     let lost = fields.get("lost") ?? "";
     let isNew = known.lost !== undefined && lost !== known.lost && lost !== "";
     const seenMs = Math.max(0, ...before.map(([, ms]) => ms));

@@ -9,15 +9,15 @@ export interface StoreFacts {
   readonly storeId: number;
   /** Whether this call has found the engine empty. */
   readonly isNew: boolean;
-  /** What was stored before this time is ignored; 0: nothing is. */
+  /** Values stored before this time are ignored. With 0, none are. */
   readonly voidMs: number;
-  /** When a bridge last noted its use of the engine, by the engine's clock; 0: none has. */
+  /** When a bridge last recorded its use of the engine, by the engine's clock, or 0 for never. */
   readonly usedMs: number;
-  /** All fields as one text. */
+  /** All fields as one string, for `fromCopy`. */
   readonly copy: string;
 }
 
-/** The hash `meta`, which says whose records an engine has; see FORMAT.md. */
+/** Manages the hash `meta`, which identifies the cluster that owns the records; see FORMAT.md. */
 export class Meta {
   readonly #names: KeyNames;
   readonly #chain: KeyChain;
@@ -27,7 +27,9 @@ export class Meta {
     this.#chain = chain;
   }
 
-  /** Creates it if need be, and exchanges keys. Rejects if the engine cannot be used. */
+  /**
+   * Reads the hash, creating it if needed, and exchanges keys. Rejects if the engine is unusable.
+   */
   async read(engine: Engine): Promise<StoreFacts> {
     const { meta, identity } = this.#names;
     const all = () => engine.ask(meta, (redis) => redis.hgetallBuffer(meta));
@@ -48,7 +50,7 @@ export class Meta {
     return { ...facts, isNew };
   }
 
-  /** Takes the copy of another shard. */
+  /** Parses the copy of `meta` that another shard holds. */
   fromCopy(copy: string): StoreFacts {
     const pairs = copy.split(" ").map((pair) => pair.split("="));
     const fields: Fields = Object.fromEntries(
@@ -64,7 +66,7 @@ export class Meta {
     await engine.ask(meta, (redis) => redis.hset(meta, "void", Math.ceil(wallMs)));
   }
 
-  /** A failure is left to the next look. */
+  /** Records the time of use. A failure is retried at the next check. */
   async noteUse(engine: Engine, nowMs: number): Promise<void> {
     const { meta } = this.#names;
     await engine.try(meta, (redis) => redis.hset(meta, "used", nowMs));

@@ -19,17 +19,17 @@ const algorithm = "aes-256-gcm";
 const gcmOptions = { authTagLength: 16 };
 const saltAt = 5;
 const counterAt = 21;
-/** No two values have the same head, so it also tells whether a value is still the same. */
+/** Every value has a unique header, so comparing headers shows whether a value has changed. */
 export const headBytes = 27;
-/** One key seals at most so many values, and then another salt is drawn. */
+/** After this many values, the sealer switches to a new salt. */
 const counterMax = 2 ** 32;
 
-/** The names of all that a cluster keeps in an engine. */
+/** Builds the names of all keys that a cluster stores in an engine. */
 export class KeyNames {
   readonly meta: string;
   readonly records: string;
   readonly marks: string;
-  /** Tells clusters of one name apart. */
+  /** Distinguishes clusters that have the same name but different key files. */
   readonly identity: string;
   readonly #prefix: string;
   readonly #secret: KeyObject;
@@ -59,13 +59,13 @@ export class KeyNames {
   }
 }
 
-/** A key for values, which is derived from a key of the cluster and has its fingerprint. */
+/** A key that encrypts values. It is derived from a cluster key, and has that key's fingerprint. */
 export interface StorageKey {
   readonly fingerprint: number;
   readonly secret: Buffer;
 }
 
-/** Seals values under one key. The salt belongs to this object alone, so no nonce comes twice. */
+/** Seals values under one key. Each sealer has its own salt, so no nonce is reused. */
 export class RecordSealer {
   readonly key: StorageKey;
   readonly #drawSalt: () => Buffer;
@@ -80,7 +80,7 @@ export class RecordSealer {
     this.#head.writeUInt32BE(key.fingerprint, 1);
   }
 
-  /** The value opens only under this name. */
+  /** Encrypts a value. `name` is authenticated, so the value is unreadable under any other name. */
   seal(name: string, content: Uint8Array): Buffer {
     const head = this.#head;
     if (this.#secret === undefined || this.#counter === counterMax) {
@@ -95,7 +95,9 @@ export class RecordSealer {
   }
 }
 
-/** After old content was voided, a salt begins with that second. So its values show to be newer. */
+/**
+ * Returns a random salt. After old content was voided it starts with that time, to mark new values.
+ */
 export function saltAfter(voidMs: number): Buffer {
   const salt = randomBytes(counterAt - saltAt);
   if (voidMs > 0) salt.writeUInt32BE(secondOf(voidMs));
@@ -113,10 +115,10 @@ function secondOf(wallMs: number): number {
 export class RecordOpener {
   /** The secrets of all keys that are known, by their fingerprints. */
   readonly keys = new Map<number, Buffer>();
-  /** By fingerprint and salt, the oldest first. */
+  /** Caches derived keys by fingerprint and salt. */
   readonly #salted = new BoundedMap<string, KeyObject>(limits.bridgeSaltsMax);
 
-  /** `foreign`: it is of a later format, or its key is not known. This never throws. */
+  /** Decrypts a value, and never throws. `foreign` means a later format or an unknown key. */
   open(name: string, value: Buffer): Buffer | "foreign" | "damaged" {
     const tagAt = value.length - gcmOptions.authTagLength;
     if (tagAt < headBytes) return "damaged";

@@ -8,7 +8,7 @@ export type Script<T> = (
   values: readonly Word[],
 ) => Promise<T>;
 
-/** Sends the text of a script only the first time on each connection. Texts come back as buffers. */
+/** Defines a Lua script whose text is sent once per connection. Strings are returned as buffers. */
 export function script<T>(lua: string): Script<T> {
   const name = `script${createHash("sha1").update(lua).digest("hex")}`;
   return (redis, keys, values) => {

@@ -4,12 +4,12 @@ import { type Connector, isRefusal, optional, type Primary } from "../redis-conn
 import { nameOf } from "../redis-connector/engine-url.ts";
 
 /**
- * The connection to one primary. After a timeout its requests fail at once until it answers again,
- * like those behind an open circuit breaker, so that it does not hold up the keys of the others.
+ * The connection to one primary. It works like a circuit breaker: after a timeout, requests fail at
+ * once until the primary answers again, so that it does not delay the keys of other shards.
  */
 export class Shard {
   primary: Primary;
-  /** Why it is down. */
+  /** Why the shard is down. */
   error: unknown = new Error("no connection yet");
   /** This changes whenever the cursors of SCAN may have become invalid. */
   run = "";
@@ -30,7 +30,7 @@ export class Shard {
     return nameOf(this.primary);
   }
 
-  /** Undefined: it is down. */
+  /** The connection, or undefined while the shard is down. */
   get redis(): Redis | undefined {
     return this.#redis;
   }
@@ -80,7 +80,9 @@ export class Shard {
     }
   }
 
-  /** A server that has become a replica still answers reads, but with what may be old. */
+  /**
+   * Reads the server's INFO. Rejects a server that has become a replica, whose reads may be stale.
+   */
   async #inform(redis: Redis): Promise<void> {
     if (!this.#mayInform) return;
     const sections = ["server", "memory", "replication"].map((name) => optional(redis.info(name)));

@@ -23,20 +23,20 @@ import { script } from "./script.ts";
 
 type Reply = Omit<BackingReply, "ticket">;
 
-/** One record of a save. */
+/** The deltas that a save has for one record. */
 interface Change {
   readonly id: string;
   readonly key: string;
   readonly deltas: SessionDelta[];
 }
 
-/** A value replaces one that begins with `expected`; empty: there must be none. */
+/** A compare-and-set. The old value must start with `expected`, or be absent if that is empty. */
 interface Swap {
   readonly change: Change;
   readonly key: string;
   readonly expected: Buffer;
   readonly value: Buffer;
-  /** 0: it stays. */
+  /** With 0, the value never expires. */
   readonly ttlMs: number;
 }
 
@@ -48,7 +48,7 @@ interface Parts {
   readonly marks: Marks;
 }
 
-/** What a save has come to so far. */
+/** The results of a save so far. */
 interface Outcome {
   readonly failed: string[];
   readonly written: string[];
@@ -57,7 +57,7 @@ interface Outcome {
 
 const nothing = Buffer.alloc(0);
 const cursorForm = /^([\da-f]{8})\.(\d{1,4})\.(\d{1,20})$/;
-/** An owner's index has ends in whole hours, so that most touches leave it alone. */
+/** Expiry times in an owner's index are rounded up to hours, so most touches need not update it. */
 const indexStepMs = 3_600_000;
 const never = 2 ** 52;
 
@@ -71,7 +71,10 @@ for at, key in ipairs(KEYS) do
 end
 return done`);
 
-/** The arguments are a member, its end, and the present time. The set ends with its last member. */
+/**
+ * Adds a record to an owner's index, which expires with its last member. The arguments are the
+ * member, its expiry, and the current time.
+ */
 const indexScript = script<1>(`
 local key, score = KEYS[1], redis.call('ZSCORE', KEYS[1], ARGV[1])
 if not score or tonumber(score) < tonumber(ARGV[2]) then redis.call('ZADD', key, ARGV[2], ARGV[1]) end
@@ -82,7 +85,7 @@ return 1`);
 
 /** Carries out the requests of the core on an engine; see FORMAT.md. */
 export class StoredRecords {
-  /** Values that could not be opened. */
+  /** Counts the values that could not be decrypted. */
   readonly unreadable = { foreign: 0, damaged: 0 };
   readonly #engine: Engine;
   readonly #names: KeyNames;
@@ -135,7 +138,10 @@ export class StoredRecords {
     return { block: this.#pack(outcome.more), failed, written: outcome.written };
   }
 
-  /** Reads, merges, and writes by compare-and-set. Returns those that another node has written since. */
+  /**
+   * Reads, merges, and writes by compare-and-set. Returns the changes that lost a race, for a
+   * retry.
+   */
   async #trySave(
     changes: readonly Change[],
     save: Save,
@@ -157,7 +163,8 @@ export class StoredRecords {
         failed.push(id);
         continue;
       }
-      // A save that waited for a value which nobody can read would never end, and fill the backlog.
+      // An unreadable value is overwritten, or this save would be retried until the backlog is
+      // full.
       const stored = record === null || typeof record === "string" ? undefined : stateOf(record);
       const indexed = stored && indexEntryOf(stored, save);
       const { state, isChanged } = mergeAll(stored, deltas);
@@ -178,7 +185,7 @@ export class StoredRecords {
       const sealed = this.#chain.sealer.seal(key, this.#pack([whole]));
       swaps.push({ change, key, expected, value: sealed, ttlMs: ttlMsOf(state, save) });
     }
-    // The index comes first, so that it names every record of an owner that is there.
+    // The index is written first, so that it lists every stored record of its owner.
     const unindexed = new Set<Change>();
     for (const [change, isDone] of indexing) if (!(await isDone)) unindexed.add(change);
     for (const { id } of unindexed) failed.push(id);
@@ -191,12 +198,15 @@ export class StoredRecords {
     });
   }
 
-  /** Other nodes may have begun to use a new key a moment ago. */
+  /** Reloads the key chain, since other nodes may just have switched to a new key. */
   #readKeys(): Promise<boolean> {
     return this.#meta.read(this.#engine).then(Boolean, () => false);
   }
 
-  /** Returns for each whether it was done. A write counts only with the mark behind it. */
+  /**
+   * Returns 1 for each swap that succeeded, 0 for a lost race, and undefined for a failure. A write
+   * counts only if the mark after it was stored too.
+   */
   async #swap(swaps: readonly Swap[]): Promise<Each<number>> {
     const engine = this.#engine;
     const run = async (some: readonly Swap[]): Promise<Each<number>> => {
@@ -235,7 +245,7 @@ export class StoredRecords {
     return { ...place, block: this.#pack(records), failed: [], unreadable };
   }
 
-  /** A cursor names the layout of the engine, one of its primaries, and a cursor of that one. */
+  /** Scans keys. The cursor holds a hash of the layout, a primary's index, and its SCAN cursor. */
   async #nextKeys({ cursor, count }: Scan) {
     const nodes = this.#engine.shards;
     const runs = JSON.stringify(nodes.map(({ run, primary }) => [run, primary.slots]));
@@ -267,7 +277,10 @@ export class StoredRecords {
     return { keys, cursor: left.length > count ? (left[count - 1] as string) : "" };
   }
 
-  /** Null: it is from before the content was voided. Nodes of 0.2.0 show by their stamps that it is not. */
+  /**
+   * Decodes a value, or returns null if it predates the voiding of old content. Nodes of 0.2.0 do
+   * not mark their salts, so their values are judged by their stamps.
+   */
   #open(key: string, value: Buffer): SessionDelta | null | "foreign" | "damaged" {
     const content = this.#chain.opener.open(key, value);
     const record = typeof content === "string" ? content : deltaCodec.decode(content)?.[0];
@@ -287,7 +300,7 @@ export class StoredRecords {
   }
 }
 
-/** There is at least one delta. */
+/** `deltas` must not be empty. */
 function mergeAll(stored: SessionState | undefined, deltas: readonly SessionDelta[]) {
   let [state, isChanged] = [stored, false];
   for (const delta of deltas) {

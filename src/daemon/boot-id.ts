@@ -5,8 +5,8 @@ const timeBytes = 6;
 const randomPartBytes = 6;
 
 /**
- * Start time and randomness: later starts of one node sort after earlier ones, and no two starts
- * have one id, whatever clocks show. With one id, two starts would use the same nonces.
+ * Returns the start time followed by random bytes. Later boots of a node sort after earlier ones,
+ * and ids are unique even if clocks are wrong. Two boots with one id would reuse nonces.
  */
 export function newBootId(startedMs: number): BootId {
   const id = Buffer.alloc(timeBytes + randomPartBytes);

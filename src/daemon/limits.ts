@@ -2,45 +2,51 @@ export const limits = {
   // Warnings about lasting conditions; see `daemon/health/warnings.ts`.
   /** How often conditions are checked. */
   warningsEveryMs: 2_000,
-  /** After this absence the log calls a warning over; the time doubles whenever it comes back... */
+  /** A warning is logged as over after being clear this long. The time doubles when it returns. */
   warningOverMs: 4_000,
-  /** ...up to this one, after which the warning is forgotten. */
+  /** The upper bound of that time. A warning that stays clear this long is forgotten. */
   warningOverMsMax: 3_600_000,
-  /** A counter that grows over this time, without a longer pause than the second one, shows it. */
+  /** A counter grows steadily if it grows for `growthMs` without a pause of `growthPauseMs`. */
   growthMs: 10_000,
   growthPauseMs: 6_000,
   /** For how long a shortage of CPU hides a warning that it may have caused. */
   symptomMsMax: 30_000,
   /** The largest cluster that is tested. `doctor` warns of a larger one. */
   clusterNodesMax: 64,
-  /** How long a refused command of Redis is warned of, and how many names a warning has. */
+  /** How long the warning of a refused Redis command lasts, and how many commands it lists. */
   refusalWarningMs: 3_600_000,
   refusedShownMax: 16,
-  /** A peer that sends heartbeats but has not answered for this long counts as unreachable... */
+  /** A peer that sends heartbeats but has not answered for this long counts as unreachable. */
   unansweredMs: 15_000,
-  /** ...and so does one that has greeted this often without hearing an answer... */
+  /**
+   * A peer also counts as unreachable after sending this many greetings without hearing a reply.
+   */
   greetingsMax: 7,
-  /** ...if it is still heard within this time, which is longer than `greetMsMax`... */
+  /** Both rules apply only to a peer heard within this time, which must exceed `greetMsMax`. */
   unreachedGapMs: 25_000,
-  /** ...and if its clock is no further from ours than this, or it may be a recording. */
+  /**
+   * They do not apply if the peer's clock is off by this much, since its datagrams may be replays.
+   */
   recordingMs: 60_000,
   /** Above this share of the store's limit, sessions are about to be evicted. */
   nearlyFullShare: 0.9,
   /** A node that starts more often than this within the given time is failing. */
   startsMax: 4,
   startsWithinMs: 600_000,
-  /** Expired sessions that a node remembers, to tell an operator; 40 bytes each. */
+  /** How many expired sessions a node remembers for `sessioncast why`, at 40 bytes each. */
   expiredSessionsMax: 131_072,
-  /** How many starts of nodes it knows by name, to tell who wrote something... */
+  /** How many boots a node remembers by name, to report which node wrote a session. */
   writersKnownMax: 1_024,
-  /** ...and how many sessions it looks through at a time for the one that another became. */
+  /** How many sessions are scanned per turn to find the new id of a moved session. */
   movedScanMax: 2_000,
 
-  /** Open files that the process keeps for other purposes than clients of apps. */
+  /** File descriptors that are reserved for uses other than app connections. */
   filesReserved: 64,
-  /** Clients of the stats socket. They must not use up what apps need. */
+  /** The most clients of the stats socket, so that they cannot use up the descriptors of apps. */
   localStatsClientsMax: 16,
-  /** Requests per turn on the stats socket, where one may cost a hundred times as much. */
+  /**
+   * Requests per turn on the stats socket, where a request can cost 100 times as much as a read.
+   */
   localStatsPerTurnMax: 1,
   /** How often a log that could not be written is tried again. */
   logRetryMs: 1_000,
@@ -48,25 +54,25 @@ export const limits = {
   // How the memory of the process is divided.
   /** Memory for code, stacks, and the buffers that have their own bounds. */
   memoryOutsideHeapBytes: 117_440_512,
-  /** The heap that a sidecar needs at most, whatever the number of its sessions is. */
+  /** The most heap that a sidecar needs, regardless of the number of sessions. */
   heapBytesMax: 536_870_912,
-  /** What it needs beside the lists of copies that clients keep... */
+  /** The heap that a sidecar needs apart from tracking the near caches of clients. */
   heapBytesMin: 134_217_728,
-  /** ...and an entry of those lists. */
+  /** The heap that tracking one cached session takes. */
   trackedBytes: 120,
-  /** The share of the heap for the indexes of large collections of Redis. */
+  /** The share of the heap for the indexes of large Redis collections. */
   indexHeapShare: 0.25,
-  /** Garbage that may wait for a full collection, if the heap has `heapBytesMin`. */
+  /** How much garbage may build up between full collections, if the heap has `heapBytesMin`. */
   heapHeadroomBytes: 33_554_432,
-  /** How often the size of the heap is looked at for that. */
+  /** How often the heap's size is checked to maintain that headroom. */
   heapLookMs: 2_000,
-  /** In a container of up to this size, V8 keeps its young generation small... */
+  /** In a container of up to this size, V8 keeps its young generation small. */
   smallContainerBytes: 268_435_456,
-  /** ...and the heap of a busy sidecar stays below this, garbage included. */
+  /** In such a container, the heap of a busy sidecar stays below this, including garbage. */
   smallHeapBytes: 58_720_256,
   /** The store gets this much memory before stubs get a share. */
   storeBytesBeforeStubs: 58_720_256,
-  /** The memory of a stub, with the larger table to which a growing one is copied. */
+  /** The memory per stub, including the larger table that is allocated while the table grows. */
   stubBytes: 48,
   /** Lower bounds, however little memory there is. */
   stubsMaxMin: 65_536,
@@ -75,39 +81,42 @@ export const limits = {
   /** Packed records have 32-bit references, which cannot address more than this. */
   storeBytesMax: 30_000_000_000,
 
-  // The advice of sizing.ts, which the manual's sizing.md repeats.
+  // These drive the advice of sizing.ts, which the manual's sizing.md repeats.
   /** Sessions should fill this share of `sessions.bytesMax`, which is below `nearlyFullShare`. */
   advisedShare: 0.88,
-  /** In a small container, the heap and the stubs take two thirds of any further memory... */
+  /**
+   * The advised memory limit is a factor times `sessions.bytesMax`, plus a constant. In a small
+   * container, the heap and the stubs take two thirds of any further memory.
+   */
   smallLimitFactor: 3,
   smallLimitBytes: 268_435_456,
-  /** ...and in a large one both have reached their bounds. */
+  /** In a large container, the heap and the stubs have reached their upper bounds. */
   largeLimitFactor: 1.1,
   largeLimitBytes: 1_073_741_824,
 
-  /** How many exports and imports may be under way at once; the oldest ends. */
+  /** How many exports and imports may run at once. A further one cancels the oldest. */
   stateJobsMax: 4,
 
-  /** The size of the bridge's young generation, which takes three times as much memory. */
+  /** The size of the bridge's semi-space. Its young generation takes three times as much. */
   bridgeSemiSpaceMiB: 8,
-  /** `doctor` warns of a change that has waited for this long. */
+  /** `doctor` warns when a change has waited this long for the backing store. */
   backingLagWarnMs: 5_000,
-  /** It warns for this long after the backing store has lost or damaged something. */
+  /** How long a warning lasts after the backing store has lost or damaged data. */
   backingHarmWarnMs: 600_000,
-  /** A peer that has sent no notice for this long has no backing store. */
+  /** A peer that has sent no backing notice for this long is taken to have no backing store. */
   unbackedMs: 3_000,
-  /** Readiness waits this long at a time, while old content of the backing store is being judged. */
+  /** Readiness is delayed in steps of this length while old backing store content is checked. */
   oldContentHoldMs: 1_200,
-  /** A node that uses the same engine is warned of, if it has not been met within this time. */
+  /** Another node that uses the same engine causes a warning if it is not met within this time. */
   backingStrangerMs: 10_000,
-  /** A preload scans the backing store so often at most, until it finds all in memory. */
+  /** The most scans of the backing store that a preload makes to get everything into memory. */
   preloadPassesMax: 4,
-  /** A change that waits for the disk so much longer than `sessions.flushMs` is warned of. */
+  /** A change that waits for the disk this much longer than `sessions.flushMs` causes a warning. */
   diskLateMs: 5_000,
-  /** A sidecar waits this long at most for the first word of its bridge before it joins. */
+  /** The longest that a sidecar waits for its bridge's first status before it joins. */
   bridgeStartMsMax: 5_000,
   /** The memory that is set aside for the bridge. */
   bridgeBytes: 134_217_728,
-  /** `sessions_evicted` names so many patterns of keys. */
+  /** The most key patterns that the warning `sessions_evicted` lists. */
   evictedPatternsShownMax: 5,
 } as const;

@@ -21,7 +21,7 @@ import type { Warning, Warnings } from "./health/warnings.ts";
 import { limits } from "./limits.ts";
 import type { Log } from "./log/log.ts";
 
-/** The servers that are open: for apps, for monitoring, and for clients of Redis. */
+/** The open servers: for apps, for monitoring, and for Redis clients. */
 export interface LocalSockets {
   apps: LocalServer | undefined;
   stats: LocalServer | undefined;
@@ -30,12 +30,12 @@ export interface LocalSockets {
 
 export interface LocalSocketPaths {
   readonly socketPath: string;
-  /** Undefined: there is no such socket. */
+  /** Undefined if that socket is not configured. */
   readonly statsSocketPath: string | undefined;
   readonly redisSocketPath: string | undefined;
 }
 
-/** Opens what is configured, in `sockets`; after an error none of them is left open. */
+/** Opens the configured servers, and stores them in `sockets`. On an error it closes them all. */
 export async function openLocalSockets(
   sockets: LocalSockets,
   options: {
@@ -47,7 +47,7 @@ export async function openLocalSockets(
   },
 ): Promise<LocalSocketPaths> {
   if (options.local.insecureDirectory) {
-    // This is no lasting warning: the mode of an emptyDir is fixed, so nobody could ever clear it.
+    // This is only logged, since a lasting warning could never be cleared for an emptyDir's mode.
     const text =
       "local.insecureDirectory: others may be able to put another socket in place of ours";
     options.log.warn("insecure_directory", { text });
@@ -68,7 +68,7 @@ async function open(
   const hasRedis = local.redisSocket !== "" || port !== undefined;
   const shared = hasRedis ? observedBySeveral(service) : () => service;
   const common = { log: (...line: Parameters<Log["warn"]>) => log.warn(...line) };
-  // Apps and clients of Redis share what there is.
+  // The native server and the Redis server each get half of the limits.
   const sharers = hasRedis ? 2 : 1;
   const allFiles = openFilesMax() - limits.filesReserved;
   const unauthenticatedMax = Math.min(redisLimits.redisUnauthenticatedMax, Math.ceil(allFiles / 4));
@@ -78,7 +78,7 @@ async function open(
     busyPollMicros: local.busyPollMicros,
     clientsMax: Math.max(1, Math.min(socketLimits.localClientsMax, files)),
     heldBytesMax: socketLimits.localHeldBytesMax / sharers,
-    // One client has to be paused before it holds all that there is, or it would be dropped.
+    // A client must be paused before it takes the whole buffer budget, or it would be dropped.
     unsentBytesMax: socketLimits.localUnsentBytesMax / sharers,
   };
   const apps = await startServer({
@@ -150,7 +150,7 @@ export function watchSockets(warnings: Warnings, sockets: LocalSockets): void {
   warnings.watch((nowMs) => drops.look(sockets.redis?.databases.dropped.all ?? [], nowMs));
 }
 
-/** What was removed and cannot be made again; open connections go on. */
+/** Warns of socket files that were removed and cannot be recreated. Open connections still work. */
 function lostSocketWarnings({ apps, stats, redis }: LocalSockets): Warning[] {
   const warnings: Warning[] = [];
   for (const server of [apps, stats, redis]) {
@@ -162,7 +162,7 @@ function lostSocketWarnings({ apps, stats, redis }: LocalSockets): Warning[] {
   return warnings;
 }
 
-/** That no more clients can be served, as long as it is so. */
+/** Warns while a server refuses new clients because it has too many. */
 function clientWarnings({ apps, redis }: LocalSockets): Warning[] {
   const full = [apps, redis].find((server) => server?.isCrowded);
   if (full === undefined) return [];
@@ -174,7 +174,7 @@ function clientWarnings({ apps, redis }: LocalSockets): Warning[] {
   return [{ code: "clients_too_many", text }];
 }
 
-/** How many this process may have open; Infinity: the system does not say. */
+/** Returns this process's limit of open files, or Infinity if the system does not report it. */
 function openFilesMax(): number {
   try {
     const [, max] = /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8")) ?? [];

@@ -5,7 +5,7 @@ import { defaultKeyFile } from "../keys/key-file.ts";
 import type { ChosenInterface } from "../net/interface-choice.ts";
 import type { Warning } from "./health/warnings.ts";
 
-/** Whoever has a user on this machine has its loopback, too, whatever the socket's mode. */
+/** Every user of this machine can use loopback, regardless of the local socket's permissions. */
 const keylessWarning: Warning = {
   code: "no_key",
   text:
@@ -14,8 +14,8 @@ const keylessWarning: Warning = {
 };
 
 /**
- * Sessions are bearer secrets: without a key they stay on this machine. Throws OperatorError
- * (E_PLAINTEXT); returns what to warn of.
+ * Refuses to leave loopback without a key, since session ids are bearer secrets. Throws
+ * OperatorError (E_PLAINTEXT), or returns the warnings for this configuration.
  */
 export function guardNetwork(gossip: Configuration["gossip"], chosen: ChosenInterface): Warning[] {
   const { keyFile, insecurePlaintext } = gossip;
@@ -40,7 +40,7 @@ export function guardNetwork(gossip: Configuration["gossip"], chosen: ChosenInte
   );
 }
 
-/** Also where it allows nothing yet: it is forgotten until another interface is chosen. */
+/** Warns on loopback too, since a forgotten setting takes effect when the interface changes. */
 function plaintextWarning({ loopback }: ChosenInterface): Warning {
   const text = loopback
     ? "PLAINTEXT: gossip.insecurePlaintext is set; it would also let bare datagrams onto a network"

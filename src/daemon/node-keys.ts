@@ -5,7 +5,7 @@ import type { KeyNames } from "../local/protocol/reply-codec.ts";
 import type { KeyMaterial } from "../wire/keyring.ts";
 import type { Log } from "./log/log.ts";
 
-/** The keys of this node, as its file had them when it was read last. */
+/** Holds this node's keys, as last read from the key file. */
 export class NodeKeys {
   readonly #file: string;
   readonly #credentialsDirectory: string | undefined;
@@ -27,12 +27,14 @@ export class NodeKeys {
     return { uses: nameOfKey(use), opens: open.map(nameOfKey) };
   }
 
-  /** Those of `opens` that stand before the one in use: it has taken their place. */
+  /**
+   * The names of the open keys that precede the active key in the file, and that it has replaced.
+   */
   get older(): readonly string[] {
     return this.#content.open.slice(0, this.#content.olderCount).map(nameOfKey);
   }
 
-  /** Reads the file again. Throws OperatorError, and then nothing has changed. */
+  /** Reads the file again. On an OperatorError the previous keys stay in effect. */
   reload(): void {
     const content = readKeyFile(this.#file, this.#credentialsDirectory);
     if (!content.identity.equals(this.#content.identity)) {
@@ -47,8 +49,8 @@ export class NodeKeys {
 }
 
 /**
- * Has the keys that the file holds now `used`, logs it, and names them. A text: the file cannot be
- * used, why, and what to do; then everything is as it was.
+ * Reloads the key file, passes the keys to `use`, and logs the result. Returns their fingerprints,
+ * or an error message if the file is unusable, in which case nothing changes.
  */
 export function reloadNodeKeys(
   keys: NodeKeys | undefined,

@@ -7,13 +7,13 @@ import type { Driver } from "../net/driver.ts";
 import type { StoryTeller } from "./stats/session-story.ts";
 import { backingService } from "./storage/backing-service.ts";
 
-/** What runs the replica: the driver, or a node of the simulator. */
+/** The host that runs the replica: the driver, or a node of the simulator. */
 export type ServiceHost = Pick<Driver, "replica" | "now" | "wake" | "wakeForWrites">;
 type Clock = Pick<BatchClock, "beginBatch" | "now">;
 
 /**
- * The time for commands. Those that have arrived together share one reading of the clocks, which
- * was taken after all of them were sent. It is dropped before anything else can arrive.
+ * The clock for commands. Commands that arrive together share one reading, taken after all of them
+ * were sent. The reading is discarded before any other command can arrive.
  */
 export class BatchClock {
   readonly #clock: Pick<Driver, "now">;
@@ -37,7 +37,7 @@ export class BatchClock {
   };
 }
 
-/** The replica's commands at the present time; whatever writes wakes the driver. */
+/** Exposes the replica's commands to the local servers, and wakes the driver after each write. */
 export function sessionService(
   driver: ServiceHost,
   teller: Pick<StoryTeller, "observe" | "tell">,
@@ -106,7 +106,9 @@ export function sessionService(
   };
 }
 
-/** Passes on the result of a command, and wakes the driver if there is something to send. */
+/**
+ * Returns a function that passes a result through, and wakes the driver if there is data to send.
+ */
 function wakingAfterWrites(driver: Omit<ServiceHost, "now">): <T>(result: T) => T {
   const { sessions, renewals } = driver.replica;
   let { writes } = sessions;
@@ -158,7 +160,7 @@ function consistencyService(
   const nowMs = () => clock.now().monotonicMs;
   const timed = (lease: KeyLease): Lease => ({
     isValid: () => {
-      // The write is stamped with this time, so a pause before it cannot make it beat later ones.
+      // The write gets this time as its stamp, so after a pause it cannot override later writes.
       clock.beginBatch();
       return lease.isValid(nowMs());
     },
@@ -169,7 +171,7 @@ function consistencyService(
   });
   return {
     check: (id, need) => {
-      // Reading the clock finds a pause.
+      // Reading the clock detects whether this process was paused.
       clock.now();
       return reads.check(id, need);
     },

@@ -43,26 +43,26 @@ import { readVersion } from "./version.ts";
 
 export interface Sidecar extends LocalSocketPaths {
   readonly node: string;
-  /** Resolves if it cannot go on; the process should end, and be started again. */
+  /** Resolves on a fatal error. The process should then exit and be restarted. */
   readonly failed: Promise<OperatorError>;
-  /** Reads the key file again; logs what came of it. */
+  /** Reloads the key file, and logs the result. */
   reloadKeys(): void;
   /**
-   * Leaves the cluster and gives the socket back. `lingers`: it first waits for its apps to leave,
-   * and for a successor. Further calls return the same promise.
+   * Leaves the cluster, and closes the sockets. With `lingers`, it first waits for its apps to
+   * disconnect and for a successor. Further calls return the same promise.
    */
   close(lingers?: boolean): Promise<void>;
 }
 
 /**
- * Connects the parts of a node and runs them. The local socket is opened first, so that a sidecar
- * that finds another one there stops before it has contacted the cluster.
+ * Connects the components of a node and runs them. The local socket is opened first, so that a
+ * sidecar that finds it in use stops before it has contacted the cluster.
  */
 export async function startSidecar(options: {
   readonly configuration: Configuration;
   readonly credentialsDirectory: string | undefined;
   readonly log: Log;
-  /** What may become wrong with the process around it. */
+  /** Additional health checks for the surrounding process. */
   readonly conditions?: readonly Condition[];
 }): Promise<Sidecar> {
   const { configuration, credentialsDirectory, log, conditions = [] } = options;
@@ -131,7 +131,7 @@ export async function startSidecar(options: {
   const looking = setInterval(look, limits.warningsEveryMs).unref();
   log.info("started", { node, cluster, socket: paths.socketPath, interface: chosen.address });
   const close = once(async (lingers) => {
-    // Its clients are served as long as it must stay anyway.
+    // Clients are still served during the handover.
     await driver.handOver(lingers ? lingerOf(configuration, sockets) : undefined);
     clearInterval(looking);
     await closeLocalSockets(sockets);
@@ -175,7 +175,7 @@ function lingerOf({ local, gossip }: Configuration, { apps, redis }: LocalSocket
   };
 }
 
-/** A function that does it once, and returns the same promise each time. */
+/** Wraps `act` so that it runs once, and every call returns the same promise. */
 function once(act: Sidecar["close"]): Sidecar["close"] {
   let acting: Promise<void> | undefined;
   return (lingers) => {
@@ -184,7 +184,7 @@ function once(act: Sidecar["close"]): Sidecar["close"] {
   };
 }
 
-/** What is settled before the driver starts. */
+/** The values that are determined before the driver starts. */
 interface Settled {
   readonly configuration: Configuration;
   readonly node: string;
@@ -225,7 +225,7 @@ function driverOptions(
       tombstoneRetentionMs: sessions.tombstoneRetentionMs,
       stubsMax: memoryBudget(processMemory(), sessions).stubsMax,
       classify,
-      // A backing store keeps what is evicted.
+      // With a backing store, evicted keys are not lost.
       onReusedKeyEvicted: link ? undefined : (record) => evictedKeys.note(record),
       mode: gossip.mode,
       seeds: gossip.peers,
@@ -252,7 +252,7 @@ function driverOptions(
   };
 }
 
-/** It lives on in two processes: neither knows which one is meant to be this node. */
+/** The error for a cloned process. Both copies stop, since neither knows which is the original. */
 function cloned(): OperatorError {
   return new OperatorError(
     "E_CLONED",
@@ -261,13 +261,13 @@ function cloned(): OperatorError {
   );
 }
 
-/** Who could guess what the replica draws could answer its pings for the dead. */
+/** The seed must be unpredictable, or an attacker could answer pings on behalf of dead peers. */
 function randomSeed(): [number, number, number] {
   const bytes = randomBytes(12);
   return [bytes.readUInt32BE(0), bytes.readUInt32BE(4), bytes.readUInt32BE(8)];
 }
 
-/** What is set to harm on purpose. */
+/** Warns of settings that inject faults on purpose. */
 function faultWarnings({ gossip }: Configuration): Warning[] {
   if (gossip.faultDropRate === 0) return [];
   const text = "gossip.faultDropRate drops arriving datagrams on purpose";

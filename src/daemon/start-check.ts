@@ -24,9 +24,9 @@ export interface Finding {
 }
 
 /**
- * What would keep a sidecar with this configuration from starting, and what it would warn of at
- * once. Each part of a start is tried alone, as an operator wants to mend all at one time. Nothing
- * is made, sent or removed; the ports are taken for a moment.
+ * Returns the errors that would stop a sidecar with this configuration from starting, and the
+ * warnings that it would give at once. Each step is tried separately, so that an operator sees all
+ * problems in one run. Nothing is created, sent or removed, but the ports are bound briefly.
  */
 export async function checkStart({
   configuration,
@@ -89,7 +89,7 @@ async function checkPort(local: LoadedConfiguration["configuration"]["local"]) {
   return [];
 }
 
-/** A missing directory is no fault if the sidecar can make it. No path: there is no such socket. */
+/** Accepts a missing directory if the sidecar can create it. An empty path disables the socket. */
 async function checkSocket(path: string, access: SocketAccess): Promise<readonly Warning[]> {
   if (path === "") return [];
   let there = dirname(resolve(path));

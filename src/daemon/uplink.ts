@@ -19,7 +19,7 @@ import { guardNetwork } from "./network-guard.ts";
 type Gossip = Configuration["gossip"];
 type Sockets = Pick<Driver, "transport" | "networkTrouble">;
 
-/** The interface as configured; throws an OperatorError if there is none. */
+/** Returns the configured interface, or throws an OperatorError if it does not exist. */
 export function chooseUplink(gossip: Gossip): ChosenInterface {
   const interfaces = networkInterfaces();
   const family = familyOf(gossip, interfaces);
@@ -42,7 +42,7 @@ function lacksIpv4(gossip: Gossip): OperatorError {
   return new OperatorError("E_INTERFACE", fact, remedy);
 }
 
-/** How the node is on the network, beginning on this interface. */
+/** Returns the driver's network options, starting on the chosen interface. */
 export function uplinkOptions(gossip: Gossip, chosen: ChosenInterface): DriverOptions["uplink"] {
   return {
     mode: gossip.mode,
@@ -57,7 +57,7 @@ export function uplinkOptions(gossip: Gossip, chosen: ChosenInterface): DriverOp
       // A node that loses its address for a while must stay in the family of its peers.
       const family = isIpv6(chosen.address) ? "IPv6" : "IPv4";
       const next = followInterface(used, gossip.interface, interfaces, family);
-      // What may stay on this machine only does so also when its interface changes.
+      // A node without a key must stay on loopback even when its interface changes.
       guardNetwork(gossip, next);
       return next;
     },
@@ -79,7 +79,7 @@ export function familyOf(
   return !needsIpv4 && isIpv6Only(gossip.interface, interfaces) ? "IPv6" : "IPv4";
 }
 
-/** What keeps this node and its peers from reaching each other, as far as it can be seen here. */
+/** Warns of local network problems that keep this node and its peers apart. */
 export function uplinkWarnings(gossip: Gossip, sockets: Sockets): Warning[] {
   const { networkTrouble } = sockets;
   if (networkTrouble !== undefined) {

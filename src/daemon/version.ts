@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 
-/** From package.json, the one place where it is written; dist/src/cli is three levels below it. */
+/** Reads the version from package.json, which is three levels above dist/src/daemon. */
 export function readVersion(): string {
   const file = new URL("../../../package.json", import.meta.url);
   const packageDescription: unknown = JSON.parse(readFileSync(file, "utf8"));

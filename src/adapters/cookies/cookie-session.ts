@@ -1,6 +1,6 @@
 import { Composite, type Part, partOf } from "../engine/parts.ts";
 
-/** A session as express-session and @fastify/session hand it to stores and take it back. */
+/** A session in the form that express-session and @fastify/session exchange with their stores. */
 export interface StoredSession {
   cookie?: object;
   [attribute: string]: unknown;
@@ -12,15 +12,17 @@ interface CookieData {
   readonly originalMaxAge?: unknown;
 }
 
-/** Later than what was stored by more than this: the session was touched meanwhile. */
+/** A session that expires this much later than its stored cookie was touched after the save. */
 const touchedMs = 1_000;
-/** A session that the sidecar still has is not over, whatever its end looked like from here. */
+/**
+ * The minimum time left on a loaded cookie, so that a session the sidecar still has is accepted.
+ */
 const graceMs = 1_000;
-/** The frameworks compute a length from two readings of the clock, so it comes out a bit short. */
+/** Frameworks compute a cookie's lifetime from two clock readings, so it can be this much short. */
 const driftMs = 50;
-/** Of a cookie: they move with every request, or may be off by what the clock went on. */
+/** The cookie fields that can change with every request, only because time passes. */
 const moving: ReadonlySet<string> = new Set(["expires", "originalExpires", "originalMaxAge"]);
-/** The types of a cookie's fields; none: it would take the place of a method. */
+/** The valid type of each cookie field. "none" marks a name that would shadow a method. */
 const kinds: ReadonlyMap<string, string> = new Map([
   ["originalExpires", "time"],
   ["originalMaxAge", "number"],
@@ -36,13 +38,15 @@ const kinds: ReadonlyMap<string, string> = new Map([
   ["toJSON", "none"],
   ["data", "none"],
 ]);
-/** The longest that the client takes: `limits.durationMsMax`, which a test holds this to. */
+/**
+ * The longest duration that the client accepts. A test checks that it equals the client's limit.
+ */
 export const durationMsMax = 315_360_000_000;
 
 /**
- * How long a session is to live from now, or unused, in milliseconds; 0 or less: it is over;
- * undefined: its cookie ends with the browser. A cookie that is as long as before, or as long as it
- * says, gives that very length: each other one would have to be replicated to all nodes.
+ * Returns the idle timeout that the session's cookie implies: 0 or less if it has expired, and
+ * undefined if it lasts until the browser closes. A value close to `lastMs` or to the cookie's
+ * `originalMaxAge` is rounded to that, because any changed timeout must be replicated to all nodes.
  */
 export function idleMsOf(
   session: object,
@@ -62,10 +66,10 @@ export function idleMsOf(
 }
 
 /**
- * The cookie of a stored session, on which frameworks rely: one that something else has stored may
- * lack it, or have fields that no framework can use. Its end is the one stored last, but a touch
- * only moves the end of the session in the sidecar, so that is taken when it is later. So is
- * `untoldMs`, the end by a touch that this process has left out.
+ * Returns a valid cookie object for a stored session. Frameworks rely on one, but a session stored
+ * by another program may lack it or have unusable fields. A touch does not update the stored
+ * cookie, so its expiry is moved up to the session's `expiresAt`, or to `skippedEndMs`, the expiry
+ * that a touch skipped by this process would have set.
  */
 export function cookieFrom(
   stored: unknown,
@@ -94,7 +98,7 @@ function isUsable(name: string, value: unknown): boolean {
   return kind === "time" ? timeOf(value) !== undefined : kind.includes(typeof value);
 }
 
-/** What a stored session says of its length; undefined: its cookie has none. */
+/** Returns the lifetime in a stored session's cookie, or undefined if it has none. */
 export function storedLengthOf(session: object): number | undefined {
   const { originalMaxAge } = cookieOf(session);
   return typeof originalMaxAge === "number" && originalMaxAge > 0
@@ -103,8 +107,8 @@ export function storedLengthOf(session: object): number | undefined {
 }
 
 /**
- * A cookie whose end has moved says the same as before: that is a touch, not a change of the
- * session. This is looked at for each request, so the text is made only of one that is stored.
+ * A cookie that compares equal if only its expiry has moved, which needs a touch and not a save.
+ * Every request makes this comparison, so the JSON is built only when the cookie is stored.
  */
 class CookieFields extends Composite {
   readonly #fields: Fields;
@@ -134,7 +138,7 @@ class CookieFields extends Composite {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** What the frameworks' sessions consist of; see `partsOf`. */
+/** Like `attributeOf`, but wraps the `cookie` attribute in `CookieFields`. */
 export function partWithCookie(name: string, value: unknown): Part | undefined {
   if (name !== "cookie" || !isObject(value)) return partOf(name, value);
   const { toJSON } = value;
@@ -142,13 +146,13 @@ export function partWithCookie(name: string, value: unknown): Part | undefined {
   return isObject(fields) && isFlat(fields) ? new CookieFields(fields) : partOf(name, value);
 }
 
-/** Whether nothing in it could be changed later but what moves anyway. */
+/** Whether a shallow copy is safe: apart from the expiry, no field holds a mutable object. */
 function isFlat(fields: Fields): boolean {
   for (const name in fields) if (isObject(fields[name]) && !moving.has(name)) return false;
   return true;
 }
 
-/** Whether all that one says beside its end the other says, too. */
+/** Whether `one` has the same value as `other` in each field of `other`, ignoring the expiry. */
 function holds(one: Fields, other: Fields): boolean {
   for (const name in other) {
     if (one[name] !== other[name] && !moving.has(name)) return false;
@@ -171,12 +175,12 @@ function timeOf(expires: unknown): number | undefined {
   return Number.isNaN(timeMs) ? undefined : timeMs;
 }
 
-/** So near that nobody means the difference; for short times a small share of them. */
+/** Whether two durations differ by at most `slackMs` and by at most 5 %. */
 function isNear(lengthMs: number, otherMs: number, slackMs: number): boolean {
   return Math.abs(lengthMs - otherMs) <= Math.min(slackMs, lengthMs / 20);
 }
 
-/** As the client takes it. */
+/** Rounds a duration up to whole milliseconds, and caps it at what the client accepts. */
 export function asDuration(ms: number): number {
   return Math.min(Math.ceil(ms), durationMsMax);
 }

@@ -14,21 +14,23 @@ import {
   storedLengthOf,
 } from "./cookie-session.ts";
 
-/** A lost session comes without; each framework makes one its own way. */
+/**
+ * `session` is undefined if it could not be loaded; each framework then makes its own substitute.
+ */
 export interface LoadedSession {
   readonly session: StoredSession | undefined;
   readonly baseline: Baseline;
 }
 
-/** The sessions of frameworks that hand their stores a session with its cookie in it. */
+/** Loads and saves sessions for Express and Fastify, whose session objects contain their cookie. */
 export class CookieSessions {
   readonly #engine: SessionEngine;
   readonly #own: object;
   readonly #isRenewed: (session: object) => boolean;
 
   /**
-   * `own` is an object with all names that the framework's session objects have for themselves.
-   * `isRenewed` tells whether the framework will move the cookie's expiry at the end of the request.
+   * `own` has a property for each name that the framework's session objects reserve. `isRenewed`
+   * tells whether the framework will move the cookie's expiry at the end of the request.
    */
   constructor(engine: SessionEngine, own: object, isRenewed = (_session: object) => true) {
     this.#engine = engine;
@@ -61,7 +63,7 @@ export class CookieSessions {
     if (this.#isPoll(baseline, session)) return this.#saveWithoutRenewal(baseline, session);
     const parts = this.#partsOf(baseline, session);
     const isEmpty = parts.size === Number(parts.has("cookie"));
-    // A login that failed leaves a new session behind, and frameworks save that, too.
+    // A login that failed in an outage leaves an empty new session, which frameworks try to save.
     if (isEmpty && baseline.standing === "absent" && this.#engine.isOut(baseline.id)) return;
     if (baseline.standing === "lost") parts.delete("cookie");
     const idleMs = this.#idleMsOf(baseline, session);
@@ -69,7 +71,7 @@ export class CookieSessions {
     await this.#engine.save(baseline, { parts, idleMs, owner, isWhole });
   }
 
-  /** Whether a save would do more than prolong the session, or begin an empty one. */
+  /** Whether a save would do more than renew the session or create an empty one. */
   isChanged(baseline: Baseline, session: object): boolean {
     if (baseline.isUnsaved) return false;
     try {
@@ -84,8 +86,8 @@ export class CookieSessions {
   }
 
   /**
-   * Frameworks see no change in a cookie that is to live longer; it is stored all the same.
-   * Undefined: there is nothing to do.
+   * Renews the session, and returns undefined if nothing needs to be sent. Frameworks do not count
+   * a changed cookie lifetime as a change, so that is saved here.
    */
   touch(baseline: Baseline, session: object): Promise<void> | undefined {
     const idleMs = this.#idleMsOf(baseline, session);
@@ -108,7 +110,7 @@ export class CookieSessions {
     return this.#isPoll(baseline, session) ? parts.set(endName, baseline.cookieEndMs ?? 0) : parts;
   }
 
-  /** An app can keep a request, such as a poll, from renewing the cookie. */
+  /** Whether the app keeps this request, such as a poll, from renewing the cookie. */
   #isPoll({ cookieEndMs }: Baseline, session: object): boolean {
     return (
       cookieEndMs !== undefined && !this.#isRenewed(session) && cookieEndOf(session) === cookieEndMs
@@ -116,8 +118,9 @@ export class CookieSessions {
   }
 
   /**
-   * The sidecar takes every read and write for a use, so the session's end is stored until a request
-   * renews it. That end is read anew, since the user may have been active during a long poll.
+   * Saves a session without extending it. The sidecar counts every read and write as a use, so the
+   * expiry is stored as a fixed end until a request renews it. The expiry is reloaded first, since
+   * the user may have been active during a long poll.
    */
   async #saveWithoutRenewal(baseline: Baseline, session: object): Promise<void> {
     const { id, idleMs = this.#engine.idleMs, loadedAtMs, cookieEndMs = 0 } = baseline;

@@ -17,7 +17,7 @@ import { asDuration, durationMsMax } from "./cookie-session.ts";
 // biome-ignore lint/suspicious/noExplicitAny: without a type of the data, only the app knows it
 export type AnyData = Record<string, any>;
 
-/** It is declared as a method, so that a function for a narrower type of data fits as well. */
+/** Method syntax makes the parameter bivariant, so a function for a narrower type is accepted. */
 type OwnerOf<Values> = { of(data: Values): string | number | null | undefined }["of"];
 
 export interface RequestSessionOptions<Values = AnyData>
@@ -30,11 +30,11 @@ export interface RequestSessionOptions<Values = AnyData>
   readonly owner?: OwnerOf<string extends keyof Values ? AnyData : Partial<Values>> | undefined;
 }
 
-/** When a session ends, if the store's `idleMs` does not decide that. */
+/** Overrides the store's `idleMs` for one session. */
 export interface Lifetime {
-  /** It ends at this time however it is used. */
+  /** The session expires at this time, even if it is in use. */
   readonly endMs?: number | undefined;
-  /** It ends when it has been unused for so long. */
+  /** The session expires after being unused for this long. */
   readonly idleMs?: number | undefined;
   /** The options of the login that has chosen this lifetime. Later steps of the login keep them. */
   readonly choice?: LifetimeChoice | undefined;
@@ -50,7 +50,7 @@ type Data = Record<string, unknown>;
 const idBytes = 24;
 const idleName = "sessioncast.idle";
 const choiceName = "sessioncast.lifetime";
-/** The names that the data of a session cannot have. */
+/** The names that an app cannot use in a session's data. */
 const reserved: object = Object.assign(Object.create(null), {
   ["__proto__"]: null,
   [endName]: null,
@@ -62,8 +62,9 @@ const reserved: object = Object.assign(Object.create(null), {
 const nothing = new Baseline("", "absent");
 
 /**
- * Sessions for frameworks that leave the ids to their store. No id is ever used again, and none that
- * a browser has made up, so a login after a logout is a new session and a late save is dropped.
+ * Manages sessions for frameworks that let the store choose ids. It never reuses an id or accepts
+ * one that a browser made up, so a login after a logout gets a new session, and a late save is
+ * dropped.
  */
 export class RequestSessions {
   readonly engine: SessionEngine;
@@ -76,7 +77,7 @@ export class RequestSessions {
     this.idleMsMax = options.idleMs === undefined ? durationMsMax : this.engine.idleMs;
   }
 
-  /** Loads the live session among those that the cookies name, which counts as a use, or prepares a new one. */
+  /** Loads and touches the first live session that the cookies name, or prepares a new one. */
   async open(cookieValues: readonly unknown[]): Promise<RequestSession> {
     const { engine } = this;
     // Browsers send the newest cookie last.
@@ -101,7 +102,7 @@ export class RequestSessions {
     return new RequestSession(this, found);
   }
 
-  /** How long a session may be unused. One with a fixed end has no other limit unless the app sets one. */
+  /** Returns the idle timeout. A session with a fixed end has none unless the app sets one. */
   idleMsOf({ endMs, idleMs }: Lifetime): number {
     if (endMs === undefined) return idleMs ?? this.engine.idleMs;
     return Math.min(asDuration(endMs - Date.now()), idleMs ?? this.idleMsMax);
@@ -109,9 +110,9 @@ export class RequestSessions {
 }
 
 interface Opened {
-  /** The ids that the browser has sent. Such a session may still be on its way to this node. */
+  /** The ids that the browser sent. Their sessions may still be replicating to this node. */
   readonly named: readonly string[];
-  /** Undefined: there is no session. A read draws no id, which Next.js forbids while it prerenders. */
+  /** Undefined if there is no session. Next.js forbids random ids while it prerenders a page. */
   readonly baseline?: Baseline;
   readonly data?: Data;
   readonly lifetime?: Lifetime;
@@ -158,7 +159,7 @@ export class RequestSession {
     return this.#baseline?.standing === "stored" ? this.#baseline.id : undefined;
   }
 
-  /** Whether this request has begun the session, and in place of none that another request knows. */
+  /** Whether this request created the session, and not as the successor of another one. */
   get isNew(): boolean {
     return this.#baseline?.isNew === true && this.#baseline.regenerated === undefined;
   }
@@ -172,7 +173,9 @@ export class RequestSession {
     return this.#baseline?.isUnsaved === true;
   }
 
-  /** Sets the lifetime for the next save. An end that has hardly moved is not worth a write. */
+  /**
+   * Sets the lifetime for the next save. A tiny change of the expiry is ignored to avoid a write.
+   */
   live(lifetime: Lifetime): void {
     const [{ endMs, idleMs, choice }, before] = [lifetime, this.#lifetime];
     const isNear =
@@ -190,7 +193,9 @@ export class RequestSession {
     partsOf({ ...this.data, ...values }, reserved);
   }
 
-  /** Whether another opening of this session has found just what this one knows to be stored. */
+  /**
+   * Whether `other`, a later load of this session, found exactly what this one knows to be stored.
+   */
   isCurrent(other: RequestSession): boolean {
     if (other.id === undefined || other.#baseline === undefined) return false;
     const changes = this.#baseline?.changesTo(other.#baseline.parts);
@@ -264,8 +269,8 @@ export class RequestSession {
   }
 
   /**
-   * Returns whether a late login may store its session yet. One without a user must not, if its
-   * cookie would replace that of a login with a user.
+   * Returns whether a late login may store its session yet. A late login without a user must not,
+   * if its cookie would replace that of a login with a user.
    */
   async #admit({ id, loaded }: LateLogin): Promise<boolean> {
     const { engine } = this.#sessions;
@@ -296,7 +301,9 @@ function lifetimeOf(stored: Session, id: string): Lifetime {
   };
 }
 
-/** A choice holds only for its own id, since an app of 0.3.0 carries it over to the next login. */
+/**
+ * Ties a lifetime choice to one id, since an app of 0.3.0 copies it to the next login's session.
+ */
 function tagOf(id: string): string {
   return digestOf(id).slice(0, 8);
 }

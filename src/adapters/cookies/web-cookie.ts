@@ -34,9 +34,9 @@ export interface CookieOptions {
 
 const optionNames = "name maxAge rolling secure sameSite path domain partitioned".split(" ");
 const maxAgeBounds = { min: 1, max: durationMsMax / 1000 };
-/** Browsers keep no cookie for longer. */
+/** Browsers cap the lifetime of a cookie at 400 days. */
 const longestMaxAge = 400 * 86_400;
-/** So many logins, while no browser has ever sent the cookie, show that browsers drop it. */
+/** After this many logins without any request carrying the cookie, browsers must be dropping it. */
 const unansweredLoginsMax = 3;
 const droppedWarning =
   "browsers drop the session's cookie, since it is Secure and the site is used over http: serve " +
@@ -67,7 +67,7 @@ export class SessionCookie {
   readonly #maxAge: number | undefined;
   readonly #isRolling: boolean;
   readonly #idleMsMax: number;
-  /** -Infinity once a browser has sent the cookie. */
+  /** Counts logins, and becomes -Infinity once any browser has sent the cookie. */
   #unansweredLogins = 0;
 
   /** `idleMsMax` is the store's idle timeout, if the app has set one. */
@@ -88,7 +88,7 @@ export class SessionCookie {
     for (const [option, value] of Object.entries({ secure, partitioned, rolling })) {
       if (typeof value !== "boolean") throw wrongOption(`cookie.${option}`, value, "true or false");
     }
-    // Browsers drop such cookies without a word, and every request would start a new session.
+    // Browsers drop such cookies silently, so every request would start a new session.
     if (!secure && (sameSite === "none" || partitioned || /^__(?:Host|Secure)-/i.test(name))) {
       throw invalid("browsers refuse this cookie unless it is secure: set cookie.secure to true");
     }
@@ -124,7 +124,7 @@ export class SessionCookie {
     return { endMs: Date.now() + ms, idleMs: hasOwnIdleTime ? idleMs : undefined, ...kept };
   }
 
-  /** Whether a login with these options would outlast one without any. */
+  /** Whether these login options give a longer lifetime than the store's defaults. */
   isLonger({ maxAge, idleMs = 0 }: LifetimeChoice): boolean {
     return (maxAge ?? 0) > (this.#maxAge ?? 0) || idleMs > this.#idleMsMax;
   }
@@ -136,8 +136,9 @@ export class SessionCookie {
   }
 
   /**
-   * A rolling session ends in the sidecar, and its cookie outlives it. If each response renewed the
-   * cookie, a slow one could put an old id in place of that of a login.
+   * Sets the cookie. For a rolling session it gets the longest lifetime, and the sidecar expires
+   * the session. Renewing the cookie in each response would let a slow one overwrite a login's new
+   * id.
    */
   write(exchange: Exchange, id: string, { endMs, idleMs, choice = {} }: Lifetime): void {
     const length = choice.maxAge === undefined ? this.#maxAge : choice.maxAge;
@@ -152,7 +153,9 @@ export class SessionCookie {
     });
   }
 
-  /** Finds a dropped cookie also where the framework does not show the request. */
+  /**
+   * Counts a login, to detect dropped cookies even where the framework hides the request's scheme.
+   */
   noteLogin(): void {
     this.#unansweredLogins += 1;
     const isDropped = this.#attributes.secure && this.#unansweredLogins >= unansweredLoginsMax;
@@ -166,23 +169,25 @@ export class SessionCookie {
   }
 
   /**
-   * Throws if no cookie can be set. It removes one that no browser has, since repeating the
-   * session's could replace that of a concurrent login.
+   * Throws if cookies cannot be set. It tests this by removing a cookie that does not exist, since
+   * resending the session's cookie could overwrite that of a concurrent login.
    */
   probe(exchange: Exchange): void {
     this.remove(exchange, `${this.#name}.saved`);
   }
 
-  /** Has Next.js render the page anew. */
+  /** Makes Next.js render the page again after a Server Action. */
   refresh(exchange: Exchange): void {
     try {
       if (exchange.isNextAction) this.probe(exchange);
     } catch {
-      // A page that is being rendered may save, though it cannot set a cookie.
+      // A page may save while it renders, although it cannot set a cookie then.
     }
   }
 
-  /** A cookie from before the option `domain` would stay beside ours, and frameworks read only one. */
+  /**
+   * Removes a cookie set without `domain`. It would stay beside ours, and frameworks read only one.
+   */
   #removeHostOnly(exchange: Exchange): void {
     const { domain, ...hostOnly } = this.#attributes;
     if (domain === undefined || !exchange.read(this.#name).some(Boolean)) return;

@@ -1,4 +1,4 @@
-/** The cookies of one request and its response, in the forms that frameworks have them. */
+/** Gives uniform access to the cookies of a request and its response in different frameworks. */
 import { wrongOption } from "../../client/option-values.ts";
 import { cookiesIn } from "../engine/consistency.ts";
 
@@ -55,17 +55,17 @@ export type RequestEvent =
 export type SessionSource = Cookies | WebRequest | NodeRequest | RequestEvent;
 
 export interface Exchange {
-  /** The values of all cookies with this name, as far as the framework shows them. */
+  /** Returns the values of all cookies with this name that the framework exposes. */
   read(name: string): readonly unknown[];
-  /** Undefined: the app has given nothing to set a cookie on. */
+  /** Undefined if the app passed no response to set a cookie on. */
   readonly write: Cookies["set"] | undefined;
-  /** Throws if it is too late for a cookie. Undefined: only `write` can tell. */
+  /** Throws if it is too late to set a cookie. If this is undefined, only `write` can tell. */
   readonly checkWritable?: () => void;
   /** Whether the browser is known to use http, to a host for which it refuses `Secure` cookies. */
   readonly isPlainHttp?: () => boolean;
-  /** Next.js renders a page anew after a Server Action only if that has set a cookie. */
+  /** Next.js renders a page again after a Server Action only if the action has set a cookie. */
   readonly isNextAction?: boolean;
-  /** The objects by which a second `open` of the same request is recognized. */
+  /** These objects identify the request when `open` is called for it a second time. */
   readonly request?: object;
   readonly response?: object;
 }
@@ -74,7 +74,7 @@ export function exchangeOf(from: SessionSource, to?: ResponseHeaders | NodeRespo
   const given = Object(from);
   if (isWebRequest(given.req) && given.res?.headers) return ofRequest(given.req, given.res.headers);
   if (given.node?.req) return ofRequest(given.node.req, given.node.res);
-  // This check comes first, since the request of proxy.js throws when its `request` is read.
+  // This check comes first, since the request in Next.js's proxy.js throws if `request` is read.
   if (given.headers && typeof given.headers === "object") return ofRequest(given, to);
   if (isWebRequest(given.request) && typeof given.cookies?.set === "function") {
     const { read, isPlainHttp } = ofRequest(given.request, undefined);
@@ -139,7 +139,7 @@ function outletOf(to: ResponseHeaders | NodeResponse) {
     const meant = "the Headers of the response, or a response of node:http";
     throw wrongOption("the second argument of open()", to, meant);
   }
-  // Next.js shows a cookie of proxy.js to the page of the same request only by this header.
+  // A cookie set in Next.js's proxy.js reaches the page of the same request only by this header.
   const isOfProxy = ["next", "rewrite"].some((kind) => headers.has?.(`x-middleware-${kind}`));
   const names = isOfProxy ? ["Set-Cookie", "x-middleware-set-cookie"] : ["Set-Cookie"];
   return {

@@ -1,20 +1,22 @@
 import { Composite, Json, type Part, type Parts } from "./parts.ts";
 
-/** Whose a session is; null: nobody's. */
+/** The user that a session belongs to, or null for a guest. */
 export type Owner = string | null;
 
 export interface Changes {
   readonly set: Parts;
   readonly unset: readonly string[];
-  /** Undefined: it stays whose it is. */
+  /** Undefined if the owner has not changed. */
   readonly owner: Owner | undefined;
 }
 
 /**
- * - `stored`: it was loaded or saved, and the baseline knows what it held;
- * - `absent`: it was not loaded, so that to save it begins a session;
- * - `lost`: it could not be loaded, and what the request holds instead must not be saved;
- * - `replaced`: the request's id is in grace (see `Rotations`), so nothing is saved and no cookie set.
+ * The state of a request's session:
+ * - `stored`: it was loaded or saved, and the baseline knows its content;
+ * - `absent`: it was not loaded, so saving creates it;
+ * - `lost`: loading failed, and the request's substitute must not be saved;
+ * - `replaced`: a login has just replaced its id (see `Rotations`), so nothing is saved and no
+ *   cookie is set.
  */
 export type Standing = "stored" | "absent" | "lost" | "replaced";
 
@@ -28,39 +30,39 @@ export interface Regeneration {
   isConcluded: boolean;
 }
 
-/** No JSON text is empty, so this differs from each. */
+/** Marks an attribute whose stored value is unknown. It equals no value, as JSON is never empty. */
 const distrusted = new Json("");
-/** No owner is without a name. */
+/** Marks the stored owner as unknown. No real owner is an empty string. */
 const distrustedOwner = "";
 
 /**
- * What one request knows to be stored of its session, so that it can send what it changed and
- * nothing else. Requests that run at the same time each have their own.
+ * Holds what one request knows to be stored of its session, so that a save sends only that
+ * request's changes. Concurrent requests each have their own baseline.
  */
 export class Baseline {
   readonly id: string;
   standing: Standing;
-  /** The idle time that the session was stored with, as far as it is known. */
+  /** The idle timeout that the session was stored with, if known. */
   idleMs: number | undefined;
-  /** Settles when the saves that this request has begun are over. */
+  /** Settles when all saves that this request has started are finished. */
   saving: Promise<unknown> | undefined;
-  /** Set if this request has begun the session in place of another one. */
+  /** Set if this request has created the session to replace another one. */
   regenerated: Regeneration | undefined;
-  /** Whether this request has begun the session. */
+  /** Whether this request has created the session. */
   isNew = false;
   /** Whether this request has asked for a save. */
   wasSaved = false;
   /** The expiry of the cookie that the request was given, if it has one. */
   cookieEndMs: number | undefined;
   readonly loadedAtMs = Date.now();
-  /** Whether the response would repeat the cookie, so that a save has to find out `hasEnded`. */
+  /** Whether the response would resend the cookie, so that a save must determine `hasEnded`. */
   repeatsCookie = false;
-  /** A save has found that the session is gone. */
+  /** Whether a save has found that the session no longer exists. */
   hasEnded = false;
   #owner: Owner;
   readonly #parts: Map<string, Part>;
 
-  /** Keeps the `parts` that are known, and changes them. */
+  /** Takes ownership of `known.attributes`, and modifies that map. */
   constructor(
     id: string,
     standing: Standing,
@@ -81,22 +83,22 @@ export class Baseline {
     return this.#owner;
   }
 
-  /** Whether the response must not carry this id, which could replace that of a login. */
+  /** Whether the response must not carry this id, which could overwrite the cookie of a login. */
   get isOutdated(): boolean {
     return this.standing === "replaced" || this.hasEnded;
   }
 
-  /** Whether what the request holds is dropped. */
+  /** Whether this request's changes are dropped instead of saved. */
   get isUnsaved(): boolean {
     return this.standing === "lost" || this.standing === "replaced";
   }
 
-  /** What is known to be stored. */
+  /** A copy of the attributes that are known to be stored. */
   get parts(): Map<string, Part> {
     return new Map(this.#parts);
   }
 
-  /** The same knowledge, after the session was moved to another id. */
+  /** Returns a copy of this baseline for a session that has moved to `id`. */
   under(id: string): Baseline {
     const known = { parts: this.parts, idleMs: this.idleMs, owner: this.#owner ?? undefined };
     return Object.assign(new Baseline(id, this.standing, known), { isNew: this.isNew });
@@ -106,19 +108,19 @@ export class Baseline {
     return this.#parts.has(name);
   }
 
-  /** Whether the attribute is stored as it is now, or says the same. */
+  /** Whether this value, or an equivalent one, is known to be stored. */
   holds(name: string, part: Part): boolean {
     const before = this.#parts.get(name);
     if (before === part) return true;
     return before instanceof Composite && part instanceof Composite && part.isLike(before);
   }
 
-  /** The request is not given this attribute, so its saves must not remove it. */
+  /** Call this for an attribute that the app does not get, so that saves do not remove it. */
   forget(name: string): void {
     this.#parts.delete(name);
   }
 
-  /** Undefined: the app does not say whose it is. */
+  /** Whether the owner is unchanged. Undefined means that the app does not name owners. */
   isOwnedBy(owner: Owner | undefined): boolean {
     return owner === undefined || owner === this.#owner;
   }
@@ -129,14 +131,14 @@ export class Baseline {
     return { set: new Map(set), unset, owner: this.isOwnedBy(owner) ? undefined : owner };
   }
 
-  /** The changes are on their way; a second save of this request need not send them again. */
+  /** Records changes as sent, so that a second save of this request does not repeat them. */
   sent({ set, unset, owner }: Changes): void {
     if (owner !== undefined) this.#owner = owner;
     for (const [name, part] of set) this.#parts.set(name, part);
     for (const name of unset) this.#parts.delete(name);
   }
 
-  /** Nobody knows whether the changes arrived: the next save sends them again. */
+  /** Records that the changes may not have arrived, so that the next save sends them again. */
   failed({ set, unset, owner }: Changes): void {
     if (owner !== undefined) this.#owner = distrustedOwner;
     for (const name of [...set.keys(), ...unset]) this.#parts.set(name, distrusted);

@@ -2,8 +2,8 @@ export type Callback = (error?: unknown) => void;
 export type ResultCallback<T> = (error: unknown, result?: T) => void;
 
 /**
- * Calls back once, and outside of the promise: what the callback throws is the app's to see, not
- * a reason to call it again with an error.
+ * Passes a promise's result to a callback, exactly once. The call happens outside the promise
+ * chain, so an exception in the callback reaches the app instead of causing a second call.
  */
 export function settle<T>(work: Promise<T>, callback: ResultCallback<T> | undefined): void {
   work.then(
@@ -17,9 +17,9 @@ export function settle<T>(work: Promise<T>, callback: ResultCallback<T> | undefi
 }
 
 /**
- * For callbacks that take nothing but an error. Undefined: there is nothing to wait for. It is
- * called in the next tick then, in time for the two pieces in which express-session gives Node a
- * response to leave in one write; a promise would be later than that.
+ * Runs `begin`, and passes only its error to the callback. If `begin` returns no promise, the
+ * callback runs in the next tick. A promise would be too late for Node to combine the two pieces in
+ * which express-session ends a response into one write.
  */
 export function settleDone(
   begin: () => Promise<void> | undefined,
@@ -36,9 +36,9 @@ export function settleDone(
 }
 
 /**
- * For what is at hand already. Not at once: requests that arrived together are read first and then
- * served together, as with express-session's own store, which takes less time than to serve each
- * from its first octet to its last.
+ * Passes a result that is already available to a callback in `setImmediate`, as express-session's
+ * own store does. Requests that arrive together are then all read before any is served, which is
+ * faster than handling each from start to finish.
  */
 export function settleSoon<T>(work: () => T, callback: ResultCallback<T>): void {
   setImmediate(() => {

@@ -17,19 +17,19 @@ export interface ConsistencyOptions {
   readonly consistencyCookie?: string | undefined;
 }
 
-/** One request, as far as consistency is concerned. */
+/** The state of one request for `consistency: "session"`. */
 export interface Visit {
-  /** What the browser sent; undefined: nothing. Not to be believed before it is checked. */
+  /** The companion cookie that the browser sent, if any. It is untrusted until it is verified. */
   readonly claim: string | undefined;
-  /** How many writes had been noted when the request came. */
+  /** The number of writes that had been recorded when the request arrived. */
   readonly since: number;
-  /** The stamps of the claim, once it was checked. */
+  /** The stamps in the cookie, once its signature is verified. */
   trusted: { readonly id: string; readonly stamps: readonly string[] } | undefined;
-  /** A write that was claimed could not be had: the browser should not ask for it again. */
+  /** Whether a write named in the cookie did not arrive in time. The cookie is then reset. */
   isBehind: boolean;
 }
 
-/** A cookie to be set on the response; an empty value takes it away. */
+/** A cookie to set on the response. An empty value removes it. */
 export interface CompanionCookie {
   readonly name: string;
   readonly value: string;
@@ -41,7 +41,7 @@ interface NotedWrite {
 }
 
 const cookieNameDefault = "sessioncast.at";
-/** What is older has arrived everywhere, or will not for a long time: it is not waited for. */
+/** Older cookies are ignored: their writes have arrived everywhere, or will not for a long time. */
 const claimMsMax = 60_000;
 const notedMax = 10_000;
 /** `<milliseconds since 1970, base 36>.<stamp>. ... .<stamp>.<HMAC-SHA256, base64url>` */
@@ -50,14 +50,14 @@ const stampsMax = 4;
 const nothing: readonly string[] = [];
 
 /**
- * Lets a browser read its own writes, whichever node it comes to: a companion cookie carries the
- * stamps of its last writes. The last alone would not do: that it has arrived does not say that one
- * before it was not lost. They are signed together with the session's id, so that nobody can make
- * a node wait for a write that there never was.
+ * Gives a browser read-your-writes consistency on every node, through a companion cookie with the
+ * stamps of its last writes. One stamp is not enough, since a write can arrive although an earlier
+ * one was lost. The stamps are signed together with the session id, so that nobody can make a node
+ * wait for a write that never happened.
  */
 export class Consistency {
   readonly cookieName: string;
-  /** The first signs, the others only open. */
+  /** The first key signs, and all keys verify. */
   readonly #keys: readonly Buffer[];
   readonly #noted = new RecentMap<readonly NotedWrite[]>(notedMax);
   #writes = 0;
@@ -79,7 +79,9 @@ export class Consistency {
     return { claim, since: this.#writes, trusted: undefined, isBehind: false };
   }
 
-  /** The stamps that a read of this session has to include; none: no claim, or none to trust. */
+  /**
+   * Returns the stamps that a read of this session must include, or none without a valid cookie.
+   */
   atLeast(visit: Visit, id: string, nowMs: number): readonly string[] {
     const parts = claimPattern.exec(visit.claim ?? "");
     if (parts === null) return nothing;
@@ -103,7 +105,7 @@ export class Consistency {
     this.#noted.set(id, [...before, { stamp, number: this.#writes }]);
   }
 
-  /** What the response has to carry, if the session was written since the request came. */
+  /** Returns the cookie for the response, if the session was written since the request arrived. */
   cookieFor(visit: Visit, id: string | undefined, nowMs: number): CompanionCookie | undefined {
     const name = this.cookieName;
     const noted = id === undefined ? undefined : this.#noted.get(id);
@@ -121,8 +123,8 @@ export class Consistency {
 }
 
 /**
- * Keys of their own: apps like to give both cookies one secret, and what signs this one must not be
- * worth anything as the signature of a session's.
+ * Derives a separate key. Apps often use one secret for both cookies, and a signature of this
+ * cookie must not be valid for the session cookie.
  */
 function keyFrom(secret: string): Buffer {
   return Buffer.from(hkdfSync("sha256", secret, "", "sessioncast companion cookie", 32));

@@ -1,8 +1,9 @@
 import type { Session } from "../../client/connect.ts";
 
 /**
- * The attribute with the time at which a session ends however it is used, in milliseconds since 1970.
- * The sidecar's own limits do not fit: every write moves the idle time, and none moves the absolute one.
+ * The attribute that holds the time at which a session expires even if it is in use, in
+ * milliseconds since 1970. The sidecar's own timeouts cannot express this: every write renews the
+ * idle timeout, and no write can change the absolute one.
  */
 export const endName = "sessioncast.end";
 

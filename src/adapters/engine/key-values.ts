@@ -15,32 +15,32 @@ export interface Entry {
 }
 
 export interface SetOptions {
-  /** Seconds until the entry ends. Without them it ends when it has been unused for the store's idle time. */
+  /** Seconds until the entry expires. Without it, the store's idle timeout applies. */
   readonly ttl: unknown;
   /** Whether a write is dropped if the key was removed, so that a slow request cannot undo a logout. */
   readonly isRemovalFinal: boolean;
   readonly owner?: string | undefined;
 }
 
-/** The longest id that the client takes: `limits.sessionIdBytesMax`, which a test holds this to. */
+/** The longest id that the client accepts. A test checks that it equals the client's limit. */
 const idBytesMax = 255;
 const digestMark = "#";
 
 /**
- * Texts by key, for frameworks that store each session as a whole. An entry is a session with the
- * attribute `value`, so of two parallel writes the later one wins.
+ * A key-value store of strings, for frameworks that store each session as a whole. An entry is a
+ * session with the attribute `value`, so of two parallel writes the later one wins.
  */
 export class KeyValues {
   readonly #engine: SessionEngine;
   readonly #idleMs: number;
 
-  /** `idleMs`: how long an entry without a fixed end lives unused. */
+  /** `idleMs` is the idle timeout of entries without a fixed end. */
   constructor(engine: SessionEngine, idleMs: number) {
     this.#engine = engine;
     this.#idleMs = idleMs;
   }
 
-  /** Counts as a use of an entry without a fixed end. */
+  /** Returns a value, and renews its idle timeout unless it has a fixed end. */
   async get(key: string): Promise<string | null> {
     const engine = this.#engine;
     const id = this.#idOf(key);
@@ -79,14 +79,14 @@ export class KeyValues {
     return (taken && entryOf(taken)?.value) ?? null;
   }
 
-  /** Adds 1, atomically in the cluster. Only the call that starts the counter sets its end. */
+  /** Adds 1, atomically in the cluster. Only the call that creates the counter sets its expiry. */
   async increment(key: string, ttl: unknown): Promise<number> {
     const { client, sessions } = this.#engine;
     const lifetime = { idleMs: 0, absoluteMs: ttlMsOf(ttl) ?? 0 };
     return client.increment(sessions.idOf(this.#idOf(key)), "value", lifetime);
   }
 
-  /** All entries, or those of one user. */
+  /** Yields all entries, or those of one user. */
   async *entries(owner?: string): AsyncGenerator<Entry> {
     for await (const session of this.#engine.sessions.each(owner)) {
       const entry = entryOf(session);
@@ -94,7 +94,7 @@ export class KeyValues {
     }
   }
 
-  /** A key that cannot be an id, or could be taken for a digest, is stored under its digest. */
+  /** A key that is not a valid id, or that looks like a digest, is stored under its digest. */
   #idOf(key: string): string {
     if (typeof key !== "string") throw wrongOption("the key", key, "a string");
     const fits = Buffer.byteLength(this.#engine.sessions.idOf(key)) <= idBytesMax;
@@ -110,7 +110,7 @@ function entryOf(session: Session): Entry | undefined {
   return { key: String(key), value: String(value), endMs: endOf(session) };
 }
 
-/** Returns undefined for a time to live that is left out or 0, which both mean that there is none. */
+/** Converts a TTL in seconds to milliseconds. Returns undefined if it is missing or 0 (no TTL). */
 export function ttlMsOf(ttl: unknown): number | undefined {
   if (ttl === undefined || ttl === null || ttl === 0) return undefined;
   if (typeof ttl === "number" && ttl > 0) return asDuration(ttl * 1000);

@@ -6,20 +6,20 @@ import {
 } from "../../client/connect.ts";
 
 /**
- * The attribute that says which store a session is of, where stores have prefixes. Ids alone do not
- * tell: `shop2ab` may be `2ab` of the store `shop` as well as `ab` of the store `shop2`.
+ * The attribute that holds the prefix of the store that owns a session. The id alone is ambiguous:
+ * `shop2ab` may be `2ab` in the store `shop`, or `ab` in the store `shop2`.
  */
 export const markName = "sessioncast.prefix";
 
-/** The ids of the notes of `Rotations`, which the sidecar knows by the same prefix. */
+/** The id prefix of the notes that `Rotations` stores. The sidecar recognizes them by it too. */
 export const notePrefix = "sessioncast.replaced:";
 
-/** Apps change the session that they are given. */
+/** Asks the client for a mutable copy, since apps modify the session that they get. */
 export const ownCopy = { mutable: true } as const;
-/** So many sessions are read at once, each of which may be large. */
+/** How many sessions are read at once. Each may be large. */
 const pageMax = 100;
 
-/** What a store with a prefix calls its sessions and their owners, and which of all are its own. */
+/** Applies a store's prefix to session ids and owners, and finds the sessions of that store. */
 export class Namespace {
   readonly #client: Client;
   readonly #prefix: string;
@@ -33,7 +33,9 @@ export class Namespace {
     return this.#prefix;
   }
 
-  /** Undefined: there is none, as without a prefix all sessions are the store's. */
+  /**
+   * The value of the `markName` attribute. A store without a prefix needs none: it owns everything.
+   */
   get mark(): string | undefined {
     return this.#prefix === "" ? undefined : this.#prefix;
   }
@@ -42,7 +44,7 @@ export class Namespace {
     return this.#prefix + id;
   }
 
-  /** Two apps on one cluster may each have a user 1. */
+  /** Prefixes a user id, since two apps on one cluster may each have a user 1. */
   ownerOf(owner: string): string {
     return this.#prefix === "" ? owner : `${this.#prefix}:${owner}`;
   }
@@ -54,7 +56,7 @@ export class Namespace {
     return count;
   }
 
-  /** All sessions, or those of one user. Their ids are without the prefix. */
+  /** Yields all sessions, or those of one user, with the prefix removed from their ids. */
   async *each(owner?: string): AsyncGenerator<Session> {
     for await (const ids of this.#pages(owner && this.ownerOf(owner))) {
       for (const session of await this.#own(ids)) {
@@ -70,7 +72,7 @@ export class Namespace {
     }
   }
 
-  /** A page at a time: a node may hold a million. */
+  /** Lists ids one page at a time, since a node may hold a million. */
   async *#pages(owner?: string): AsyncGenerator<string[]> {
     let cursor: string | undefined;
     do {
@@ -80,7 +82,9 @@ export class Namespace {
     } while (cursor !== undefined);
   }
 
-  /** One without a mark was begun by something else than a store, or by an older one. */
+  /**
+   * Reads this store's sessions. Unmarked ones, from other programs or older stores, are included.
+   */
   async #own(ids: readonly string[]): Promise<Session[]> {
     const sessions = await Promise.all(ids.map((id) => this.#read(id)));
     return sessions.flatMap((session) => {
@@ -90,7 +94,9 @@ export class Namespace {
     });
   }
 
-  /** What other programs have stored and no client can read is there all the same. */
+  /**
+   * A session that another program stored in an unreadable form is returned empty, so it counts.
+   */
   async #read(id: string): Promise<Session | undefined> {
     try {
       return await this.#client.get(id, ownCopy);

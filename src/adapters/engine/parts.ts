@@ -2,8 +2,8 @@ import { invalid } from "../../client/errors.ts";
 import { markName } from "./namespace.ts";
 
 /**
- * What an attribute is: a primitive as it is, since nobody can change it, and anything else by its
- * JSON, since the app may change that under our hands.
+ * The value of an attribute at one moment. A primitive is immutable and kept as it is. Any other
+ * value is kept as JSON, because the app may modify the object later.
  */
 export type Part = string | number | boolean | null | Composite;
 
@@ -11,10 +11,10 @@ export type Part = string | number | boolean | null | Composite;
 export type Parts = ReadonlyMap<string, Part>;
 
 export abstract class Composite {
-  /** Its JSON. */
+  /** The value as JSON. */
   abstract readonly text: string;
 
-  /** Whether it says the same, though the texts may differ. */
+  /** Whether the two values are equivalent. A subclass may ignore some differences. */
   isLike(other: Composite): boolean {
     return this.text === other.text;
   }
@@ -29,13 +29,13 @@ export class Json extends Composite {
   }
 }
 
-/** How one attribute becomes a part; undefined: JSON leaves it out. */
+/** Captures the value of one attribute, or returns undefined if JSON would omit it. */
 export type PartMaker = (name: string, value: unknown) => Part | undefined;
 
 /**
- * The attributes of a session that is to be stored. Throws SESSIONCAST_INVALID for what JSON cannot
- * hold (a large integer, a cycle), and for names that `own`, a session object of the framework, has
- * itself: under these it could not be given the attribute back.
+ * Captures the attributes of a session for saving. Throws SESSIONCAST_INVALID for a value that JSON
+ * cannot represent (a BigInt, a cycle), and for a name that the framework's session object `own`
+ * reserves, since such an attribute could not be loaded again.
  */
 export function partsOf(session: object, own: object, make: PartMaker = partOf): Map<string, Part> {
   const parts = new Map<string, Part>();
@@ -58,8 +58,8 @@ function madeBy(make: PartMaker, name: string, value: unknown): Part | undefined
 }
 
 /**
- * What was stored, as a session object can hold it: without the names that it has itself, which
- * stay stored, and as JSON has it. Frameworks fail on large integers, so they become text.
+ * Converts stored values to a session object, and captures its attributes. Names that `own`
+ * reserves are left out, but stay stored. BigInts become strings, since frameworks fail on them.
  */
 export function withParts(
   stored: Readonly<Record<string, unknown>>,
@@ -100,15 +100,15 @@ export function valuesOf(parts: Parts): Record<string, unknown> {
 }
 
 /**
- * JSON may hold half a character, as of a text that was cut; what is stored, in UTF-8, may not, and
- * gets the sign for a missing one. In JSON such a half is written as an escape.
+ * Returns the value to store. A lone surrogate, as in a truncated string, is not valid in UTF-8 and
+ * is replaced by U+FFFD. In JSON text it appears as an escape sequence.
  */
 function storedOf(part: Part): unknown {
   if (typeof part === "string") return part.toWellFormed();
   if (!(part instanceof Composite)) return part;
   const { text } = part;
   if (!text.includes("\\ud")) return JSON.parse(text);
-  // Escape by escape: behind an escaped backslash "ud83d" is plain text.
+  // Match every escape sequence, because "ud83d" after an escaped backslash is plain text.
   const halves = /\\(?:ud[89a-f]..|.)/g;
   return JSON.parse(text.replace(halves, (found) => (found.length > 2 ? "\ufffd" : found)));
 }

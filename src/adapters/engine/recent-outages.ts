@@ -7,15 +7,15 @@ interface Outage {
 }
 
 /**
- * Writes that the sidecar did not answer, by session. Frameworks save again at the end of a request
- * whose save, or whose new id, has just failed; that is not to cost the visitor another timeout. So
- * for as long as it was waited in vain, further writes of the session fail at once. To load it is
- * tried in any case: that is how the next request begins.
+ * Remembers, per session, that the sidecar did not answer. Frameworks save again at the end of a
+ * request whose save or regeneration has just failed, which must not cost the visitor a second
+ * timeout. So further writes of that session fail at once, for as long as the failed call took.
+ * Loads are always tried, since the next request starts with one.
  */
 export class RecentOutages {
   readonly #bySession = new RecentMap<Outage>(limits.sessionsRemembered);
 
-  /** Throws what the last write has failed with. */
+  /** Rethrows the last error if the session's outage is still remembered. */
   check(id: string): void {
     const outage = this.#bySession.get(id);
     if (outage !== undefined && performance.now() < outage.untilMs) throw outage.error;
@@ -26,7 +26,7 @@ export class RecentOutages {
     return outage !== undefined && performance.now() < outage.untilMs;
   }
 
-  /** `startMs`: when it was asked, by `performance.now`. */
+  /** Records a failed call that started at `startMs`, as given by `performance.now`. */
   note(id: string, error: unknown, startMs: number): void {
     const nowMs = performance.now();
     const untilMs = nowMs + (nowMs - startMs);
@@ -36,7 +36,7 @@ export class RecentOutages {
     }
   }
 
-  /** The session has got a new id meanwhile. */
+  /** Applies a session's outage to its new id as well. */
   share(id: string, newId: string): void {
     const outage = this.#bySession.get(id);
     if (outage !== undefined) this.#bySession.set(newId, outage);

@@ -22,26 +22,26 @@ import { sharedClient } from "./shared-client.ts";
 import { readStoreOptions, type StoreOptions, type StoreSettings } from "./store-options.ts";
 import { Turns } from "./turns.ts";
 
-/** `lost`: the sidecar could not be asked, and the policy is to go on without. */
+/** `lost` means that the sidecar was unavailable, and `onUnavailable` lets the request continue. */
 export type Loaded = Session | "none" | "lost";
 
-/** A session as a request wants it to be stored. */
+/** The state in which a request wants its session to be stored. */
 export interface Wanted {
   readonly parts: Map<string, Part>;
-  /** How long it is to live unused; 0 or less: it is over. */
+  /** The idle timeout. With 0 or less, the session has expired and is destroyed. */
   readonly idleMs: number;
-  /** As `SessionEngine.ownerOf` tells. */
+  /** The result of `SessionEngine.ownerOf`. */
   readonly owner: Owner | undefined;
   /** The last user that the session had, which is stored while it has none; see `Inheritance`. */
   readonly lastOwner?: string | undefined;
-  /** Whether the parts also replace what parallel requests have saved. */
+  /** Whether the attributes also replace what parallel requests have saved. */
   readonly isWhole?: boolean;
 }
 
 interface KnownEnd {
-  /** The end that the sidecar was told. */
+  /** The expiry that was last sent to the sidecar. */
   readonly toldMs: number;
-  /** The end that a later touch would have set, if one was left out. */
+  /** The expiry that the latest skipped touch would have set, if there was one. */
   untoldMs: number | undefined;
 }
 
@@ -53,29 +53,28 @@ const ownerMissingWarning =
   "function that returns the user of a session, such as (session) => session.userId";
 
 /**
- * What the stores of all frameworks do, each in the words of its framework.
- *
- * Tells what went differently by events: `behind` (the write that a browser had seen could not be
- * had, so it got what this node knows), `unavailable` and `dropped`, with the error (a session
- * could not be loaded, or not be saved, and the request went on).
+ * Loads, saves and destroys sessions for the stores of all frameworks. It emits:
+ * - `behind` if a browser's earlier write did not arrive in time, so it got this node's version;
+ * - `unavailable` if a request continues although its session could not be loaded;
+ * - `dropped` if a request continues although its session could not be saved.
  */
 export class SessionEngine {
   readonly client: Client;
   readonly consistency: Consistency | undefined;
-  /** The option that every save and logout is sent with. A mere touch has none. */
+  /** The option that every save and logout is sent with. A plain touch is sent without it. */
   readonly ack: { readonly ack?: "all" };
   readonly idleMs: number;
   readonly sessions: Namespace;
   readonly #settings: StoreSettings;
   readonly #events: EventEmitter;
-  /** When sessions that were used a moment ago will end. */
+  /** The expiry of recently used sessions, by which needless touches are skipped. */
   readonly #ends = new RecentMap<KnownEnd>(limits.sessionsRemembered);
   readonly #turns = new Turns();
   readonly #rotations: Rotations;
   /** The saves and logouts that wait for other nodes, by session. */
   readonly #unconfirmed = new Map<string, Promise<unknown>>();
   #outages = new RecentOutages();
-  /** The id that a browser has sent, by the id of the session that was begun instead. */
+  /** Maps the id of a newly created session to the id that the browser had sent. */
   readonly #missed = new RecentMap<string>(limits.sessionsRemembered);
   readonly #onConnect: () => void;
   readonly #onDisconnect: () => void;
@@ -108,14 +107,14 @@ export class SessionEngine {
     this.client.on("disconnect", this.#onDisconnect);
   }
 
-  /** Lets go of the client, and closes it when it is the store's own. */
+  /** Detaches from the client, and closes it unless the app supplied it. */
   async close(): Promise<void> {
     this.client.off("connect", this.#onConnect);
     this.client.off("disconnect", this.#onDisconnect);
     if (this.#settings.client === undefined) await this.client.close();
   }
 
-  /** What the near cache has of a session, at once; undefined: it has to be loaded. */
+  /** Returns the session from the near cache, or undefined if it must be loaded. */
   copyOf(id: string): Session | undefined {
     return this.client.peek(this.sessions.idOf(id), ownCopy);
   }
@@ -124,7 +123,9 @@ export class SessionEngine {
     return this.#load(id, () => this.#read(this.sessions.idOf(id), visit));
   }
 
-  /** Loads the session that a cookie names. `replaced`: its id is in grace; see `Rotations`. */
+  /**
+   * Loads the session that a cookie names, or returns `replaced` if a login just replaced its id.
+   */
   async loadNamed(id: string, visit: Visit | undefined): Promise<Loaded | "replaced"> {
     const loaded = await this.load(id, visit);
     if (loaded !== "none") return loaded;
@@ -152,7 +153,7 @@ export class SessionEngine {
     }
   }
 
-  /** What a request knows of the session that it has loaded; `parts` is what it was given of it. */
+  /** Returns the baseline of a loaded session. `attributes` are those that the app was given. */
   baselineOf(id: string, loaded: Session, parts: Map<string, Part>, idleMs: number): Baseline {
     const { attributes, owner } = loaded;
     if (this.sessions.mark !== undefined && attributes[markName] === this.sessions.mark) {
@@ -163,7 +164,7 @@ export class SessionEngine {
     return new Baseline(id, "stored", { parts, idleMs, owner });
   }
 
-  /** Whose a session is by the word of the app; undefined: it does not say. */
+  /** Returns the prefixed result of the `owner` option, or undefined if that option is not set. */
   ownerOf(session: object): Owner | undefined {
     if (this.#settings.owner === undefined) return undefined;
     const owner: unknown = this.#settings.owner(session);
@@ -175,8 +176,8 @@ export class SessionEngine {
   }
 
   /**
-   * Stores what this request changed, of all the `parts` that the session has. One that was
-   * destroyed meanwhile stays so. Saves of one session that nobody awaits are done in their order.
+   * Stores the attributes that this request has changed. A session that was destroyed meanwhile
+   * stays destroyed. Saves of one session run in order, even if the caller does not await them.
    */
   async save(baseline: Baseline, wanted: Wanted): Promise<void> {
     const { id, standing } = baseline;
@@ -205,7 +206,7 @@ export class SessionEngine {
     await saving;
   }
 
-  /** Stores a whole session without having loaded it. False: it was destroyed, and stays so. */
+  /** Stores a whole session without loading it. Returns false if it was destroyed, and stays so. */
   async replace(id: string, { parts, idleMs, owner }: Wanted): Promise<boolean> {
     if (this.sessions.mark !== undefined) parts.set(markName, this.sessions.mark);
     const options = { idleMs, owner: owner ?? undefined, ...this.ack };
@@ -232,32 +233,34 @@ export class SessionEngine {
       const stored = await client.get(from);
       if (stored === undefined) return;
       await this.#rotations.begin(id, guestValuesOf(stored));
-      // The copy and its link come first, so that a logout finds one of the two ids at any moment.
+      // The copy and its link are written first, so that a logout always finds one of the two ids.
       await client.create(to, stored.attributes, { idleMs, owner: stored.owner });
       await this.#succeed(id, newId, idleMs, !isNew);
       const [last = stored, wasLive] = await Promise.all([client.get(from), this.#destroy(id)]);
       if (!wasLive) return void (await this.#destroy(newId));
       moved = last;
       if (isDeepStrictEqual(last.attributes, stored.attributes)) return;
-      // Another request has saved meanwhile. The cookie has to follow even if that is lost.
+      // Another request has saved meanwhile. If copying that fails, the new id is still used.
       await client.set(to, last.attributes, { idleMs, owner: last.owner }).catch(ignoreOutage);
     };
     await this.#write(id, () => this.#turns.take(id, false, write));
     return moved;
   }
 
-  /** Ends a session for which the framework begins another. */
+  /**
+   * Destroys a session that the framework is about to replace, and starts its id's grace period.
+   */
   async retire({ id, standing }: Baseline): Promise<void> {
     if (standing === "stored") await this.#write(id, () => this.#rotations.begin(id));
     await this.destroy(id);
   }
 
-  /** The same for a framework that says so only when the session has ended. */
+  /** Starts the grace period of an id whose session the framework has already destroyed. */
   retired(id: string): Promise<void> {
     return this.#write(id, () => this.#rotations.begin(id), "dropped");
   }
 
-  /** Returns the baseline of the session that takes the place of a retired one. */
+  /** Returns the baseline of the session that replaces a retired one. */
   successorOf(old: Baseline, newId: string): Baseline {
     const from = old.standing === "stored" ? old.id : (this.#missed.get(old.id) ?? old.id);
     const next = new Baseline(newId, "absent");
@@ -270,7 +273,8 @@ export class SessionEngine {
 
   /**
    * Passport, and apps that follow express-session's manual, log out by regenerating the session.
-   * Call this when the request has filled the new one: if it has no user, its relatives end.
+   * Call this once the request has filled the new session. If that has no user, this was a logout,
+   * and the other sessions of the same login are destroyed.
    */
   conclude({ id, regenerated }: Baseline, values: object): Promise<void> | undefined {
     if (regenerated === undefined || regenerated.isConcluded) return undefined;
@@ -279,16 +283,15 @@ export class SessionEngine {
     return isLogout ? this.#endRelatives(id, this.#meantBy(regenerated.from), id) : undefined;
   }
 
-  /** Resolves when the saves and logouts of these sessions that are under way have ended. */
+  /** Resolves when the pending saves and logouts of these sessions have finished. */
   unconfirmed(...ids: readonly (string | undefined)[]): Promise<unknown> | undefined {
     const writes = ids.flatMap((id) => (id && this.#unconfirmed.get(id)) || []);
     return writes.length === 0 ? undefined : Promise.all(writes);
   }
 
   /**
-   * The session was used. Does nothing if the sidecar would hardly let it live longer: a twentieth
-   * of the idle time, ten seconds at most. By so much a session may end too early. Undefined: there
-   * is nothing to do.
+   * Renews a session's idle timeout. The touch is skipped, and undefined returned, if it would move
+   * the expiry by less than `touchWindowMs`. So a session may expire early by that much.
    */
   touch(baseline: Baseline, idleMs: number): Promise<void> | undefined {
     const { id } = baseline;
@@ -298,7 +301,9 @@ export class SessionEngine {
     return this.#write(id, () => this.#turns.take(id, false, write), "dropped");
   }
 
-  /** The end that the last touch would have set if it was left out, unless a write has shortened the session. */
+  /**
+   * Returns the expiry that a skipped touch would have set, unless a write has shortened it since.
+   */
   untoldEndOf(id: string, { expiresAt = 0 }: Session): number | undefined {
     const endMs = this.#ends.get(id)?.untoldMs;
     if (endMs === undefined) return undefined;
@@ -306,25 +311,28 @@ export class SessionEngine {
   }
 
   /**
-   * A framework that does not find the session of a request begins another one, and the app can end
-   * only that. But the session that the browser named may have been started on another node, and be
-   * on its way: who logs out means that one.
+   * Records that the framework did not find session `id`, and created another. The app can destroy
+   * only the new one. But `id` may still be replicating from another node, so a logout must end
+   * both.
    */
   missed(id: string, begunInstead: string): void {
     if (id !== begunInstead) this.#missed.set(begunInstead, id);
   }
 
-  /** Whether a write of this session has just been in vain, and the next would be, too. */
+  /** Whether a call for this session has just failed, so that the next write would fail at once. */
   isOut(id: string): boolean {
     return this.#outages.has(id);
   }
 
-  /** The session was to be destroyed and begun anew under another id, and that has failed. */
+  /**
+   * Call this if the old id could not be destroyed, so that saving the new one fails without a
+   * wait.
+   */
   renewedInVain(id: string, newId: string): void {
     this.#outages.share(id, newId);
   }
 
-  /** Ends a session, and the one that the browser had named instead. Returns whether it was live. */
+  /** Destroys a session, and the one that the browser had named. Returns whether it was live. */
   async destroy(id: string): Promise<boolean> {
     let wasLive = false;
     const destroy = (each: string) => this.#turns.take(each, false, () => this.#destroy(each));
@@ -336,7 +344,7 @@ export class SessionEngine {
     return wasLive;
   }
 
-  /** Ends a session, and all that stem from it or from the same login. */
+  /** Destroys a session, its successors, and the other sessions of the same login. */
   async logOut(id: string): Promise<void> {
     await this.destroy(id);
     await this.endRelatives(id);
@@ -346,7 +354,9 @@ export class SessionEngine {
     return this.#endRelatives(id, this.#meantBy(id));
   }
 
-  /** With a backing store that is down, only links in memory can be found, which new ones are. */
+  /**
+   * Ignores outages. While the backing store is down, the recent links are still found in memory.
+   */
   #endRelatives(id: string, origins: readonly string[], except?: string): Promise<void> {
     const ends = origins.map((origin) => this.#rotations.end(origin, except).catch(ignoreOutage));
     const ended = Promise.all(ends).then(() => {});
@@ -354,14 +364,14 @@ export class SessionEngine {
     return ended;
   }
 
-  /** Returns the id, and those in whose place this request has begun it. */
+  /** Returns the id, and the ids in whose place this request has created it. */
   #meantBy(id: string): string[] {
     const ids = new Set([id]);
     for (const each of ids) ids.add(this.#missed.get(each) ?? id);
     return [...ids];
   }
 
-  /** "Log out everywhere"; `except`: the id of a session that stays. */
+  /** Destroys all sessions of a user, apart from the one whose id is `except`. */
   destroyAll(owner: string | number, except: string | undefined): Promise<DestroyAllResult> {
     if (this.#settings.owner === undefined) warnOnce(ownerMissingWarning);
     return this.client.destroyAll({
@@ -378,7 +388,7 @@ export class SessionEngine {
     return result.applied;
   }
 
-  /** What a response has to carry; undefined: nothing. */
+  /** Returns the companion cookie that the response must set, if any. */
   companionCookie(visit: Visit, id: string | undefined): CompanionCookie | undefined {
     const storedId = id === undefined ? undefined : this.sessions.idOf(id);
     return this.consistency?.cookieFor(visit, storedId, Date.now());
@@ -405,7 +415,7 @@ export class SessionEngine {
     }
   }
 
-  /** What includes all of these writes is what was answered last. */
+  /** Waits for each of these writes, and returns the last reply, which includes them all. */
   async #readAll(id: string, stamps: readonly string[]): Promise<Session | undefined> {
     let latest: Session | undefined;
     const reads = stamps.map(async (atLeast) => {
@@ -415,7 +425,7 @@ export class SessionEngine {
     return latest;
   }
 
-  /** A session that was not loaded: as a whole. */
+  /** Stores a session that was not loaded, with all its attributes. */
   async #begin(baseline: Baseline, { parts, idleMs, owner }: Wanted): Promise<void> {
     const { id } = baseline;
     const changes: Changes = { set: parts, unset: [], owner };
@@ -437,7 +447,9 @@ export class SessionEngine {
     await this.#succeed(regenerated.from, id, idleMs, regenerated.isOfReturn);
   }
 
-  /** Links a stored session to the one that it replaces, whose standing in eviction it keeps. */
+  /**
+   * Links a new session to the one that it replaces, and passes on its protection from eviction.
+   */
   async #succeed(id: string, newId: string, idleMs: number, isOfReturn: boolean): Promise<void> {
     await Promise.all([
       isOfReturn && this.client.patch(this.sessions.idOf(newId), { unset: [heirMarkName] }),
@@ -456,7 +468,10 @@ export class SessionEngine {
     this.#used(id, idleMs);
   }
 
-  /** An id that frameworks draw is free; one that an app chooses may be taken, and is replaced. */
+  /**
+   * Creates a session. A random id is free, but one that the app chose may exist and is
+   * overwritten.
+   */
   async #create(
     id: string,
     values: object,
@@ -490,7 +505,7 @@ export class SessionEngine {
     try {
       const storedId = this.sessions.idOf(id);
       const patch = this.client.patch(storedId, { ...changes, set: valuesOf(set), ...this.ack });
-      // A change is a use, but leaves it to a touch how long the session may be unused.
+      // A patch renews the idle timeout, but only a touch can change its length.
       const isAsLong = idleMs === idleMsBefore;
       const touch = isAsLong ? undefined : this.client.touch(storedId, { idleMs, ...this.ack });
       const [result] = await Promise.all([patch, touch]);
@@ -516,7 +531,7 @@ export class SessionEngine {
     }
   }
 
-  /** Leaves a touch out, and returns true, if the sidecar was told of about the same end. */
+  /** Returns true, and records the skipped touch, if the sidecar already has about this expiry. */
   #skipsTouch(id: string, idleMs: number): boolean {
     const known = this.#ends.get(id);
     const endMs = Date.now() + idleMs;
@@ -533,7 +548,9 @@ export class SessionEngine {
     this.consistency?.noteWrite(this.sessions.idOf(id), stamp);
   }
 
-  /** Notes a write for `unconfirmed`. The result never rejects: its caller hears of a failure. */
+  /**
+   * Registers a write for `unconfirmed`. The result never rejects; the write's caller gets errors.
+   */
   #track(id: string, write: Promise<void>): Promise<unknown> | undefined {
     if (this.ack.ack === undefined) return undefined;
     const all = Promise.allSettled([this.#unconfirmed.get(id), write]).then(() => {
@@ -543,7 +560,9 @@ export class SessionEngine {
     return all;
   }
 
-  /** `dropped`: what the policy for outages allows to leave undone. */
+  /**
+   * Runs a write, and records an outage. With `dropped`, `onUnavailable` may let it fail silently.
+   */
   async #write(id: string, write: () => Promise<unknown>, dropped?: "dropped"): Promise<void> {
     const startMs = performance.now();
     try {
@@ -558,7 +577,7 @@ export class SessionEngine {
   }
 }
 
-/** By how much the end of a session has to move before the sidecar is told. */
+/** Returns how far a session's expiry must move before a touch is sent. */
 export function touchWindowMs(idleMs: number): number {
   return Math.min(idleMs / limits.touchWindowShare, limits.touchWindowMsMax);
 }

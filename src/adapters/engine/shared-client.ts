@@ -1,9 +1,9 @@
 import { Client, type ClientOptions } from "../../client/connect.ts";
 
 /**
- * Development servers evaluate an app's modules again after each edit, and bundlers put a copy of
- * this module into each route. Only the global object outlives both. The number changes when stores
- * need calls that the clients of an earlier release lack.
+ * Development servers reload an app's modules after each edit, and bundlers put a copy of this
+ * module into each route, so the clients are kept on the global object. Raise the number when
+ * stores need methods that the clients of an earlier release lack.
  */
 const registryKey = Symbol.for("sessioncast.sharedClients.1");
 
@@ -18,7 +18,7 @@ export function sharedClient(options: ClientOptions): Client {
   return client;
 }
 
-/** Once an app has closed it, stores that are made later get a new client. */
+/** A client that unregisters itself when it is closed, so that later stores get a new one. */
 class SharedClient extends Client {
   #unregister: (() => void) | undefined;
 

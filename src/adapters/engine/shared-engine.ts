@@ -17,7 +17,10 @@ export interface SharedOptions
 
 const sharedNames = [...clientOptionNames, "client", "prefix", "consistency"];
 
-/** `place` names the store in warnings, and `furtherNames` are its options besides the shared ones. */
+/**
+ * Creates an engine on the shared client. `place` names the store in messages, and `furtherNames`
+ * lists its options beyond the shared ones.
+ */
 export function sharedEngine(
   place: string,
   options: StoreOptions,

@@ -45,13 +45,13 @@ export interface StoreOptions extends ClientOptions, ConsistencyOptions {
   readonly loginGraceMs?: Duration | undefined;
 }
 
-/** The options as the stores use them, beside those for the client and for consistency. */
+/** The validated options of a store, with defaults applied. */
 export interface StoreSettings {
   readonly client: Client | undefined;
   readonly clientOptions: ClientOptions;
   readonly prefix: string;
   readonly idleMs: number;
-  /** What the policy for outages is: to go on without the session. */
+  /** Whether a request continues without its session in an outage. */
   readonly goesOn: boolean;
   readonly consistency: "all" | "local" | "session";
   readonly owner: StoreOptions["owner"];
@@ -79,7 +79,7 @@ export function readStoreOptions(options: StoreOptions): StoreSettings {
   checkNames(place, options, storeOptionNames);
   const { client, owner, prefix, idleMs, onUnavailable, consistency } = options;
   const graceMs = options.loginGraceMs ?? limits.loginGraceMsDefault;
-  // Also one of another copy of this package; those of other databases have no such method.
+  // This accepts a client from another copy of this package, but not one of another database.
   if (client && typeof client.patch !== "function") {
     throw wrongOption("client", client, "a sessioncast client, as from await connect()");
   }
@@ -97,7 +97,7 @@ export function readStoreOptions(options: StoreOptions): StoreSettings {
     client,
     clientOptions: Object.fromEntries(clientOptions),
     prefix: String(prefix ?? ""),
-    // For ever is as long as the sidecar takes.
+    // 0 means no limit, which is sent as the longest duration that the sidecar accepts.
     idleMs: durationOption("idleMs", idleMs ?? idleMsDefault) || durationMsMax,
     goesOn: choiceOption("onUnavailable", onUnavailable, ["error", "no-session"]) !== "error",
     consistency: choiceOption("consistency", consistency, ["all", "local", "session"]),

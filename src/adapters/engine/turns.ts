@@ -1,12 +1,12 @@
 /**
- * What is to be done for one session, in the order in which it was asked for. Requests to the
- * sidecar keep their order by themselves; a start of a session does not, as it may take two. So
- * only what comes while one of these is on its way has to wait.
+ * Keeps the operations on each session in order. Single requests to the sidecar stay in order
+ * anyway, but creating a session can take two. So an operation waits only while a creation is in
+ * progress.
  */
 export class Turns {
   readonly #last = new Map<string, Promise<void>>();
 
-  /** `work` begins at once unless a start is on its way, or something that waits for one. */
+  /** Runs `work` at once, unless a creation or an operation queued behind one is in progress. */
   take<T>(id: string, isStart: boolean, work: () => Promise<T>): Promise<T> {
     const before = this.#last.get(id);
     if (before === undefined && !isStart) return work();
@@ -19,5 +19,5 @@ export class Turns {
   }
 }
 
-/** Who asked for it hears how it ended. */
+/** The queue ignores results and errors, which go to each operation's caller. */
 function ignore(): void {}

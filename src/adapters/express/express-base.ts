@@ -3,9 +3,9 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 
 /**
- * What express-session's own `Store` does for every store: it makes `Session` and `Cookie` objects
- * of its own classes, which nobody else can. Written down here because the types of that package
- * are not at hand in an app that does not use it; theirs accept these.
+ * The methods of express-session's `Store`, which alone can create its `Session` and `Cookie`
+ * objects. They are declared here because an app may not have that package's types. The
+ * declarations are compatible.
  */
 export interface ExpressStoreBase extends EventEmitter {
   /** Destroys the request's session, and gives the request a new one that is not stored yet. */
@@ -16,12 +16,12 @@ export interface ExpressStoreBase extends EventEmitter {
   createSession<S>(request: object, session: object): S;
 }
 
-/** A cookie as express-session makes it; `secure` and the like are settled in it. */
+/** An express-session cookie, in which options such as `secure` are already resolved. */
 export interface ExpressCookie {
   serialize(name: string, value: string): string;
 }
 
-/** What is used of express-session. */
+/** The exports of express-session that are used. */
 interface ExpressSession {
   readonly Store: new () => ExpressStoreBase;
   readonly Cookie: new (options?: object) => ExpressCookie;
@@ -29,8 +29,8 @@ interface ExpressSession {
 }
 
 /**
- * express-session is the app's dependency, not ours. It is looked for where this package would find
- * it, and then where the app runs, which differs when this package is linked into the app.
+ * Loads express-session, which the app must install. It is resolved from this package first, and
+ * then from the working directory, which differs when this package is linked into the app.
  */
 export function loadExpressSession(): ExpressSession {
   const found = requireFromHere();
@@ -42,7 +42,9 @@ export function loadExpressSession(): ExpressSession {
   });
 }
 
-/** A plain `require`, so that bundlers follow it; in a `try`, so that they may fail to find it. */
+/**
+ * Uses a plain `require` so that bundlers follow it, in a `try` so that they tolerate its absence.
+ */
 function requireFromHere(): unknown {
   try {
     return require("express-session");

@@ -1,24 +1,26 @@
 import type { HttpResponse } from "./express-requests.ts";
 
-/** What a response has to wait for. */
+/** The session writes that a response must wait for. */
 export interface Saves {
-  /** Resolves when the writes that are under way have ended; undefined: there are none. */
+  /** Resolves when the pending writes have finished. Returns undefined if there are none. */
   unconfirmed(): Promise<unknown> | undefined;
-  /** Saves the session if it has changed. `isEnd`: express-session is about to save by itself. */
+  /**
+   * Saves the session if it has changed. `isEnd` means that express-session is about to save it.
+   */
   begin(isEnd: boolean): Promise<unknown> | undefined;
   failed(error: unknown): void;
 }
 
 /**
- * Keeps every byte of a response in its socket while a save of its session is unconfirmed.
- * express-session sends all but the last byte before it saves, and a browser follows a redirect as
- * soon as it has the headers. The socket is corked, so the app sees the response as it always did,
- * backpressure included. Call this after express-session has put its own `end` in place.
+ * Holds back every byte of a response while a save of its session is unconfirmed. express-session
+ * sends all but the last byte before it saves, and a browser follows a redirect as soon as it has
+ * the headers. Corking the socket does this without changing what the app sees, including
+ * backpressure. Call this after express-session has replaced `end`.
  */
 export function holdWhileSaving(response: HttpResponse, saves: Saves): void {
   const { write, flushHeaders, end } = response;
   let isEnding = false;
-  // A response that has really ended is uncorked already, and its socket may be the next one's.
+  // A finished response is already uncorked, and its socket may now serve the next response.
   const uncork = () => response.writableEnded || response.uncork();
   const hold = (saving: Promise<unknown>, then?: () => unknown) => {
     response.cork();
@@ -50,7 +52,7 @@ export function holdWhileSaving(response: HttpResponse, saves: Saves): void {
     isEnding = true;
     const saving = begin(true);
     if (saving === undefined) return finish(given);
-    // The real end would uncork, so it is put off. Later middleware looks at `headersSent`.
+    // The real `end` would uncork, so it is deferred. Later middleware checks `headersSent`.
     hold(saving, () => finish(given));
     if (!response.headersSent) response._implicitHeader();
     return response;

@@ -19,7 +19,7 @@ export interface HttpResponse {
   removeHeader(name: string): unknown;
 }
 
-/** A request as express-session leaves it. */
+/** A request with the fields that express-session adds. */
 export interface SessionRequest {
   readonly headers: { readonly cookie?: string | undefined };
   /** Express sets this; Connect and `node:http` do not. */
@@ -34,17 +34,17 @@ interface LiveSession {
   save?(callback: (error?: unknown) => void): unknown;
 }
 
-/** What middleware of Express and Connect looks like. */
+/** The signature of Express and Connect middleware. */
 export type Middleware = (
   request: SessionRequest,
   response: HttpResponse,
   next: (error?: unknown) => void,
 ) => unknown;
 
-/** Runs `act`; nothing that it writes leaves before the response is ended. */
+/** Runs `act`, and holds back its output until the response ends. */
 export type Hold = (act: () => unknown) => unknown;
 
-/** What describes a page, or leads to the next one, and would be wrong for any other answer. */
+/** The headers that describe a page or a redirect, and would be wrong on an error response. */
 const pageHeaders = [
   "Accept-Ranges",
   "Cache-Control",
@@ -64,14 +64,14 @@ const pageHeaders = [
   "Transfer-Encoding",
 ];
 
-/** What is to be known of a session when its request ends. */
+/** The store's hooks for the end of a request. */
 export interface SessionAtEnd {
   isWorthSaving(session: object): boolean;
-  /** It could not be saved, and the answer to that need not wait for it once more. */
+  /** Called after a failed save, so that the error response does not try to save again. */
   failed(session: object): void;
 }
 
-/** Calls once, when the headers are about to be written and can still be added to. */
+/** Calls `act` once, just before the headers are written, while it can still add some. */
 export function beforeHeaders(response: HttpResponse, act: () => void): void {
   const { writeHead } = response;
   let isDone = false;
@@ -82,7 +82,7 @@ export function beforeHeaders(response: HttpResponse, act: () => void): void {
   };
 }
 
-/** To be called before express-session is: it must meet the methods that are put in place here. */
+/** Call this before express-session runs, so that it wraps the methods that are installed here. */
 export function holdUntilEnd(response: HttpResponse): Hold {
   const { write, end, _implicitHeader } = response;
   let held: unknown[][] | undefined;
@@ -107,11 +107,12 @@ export function holdUntilEnd(response: HttpResponse): Hold {
 }
 
 /**
- * express-session writes the headers of a response before it knows what came of the save at its
- * end. With this the save is over before anything is written; if it fails, the error handlers of
- * the app may still answer. If the app has begun to write by itself, it is too late for both.
- * A session that is gone may be one that express-session destroys now (`unset`): what it writes
- * meanwhile is held until that is done.
+ * Saves the session before any of the response is written, so that the app's error handlers can
+ * still respond if the save fails. express-session itself writes the headers before it knows the
+ * result. This has no effect if the app has already started writing.
+ *
+ * If the request has no session any more, express-session may be about to destroy it (the `unset`
+ * option). The output is then held until that is done.
  */
 export function saveBeforeEnd(
   request: SessionRequest,
@@ -123,7 +124,7 @@ export function saveBeforeEnd(
   let stage: "open" | "held" | "saving" | "saved" = "open";
   response.end = (...given) => {
     const { session } = request;
-    // It has been ended; express-session takes no notice of a second time either.
+    // A second call of `end` is ignored, as express-session does.
     if (stage === "saving" || stage === "held") return response;
     const isLate = stage === "saved" || response.headersSent;
     if (!isLate && !session) {
@@ -147,7 +148,7 @@ export function saveBeforeEnd(
   };
 }
 
-/** Another answer follows. With the length of the page a browser would wait for its rest. */
+/** Resets the response for an error page. A stale Content-Length would make the browser hang. */
 function forgetPage(response: HttpResponse): void {
   for (const name of pageHeaders) response.removeHeader(name);
   response.statusCode = 200;

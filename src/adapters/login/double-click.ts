@@ -32,7 +32,7 @@ export function guestValuesFor(
   return Object.fromEntries(kept?.map(({ name, value }) => [name, value]) ?? []);
 }
 
-/** The first login names its user a moment after it has replaced the id, so the second waits for that. */
+/** Polls until the first login has stored its user, which happens just after it replaces the id. */
 export async function afterFirstLogin<Other extends string>(
   graceOf: () => Promise<Succession | Other>,
 ): Promise<Succession | Other> {

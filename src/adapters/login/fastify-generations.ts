@@ -1,11 +1,11 @@
 /**
- * Since 11.2, `@fastify/session` keeps a regenerated session under its first id, and tells old
- * cookies apart by a generation in the session. That is safe only in a store that never merges: in a
- * partition, a write for one generation would end up in another. So each generation gets a record of
- * its own here, under its `sessionId`, as with all other frameworks.
+ * Since 11.2, `@fastify/session` keeps a regenerated session under its first id, and detects old
+ * cookies by a generation stored in the session. That is safe only in a store that never merges:
+ * after a partition, a write for one generation would end up in another. So this store gives each
+ * generation its own record, under its `sessionId`, as for all other frameworks.
  *
  * The plugin has no interface for that. If a later version lacks the private fields that `moveTo`
- * sets, the store keeps the generations in one record, and replaces it as a whole.
+ * sets, the store keeps all generations in one record, and replaces it as a whole.
  */
 
 export const metadataName = "__fastifySessionMetadata";

@@ -8,10 +8,10 @@ export const formerOwnerName = "sessioncast.formerOwner";
 const inspectKey = Symbol.for("nodejs.util.inspect.custom");
 
 /**
- * Tells the values that a request has loaded from those that it has assigned, so that a user
- * inherits nothing from another. Comparing values is not enough: an app sets `needsCode = true` for
- * each user, and removing that as the previous user's would skip the second factor. So loaded
- * values are accessor properties, and an assignment turns one into a plain property.
+ * Distinguishes the values that a request has loaded from those that it has assigned, so that one
+ * user inherits nothing from another. Comparing values is not enough: an app sets `needsCode =
+ * true` for each user, and removing that as the previous user's value would skip the second factor.
+ * So loaded values are accessor properties, and an assignment turns one into a plain property.
  */
 export class Inheritance {
   /** The user whose values the session holds, or undefined if it never had one. */
@@ -23,7 +23,7 @@ export class Inheritance {
     this.lastOwner = lastOwner;
   }
 
-  /** Call this before the app gets the data. In a copy, what was assigned in its `original` stays so. */
+  /** Call this before the app gets the data. A copy keeps the assigned values of its `original`. */
   watch(data: object, original?: object): void {
     for (const [name, value] of Object.entries(data)) {
       if (original !== undefined && !isWatched(original, name)) continue;
@@ -47,7 +47,7 @@ export class Inheritance {
     return Object.fromEntries(inherited);
   }
 
-  /** Strips the data if the session now belongs to another user, and returns whether it does. */
+  /** If the session now belongs to another user, removes the inherited values and returns true. */
   handOver(data: object, owner: Owner | undefined): boolean {
     if (!owner) return false;
     const isOther = this.lastOwner !== undefined && this.lastOwner !== owner;

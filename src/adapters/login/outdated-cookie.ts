@@ -1,4 +1,4 @@
-/** Frameworks send the id that a request came with, also if a login has replaced it meanwhile. */
+/** Frameworks resend the id that a request came with, even if a login has replaced it since. */
 
 interface HeaderHolder {
   getHeader(name: string): unknown;
@@ -31,7 +31,7 @@ export function cookiesExcept(response: HeaderHolder, cookieNames: readonly stri
   return linesOf(response).filter((line) => !cookieNames.includes(nameOf(line)));
 }
 
-/** Koa signs a cookie by a second one, whose name ends in `.sig`. */
+/** Returns a cookie's name. Koa's signature cookie, `<name>.sig`, counts as the same cookie. */
 function nameOf(line: string): string {
   return line.slice(0, line.indexOf("=")).replace(/\.sig$/, "");
 }

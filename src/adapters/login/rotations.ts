@@ -3,9 +3,9 @@ import { type Client, type Session, SessioncastError } from "../../client/connec
 import { type Namespace, notePrefix } from "../engine/namespace.ts";
 import { limits } from "../limits.ts";
 
-/** What has become of a replaced id that is in its grace period. */
+/** The state of a replaced id during its grace period. */
 export interface Succession {
-  /** The live sessions that stem from it. */
+  /** The live sessions that have succeeded it, directly or indirectly. */
   readonly heirs: readonly Session[];
   /** The digests that `begin` was given. */
   readonly guestValues: readonly unknown[];
@@ -40,7 +40,9 @@ export class Rotations {
     this.#graceMs = graceMs;
   }
 
-  /** Call this before the id is destroyed, whose confirmation then covers the note too. */
+  /**
+   * Starts an id's grace period. Call it before the destroy, whose confirmation then covers it too.
+   */
   async begin(id: string, guestValues: readonly string[] = []): Promise<void> {
     const [noteId, twinsId] = recordsOf(this.#sessions.idOf(id));
     const note = { ...(await this.#client.get(twinsId))?.attributes, guestValues };
@@ -48,7 +50,7 @@ export class Rotations {
     await this.#client.create(noteId, note, lifetime).catch(ignoreFullOrTaken);
   }
 
-  /** Records a successor that is stored now, and that may be unused for `idleMs`. */
+  /** Links an id to its successor, which must already be stored with the idle timeout `idleMs`. */
   async link(id: string, newId: string, idleMs: number): Promise<void> {
     const [from, to] = [this.#sessions.idOf(id), this.#sessions.idOf(newId)];
     const linked = this.#client.patch(recordsOf(from)[0], { set: linksTo([to]), ...this.#ack });
@@ -80,7 +82,10 @@ export class Rotations {
     await Promise.all(ended.map((each) => this.#client.destroy(each.id, this.#ack)));
   }
 
-  /** Follows all links. A note without any belongs to a login that is still under way. */
+  /**
+   * Follows all links from an id. A note without links belongs to a login that is still in
+   * progress.
+   */
   async #walk(
     from: string,
   ): Promise<{ heirs: Session[]; records: Session[]; isUnderWay: boolean }> {
@@ -98,7 +103,9 @@ export class Rotations {
     return { heirs, records, isUnderWay: records.some((each) => linksIn(each).length === 0) };
   }
 
-  /** The twin that no browser uses expires after `idleMs`, so the link need not last longer. */
+  /**
+   * Links an id to its twins. An unused twin expires after `idleMs`, so the link can expire too.
+   */
   async #pair(id: string, twins: readonly string[], idleMs: number): Promise<void> {
     const [, twinsId] = recordsOf(id);
     await this.#client.create(twinsId, {}, { idleMs, absoluteMs: 0 }).catch(ignoreFullOrTaken);
@@ -128,7 +135,7 @@ export function digestOf(text: string): string {
   return createHash("sha256").update(text).digest("base64url");
 }
 
-/** Another login has created the record, or hundreds have filled it. Neither may fail this one. */
+/** A login must not fail because another has created the record, or hundreds have filled it. */
 function ignoreFullOrTaken(error: unknown): undefined {
   const code = error instanceof SessioncastError ? error.code : undefined;
   if (code !== "SESSIONCAST_CONFLICT" && code !== "SESSIONCAST_TOO_LARGE") throw error;

@@ -4,7 +4,7 @@ import type { BackingLink } from "../storage/backing-link.ts";
 import { Growth } from "./growth.ts";
 import type { Warning } from "./warnings.ts";
 
-/** Warns of what is wrong with the backing store. `link`: undefined on a node without one. */
+/** Warns of problems with the backing store. `link` is undefined on a node without one. */
 export class BackingWarnings {
   readonly #foreign = new Growth();
   readonly #losses = new Recent();
@@ -134,7 +134,7 @@ function hasUnbackedPeers({ peers }: Replica, nowMs: number): boolean {
   );
 }
 
-/** Detects a counter that has grown lately, however little. */
+/** Detects a counter that has grown recently, by any amount. */
 class Recent {
   #count = 0;
   #grewMs = Number.NEGATIVE_INFINITY;

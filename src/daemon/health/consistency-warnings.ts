@@ -7,7 +7,7 @@ import type { Warning } from "./warnings.ts";
 
 type Node = Pick<Replica, "boot" | "counters" | "peers" | "slowPeers">;
 
-/** Warns while the nodes are not one store. The crash of a node is over too soon to count. */
+/** Warns of lasting consistency problems. A node's crash is too brief to trigger these warnings. */
 export class ConsistencyWarnings {
   readonly #unconfirmed = new Growth();
   readonly #remoteReads = new Growth();

@@ -3,7 +3,7 @@ import { limits } from "../limits.ts";
 import type { WarningCode } from "./warning-codes.ts";
 import type { Warning } from "./warnings.ts";
 
-/** A node that reads its datagrams late sees these, although its network and the clocks are fine. */
+/** A node that reads its datagrams late gets these warnings even if network and clocks are fine. */
 const symptoms: ReadonlySet<WarningCode> = new Set([
   "isolated",
   "members_unreachable",
@@ -17,21 +17,23 @@ const symptoms: ReadonlySet<WarningCode> = new Set([
   "path_narrow",
 ]);
 
-/** Says that this node is short of CPU, in place of the warnings that would blame something else. */
+/** Warns that this node is short of CPU, and hides the misleading warnings that this causes. */
 export class CpuWarnings {
   #sinceMs = 0;
   #lateMs = Number.NEGATIVE_INFINITY;
-  /** Since when each of the current warnings has been there. */
+  /** The time at which each active warning appeared. */
   #firstMs = new Map<WarningCode, number>();
 
-  /** Returns `others`, without what the shortage explains. A short one that explains nothing is not told. */
+  /**
+   * Replaces the warnings that a CPU shortage explains. A brief one that explains none is ignored.
+   */
   look(isLate: boolean, others: readonly Warning[], nowMs: number): readonly Warning[] {
     this.#firstMs = new Map(others.map(({ code }) => [code, this.#firstMs.get(code) ?? nowMs]));
     const wasLate = nowMs < this.#lateMs + limits.growthPauseMs;
     if (isLate && !wasLate) this.#sinceMs = nowMs;
     if (isLate) this.#lateMs = nowMs;
     else if (!wasLate) return others;
-    // Lateness comes and goes, so a warning that stays is probably true.
+    // A CPU shortage comes and goes, so a warning that persists is probably real.
     const isNew = (code: WarningCode) =>
       nowMs < (this.#firstMs.get(code) ?? nowMs) + limits.symptomMsMax;
     const rest = others.filter(({ code }) => !(symptoms.has(code) && isNew(code)));

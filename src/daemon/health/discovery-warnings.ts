@@ -3,7 +3,9 @@ import { limits } from "../../core/membership/limits.ts";
 import type { Replica } from "../../core/replica.ts";
 import type { Warning } from "./warnings.ts";
 
-/** Warns of nodes that should be in reach and are not, and of what that has cost. */
+/**
+ * Warns of nodes that should be reachable but are not, and of the data that is missing as a result.
+ */
 export function discoveryWarnings(replica: Replica, nodesMin: number, nowMs: number): Warning[] {
   return [
     ...searchWarnings(replica, nowMs),

@@ -5,14 +5,14 @@ import { showFingerprint } from "../../keys/key-file-text.ts";
 import type { Key } from "../../wire/keyring.ts";
 import type { Warning } from "./warnings.ts";
 
-/** What was wrong with the directory when it was opened and read. */
+/** The problems found when the directory was opened and read. */
 export interface DiskTrouble {
   /** Why the directory cannot be used. */
   readonly refused: OperatorError | undefined;
   readonly reports: readonly FileReport[];
   /** Whether some files are missing. */
   readonly isPartial: boolean;
-  /** Files that are too old to be read where newer ones are. */
+  /** Files that were skipped because they are too old and newer ones exist. */
   readonly outdated: readonly string[];
 }
 
@@ -90,12 +90,12 @@ const tooOld =
   "they are older than sessions.tombstoneRetentionMs and than other files there, so some may " +
   "have been destroyed since; import them with sessioncast import --even-old, and remove the files";
 
-/** Whether the file is left alone, since it holds what this node cannot read. */
+/** Whether the file holds data that this node cannot read, so that it must be kept. */
 export function isUnread(report: FileReport): boolean {
   return unreadReason(report) !== undefined;
 }
 
-/** Why a file was not read, or not to its end, and what helps. */
+/** Returns why a file was not fully read and how to fix that, or undefined if it was read. */
 function unreadReason({ blocks, faults, code }: FileReport): string | undefined {
   if (code !== undefined) {
     const isDenied = code === "EACCES" || code === "EPERM";
@@ -121,7 +121,7 @@ function isDamaged({ name, faults, isWhole }: FileReport): boolean {
   return name.endsWith(".snapshot") && !isWhole;
 }
 
-/** Whether a new snapshot should take the place of the file: it is damaged, or of another key. */
+/** Whether a new snapshot should replace the file, because it is damaged or uses another key. */
 export function needsRewriting(report: FileReport, { fingerprint }: Key): boolean {
   const isWhole = report.code === undefined && !isDamaged(report);
   return !isWhole || [...report.keys].some((key) => key !== fingerprint);

@@ -5,7 +5,9 @@ import type { Warning } from "./warnings.ts";
 
 type Dropped = Readonly<DroppedWrite>;
 
-/** Warns of writes that a logout rule has dropped. One is the rule at work; more may be a wrong rule. */
+/**
+ * Warns of writes that a logout rule has dropped. Repeated drops may mean that the rule is wrong.
+ */
 export class DroppedWriteWarnings {
   readonly #recent = new RecentCounts<Dropped>();
 
@@ -21,7 +23,7 @@ export class DroppedWriteWarnings {
     const text =
       "writes to deleted sessions were answered with OK and dropped, so that a slow request " +
       `does not undo a logout: ${list.join(", ")}${remedy}`;
-    // The log has the first, the first repetition, and each further digit of a count.
+    // This logs the first drop, the second, and each time the count gains a digit.
     const step = (count: number) => (count > 1 ? String(count).length : 0);
     const about = shown.map(({ rule, keys, count }) => `${rule} ${keys} ${step(count)}`);
     return [{ code: "writes_dropped", text, about }];

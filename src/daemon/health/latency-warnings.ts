@@ -4,7 +4,7 @@ import type { Warning } from "./warnings.ts";
 
 const remedy = "look at its CPU limit, its restarts and its network";
 
-/** Names the nodes that the others go on without, also if this node is one of them. */
+/** Warns of nodes that writes no longer wait for, including this node. */
 export function latencyWarnings(node: Pick<Replica, "boot" | "peers" | "slowPeers">): Warning[] {
   const { reports } = node.slowPeers;
   const warnings: Warning[] = [];

@@ -6,7 +6,7 @@ import { parseAddress } from "../../net/address.ts";
 import { type Interfaces, isLoopback } from "../../net/interface-choice.ts";
 import type { Warning } from "./warnings.ts";
 
-/** What this node knows of itself and of the others. */
+/** This node's view of itself and its peers. */
 export interface Surroundings {
   readonly gossip: Pick<Configuration["gossip"], "nodesExpected" | "peers">;
   readonly peers: Iterable<Peer>;
@@ -70,7 +70,7 @@ function missingWarning(expected: number, nodes: number, about: readonly string[
   return { code: "nodes_missing", text, about };
 }
 
-/** Names that container engines, virtual machines and VPNs give to interfaces of theirs. */
+/** Matches the interface names of container engines, virtual machines and VPNs. */
 const inner =
   /^(?:docker|br-|veth|cni|cali|flannel|podman|lxc|virbr|vmnet|vboxnet|tun|tap|wg|utun)/;
 

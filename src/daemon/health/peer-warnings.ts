@@ -5,7 +5,7 @@ import { standingOf } from "./peer-standing.ts";
 import type { WarningCode } from "./warning-codes.ts";
 import type { Warning } from "./warnings.ts";
 
-/** What may be wrong with a peer, or between it and this node. */
+/** A possible problem with a peer, or with the path between it and this node. */
 interface Trouble {
   readonly code: WarningCode;
   has(peer: Peer, now: Now): boolean;
@@ -76,7 +76,7 @@ function isUnreached(peer: Peer, now: Now): boolean {
   const isPresent = Math.abs(peer.clock.aheadMs(now) ?? 0) < limits.recordingMs;
   if (!isHeard || !isPresent || replaced || phase === "leaving") return false;
   const answersNot = monotonicMs >= unansweredSinceMs + limits.unansweredMs;
-  // A peer that joins with sessions from its disk greets ten times a second, to get digests.
+  // A peer that joins with sessions from disk sends ten greetings a second to get digests.
   return answersNot || (phase === "ready" && reachability.greetings >= limits.greetingsMax);
 }
 

@@ -1,6 +1,6 @@
 import { limits } from "../limits.ts";
 
-/** Tells which counts have grown lately. That is a long time, since a job may be rare. */
+/** Selects the counts that have grown recently. The window is long, since some jobs run rarely. */
 export class RecentCounts<T extends { readonly count: number }> {
   readonly #seen = new Map<T, { count: number; grewMs: number }>();
 

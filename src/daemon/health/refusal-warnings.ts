@@ -26,7 +26,7 @@ const remedies: Readonly<Record<Cause, string>> = {
     "local.redisPasswordFile had when this node started",
 };
 
-/** Warns of refused commands of Redis. */
+/** Warns of Redis commands that this node has refused. */
 export class RefusalWarnings {
   readonly #recent = new RecentCounts<Refused>();
 
@@ -39,7 +39,7 @@ export class RefusalWarnings {
   }
 }
 
-/** The newest come first, so that each is named in the log at least once. */
+/** Lists the newest commands first, so that each appears in the log at least once. */
 function warningOf(all: readonly Refused[], remedy: string): Warning {
   const shown = all.toReversed().slice(0, limits.refusedShownMax);
   const list = shown.map(({ command, count }) => `${command} (${count})`).join(", ");
@@ -47,7 +47,7 @@ function warningOf(all: readonly Refused[], remedy: string): Warning {
   return {
     code: "commands_refused",
     text: `commands of Redis clients were refused ${remedy}. They are ${list}${more}`,
-    // Each further digit of a count is worth another line in the log.
+    // The warning is logged again each time a count gains a digit.
     about: shown.map(({ cause, command, count }) => `${cause} ${command} ${String(count).length}`),
   };
 }

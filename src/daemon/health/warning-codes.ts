@@ -74,7 +74,7 @@ const lesser = [
   "datagrams_dropped_on_purpose",
 ] as const;
 
-/** What a warning is called in the log, in `stats`, in `doctor`, in metrics and on the page. */
+/** A warning's name in the log, `stats`, `doctor`, the metrics and the status page. */
 export type WarningCode = (typeof critical)[number] | (typeof lesser)[number];
 
 export type Severity = "critical" | "warning";

@@ -7,7 +7,7 @@ import { compareWarnings, type WarningCode } from "./warning-codes.ts";
 export interface Warning {
   /** The kind of warning, which is also its event name in the log. */
   readonly code: WarningCode;
-  /** The fact, the place and the remedy. It may change while the warning lasts. */
+  /** Says what is wrong, where, and how to fix it. It may change while the warning lasts. */
   readonly text: string;
   /** The affected peers, if there are any. Each new one is logged. */
   readonly about?: readonly string[];

@@ -3,8 +3,8 @@ import type { CoreEvent } from "../../core/outbox.ts";
 import type { Log } from "./log.ts";
 
 /**
- * What the core has to say, as log lines. Of what lasts `Warnings` tells. `isOnDisk`: this node
- * keeps its sessions on disk.
+ * Logs an event of the core. Lasting conditions are logged by `Warnings` instead. `isOnDisk` says
+ * whether this node keeps its sessions on disk.
  */
 export function logCoreEvent(log: Log, event: CoreEvent, isOnDisk = false): void {
   switch (event.event) {

@@ -2,20 +2,22 @@ import type { Warning } from "../health/warnings.ts";
 import { limits } from "../limits.ts";
 
 export interface LogOutputOptions {
-  /** As writeSync does: returns how many octets were taken, and throws when none can be. */
+  /**
+   * Works like `writeSync`: returns the number of bytes written, and throws if it can write none.
+   */
   readonly write: (bytes: Buffer) => number;
-  /** The line that tells how many lines are missing before it. */
+  /** Formats the line that reports how many lines were lost. */
   readonly describeLoss: (lines: number, code: string) => string;
 }
 
 /**
- * Where the log goes: that may be a full disk, a closed pipe, or one that nobody reads. Lines are
- * lost then, and the process goes on; a stream of Node would throw, end for good with its first
- * error, or keep in memory what nobody reads.
+ * Writes log lines to an output that may be a full disk, a closed pipe, or a pipe that nobody
+ * reads. In those cases it drops lines and the process continues. A Node stream would throw, close
+ * permanently on its first error, or buffer without limit.
  */
 export class LogOutput {
   readonly #options: LogOutputOptions;
-  /** What was not taken of the line written last: it comes before anything else. */
+  /** The unwritten remainder of the last line, which must be written before anything else. */
   #rest: Buffer = Buffer.alloc(0);
   #lost = 0;
   #code = "";
@@ -25,7 +27,7 @@ export class LogOutput {
     this.#options = options;
   }
 
-  /** That lines cannot be written, as long as that lasts. */
+  /** The warning that lines are being lost, for as long as that lasts. */
   get warnings(): readonly Warning[] {
     if (this.#lost === 0) return [];
     const text =
@@ -43,7 +45,7 @@ export class LogOutput {
     return this.#lost > 0 || this.#rest.length > 0;
   }
 
-  /** Writes what comes before the next line; whether that has gone. */
+  /** Writes the remainder and the report of lost lines. Returns whether both are complete. */
   #catchUp(): boolean {
     if (this.#rest.length > 0) this.#put(this.#rest);
     if (this.#rest.length === 0 && this.#lost > 0) {
@@ -53,7 +55,7 @@ export class LogOutput {
     return !this.#isBehind();
   }
 
-  /** Whether a part was taken at least: the rest follows then. */
+  /** Returns whether any bytes were written, and keeps the remainder for later. */
   #put(bytes: Buffer): boolean {
     try {
       this.#rest = bytes.subarray(this.#options.write(bytes));
@@ -64,7 +66,7 @@ export class LogOutput {
     }
   }
 
-  /** The next line may be days away. */
+  /** Retries on a timer, since the next log line may be days away. */
   #retryLater(): void {
     this.#retry ??= setTimeout(() => {
       this.#retry = undefined;

@@ -3,7 +3,7 @@ import { type LogLevel, logLevels } from "../../configuration/configuration-sche
 
 export type LogFields = Readonly<Record<string, string | number | boolean>>;
 
-/** Events are names from a fixed vocabulary; what varies goes into fields. Never session ids. */
+/** Event names come from a fixed set, and variable data goes into fields. Never log session ids. */
 export interface Log {
   debug(event: string, fields?: LogFields): void;
   info(event: string, fields?: LogFields): void;
@@ -14,13 +14,15 @@ export interface Log {
 export interface LogOptions {
   /** Lines below this level are not written. */
   readonly level: LogLevel;
-  /** Takes a line with its line feed. */
+  /** Writes one line, which includes its line feed. */
   write(line: string): void;
-  /** Milliseconds since 1970. */
+  /** Returns the time in milliseconds since 1970. */
   now(): number;
 }
 
-/** One line an event: `2026-01-02T03:04:05.678Z info peer_down node=app-2 silentMs=2600`. */
+/**
+ * Writes one line per event: `2026-01-02T03:04:05.678Z info peer_down node=app-2 silentMs=2600`.
+ */
 export function createLog(options: LogOptions): Log {
   const lowest = logLevels.indexOf(options.level);
   const logger =
@@ -37,7 +39,7 @@ export function createLog(options: LogOptions): Log {
   };
 }
 
-/** With its line feed. */
+/** Returns a log line, including its line feed. */
 export function formatLine(
   nowMs: number,
   level: LogLevel,
@@ -54,7 +56,7 @@ export function formatLine(
 /** Printable ASCII without space, quote, equals sign and backslash needs no quotes. */
 const barePattern = /^[!#-<>-[\]-~]+$/;
 
-/** Fields may carry what a peer sent: quoted, with nothing in it that a terminal would obey. */
+/** Quotes a value if needed, and escapes control characters, since it may come from a peer. */
 function quoted(text: string): string {
   if (barePattern.test(text)) return text;
   return escapeUnseen(JSON.stringify(text));

@@ -4,14 +4,15 @@ import { limits } from "../limits.ts";
 /**
  * Lets the heap grow by `heapHeadroomBytes` between two full collections.
  *
- * Node returns all that it encrypts or decrypts in new buffers, and V8 counts these against the
- * limit of its old generation until a minor collection frees them. That limit is a multiple of the
- * heap, which is small, since sessions lie outside. So V8 would collect all of it several times a
- * second, and a node with a directory would spend up to a third of its time on that.
+ * Node returns all encrypted and decrypted data in new buffers, which V8 counts against the limit
+ * of its old generation until a minor collection frees them. That limit is a multiple of the heap's
+ * size, which is small because sessions are stored off-heap. So V8 would run several full
+ * collections a second, and a node that writes to disk would spend up to a third of its time on
+ * them.
  */
 export function keepHeapHeadroom(): void {
   setGrowth();
-  // V8 can only be given a factor, which has to follow the size of the heap.
+  // V8 accepts only a growth factor, so that must be adjusted as the heap's size changes.
   setInterval(setGrowth, limits.heapLookMs).unref();
 }
 

@@ -8,24 +8,24 @@ import type { Warning } from "../health/warnings.ts";
 import { limits } from "../limits.ts";
 import { sizing } from "./sizing.ts";
 
-/** What this process may have at most. */
+/** The memory limits of this process. */
 export interface ProcessMemory {
-  /** Of V8, which ends the process when that is full. */
+  /** V8's heap limit. V8 aborts the process when the heap is full. */
   readonly heapBytes: number;
-  /** Of its container or machine, whose system ends it when that is full. */
+  /** The memory of the container or machine. The system kills the process when that is full. */
   readonly totalBytes: number;
-  /** What other processes of the machine leave at present. */
+  /** The memory that is currently free on the machine. */
   readonly freeBytes: number;
 }
 
-/** How that memory is divided among sessions and the data that is kept about them. */
+/** How the process's memory is divided among sessions and their bookkeeping. */
 export interface MemoryBudget {
-  /** For sessions and tombstones together, as the store charges them. */
+  /** The bytes for sessions and tombstones together, as the store counts them. */
   readonly storeBytes: number;
   readonly stubsMax: number;
-  /** For the lists of copies that clients keep, as a number of sessions. */
+  /** The most sessions that are tracked for the near caches of clients. */
   readonly trackedMax: number;
-  /** For the indexes of large collections of Redis. */
+  /** The bytes for the indexes of large Redis collections. */
   readonly indexBytesMax: number;
   /** Whether the heap may keep more garbage than V8 would; see heap-headroom.ts. */
   readonly hasHeadroom: boolean;
@@ -38,21 +38,23 @@ export function processMemory(): ProcessMemory {
   return { heapBytes, totalBytes, freeBytes: Math.min(totalBytes, freemem()) };
 }
 
-/** Bounds a store by the memory that there is. */
+/** Limits a store to the available memory, and returns the budget with any warnings. */
 export function boundMemory(
   store: StoreMemory,
   sessions: Configuration["sessions"],
   hasBridge = false,
 ): MemoryBudget & { readonly warnings: readonly Warning[] } {
   const memory = processMemory();
-  // The bridge to a backing store shares the container, and there are no stubs then.
+  // The bridge to a backing store runs in the same container, and such a node has no stubs.
   const left = { ...memory, totalBytes: memory.totalBytes - limits.bridgeBytes };
   const budget = hasBridge ? memoryBudget(left, { stubsMax: 0 }) : memoryBudget(memory, sessions);
   store.memoryMax = budget.storeBytes;
   return { ...budget, warnings: memoryWarnings(memory, budget, sessions, hasBridge) };
 }
 
-/** Only lists of copies and indexes are in the heap; sessions, tombstones and stubs lie outside. */
+/**
+ * Only near-cache tracking and indexes use the heap. Sessions, tombstones and stubs are off-heap.
+ */
 export function memoryBudget(
   { heapBytes, totalBytes }: ProcessMemory,
   { stubsMax }: Pick<Configuration["sessions"], "stubsMax">,
@@ -61,7 +63,7 @@ export function memoryBudget(
   const spare = (heap - limits.heapBytesMin) * (1 - limits.indexHeapShare);
   const tracked = Math.floor(spare / limits.trackedBytes);
   const outside = totalBytes - heap - limits.memoryOutsideHeapBytes;
-  // Stubs are worth less than the sessions that there would be room for instead.
+  // Sessions are worth more than stubs, so they get the first share of the memory.
   const shared = outside - limits.storeBytesBeforeStubs;
   const stubs = Math.max(limits.stubsMaxMin, Math.floor(shared / 3 / limits.stubBytes));
   const stubsKept = Math.min(stubsMax, stubs);
@@ -76,9 +78,9 @@ export function memoryBudget(
 }
 
 /**
- * V8's limit says little about a small container: it is 259 MiB in one of 256 MiB. The heap stays
- * far below that while few copies are tracked, so it gets what it needs there, and half of any
- * further memory.
+ * Returns the heap's share of the memory. V8's limit is no guide in a small container: it is 259
+ * MiB in one of 256 MiB. The heap stays far below that while few sessions are tracked, so it gets
+ * what it needs there, plus half of any further memory.
  */
 function heapBudget(totalBytes: number): number {
   return limits.smallHeapBytes + Math.max(0, totalBytes - limits.smallContainerBytes) / 2;
@@ -94,7 +96,7 @@ export function memoryWarnings(
 ): Warning[] {
   const inMebi = (bytes: number) => `${Math.floor(bytes / mebi)} MiB`;
   const wanted = `sessions.bytesMax is ${inMebi(bytesMax)}, and`;
-  // Tombstones yield to sessions, except for their reserve.
+  // Sessions may displace tombstones, except for the share reserved for those.
   const share = 1 - storeLimits.tombstoneReserveShare;
   const roomBytes = storeBytes * share;
   if (roomBytes < bytesMax) {

@@ -1,6 +1,6 @@
 /**
- * The advice on memory, for commands, warnings and the manual. It is a rounded inverse of
- * memory-budget.ts, with room for probes in the same container; a test compares the two.
+ * Computes the memory advice for commands, warnings and the manual. It is a rounded inverse of
+ * memory-budget.ts, with a margin for probes in the same container. A test compares the two.
  */
 import { type Configuration, schema } from "../../configuration/configuration-schema.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
@@ -8,14 +8,16 @@ import { limits } from "../limits.ts";
 
 const mebi = 1_048_576;
 
-/** Both are whole MiB, in bytes. */
+/** Both values are in bytes, rounded up to whole MiB. */
 export interface Sizing {
   readonly bytesMax: number;
-  /** Of the sidecar's container or service. */
+  /** The memory limit for the sidecar's container or service. */
   readonly memoryLimit: number;
 }
 
-/** What a node needs, given the charge of its sessions or the `bytesMax` that was chosen. */
+/**
+ * Returns the settings that a node needs, given the size of its sessions or a chosen `bytesMax`.
+ */
 export function sizing(
   given: { readonly sessionBytes: number } | Pick<Configuration["sessions"], "bytesMax">,
   { stubsMax = schema["sessions.stubsMax"].default, hasBridge = false } = {},

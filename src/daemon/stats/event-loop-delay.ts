@@ -1,6 +1,6 @@
 import { createHistogram, performance, type RecordableHistogram } from "node:perf_hooks";
 
-/** How late what was due came, in milliseconds, over the life of this process. */
+/** The event loop's delay in milliseconds, over the life of this process. */
 export interface EventLoopDelayMs {
   readonly p50: number;
   readonly p99: number;
@@ -9,15 +9,15 @@ export interface EventLoopDelayMs {
 }
 
 /**
- * The delay is that of a timer, so a pause may seem shorter by its interval. Each time costs an
- * idle sidecar some hundredths of a millisecond, which is much if it comes often: so an event loop
- * that has little to do is looked at now and then.
+ * The delay is measured with a timer, so a pause may appear shorter by up to one interval. Each
+ * sample costs some tens of microseconds, which adds up for an idle sidecar. So an idle event loop
+ * is sampled less often.
  */
 const intervalMs = 20;
 const idleIntervalMs = 1_000;
 const idleShareMax = 0.05;
 
-/** Starts to measure; the timer keeps no process alive. */
+/** Starts measuring. The timer does not keep the process alive. */
 export function watchEventLoop(): () => EventLoopDelayMs {
   const histogram = createHistogram();
   let before = performance.eventLoopUtilization();

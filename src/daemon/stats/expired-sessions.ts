@@ -5,21 +5,21 @@ import type { Stamp } from "../../session/stamp.ts";
 import { stampWallMs } from "../../session/stamp.ts";
 import { limits } from "../limits.ts";
 
-/** What is remembered of a session that has expired. */
+/** The facts that are kept about an expired session. */
 export interface Expired {
   readonly endedMs: number;
-  /** When it was last used, as far as the nodes have told each other; 0: unknown. */
+  /** The time of its last use that this node knows of, or 0 if unknown. */
   readonly usedMs: number;
   readonly created: Stamp;
 }
 
-/** Per session: a hash of its id, the times of `Expired`, and the two parts of the stamp. */
+/** Each row holds a hash of the id, the two times of `Expired`, and the two fields of the stamp. */
 const columns = 5;
 
 /**
- * Remembers sessions that have expired, whose records are gone then. A destroyed session has a
- * tombstone, and an evicted one a stub. The oldest are forgotten. It takes 40 bytes for each, which
- * the system gives as they are written.
+ * Remembers recently expired sessions in a ring buffer. Unlike destroyed and evicted sessions, they
+ * leave no tombstone or stub. Each takes 40 bytes, which the system commits only when first
+ * written.
  */
 export class ExpiredSessions {
   readonly #max: number;
@@ -50,7 +50,7 @@ export class ExpiredSessions {
     this.#noted += 1;
   }
 
-  /** The last one that had this id. */
+  /** Returns the most recently expired session with this id. */
   find(id: string): Expired | undefined {
     const key = keyOf(id);
     for (let back = 1; back <= this.size; back++) {
@@ -68,7 +68,7 @@ export class ExpiredSessions {
   }
 }
 
-/** So many bits of a hash as a number holds exactly. */
+/** Returns 52 bits of the id's hash, which a double holds exactly. */
 function keyOf(id: string): number {
   const { high, low } = hashId({ high: 0, low: 0 }, id);
   return (high >>> 0) * 2 ** 20 + (low >>> 12);

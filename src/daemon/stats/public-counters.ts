@@ -3,8 +3,9 @@ import { limits as localLimits } from "../../local/limits.ts";
 import type { WaitHistogram, Waits } from "../../local/waits.ts";
 
 /**
- * The counters of the core that `stats` shows, and that metrics are made of. Programs read these
- * names. If the core renames one, the compiler stops here, and `stats.ts` has to map it.
+ * The core's counters that `stats` and the metrics expose. These names are a public interface. If
+ * the core renames a counter, this fails to compile, and `stats.ts` must map the new name to the
+ * old one.
  */
 // biome-ignore format: a line for each name would hide the groups
 const publicNames = {

@@ -13,30 +13,32 @@ import { compareStamps, type Stamp, stampWallMs, tagOf } from "../../session/sta
 import { limits } from "../limits.ts";
 import { ExpiredSessions } from "./expired-sessions.ts";
 
-/** When something was done, and on which node; that is unknown after a restart of this node. */
+/** When something happened, and on which node. The node may be unknown after this one restarts. */
 export interface Mark {
   readonly atMs: number;
   readonly by: string | undefined;
 }
 
-/** What the nodes know of the life of one session. Times are milliseconds since 1970. */
+/** The history of one session, as far as the nodes know it. Times are milliseconds since 1970. */
 export interface SessionStory {
   readonly state: "alive" | "destroyed" | "expired" | "unknown";
   readonly created?: Mark;
   readonly written?: Mark;
   readonly usedMs?: number | undefined;
-  /** When it ends if it is not used; 0: never. */
+  /** When it expires if it is not used, or 0 for never. */
   readonly endsMs?: number;
   readonly ended?: Mark;
-  /** The session that it has become, under another id. */
+  /** The new id, if the session was moved to one. */
   readonly movedTo?: string | undefined;
   /** A Redis client has moved it to another key, which its tombstone does not name. */
   readonly isRenamed?: true;
-  /** What the backing store has of it, if there is one. */
+  /** Whether the backing store holds it, if there is a backing store. */
   readonly stored?: "held" | "absent" | "silent";
-  /** The names of the nodes that have this of it, and of those that are silent or unreachable. */
+  /**
+   * The names of the nodes, grouped by what they hold of it. `silent` includes unreachable nodes.
+   */
   readonly nodes: Readonly<Record<Holding | "silent", readonly string[]>>;
-  /** This node, which remembers all that has expired since then. */
+  /** This node's name. It remembers every session that has expired since `sinceMs`. */
   readonly node: string;
   readonly sinceMs: number;
 }
@@ -44,18 +46,18 @@ export interface SessionStory {
 type Life = Omit<SessionStory, "nodes" | "node" | "sinceMs">;
 
 /**
- * Tells what became of a session. Records and tombstones say when and where it was created, written
- * and destroyed; every node has them, and each is asked what it holds now. Of sessions that have
- * expired nothing is left, so these are remembered here.
+ * Reconstructs what happened to a session. Records and tombstones show when and where it was
+ * created, written and destroyed, and each node is asked what it holds now. Expired sessions leave
+ * no record, so this class remembers them.
  */
 export class StoryTeller {
   readonly expired = new ExpiredSessions();
   readonly #driver: Driver;
   readonly #node: string;
   readonly #startedMs: number;
-  /** The names of nodes by the tags of their starts, which their stamps carry. */
+  /** Maps the boot tag in a stamp to the name of its node. */
   readonly #writers = new BoundedMap<number, string>(limits.writersKnownMax);
-  /** Whoever else observes the store. */
+  /** The store allows one observer, so this class forwards changes to a second one. */
   #observer: Observer | undefined;
 
   constructor(driver: Driver, self: Pick<PeerName, "name" | "boot">) {
@@ -90,7 +92,7 @@ export class StoryTeller {
     return { ...life, movedTo, ...(stored && { stored }), nodes, node: this.#node, sinceMs };
   }
 
-  /** Takes the session into memory, or remembers it if it has expired. */
+  /** Loads the session from the backing store, and records it if it has expired. */
   async #askBacking(id: string): Promise<SessionStory["stored"]> {
     const driver = this.#driver;
     const { backing } = driver.replica;
@@ -134,7 +136,7 @@ export class StoryTeller {
     return { ...nodes, silent: [...silent] };
   }
 
-  /** As this node has it, with all that the others have just told. */
+  /** Describes the session from this node's record, which includes the peers' replies by now. */
   #lifeOf(id: string): Life | undefined {
     const record = this.#driver.replica.store.peek(id);
     if (record === undefined || record.life.stamp.time === 0) {
@@ -171,8 +173,8 @@ export class StoryTeller {
   }
 
   /**
-   * The session that took the place of a destroyed one: moving a session to another id destroys and
-   * creates under one stamp. All sessions are looked through, a few at a time.
+   * Finds the new id of a moved session. A move destroys the old id and creates the new one with
+   * the same stamp, so this scans all sessions for that stamp, a batch per turn.
    */
   async #successorOf(id: string): Promise<string | undefined> {
     const { store } = this.#driver.replica;

@@ -24,20 +24,20 @@ export interface StatsSources {
   readonly cluster: string;
   readonly startedMs: number;
   readonly driver: Driver;
-  /** Not open yet at the start. */
+  /** The sockets, whose fields are set once they are open. */
   readonly sockets: LocalSockets;
   readonly eventLoopDelayMs: () => EventLoopDelayMs;
   readonly warnings: Warnings;
   readonly expired: ExpiredSessions;
-  /** Undefined: datagrams are not sealed. */
+  /** Undefined if datagrams are not sealed. */
   readonly keys: NodeKeys | undefined;
-  /** Undefined: sessions are not kept on disk. */
+  /** Undefined if sessions are not kept on disk. */
   readonly disk: SessionDisk | undefined;
-  /** Undefined: there is no backing store. */
+  /** Undefined if there is no backing store. */
   readonly link?: BackingLink | undefined;
 }
 
-/** What `sessioncast stats` shows: plain data, numbers only grow unless they are sizes. */
+/** Returns the plain data that `sessioncast stats` shows. Its counters never decrease. */
 export function collectStats(sources: StatsSources): Record<string, unknown> {
   const { driver } = sources;
   const { replica, transport } = driver;
@@ -65,7 +65,7 @@ export function collectStats(sources: StatsSources): Record<string, unknown> {
       .map(({ name, address }) => ({ node: name, address })),
     digest: hex(store.trie.root.high) + hex(store.trie.root.low),
     warnings: warnings.map(({ text }) => text),
-    /** What each of these is called in the log. */
+    /** The code of each warning, in the same order. */
     warningCodes: warnings.map(({ code }) => code),
     datagrams: {
       ...transport?.counters,
@@ -101,7 +101,7 @@ export function collectStats(sources: StatsSources): Record<string, unknown> {
     ...describeBacking(sources, now),
     buffers: { ...driver.buffers, expiredSessions: sources.expired.size },
     local: describeSockets(sources.sockets),
-    /** Of both sockets. */
+    /** These cover both the native and the Redis socket. */
     waits: sources.sockets.apps && publicWaits(sources.sockets.apps.waits),
     cpuMicros: Math.round(process.cpuUsage().user + process.cpuUsage().system),
     eventLoopDelayMs: sources.eventLoopDelayMs(),
@@ -109,7 +109,7 @@ export function collectStats(sources: StatsSources): Record<string, unknown> {
       residentBytes: memory.rss,
       heapUsedBytes: memory.heapUsed,
       heapTotalBytes: memory.heapTotal,
-      /** Buffers are in it, and it is no part of the heap. */
+      /** Memory outside the heap, which includes buffers. */
       externalBytes: memory.external,
     },
   };
@@ -137,7 +137,7 @@ function describeBacking({ driver: { replica }, link }: StatsSources, now: Now):
   };
 }
 
-/** The name of the node that grants leases; undefined: no node is ready. */
+/** Returns the name of the node that grants leases, or undefined if no node is ready. */
 function coordinatorOf({ driver: { replica }, node }: StatsSources): string | undefined {
   const boot = replica.leases.coordinator;
   return boot && (replica.peers.get(boot)?.name ?? node);
@@ -147,10 +147,10 @@ function describeSessions(store: Store): Record<string, number> {
   return {
     count: store.live.size,
     bytes: store.bytes,
-    /** As configured, or what memory there is for them. */
+    /** The configured limit, or less if memory is short. */
     bytesMax: Math.floor(store.memory.bytesMax),
     tombstones: store.tombstoneCount,
-    /** The longest that this node or a peer is configured for. */
+    /** The longest retention configured on this node or a peer. */
     tombstoneRetentionMs: store.tombstoneRetentionMs,
     stubs: store.stubs.size,
     stubBytes: store.stubs.bytes,
@@ -164,7 +164,7 @@ function describeSockets({ apps, stats, redis }: LocalSockets): Record<string, u
     watching: apps?.watching ?? 0,
     tracked: apps?.tracked ?? 0,
     backlogBytes: apps?.heldBytes ?? 0,
-    /** Of both sockets. */
+    /** These cover both the app socket and the stats socket. */
     ...apps?.counters,
     ...(redis && {
       redis: {
@@ -193,30 +193,30 @@ function describePeer(peer: Peer, now: Now): Record<string, unknown> {
     lastHeardMs: Math.round(now.monotonicMs - peer.lastHeardMs),
     records: peer.count,
     stubs: peer.stubs,
-    /** Whether nothing is lost if this node stops in order. */
+    /** Whether the peer holds everything, so that stopping this node cleanly loses nothing. */
     hasAll: hasAll(peer),
     ...(peer.isBacked && { isBacked: true }),
     digest: hex(peer.digest.high) + hex(peer.digest.low),
-    /** The largest that reaches it. */
+    /** The largest datagram that reaches the peer. */
     datagramBytes: peer.path.datagramBytes,
     missingSequences: peer.incoming.missingCount,
     skewMs: peer.skewMs,
     clockOffsetMs: clockOffsetMs === undefined ? undefined : Math.round(clockOffsetMs),
     tombstoneRetentionMs: peer.tombstoneRetentionMs,
-    /** Of what this node sent lately, the share that it missed. */
+    /** The fraction of this node's recent datagrams that the peer missed. */
     missedShare: Math.round(peer.feedback.share * 1_000) / 1_000,
-    /** Whether it misses so much that it is left to anti-entropy. */
+    /** Whether the peer misses so much that only anti-entropy repairs it. */
     lags: peer.feedback.isLaggard,
     /** Whether the writes of this node wait for it. */
     isAwaited: isAwaited(peer),
     /** Whether it is left out for being far slower than the others. */
     isSlow: peer.isSlow,
-    /** The smoothed time in which it confirms writes. It is null until one has waited for it. */
+    /** The peer's smoothed time to confirm a write, or null until a write has waited for it. */
     confirmMs: confirmMs === undefined ? null : Math.round(confirmMs * 100) / 100,
   };
 }
 
-/** Apart from writes that are on their way. */
+/** Whether the peer holds all of this node's data, apart from writes in flight. */
 function hasAll(peer: Peer): boolean {
   const { phase, stubs, sync, isBacked } = peer;
   return (
@@ -227,7 +227,7 @@ function hasAll(peer: Peer): boolean {
   );
 }
 
-/** Nothing for a peer that has told of none. */
+/** Returns no fields if no keys are known. */
 function describeKeys({ keys: [use, ...open] }: Pick<Peer, "keys">): Record<string, unknown> {
   if (use === undefined) return {};
   return { uses: showFingerprint(use), opens: open.map(showFingerprint) };

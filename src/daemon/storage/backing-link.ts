@@ -27,20 +27,22 @@ import { OldContentJudge } from "./old-content.ts";
 const bridgeMain = new URL("../../backing/bridge-main.js", import.meta.url);
 
 /**
- * Runs the bridge to the backing store, and starts it again whenever it ends or hangs. It is a
- * process of its own, so that the sidecar loads no foreign code and opens no TCP connection, and so
- * that sealing takes no time from reads.
+ * Runs the bridge to the backing store, and restarts it whenever it exits or hangs. The bridge is a
+ * separate process, so that the sidecar loads no third-party code and opens no TCP connection, and
+ * so that encryption does not delay reads.
  */
 export class BackingLink implements BackingStore {
-  /** The last word of the bridge, or undefined before its first. */
+  /** The bridge's latest status, or undefined before its first. */
   status: BridgeStatus | undefined;
   restarts = 0;
-  /** How often the engine has gone back in time, and what is in doubt since that began lately. */
+  /** How often the engine has rolled back, and the time span affected by the latest rollback. */
   rollbacks = 0;
   loss: Loss | undefined;
-  /** How often this node has had old content ignored. */
+  /** How often this node has told the bridge to ignore old content. */
   voids = 0;
-  /** The nodes that use the engine, and that this one has never met; each with since when. */
+  /**
+   * The nodes that use the engine but that this node has never met, and when each was first seen.
+   */
   strangers = new Map<string, number>();
   readonly #writer: string;
   readonly #oldContent = new OldContentJudge();
@@ -53,7 +55,7 @@ export class BackingLink implements BackingStore {
   #child: ChildProcess | undefined;
   #timer: NodeJS.Timeout | undefined;
 
-  /** Throws OperatorError. */
+  /** Throws OperatorError if the configuration is unusable. */
   constructor(
     configuration: Configuration,
     { boot, node, keys }: { boot: BootId; node: string; keys: NodeKeys | undefined },
@@ -66,7 +68,7 @@ export class BackingLink implements BackingStore {
     this.#log = log;
   }
 
-  /** Resolves when the bridge has said whether it reaches the engine, or has taken too long. */
+  /** Resolves when the bridge has reported whether it reaches the engine, or after a timeout. */
   async start(driver: Driver): Promise<void> {
     this.#driver = driver;
     const signal = AbortSignal.timeout(limits.bridgeStartMsMax);
@@ -84,7 +86,7 @@ export class BackingLink implements BackingStore {
     this.#child = child;
     this.#timer = setTimeout(() => this.#checkSilence(child), bridgeLimits.bridgeSilentMsMax);
     child.on("message", (message: FromBridge) => this.#receive(message));
-    // Any error ends in `close`, also that of a process that could not be started.
+    // Every error leads to `close`, even a failure to start the process.
     child.on("error", () => child.kill("SIGKILL"));
     child.once("close", (code, signal) => this.#ended(String(signal ?? code)));
     child.send({ kind: "settings", ...this.#settings() });
@@ -108,7 +110,7 @@ export class BackingLink implements BackingStore {
     }
   }
 
-  /** Passes on the keys, and the password as it is now. */
+  /** Sends the current keys and password to the bridge. */
   reload(): void {
     try {
       this.#engine = checkBacking(this.#configuration);
@@ -161,7 +163,7 @@ export class BackingLink implements BackingStore {
     this.judgeOldContent();
   }
 
-  /** Several nodes may report one loss, each with what it knows. */
+  /** Merges overlapping reports, since several nodes may each report part of one loss. */
   #noteLoss(loss: Loss): void {
     const last = this.loss;
     const isSame = last?.shard === loss.shard && loss.fromMs < last.untilMs;
@@ -169,7 +171,7 @@ export class BackingLink implements BackingStore {
     this.loss = { ...loss, fromMs: isSame ? Math.min(last.fromMs, loss.fromMs) : loss.fromMs };
   }
 
-  /** After a pause of this process the messages are read first. */
+  /** Kills a silent bridge. It reads pending messages first, in case this process was paused. */
   #checkSilence(child: ChildProcess): void {
     const { status } = this;
     setImmediate(() => status === this.status && child.kill("SIGKILL"));
@@ -185,14 +187,14 @@ export class BackingLink implements BackingStore {
   }
 }
 
-/** Undefined: there is no backing store. Throws OperatorError. */
+/** Returns undefined if no backing store is configured. Throws OperatorError if it is unusable. */
 export function makeBackingLink(
   ...[configuration, node, log]: ConstructorParameters<typeof BackingLink>
 ): BackingLink | undefined {
   return configuration.backing.url ? new BackingLink(configuration, node, log) : undefined;
 }
 
-/** Returns how to reach the engine. Throws OperatorError for what would keep that from working. */
+/** Returns the options for connecting to the engine. Throws OperatorError if they cannot work. */
 export function checkBacking({ backing, gossip }: Configuration): EngineOptions {
   const address = readEngineUrl(backing.url);
   if (typeof address === "string") throw new Error("backing.url was checked when it was read");

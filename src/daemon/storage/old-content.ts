@@ -4,13 +4,13 @@ import type { Replica } from "../../core/replica.ts";
 import { limits } from "../limits.ts";
 
 /**
- * Decides on a backing store that no bridge has used for longer than logouts are remembered. As with
- * an old disk, its content is used only if the cluster has not gone on without it.
+ * Decides whether to use a backing store that has been idle for longer than logouts are remembered.
+ * As with an old disk, its content is used only if the cluster has not run without it meanwhile.
  */
 export class OldContentJudge {
   #hasRunWithout = false;
 
-  /** Call it also while the engine is down: the nodes without a store may be gone when it is back. */
+  /** Call this even while the engine is down: nodes without a store may be gone when it returns. */
   watch({ peers }: Replica, nowMs: number): void {
     const sinceMs = nowMs - limits.unbackedMs;
     this.#hasRunWithout ||= [...peers.up()].some(
@@ -18,7 +18,7 @@ export class OldContentJudge {
     );
   }
 
-  /** `unsure`: peers may show in a moment that they have no backing store. */
+  /** Returns `unsure` while it is unclear whether some peers have a backing store. */
   judge(
     { storeId, idleMs, isRolledBack }: OldContent,
     { backing, peers, phase, restoration, ownRetentionMs }: Replica,

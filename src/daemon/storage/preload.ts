@@ -13,15 +13,15 @@ export interface Amounts {
   tombstones: number;
 }
 
-/** How far one node has come. */
+/** The progress of a preload on one node. */
 export interface PreloadState {
   readonly node: string;
   readonly room: Amounts;
-  /** `none`: it has no backing store. `full`: it evicts what it loads. */
+  /** `none` means that it has no backing store, and `full` that it evicts what it loads. */
   readonly state: "none" | "scanning" | "waiting" | "done" | "full";
   /** The first pass loads, and the others verify. */
   readonly pass: number;
-  /** The share of the backing store that this pass has covered, and what it has found there. */
+  /** The fraction of the backing store that this pass has scanned, and what it has found. */
   readonly share: number;
   readonly found: Amounts;
   readonly unreadable: number;
@@ -36,7 +36,7 @@ interface Job {
 
 interface Pass extends Amounts {
   readonly number: number;
-  /** The node's evictions before it began. */
+  /** The node's eviction count when the pass started. */
   readonly evicted: number;
   cursor: string;
   share: number;
@@ -45,9 +45,9 @@ interface Pass extends Amounts {
 }
 
 /**
- * Loads the whole backing store onto each node, so that it can be turned off. Each node scans it until
- * one pass finds nothing that memory lacks. The command repeats its request, and so renews a scan that
- * has failed, and reaches nodes that join meanwhile.
+ * Loads the whole backing store onto each node, so that it can be turned off. Each node scans it
+ * until a pass finds nothing that memory lacks. The command repeats its request, which restarts
+ * failed scans and reaches nodes that join meanwhile.
  */
 export class Preload {
   readonly #driver: Driver;
@@ -66,7 +66,7 @@ export class Preload {
     });
   }
 
-  /** Until it may load, only this node scans, and measures what it finds. */
+  /** Without `mayLoad`, only this node scans, and it only measures the size. */
   readonly ask: SessionService["preload"] = (job, mayLoad, done) => {
     const { replica } = this.#driver;
     const name = `${replica.boot} ${job}`;
@@ -133,7 +133,7 @@ export class Preload {
     pass.share = cursor === "" ? 1 : Math.min(1, pass.share + share);
     pass.unreadable += unreadable;
     pass.missing += missing;
-    // A store of any size may be measured, since the rest is projected once it cannot fit.
+    // A measuring scan stops once the data cannot fit, and the rest is extrapolated.
     if (pass.bytes > store.memory.bytesMax) job.state = job.mayLoad ? "full" : "done";
     else if (cursor !== "") return;
     else if (!job.mayLoad) job.state = "done";

@@ -46,7 +46,7 @@ export interface SessionDiskOptions {
 
 interface FilesFound {
   readonly names: readonly string[];
-  /** Files that are left alone; see `withoutOutdated`. */
+  /** Files that are neither read nor removed; see `withoutOutdated`. */
   readonly outdated: readonly string[];
   readonly opener: BlockOpener;
   /** The block that was written last. */
@@ -54,8 +54,8 @@ interface FilesFound {
 }
 
 /**
- * Keeps the sessions of this node in a directory, and takes them back when it starts. Whatever is
- * wrong with the directory is a warning: the node serves its clients all the same, and tries again.
+ * Keeps this node's sessions in a directory, and restores them at startup. A problem with the
+ * directory is only a warning: the node keeps serving its clients, and retries.
  */
 export class SessionDisk {
   readonly #options: SessionDiskOptions;
@@ -66,7 +66,7 @@ export class SessionDisk {
   #ring: Keyring;
   #lock: SocketLock | undefined;
   #hasRead = false;
-  /** This node has run without the directory, so the files lack what it has. */
+  /** Whether this node has run without the directory, so that the files lack some of its data. */
   #isLate = false;
   #isClosed = false;
   #trouble: DiskTrouble = {
@@ -93,25 +93,27 @@ export class SessionDisk {
     this.#members = new MemberFile(this.#directory, seal);
   }
 
-  /** Begins to take back what is there. The node does not get ready before it has that. */
+  /** Starts restoring the files. The node does not become ready until that is done. */
   open(): void {
     this.#options.driver.replica.restoration.begin();
     this.#working = this.#open();
   }
 
-  /** Whether all sessions are on disk, but for the changes of the last moments. */
+  /** Whether all sessions are on disk, apart from the most recent changes. */
   get isKeeping(): boolean {
     return this.#lock !== undefined && this.#diskLog.isComplete && this.#lateMs() === 0;
   }
 
-  /** How long the oldest change has waited, if that is far too long. A device that hangs gives no error. */
+  /**
+   * Returns the oldest pending change's age if it is overdue, or 0. A hung device gives no error.
+   */
   #lateMs(): number {
     const { driver, flushMs } = this.#options;
     const pendingMs = this.#diskLog.pendingMs(driver.now().monotonicMs);
     return pendingMs > flushMs + daemonLimits.diskLateMs ? pendingMs : 0;
   }
 
-  /** All stamps have changed: what is on disk does not fit any more. */
+  /** Rewrites all files. Call this when the stamps or the key have changed. */
   renew(): void {
     if (this.#lock !== undefined) this.#diskLog.renew();
     this.#members.invalidate();
@@ -128,7 +130,7 @@ export class SessionDisk {
     await this.#members.write(this.#options.driver.replica.evidence.membersToRecall());
   }
 
-  /** Writes everything anew under the key that seals now. */
+  /** Takes new keys, and rewrites all files if the active key has changed. */
   rekey(material: KeyMaterial): void {
     const { use } = this.#ring;
     this.#ring = new Keyring(material);
@@ -137,8 +139,8 @@ export class SessionDisk {
   }
 
   /**
-   * The fingerprints of this node's keys. As long as a file needs another key than the one that
-   * seals, that one comes first: peers, and `sessioncast keys`, take it for one in use.
+   * The fingerprints of this node's keys. An older key that a file still needs comes first, so that
+   * peers and `sessioncast keys` treat it as in use.
    */
   get keys(): readonly number[] {
     const { fingerprints, use } = this.#ring;
@@ -147,7 +149,7 @@ export class SessionDisk {
     return [...new Set([...held, ...fingerprints])];
   }
 
-  /** Call it every few seconds. */
+  /** Checks the directory, and returns its warnings. Call it every few seconds. */
   look(): readonly Warning[] {
     if (this.#lock?.isHeld() === false) this.#lost();
     this.noteMembers();
@@ -201,7 +203,7 @@ export class SessionDisk {
     const found = await this.#directory.list().catch(() => []);
     this.#lock = lock;
     if (lock !== undefined) this.#diskLog.open(found);
-    // Another process that holds the lock has these sessions. Without one they can still be read.
+    // If another process holds the lock, the files are its own. Otherwise they can still be read.
     const isTheirs = refused?.code === "E_SOCKET_BUSY";
     if (lock !== undefined || (!this.#hasRead && !isTheirs)) await this.#restore(found);
     driver.replica.restoration.end();
@@ -236,8 +238,8 @@ export class SessionDisk {
   }
 
   /**
-   * Peers may have forgotten which of these sessions were destroyed. So they are taken back only if
-   * nobody else has any.
+   * Handles files so old that peers may have forgotten which of their sessions were destroyed. They
+   * are restored only if no other node has any sessions.
    */
   #spare(files: FilesFound): void {
     const { driver, log } = this.#options;
@@ -254,7 +256,7 @@ export class SessionDisk {
     else use(false);
   }
 
-  /** `isTaken`: the node takes back what it reads; otherwise it only sees what others may need. */
+  /** Reads the files. Without `isTaken` it restores nothing, and only finds the files to keep. */
   async #read({ names, outdated, opener, last }: FilesFound, isTaken: boolean): Promise<void> {
     const { driver, log } = this.#options;
     const { restoration, store } = driver.replica;
@@ -271,7 +273,9 @@ export class SessionDisk {
     this.#begin(isTaken && !reports.some((report) => needsRewriting(report, this.#ring.use)));
   }
 
-  /** The directory came late. The snapshot to come has these sessions, so the journal need not. */
+  /**
+   * Merges a block that was read late. The next snapshot includes it, so it bypasses the journal.
+   */
   #bring(content: Uint8Array, wallMs: number): void {
     const { driver } = this.#options;
     const { store, restoration } = driver.replica;
@@ -294,7 +298,7 @@ export class SessionDisk {
     this.#trouble = { ...this.#trouble, reports, outdated };
   }
 
-  /** Somebody has removed the directory, or what is in it. */
+  /** Reopens the directory after it, or its content, was removed. */
   #lost(): void {
     this.#lock?.release();
     this.#lock = undefined;
@@ -310,7 +314,7 @@ const access: SocketAccess = {
   key: "sessions.directory",
 };
 
-/** Undefined: sessions are not kept on disk. Throws OperatorError (E_DISK_KEY). */
+/** Returns undefined if sessions are not kept on disk. Throws OperatorError (E_DISK_KEY). */
 export function makeSessionDisk(
   { cluster, sessions, gossip }: Configuration,
   driver: Driver,
@@ -330,7 +334,7 @@ export function makeSessionDisk(
   });
 }
 
-/** Sessions are bearer secrets, so no file has them unsealed. */
+/** Refuses a directory without a key, since sessions are bearer secrets and must be encrypted. */
 export function guardDisk(
   { directory }: Pick<Configuration["sessions"], "directory">,
   { keyFile }: Pick<Configuration["gossip"], "keyFile">,

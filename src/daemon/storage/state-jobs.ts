@@ -36,8 +36,8 @@ const backlogFull =
 const unknownJob = "this sidecar knows of no such export or import any more: begin it anew";
 
 /**
- * Makes files of all sessions for operators, and merges such files, piece by piece. They are sealed
- * and opened here, so the command that reads and writes them needs no key.
+ * Exports all sessions to a file and imports such files, in chunks. The sidecar encrypts and
+ * decrypts them, so the command that handles the file needs no key.
  */
 export class StateJobs implements Pick<SessionService, "exportState" | "importState"> {
   readonly #driver: Driver;
@@ -97,7 +97,7 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
     return unread ?? { job, records, withoutRoom, damagedBytes, isWhole: scanner.isWhole };
   };
 
-  /** A session that grows evicts others. A backing store keeps what does not fit in memory. */
+  /** Counts records that did not fit or were evicted. With a backing store, none are lost. */
   #withoutRoom(): number {
     const { backing, counters, restoration } = this.#driver.replica;
     return backing === undefined ? restoration.withoutRoom + counters.store.evicted : 0;
