@@ -75,7 +75,7 @@ export class SessioncastStore extends ExpressStore {
     },
   };
   /** The events whose next listener is ignored; see `on`. */
-  readonly #deafTo = new Set<string | symbol>();
+  readonly #ignoredEvents = new Set<string | symbol>();
 
   constructor(options: SessioncastStoreOptions = {}) {
     super();
@@ -93,14 +93,12 @@ export class SessioncastStore extends ExpressStore {
     return this.#engine.sessions.prefix;
   }
 
-  /**
-   * Calls back with the session, or with `null` if there is none. `S` is the app's session type.
-   */
+  /** Calls back with the session, or `null` if there is none. `S` is the app's session type. */
   get<S = StoredSession>(id: string, callback: ResultCallback<S | null>): void {
     const copy = this.#visit === undefined ? this.#engine.copyOf(id) : undefined;
     const give: ResultCallback<LoadedSession | "none" | "replaced"> = (error, loaded) => {
       if (loaded === undefined) return callback(error);
-      if (typeof loaded === "object") return callback(null, this.#given(loaded) as S);
+      if (typeof loaded === "object") return callback(null, this.#register(loaded) as S);
       this.#replacedId = loaded === "replaced" ? id : undefined;
       try {
         callback(null, null);
@@ -125,9 +123,7 @@ export class SessioncastStore extends ExpressStore {
     settleDone(() => this.#engine.logOut(id), callback);
   }
 
-  /**
-   * Renews the session's TTL without changing its data. Does nothing if the session does not exist.
-   */
+  /** Renews the session's TTL without changing its data. Does nothing for a missing session. */
   touch(id: string, session: object, callback?: Callback): void {
     settleDone(() => this.#sessions.touch(this.#baselineOf(id, session), session), callback);
   }
@@ -147,10 +143,7 @@ export class SessioncastStore extends ExpressStore {
     settleDone(() => this.#engine.sessions.clear(this.#engine.ack), callback);
   }
 
-  /**
-   * Logs a user out everywhere: ends the user's sessions on all nodes, apart from the one whose id
-   * is `except`. It needs the store's `owner` option.
-   */
+  /** Ends a user's sessions on all nodes, apart from the id `except`. Needs the `owner` option. */
   destroyAll(
     owner: string | number,
     { except }: { readonly except?: string | undefined } = {},
@@ -204,8 +197,8 @@ export class SessioncastStore extends ExpressStore {
   }
 
   set generate(generate: Generate | undefined) {
-    for (const event of ["connect", "disconnect"]) this.#deafTo.add(event);
-    queueMicrotask(() => this.#deafTo.clear());
+    for (const event of ["connect", "disconnect"]) this.#ignoredEvents.add(event);
+    queueMicrotask(() => this.#ignoredEvents.clear());
     this.#generate = (request) => {
       this.#requireVisit(request);
       // This is the id from the cookie. A request that already has a session is regenerating it.
@@ -216,7 +209,7 @@ export class SessioncastStore extends ExpressStore {
       const baseline = new Baseline(id, isReplaced ? "replaced" : "absent");
       if (session) this.#baselines.set(session, baseline);
       if (isReplaced) this.#guardCookie(request, request.res, baseline);
-      if (asked) this.#engine.missed(asked, id);
+      if (asked) this.#engine.rotations.missed(asked, id);
       this.#holdUnwrapped(request);
     };
   }
@@ -227,22 +220,20 @@ export class SessioncastStore extends ExpressStore {
    * overrides `onUnavailable`.
    */
   override on(event: string | symbol, listener: (...given: never[]) => void): this {
-    if (this.#deafTo.delete(event)) return this;
+    if (this.#ignoredEvents.delete(event)) return this;
     return super.on(event, listener as (...given: unknown[]) => void);
   }
 
-  /**
-   * Gives the request a new session. It is saved at the end of the request, even if the old id
-   * could not be destroyed.
-   */
+  /** Gives the request a new session, which is saved even if destroying the old one failed. */
   override regenerate(request: SessionRequest, callback: Callback): void {
     const { sessionID: id = "", session } = request;
     const baseline = this.#baselineOf(id, session ?? {});
     const renew = (error?: unknown) => {
       this.#generate?.(request);
       const { session: renewed, sessionID: newId = "" } = request;
-      if (error) this.#engine.renewedInVain(id, newId);
-      else if (renewed) this.#follow(request, renewed, this.#engine.successorOf(baseline, newId));
+      if (error) this.#engine.outages.share(id, newId);
+      else if (renewed)
+        this.#follow(request, renewed, this.#engine.rotations.successorOf(baseline, newId));
       callback(error);
     };
     settleDone(() => this.#engine.retire(baseline), renew);
@@ -251,7 +242,7 @@ export class SessioncastStore extends ExpressStore {
   override createSession<S>(request: SessionRequest, session: object): S {
     this.#requireVisit(request);
     const baseline = this.#baselines.get(session);
-    if (baseline?.standing === "lost") this.#lend(request, session as StoredSession);
+    if (baseline?.standing === "lost") this.#fillSubstitute(request, session as StoredSession);
     if (baseline !== undefined) this.#guardCookie(request, request.res, baseline);
     // Attributes named like a session's methods are hidden from the app, but stay stored.
     for (const name of Object.keys(session)) {
@@ -277,9 +268,7 @@ export class SessioncastStore extends ExpressStore {
     };
   }
 
-  /**
-   * Guards the cookie on servers without `request.res`, where only the wrapper sees the response.
-   */
+  /** Guards the cookie on servers without `request.res`, where only we see the response. */
   #guarded(inner: Middleware): Middleware {
     return (request, response, next) =>
       inner(request, response, (error) => {
@@ -305,9 +294,7 @@ export class SessioncastStore extends ExpressStore {
     };
   }
 
-  /**
-   * Keeps express-session from sending an ended id, which could overwrite the cookie of a login.
-   */
+  /** Keeps express-session from sending an ended id, which could overwrite a login's cookie. */
   #guardCookie(request: SessionRequest, given: object | undefined, baseline: Baseline): void {
     const response = given as HttpResponse | undefined;
     if (typeof response?.getHeader !== "function") return;
@@ -339,10 +326,7 @@ export class SessioncastStore extends ExpressStore {
     this.#hold(request, response, undefined);
   }
 
-  /**
-   * Holds the response while saves are unconfirmed. Without `next`, a failure is reported by
-   * express-session, whose own save then fails too.
-   */
+  /** Holds the response for unconfirmed saves. Without `next`, express-session reports failures. */
   #hold(request: SessionRequest, response: HttpResponse, next: Next | undefined): void {
     const firstId = request.sessionID;
     let savesAtEnd = next !== undefined;
@@ -371,7 +355,7 @@ export class SessioncastStore extends ExpressStore {
     return baseline !== undefined && this.#sessions.isChanged(baseline, session);
   }
 
-  #given({ session = { cookie: {} }, baseline }: LoadedSession): StoredSession {
+  #register({ session = { cookie: {} }, baseline }: LoadedSession): StoredSession {
     this.#baselines.set(session, baseline);
     const values = oidcValuesOf(session);
     if (values !== undefined) this.#baselines.set(values, baseline);
@@ -397,10 +381,8 @@ export class SessioncastStore extends ExpressStore {
     return baseline?.id === id ? baseline : new Baseline(id, "absent");
   }
 
-  /**
-   * Gives a substitute session a default cookie and the old id, so the browser keeps its cookie.
-   */
-  #lend(request: SessionRequest, session: StoredSession): void {
+  /** Gives a substitute session a default cookie and the old id, which the browser then keeps. */
+  #fillSubstitute(request: SessionRequest, session: StoredSession): void {
     const id = request.sessionID;
     this.#generate?.(request);
     const made = request.session as StoredSession | undefined;

@@ -48,8 +48,7 @@ interface Reply {
 type Done = (error?: Error) => void;
 type HookArguments = [request: Request, reply: Reply, done: Done];
 
-/** The store's state for one request. */
-interface Passage {
+interface RequestState {
   /** Undefined unless `consistency` is "session". */
   readonly visit: Visit | undefined;
   /** The id that the browser sent, if this node has no session for it. */
@@ -107,11 +106,11 @@ export class SessioncastStore extends EventEmitter {
   readonly #engine: SessionEngine;
   readonly #sessions: CookieSessions;
   readonly #baselines = new WeakMap<object, Baseline>();
-  readonly #passages = new WeakMap<object, Passage>();
+  readonly #states = new WeakMap<object, RequestState>();
   /** The ids of placeholder sessions for requests with a replaced id. They are never stored. */
-  readonly #standIns = new RecentMap<true>(limits.sessionsRemembered);
+  readonly #placeholders = new RecentMap<true>(limits.sessionsRemembered);
   /** The current request's state, set only during the synchronous call of the plugin. */
-  #passage: Passage | undefined;
+  #state: RequestState | undefined;
   /** Set while `destroy` calls the plugin back with its result. */
   #ended: Ending | undefined;
 
@@ -131,12 +130,10 @@ export class SessioncastStore extends EventEmitter {
     return this.#engine.sessions.prefix;
   }
 
-  /**
-   * Calls back with the session, or with `null` if there is none. `S` is the app's session type.
-   */
+  /** Calls back with the session, or `null` if there is none. `S` is the app's session type. */
   // biome-ignore lint/suspicious/noExplicitAny: the type that the plugin asks for is the app's
   get<S = any>(id: string, callback: ResultCallback<S | null>): void {
-    settle(this.#get(id, this.#passage) as Promise<S | null>, callback);
+    settle(this.#get(id, this.#state) as Promise<S | null>, callback);
   }
 
   /**
@@ -163,14 +160,11 @@ export class SessioncastStore extends EventEmitter {
   /** Ends the session on all nodes. */
   destroy(id: string, callback?: Callback): void {
     settle(this.#engine.destroy(id), (error, wasLive = false) =>
-      this.#tellEnd({ id, error, wasLive, isRenewed: false }, callback),
+      this.#reportDestroy({ id, error, wasLive, isRenewed: false }, callback),
     );
   }
 
-  /**
-   * Logs a user out everywhere: ends the user's sessions on all nodes, apart from the one whose id
-   * is `except`. It needs the store's `owner` option.
-   */
+  /** Ends a user's sessions on all nodes, apart from the id `except`. Needs the `owner` option. */
   destroyAll(
     owner: string | number,
     { except }: { readonly except?: string | undefined } = {},
@@ -196,7 +190,7 @@ export class SessioncastStore extends EventEmitter {
       app.after(() => {
         app.addHook("onRequest", (request, _reply, next) => this.#entered(request, next));
         app.addHook("onSend", (request, reply, _payload, next) => {
-          const firstId = this.#passages.get(request)?.id;
+          const firstId = this.#states.get(request)?.id;
           const { session } = request;
           this.#leave(request, reply, options.cookieName || "sessionId");
           const baseline = session && this.#baselines.get(session);
@@ -213,28 +207,25 @@ export class SessioncastStore extends EventEmitter {
     return Object.assign(outer, { [Symbol.for("skip-override")]: true }) as unknown as P;
   }
 
-  async #get(id: string, passage: Passage | undefined): Promise<StoredSession | null> {
-    const loaded = await this.#sessions.load(id, passage?.visit);
-    if (loaded === "replaced" && passage === undefined) return this.#standIn(id);
+  async #get(id: string, state: RequestState | undefined): Promise<StoredSession | null> {
+    const loaded = await this.#sessions.load(id, state?.visit);
+    if (loaded === "replaced" && state === undefined) return this.#placeholder(id);
     if (typeof loaded === "string") {
-      if (passage !== undefined) passage.missed = { id, isReplaced: loaded === "replaced" };
+      if (state !== undefined) state.missed = { id, isReplaced: loaded === "replaced" };
       return null;
     }
     const { baseline, session = { cookie: {} } } = loaded;
-    if (passage !== undefined) passage.baseline = baseline;
-    baseline.repeatsCookie = passage !== undefined;
+    if (state !== undefined) state.baseline = baseline;
+    baseline.repeatsCookie = state !== undefined;
     // A session that could not be loaded has no stored cookie, so it gets the configured one.
     const cookie = { ...session.cookie, [baselineKey]: baseline };
     this.#baselines.set(session, baseline);
     return Object.assign(session, { cookie });
   }
 
-  /**
-   * Returns a placeholder session. Without the wrapper, null would make the plugin clear the cookie
-   * that a login has just set.
-   */
-  #standIn(id: string): StoredSession {
-    this.#standIns.set(id, true);
+  /** Without the wrapper, a null session would make the plugin clear a login's new cookie. */
+  #placeholder(id: string): StoredSession {
+    this.#placeholders.set(id, true);
     return { cookie: { [baselineKey]: new Baseline(id, "replaced") } as object };
   }
 
@@ -253,7 +244,7 @@ export class SessioncastStore extends EventEmitter {
       if (known.hasEnded) throw sessionGone();
       return;
     }
-    const loaded = this.#standIns.get(id)
+    const loaded = this.#placeholders.get(id)
       ? { session: undefined, baseline: new Baseline(id, "replaced") }
       : await this.#sessions.load(id, undefined);
     if (typeof loaded === "string") throw sessionGone();
@@ -268,21 +259,20 @@ export class SessioncastStore extends EventEmitter {
     const newId = String(generationOf(session, old.id));
     await this.#engine.retire(old);
     moveTo(session, newId);
-    await this.#save(this.#engine.successorOf(old, newId), session);
+    await this.#save(this.#engine.rotations.successorOf(old, newId), session);
   }
 
   /**
-   * Before 11.2, the plugin regenerates by destroying the session and storing another from the
-   * callback, even if the destroy failed.
+   * Before 11.2, the plugin regenerates by calling `set` from `destroy`'s callback, error or not.
    */
   async #renew(ended: Ending, newId: string, session: object): Promise<void> {
     ended.isRenewed = true;
     if (ended.error) {
-      this.#engine.renewedInVain(ended.id, newId);
+      this.#engine.outages.share(ended.id, newId);
       return this.#save(new Baseline(newId, "absent"), session);
     }
     const old = new Baseline(ended.id, ended.wasLive ? "stored" : "absent");
-    const next = this.#engine.successorOf(old, newId);
+    const next = this.#engine.rotations.successorOf(old, newId);
     this.#baselines.set(session, next);
     if (ended.wasLive) await this.#engine.retired(ended.id);
     await this.#save(next, session);
@@ -299,7 +289,7 @@ export class SessioncastStore extends EventEmitter {
     return found?.id === id ? found : undefined;
   }
 
-  #tellEnd(ended: Ending, callback: Callback | undefined): void {
+  #reportDestroy(ended: Ending, callback: Callback | undefined): void {
     this.#ended = ended;
     try {
       callback?.(ended.error);
@@ -311,49 +301,44 @@ export class SessioncastStore extends EventEmitter {
 
   #enter(request: Request, next: Done): void {
     const visit = this.#engine.consistency?.visit(request.headers.cookie);
-    const passage: Passage = { visit, ...unseen };
-    this.#passages.set(request, passage);
-    this.#passage = passage;
+    const state: RequestState = { visit, ...unseen };
+    this.#states.set(request, state);
+    this.#state = state;
     try {
       next();
     } finally {
-      this.#passage = undefined;
+      this.#state = undefined;
     }
   }
 
   #entered(request: Request, next: Done): void {
-    const passage = this.#see(request);
-    const { missed, id } = passage ?? {};
-    if (passage && missed && id !== undefined && request.session) {
-      this.#engine.missed(missed.id, id);
+    const state = this.#rememberSession(request);
+    const { missed, id } = state ?? {};
+    if (state && missed && id !== undefined && request.session) {
+      this.#engine.rotations.missed(missed.id, id);
       if (missed.isReplaced) {
-        passage.baseline = new Baseline(id, "replaced");
-        this.#baselines.set(request.session, passage.baseline);
-        this.#standIns.set(id, true);
+        state.baseline = new Baseline(id, "replaced");
+        this.#baselines.set(request.session, state.baseline);
+        this.#placeholders.set(id, true);
       }
     }
     next();
   }
 
-  /**
-   * Remembers the session's id and cookie, since a destroyed session is removed from the request.
-   */
-  #see(request: Request): Passage | undefined {
-    const passage = this.#passages.get(request);
+  /** Remembers the session's id and cookie, since `destroy` removes it from the request. */
+  #rememberSession(request: Request): RequestState | undefined {
+    const state = this.#states.get(request);
     const { session } = request;
-    if (passage !== undefined && session?.sessionId !== undefined) {
-      passage.id = session.sessionId;
-      passage.cookie = session.cookie;
+    if (state !== undefined && session?.sessionId !== undefined) {
+      state.id = session.sessionId;
+      state.cookie = session.cookie;
     }
-    return passage;
+    return state;
   }
 
-  /**
-   * Drops an outdated session cookie from the reply, and sets the companion cookie with the session
-   * cookie's scope and without an expiry.
-   */
+  /** Drops an outdated session cookie, and sets the companion cookie with the same scope. */
   #leave(request: Request, reply: Reply, cookieName: string): void {
-    const { visit, id, baseline, cookie: sessionCookie } = this.#see(request) ?? {};
+    const { visit, id, baseline, cookie: sessionCookie } = this.#rememberSession(request) ?? {};
     if (baseline?.isOutdated && request.session?.sessionId === baseline.id) {
       const others = cookiesExcept(reply, [cookieName]);
       reply.removeHeader("set-cookie");

@@ -1,10 +1,10 @@
 import { EventEmitter } from "node:events";
 import type { DestroyAllResult, Session } from "../client/connect.ts";
 import { asDuration } from "./cookies/cookie-session.ts";
+import { attributesOf, withAttributes } from "./engine/attributes.ts";
 import { Baseline } from "./engine/baseline.ts";
 import { settle } from "./engine/callback.ts";
 import type { Visit } from "./engine/consistency.ts";
-import { partsOf, withParts } from "./engine/parts.ts";
 import { SessionEngine } from "./engine/session-engine.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
 import { beforeHeaders } from "./express/express-requests.ts";
@@ -14,7 +14,7 @@ import { cookiesWithout } from "./login/outdated-cookie.ts";
 export type SessioncastStoreOptions = StoreOptions;
 
 /** The request context that koa-session passes to its store. */
-interface Circumstances {
+interface CallOptions {
   // biome-ignore lint/suspicious/noExplicitAny: the type of a context is the app's
   readonly ctx?: any;
 }
@@ -31,8 +31,7 @@ interface KoaSession {
   [attribute: string]: unknown;
 }
 
-/** The store's state for one request. */
-interface Passage {
+interface RequestState {
   readonly visit: Visit | undefined;
   /** The baselines of the request's sessions, by key. */
   readonly baselines: Map<string, Baseline>;
@@ -77,7 +76,7 @@ const sessionLike = {
  */
 export class SessioncastStore extends EventEmitter {
   readonly #engine: SessionEngine;
-  readonly #passages = new WeakMap<object, Passage>();
+  readonly #states = new WeakMap<object, RequestState>();
 
   constructor(options: SessioncastStoreOptions = {}) {
     super();
@@ -98,27 +97,27 @@ export class SessioncastStore extends EventEmitter {
   async get<S = KoaSession>(
     key: string,
     _maxAge?: unknown,
-    { ctx }: Circumstances = {},
+    { ctx }: CallOptions = {},
   ): Promise<S | undefined> {
-    const passage = this.#passageOf(ctx);
-    const loaded = await this.#engine.loadNamed(key, passage.visit);
-    this.#answer(ctx, key);
-    if (loaded !== "none" && loaded !== "lost") this.#guardCookie(ctx, passage);
+    const state = this.#stateOf(ctx);
+    const loaded = await this.#engine.loadNamed(key, state.visit);
+    this.#setCompanionCookie(ctx, key);
+    if (loaded !== "none" && loaded !== "lost") this.#guardCookie(ctx, state);
     if (loaded === "lost") {
-      passage.baselines.set(key, new Baseline(key, "lost"));
+      state.baselines.set(key, new Baseline(key, "lost"));
       return {} as S;
     }
     if (typeof loaded === "string") {
-      passage.baselines.delete(key);
-      passage.missed = { key, isReplaced: loaded === "replaced" };
+      state.baselines.delete(key);
+      state.missed = { key, isReplaced: loaded === "replaced" };
       return undefined;
     }
-    const { session, parts } = withParts(loaded.attributes, sessionLike);
-    for (const name of parts.keys()) if (!isTakenOver(name)) parts.delete(name);
-    const baseline = this.#engine.baselineOf(key, loaded, parts, this.#idleMsOf(session));
-    baseline.repeatsCookie = passage.isGuarded === true;
-    passage.baselines.set(key, baseline);
-    this.#watch(ctx, passage, baseline, loaded, session);
+    const { session, attributes } = withAttributes(loaded.attributes, sessionLike);
+    for (const name of attributes.keys()) if (!isLoadedByKoa(name)) attributes.delete(name);
+    const baseline = this.#engine.baselineOf(key, loaded, attributes, this.#idleMsOf(session));
+    baseline.repeatsCookie = state.isGuarded === true;
+    state.baselines.set(key, baseline);
+    this.#watch(ctx, state, baseline, loaded, session);
     return withEnd(session, loaded.expiresAt) as S;
   }
 
@@ -130,50 +129,47 @@ export class SessioncastStore extends EventEmitter {
     key: string,
     session: object,
     maxAge?: unknown,
-    { ctx }: Circumstances = {},
+    { ctx }: CallOptions = {},
   ): Promise<void> {
-    const passage = this.#passageOf(ctx);
-    const { retired, inheritance } = passage;
+    const state = this.#stateOf(ctx);
+    const { retired, inheritance } = state;
     if (retired !== undefined) {
-      passage.retired = undefined;
-      const successor = this.#engine.successorOf(retired, key);
-      passage.baselines.set(key, successor);
+      state.retired = undefined;
+      const successor = this.#engine.rotations.successorOf(retired, key);
+      state.baselines.set(key, successor);
       this.#concludeAtEnd(ctx, successor);
       // koa-session leaves the old key here, and apps pass it as `except` to `destroyAll`.
       Object.defineProperty(ctx.session, "externalKey", { value: key, configurable: true });
     }
-    const baseline = this.#baselineOf(passage, key);
+    const baseline = this.#baselineOf(state, key);
     const owner = this.#engine.ownerOf(session);
     const isWhole = inheritance?.handOver(ctx.session ?? {}, owner) === true;
-    const parts = partsOf(session, sessionLike);
-    parts.delete(endName);
-    for (const name of isWhole ? parts.keys() : []) {
-      if (!ownNames.includes(name) && !Object.hasOwn(ctx.session, name)) parts.delete(name);
+    const attributes = attributesOf(session, sessionLike);
+    attributes.delete(endName);
+    for (const name of isWhole ? attributes.keys() : []) {
+      if (!ownNames.includes(name) && !Object.hasOwn(ctx.session, name)) attributes.delete(name);
     }
-    if (baseline.standing === "lost") for (const name of ownNames) parts.delete(name);
+    if (baseline.standing === "lost") for (const name of ownNames) attributes.delete(name);
     const [idleMs, lastOwner] = [this.#idleMsOf(session, maxAge), inheritance?.lastOwner];
-    await this.#engine.save(baseline, { parts, idleMs, owner, lastOwner, isWhole });
-    this.#answer(ctx, key);
+    await this.#engine.save(baseline, { attributes, idleMs, owner, lastOwner, isWhole });
+    this.#setCompanionCookie(ctx, key);
   }
 
   /** Ends the session on all nodes. */
-  async destroy(key: string, { ctx }: Circumstances = {}): Promise<void> {
-    const passage = this.#passageOf(ctx);
-    const baseline = this.#baselineOf(passage, key);
+  async destroy(key: string, { ctx }: CallOptions = {}): Promise<void> {
+    const state = this.#stateOf(ctx);
+    const baseline = this.#baselineOf(state, key);
     // `regenerate` keeps the session object, whereas a logout has set it to null.
     if (ctx?.session) {
       await this.#engine.retire(baseline);
-      passage.retired = baseline;
+      state.retired = baseline;
     } else await this.#engine.logOut(key);
     // What this request stores under the same key from now on is a new session.
-    passage.baselines.set(key, new Baseline(key, "absent"));
-    this.#answer(ctx, key);
+    state.baselines.set(key, new Baseline(key, "absent"));
+    this.#setCompanionCookie(ctx, key);
   }
 
-  /**
-   * Logs a user out everywhere: ends the user's sessions on all nodes, apart from the one whose id
-   * is `except`. It needs the store's `owner` option.
-   */
+  /** Ends a user's sessions on all nodes, apart from the id `except`. Needs the `owner` option. */
   destroyAll(
     owner: string | number,
     { except }: { readonly except?: string | undefined } = {},
@@ -194,16 +190,16 @@ export class SessioncastStore extends EventEmitter {
    */
   #watch(
     ctx: object | undefined,
-    passage: Passage,
+    state: RequestState,
     baseline: Baseline,
     stored: Session,
     values: object,
   ): void {
     const owner = this.#engine.ownerOf(values);
-    if (owner === undefined || ctx === undefined || passage.inheritance !== undefined) return;
+    if (owner === undefined || ctx === undefined || state.inheritance !== undefined) return;
     if (Object.hasOwn(ctx, "session") || !("session" in ctx)) return;
     const inheritance = new Inheritance(baseline, lastOwnerOf(stored, owner));
-    passage.inheritance = inheritance;
+    state.inheritance = inheritance;
     if (inheritance.lastOwner === undefined) return;
     const plain = Object.getPrototypeOf(ctx);
     let watched: object | undefined;
@@ -224,18 +220,18 @@ export class SessioncastStore extends EventEmitter {
   }
 
   /** Keeps koa-session from sending an ended key, which could overwrite the cookie of a login. */
-  #guardCookie(ctx: Circumstances["ctx"], passage: Passage): void {
-    if (passage.isGuarded || typeof ctx?.res?.writeHead !== "function") return;
-    passage.isGuarded = true;
+  #guardCookie(ctx: CallOptions["ctx"], state: RequestState): void {
+    if (state.isGuarded || typeof ctx?.res?.writeHead !== "function") return;
+    state.isGuarded = true;
     beforeHeaders(ctx.res, () => {
-      for (const { id, isOutdated } of passage.baselines.values()) {
+      for (const { id, isOutdated } of state.baselines.values()) {
         if (isOutdated) ctx.res.setHeader("set-cookie", cookiesWithout(ctx.res, id));
       }
     });
   }
 
   /** Only the end of the response shows whether the app has regenerated the session to log out. */
-  #concludeAtEnd(ctx: Circumstances["ctx"], baseline: Baseline): void {
+  #concludeAtEnd(ctx: CallOptions["ctx"], baseline: Baseline): void {
     const { res } = ctx;
     const end: unknown = res?.end;
     if (typeof end !== "function") return;
@@ -248,22 +244,22 @@ export class SessioncastStore extends EventEmitter {
   }
 
   /** A key that the request has not loaded is one that koa-session generated for a new session. */
-  #baselineOf({ baselines, missed }: Passage, key: string): Baseline {
+  #baselineOf({ baselines, missed }: RequestState, key: string): Baseline {
     const known = baselines.get(key);
     if (known !== undefined) return known;
-    if (missed !== undefined) this.#engine.missed(missed.key, key);
+    if (missed !== undefined) this.#engine.rotations.missed(missed.key, key);
     const baseline = new Baseline(key, missed?.isReplaced ? "replaced" : "absent");
     baselines.set(key, baseline);
     return baseline;
   }
 
-  #passageOf(ctx: Context | undefined): Passage {
-    const known = ctx && this.#passages.get(ctx);
+  #stateOf(ctx: Context | undefined): RequestState {
+    const known = ctx && this.#states.get(ctx);
     if (known !== undefined) return known;
     const visit = ctx && this.#engine.consistency?.visit(ctx.headers.cookie);
-    const passage = { visit, baselines: new Map() };
-    if (ctx !== undefined) this.#passages.set(ctx, passage);
-    return passage;
+    const state = { visit, baselines: new Map() };
+    if (ctx !== undefined) this.#states.set(ctx, state);
+    return state;
   }
 
   /** Prefers the session's own `_maxAge`, since koa-session adds 10 s to the `maxAge` argument. */
@@ -274,8 +270,8 @@ export class SessioncastStore extends EventEmitter {
   }
 
   /** Sets the companion cookie, unless the headers are already sent. */
-  #answer(ctx: Context | undefined, key: string): void {
-    const { visit } = this.#passageOf(ctx);
+  #setCompanionCookie(ctx: Context | undefined, key: string): void {
+    const { visit } = this.#stateOf(ctx);
     if (ctx === undefined || visit === undefined || ctx.headerSent) return;
     const cookie = this.#engine.companionCookie(visit, key);
     if (cookie === undefined) return;
@@ -291,13 +287,11 @@ export class SessioncastStore extends EventEmitter {
   }
 }
 
-function isTakenOver(name: string): boolean {
+function isLoadedByKoa(name: string): boolean {
   return ownNames.includes(name) || !name.startsWith("_");
 }
 
-/**
- * Adds the expiry that koa-session checks. It is in the future, since the sidecar has the session.
- */
+/** Adds the expiry that koa-session checks. It is in the future, since the session is live. */
 function withEnd(stored: KoaSession, expiresAt: number | undefined): KoaSession {
   const { [endName]: _stored, _maxAge: lengthMs, ...session } = stored;
   if (typeof lengthMs !== "number") return session;

@@ -3,9 +3,7 @@ export const limits = {
   loginGraceMsDefault: 4_000,
   /** For this long, a logout with a replaced id also destroys its successors. */
   replacedIdMs: 30_000,
-  /**
-   * The longest backoff while the second login of a double click waits for the first one's user.
-   */
+  /** The longest backoff while a double click's second login waits for the first one's user. */
   secondClickWaitMsMax: 128,
   /** The most ids that one request follows from a replaced id. */
   relatedIdsMax: 32,

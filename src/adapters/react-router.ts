@@ -136,19 +136,14 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
     return this.#cookie.serialize("", { ...options, maxAge: undefined, expires: new Date(0) });
   };
 
-  /**
-   * Gives the session a new id to prevent session fixation. Call it at login, then `commitSession`.
-   */
+  /** Gives the session a new id against session fixation. Call it at login, then commit. */
   readonly regenerateSession = async (session: Session<Data, Flash>): Promise<void> => {
     const opened = await this.#openedOf(session);
     await opened.regenerate();
     follow(session as Session, opened);
   };
 
-  /**
-   * Logs a user out everywhere: ends the user's sessions on all nodes, apart from the one whose id
-   * is `except`. It needs the store's `owner` option.
-   */
+  /** Ends a user's sessions on all nodes, apart from the id `except`. Needs the `owner` option. */
   readonly destroyAll = (
     owner: string | number,
     { except }: { readonly except?: string | undefined } = {},
@@ -161,7 +156,7 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
     }
     const opened = this.#opened.get(session) ?? (await this.#sessions.open([session.id]));
     this.#opened.set(session, opened);
-    if (!views.has(session)) takeChanges(session.data, opened.data);
+    if (!views.has(session)) copyChanges(session.data, opened.data);
     return opened;
   }
 }
@@ -170,7 +165,7 @@ export class SessioncastStorage<Data = AnyData, Flash = Data> extends EventEmitt
 const views = new WeakSet<object>();
 
 /** Assigns only the values that differ, since the others still count as inherited. */
-function takeChanges(from: AnyData, data: AnyData): void {
+function copyChanges(from: AnyData, data: AnyData): void {
   for (const name of Object.keys(data)) if (!Object.hasOwn(from, name)) delete data[name];
   for (const [name, value] of Object.entries(from)) {
     if (!Object.hasOwn(data, name) || !isDeepStrictEqual(data[name], value))

@@ -11,10 +11,7 @@ export interface TestSidecar {
   readonly socket: string;
   /** The path of the socket for Redis clients. */
   readonly redisSocket: string;
-  /**
-   * Stops the sidecar and discards its sessions. It needs no `this`: `afterAll(sidecar.stop)`
-   * works.
-   */
+  /** Stops the sidecar and discards its sessions. It is bound: `afterAll(sidecar.stop)` works. */
   readonly stop: () => Promise<void>;
 }
 
@@ -62,9 +59,7 @@ export async function startTestSidecar(test?: TestContext): Promise<TestSidecar>
   return { socket, redisSocket, stop };
 }
 
-/**
- * Unregisters a sidecar. They may stop in any order, so a later one inherits the path to restore.
- */
+/** Unregisters a sidecar. They stop in any order, so a later one inherits the path to restore. */
 function withdraw(socket: string): void {
   const { running } = testSidecars();
   const before = running.get(socket);

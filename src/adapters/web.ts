@@ -37,10 +37,7 @@ export interface LoginOptions {
   readonly idleMs?: Duration | undefined;
 }
 
-/**
- * The session of one request. By default its methods resolve once all reachable nodes have the
- * change.
- */
+/** A request's session. By default its methods resolve once all reachable nodes have a change. */
 export interface WebSession<Data extends object = Record<string, unknown>> {
   /** The session id, or undefined until the session is first stored. */
   readonly id: string | undefined;
@@ -115,10 +112,7 @@ export class SessioncastStore<Data extends object = Record<string, unknown>> ext
     return new CookieSession(session, this.#sessions, this.#cookie, exchange);
   }
 
-  /**
-   * Logs a user out everywhere: ends the user's sessions on all nodes, apart from the one whose id
-   * is `except`. It needs the store's `owner` option.
-   */
+  /** Ends a user's sessions on all nodes, apart from the id `except`. Needs the `owner` option. */
   destroyAll(
     owner: string | number,
     { except }: { readonly except?: string | undefined } = {},
@@ -127,10 +121,7 @@ export class SessioncastStore<Data extends object = Record<string, unknown>> ext
   }
 }
 
-/**
- * Sets the cookie only when the id is new. Otherwise the response to a slow request could overwrite
- * the id that a login has set meanwhile.
- */
+/** Sets the cookie only for a new id, so that a slow response cannot overwrite a login's. */
 class CookieSession implements WebSession {
   readonly #session: RequestSession;
   readonly #sessions: RequestSessions;
@@ -236,9 +227,7 @@ class CookieSession implements WebSession {
     this.#idInCookie = id;
   }
 
-  /**
-   * Throws if no cookie can be set, since the browser would then never learn the session's new id.
-   */
+  /** Throws if no cookie can be set, since the browser would never learn the new id. */
   #checkWritable(): void {
     const { write, checkWritable } = this.#exchange;
     if (write === undefined) {

@@ -84,12 +84,10 @@ export class Engine {
     return this.#ofSlots[this.kind === "cluster" ? slotOf(key) : 0];
   }
 
-  /**
-   * Runs a command on the key's shard, following one redirection. It is sent before this returns.
-   */
+  /** Sends a command to the key's shard before returning, and follows one redirection. */
   async ask<T>(key: string, command: (redis: Redis) => Promise<T>): Promise<T> {
     const shard = this.shardOf(key);
-    if (shard === undefined) throw new Error("no node of the cluster has a slot");
+    if (shard === undefined) throw new Error("no node of the cluster serves the key's slot");
     const from = shard.redis;
     try {
       return await shard.ask(command);

@@ -25,12 +25,10 @@ const fieldForm = /^key:([\da-f]{8}):([\da-f]{8})$/;
 export class KeyChain {
   readonly opener = new RecordOpener();
   #sealer: RecordSealer;
-  /**
-   * Used for sealing from the next `exchange` on, so the engine lists it before any value needs it.
-   */
+  /** Seals only from the next `exchange` on, so the engine lists it before a value needs it. */
   #inUse: StorageKey;
   /** The keys that will be used later. They must not be stored under an older key. */
-  #coming = new Set<number>();
+  #upcoming = new Set<number>();
   /** The keys that have replaced one that this node knows. */
   readonly #successors = new Set<number>();
   #voidMs = 0;
@@ -58,14 +56,12 @@ export class KeyChain {
     for (const { fingerprint, secret } of [inUse, ...others]) {
       this.opener.keys.set(fingerprint, secret);
     }
-    this.#coming = new Set(others.slice(olderCount).map(({ fingerprint }) => fingerprint));
+    this.#upcoming = new Set(others.slice(olderCount).map(({ fingerprint }) => fingerprint));
     this.#inUse = inUse;
     return inUse;
   }
 
-  /**
-   * Whether an unreadable value uses a lost earlier key, rather than a newer key of other nodes.
-   */
+  /** Whether an unreadable value uses a lost earlier key, and not other nodes' newer key. */
   isRetired(value: Buffer): boolean {
     const fingerprint = value.readUInt32BE(1);
     const isLost = !this.#successors.has(fingerprint) && !this.opener.keys.has(fingerprint);
@@ -88,10 +84,7 @@ export class KeyChain {
     }
   }
 
-  /**
-   * Like `learn`, but also switches to the active key, and returns the key fields that `meta`
-   * lacks.
-   */
+  /** Calls `learn`, switches to the active key, and returns the key fields that `meta` lacks. */
   exchange(fields: Readonly<Record<string, Buffer>>): Record<string, Buffer> {
     const { keys } = this.opener;
     const { fingerprint: inUse } = this.#inUse;
@@ -100,7 +93,7 @@ export class KeyChain {
     const lacking: Record<string, Buffer> = {};
     for (const [fingerprint, secret] of keys) {
       const field = `key:${hex(fingerprint)}:${hex(inUse)}`;
-      if (fingerprint === inUse || this.#coming.has(fingerprint) || field in fields) continue;
+      if (fingerprint === inUse || this.#upcoming.has(fingerprint) || field in fields) continue;
       lacking[field] = this.#sealer.seal(field, secret);
     }
     return lacking;

@@ -1,7 +1,5 @@
 export const limits = {
-  /**
-   * How long the backing store keeps a record after its expiry, for touches that are saved late.
-   */
+  /** How long the backing store keeps an expired record, for touches that are saved late. */
   backingGraceMs: 600_000,
   /** How often the engine is checked, and how long each command may take. */
   bridgeLookMs: 500,

@@ -4,9 +4,7 @@ import type { Engine } from "./engine.ts";
 import { limits } from "./limits.ts";
 import { script } from "./script.ts";
 
-/**
- * Writes in this span of the engine's time may be lost. A `fromMs` of 0 means all earlier writes.
- */
+/** Writes in this span of the engine's time may be lost. `fromMs` 0 means all earlier writes. */
 export interface Loss {
   readonly fromMs: number;
   readonly untilMs: number;
@@ -82,9 +80,7 @@ export class Marks {
     this.#own = writerPrefix + writer;
   }
 
-  /**
-   * Writes a mark. Returns true if it was stored, so that a loss of earlier writes will be noticed.
-   */
+  /** Writes a mark, and returns true if a loss of the writes before it will be noticed. */
   async mark(engine: Engine, part: number): Promise<boolean> {
     const [key, known] = [this.#keyOf(part), this.#knownOf(part)];
     const values = [this.#own, known.times.get(this.#own) ?? 0, ...known.stale];

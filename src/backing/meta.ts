@@ -27,9 +27,7 @@ export class Meta {
     this.#chain = chain;
   }
 
-  /**
-   * Reads the hash, creating it if needed, and exchanges keys. Rejects if the engine is unusable.
-   */
+  /** Reads or creates the hash, and exchanges keys. Rejects if the engine is unusable. */
   async read(engine: Engine): Promise<StoreFacts> {
     const { meta, identity } = this.#names;
     const all = () => engine.ask(meta, (redis) => redis.hgetallBuffer(meta));
@@ -77,7 +75,7 @@ export class Meta {
       throw new Error(`its sessions have format ${fields.format}, which needs a later release`);
     }
     if (String(fields.identity) !== this.#names.identity) {
-      throw new Error("its sessions are of a cluster of this name with another key file");
+      throw new Error("it was written with a different key file");
     }
     const pairs = Object.entries(fields).map(([name, at]) => `${name}=${at.toString("base64url")}`);
     const voidMs = Number(String(fields.void)) || 0;

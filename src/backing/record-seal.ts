@@ -95,9 +95,7 @@ export class RecordSealer {
   }
 }
 
-/**
- * Returns a random salt. After old content was voided it starts with that time, to mark new values.
- */
+/** Returns a random salt. After a voiding it starts with that time, which marks values as new. */
 export function saltAfter(voidMs: number): Buffer {
   const salt = randomBytes(counterAt - saltAt);
   if (voidMs > 0) salt.writeUInt32BE(secondOf(voidMs));

@@ -9,7 +9,6 @@ import { nameOf } from "../redis-connector/engine-url.ts";
  */
 export class Shard {
   primary: Primary;
-  /** Why the shard is down. */
   error: unknown = new Error("no connection yet");
   /** This changes whenever the cursors of SCAN may have become invalid. */
   run = "";
@@ -18,7 +17,7 @@ export class Shard {
   readonly #connect: () => Promise<Redis>;
   #redis: Redis | undefined;
   #opening: Promise<void> | undefined;
-  #mayInform = true;
+  #canReadInfo = true;
   #isClosed = false;
 
   constructor(primary: Primary, connector: () => Connector, database: number) {
@@ -65,29 +64,27 @@ export class Shard {
 
   close(): void {
     this.#isClosed = true;
-    this.fail(new Error("it is no primary any more"));
+    this.fail(new Error("it is no longer a primary"));
   }
 
   async #check(): Promise<void> {
-    if (this.#redis !== undefined) return await this.#inform(this.#redis);
+    if (this.#redis !== undefined) return await this.#readInfo(this.#redis);
     const redis = await this.#connect();
-    [this.run, this.#mayInform] = [randomUUID(), true];
+    [this.run, this.#canReadInfo] = [randomUUID(), true];
     try {
-      await this.#inform(redis);
+      await this.#readInfo(redis);
       if (!this.#isClosed) this.#redis = redis;
     } finally {
       if (this.#redis !== redis) redis.disconnect();
     }
   }
 
-  /**
-   * Reads the server's INFO. Rejects a server that has become a replica, whose reads may be stale.
-   */
-  async #inform(redis: Redis): Promise<void> {
-    if (!this.#mayInform) return;
+  /** Reads the server's INFO. Rejects a server that is now a replica, as its reads may be stale. */
+  async #readInfo(redis: Redis): Promise<void> {
+    if (!this.#canReadInfo) return;
     const sections = ["server", "memory", "replication"].map((name) => optional(redis.info(name)));
     const info = (await Promise.all(sections)).join("");
-    this.#mayInform = info !== "";
+    this.#canReadInfo = info !== "";
     if (/^role:slave/m.test(info)) throw new Error("it is a replica");
     this.run = /^run_id:.*/m.exec(info)?.[0] ?? this.run;
     const [, policy] = /^maxmemory_policy:(\S+)/m.exec(info) ?? [];

@@ -48,7 +48,6 @@ interface Parts {
   readonly marks: Marks;
 }
 
-/** The results of a save so far. */
 interface Outcome {
   readonly failed: string[];
   readonly written: string[];
@@ -71,10 +70,7 @@ for at, key in ipairs(KEYS) do
 end
 return done`);
 
-/**
- * Adds a record to an owner's index, which expires with its last member. The arguments are the
- * member, its expiry, and the current time.
- */
+/** Takes a member, its expiry and the current time. The index expires with its last member. */
 const indexScript = script<1>(`
 local key, score = KEYS[1], redis.call('ZSCORE', KEYS[1], ARGV[1])
 if not score or tonumber(score) < tonumber(ARGV[2]) then redis.call('ZADD', key, ARGV[2], ARGV[1]) end
@@ -138,10 +134,7 @@ export class StoredRecords {
     return { block: this.#pack(outcome.more), failed, written: outcome.written };
   }
 
-  /**
-   * Reads, merges, and writes by compare-and-set. Returns the changes that lost a race, for a
-   * retry.
-   */
+  /** Reads, merges, and writes by compare-and-set. Returns the changes that lost a race. */
   async #trySave(
     changes: readonly Change[],
     save: Save,

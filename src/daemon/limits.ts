@@ -1,6 +1,5 @@
 export const limits = {
   // Warnings about lasting conditions; see `daemon/health/warnings.ts`.
-  /** How often conditions are checked. */
   warningsEveryMs: 2_000,
   /** A warning is logged as over after being clear this long. The time doubles when it returns. */
   warningOverMs: 4_000,
@@ -18,15 +17,11 @@ export const limits = {
   refusedShownMax: 16,
   /** A peer that sends heartbeats but has not answered for this long counts as unreachable. */
   unansweredMs: 15_000,
-  /**
-   * A peer also counts as unreachable after sending this many greetings without hearing a reply.
-   */
+  /** A peer is also unreachable after sending this many greetings without hearing a reply. */
   greetingsMax: 7,
   /** Both rules apply only to a peer heard within this time, which must exceed `greetMsMax`. */
   unreachedGapMs: 25_000,
-  /**
-   * They do not apply if the peer's clock is off by this much, since its datagrams may be replays.
-   */
+  /** Neither applies if the peer's clock is off by this much: its datagrams may be replays. */
   recordingMs: 60_000,
   /** Above this share of the store's limit, sessions are about to be evicted. */
   nearlyFullShare: 0.9,
@@ -44,9 +39,7 @@ export const limits = {
   filesReserved: 64,
   /** The most clients of the stats socket, so that they cannot use up the descriptors of apps. */
   localStatsClientsMax: 16,
-  /**
-   * Requests per turn on the stats socket, where a request can cost 100 times as much as a read.
-   */
+  /** Requests per turn on the stats socket, where one can cost 100 times as much as a read. */
   localStatsPerTurnMax: 1,
   /** How often a log that could not be written is tried again. */
   logRetryMs: 1_000,
@@ -115,7 +108,6 @@ export const limits = {
   diskLateMs: 5_000,
   /** The longest that a sidecar waits for its bridge's first status before it joins. */
   bridgeStartMsMax: 5_000,
-  /** The memory that is set aside for the bridge. */
   bridgeBytes: 134_217_728,
   /** The most key patterns that the warning `sessions_evicted` lists. */
   evictedPatternsShownMax: 5,

@@ -22,7 +22,7 @@ export function guardNetwork(gossip: Configuration["gossip"], chosen: ChosenInte
   if (keyFile !== "" && insecurePlaintext) {
     throw new OperatorError(
       "E_PLAINTEXT",
-      `gossip.keyFile is ${keyFile} and gossip.insecurePlaintext is true: sealed or not`,
+      `gossip.keyFile is ${keyFile} and gossip.insecurePlaintext is true, which conflict`,
       "Leave out --insecure-plaintext to seal datagrams with the key",
     );
   }
@@ -43,7 +43,7 @@ export function guardNetwork(gossip: Configuration["gossip"], chosen: ChosenInte
 /** Warns on loopback too, since a forgotten setting takes effect when the interface changes. */
 function plaintextWarning({ loopback }: ChosenInterface): Warning {
   const text = loopback
-    ? "PLAINTEXT: gossip.insecurePlaintext is set; it would also let bare datagrams onto a network"
-    : "PLAINTEXT: whoever is on the network can read and forge sessions";
+    ? "PLAINTEXT: gossip.insecurePlaintext is set; it would also allow unencrypted traffic on a network"
+    : "PLAINTEXT: anyone on the network can read and forge sessions";
   return { code: "plaintext", text };
 }

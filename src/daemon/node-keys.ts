@@ -27,9 +27,7 @@ export class NodeKeys {
     return { uses: nameOfKey(use), opens: open.map(nameOfKey) };
   }
 
-  /**
-   * The names of the open keys that precede the active key in the file, and that it has replaced.
-   */
+  /** The names of the open keys that the active key has replaced. They precede it in the file. */
   get older(): readonly string[] {
     return this.#content.open.slice(0, this.#content.olderCount).map(nameOfKey);
   }
@@ -41,7 +39,7 @@ export class NodeKeys {
       throw new OperatorError(
         "E_KEY_IDENTITY",
         `the identity in the key file ${this.#file} is not the one that this node started with`,
-        "Put back the one that all nodes have; with another this node joins them only by a restart",
+        "Restore the key file that all nodes share; changing the identity needs a restart",
       );
     }
     this.#content = content;
@@ -58,7 +56,10 @@ export function reloadNodeKeys(
   use: (material: KeyMaterial) => void,
 ): KeyNames | string {
   try {
-    if (keys === undefined) throw keyless();
+    if (keys === undefined) {
+      const remedy = "Make one with sessioncast keygen, and start the sidecar with --key-file";
+      throw new OperatorError("E_KEY_NONE", "this sidecar was started without a key file", remedy);
+    }
     keys.reload();
   } catch (error) {
     if (!(error instanceof OperatorError)) throw error;
@@ -69,12 +70,4 @@ export function reloadNodeKeys(
   const { names } = keys;
   log.info("keys_reloaded", { uses: names.uses, opens: names.opens.join(" ") });
   return names;
-}
-
-function keyless(): OperatorError {
-  return new OperatorError(
-    "E_KEY_NONE",
-    "this sidecar was started without a key file",
-    "Make one with sessioncast keygen, and start the sidecar with --key-file",
-  );
 }

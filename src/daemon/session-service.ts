@@ -106,9 +106,7 @@ export function sessionService(
   };
 }
 
-/**
- * Returns a function that passes a result through, and wakes the driver if there is data to send.
- */
+/** Returns a pass-through function that wakes the driver if there is data to send. */
 function wakingAfterWrites(driver: Omit<ServiceHost, "now">): <T>(result: T) => T {
   const { sessions, renewals } = driver.replica;
   let { writes } = sessions;

@@ -257,7 +257,7 @@ function cloned(): OperatorError {
   return new OperatorError(
     "E_CLONED",
     "another process sends under the boot id of this one: a machine was copied while it ran",
-    "Start both anew; each start draws a boot id of its own",
+    "Restart both copies, so that each gets its own boot id",
   );
 }
 

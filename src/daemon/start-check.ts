@@ -33,7 +33,7 @@ export async function checkStart({
   credentialsDirectory,
 }: LoadedConfiguration): Promise<Finding[]> {
   const { node, gossip, local, sessions } = configuration;
-  const parts: (() => readonly Warning[] | Promise<readonly Warning[]>)[] = [
+  const steps: (() => readonly Warning[] | Promise<readonly Warning[]>)[] = [
     () => {
       resolveNodeName(node, hostname());
       return [];
@@ -60,9 +60,9 @@ export async function checkStart({
     () => checkPort(local),
   ];
   const findings: Finding[] = [];
-  for (const part of parts) {
+  for (const step of steps) {
     try {
-      findings.push(...(await part()));
+      findings.push(...(await step()));
     } catch (error) {
       if (!(error instanceof OperatorError)) throw error;
       findings.push({ code: error.code, text: error.message });

@@ -109,13 +109,13 @@ function rangeWarnings({ ttl }: Gossip, { transport }: Sockets): Warning[] {
 function portWarnings(gossip: Gossip, { transport }: Sockets): Warning[] {
   const hasPeers = gossip.peers.length > 0;
   if (gossip.mode === "unicast" && !hasPeers) {
-    const text = "gossip.peers is empty: only who knows us finds us";
+    const text = "gossip.peers is empty: this node joins only peers that contact it";
     return [{ code: "no_peers_configured", text }];
   }
   const { host, port } = parseAddress(transport?.address ?? "");
   if (port === gossip.port || (isLoopback(host) && !hasPeers)) return [];
   const text =
-    `UDP port ${gossip.port} of ${host} is taken, so this node has ${port}: let that through ` +
+    `UDP port ${gossip.port} of ${host} is taken, so this node has ${port}: allow that port in ` +
     "firewalls too, and name it in the gossip.peers of others";
   return [{ code: "port_taken", text }];
 }

@@ -13,16 +13,13 @@ export interface BlockHead {
   readonly wallMs: number;
   /** The host's clock at the same moment. */
   readonly machineMs: number;
-  /** 16 bytes. */
   readonly salt: Uint8Array;
 }
 
 /** Why a header is unreadable: the bytes are not a header, or a later release wrote them. */
 export type HeadFault = "none" | "newer";
 
-/**
- * Blocks are aligned to this size, so that a reader can find the next block after a damaged one.
- */
+/** Blocks are aligned to this size, so that a reader finds the next one after damage. */
 export const blockStep = 512;
 export const headBytes = 48;
 export const tagBytes = 16;
@@ -50,9 +47,7 @@ export function writeHead(block: Buffer, head: BlockHead): void {
   block.set(head.salt, 32);
 }
 
-/**
- * Parses a header. `block` must have at least `headBytes` bytes, and the salt shares its memory.
- */
+/** Parses a header from at least `headBytes` bytes. The salt shares the block's memory. */
 export function readHead(block: Buffer): BlockHead | HeadFault {
   if (block.compare(mark, 0, 3, 0, 3) !== 0) return "none";
   const written = block[3] as number;

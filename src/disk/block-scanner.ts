@@ -30,10 +30,7 @@ export interface ScanFaults {
   missingKey: number;
 }
 
-/**
- * Finds the blocks of a file that is read in chunks. After a damaged block it continues with the
- * next one that decrypts, so only the damaged blocks are lost.
- */
+/** Finds the blocks of a file that is read in chunks. It skips damage and continues after it. */
 export class BlockScanner {
   readonly faults: ScanFaults = {
     damagedBytes: 0,

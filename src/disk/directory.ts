@@ -21,10 +21,7 @@ export class Directory {
     return (await Promise.all(sizes)).map((bytes, index) => ({ name: names[index] ?? "", bytes }));
   }
 
-  /**
-   * Reads a file from offset `start`. The buffer is reused, so a chunk is valid only until the
-   * next.
-   */
+  /** Reads a file from offset `start`. Each chunk is overwritten by the next. */
   async *read(name: string, start = 0): AsyncGenerator<Buffer> {
     const file = await open(join(this.path, name), "r");
     try {

@@ -3,9 +3,7 @@ import type { Directory } from "./directory.ts";
 import type { DiskLog } from "./disk-log.ts";
 import { codeOf } from "./restore.ts";
 
-/**
- * Performs the file operations that a `DiskLog` requests, one at a time, until there are none left.
- */
+/** Performs the file operations that a `DiskLog` requests, one at a time. */
 export class DiskKeeper {
   readonly #log: DiskLog;
   readonly #directory: Directory;

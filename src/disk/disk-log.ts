@@ -173,10 +173,7 @@ export class DiskLog {
     return this.#work;
   }
 
-  /**
-   * Reports the result of the current operation. `code` is its error code if it failed, and
-   * `busyMs` is how long preparing it blocked this process.
-   */
+  /** Reports an operation's end: its error `code`, if any, and how long it blocked this process. */
   done({ monotonicMs }: Now, busyMs: number, code?: string): void {
     const work = this.#work;
     this.#work = undefined;
@@ -241,7 +238,9 @@ export class DiskLog {
     this.#writingSinceMs = this.#pendingSinceMs;
     if (this.#pending.bytes === 0) this.#pendingSinceMs = Number.POSITIVE_INFINITY;
     this.#isFlushing &&= this.#pending.bytes > 0;
-    this.#keepAliveDueMs = this.#isClosing ? Number.POSITIVE_INFINITY : nowMs + limits.diskKeepAliveMs;
+    this.#keepAliveDueMs = this.#isClosing
+      ? Number.POSITIVE_INFINITY
+      : nowMs + limits.diskKeepAliveMs;
     return { kind: "append", file, bytes, sync: true };
   }
 

@@ -55,10 +55,7 @@ export function newestSnapshots(names: Iterable<string>): number[] {
   return newest;
 }
 
-/**
- * Returns the files that newer snapshots make obsolete, sorted by number. Snapshots with a number
- * below `soundFrom` do not count as replacements.
- */
+/** Returns the files that newer snapshots, numbered `soundFrom` or higher, make obsolete. */
 export function replacedFiles(names: readonly string[], soundFrom = 0): string[] {
   const newest = newestSnapshots(names);
   const all = Math.min(...newest);

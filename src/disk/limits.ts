@@ -1,11 +1,8 @@
 export const limits = {
   /** Records are packed into blocks of about this size, like `transferBlockBytes` between nodes. */
   diskBlockBytes: 65_536,
-  /**
-   * How many blocks are sealed in one turn of the event loop, so that requests do not wait long.
-   */
+  /** How many blocks are sealed per turn of the event loop, so that requests wait little. */
   diskBlocksPerWrite: 16,
-  /** How much is read from a file at a time. */
   diskReadBytes: 1_048_576,
   /** How long restoring may run before it yields to the event loop. */
   diskReadTurnMs: 4,

@@ -2,9 +2,7 @@ import type { Block, DeltaCodec, DeltaPacker } from "../protocol/delta-codec.ts"
 import type { SessionDelta } from "../session/record.ts";
 import { limits } from "./limits.ts";
 
-/**
- * Holds the changes that are not on disk yet. They are packed at once, since records keep changing.
- */
+/** Holds the changes that are not on disk yet. It packs them at once, as records keep changing. */
 export class PendingDeltas {
   readonly #packer: DeltaPacker;
   #full: Uint8Array[] = [];

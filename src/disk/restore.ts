@@ -6,7 +6,6 @@ import type { Directory } from "./directory.ts";
 import { inReadingOrder } from "./file-names.ts";
 import { limits } from "./limits.ts";
 
-/** The result of reading a file. */
 export interface FileReport {
   readonly name: string;
   readonly blocks: number;

@@ -25,9 +25,7 @@ export class Snapshot {
     this.#blocks = walkState(store, codec.packer(), range);
   }
 
-  /**
-   * Returns the next bytes to append and whether to sync them, or undefined after the last block.
-   */
+  /** Returns the next bytes to append and whether to sync them, or undefined at the end. */
   next(
     wallMs: number,
     isHurried: boolean,

@@ -8,6 +8,7 @@ import { limits } from "./limits.ts";
 import { metricsOf } from "./metrics.ts";
 import { contentTypes, formatMetrics } from "./open-metrics.ts";
 import { askReport, type Report } from "./problems.ts";
+import { codeOf } from "./remedies.ts";
 import { statusOf } from "./status.ts";
 
 export interface ExporterOptions {
@@ -62,8 +63,7 @@ async function listen(server: Server, host: string, port: number): Promise<void>
   try {
     await once(server, "listening");
   } catch (cause) {
-    const reason = cause instanceof Error && "code" in cause ? cause.code : cause;
-    const fact = `the exporter cannot listen at ${host} port ${port} (${reason})`;
+    const fact = `the exporter cannot listen at ${host} port ${port} (${codeOf(cause) ?? cause})`;
     throw new OperatorError("E_PORT", fact, "Name another --port, or --host", { cause });
   }
 }
@@ -127,10 +127,7 @@ function pagesOf(poller: Poller): Pages {
   ]);
 }
 
-/**
- * Returns the status page, with a content security policy that allows only its inline script and
- * style.
- */
+/** Returns the status page. Its content security policy allows only its own script and style. */
 function statusPage(): Answer {
   const file = new URL("../../../src/monitor/status-page.html", import.meta.url);
   // A browser turns CRLF into LF before it compares the hashes.
@@ -155,10 +152,15 @@ const text = "text/plain; charset=utf-8";
 async function answer(request: IncomingMessage, host: string, pages: Pages): Promise<Answer> {
   const { method = "", url = "" } = request;
   if (!["GET", "HEAD"].includes(method)) return { type: text, code: 405, body: "only GET\n" };
-  if (!hasExpectedHost(request, host)) return { type: text, code: 421, body: "ask for localhost\n" };
+  if (!hasExpectedHost(request, host))
+    return { type: text, code: 421, body: "the Host header must be localhost\n" };
   const page = pages.get(url.replace(/[?#].*/s, ""));
   if (page !== undefined) return await page(request);
-  return { type: text, code: 404, body: `there are ${[...pages.keys()].join(" ")}\n` };
+  return {
+    type: text,
+    code: 404,
+    body: `not found; the paths are ${[...pages.keys()].join(" ")}\n`,
+  };
 }
 
 /**

@@ -1,9 +1,6 @@
 import { type Fields, listOf, recordOf } from "./report-fields.ts";
 
-/**
- * Returns the peers in `stats`, those that are not up first. Entries for earlier boots of a node
- * that is up again are left out.
- */
+/** Returns the peers, those that are not up first, without earlier boots of nodes that are up. */
 export function presentPeers(stats: Fields): readonly Fields[] {
   const peers = listOf(stats.peers).map(recordOf);
   const there = new Set(peers.filter(isUp).map(({ node }) => node));

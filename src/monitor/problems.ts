@@ -4,10 +4,7 @@ import { type Severity, severityOf } from "../daemon/health/warning-codes.ts";
 import { isSessioncastError, remedyOf } from "./remedies.ts";
 import { type Fields, textsOf } from "./report-fields.ts";
 
-/**
- * A problem of a node. The log, `stats`, `doctor`, the metrics and the status page use the same
- * code.
- */
+/** A node's problem. Its code is the same in the log, `stats`, `doctor`, metrics and the page. */
 export interface Problem {
   readonly code: string;
   readonly severity: Severity;
@@ -15,7 +12,6 @@ export interface Problem {
   readonly text: string;
 }
 
-/** The result of checking a node's health. */
 export interface Report {
   /** Undefined if the sidecar does not answer. */
   readonly stats: Fields | undefined;
@@ -43,10 +39,7 @@ function problemsIn({ warnings, warningCodes }: Fields): Problem[] {
   return textsOf(warnings).map((text, at) => problemOf({ code: codes[at] ?? "warning", text }));
 }
 
-/**
- * Converts an operator error or a client error to a problem. Rethrows any other error, which is a
- * bug.
- */
+/** Converts an operator or client error to a problem. Rethrows any other, which is a bug. */
 export function problemOfError(error: unknown): Problem {
   if (error instanceof OperatorError) return problemOf({ code: error.code, text: error.message });
   if (!isSessioncastError(error)) throw error;

@@ -7,10 +7,7 @@ export interface CodedError extends Error {
   readonly code: string;
 }
 
-/**
- * Checks the error's name, since importing the client library for `instanceof` would slow every
- * command.
- */
+/** Checks by name, since importing the client library for `instanceof` would slow each command. */
 export function isSessioncastError(error: unknown): error is CodedError {
   return (
     error instanceof Error &&
@@ -20,12 +17,9 @@ export function isSessioncastError(error: unknown): error is CodedError {
   );
 }
 
-/**
- * Advice for command-line users. The client library's errors have none, since apps need other
- * advice.
- */
+/** Advice for command-line users. The client's errors have none, since apps need other advice. */
 const remedies: ReadonlyMap<string, string> = new Map([
-  ["SESSIONCAST_TIMEOUT", "Try again; if it stays so, look at the log of the sidecar"],
+  ["SESSIONCAST_TIMEOUT", "Try again; if it keeps failing, check the sidecar's log"],
   ["SESSIONCAST_FORBIDDEN", "Name the socket that apps use with --socket (local.socket)"],
   [
     "SESSIONCAST_PROTOCOL",

@@ -276,7 +276,7 @@ test("a start without a key, or with a password in the URL, says what to do", as
   const keyless = await runCommand(["start"], {
     SESSIONCAST_BACKING_URL: "redis://engine.invalid",
   });
-  assert.match(keyless.stderr, /only sealed.*keygen/s);
+  assert.match(keyless.stderr, /needs a key to encrypt.*keygen/s);
   const open = await runCommand(["config"], {
     SESSIONCAST_BACKING_URL: "redis://:hunter2@engine.invalid",
   });

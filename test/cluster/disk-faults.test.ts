@@ -73,7 +73,7 @@ test("a full disk that gets room again is used again", {
   const remount = site.mount("app-1", "400k");
   const node = await site.add("app-1").start();
   await filled(node, 60, "x".repeat(10_000));
-  await warnsOf(node, /does not take all sessions \(ENOSPC\).*free disk space/);
+  await warnsOf(node, /cannot be written \(ENOSPC\).*free disk space/);
   assert.equal((await (await node.client()).get("s-59"))?.attributes.index, 59);
   remount("size=64m");
   await site.written(node);
@@ -140,7 +140,7 @@ test("files of another cluster are left alone, and named", async (context) => {
   const before = readdirSync(directory).filter((name) => name !== "lock");
   const settings = { SESSIONCAST_SESSIONS_DIRECTORY: directory, SESSIONCAST_CLUSTER: "other" };
   const other = await site.add("app-2", settings).start();
-  await warnsOf(other, /cannot read the sessions in .*of another cluster/);
+  await warnsOf(other, /cannot read the sessions in .*belong to another cluster/);
   await filled(other, 4);
   await site.written(other);
   await other.kill();

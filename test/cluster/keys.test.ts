@@ -192,7 +192,7 @@ test("on a network nodes have a key, or ask for none, loudly; they never mix", {
       peers.map(({ node: name }) => name),
       [`host-${mate}`],
     );
-    const isLoud = [warnings.join(), node.log].every((text) => text.includes("PLAINTEXT: whoever"));
+    const isLoud = [warnings.join(), node.log].every((text) => text.includes("PLAINTEXT: anyone"));
     assert.equal(isLoud, at >= 2);
   }
   for (const node of nodes) {

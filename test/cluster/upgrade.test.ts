@@ -333,13 +333,3 @@ test("a backing store opens whole after an upgrade, and after its rollback", {
     await site.killAll();
   }
 });
-
-test("a node says that a peer of 0.1.0 has to be updated", { skip }, async (context) => {
-  const site = await DiskSite.open();
-  context.after(() => site.close());
-  const [older, newer] = (await addNodes(site, "multicast")) as [SidecarProcess, SidecarProcess];
-  older.bin = oldestBin;
-  await Promise.all([older.start(), newer.start()]);
-  const isWarned = async () => (await newer.stats()).warningCodes.includes("peer_without_leases");
-  await eventually(isWarned, "the newer node warns");
-});

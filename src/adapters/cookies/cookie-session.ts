@@ -1,4 +1,4 @@
-import { Composite, type Part, partOf } from "../engine/parts.ts";
+import { type Attribute, attributeOf, Composite } from "../engine/attributes.ts";
 
 /** A session in the form that express-session and @fastify/session exchange with their stores. */
 export interface StoredSession {
@@ -14,14 +14,12 @@ interface CookieData {
 
 /** A session that expires this much later than its stored cookie was touched after the save. */
 const touchedMs = 1_000;
-/**
- * The minimum time left on a loaded cookie, so that a session the sidecar still has is accepted.
- */
+/** The minimum time left on a loaded cookie, so that frameworks accept a live session. */
 const graceMs = 1_000;
 /** Frameworks compute a cookie's lifetime from two clock readings, so it can be this much short. */
 const driftMs = 50;
 /** The cookie fields that can change with every request, only because time passes. */
-const moving: ReadonlySet<string> = new Set(["expires", "originalExpires", "originalMaxAge"]);
+const expiryFields: ReadonlySet<string> = new Set(["expires", "originalExpires", "originalMaxAge"]);
 /** The valid type of each cookie field. "none" marks a name that would shadow a method. */
 const kinds: ReadonlyMap<string, string> = new Map([
   ["originalExpires", "time"],
@@ -38,9 +36,7 @@ const kinds: ReadonlyMap<string, string> = new Map([
   ["toJSON", "none"],
   ["data", "none"],
 ]);
-/**
- * The longest duration that the client accepts. A test checks that it equals the client's limit.
- */
+/** The longest duration that the client accepts. A test keeps the two limits equal. */
 export const durationMsMax = 315_360_000_000;
 
 /**
@@ -75,7 +71,7 @@ export function cookieFrom(
   stored: unknown,
   expiresAt: number | undefined,
   nowMs: number,
-  untoldMs = 0,
+  skippedEndMs = 0,
 ): object {
   if (!isObject(stored)) {
     return { originalMaxAge: null, expires: null, httpOnly: true, path: "/" };
@@ -86,7 +82,7 @@ export function cookieFrom(
   if (storedMs === undefined && cookie.expires) delete cookie.expires;
   if (storedMs !== undefined && typeof cookie.originalMaxAge === "number") {
     const isTouched = expiresAt !== undefined && expiresAt > storedMs + touchedMs;
-    const endMs = Math.max(isTouched ? expiresAt : storedMs, untoldMs, nowMs + graceMs);
+    const endMs = Math.max(isTouched ? expiresAt : storedMs, skippedEndMs, nowMs + graceMs);
     if (endMs > storedMs) cookie.expires = new Date(endMs).toISOString();
   }
   return cookie;
@@ -124,11 +120,12 @@ class CookieFields extends Composite {
 
   override isLike(other: Composite): boolean {
     return (
-      (other instanceof CookieFields && this.#hasOnlyMoved(other.#fields)) || super.isLike(other)
+      (other instanceof CookieFields && this.#differsOnlyInExpiry(other.#fields)) ||
+      super.isLike(other)
     );
   }
 
-  #hasOnlyMoved(before: Fields): boolean {
+  #differsOnlyInExpiry(before: Fields): boolean {
     const now = this.#fields;
     const [length, lengthBefore] = [now.originalMaxAge, before.originalMaxAge];
     if (typeof length !== "number" || typeof lengthBefore !== "number") return false;
@@ -139,23 +136,23 @@ class CookieFields extends Composite {
 type Fields = Readonly<Record<string, unknown>>;
 
 /** Like `attributeOf`, but wraps the `cookie` attribute in `CookieFields`. */
-export function partWithCookie(name: string, value: unknown): Part | undefined {
-  if (name !== "cookie" || !isObject(value)) return partOf(name, value);
+export function attributeWithCookie(name: string, value: unknown): Attribute | undefined {
+  if (name !== "cookie" || !isObject(value)) return attributeOf(name, value);
   const { toJSON } = value;
   const fields: unknown = typeof toJSON === "function" ? toJSON.call(value) : { ...value };
-  return isObject(fields) && isFlat(fields) ? new CookieFields(fields) : partOf(name, value);
+  return isObject(fields) && isFlat(fields) ? new CookieFields(fields) : attributeOf(name, value);
 }
 
 /** Whether a shallow copy is safe: apart from the expiry, no field holds a mutable object. */
 function isFlat(fields: Fields): boolean {
-  for (const name in fields) if (isObject(fields[name]) && !moving.has(name)) return false;
+  for (const name in fields) if (isObject(fields[name]) && !expiryFields.has(name)) return false;
   return true;
 }
 
 /** Whether `one` has the same value as `other` in each field of `other`, ignoring the expiry. */
 function holds(one: Fields, other: Fields): boolean {
   for (const name in other) {
-    if (one[name] !== other[name] && !moving.has(name)) return false;
+    if (one[name] !== other[name] && !expiryFields.has(name)) return false;
   }
   return true;
 }

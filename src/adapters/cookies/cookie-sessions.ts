@@ -1,22 +1,21 @@
 import type { Session } from "../../client/connect.ts";
+import { type Attribute, attributesOf, Composite, withAttributes } from "../engine/attributes.ts";
 import { Baseline } from "../engine/baseline.ts";
 import type { Visit } from "../engine/consistency.ts";
 import { endName, endOf, isOver } from "../engine/fixed-end.ts";
 import { markName } from "../engine/namespace.ts";
-import { Composite, type Part, partsOf, withParts } from "../engine/parts.ts";
-import { type SessionEngine, touchWindowMs } from "../engine/session-engine.ts";
+import { touchWindowMs } from "../engine/recent-touches.ts";
+import type { SessionEngine } from "../engine/session-engine.ts";
 import {
+  attributeWithCookie,
   cookieEndOf,
   cookieFrom,
   idleMsOf,
-  partWithCookie,
   type StoredSession,
   storedLengthOf,
 } from "./cookie-session.ts";
 
-/**
- * `session` is undefined if it could not be loaded; each framework then makes its own substitute.
- */
+/** `session` is undefined if it could not be loaded. Each framework makes its own substitute. */
 export interface LoadedSession {
   readonly session: StoredSession | undefined;
   readonly baseline: Baseline;
@@ -46,38 +45,42 @@ export class CookieSessions {
 
   take(id: string, stored: Session): (LoadedSession & { session: StoredSession }) | "none" {
     if (isOver(stored)) return "none";
-    const { attributes, expiresAt } = stored;
-    const untoldMs = this.#engine.untoldEndOf(id, stored);
-    const cookie = cookieFrom(attributes.cookie, expiresAt, Date.now(), untoldMs);
+    const { attributes: values, expiresAt } = stored;
+    const skippedEndMs = this.#engine.touches.skippedEndOf(id, stored);
+    const cookie = cookieFrom(values.cookie, expiresAt, Date.now(), skippedEndMs);
     const endMs = endOf(stored);
     if (endMs !== undefined) Object.assign(cookie, { expires: new Date(endMs).toISOString() });
-    const { session, parts } = withParts({ ...attributes, cookie }, this.#own, partWithCookie);
+    const { session, attributes } = withAttributes(
+      { ...values, cookie },
+      this.#own,
+      attributeWithCookie,
+    );
     if (endMs !== undefined) delete session[endName];
     const idleMs = storedLengthOf(session) ?? this.#engine.idleMs;
-    const baseline = this.#engine.baselineOf(id, stored, parts, idleMs);
+    const baseline = this.#engine.baselineOf(id, stored, attributes, idleMs);
     baseline.cookieEndMs = cookieEndOf(session);
     return { session, baseline };
   }
 
   async save(baseline: Baseline, session: object, isWhole = false): Promise<void> {
     if (this.#isPoll(baseline, session)) return this.#saveWithoutRenewal(baseline, session);
-    const parts = this.#partsOf(baseline, session);
-    const isEmpty = parts.size === Number(parts.has("cookie"));
+    const attributes = this.#attributesOf(baseline, session);
+    const isEmpty = attributes.size === Number(attributes.has("cookie"));
     // A login that failed in an outage leaves an empty new session, which frameworks try to save.
-    if (isEmpty && baseline.standing === "absent" && this.#engine.isOut(baseline.id)) return;
-    if (baseline.standing === "lost") parts.delete("cookie");
+    if (isEmpty && baseline.standing === "absent" && this.#engine.outages.has(baseline.id)) return;
+    if (baseline.standing === "lost") attributes.delete("cookie");
     const idleMs = this.#idleMsOf(baseline, session);
     const owner = this.#engine.ownerOf(session);
-    await this.#engine.save(baseline, { parts, idleMs, owner, isWhole });
+    await this.#engine.save(baseline, { attributes, idleMs, owner, isWhole });
   }
 
   /** Whether a save would do more than renew the session or create an empty one. */
   isChanged(baseline: Baseline, session: object): boolean {
     if (baseline.isUnsaved) return false;
     try {
-      const parts = this.#partsOf(baseline, session);
-      if (baseline.standing === "absent") return parts.size > Number(parts.has("cookie"));
-      const { set, unset, owner } = baseline.changesTo(parts, this.#engine.ownerOf(session));
+      const attributes = this.#attributesOf(baseline, session);
+      if (baseline.standing === "absent") return attributes.size > Number(attributes.has("cookie"));
+      const { set, unset, owner } = baseline.changesTo(attributes, this.#engine.ownerOf(session));
       return set.size > 0 || owner !== undefined || unset.some((name) => name !== markName);
     } catch {
       // The save will report what cannot be stored.
@@ -93,21 +96,23 @@ export class CookieSessions {
     const idleMs = this.#idleMsOf(baseline, session);
     if (baseline.standing !== "stored") return this.#engine.touch(baseline, idleMs);
     if (this.#isPoll(baseline, session)) return this.#saveWithoutRenewal(baseline, session);
-    const cookie = partWithCookie("cookie", Reflect.get(session, "cookie"));
+    const cookie = attributeWithCookie("cookie", Reflect.get(session, "cookie"));
     const owner = this.#engine.ownerOf(session);
     const isChanged = cookie instanceof Composite && !baseline.holds("cookie", cookie);
     if (!isChanged && !baseline.has(endName) && baseline.isOwnedBy(owner)) {
       return this.#engine.touch(baseline, idleMs);
     }
-    const { parts } = baseline;
-    if (isChanged) parts.set("cookie", cookie);
-    parts.delete(endName);
-    return this.#engine.save(baseline, { parts, idleMs, owner });
+    const { attributes } = baseline;
+    if (isChanged) attributes.set("cookie", cookie);
+    attributes.delete(endName);
+    return this.#engine.save(baseline, { attributes, idleMs, owner });
   }
 
-  #partsOf(baseline: Baseline, session: object): Map<string, Part> {
-    const parts = partsOf(session, this.#own, partWithCookie);
-    return this.#isPoll(baseline, session) ? parts.set(endName, baseline.cookieEndMs ?? 0) : parts;
+  #attributesOf(baseline: Baseline, session: object): Map<string, Attribute> {
+    const attributes = attributesOf(session, this.#own, attributeWithCookie);
+    return this.#isPoll(baseline, session)
+      ? attributes.set(endName, baseline.cookieEndMs ?? 0)
+      : attributes;
   }
 
   /** Whether the app keeps this request, such as a poll, from renewing the cookie. */
@@ -134,9 +139,9 @@ export class CookieSessions {
     const isOnlyOwnUse =
       ![baseline, loaded.baseline].some((each) => each.has(endName)) &&
       endNowMs <= loadedAtMs + idleMs + touchWindowMs(idleMs);
-    const parts = this.#partsOf(baseline, session);
-    parts.set(endName, isOnlyOwnUse ? cookieEndMs : endNowMs);
-    await this.#engine.save(baseline, { parts, idleMs, owner: this.#engine.ownerOf(session) });
+    const attributes = this.#attributesOf(baseline, session);
+    attributes.set(endName, isOnlyOwnUse ? cookieEndMs : endNowMs);
+    await this.#engine.save(baseline, { attributes, idleMs, owner: this.#engine.ownerOf(session) });
   }
 
   #idleMsOf({ idleMs }: Baseline, session: object): number {

@@ -1,11 +1,12 @@
 import { randomBytes } from "node:crypto";
 import type { EventEmitter } from "node:events";
 import type { Session } from "../../client/connect.ts";
+import { type Attribute, attributesOf, Json, withAttributes } from "../engine/attributes.ts";
 import { Baseline } from "../engine/baseline.ts";
 import { endName, endOf, isOver } from "../engine/fixed-end.ts";
 import { markName } from "../engine/namespace.ts";
-import { Json, type Part, partsOf, withParts } from "../engine/parts.ts";
-import { type SessionEngine, touchWindowMs } from "../engine/session-engine.ts";
+import { touchWindowMs } from "../engine/recent-touches.ts";
+import type { SessionEngine } from "../engine/session-engine.ts";
 import { type SharedOptions, sharedEngine } from "../engine/shared-engine.ts";
 import type { StoreOptions } from "../engine/store-options.ts";
 import { limits } from "../limits.ts";
@@ -91,10 +92,15 @@ export class RequestSessions {
         return new RequestSession(this, { named, baseline: new Baseline(id, "lost") });
       if (loaded === "replaced") found = { named, baseline: new Baseline(id, "replaced") };
       if (typeof loaded === "string" || isOver(loaded)) continue;
-      const { session: data, parts } = withParts(loaded.attributes, reserved);
+      const { session: data, attributes } = withAttributes(loaded.attributes, reserved);
       const lifetime = lifetimeOf(loaded, id);
       const idleMs = this.idleMsOf(lifetime);
-      const baseline = engine.baselineOf(id, loaded, withLifetime(parts, lifetime, id), idleMs);
+      const baseline = engine.baselineOf(
+        id,
+        loaded,
+        withLifetime(attributes, lifetime, id),
+        idleMs,
+      );
       const lastOwner = lastOwnerOf(loaded, engine.ownerOf(data));
       await engine.touch(baseline, Math.max(1, idleMs));
       return new RequestSession(this, { named, baseline, data, lifetime, lastOwner });
@@ -173,9 +179,7 @@ export class RequestSession {
     return this.#baseline?.isUnsaved === true;
   }
 
-  /**
-   * Sets the lifetime for the next save. A tiny change of the expiry is ignored to avoid a write.
-   */
+  /** Sets the lifetime for the next save. A tiny change of expiry is ignored to avoid a write. */
   live(lifetime: Lifetime): void {
     const [{ endMs, idleMs, choice }, before] = [lifetime, this.#lifetime];
     const isNear =
@@ -190,37 +194,34 @@ export class RequestSession {
 
   /** Throws if these values could not be stored. */
   check(values: object): void {
-    partsOf({ ...this.data, ...values }, reserved);
+    attributesOf({ ...this.data, ...values }, reserved);
   }
 
-  /**
-   * Whether `other`, a later load of this session, found exactly what this one knows to be stored.
-   */
+  /** Whether `other`, a later load of this session, found what this one knows to be stored. */
   isCurrent(other: RequestSession): boolean {
     if (other.id === undefined || other.#baseline === undefined) return false;
-    const changes = this.#baseline?.changesTo(other.#baseline.parts);
+    const changes = this.#baseline?.changesTo(other.#baseline.attributes);
     return changes?.set.size === 0 && changes.unset.length === 0;
   }
 
   /**
-   * Stores what this request has changed, unless the session was destroyed meanwhile. Returns whether
-   * there was a change.
+   * Stores this request's changes, unless the session was destroyed. Returns whether it had any.
    */
   async save(): Promise<boolean> {
     const { engine } = this.#sessions;
     if (this.#late !== undefined && !(await this.#admit(this.#late))) return false;
-    this.#baseline ??= new Baseline(drawId(), "absent");
+    this.#baseline ??= new Baseline(randomId(), "absent");
     const baseline = this.#baseline;
     const owner = engine.ownerOf(this.data);
     const isWhole = this.#inheritance.handOver(this.data, owner);
-    const parts = withLifetime(
-      partsOf(this.data, reserved),
+    const attributes = withLifetime(
+      attributesOf(this.data, reserved),
       baseline.isUnsaved ? {} : this.#lifetime,
       baseline.id,
     );
-    const { set, unset } = baseline.changesTo(parts);
+    const { set, unset } = baseline.changesTo(attributes);
     const { lastOwner } = this;
-    await engine.save(baseline, { parts, idleMs: this.#idleMs, owner, lastOwner, isWhole });
+    await engine.save(baseline, { attributes, idleMs: this.#idleMs, owner, lastOwner, isWhole });
     return set.size > 0 || unset.some((name) => !(name in reserved));
   }
 
@@ -230,10 +231,10 @@ export class RequestSession {
    */
   async regenerate(): Promise<void> {
     const { engine } = this.#sessions;
-    const [sent = "", newId] = [this.#named[0], drawId()];
+    const [sent = "", newId] = [this.#named[0], randomId()];
     const old = this.#baseline ?? new Baseline(sent, "absent");
     const isGuest = (stored: Session) =>
-      engine.ownerOf(withParts(stored.attributes, reserved).session) === null &&
+      engine.ownerOf(withAttributes(stored.attributes, reserved).session) === null &&
       lastOwnerOf(stored, null) === undefined;
     const digests = (stored: Session) => (isGuest(stored) ? digestsOf(stored) : []);
     const moved = old.standing === "stored" && (await engine.move(old, newId, digests));
@@ -251,7 +252,7 @@ export class RequestSession {
     if (old.id === "") return;
     this.#late = late ?? { id: old.id, loaded: wasGuest ? loaded : undefined };
     this.#named = [this.#late.id];
-    this.#baseline = engine.successorOf(old, newId);
+    this.#baseline = engine.rotations.successorOf(old, newId);
   }
 
   /** Ends the session. A later save starts a new one. */
@@ -301,18 +302,20 @@ function lifetimeOf(stored: Session, id: string): Lifetime {
   };
 }
 
-/**
- * Ties a lifetime choice to one id, since an app of 0.3.0 copies it to the next login's session.
- */
+/** Ties a lifetime choice to one id, since an app of 0.3.0 copies it to the next login. */
 function tagOf(id: string): string {
   return digestOf(id).slice(0, 8);
 }
 
-function withLifetime(parts: Map<string, Part>, lifetime: Lifetime, id: string): Map<string, Part> {
+function withLifetime(
+  attributes: Map<string, Attribute>,
+  lifetime: Lifetime,
+  id: string,
+): Map<string, Attribute> {
   const { endMs, idleMs, choice } = lifetime;
-  if (endMs !== undefined) parts.set(endName, endMs);
-  if (choice) parts.set(choiceName, new Json(JSON.stringify({ ...choice, tag: tagOf(id) })));
-  return idleMs === undefined ? parts : parts.set(idleName, idleMs);
+  if (endMs !== undefined) attributes.set(endName, endMs);
+  if (choice) attributes.set(choiceName, new Json(JSON.stringify({ ...choice, tag: tagOf(id) })));
+  return idleMs === undefined ? attributes : attributes.set(idleName, idleMs);
 }
 
 /** A cookie that names anything else, such as a lock or a session of another app, is ignored. */
@@ -320,6 +323,6 @@ export function isSessionId(value: unknown): value is string {
   return typeof value === "string" && /^[0-9a-f]{48}$/.test(value);
 }
 
-function drawId(): string {
+function randomId(): string {
   return randomBytes(idBytes).toString("hex");
 }

@@ -16,8 +16,7 @@ export interface CookieOptions {
   /** "sessioncast.id" by default. */
   readonly name?: string | undefined;
   /**
-   * Seconds from login until the cookie and the session expire. By default the cookie lasts until
-   * the browser closes.
+   * Seconds from login until cookie and session expire. The default is a browser-session cookie.
    */
   readonly maxAge?: number | undefined;
   /** Counts `maxAge` from the last request, so that active users stay logged in. */
@@ -153,9 +152,7 @@ export class SessionCookie {
     });
   }
 
-  /**
-   * Counts a login, to detect dropped cookies even where the framework hides the request's scheme.
-   */
+  /** Counts a login, to detect dropped cookies even if the framework hides the request. */
   noteLogin(): void {
     this.#unansweredLogins += 1;
     const isDropped = this.#attributes.secure && this.#unansweredLogins >= unansweredLoginsMax;
@@ -185,9 +182,7 @@ export class SessionCookie {
     }
   }
 
-  /**
-   * Removes a cookie set without `domain`. It would stay beside ours, and frameworks read only one.
-   */
+  /** Removes an old cookie without `domain`, which frameworks might read instead of ours. */
   #removeHostOnly(exchange: Exchange): void {
     const { domain, ...hostOnly } = this.#attributes;
     if (domain === undefined || !exchange.read(this.#name).some(Boolean)) return;

@@ -12,10 +12,7 @@ export interface CookieAttributes {
   readonly partitioned?: boolean;
 }
 
-/**
- * A cookies object, such as Next.js's `await cookies()`, SvelteKit's `event.cookies` or
- * `Astro.cookies`.
- */
+/** A cookies object: Next.js's `await cookies()`, SvelteKit's `event.cookies`, `Astro.cookies`. */
 export interface Cookies {
   get(name: string): string | { readonly value: string } | undefined;
   set(name: string, value: string, attributes: CookieAttributes): unknown;
@@ -119,13 +116,13 @@ function ofRequest(
   };
   const read = (name: string) => cookiesIn(header("cookie"), name);
   if (to === undefined) return { read, isPlainHttp, write: undefined };
-  const { append, checkWritable } = outletOf(to);
+  const { append, checkWritable } = cookieWriterOf(to);
   const write: Cookies["set"] = (name, value, attributes) =>
     append(lineOf(name, value, attributes));
   return { read, isPlainHttp, write, checkWritable, request, response: to };
 }
 
-function outletOf(to: ResponseHeaders | NodeResponse) {
+function cookieWriterOf(to: ResponseHeaders | NodeResponse) {
   if (typeof (to as NodeResponse | null)?.setHeader === "function") {
     const response = to as NodeResponse;
     const lines = () => [response.getHeader("set-cookie") ?? []].flat().map(String);

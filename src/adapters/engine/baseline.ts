@@ -1,10 +1,10 @@
-import { Composite, Json, type Part, type Parts } from "./parts.ts";
+import { type Attribute, type Attributes, Composite, Json } from "./attributes.ts";
 
 /** The user that a session belongs to, or null for a guest. */
 export type Owner = string | null;
 
 export interface Changes {
-  readonly set: Parts;
+  readonly set: Attributes;
   readonly unset: readonly string[];
   /** Undefined if the owner has not changed. */
   readonly owner: Owner | undefined;
@@ -26,14 +26,14 @@ export interface Regeneration {
   /** Whether the request saved the old session first, as logouts do to remove its user. */
   readonly isAfterSave: boolean;
   /** Whether an earlier request had stored the old session. */
-  readonly isOfReturn: boolean;
+  readonly isReturningUser: boolean;
   isConcluded: boolean;
 }
 
 /** Marks an attribute whose stored value is unknown. It equals no value, as JSON is never empty. */
-const distrusted = new Json("");
+const unknownValue = new Json("");
 /** Marks the stored owner as unknown. No real owner is an empty string. */
-const distrustedOwner = "";
+const unknownOwner = "";
 
 /**
  * Holds what one request knows to be stored of its session, so that a save sends only that
@@ -60,14 +60,14 @@ export class Baseline {
   /** Whether a save has found that the session no longer exists. */
   hasEnded = false;
   #owner: Owner;
-  readonly #parts: Map<string, Part>;
+  readonly #attributes: Map<string, Attribute>;
 
   /** Takes ownership of `known.attributes`, and modifies that map. */
   constructor(
     id: string,
     standing: Standing,
     known: {
-      readonly parts?: Map<string, Part>;
+      readonly attributes?: Map<string, Attribute>;
       readonly idleMs?: number | undefined;
       readonly owner?: string | undefined;
     } = {},
@@ -76,7 +76,7 @@ export class Baseline {
     this.standing = standing;
     this.idleMs = known.idleMs;
     this.#owner = known.owner ?? null;
-    this.#parts = known.parts ?? new Map();
+    this.#attributes = known.attributes ?? new Map();
   }
 
   get owner(): Owner {
@@ -94,30 +94,36 @@ export class Baseline {
   }
 
   /** A copy of the attributes that are known to be stored. */
-  get parts(): Map<string, Part> {
-    return new Map(this.#parts);
+  get attributes(): Map<string, Attribute> {
+    return new Map(this.#attributes);
   }
 
   /** Returns a copy of this baseline for a session that has moved to `id`. */
   under(id: string): Baseline {
-    const known = { parts: this.parts, idleMs: this.idleMs, owner: this.#owner ?? undefined };
+    const known = {
+      attributes: this.attributes,
+      idleMs: this.idleMs,
+      owner: this.#owner ?? undefined,
+    };
     return Object.assign(new Baseline(id, this.standing, known), { isNew: this.isNew });
   }
 
   has(name: string): boolean {
-    return this.#parts.has(name);
+    return this.#attributes.has(name);
   }
 
   /** Whether this value, or an equivalent one, is known to be stored. */
-  holds(name: string, part: Part): boolean {
-    const before = this.#parts.get(name);
-    if (before === part) return true;
-    return before instanceof Composite && part instanceof Composite && part.isLike(before);
+  holds(name: string, attribute: Attribute): boolean {
+    const before = this.#attributes.get(name);
+    if (before === attribute) return true;
+    return (
+      before instanceof Composite && attribute instanceof Composite && attribute.isLike(before)
+    );
   }
 
   /** Call this for an attribute that the app does not get, so that saves do not remove it. */
   forget(name: string): void {
-    this.#parts.delete(name);
+    this.#attributes.delete(name);
   }
 
   /** Whether the owner is unchanged. Undefined means that the app does not name owners. */
@@ -125,22 +131,22 @@ export class Baseline {
     return owner === undefined || owner === this.#owner;
   }
 
-  changesTo(parts: Parts, owner?: Owner): Changes {
-    const set = [...parts].filter(([name, part]) => !this.holds(name, part));
-    const unset = [...this.#parts.keys()].filter((name) => !parts.has(name));
+  changesTo(attributes: Attributes, owner?: Owner): Changes {
+    const set = [...attributes].filter(([name, attribute]) => !this.holds(name, attribute));
+    const unset = [...this.#attributes.keys()].filter((name) => !attributes.has(name));
     return { set: new Map(set), unset, owner: this.isOwnedBy(owner) ? undefined : owner };
   }
 
   /** Records changes as sent, so that a second save of this request does not repeat them. */
   sent({ set, unset, owner }: Changes): void {
     if (owner !== undefined) this.#owner = owner;
-    for (const [name, part] of set) this.#parts.set(name, part);
-    for (const name of unset) this.#parts.delete(name);
+    for (const [name, attribute] of set) this.#attributes.set(name, attribute);
+    for (const name of unset) this.#attributes.delete(name);
   }
 
   /** Records that the changes may not have arrived, so that the next save sends them again. */
   failed({ set, unset, owner }: Changes): void {
-    if (owner !== undefined) this.#owner = distrustedOwner;
-    for (const name of [...set.keys(), ...unset]) this.#parts.set(name, distrusted);
+    if (owner !== undefined) this.#owner = unknownOwner;
+    for (const name of [...set.keys(), ...unset]) this.#attributes.set(name, unknownValue);
   }
 }

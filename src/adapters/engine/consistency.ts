@@ -75,13 +75,11 @@ export class Consistency {
   }
 
   visit(cookieHeader: string | undefined): Visit {
-    const claim = cookieIn(cookieHeader ?? "", this.cookieName);
+    const [claim] = cookiesIn(cookieHeader ?? "", this.cookieName);
     return { claim, since: this.#writes, trusted: undefined, isBehind: false };
   }
 
-  /**
-   * Returns the stamps that a read of this session must include, or none without a valid cookie.
-   */
+  /** Returns the stamps that a read of this session must include, if the cookie is valid. */
   atLeast(visit: Visit, id: string, nowMs: number): readonly string[] {
     const parts = claimPattern.exec(visit.claim ?? "");
     if (parts === null) return nothing;
@@ -122,10 +120,7 @@ export class Consistency {
   }
 }
 
-/**
- * Derives a separate key. Apps often use one secret for both cookies, and a signature of this
- * cookie must not be valid for the session cookie.
- */
+/** Derives a separate key, so that this signature is never valid for the session cookie. */
 function keyFrom(secret: string): Buffer {
   return Buffer.from(hkdfSync("sha256", secret, "", "sessioncast companion cookie", 32));
 }
@@ -134,10 +129,6 @@ function sign(key: Buffer, id: string, issued: string, stamps: readonly string[]
   return createHmac("sha256", key)
     .update([id, issued, ...stamps].join("\n"))
     .digest();
-}
-
-export function cookieIn(header: string, name: string): string | undefined {
-  return cookiesIn(header, name)[0];
 }
 
 export function cookiesIn(header: string, name: string): string[] {

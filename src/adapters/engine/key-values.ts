@@ -2,9 +2,9 @@ import { createHash } from "node:crypto";
 import type { Session } from "../../client/connect.ts";
 import { wrongOption } from "../../client/option-values.ts";
 import { asDuration } from "../cookies/cookie-session.ts";
+import type { Attribute } from "./attributes.ts";
 import { Baseline } from "./baseline.ts";
 import { endName, endOf, isOver } from "./fixed-end.ts";
-import type { Part } from "./parts.ts";
 import type { SessionEngine } from "./session-engine.ts";
 
 export interface Entry {
@@ -57,11 +57,11 @@ export class KeyValues {
     const engine = this.#engine;
     const id = this.#idOf(key);
     const ttlMs = ttlMsOf(options.ttl);
-    const parts = new Map<string, Part>([["value", value]]);
-    if (id !== key) parts.set("key", key);
-    if (ttlMs !== undefined) parts.set(endName, Date.now() + ttlMs);
+    const attributes = new Map<string, Attribute>([["value", value]]);
+    if (id !== key) attributes.set("key", key);
+    if (ttlMs !== undefined) attributes.set(endName, Date.now() + ttlMs);
     const owner = options.owner && engine.sessions.ownerOf(options.owner);
-    const wanted = { parts, idleMs: ttlMs ?? this.#idleMs, owner };
+    const wanted = { attributes, idleMs: ttlMs ?? this.#idleMs, owner };
     if (await engine.replace(id, wanted)) return true;
     if (options.isRemovalFinal) return false;
     await engine.save(new Baseline(id, "absent"), wanted);

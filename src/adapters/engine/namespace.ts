@@ -33,9 +33,7 @@ export class Namespace {
     return this.#prefix;
   }
 
-  /**
-   * The value of the `markName` attribute. A store without a prefix needs none: it owns everything.
-   */
+  /** The value of the `markName` attribute. A store without a prefix owns all, and has none. */
   get mark(): string | undefined {
     return this.#prefix === "" ? undefined : this.#prefix;
   }
@@ -82,9 +80,7 @@ export class Namespace {
     } while (cursor !== undefined);
   }
 
-  /**
-   * Reads this store's sessions. Unmarked ones, from other programs or older stores, are included.
-   */
+  /** Reads this store's sessions, and unmarked ones from other programs or older stores. */
   async #own(ids: readonly string[]): Promise<Session[]> {
     const sessions = await Promise.all(ids.map((id) => this.#read(id)));
     return sessions.flatMap((session) => {
@@ -94,9 +90,7 @@ export class Namespace {
     });
   }
 
-  /**
-   * A session that another program stored in an unreadable form is returned empty, so it counts.
-   */
+  /** Returns an unreadable session of another program as empty, so that it still counts. */
   async #read(id: string): Promise<Session | undefined> {
     try {
       return await this.#client.get(id, ownCopy);

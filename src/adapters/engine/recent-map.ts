@@ -1,6 +1,7 @@
 /**
- * A map that forgets what was set long ago: it holds the latest `countMax` entries, and up to twice
- * as many. Two halves instead of an order of use, as forgetting too much only costs a request.
+ * Keeps at least the latest `countMax` entries, and at most twice as many, by dropping the older of
+ * two maps. `BoundedMap` is too slow for each request: in V8, finding the oldest key of a full map
+ * of 10 000 entries takes about 10 µs.
  */
 export class RecentMap<V> {
   readonly #countMax: number;

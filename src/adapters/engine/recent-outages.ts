@@ -17,8 +17,7 @@ export class RecentOutages {
 
   /** Rethrows the last error if the session's outage is still remembered. */
   check(id: string): void {
-    const outage = this.#bySession.get(id);
-    if (outage !== undefined && performance.now() < outage.untilMs) throw outage.error;
+    if (this.has(id)) throw this.#bySession.get(id)?.error;
   }
 
   has(id: string): boolean {
@@ -36,7 +35,7 @@ export class RecentOutages {
     }
   }
 
-  /** Applies a session's outage to its new id as well. */
+  /** Call this if the old id could not be destroyed, so that saving the new one fails fast. */
   share(id: string, newId: string): void {
     const outage = this.#bySession.get(id);
     if (outage !== undefined) this.#bySession.set(newId, outage);

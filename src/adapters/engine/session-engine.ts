@@ -9,15 +9,14 @@ import {
   type WriteResult,
 } from "../../client/connect.ts";
 import { warnOnce, wrongOption } from "../../client/option-values.ts";
-import { limits } from "../limits.ts";
 import { formerOwnerName } from "../login/inheritance.ts";
-import { Rotations, type Succession } from "../login/rotations.ts";
+import { ignoreOutage, Rotations, type Succession } from "../login/rotations.ts";
+import { type Attribute, valuesOf } from "./attributes.ts";
 import { Baseline, type Changes, type Owner } from "./baseline.ts";
 import { type CompanionCookie, Consistency, type Visit } from "./consistency.ts";
 import { markName, Namespace, notePrefix, ownCopy } from "./namespace.ts";
-import { type Part, valuesOf } from "./parts.ts";
-import { RecentMap } from "./recent-map.ts";
 import { RecentOutages } from "./recent-outages.ts";
+import { RecentTouches } from "./recent-touches.ts";
 import { sharedClient } from "./shared-client.ts";
 import { readStoreOptions, type StoreOptions, type StoreSettings } from "./store-options.ts";
 import { Turns } from "./turns.ts";
@@ -27,7 +26,7 @@ export type Loaded = Session | "none" | "lost";
 
 /** The state in which a request wants its session to be stored. */
 export interface Wanted {
-  readonly parts: Map<string, Part>;
+  readonly attributes: Map<string, Attribute>;
   /** The idle timeout. With 0 or less, the session has expired and is destroyed. */
   readonly idleMs: number;
   /** The result of `SessionEngine.ownerOf`. */
@@ -37,16 +36,6 @@ export interface Wanted {
   /** Whether the attributes also replace what parallel requests have saved. */
   readonly isWhole?: boolean;
 }
-
-interface KnownEnd {
-  /** The expiry that was last sent to the sidecar. */
-  readonly toldMs: number;
-  /** The expiry that the latest skipped touch would have set, if there was one. */
-  untoldMs: number | undefined;
-}
-
-/** Removing this attribute tells a sidecar that the session's user has returned. */
-const heirMarkName = "sessioncast.inheritedStanding";
 
 const ownerMissingWarning =
   "destroyAll() ends no session of this store, because the store has no owner option: set it to a " +
@@ -65,17 +54,14 @@ export class SessionEngine {
   readonly ack: { readonly ack?: "all" };
   readonly idleMs: number;
   readonly sessions: Namespace;
+  readonly rotations: Rotations;
+  readonly touches = new RecentTouches();
+  outages = new RecentOutages();
   readonly #settings: StoreSettings;
   readonly #events: EventEmitter;
-  /** The expiry of recently used sessions, by which needless touches are skipped. */
-  readonly #ends = new RecentMap<KnownEnd>(limits.sessionsRemembered);
   readonly #turns = new Turns();
-  readonly #rotations: Rotations;
   /** The saves and logouts that wait for other nodes, by session. */
   readonly #unconfirmed = new Map<string, Promise<unknown>>();
-  #outages = new RecentOutages();
-  /** Maps the id of a newly created session to the id that the browser had sent. */
-  readonly #missed = new RecentMap<string>(limits.sessionsRemembered);
   readonly #onConnect: () => void;
   readonly #onDisconnect: () => void;
 
@@ -93,12 +79,12 @@ export class SessionEngine {
     const canWait = "increment" in this.client;
     this.ack = settings.consistency === "all" && canWait ? { ack: "all" } : {};
     this.sessions = new Namespace(this.client, settings.prefix);
-    this.#rotations = new Rotations(this.client, this.sessions, this.ack, settings.loginGraceMs);
+    this.rotations = new Rotations(this.client, this.sessions, this.ack, settings.loginGraceMs);
     this.idleMs = settings.idleMs;
     this.#settings = settings;
     this.#events = events;
     this.#onConnect = () => {
-      this.#outages = new RecentOutages();
+      this.outages = new RecentOutages();
       events.emit("connect");
     };
     this.#onDisconnect = () => events.emit("disconnect");
@@ -123,9 +109,7 @@ export class SessionEngine {
     return this.#load(id, () => this.#read(this.sessions.idOf(id), visit));
   }
 
-  /**
-   * Loads the session that a cookie names, or returns `replaced` if a login just replaced its id.
-   */
+  /** Loads the session that a cookie names. `replaced` means a login just replaced its id. */
   async loadNamed(id: string, visit: Visit | undefined): Promise<Loaded | "replaced"> {
     const loaded = await this.load(id, visit);
     if (loaded !== "none") return loaded;
@@ -134,7 +118,7 @@ export class SessionEngine {
   }
 
   graceOf(id: string): Promise<Succession | "none" | "lost"> {
-    return this.#load(id, () => this.#rotations.graceOf(id));
+    return this.#load(id, () => this.rotations.graceOf(id));
   }
 
   async #load<T>(id: string, read: () => Promise<T | undefined>): Promise<T | "none" | "lost"> {
@@ -142,26 +126,31 @@ export class SessionEngine {
     const startMs = performance.now();
     try {
       const session = await this.#turns.take(id, false, read);
-      this.#outages.forget(id);
+      this.outages.forget(id);
       return session ?? "none";
     } catch (error) {
       if (!isUnavailable(error)) throw error;
-      this.#outages.note(id, error, startMs);
-      if (!this.#settings.goesOn) throw error;
+      this.outages.note(id, error, startMs);
+      if (!this.#settings.continuesInOutage) throw error;
       this.#events.emit("unavailable", error);
       return "lost";
     }
   }
 
   /** Returns the baseline of a loaded session. `attributes` are those that the app was given. */
-  baselineOf(id: string, loaded: Session, parts: Map<string, Part>, idleMs: number): Baseline {
-    const { attributes, owner } = loaded;
-    if (this.sessions.mark !== undefined && attributes[markName] === this.sessions.mark) {
-      parts.set(markName, this.sessions.mark);
+  baselineOf(
+    id: string,
+    loaded: Session,
+    attributes: Map<string, Attribute>,
+    idleMs: number,
+  ): Baseline {
+    const { attributes: stored, owner } = loaded;
+    if (this.sessions.mark !== undefined && stored[markName] === this.sessions.mark) {
+      attributes.set(markName, this.sessions.mark);
     }
-    const former = attributes[formerOwnerName];
-    if (typeof former === "string") parts.set(formerOwnerName, former);
-    return new Baseline(id, "stored", { parts, idleMs, owner });
+    const former = stored[formerOwnerName];
+    if (typeof former === "string") attributes.set(formerOwnerName, former);
+    return new Baseline(id, "stored", { attributes, idleMs, owner });
   }
 
   /** Returns the prefixed result of the `owner` option, or undefined if that option is not set. */
@@ -181,19 +170,21 @@ export class SessionEngine {
    */
   async save(baseline: Baseline, wanted: Wanted): Promise<void> {
     const { id, standing } = baseline;
-    const { parts, idleMs, owner, lastOwner } = wanted;
+    const { attributes, idleMs, owner, lastOwner } = wanted;
     baseline.wasSaved = true;
     if (baseline.isUnsaved) {
-      if (standing === "lost" && parts.size > 0) this.#events.emit("dropped");
+      if (standing === "lost" && attributes.size > 0) this.#events.emit("dropped");
       return;
     }
-    if (this.sessions.mark !== undefined) parts.set(markName, this.sessions.mark);
-    if (!owner && lastOwner !== undefined) parts.set(formerOwnerName, lastOwner);
+    if (this.sessions.mark !== undefined) attributes.set(markName, this.sessions.mark);
+    if (!owner && lastOwner !== undefined) attributes.set(formerOwnerName, lastOwner);
     const { saving } = baseline;
     const write = (): Promise<unknown> => {
       if (idleMs <= 0) return this.#destroy(id);
-      if (baseline.standing !== "stored") return this.#begin(baseline, wanted);
-      return wanted.isWhole ? this.#overwrite(baseline, wanted) : this.#change(baseline, wanted);
+      if (baseline.standing !== "stored") return this.#saveNew(baseline, wanted);
+      return wanted.isWhole
+        ? this.#overwrite(baseline, wanted)
+        : this.#saveChanges(baseline, wanted);
     };
     const saved = this.#write(
       id,
@@ -207,12 +198,12 @@ export class SessionEngine {
   }
 
   /** Stores a whole session without loading it. Returns false if it was destroyed, and stays so. */
-  async replace(id: string, { parts, idleMs, owner }: Wanted): Promise<boolean> {
-    if (this.sessions.mark !== undefined) parts.set(markName, this.sessions.mark);
+  async replace(id: string, { attributes, idleMs, owner }: Wanted): Promise<boolean> {
+    if (this.sessions.mark !== undefined) attributes.set(markName, this.sessions.mark);
     const options = { idleMs, owner: owner ?? undefined, ...this.ack };
-    const write = () => this.client.set(this.sessions.idOf(id), valuesOf(parts), options);
+    const write = () => this.client.set(this.sessions.idOf(id), valuesOf(attributes), options);
     const { applied } = await this.#turns.take(id, false, write);
-    if (applied) this.#used(id, idleMs);
+    if (applied) this.touches.sent(id, idleMs);
     return applied;
   }
 
@@ -232,10 +223,10 @@ export class SessionEngine {
     const write = async () => {
       const stored = await client.get(from);
       if (stored === undefined) return;
-      await this.#rotations.begin(id, guestValuesOf(stored));
+      await this.rotations.begin(id, guestValuesOf(stored));
       // The copy and its link are written first, so that a logout always finds one of the two ids.
       await client.create(to, stored.attributes, { idleMs, owner: stored.owner });
-      await this.#succeed(id, newId, idleMs, !isNew);
+      await this.rotations.succeed(id, newId, idleMs, !isNew);
       const [last = stored, wasLive] = await Promise.all([client.get(from), this.#destroy(id)]);
       if (!wasLive) return void (await this.#destroy(newId));
       moved = last;
@@ -247,40 +238,15 @@ export class SessionEngine {
     return moved;
   }
 
-  /**
-   * Destroys a session that the framework is about to replace, and starts its id's grace period.
-   */
+  /** Destroys a session that the framework will replace, and starts its id's grace period. */
   async retire({ id, standing }: Baseline): Promise<void> {
-    if (standing === "stored") await this.#write(id, () => this.#rotations.begin(id));
+    if (standing === "stored") await this.#write(id, () => this.rotations.begin(id));
     await this.destroy(id);
   }
 
   /** Starts the grace period of an id whose session the framework has already destroyed. */
   retired(id: string): Promise<void> {
-    return this.#write(id, () => this.#rotations.begin(id), "dropped");
-  }
-
-  /** Returns the baseline of the session that replaces a retired one. */
-  successorOf(old: Baseline, newId: string): Baseline {
-    const from = old.standing === "stored" ? old.id : (this.#missed.get(old.id) ?? old.id);
-    const next = new Baseline(newId, "absent");
-    const isAfterSave = old.wasSaved && old.regenerated === undefined;
-    const isOfReturn = (old.standing === "stored" && !old.isNew) || !!old.regenerated?.isOfReturn;
-    next.regenerated = { from, isAfterSave, isOfReturn, isConcluded: false };
-    this.missed(from, newId);
-    return next;
-  }
-
-  /**
-   * Passport, and apps that follow express-session's manual, log out by regenerating the session.
-   * Call this once the request has filled the new session. If that has no user, this was a logout,
-   * and the other sessions of the same login are destroyed.
-   */
-  conclude({ id, regenerated }: Baseline, values: object): Promise<void> | undefined {
-    if (regenerated === undefined || regenerated.isConcluded) return undefined;
-    regenerated.isConcluded = true;
-    const isLogout = !this.ownerOf(values) && (regenerated.isAfterSave || isBlank(values));
-    return isLogout ? this.#endRelatives(id, this.#meantBy(regenerated.from), id) : undefined;
+    return this.#write(id, () => this.rotations.begin(id), "dropped");
   }
 
   /** Resolves when the pending saves and logouts of these sessions have finished. */
@@ -295,41 +261,10 @@ export class SessionEngine {
    */
   touch(baseline: Baseline, idleMs: number): Promise<void> | undefined {
     const { id } = baseline;
-    if (baseline.isUnsaved || (idleMs > 0 && this.#skipsTouch(id, idleMs))) return undefined;
+    if (baseline.isUnsaved || (idleMs > 0 && this.touches.skip(id, idleMs))) return undefined;
     const write = (): Promise<unknown> =>
       idleMs <= 0 ? this.#destroy(id) : this.#touch(id, idleMs);
     return this.#write(id, () => this.#turns.take(id, false, write), "dropped");
-  }
-
-  /**
-   * Returns the expiry that a skipped touch would have set, unless a write has shortened it since.
-   */
-  untoldEndOf(id: string, { expiresAt = 0 }: Session): number | undefined {
-    const endMs = this.#ends.get(id)?.untoldMs;
-    if (endMs === undefined) return undefined;
-    return endMs - expiresAt <= touchWindowMs(endMs - Date.now()) ? endMs : undefined;
-  }
-
-  /**
-   * Records that the framework did not find session `id`, and created another. The app can destroy
-   * only the new one. But `id` may still be replicating from another node, so a logout must end
-   * both.
-   */
-  missed(id: string, begunInstead: string): void {
-    if (id !== begunInstead) this.#missed.set(begunInstead, id);
-  }
-
-  /** Whether a call for this session has just failed, so that the next write would fail at once. */
-  isOut(id: string): boolean {
-    return this.#outages.has(id);
-  }
-
-  /**
-   * Call this if the old id could not be destroyed, so that saving the new one fails without a
-   * wait.
-   */
-  renewedInVain(id: string, newId: string): void {
-    this.#outages.share(id, newId);
   }
 
   /** Destroys a session, and the one that the browser had named. Returns whether it was live. */
@@ -337,7 +272,7 @@ export class SessionEngine {
     let wasLive = false;
     const destroy = (each: string) => this.#turns.take(each, false, () => this.#destroy(each));
     const destroyed = this.#write(id, async () => {
-      [wasLive = false] = await Promise.all(this.#meantBy(id).map(destroy));
+      [wasLive = false] = await Promise.all(this.rotations.withMissedIds(id).map(destroy));
     });
     void this.#track(id, destroyed);
     await destroyed;
@@ -351,24 +286,16 @@ export class SessionEngine {
   }
 
   endRelatives(id: string): Promise<void> {
-    return this.#endRelatives(id, this.#meantBy(id));
-  }
-
-  /**
-   * Ignores outages. While the backing store is down, the recent links are still found in memory.
-   */
-  #endRelatives(id: string, origins: readonly string[], except?: string): Promise<void> {
-    const ends = origins.map((origin) => this.#rotations.end(origin, except).catch(ignoreOutage));
-    const ended = Promise.all(ends).then(() => {});
+    const ended = this.rotations.end(id);
     void this.#track(id, ended);
     return ended;
   }
 
-  /** Returns the id, and the ids in whose place this request has created it. */
-  #meantBy(id: string): string[] {
-    const ids = new Set([id]);
-    for (const each of ids) ids.add(this.#missed.get(each) ?? id);
-    return [...ids];
+  /** Call this once the request has filled a regenerated session; see `Rotations.conclude`. */
+  conclude(baseline: Baseline, values: object): Promise<void> | undefined {
+    const ended = this.rotations.conclude(baseline, values, () => this.ownerOf(values));
+    if (ended !== undefined) void this.#track(baseline.id, ended);
+    return ended;
   }
 
   /** Destroys all sessions of a user, apart from the one whose id is `except`. */
@@ -382,9 +309,9 @@ export class SessionEngine {
   }
 
   async #destroy(id: string): Promise<boolean> {
-    this.#ends.delete(id);
+    this.touches.forget(id);
     const result = await this.client.destroy(this.sessions.idOf(id), this.ack);
-    this.#note(id, result);
+    this.#noteWrite(id, result);
     return result.applied;
   }
 
@@ -397,22 +324,12 @@ export class SessionEngine {
   #read(id: string, visit: Visit | undefined): Promise<Session | undefined> {
     const stamps = visit ? (this.consistency?.atLeast(visit, id, Date.now()) ?? []) : [];
     if (visit === undefined || stamps.length === 0) return this.client.get(id, ownCopy);
-    return this.#readAfter(id, visit, stamps);
-  }
-
-  async #readAfter(
-    id: string,
-    visit: Visit,
-    stamps: readonly string[],
-  ): Promise<Session | undefined> {
-    try {
-      return await this.#readAll(id, stamps);
-    } catch (error) {
+    return this.#readAll(id, stamps).catch((error: unknown) => {
       if (codeOf(error) !== "SESSIONCAST_BEHIND") throw error;
       visit.isBehind = true;
       this.#events.emit("behind");
       return this.client.get(id, ownCopy);
-    }
+    });
   }
 
   /** Waits for each of these writes, and returns the last reply, which includes them all. */
@@ -426,16 +343,19 @@ export class SessionEngine {
   }
 
   /** Stores a session that was not loaded, with all its attributes. */
-  async #begin(baseline: Baseline, { parts, idleMs, owner }: Wanted): Promise<void> {
+  async #saveNew(baseline: Baseline, { attributes, idleMs, owner }: Wanted): Promise<void> {
     const { id } = baseline;
-    const changes: Changes = { set: parts, unset: [], owner };
+    const changes: Changes = { set: attributes, unset: [], owner };
     baseline.standing = "stored";
     baseline.isNew = true;
     baseline.idleMs = idleMs;
     baseline.sent(changes);
     try {
-      this.#note(id, await this.#create(this.sessions.idOf(id), valuesOf(parts), idleMs, owner));
-      this.#used(id, idleMs);
+      this.#noteWrite(
+        id,
+        await this.#create(this.sessions.idOf(id), valuesOf(attributes), idleMs, owner),
+      );
+      this.touches.sent(id, idleMs);
     } catch (error) {
       baseline.standing = "absent";
       baseline.failed(changes);
@@ -443,35 +363,21 @@ export class SessionEngine {
     }
     const { regenerated } = baseline;
     if (regenerated === undefined) return;
-    this.#missed.delete(id);
-    await this.#succeed(regenerated.from, id, idleMs, regenerated.isOfReturn);
+    await this.rotations.succeed(regenerated.from, id, idleMs, regenerated.isReturningUser);
   }
 
-  /**
-   * Links a new session to the one that it replaces, and passes on its protection from eviction.
-   */
-  async #succeed(id: string, newId: string, idleMs: number, isOfReturn: boolean): Promise<void> {
-    await Promise.all([
-      isOfReturn && this.client.patch(this.sessions.idOf(newId), { unset: [heirMarkName] }),
-      this.#rotations.link(id, newId, idleMs),
-    ]).catch(ignoreOutage);
-  }
-
-  async #overwrite(baseline: Baseline, { parts, idleMs, owner }: Wanted): Promise<void> {
+  async #overwrite(baseline: Baseline, { attributes, idleMs, owner }: Wanted): Promise<void> {
     const { id } = baseline;
     const options = { idleMs, owner: owner ?? undefined, ...this.ack };
-    const result = await this.client.set(this.sessions.idOf(id), valuesOf(parts), options);
-    baseline.sent(baseline.changesTo(parts, owner));
+    const result = await this.client.set(this.sessions.idOf(id), valuesOf(attributes), options);
+    baseline.sent(baseline.changesTo(attributes, owner));
     baseline.idleMs = idleMs;
     baseline.hasEnded = !result.applied;
-    this.#note(id, result);
-    this.#used(id, idleMs);
+    this.#noteWrite(id, result);
+    this.touches.sent(id, idleMs);
   }
 
-  /**
-   * Creates a session. A random id is free, but one that the app chose may exist and is
-   * overwritten.
-   */
+  /** Creates a session. An id that the app chose may already exist, and is then overwritten. */
   async #create(
     id: string,
     values: object,
@@ -490,9 +396,9 @@ export class SessionEngine {
     return owner === null ? this.client.patch(id, { owner, ...this.ack }) : replaced;
   }
 
-  async #change(baseline: Baseline, { parts, idleMs, owner }: Wanted): Promise<void> {
+  async #saveChanges(baseline: Baseline, { attributes, idleMs, owner }: Wanted): Promise<void> {
     const { id, idleMs: idleMsBefore } = baseline;
-    const changes = baseline.changesTo(parts, owner);
+    const changes = baseline.changesTo(attributes, owner);
     const { set, unset } = changes;
     if (set.size === 0 && unset.length === 0 && changes.owner === undefined) {
       const isAlive = await this.#touch(id, idleMs);
@@ -510,8 +416,8 @@ export class SessionEngine {
       const touch = isAsLong ? undefined : this.client.touch(storedId, { idleMs, ...this.ack });
       const [result] = await Promise.all([patch, touch]);
       baseline.hasEnded = !result.applied;
-      this.#note(id, result);
-      this.#used(id, idleMs);
+      this.#noteWrite(id, result);
+      this.touches.sent(id, idleMs);
     } catch (error) {
       baseline.failed(changes);
       baseline.idleMs = idleMsBefore;
@@ -521,36 +427,21 @@ export class SessionEngine {
 
   /** Returns whether the session lives, or undefined if the sidecar was not asked. */
   async #touch(id: string, idleMs: number): Promise<boolean | undefined> {
-    if (this.#skipsTouch(id, idleMs)) return undefined;
-    this.#used(id, idleMs);
+    if (this.touches.skip(id, idleMs)) return undefined;
+    this.touches.sent(id, idleMs);
     try {
       return (await this.client.touch(this.sessions.idOf(id), { idleMs })).applied;
     } catch (error) {
-      this.#ends.delete(id);
+      this.touches.forget(id);
       throw error;
     }
   }
 
-  /** Returns true, and records the skipped touch, if the sidecar already has about this expiry. */
-  #skipsTouch(id: string, idleMs: number): boolean {
-    const known = this.#ends.get(id);
-    const endMs = Date.now() + idleMs;
-    if (known === undefined || Math.abs(endMs - known.toldMs) > touchWindowMs(idleMs)) return false;
-    known.untoldMs = endMs;
-    return true;
-  }
-
-  #used(id: string, idleMs: number): void {
-    this.#ends.set(id, { toldMs: Date.now() + idleMs, untoldMs: undefined });
-  }
-
-  #note(id: string, { stamp }: WriteResult): void {
+  #noteWrite(id: string, { stamp }: WriteResult): void {
     this.consistency?.noteWrite(this.sessions.idOf(id), stamp);
   }
 
-  /**
-   * Registers a write for `unconfirmed`. The result never rejects; the write's caller gets errors.
-   */
+  /** Registers a write for `unconfirmed`. The result never rejects, as the caller gets errors. */
   #track(id: string, write: Promise<void>): Promise<unknown> | undefined {
     if (this.ack.ack === undefined) return undefined;
     const all = Promise.allSettled([this.#unconfirmed.get(id), write]).then(() => {
@@ -560,41 +451,21 @@ export class SessionEngine {
     return all;
   }
 
-  /**
-   * Runs a write, and records an outage. With `dropped`, `onUnavailable` may let it fail silently.
-   */
+  /** Runs a write, and records outages. With `dropped`, `onUnavailable` may hide a failure. */
   async #write(id: string, write: () => Promise<unknown>, dropped?: "dropped"): Promise<void> {
     const startMs = performance.now();
     try {
-      this.#outages.check(id);
+      this.outages.check(id);
       await write();
     } catch (error) {
       if (!isUnavailable(error)) throw error;
-      this.#outages.note(id, error, startMs);
-      if (!this.#settings.goesOn || dropped === undefined) throw error;
+      this.outages.note(id, error, startMs);
+      if (!this.#settings.continuesInOutage || dropped === undefined) throw error;
       this.#events.emit(dropped, error);
     }
   }
 }
 
-/** Returns how far a session's expiry must move before a touch is sent. */
-export function touchWindowMs(idleMs: number): number {
-  return Math.min(idleMs / limits.touchWindowShare, limits.touchWindowMsMax);
-}
-
-/** Whether a session holds nothing but its cookie and empty values, such as `passport: {}`. */
-function isBlank(values: object): boolean {
-  return Object.entries(values).every(
-    ([name, value]) =>
-      name === "cookie" ||
-      (typeof value === "object" ? Object.keys(value ?? {}).length === 0 : !value),
-  );
-}
-
 function codeOf(error: unknown): string | undefined {
   return error instanceof SessioncastError ? error.code : undefined;
-}
-
-function ignoreOutage(error: unknown): void {
-  if (!isUnavailable(error)) throw error;
 }

@@ -9,18 +9,13 @@ export interface SharedOptions
     StoreOptions,
     "socket" | "timeoutMs" | "nearCache" | "tokenPrefix" | "client" | "prefix"
   > {
-  /**
-   * Whether a save waits for "all" reachable nodes (the default), or only for the "local" sidecar.
-   */
+  /** Whether a save waits for "all" reachable nodes (the default) or only the "local" sidecar. */
   readonly consistency?: "all" | "local" | undefined;
 }
 
 const sharedNames = [...clientOptionNames, "client", "prefix", "consistency"];
 
-/**
- * Creates an engine on the shared client. `place` names the store in messages, and `furtherNames`
- * lists its options beyond the shared ones.
- */
+/** `place` names the store in messages, and `furtherNames` lists its own options. */
 export function sharedEngine(
   place: string,
   options: StoreOptions,

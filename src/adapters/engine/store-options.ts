@@ -14,10 +14,7 @@ import type { ConsistencyOptions } from "./consistency.ts";
 
 /** Options of the Express, Fastify and Koa stores, including those of their client. */
 export interface StoreOptions extends ClientOptions, ConsistencyOptions {
-  /**
-   * An existing client to use. The store does not close it, and ignores client options such as
-   * `socket` and `timeoutMs`.
-   */
+  /** An existing client to use. The store does not close it, and ignores other client options. */
   readonly client?: Client | undefined;
   /** A prefix for session ids, so that several apps can share a cluster. Empty by default. */
   readonly prefix?: string | undefined;
@@ -52,7 +49,7 @@ export interface StoreSettings {
   readonly prefix: string;
   readonly idleMs: number;
   /** Whether a request continues without its session in an outage. */
-  readonly goesOn: boolean;
+  readonly continuesInOutage: boolean;
   readonly consistency: "all" | "local" | "session";
   readonly owner: StoreOptions["owner"];
   readonly loginGraceMs: number;
@@ -99,7 +96,8 @@ export function readStoreOptions(options: StoreOptions): StoreSettings {
     prefix: String(prefix ?? ""),
     // 0 means no limit, which is sent as the longest duration that the sidecar accepts.
     idleMs: durationOption("idleMs", idleMs ?? idleMsDefault) || durationMsMax,
-    goesOn: choiceOption("onUnavailable", onUnavailable, ["error", "no-session"]) !== "error",
+    continuesInOutage:
+      choiceOption("onUnavailable", onUnavailable, ["error", "no-session"]) !== "error",
     consistency: choiceOption("consistency", consistency, ["all", "local", "session"]),
     owner,
     loginGraceMs: durationOption("loginGraceMs", graceMs, { min: 0, max: limits.replacedIdMs }),

@@ -42,9 +42,7 @@ export function loadExpressSession(): ExpressSession {
   });
 }
 
-/**
- * Uses a plain `require` so that bundlers follow it, in a `try` so that they tolerate its absence.
- */
+/** Bundlers follow a plain `require`, and tolerate a missing package if it is in a `try`. */
 function requireFromHere(): unknown {
   try {
     return require("express-session");

@@ -4,9 +4,7 @@ import type { HttpResponse } from "./express-requests.ts";
 export interface Saves {
   /** Resolves when the pending writes have finished. Returns undefined if there are none. */
   unconfirmed(): Promise<unknown> | undefined;
-  /**
-   * Saves the session if it has changed. `isEnd` means that express-session is about to save it.
-   */
+  /** Saves the session if it has changed. With `isEnd`, express-session is about to save it. */
   begin(isEnd: boolean): Promise<unknown> | undefined;
   failed(error: unknown): void;
 }

@@ -34,7 +34,6 @@ interface LiveSession {
   save?(callback: (error?: unknown) => void): unknown;
 }
 
-/** The signature of Express and Connect middleware. */
 export type Middleware = (
   request: SessionRequest,
   response: HttpResponse,

@@ -4,7 +4,7 @@
  */
 import { setTimeout } from "node:timers/promises";
 import type { Session } from "../../client/connect.ts";
-import { Composite, withParts } from "../engine/parts.ts";
+import { Composite, withAttributes } from "../engine/attributes.ts";
 import { limits } from "../limits.ts";
 import { digestOf, type Succession } from "./rotations.ts";
 
@@ -45,10 +45,10 @@ export async function afterFirstLogin<Other extends string>(
   }
 }
 
-function entriesOf({ attributes }: Session): { name: string; value: unknown; digest: string }[] {
-  const { session, parts } = withParts(attributes, Object.create(null));
-  return Array.from(parts, ([name, part]) => {
-    const text = part instanceof Composite ? part.text : JSON.stringify(part);
+function entriesOf(stored: Session): { name: string; value: unknown; digest: string }[] {
+  const { session, attributes } = withAttributes(stored.attributes, Object.create(null));
+  return Array.from(attributes, ([name, attribute]) => {
+    const text = attribute instanceof Composite ? attribute.text : JSON.stringify(attribute);
     return { name, value: session[name], digest: digestOf(JSON.stringify(name) + text) };
   });
 }

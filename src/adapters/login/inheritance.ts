@@ -1,6 +1,6 @@
 import type { Session } from "../../client/connect.ts";
+import { attributeOf } from "../engine/attributes.ts";
 import type { Baseline, Owner } from "../engine/baseline.ts";
-import { partOf } from "../engine/parts.ts";
 
 /** The attribute that names the last user of a session whose user the app has removed. */
 export const formerOwnerName = "sessioncast.formerOwner";
@@ -40,8 +40,8 @@ export class Inheritance {
   strip(data: object): Record<string, unknown> {
     const inherited = Object.entries(data).filter(([name, value]) => {
       if (!isWatched(data, name)) return false;
-      const part = partOf(name, value);
-      return part !== undefined && this.#loaded.holds(name, part);
+      const attribute = attributeOf(name, value);
+      return attribute !== undefined && this.#loaded.holds(name, attribute);
     });
     for (const [name] of inherited) Reflect.deleteProperty(data, name);
     return Object.fromEntries(inherited);

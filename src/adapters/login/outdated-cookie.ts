@@ -18,12 +18,8 @@ export function hasCookieWith(response: HeaderHolder, id: string): boolean {
 
 /** Returns the `Set-Cookie` lines of a response without the cookie that has this id, and its signature. */
 export function cookiesWithout(response: HeaderHolder, id: string): string[] {
-  return cookiesExcept(
-    response,
-    linesOf(response)
-      .filter((line) => names(line, id))
-      .map(nameOf),
-  );
+  const outdated = linesOf(response).filter((line) => names(line, id));
+  return cookiesExcept(response, outdated.map(nameOf));
 }
 
 /** Returns the `Set-Cookie` lines of a response without the cookies of these names. */

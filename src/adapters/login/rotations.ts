@@ -1,6 +1,13 @@
 import { createHash } from "node:crypto";
-import { type Client, type Session, SessioncastError } from "../../client/connect.ts";
+import {
+  type Client,
+  isUnavailable,
+  type Session,
+  SessioncastError,
+} from "../../client/connect.ts";
+import { Baseline, type Owner } from "../engine/baseline.ts";
 import { type Namespace, notePrefix } from "../engine/namespace.ts";
+import { RecentMap } from "../engine/recent-map.ts";
 import { limits } from "../limits.ts";
 
 /** The state of a replaced id during its grace period. */
@@ -12,6 +19,8 @@ export interface Succession {
 }
 
 const linkMark = "to ";
+/** Removing this attribute tells a sidecar that the session's user has returned. */
+const heirMarkName = "sessioncast.inheritedStanding";
 
 /**
  * Tracks which session ids stem from which. An id goes through these states:
@@ -32,6 +41,8 @@ export class Rotations {
   readonly #sessions: Namespace;
   readonly #ack: { readonly ack?: "all" };
   readonly #graceMs: number;
+  /** Maps the id of a newly created session to the id that the browser had sent. */
+  readonly #missed = new RecentMap<string>(limits.sessionsRemembered);
 
   constructor(client: Client, sessions: Namespace, ack: { readonly ack?: "all" }, graceMs: number) {
     this.#client = client;
@@ -40,9 +51,7 @@ export class Rotations {
     this.#graceMs = graceMs;
   }
 
-  /**
-   * Starts an id's grace period. Call it before the destroy, whose confirmation then covers it too.
-   */
+  /** Starts an id's grace period. Call it before the destroy, whose confirmation covers it. */
   async begin(id: string, guestValues: readonly string[] = []): Promise<void> {
     const [noteId, twinsId] = recordsOf(this.#sessions.idOf(id));
     const note = { ...(await this.#client.get(twinsId))?.attributes, guestValues };
@@ -50,8 +59,65 @@ export class Rotations {
     await this.#client.create(noteId, note, lifetime).catch(ignoreFullOrTaken);
   }
 
-  /** Links an id to its successor, which must already be stored with the idle timeout `idleMs`. */
-  async link(id: string, newId: string, idleMs: number): Promise<void> {
+  /**
+   * Records that the framework did not find session `id`, and created another. The app can destroy
+   * only the new one. But `id` may still be replicating from another node, so a logout must end
+   * both.
+   */
+  missed(id: string, newId: string): void {
+    if (id !== newId) this.#missed.set(newId, id);
+  }
+
+  /** Returns the id, and the ids in whose place this request has created it. */
+  withMissedIds(id: string): string[] {
+    const ids = new Set([id]);
+    for (const each of ids) ids.add(this.#missed.get(each) ?? id);
+    return [...ids];
+  }
+
+  /** Returns the baseline of the session that replaces a retired one. */
+  successorOf(old: Baseline, newId: string): Baseline {
+    const from = old.standing === "stored" ? old.id : (this.#missed.get(old.id) ?? old.id);
+    const next = new Baseline(newId, "absent");
+    const isAfterSave = old.wasSaved && old.regenerated === undefined;
+    const isReturningUser =
+      (old.standing === "stored" && !old.isNew) || !!old.regenerated?.isReturningUser;
+    next.regenerated = { from, isAfterSave, isReturningUser, isConcluded: false };
+    this.missed(from, newId);
+    return next;
+  }
+
+  /**
+   * Passport, and apps that follow express-session's manual, log out by regenerating the session.
+   * Call this once the request has filled the new session. If that has no user, this was a logout,
+   * and the other sessions of the same login are destroyed.
+   */
+  conclude(
+    { id, regenerated }: Baseline,
+    values: object,
+    owner: () => Owner | undefined,
+  ): Promise<void> | undefined {
+    if (regenerated === undefined || regenerated.isConcluded) return undefined;
+    regenerated.isConcluded = true;
+    const isLogout = !owner() && (regenerated.isAfterSave || isBlank(values));
+    return isLogout ? this.end(regenerated.from, id) : undefined;
+  }
+
+  /** Links a stored session to the one it replaces, and passes on its protection from eviction. */
+  async succeed(
+    id: string,
+    newId: string,
+    idleMs: number,
+    isReturningUser: boolean,
+  ): Promise<void> {
+    this.#missed.delete(newId);
+    await Promise.all([
+      isReturningUser && this.#client.patch(this.#sessions.idOf(newId), { unset: [heirMarkName] }),
+      this.#link(id, newId, idleMs),
+    ]).catch(ignoreOutage);
+  }
+
+  async #link(id: string, newId: string, idleMs: number): Promise<void> {
     const [from, to] = [this.#sessions.idOf(id), this.#sessions.idOf(newId)];
     const linked = this.#client.patch(recordsOf(from)[0], { set: linksTo([to]), ...this.#ack });
     // After the confirmation, at least one of two concurrent logins sees the other.
@@ -74,18 +140,24 @@ export class Rotations {
     return heirs.length > 0 || isUnderWay ? { heirs, guestValues } : undefined;
   }
 
-  /** Ends the heirs and twins of an id, apart from `except`, and forgets the links. */
+  /**
+   * Destroys the heirs and twins of an id, apart from `except`, and removes the links. Outages are
+   * ignored: while the backing store is down, the recent links are still found in memory.
+   */
   async end(id: string, except?: string): Promise<void> {
+    await Promise.all(
+      this.withMissedIds(id).map((each) => this.#end(each, except).catch(ignoreOutage)),
+    );
+  }
+
+  async #end(id: string, except: string | undefined): Promise<void> {
     const { heirs, records } = await this.#walk(this.#sessions.idOf(id));
     const spared = except === undefined ? undefined : this.#sessions.idOf(except);
     const ended = [...heirs, ...records].filter((each) => each.id !== spared);
     await Promise.all(ended.map((each) => this.#client.destroy(each.id, this.#ack)));
   }
 
-  /**
-   * Follows all links from an id. A note without links belongs to a login that is still in
-   * progress.
-   */
+  /** Follows all links from an id. A note without links belongs to a login in progress. */
   async #walk(
     from: string,
   ): Promise<{ heirs: Session[]; records: Session[]; isUnderWay: boolean }> {
@@ -103,9 +175,7 @@ export class Rotations {
     return { heirs, records, isUnderWay: records.some((each) => linksIn(each).length === 0) };
   }
 
-  /**
-   * Links an id to its twins. An unused twin expires after `idleMs`, so the link can expire too.
-   */
+  /** Links an id to its twins. An unused twin expires after `idleMs`, and so does the link. */
   async #pair(id: string, twins: readonly string[], idleMs: number): Promise<void> {
     const [, twinsId] = recordsOf(id);
     await this.#client.create(twinsId, {}, { idleMs, absoluteMs: 0 }).catch(ignoreFullOrTaken);
@@ -139,4 +209,17 @@ export function digestOf(text: string): string {
 function ignoreFullOrTaken(error: unknown): undefined {
   const code = error instanceof SessioncastError ? error.code : undefined;
   if (code !== "SESSIONCAST_CONFLICT" && code !== "SESSIONCAST_TOO_LARGE") throw error;
+}
+
+/** Whether a session holds nothing but its cookie and empty values, such as `passport: {}`. */
+function isBlank(values: object): boolean {
+  return Object.entries(values).every(
+    ([name, value]) =>
+      name === "cookie" ||
+      (typeof value === "object" ? Object.keys(value ?? {}).length === 0 : !value),
+  );
+}
+
+export function ignoreOutage(error: unknown): void {
+  if (!isUnavailable(error)) throw error;
 }

@@ -63,13 +63,16 @@ export class BackingWarnings {
           "and raise sessions.bytesMax to outlast a longer outage",
       );
     }
-    warnings.push(...this.#ofLosses(link, storeLosses, url, nowMs), ...ofStrangers(link, nowMs));
+    warnings.push(
+      ...this.#lossWarnings(link, storeLosses, url, nowMs),
+      ...strangerWarnings(link, nowMs),
+    );
     if (this.#unreadable.lasts(unreadable.foreign + unreadable.damaged, nowMs)) {
       warn(
         "backing_unreadable",
         `of the values in the backing store ${unreadable.foreign} were sealed with an unknown key ` +
-          `and ${unreadable.damaged} damaged, so these sessions fail until they are saved anew: ` +
-          "put the key of that time back as an open key",
+          `and ${unreadable.damaged} damaged, so these sessions fail until they are saved again: ` +
+          "add the key that wrote them to the key file as an open key",
       );
     }
     if (evictsBy !== undefined) {
@@ -82,7 +85,7 @@ export class BackingWarnings {
     return warnings;
   }
 
-  #ofLosses(link: BackingLink, storeLosses: number, url: string, nowMs: number): Warning[] {
+  #lossWarnings(link: BackingLink, storeLosses: number, url: string, nowMs: number): Warning[] {
     const { loss, rollbacks, voids } = link;
     const warnings: Warning[] = [];
     const isRecent = this.#rollbacks.lasts(rollbacks, nowMs) && loss !== undefined;
@@ -95,7 +98,7 @@ export class BackingWarnings {
     if (isRecent && loss.fromMs > 0) {
       const [from, until] = [loss.fromMs, loss.untilMs].map((ms) => new Date(ms).toJSON());
       const text =
-        `the backing store has gone back in time on ${loss.shard}, and the nodes save again what ` +
+        `the backing store has rolled back on ${loss.shard}, and the nodes save again what ` +
         `they have in memory. Other writes and logouts from ${from} to ${until} may be lost: repeat ` +
         "the revocations of that time";
       warnings.push({
@@ -107,7 +110,7 @@ export class BackingWarnings {
     if (this.#voids.lasts(voids, nowMs)) {
       const text =
         `the content of the backing store ${url} was older than sessions.tombstoneRetentionMs, and ` +
-        "is ignored, since it may lack logouts: to use it all the same, run HDEL sc:<cluster>:meta " +
+        "is ignored, since it may lack logouts: to use it anyway, run HDEL sc:<cluster>:meta " +
         "void there";
       warnings.push({ code: "backing_too_old", text });
     }
@@ -115,7 +118,7 @@ export class BackingWarnings {
   }
 }
 
-function ofStrangers({ strangers }: BackingLink, nowMs: number): Warning[] {
+function strangerWarnings({ strangers }: BackingLink, nowMs: number): Warning[] {
   const names = [...strangers].flatMap(([writer, sinceMs]) =>
     nowMs < sinceMs + limits.backingStrangerMs ? [] : writer.replace(/^\S* /, "").slice(0, 64),
   );

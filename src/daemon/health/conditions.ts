@@ -85,7 +85,7 @@ function joinWarnings({ replica: { join } }: Driver): Warning[] {
   const names = join.stalledOn.map(({ name, source }) => `${name} (${source})`);
   const text =
     `not ready: ${names.join(", ")} have up to ${sessions} sessions that do not arrive here, so ` +
-    "this node cannot say that there is no such session: let UDP pass in both directions";
+    "this node cannot tell whether a session exists: let UDP pass in both directions";
   return [{ code: "join_stalled", text, about: names }];
 }
 
@@ -102,7 +102,7 @@ export function floodWarnings({ shield }: Pick<Driver, "shield">, nowMs: number)
   // The flood shield retries for as long as the flood lasts.
   if (nowMs < shield.refusedMs + 2 * limits.floodRetryMs) {
     const text =
-      "the group is flooded, and the system refuses to hear its members only: let it take longer " +
+      "the group is flooded, and the system cannot filter for its members: allow longer source " +
       `lists (sysctl -w net.ipv4.igmp_max_msf=${protocolLimits.peersMax}), and find who else sends there`;
     return [{ code: "group_limit_low", text }];
   }

@@ -1,5 +1,4 @@
 import type { Replica } from "../../core/replica.ts";
-import { Feature } from "../../protocol/features.ts";
 import { limits } from "../limits.ts";
 import { Growth } from "./growth.ts";
 import { latencyWarnings } from "./latency-warnings.ts";
@@ -17,7 +16,7 @@ export class ConsistencyWarnings {
 
   look(node: Node, nowMs: number): Warning[] {
     const { consistency, leases, messages } = node.counters;
-    const warnings = [...outdatedPeers(node), ...latencyWarnings(node)];
+    const warnings = latencyWarnings(node);
     if (this.#unconfirmed.lasts(consistency.unconfirmed, nowMs)) {
       warnings.push(unconfirmedWrites(node, nowMs));
     }
@@ -56,13 +55,4 @@ function unconfirmedWrites({ counters, peers }: Node, nowMs: number): Warning {
       : `${about.join(", ")} had them: check the CPU and the network there`;
   const text = `${counters.consistency.unconfirmed} writes were answered before ${cause}`;
   return { code: "writes_unconfirmed", text, about };
-}
-
-function outdatedPeers({ peers }: Node): Warning[] {
-  const about = [...peers.up()].flatMap((peer) =>
-    peer.features === undefined || peer.supports(Feature.consistency) ? [] : [peer.name],
-  );
-  if (about.length === 0) return [];
-  const text = `release 0.1.0 on ${about.join(", ")} misses writes and locks of this node: update it to 0.2.0`;
-  return [{ code: "peer_without_leases", text, about }];
 }

@@ -24,9 +24,7 @@ export class CpuWarnings {
   /** The time at which each active warning appeared. */
   #firstMs = new Map<WarningCode, number>();
 
-  /**
-   * Replaces the warnings that a CPU shortage explains. A brief one that explains none is ignored.
-   */
+  /** Replaces the warnings that a CPU shortage explains. Otherwise only a long one is reported. */
   look(isLate: boolean, others: readonly Warning[], nowMs: number): readonly Warning[] {
     this.#firstMs = new Map(others.map(({ code }) => [code, this.#firstMs.get(code) ?? nowMs]));
     const wasLate = nowMs < this.#lateMs + limits.growthPauseMs;

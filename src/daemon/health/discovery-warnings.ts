@@ -3,9 +3,7 @@ import { limits } from "../../core/membership/limits.ts";
 import type { Replica } from "../../core/replica.ts";
 import type { Warning } from "./warnings.ts";
 
-/**
- * Warns of nodes that should be reachable but are not, and of the data that is missing as a result.
- */
+/** Warns of nodes that should be reachable but are not, and of the resulting missing data. */
 export function discoveryWarnings(replica: Replica, nodesMin: number, nowMs: number): Warning[] {
   return [
     ...searchWarnings(replica, nowMs),

@@ -22,7 +22,7 @@ const remedies: Readonly<Record<string, string>> = {
   EROFS: "mount its file system so that it can be written",
   EACCES: "give this user write access",
   EPERM: "give this user write access",
-  EIO: "replace the device, which fails",
+  EIO: "replace the failing device",
   SLOW: "move it to a faster device; this one cannot keep up",
 };
 
@@ -38,7 +38,7 @@ export function diskWarnings(
     warnings.push({ code: "disk_failing", text, about: [refused.code] });
   } else if (fault !== undefined) {
     const remedy = remedies[fault.code] ?? "look at its file system";
-    const text = `${path} does not take all sessions (${fault.code}), and ${lost}: ${remedy}`;
+    const text = `${path} cannot be written (${fault.code}), and ${lost}: ${remedy}`;
     warnings.push({ code: "disk_failing", text, about: [fault.code] });
   } else if (lateMs > 0) {
     const text =
@@ -100,16 +100,16 @@ function unreadReason({ blocks, faults, code }: FileReport): string | undefined 
   if (code !== undefined) {
     const isDenied = code === "EACCES" || code === "EPERM";
     const remedy = isDenied ? "give this user read access" : "look at the device";
-    return `${remedy} and start the node anew, or remove the files (${code})`;
+    return `${remedy} and restart the node, or remove the files (${code})`;
   }
   if (blocks > 0) return undefined;
   if (faults.keylessBytes > 0) {
     const key = showFingerprint(faults.missingKey);
-    const remedy = `add the key ${key} to the key file as open and start the node anew`;
+    const remedy = `add the key ${key} to the key file as open and restart the node`;
     return `${remedy}, or remove the files`;
   }
   if (faults.foreignBytes > 0) {
-    return "they are of another cluster; set another sessions.directory, or remove the files";
+    return "they belong to another cluster; set another sessions.directory, or remove the files";
   }
   if (faults.newerBytes > 0) return "a later release wrote them; use that one, or remove the files";
   return undefined;

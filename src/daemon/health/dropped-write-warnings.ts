@@ -5,9 +5,7 @@ import type { Warning } from "./warnings.ts";
 
 type Dropped = Readonly<DroppedWrite>;
 
-/**
- * Warns of writes that a logout rule has dropped. Repeated drops may mean that the rule is wrong.
- */
+/** Warns of writes that a logout rule has dropped. Repeated drops may mean a wrong rule. */
 export class DroppedWriteWarnings {
   readonly #recent = new RecentCounts<Dropped>();
 

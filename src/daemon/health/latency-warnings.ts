@@ -1,5 +1,6 @@
 import type { Peer } from "../../core/membership/peer.ts";
 import type { Replica } from "../../core/replica.ts";
+import { namesOf } from "./peer-standing.ts";
 import type { Warning } from "./warnings.ts";
 
 const remedy = "look at its CPU limit, its restarts and its network";
@@ -29,10 +30,6 @@ export function latencyWarnings(node: Pick<Replica, "boot" | "peers" | "slowPeer
     warnings.push({ code: "peer_cut_off", text, about });
   }
   return warnings;
-}
-
-function namesOf(peers: readonly Peer[]): string[] {
-  return [...new Set(peers.map(({ name }) => name))];
 }
 
 function withTime({ name, roundTrips: { confirmMs } }: Peer): string {

@@ -4,6 +4,7 @@ import { limits } from "../../core/membership/limits.ts";
 import type { Peer } from "../../core/membership/peer.ts";
 import { parseAddress } from "../../net/address.ts";
 import { type Interfaces, isLoopback } from "../../net/interface-choice.ts";
+import { namesOf } from "./peer-standing.ts";
 import type { Warning } from "./warnings.ts";
 
 /** This node's view of itself and its peers. */
@@ -46,11 +47,6 @@ export class MissingNodes {
   }
 }
 
-/** Returns the distinct names. A node that has restarted has several entries among the peers. */
-function namesOf(peers: readonly Peer[]): string[] {
-  return [...new Set(peers.map(({ name }) => name))];
-}
-
 /** Whether the peer fell silent without leaving, and no other node has replaced it. */
 function isDead({ state, lastHeardMs }: Peer, present: readonly Peer[], nowMs: number): boolean {
   const isLong = state === "down" && nowMs >= lastHeardMs + limits.nodeMissingMs;
@@ -71,7 +67,7 @@ function missingWarning(expected: number, nodes: number, about: readonly string[
 }
 
 /** Matches the interface names of container engines, virtual machines and VPNs. */
-const inner =
+const virtualInterface =
   /^(?:docker|br-|veth|cni|cali|flannel|podman|lxc|virbr|vmnet|vboxnet|tun|tap|wg|utun)/;
 
 /** Says why this interface may not reach any peer, or returns undefined if it looks right. */
@@ -83,17 +79,17 @@ function interfaceFault(
   const all = Object.entries(interfaces);
   const has = (info: NetworkInterfaceInfo) => info.address === host.replace(/%.*/, "");
   const used = all.find(([, infos]) => infos?.some(has))?.[0] ?? "";
-  const outer = all.filter(([name, infos]) => {
-    return !inner.test(name) && infos?.some(({ internal }) => !internal);
+  const physical = all.filter(([name, infos]) => {
+    return !virtualInterface.test(name) && infos?.some(({ internal }) => !internal);
   });
-  const names = outer.map(([name]) => name).join(" or ");
+  const names = physical.map(([name]) => name).join(" or ");
   const remedy = names === "" ? "" : `: start it with --interface ${names}`;
   if (isLoopback(host)) {
     const isElsewhere = peers.some((peer) => !/^(?:localhost|127\.|\[?::1)/.test(peer));
     if (nodesExpected < 2 && !isElsewhere) return undefined;
     return `this node is on loopback, where no other host can reach it${remedy}`;
   }
-  if (!inner.test(used) || names === "") return undefined;
+  if (!virtualInterface.test(used) || names === "") return undefined;
   return (
     `no other node is found from ${used}, which looks like a network of containers or a ` +
     `VPN${remedy}`

@@ -36,6 +36,11 @@ function retentionWarnings({ ownRetentionMs }: Replica, up: readonly Peer[]): Wa
   const theirs = others.map((peer) => `${peer.tombstoneRetentionMs} on ${peer.name}`).join(", ");
   const text =
     `sessions.tombstoneRetentionMs is ${ownRetentionMs} here and ${theirs}: ` +
-    "the longest counts; set it alike on all nodes";
+    "the longest applies; use the same value on all nodes";
   return [{ code: "retention_differs", text, about: others.map(({ name }) => name) }];
+}
+
+/** Returns the distinct names. A node that has restarted has several entries among the peers. */
+export function namesOf(peers: readonly Peer[]): string[] {
+  return [...new Set(peers.map(({ name }) => name))];
 }

@@ -49,7 +49,7 @@ const troubles: readonly Trouble[] = [
     has: ({ hasTwin }) => hasTwin,
     text: (peers) =>
       `${peers}: two processes send under one boot id, as a machine was copied while it ran: ` +
-      "stop both copies, and start each anew",
+      "stop both copies, then start them again",
   },
 ];
 
@@ -75,9 +75,9 @@ function isUnreached(peer: Peer, now: Now): boolean {
   const isHeard = monotonicMs < heartbeatMs + limits.unreachedGapMs;
   const isPresent = Math.abs(peer.clock.aheadMs(now) ?? 0) < limits.recordingMs;
   if (!isHeard || !isPresent || replaced || phase === "leaving") return false;
-  const answersNot = monotonicMs >= unansweredSinceMs + limits.unansweredMs;
+  const isUnanswered = monotonicMs >= unansweredSinceMs + limits.unansweredMs;
   // A peer that joins with sessions from disk sends ten greetings a second to get digests.
-  return answersNot || (phase === "ready" && reachability.greetings >= limits.greetingsMax);
+  return isUnanswered || (phase === "ready" && reachability.greetings >= limits.greetingsMax);
 }
 
 function nameAndSource({ name, source }: Peer): string {

@@ -8,7 +8,7 @@ type Refused = Readonly<RefusedCommand>;
 
 const remedies: Readonly<Record<Cause, string>> = {
   unsupported:
-    "as sessioncast does not have them, and an app may take them for done: keep that part of the " +
+    "as sessioncast does not support them, and an app may miss the error: keep that part of the " +
     "app, such as its queues, on Redis",
   options:
     "for options or arguments that sessioncast does not know: fix the call, or keep that part " +
@@ -26,7 +26,6 @@ const remedies: Readonly<Record<Cause, string>> = {
     "local.redisPasswordFile had when this node started",
 };
 
-/** Warns of Redis commands that this node has refused. */
 export class RefusalWarnings {
   readonly #recent = new RecentCounts<Refused>();
 

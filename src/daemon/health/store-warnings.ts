@@ -26,16 +26,12 @@ export function storeWarnings(
   reused: readonly EvictedPattern[] = [],
 ): Warning[] {
   const { size, bytes } = store.stubs;
-  if (size === 0) return [];
-  const warnings: Warning[] = [];
-  if (counters.store.evicted > 0) {
-    const what = counters.store.evictedKeys > 0 ? "sessions or keys" : "sessions";
-    const text =
-      `${size} ${what} were evicted here, and are fetched from peers when read; ` +
-      describeEvicted(counters.store, bytes, reused);
-    warnings.push({ code: "sessions_evicted", text });
-  }
-  return warnings;
+  if (size === 0 || counters.store.evicted === 0) return [];
+  const what = counters.store.evictedKeys > 0 ? "sessions or keys" : "sessions";
+  const text =
+    `${size} ${what} were evicted here, and are fetched from peers when read; ` +
+    describeEvicted(counters.store, bytes, reused);
+  return [{ code: "sessions_evicted", text }];
 }
 
 /** Warns while a logout whose tombstone was dropped would still be remembered otherwise. */
@@ -69,7 +65,7 @@ function describeEvicted(
   }
   if (users + locks > 0) return `${counts}: ${remedy}`;
   if (keys === 0) return `${counts}: if no crawler makes them, ${remedy}`;
-  return `${counts}: a cache can spare them; name tokens among them in sessions.evictLast, or ${remedy}`;
+  return `${counts}: this is harmless for a cache; list any tokens among them in sessions.evictLast, or ${remedy}`;
 }
 
 function describeReused(reused: readonly EvictedPattern[]): string {

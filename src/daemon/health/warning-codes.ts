@@ -81,11 +81,11 @@ export type Severity = "critical" | "warning";
 
 /** All codes, the worst first. */
 export const warningCodes: readonly WarningCode[] = [...critical, ...lesser];
-const critics: ReadonlySet<string> = new Set(critical);
+const criticalCodes: ReadonlySet<string> = new Set(critical);
 
 /** `code` may also be an upper-case error code, which is critical because no sidecar answers. */
 export function severityOf(code: string): Severity {
-  return critics.has(code) || /^[A-Z]/.test(code) ? "critical" : "warning";
+  return criticalCodes.has(code) || /^[A-Z]/.test(code) ? "critical" : "warning";
 }
 
 /** Sorts warnings by severity, the worst first. */

@@ -17,14 +17,14 @@ export interface Warning {
 export type Condition = (nowMs: number) => readonly Warning[];
 
 /** The logging state of one warning code. */
-interface Known {
+interface LogState {
   readonly sinceMs: number;
   /** The subjects of the warning that have been logged. */
-  readonly told: Set<string>;
+  readonly logged: Set<string>;
   /** The time at which the warning cleared, or Infinity while it is active. */
   goneMs: number;
   /** How long the warning must stay clear before it is logged as over. */
-  readonly patienceMs: number;
+  readonly clearForMs: number;
   isOver: boolean;
 }
 
@@ -41,7 +41,7 @@ interface Known {
 export class Warnings {
   readonly #log: Log;
   readonly #conditions: Condition[] = [];
-  readonly #known = new Map<WarningCode, Known>();
+  readonly #known = new Map<WarningCode, LogState>();
 
   constructor(log: Log) {
     this.#log = log;
@@ -54,38 +54,38 @@ export class Warnings {
   /** Runs the checks, logs what has changed, and returns the active warnings, the worst first. */
   look(nowMs: number): readonly Warning[] {
     const present = this.#conditions.flatMap((condition) => condition(nowMs)).sort(compareWarnings);
-    for (const warning of present) this.#appear(warning, nowMs);
+    for (const warning of present) this.#notePresent(warning, nowMs);
     const codes = new Set(present.map(({ code }) => code));
     for (const [code, known] of this.#known) {
-      if (!codes.has(code)) this.#miss(code, known, nowMs);
+      if (!codes.has(code)) this.#noteAbsent(code, known, nowMs);
     }
     return present;
   }
 
-  #appear({ code, text, about = [""] }: Warning, nowMs: number): void {
+  #notePresent({ code, text, about = [""] }: Warning, nowMs: number): void {
     let known = this.#known.get(code);
     if (known === undefined || known.isOver) {
       known = {
         sinceMs: nowMs,
-        told: new Set(),
+        logged: new Set(),
         goneMs: Number.POSITIVE_INFINITY,
-        patienceMs: known
-          ? backOffMs(known.patienceMs, 1, limits.warningOverMsMax)
+        clearForMs: known
+          ? backOffMs(known.clearForMs, 1, limits.warningOverMsMax)
           : limits.warningOverMs,
         isOver: false,
       };
       this.#known.set(code, known);
     }
     known.goneMs = Number.POSITIVE_INFINITY;
-    const { told } = known;
-    if (about.every((name) => told.has(name))) return;
-    for (const name of about) told.add(name);
+    const { logged } = known;
+    if (about.every((name) => logged.has(name))) return;
+    for (const name of about) logged.add(name);
     this.#log.warn(code, { text });
   }
 
-  #miss(code: WarningCode, known: Known, nowMs: number): void {
+  #noteAbsent(code: WarningCode, known: LogState, nowMs: number): void {
     known.goneMs = Math.min(known.goneMs, nowMs);
-    if (!known.isOver && nowMs >= known.goneMs + known.patienceMs) {
+    if (!known.isOver && nowMs >= known.goneMs + known.clearForMs) {
       known.isOver = true;
       this.#log.info(`${code}_over`, { lastedMs: Math.round(known.goneMs - known.sinceMs) });
     }

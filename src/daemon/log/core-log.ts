@@ -2,10 +2,7 @@ import { unreachable } from "../../base/assert.ts";
 import type { CoreEvent } from "../../core/outbox.ts";
 import type { Log } from "./log.ts";
 
-/**
- * Logs an event of the core. Lasting conditions are logged by `Warnings` instead. `isOnDisk` says
- * whether this node keeps its sessions on disk.
- */
+/** Logs an event of the core. `isOnDisk` says whether this node keeps its sessions on disk. */
 export function logCoreEvent(log: Log, event: CoreEvent, isOnDisk = false): void {
   switch (event.event) {
     case "ready":
@@ -38,14 +35,14 @@ export function logCoreEvent(log: Log, event: CoreEvent, isOnDisk = false): void
       return;
     case "sessions_left_behind":
       if (isOnDisk) log.info("sessions_on_disk", { sessions: event.sessions });
-      else tellLeftBehind(log, event.sessions);
+      else logLeftBehind(log, event.sessions);
       return;
     default:
       unreachable(event);
   }
 }
 
-function tellLeftBehind(log: Log, sessions: number): void {
+function logLeftBehind(log: Log, sessions: number): void {
   const remedy =
     "no other node has them: start another one and let it get ready before the last stops, " +
     "or set sessions.directory";

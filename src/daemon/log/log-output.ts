@@ -2,9 +2,7 @@ import type { Warning } from "../health/warnings.ts";
 import { limits } from "../limits.ts";
 
 export interface LogOutputOptions {
-  /**
-   * Works like `writeSync`: returns the number of bytes written, and throws if it can write none.
-   */
+  /** Like `writeSync`, returns the number of bytes written, and throws if it can write none. */
   readonly write: (bytes: Buffer) => number;
   /** Formats the line that reports how many lines were lost. */
   readonly describeLoss: (lines: number, code: string) => string;
@@ -31,8 +29,8 @@ export class LogOutput {
   get warnings(): readonly Warning[] {
     if (this.#lost === 0) return [];
     const text =
-      `the log has lost ${this.#lost} lines, since standard error takes none (${this.#code}): ` +
-      "make room on its file system, or start the sidecar with another";
+      `the log has lost ${this.#lost} lines, since standard error cannot be written (${this.#code}): ` +
+      "free space on its file system, or send the log elsewhere";
     return [{ code: "log_lost", text }];
   }
 

@@ -20,9 +20,7 @@ export interface LogOptions {
   now(): number;
 }
 
-/**
- * Writes one line per event: `2026-01-02T03:04:05.678Z info peer_down node=app-2 silentMs=2600`.
- */
+/** Logs one line per event: `2026-01-02T03:04:05.678Z info peer_down node=app-2 silentMs=2600`. */
 export function createLog(options: LogOptions): Log {
   const lowest = logLevels.indexOf(options.level);
   const logger =

@@ -22,10 +22,7 @@ function setGrowth(): void {
   setFlagsFromString(`--heap-growing-percent=${growingPercent(oldBytes)}`);
 }
 
-/**
- * Returns by how many percent the heap may grow. With 0, V8 chooses, which is enough for a large
- * heap.
- */
+/** Returns the percentage by which the heap may grow. For a large heap it is 0: V8 chooses. */
 export function growingPercent(oldBytes: number): number {
   const { heapHeadroomBytes } = limits;
   return oldBytes > 2 * heapHeadroomBytes ? 0 : Math.round((100 * heapHeadroomBytes) / oldBytes);

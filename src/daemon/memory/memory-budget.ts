@@ -52,9 +52,7 @@ export function boundMemory(
   return { ...budget, warnings: memoryWarnings(memory, budget, sessions, hasBridge) };
 }
 
-/**
- * Only near-cache tracking and indexes use the heap. Sessions, tombstones and stubs are off-heap.
- */
+/** Only near-cache tracking and indexes use the heap. Records and stubs are off-heap. */
 export function memoryBudget(
   { heapBytes, totalBytes }: ProcessMemory,
   { stubsMax }: Pick<Configuration["sessions"], "stubsMax">,

@@ -15,9 +15,7 @@ export interface Sizing {
   readonly memoryLimit: number;
 }
 
-/**
- * Returns the settings that a node needs, given the size of its sessions or a chosen `bytesMax`.
- */
+/** Returns the settings that a node needs for the given size of sessions, or `bytesMax`. */
 export function sizing(
   given: { readonly sessionBytes: number } | Pick<Configuration["sessions"], "bytesMax">,
   { stubsMax = schema["sessions.stubsMax"].default, hasBridge = false } = {},

@@ -34,9 +34,7 @@ export interface SessionStory {
   readonly isRenamed?: true;
   /** Whether the backing store holds it, if there is a backing store. */
   readonly stored?: "held" | "absent" | "silent";
-  /**
-   * The names of the nodes, grouped by what they hold of it. `silent` includes unreachable nodes.
-   */
+  /** The nodes' names, grouped by what they hold of it. `silent` includes unreachable nodes. */
   readonly nodes: Readonly<Record<Holding | "silent", readonly string[]>>;
   /** This node's name. It remembers every session that has expired since `sinceMs`. */
   readonly node: string;

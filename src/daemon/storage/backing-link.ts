@@ -40,9 +40,7 @@ export class BackingLink implements BackingStore {
   loss: Loss | undefined;
   /** How often this node has told the bridge to ignore old content. */
   voids = 0;
-  /**
-   * The nodes that use the engine but that this node has never met, and when each was first seen.
-   */
+  /** The nodes that use the engine but were never met, and when each was first seen. */
   strangers = new Map<string, number>();
   readonly #writer: string;
   readonly #oldContent = new OldContentJudge();
@@ -200,7 +198,7 @@ export function checkBacking({ backing, gossip }: Configuration): EngineOptions 
   if (typeof address === "string") throw new Error("backing.url was checked when it was read");
   if (gossip.keyFile === "") {
     throw unusable(
-      "sessions go to a backing store only sealed, and there is no key",
+      "a backing store needs a key to encrypt sessions, and there is none",
       "Make one with sessioncast keygen, and start the sidecar with --key-file",
     );
   }

@@ -11,7 +11,6 @@ import { isNote } from "../../session/record.ts";
 
 type Host = Pick<Driver, "replica" | "wake"> & { now(): Now };
 
-/** Exposes the backing store to the local servers. */
 export function backingService(backing: Backing, host: Host): BackingService {
   const { replica } = host;
   const heldOf = (outcome: Exclude<ScanOutcome, string>): Held[] => {

@@ -13,7 +13,6 @@ export interface Amounts {
   tombstones: number;
 }
 
-/** The progress of a preload on one node. */
 export interface PreloadState {
   readonly node: string;
   readonly room: Amounts;
@@ -61,7 +60,7 @@ export class Preload {
     this.#tombstonesMax = tombstonesMax;
     driver.replica.messages.questions.answerWith(Topic.preload, (question) => {
       const name = Buffer.from(question).toString("latin1");
-      if (name !== "") this.#goOn(name, true);
+      if (name !== "") this.#advance(name, true);
       return Buffer.from(JSON.stringify(this.#state()));
     });
   }
@@ -70,7 +69,7 @@ export class Preload {
   readonly ask: SessionService["preload"] = (job, mayLoad, done) => {
     const { replica } = this.#driver;
     const name = `${replica.boot} ${job}`;
-    this.#goOn(name, mayLoad);
+    this.#advance(name, mayLoad);
     const peers = [...replica.peers.up()].length;
     const report = (answers: readonly Uint8Array[], isUnderstood = true) =>
       done({ own: this.#state(), peers, answers: answers.flatMap(parsed), isUnderstood });
@@ -96,7 +95,7 @@ export class Preload {
     };
   }
 
-  #goOn(name: string, mayLoad: boolean): void {
+  #advance(name: string, mayLoad: boolean): void {
     const { backing, phase } = this.#driver.replica;
     if (this.#job?.name !== name || this.#job.mayLoad !== mayLoad) {
       this.#job = { name, mayLoad, state: "waiting", pass: this.#newPass(1) };

@@ -104,9 +104,7 @@ export class SessionDisk {
     return this.#lock !== undefined && this.#diskLog.isComplete && this.#lateMs() === 0;
   }
 
-  /**
-   * Returns the oldest pending change's age if it is overdue, or 0. A hung device gives no error.
-   */
+  /** Returns the oldest pending change's age if overdue, or 0. A hung device gives no error. */
   #lateMs(): number {
     const { driver, flushMs } = this.#options;
     const pendingMs = this.#diskLog.pendingMs(driver.now().monotonicMs);
@@ -151,7 +149,7 @@ export class SessionDisk {
 
   /** Checks the directory, and returns its warnings. Call it every few seconds. */
   look(): readonly Warning[] {
-    if (this.#lock?.isHeld() === false) this.#lost();
+    if (this.#lock?.isHeld() === false) this.#reopen();
     this.noteMembers();
     this.#options.driver.replica.keys = this.keys;
     const { path } = this.#options;
@@ -233,7 +231,7 @@ export class SessionDisk {
     const [last] = [...blocks.values()].sort((left, right) => right.wallMs - left.wallMs);
     const outdated = found.map(({ name }) => name).filter((name) => !names.includes(name));
     const files = { names, outdated, opener, last };
-    if (isOld(last)) this.#spare(files);
+    if (isOld(last)) this.#offerOldFiles(files);
     else await this.#read(files, true);
   }
 
@@ -241,7 +239,7 @@ export class SessionDisk {
    * Handles files so old that peers may have forgotten which of their sessions were destroyed. They
    * are restored only if no other node has any sessions.
    */
-  #spare(files: FilesFound): void {
+  #offerOldFiles(files: FilesFound): void {
     const { driver, log } = this.#options;
     const { restoration } = driver.replica;
     const use = (isWanted: boolean) => {
@@ -256,27 +254,30 @@ export class SessionDisk {
     else use(false);
   }
 
-  /** Reads the files. Without `isTaken` it restores nothing, and only finds the files to keep. */
-  async #read({ names, outdated, opener, last }: FilesFound, isTaken: boolean): Promise<void> {
+  /** Reads the files. Without `shouldRestore`, it only finds out which files to keep. */
+  async #read(
+    { names, outdated, opener, last }: FilesFound,
+    shouldRestore: boolean,
+  ): Promise<void> {
     const { driver, log } = this.#options;
     const { restoration, store } = driver.replica;
     const beganMs = performance.now();
-    if (isTaken && restoration.isOpen && last !== undefined) restoration.goOn(last, driver.now());
+    if (shouldRestore && restoration.isOpen && last !== undefined)
+      restoration.goOn(last, driver.now());
     const reports = await readFiles(this.#directory, names, opener, ({ content, wallMs }) => {
-      if (!isTaken) return;
+      if (!shouldRestore) return;
       if (restoration.isOpen) restoration.take(content, wallMs, driver.now());
-      else this.#bring(content, wallMs);
+      else this.#mergeLate(content, wallMs);
     });
     const ms = Math.round(performance.now() - beganMs);
-    if (isTaken) log.info("disk_read", { files: names.length, sessions: store.live.size, ms });
+    if (shouldRestore)
+      log.info("disk_read", { files: names.length, sessions: store.live.size, ms });
     this.#report(reports, outdated);
-    this.#begin(isTaken && !reports.some((report) => needsRewriting(report, this.#ring.use)));
+    this.#begin(shouldRestore && !reports.some((report) => needsRewriting(report, this.#ring.use)));
   }
 
-  /**
-   * Merges a block that was read late. The next snapshot includes it, so it bypasses the journal.
-   */
-  #bring(content: Uint8Array, wallMs: number): void {
+  /** Merges a block that was read late. The next snapshot has it, so it bypasses the journal. */
+  #mergeLate(content: Uint8Array, wallMs: number): void {
     const { driver } = this.#options;
     const { store, restoration } = driver.replica;
     store.journal.without(() => restoration.bring(content, wallMs, driver.now()));
@@ -299,7 +300,7 @@ export class SessionDisk {
   }
 
   /** Reopens the directory after it, or its content, was removed. */
-  #lost(): void {
+  #reopen(): void {
     this.#lock?.release();
     this.#lock = undefined;
     this.#isLate = true;

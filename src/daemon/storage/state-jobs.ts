@@ -27,13 +27,12 @@ interface ImportJob {
 }
 
 const keyless =
-  "this sidecar has no key, and sessions leave it only sealed: make one with sessioncast keygen, " +
+  "this sidecar has no key, which exports and imports need: make one with sessioncast keygen, " +
   "and start the sidecar with --key-file";
-const onlyCached =
-  "this sidecar holds only a part of the sessions, and its backing store all: back that up instead";
+const onlyCached = "this sidecar only caches sessions: back up its backing store instead";
 const backlogFull =
   "too many changes wait for the backing store: see sessioncast doctor, and import the file again";
-const unknownJob = "this sidecar knows of no such export or import any more: begin it anew";
+const unknownJob = "this sidecar no longer has this export or import: start it again";
 
 /**
  * Exports all sessions to a file and imports such files, in chunks. The sidecar encrypts and
@@ -58,42 +57,42 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
     const { store, backing } = this.#driver.replica;
     if (backing !== undefined) return onlyCached;
     const job = asked === 0 ? this.#begin(this.#exports, this.#newExport(this.#keys)) : asked;
-    const under = this.#exports.get(job);
-    if (under === undefined) return unknownJob;
+    const running = this.#exports.get(job);
+    if (running === undefined) return unknownJob;
     const about = { job, recordsInAll: store.recordCount };
-    if (under.isOver) {
+    if (running.isOver) {
       this.#exports.delete(job);
       return { ...about, records: 0, bytes: nothing };
     }
-    const { done, value } = under.blocks.next();
-    under.isOver = done === true;
-    const content = under.isOver ? nothing : (value as Uint8Array);
+    const { done, value } = running.blocks.next();
+    running.isOver = done === true;
+    const content = running.isOver ? nothing : (value as Uint8Array);
     const records = deltaCodec.open(content)?.filter(({ id }) => !isNote(id)).length ?? 0;
-    const bytes = under.sealer.seal(content, this.#driver.now().wallMs, under.isOver);
+    const bytes = running.sealer.seal(content, this.#driver.now().wallMs, running.isOver);
     return { ...about, records, bytes };
   };
 
   readonly importState = (asked: number, evenOld: boolean, bytes: Buffer): StateReport | string => {
     if (this.#keys === undefined) return keyless;
     const job = asked === 0 ? this.#begin(this.#imports, this.#newImport(this.#keys)) : asked;
-    const under = this.#imports.get(job);
-    if (under === undefined) return unknownJob;
+    const running = this.#imports.get(job);
+    if (running === undefined) return unknownJob;
     if ((this.#driver.replica.backing?.fullness ?? 0) >= 1) return backlogFull;
-    const { scanner } = under;
+    const { scanner } = running;
     scanner.feed(bytes.length === 0 ? undefined : bytes);
     for (let block = scanner.next(); block !== undefined; block = scanner.next()) {
       const refusal = evenOld ? undefined : this.#tooOld(block);
       if (refusal !== undefined) return refusal;
       const { restoration } = this.#driver.replica;
       const before = this.#withoutRoom();
-      under.records += restoration.bring(block.content, block.wallMs, this.#driver.now()) ?? 0;
-      under.withoutRoom += this.#withoutRoom() - before;
+      running.records += restoration.bring(block.content, block.wallMs, this.#driver.now()) ?? 0;
+      running.withoutRoom += this.#withoutRoom() - before;
     }
     this.#driver.wake();
     if (bytes.length === 0) this.#imports.delete(job);
     const { damagedBytes } = scanner.faults;
     const unread = unreadReason(scanner);
-    const { records, withoutRoom } = under;
+    const { records, withoutRoom } = running;
     return unread ?? { job, records, withoutRoom, damagedBytes, isWhole: scanner.isWhole };
   };
 
@@ -131,8 +130,8 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
     if (ageMs <= store.tombstoneRetentionMs) return undefined;
     const days = Math.round(ageMs / 86_400_000);
     return (
-      `the file is ${days} days old, and no node remembers so long who has logged out: ` +
-      "sessions that were destroyed since would come back. To take it all the same, add --even-old"
+      `the file is ${days} days old, which is longer than nodes remember logouts: ` +
+      "sessions that were destroyed since would come back. To import it anyway, add --even-old"
     );
   }
 }
@@ -145,7 +144,7 @@ function unreadReason({ faults }: BlockScanner): string | undefined {
     return `the file needs the key ${key}: add it to the key file as open, and reload`;
   }
   if (faults.foreignBytes > 0) {
-    return "the file is of another cluster: import it where cluster and key file are the same";
+    return "the file belongs to another cluster: import it where cluster and key file are the same";
   }
   if (faults.newerBytes > 0) return "a later release wrote the file: update this node";
   return undefined;

@@ -5,7 +5,7 @@ import { betterAuth } from "better-auth";
 import { memoryAdapter } from "better-auth/adapters/memory";
 import { createStorage } from "unstorage";
 import { type SessioncastStorage, sessioncastStorage } from "../../../src/adapters/better-auth.ts";
-import { cookieIn } from "../../../src/adapters/engine/consistency.ts";
+import { cookiesIn } from "../../../src/adapters/engine/consistency.ts";
 import type { SharedOptions } from "../../../src/adapters/engine/shared-engine.ts";
 import sessioncastDriver from "../../../src/adapters/unstorage.ts";
 import { act, type Site } from "./framework-sites.ts";
@@ -17,7 +17,7 @@ export function serveUnstorage(t: TestContext, options: SharedOptions): Promise<
   t.after(() => driver.getInstance().close());
   const storage = createStorage({ driver: { ...driver } });
   return servePages(t, async (path, request, headers, gate) => {
-    const named = cookieIn(request.headers.get("cookie") ?? "", "session");
+    const [named] = cookiesIn(request.headers.get("cookie") ?? "", "session");
     const stored = named ? await storage.getItem<Record<string, unknown>>(named) : null;
     const data = stored ?? {};
     let id = named && stored ? named : randomUUID();
@@ -97,7 +97,7 @@ export function serveBetterAuth(t: TestContext, options: SharedOptions): Promise
     }
     // The routes of Better Auth hide the code of an error, so the site asks the layer below them.
     const [token] =
-      cookieIn(headers.get("cookie") ?? "", "better-auth.session_token")?.split(".") ?? [];
+      cookiesIn(headers.get("cookie") ?? "", "better-auth.session_token")[0]?.split(".") ?? [];
     if (token === undefined) return {};
     if (action === "logout") await adapter.deleteSession(token);
     if (action === "hold") beforeNextSet = () => gate.pass();

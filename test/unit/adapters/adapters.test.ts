@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { test } from "node:test";
 import {
+  attributeWithCookie,
   cookieFrom,
   idleMsOf,
-  partWithCookie,
 } from "../../../src/adapters/cookies/cookie-session.ts";
+import { attributesOf, valuesOf, withAttributes } from "../../../src/adapters/engine/attributes.ts";
 import { Baseline } from "../../../src/adapters/engine/baseline.ts";
 import { Consistency } from "../../../src/adapters/engine/consistency.ts";
 import { notePrefix } from "../../../src/adapters/engine/namespace.ts";
-import { partsOf, valuesOf, withParts } from "../../../src/adapters/engine/parts.ts";
 import { RecentMap } from "../../../src/adapters/engine/recent-map.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { notePrefix as hiddenPrefix } from "../../../src/session/record.ts";
@@ -36,12 +36,12 @@ test("a recent map holds what was set lately, and no more than twice as much", (
 });
 
 test("a baseline tells what was changed, added and removed, once", () => {
-  const before = partsOf(
+  const before = attributesOf(
     { same: [1, { a: 1 }], changed: { a: 1 }, removed: 1, none: undefined },
     {},
   );
-  const baseline = new Baseline("s", "stored", { parts: before });
-  const after = partsOf({ same: [1, { a: 1 }], changed: { a: 2 }, added: null }, {});
+  const baseline = new Baseline("s", "stored", { attributes: before });
+  const after = attributesOf({ same: [1, { a: 1 }], changed: { a: 2 }, added: null }, {});
   const changes = baseline.changesTo(after);
   assert.deepEqual([...changes.set.keys()], ["changed", "added"]);
   assert.deepEqual(changes.unset, ["removed"]);
@@ -71,23 +71,26 @@ test("a baseline tells whose a session is when that has changed, once", () => {
 
 test("a name that a session object has itself is not given to it, nor taken from it", () => {
   const stored = JSON.parse('{"__proto__": 1, "constructor": 2, "save": 3, "user": "ada"}');
-  const { session, parts } = withParts(stored, { save: undefined });
-  assert.deepEqual([Object.entries(session), [...parts.keys()]], [[["user", "ada"]], ["user"]]);
+  const { session, attributes } = withAttributes(stored, { save: undefined });
+  assert.deepEqual(
+    [Object.entries(session), [...attributes.keys()]],
+    [[["user", "ada"]], ["user"]],
+  );
   for (const name of ["constructor", "save"]) {
     const isNamed = { code: "SESSIONCAST_INVALID", message: new RegExp(`^"${name}" is`) };
-    assert.throws(() => partsOf({ user: "ada", [name]: 1 }, { save: undefined }), isNamed);
+    assert.throws(() => attributesOf({ user: "ada", [name]: 1 }, { save: undefined }), isNamed);
   }
 });
 
 test("large integers, which JSON lacks, are given to frameworks as text", () => {
   const stored = { count: 2n ** 70n, of: [{ it: 1n, is: true }], at: new Date(0) };
-  const { session, parts } = withParts(stored, {});
+  const { session, attributes } = withAttributes(stored, {});
   assert.deepEqual(session, {
     count: String(2n ** 70n),
     of: [{ it: "1", is: true }],
     at: new Date(0),
   });
-  const { set } = new Baseline("s", "stored", { parts }).changesTo(partsOf(session, {}));
+  const { set } = new Baseline("s", "stored", { attributes }).changesTo(attributesOf(session, {}));
   assert.equal(set.size, 0);
 });
 
@@ -96,7 +99,7 @@ test("half a character becomes the sign for a missing one, wherever JSON has it"
     cut: "a\ud83d",
     nested: { "\udc00key": ["whole \ud83d\ude00", "cut \ud83d", "\\ud83d is text"] },
   };
-  assert.deepEqual(valuesOf(partsOf(session, {})), {
+  assert.deepEqual(valuesOf(attributesOf(session, {})), {
     cut: "a\ufffd",
     nested: { "\ufffdkey": ["whole \ud83d\ude00", "cut \ufffd", "\\ud83d is text"] },
   });
@@ -122,9 +125,11 @@ test("a cookie that only moves its end is the same cookie", () => {
   const stored = { originalMaxAge: 60_000, expires: at(60_000), path: "/", secure: true };
   const isAlike = (now: unknown, before: unknown = stored) => {
     const baseline = new Baseline("s", "stored", {
-      parts: partsOf({ cookie: before }, {}, partWithCookie),
+      attributes: attributesOf({ cookie: before }, {}, attributeWithCookie),
     });
-    return baseline.changesTo(partsOf({ cookie: now }, {}, partWithCookie)).set.size === 0;
+    return (
+      baseline.changesTo(attributesOf({ cookie: now }, {}, attributeWithCookie)).set.size === 0
+    );
   };
   const moved = { expires: new Date(nowMs + 90_000), originalMaxAge: 59_999 };
   assert(isAlike({ ...stored, ...moved, originalExpires: at(60_000) }));
@@ -146,14 +151,14 @@ test("a cookie that only moves its end is the same cookie", () => {
 
 test("a cookie is stored as it was when it was compared", () => {
   const cookie = { originalMaxAge: 60_000, expires: at(60_000), path: "/" };
-  const parts = partsOf({ cookie }, {}, partWithCookie);
+  const attributes = attributesOf({ cookie }, {}, attributeWithCookie);
   const of = { app: 1 };
-  const before = partsOf({ cookie: { ...cookie, of } }, {}, partWithCookie);
+  const before = attributesOf({ cookie: { ...cookie, of } }, {}, attributeWithCookie);
   of.app = 2;
-  const now = partsOf({ cookie: { ...cookie, of } }, {}, partWithCookie);
-  assert.equal(new Baseline("s", "stored", { parts: before }).changesTo(now).set.size, 1);
+  const now = attributesOf({ cookie: { ...cookie, of } }, {}, attributeWithCookie);
+  assert.equal(new Baseline("s", "stored", { attributes: before }).changesTo(now).set.size, 1);
   cookie.path = "/changed since";
-  assert.deepEqual(valuesOf(parts), { cookie: { ...cookie, path: "/" } });
+  assert.deepEqual(valuesOf(attributes), { cookie: { ...cookie, path: "/" } });
 });
 
 test("what JSON makes of a value is what is compared and stored", () => {
@@ -165,15 +170,17 @@ test("what JSON makes of a value is what is compared and stored", () => {
     nil: null,
     is: true,
   };
-  const parts = partsOf(of, {});
-  assert.deepEqual(valuesOf(parts), JSON.parse(JSON.stringify(of)));
-  const { set, unset } = new Baseline("s", "stored", { parts }).changesTo(partsOf({ ...of }, {}));
+  const attributes = attributesOf(of, {});
+  assert.deepEqual(valuesOf(attributes), JSON.parse(JSON.stringify(of)));
+  const { set, unset } = new Baseline("s", "stored", { attributes }).changesTo(
+    attributesOf({ ...of }, {}),
+  );
   assert.deepEqual([set.size, unset.length], [0, 0]);
   const isNamed = {
     code: "SESSIONCAST_INVALID",
     message: /^"large" cannot be stored: JSON supports/,
   };
-  assert.throws(() => partsOf({ large: 1n }, {}), isNamed);
+  assert.throws(() => attributesOf({ large: 1n }, {}), isNamed);
 });
 
 test("a session that the sidecar still has is never read back as over", () => {

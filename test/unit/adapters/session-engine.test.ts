@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import { type TestContext, test } from "node:test";
+import { attributesOf } from "../../../src/adapters/engine/attributes.ts";
 import { Baseline } from "../../../src/adapters/engine/baseline.ts";
-import { partsOf } from "../../../src/adapters/engine/parts.ts";
 import { SessionEngine } from "../../../src/adapters/engine/session-engine.ts";
 import { serveFake } from "../../support/client/local-server.ts";
 
@@ -14,7 +14,7 @@ async function openEngine(t: TestContext) {
   t.after(() => engine.close());
   const begun = () => new Baseline("s", "absent");
   const save = (baseline: Baseline, session: object) =>
-    engine.save(baseline, { parts: partsOf(session, {}), idleMs, owner: undefined });
+    engine.save(baseline, { attributes: attributesOf(session, {}), idleMs, owner: undefined });
   const stored = async () => (await engine.client.get("s"))?.attributes;
   return { engine, service, begun, save, stored };
 }

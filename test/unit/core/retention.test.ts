@@ -110,7 +110,7 @@ test("the warnings name what is set differently, and where", () => {
   const nodes = cluster();
   const text =
     "sessions.tombstoneRetentionMs is 4000 here and 120000 on node-2: " +
-    "the longest counts; set it alike on all nodes";
+    "the longest applies; use the same value on all nodes";
   assert.deepEqual(membershipWarnings(nodes.node(0).replica, "node-0"), [
     { code: "retention_differs", text, about: ["node-2"] },
   ]);

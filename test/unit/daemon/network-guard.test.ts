@@ -38,13 +38,13 @@ test("with a key any interface is allowed, without a warning", () => {
 
 test("bare datagrams go to a network only when asked for, with a warning", () => {
   const gossip = gossipOf({ insecurePlaintext: true });
-  const text = "PLAINTEXT: whoever is on the network can read and forge sessions";
+  const text = "PLAINTEXT: anyone on the network can read and forge sessions";
   assert.deepEqual(guardNetwork(gossip, network), [{ code: "plaintext", text }]);
 });
 
 test("the wish for bare datagrams is told on loopback, too", () => {
   const text =
-    "PLAINTEXT: gossip.insecurePlaintext is set; it would also let bare datagrams onto a network";
+    "PLAINTEXT: gossip.insecurePlaintext is set; it would also allow unencrypted traffic on a network";
   assert.deepEqual(guardNetwork(gossipOf({ insecurePlaintext: true }), loopback), [
     ofUsers,
     { code: "plaintext", text },

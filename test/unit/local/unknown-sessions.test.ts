@@ -145,10 +145,10 @@ test("the warning names the patterns of evicted keys that were in use, and no id
   await run(["GET", token]);
   later();
   await flood((id) => `unread:${id}`);
-  assert.match(warning(), /a cache can spare them/);
+  assert.match(warning(), /harmless for a cache/);
   await flood((id) => `cache:${id}`, true);
   assert.match(warning(), /in use: cache:\* \(\d+\), api\.token\.\* \(1\)\. .*sessions\.evictLast/);
-  assert.doesNotMatch(warning(), /unread|can spare|[\da-f]{32}/);
+  assert.doesNotMatch(warning(), /unread|harmless|[\da-f]{32}/);
 });
 
 test("the warning names probable sessions first, however many patterns there are", async (t) => {

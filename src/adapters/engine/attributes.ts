@@ -5,10 +5,10 @@ import { markName } from "./namespace.ts";
  * The value of an attribute at one moment. A primitive is immutable and kept as it is. Any other
  * value is kept as JSON, because the app may modify the object later.
  */
-export type Part = string | number | boolean | null | Composite;
+export type Attribute = string | number | boolean | null | Composite;
 
 /** The attributes of a session by name. */
-export type Parts = ReadonlyMap<string, Part>;
+export type Attributes = ReadonlyMap<string, Attribute>;
 
 export abstract class Composite {
   /** The value as JSON. */
@@ -30,25 +30,29 @@ export class Json extends Composite {
 }
 
 /** Captures the value of one attribute, or returns undefined if JSON would omit it. */
-export type PartMaker = (name: string, value: unknown) => Part | undefined;
+export type AttributeMaker = (name: string, value: unknown) => Attribute | undefined;
 
 /**
  * Captures the attributes of a session for saving. Throws SESSIONCAST_INVALID for a value that JSON
  * cannot represent (a BigInt, a cycle), and for a name that the framework's session object `own`
  * reserves, since such an attribute could not be loaded again.
  */
-export function partsOf(session: object, own: object, make: PartMaker = partOf): Map<string, Part> {
-  const parts = new Map<string, Part>();
+export function attributesOf(
+  session: object,
+  own: object,
+  make: AttributeMaker = attributeOf,
+): Map<string, Attribute> {
+  const attributes = new Map<string, Attribute>();
   for (const [name, value] of Object.entries(session)) {
-    const part = madeBy(make, name, value);
-    if (part === undefined) continue;
+    const attribute = capture(make, name, value);
+    if (attribute === undefined) continue;
     if (name in own) throw invalid(`"${name}" is reserved by the session: use another key`);
-    parts.set(name, part);
+    attributes.set(name, attribute);
   }
-  return parts;
+  return attributes;
 }
 
-function madeBy(make: PartMaker, name: string, value: unknown): Part | undefined {
+function capture(make: AttributeMaker, name: string, value: unknown): Attribute | undefined {
   try {
     return make(name, value);
   } catch (cause) {
@@ -61,52 +65,54 @@ function madeBy(make: PartMaker, name: string, value: unknown): Part | undefined
  * Converts stored values to a session object, and captures its attributes. Names that `own`
  * reserves are left out, but stay stored. BigInts become strings, since frameworks fail on them.
  */
-export function withParts(
+export function withAttributes(
   stored: Readonly<Record<string, unknown>>,
   own: object,
-  make: PartMaker = partOf,
-): { readonly session: Record<string, unknown>; readonly parts: Map<string, Part> } {
+  make: AttributeMaker = attributeOf,
+): { readonly session: Record<string, unknown>; readonly attributes: Map<string, Attribute> } {
   const session: Record<string, unknown> = {};
-  const parts = new Map<string, Part>();
+  const attributes = new Map<string, Attribute>();
   for (const name of Object.keys(stored)) {
     if (name in own || name === markName) continue;
     let value = stored[name];
-    let part: Part | undefined;
+    let attribute: Attribute | undefined;
     try {
-      part = make(name, value);
+      attribute = make(name, value);
     } catch {
       value = JSON.parse(JSON.stringify(value, integersAsText));
-      part = make(name, value);
+      attribute = make(name, value);
     }
     session[name] = value;
-    if (part !== undefined) parts.set(name, part);
+    if (attribute !== undefined) attributes.set(name, attribute);
   }
-  return { session, parts };
+  return { session, attributes };
 }
 
 function integersAsText(_key: string, value: unknown): unknown {
   return typeof value === "bigint" ? String(value) : value;
 }
 
-export function partOf(_name: string, value: unknown): Part | undefined {
+export function attributeOf(_name: string, value: unknown): Attribute | undefined {
   if (value === null || typeof value === "string" || typeof value === "boolean") return value;
   if (typeof value === "number") return Number.isFinite(value) ? value : null;
   const text: string | undefined = JSON.stringify(value);
   return text === undefined ? undefined : new Json(text);
 }
 
-export function valuesOf(parts: Parts): Record<string, unknown> {
-  return Object.fromEntries([...parts].map(([name, part]) => [name, storedOf(part)]));
+export function valuesOf(attributes: Attributes): Record<string, unknown> {
+  return Object.fromEntries(
+    [...attributes].map(([name, attribute]) => [name, storedOf(attribute)]),
+  );
 }
 
 /**
  * Returns the value to store. A lone surrogate, as in a truncated string, is not valid in UTF-8 and
  * is replaced by U+FFFD. In JSON text it appears as an escape sequence.
  */
-function storedOf(part: Part): unknown {
-  if (typeof part === "string") return part.toWellFormed();
-  if (!(part instanceof Composite)) return part;
-  const { text } = part;
+function storedOf(attribute: Attribute): unknown {
+  if (typeof attribute === "string") return attribute.toWellFormed();
+  if (!(attribute instanceof Composite)) return attribute;
+  const { text } = attribute;
   if (!text.includes("\\ud")) return JSON.parse(text);
   // Match every escape sequence, because "ud83d" after an escaped backslash is plain text.
   const halves = /\\(?:ud[89a-f]..|.)/g;

@@ -1,0 +1,39 @@
+import type { Session } from "../../client/connect.ts";
+import { limits } from "../limits.ts";
+import { RecentMap } from "./recent-map.ts";
+
+/** Remembers the expiry last sent for each session, so that needless touches can be skipped. */
+export class RecentTouches {
+  readonly #ends = new RecentMap<{ readonly sentMs: number; skippedMs: number | undefined }>(
+    limits.sessionsRemembered,
+  );
+
+  sent(id: string, idleMs: number): void {
+    this.#ends.set(id, { sentMs: Date.now() + idleMs, skippedMs: undefined });
+  }
+
+  /** Returns true, and records the skipped touch, if the sidecar already has about this expiry. */
+  skip(id: string, idleMs: number): boolean {
+    const known = this.#ends.get(id);
+    const endMs = Date.now() + idleMs;
+    if (known === undefined || Math.abs(endMs - known.sentMs) > touchWindowMs(idleMs)) return false;
+    known.skippedMs = endMs;
+    return true;
+  }
+
+  /** Returns the expiry that a skipped touch would have set, unless a write has shortened it. */
+  skippedEndOf(id: string, { expiresAt = 0 }: Session): number | undefined {
+    const endMs = this.#ends.get(id)?.skippedMs;
+    if (endMs === undefined) return undefined;
+    return endMs - expiresAt <= touchWindowMs(endMs - Date.now()) ? endMs : undefined;
+  }
+
+  forget(id: string): void {
+    this.#ends.delete(id);
+  }
+}
+
+/** Returns how far a session's expiry must move before a touch is sent. */
+export function touchWindowMs(idleMs: number): number {
+  return Math.min(idleMs / limits.touchWindowShare, limits.touchWindowMsMax);
+}
