@@ -77,7 +77,7 @@ test("it only reads, and answers no page that had its name lead to loopback", as
   assert.equal((await get("/", { host: "rebound.example:9464" })).code, 421);
   assert.equal((await get("/", { host: "localhost:9464" })).code, 200);
   assert.equal((await get("/", { host: "[::1]:9464" })).code, 200);
-  assert.match((await get("/secret")).body, /^there are \/ \/healthz/);
+  assert.match((await get("/secret")).body, /^not found; the paths are \/ \/healthz/);
   const { headers, body } = await get("/", {}, "HEAD");
   assert.equal(body, "");
   assert.match(String(headers["content-security-policy"]), /default-src 'none'.*'sha256-/);
