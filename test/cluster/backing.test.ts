@@ -181,7 +181,7 @@ test("keys are rotated without touching a record, and another identity is refuse
   writeKeys(keyFile, ["identity", 1], ["use", 2]);
   const stranger = await site.add({ SESSIONCAST_GOSSIP_KEY_FILE: keyFile }).start();
   await eventually(
-    async () => /another key file/.test((await stranger.stats()).warnings.join()),
+    async () => /a different key file/.test((await stranger.stats()).warnings.join()),
     "it says so",
   );
 });
