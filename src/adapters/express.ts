@@ -32,10 +32,10 @@ type Next = (error?: unknown) => void;
 type Generate = (request: SessionRequest) => void;
 
 const { Store: ExpressStore, Cookie, Session } = loadExpressSession();
-/** What session objects have, besides their methods. */
+/** Has every name that express-session's session objects reserve. */
 const sessionLike: object = Object.assign(Object.create(Session.prototype), { id: "", req: null });
 const { touch: renewCookie } = Session.prototype;
-/** The one name that not even a plain object can hold. */
+/** Reserves only `__proto__`, which not even a plain object can hold. */
 const plainLike: object = Object.assign(Object.create(null), { ["__proto__"]: null });
 
 /**
@@ -54,15 +54,15 @@ export class SessioncastStore extends ExpressStore {
   readonly #sessions: CookieSessions;
   readonly #baselines = new WeakMap<object, Baseline>();
   readonly #visits = new WeakMap<object, Visit>();
-  /** The responses of requests that do not lead to theirs. */
+  /** Maps a request to its response, for servers that do not set `request.res`. */
   readonly #responses = new WeakMap<object, object>();
   /** The requests whose responses wait for their saves. */
   readonly #held = new WeakSet<object>();
-  /** The responses that have ended, and wait for express-session to save these sessions. */
+  /** Maps a session to its response, while that has ended and waits for express-session to save. */
   readonly #ended = new WeakMap<object, HttpResponse>();
-  /** The request that express-session is being called for at this moment. */
+  /** The current request's state, set only during the synchronous call of express-session. */
   #visit: Visit | undefined;
-  /** The replaced id for which express-session is being told at this moment that it has no session. */
+  /** Set while `get` reports to express-session that this replaced id has no session. */
   #replacedId: string | undefined;
   #generate: Generate | undefined;
   /** Whether each response repeats the cookie. That is assumed until one has shown otherwise. */
@@ -74,8 +74,8 @@ export class SessioncastStore extends ExpressStore {
       if (baseline !== undefined) baseline.standing = "lost";
     },
   };
-  /** Listeners that express-session is about to add, and that would undo the policy. */
-  readonly #deafTo = new Set<string | symbol>();
+  /** The events whose next listener is ignored; see `on`. */
+  readonly #ignoredEvents = new Set<string | symbol>();
 
   constructor(options: SessioncastStoreOptions = {}) {
     super();
@@ -93,14 +93,12 @@ export class SessioncastStore extends ExpressStore {
     return this.#engine.sessions.prefix;
   }
 
-  /**
-   * Calls back with the session, or with `null` if there is none. `S` is the app's session type.
-   */
+  /** Calls back with the session, or `null` if there is none. `S` is the app's session type. */
   get<S = StoredSession>(id: string, callback: ResultCallback<S | null>): void {
     const copy = this.#visit === undefined ? this.#engine.copyOf(id) : undefined;
     const give: ResultCallback<LoadedSession | "none" | "replaced"> = (error, loaded) => {
       if (loaded === undefined) return callback(error);
-      if (typeof loaded === "object") return callback(null, this.#given(loaded) as S);
+      if (typeof loaded === "object") return callback(null, this.#register(loaded) as S);
       this.#replacedId = loaded === "replaced" ? id : undefined;
       try {
         callback(null, null);
@@ -125,9 +123,7 @@ export class SessioncastStore extends ExpressStore {
     settleDone(() => this.#engine.logOut(id), callback);
   }
 
-  /**
-   * Renews the session's TTL without changing its data. Does nothing if the session does not exist.
-   */
+  /** Renews the session's TTL without changing its data. Does nothing for a missing session. */
   touch(id: string, session: object, callback?: Callback): void {
     settleDone(() => this.#sessions.touch(this.#baselineOf(id, session), session), callback);
   }
@@ -147,10 +143,7 @@ export class SessioncastStore extends ExpressStore {
     settleDone(() => this.#engine.sessions.clear(this.#engine.ack), callback);
   }
 
-  /**
-   * Logs a user out everywhere: ends the user's sessions on all nodes, apart from the one whose id
-   * is `except`. It needs the store's `owner` option.
-   */
+  /** Ends a user's sessions on all nodes, apart from the id `except`. Needs the `owner` option. */
   destroyAll(
     owner: string | number,
     { except }: { readonly except?: string | undefined } = {},
@@ -204,11 +197,11 @@ export class SessioncastStore extends ExpressStore {
   }
 
   set generate(generate: Generate | undefined) {
-    for (const event of ["connect", "disconnect"]) this.#deafTo.add(event);
-    queueMicrotask(() => this.#deafTo.clear());
+    for (const event of ["connect", "disconnect"]) this.#ignoredEvents.add(event);
+    queueMicrotask(() => this.#ignoredEvents.clear());
     this.#generate = (request) => {
       this.#requireVisit(request);
-      // As the browser named it; a request that has a session already only changes its id.
+      // This is the id from the cookie. A request that already has a session is regenerating it.
       const asked = request.session ? undefined : request.sessionID;
       generate?.(request);
       const { session, sessionID: id = "" } = request;
@@ -216,7 +209,7 @@ export class SessioncastStore extends ExpressStore {
       const baseline = new Baseline(id, isReplaced ? "replaced" : "absent");
       if (session) this.#baselines.set(session, baseline);
       if (isReplaced) this.#guardCookie(request, request.res, baseline);
-      if (asked) this.#engine.missed(asked, id);
+      if (asked) this.#engine.rotations.missed(asked, id);
       this.#holdUnwrapped(request);
     };
   }
@@ -227,22 +220,20 @@ export class SessioncastStore extends ExpressStore {
    * overrides `onUnavailable`.
    */
   override on(event: string | symbol, listener: (...given: never[]) => void): this {
-    if (this.#deafTo.delete(event)) return this;
+    if (this.#ignoredEvents.delete(event)) return this;
     return super.on(event, listener as (...given: unknown[]) => void);
   }
 
-  /**
-   * Gives the request a new session. It is saved at the end of the request, even if the old id
-   * could not be destroyed.
-   */
+  /** Gives the request a new session, which is saved even if destroying the old one failed. */
   override regenerate(request: SessionRequest, callback: Callback): void {
     const { sessionID: id = "", session } = request;
     const baseline = this.#baselineOf(id, session ?? {});
     const renew = (error?: unknown) => {
       this.#generate?.(request);
       const { session: renewed, sessionID: newId = "" } = request;
-      if (error) this.#engine.renewedInVain(id, newId);
-      else if (renewed) this.#follow(request, renewed, this.#engine.successorOf(baseline, newId));
+      if (error) this.#engine.outages.share(id, newId);
+      else if (renewed)
+        this.#follow(request, renewed, this.#engine.rotations.successorOf(baseline, newId));
       callback(error);
     };
     settleDone(() => this.#engine.retire(baseline), renew);
@@ -251,9 +242,9 @@ export class SessioncastStore extends ExpressStore {
   override createSession<S>(request: SessionRequest, session: object): S {
     this.#requireVisit(request);
     const baseline = this.#baselines.get(session);
-    if (baseline?.standing === "lost") this.#lend(request, session as StoredSession);
+    if (baseline?.standing === "lost") this.#fillSubstitute(request, session as StoredSession);
     if (baseline !== undefined) this.#guardCookie(request, request.res, baseline);
-    // A live session has no room for the names of its own methods. What is stored there stays.
+    // Attributes named like a session's methods are hidden from the app, but stay stored.
     for (const name of Object.keys(session)) {
       if (baseline === undefined || !(name in sessionLike)) continue;
       Reflect.deleteProperty(session, name);
@@ -277,7 +268,7 @@ export class SessioncastStore extends ExpressStore {
     };
   }
 
-  /** Outside Express a request does not lead to its response, so only the wrapper can guard that. */
+  /** Guards the cookie on servers without `request.res`, where only we see the response. */
   #guarded(inner: Middleware): Middleware {
     return (request, response, next) =>
       inner(request, response, (error) => {
@@ -303,7 +294,7 @@ export class SessioncastStore extends ExpressStore {
     };
   }
 
-  /** Keeps express-session from sending an id that has ended, which could replace that of a login. */
+  /** Keeps express-session from sending an ended id, which could overwrite a login's cookie. */
   #guardCookie(request: SessionRequest, given: object | undefined, baseline: Baseline): void {
     const response = given as HttpResponse | undefined;
     if (typeof response?.getHeader !== "function") return;
@@ -335,7 +326,7 @@ export class SessioncastStore extends ExpressStore {
     this.#hold(request, response, undefined);
   }
 
-  /** Without `next`, express-session meets a failure again when it saves, and reports it. */
+  /** Holds the response for unconfirmed saves. Without `next`, express-session reports failures. */
   #hold(request: SessionRequest, response: HttpResponse, next: Next | undefined): void {
     const firstId = request.sessionID;
     let savesAtEnd = next !== undefined;
@@ -364,7 +355,7 @@ export class SessioncastStore extends ExpressStore {
     return baseline !== undefined && this.#sessions.isChanged(baseline, session);
   }
 
-  #given({ session = { cookie: {} }, baseline }: LoadedSession): StoredSession {
+  #register({ session = { cookie: {} }, baseline }: LoadedSession): StoredSession {
     this.#baselines.set(session, baseline);
     const values = oidcValuesOf(session);
     if (values !== undefined) this.#baselines.set(values, baseline);
@@ -377,7 +368,7 @@ export class SessioncastStore extends ExpressStore {
     try {
       await this.#sessions.save(baseline, session);
     } catch (error) {
-      // express-session would send the page, and so tell of a login that has not happened.
+      // Otherwise express-session would send the page, and report a login that was not stored.
       const response = this.#ended.get(session);
       if (response !== undefined && this.#isChanged(session)) response.destroy();
       throw error;
@@ -390,8 +381,8 @@ export class SessioncastStore extends ExpressStore {
     return baseline?.id === id ? baseline : new Baseline(id, "absent");
   }
 
-  /** An empty session that keeps the id, so that the browser keeps its cookie. */
-  #lend(request: SessionRequest, session: StoredSession): void {
+  /** Gives a substitute session a default cookie and the old id, which the browser then keeps. */
+  #fillSubstitute(request: SessionRequest, session: StoredSession): void {
     const id = request.sessionID;
     this.#generate?.(request);
     const made = request.session as StoredSession | undefined;
@@ -399,7 +390,7 @@ export class SessioncastStore extends ExpressStore {
     if (id !== undefined) request.sessionID = id;
   }
 
-  /** A new session that holds nothing is not saved before express-session wants it to. */
+  /** An empty new session is not saved early; express-session decides whether to save it. */
   #isWorthSaving(session: object): boolean {
     const isNew = this.#baselines.get(session)?.standing === "absent";
     return !isNew || Object.keys(session).some((name) => name !== "cookie");
@@ -427,15 +418,16 @@ function renewsCookie(session: object): boolean {
 }
 
 /**
- * express-openid-connect saves a new object each time, in which only `data` is the one that it has
- * loaded. Taking that for a new session would let a slow request undo a logout.
+ * Returns the `data` of an express-openid-connect session. That library saves a new object each
+ * time, and reuses only `data`. Treating it as a new session would let a slow request undo a
+ * logout.
  */
 function oidcValuesOf(session: object): object | undefined {
   const { header, data } = session as StoredSession;
   return header && data && typeof data === "object" ? data : undefined;
 }
 
-/** It goes where the session's cookie goes, and ends with the browser. */
+/** Serializes the companion cookie with the session cookie's scope, and without an expiry. */
 function headerOf({ name, value }: CompanionCookie, sessionCookie: object = {}): string {
   const { data } = sessionCookie as { readonly data?: object };
   const expires = value === "" ? new Date(0) : null;

@@ -4,12 +4,11 @@ import { type Connector, isRefusal, optional, type Primary } from "../redis-conn
 import { nameOf } from "../redis-connector/engine-url.ts";
 
 /**
- * The connection to one primary. After a timeout its requests fail at once until it answers again,
- * like those behind an open circuit breaker, so that it does not hold up the keys of the others.
+ * The connection to one primary. It works like a circuit breaker: after a timeout, requests fail at
+ * once until the primary answers again, so that it does not delay the keys of other shards.
  */
 export class Shard {
   primary: Primary;
-  /** Why it is down. */
   error: unknown = new Error("no connection yet");
   /** This changes whenever the cursors of SCAN may have become invalid. */
   run = "";
@@ -18,7 +17,7 @@ export class Shard {
   readonly #connect: () => Promise<Redis>;
   #redis: Redis | undefined;
   #opening: Promise<void> | undefined;
-  #mayInform = true;
+  #canReadInfo = true;
   #isClosed = false;
 
   constructor(primary: Primary, connector: () => Connector, database: number) {
@@ -30,7 +29,7 @@ export class Shard {
     return nameOf(this.primary);
   }
 
-  /** Undefined: it is down. */
+  /** The connection, or undefined while the shard is down. */
   get redis(): Redis | undefined {
     return this.#redis;
   }
@@ -65,27 +64,27 @@ export class Shard {
 
   close(): void {
     this.#isClosed = true;
-    this.fail(new Error("it is no primary any more"));
+    this.fail(new Error("it is no longer a primary"));
   }
 
   async #check(): Promise<void> {
-    if (this.#redis !== undefined) return await this.#inform(this.#redis);
+    if (this.#redis !== undefined) return await this.#readInfo(this.#redis);
     const redis = await this.#connect();
-    [this.run, this.#mayInform] = [randomUUID(), true];
+    [this.run, this.#canReadInfo] = [randomUUID(), true];
     try {
-      await this.#inform(redis);
+      await this.#readInfo(redis);
       if (!this.#isClosed) this.#redis = redis;
     } finally {
       if (this.#redis !== redis) redis.disconnect();
     }
   }
 
-  /** A server that has become a replica still answers reads, but with what may be old. */
-  async #inform(redis: Redis): Promise<void> {
-    if (!this.#mayInform) return;
+  /** Reads the server's INFO. Rejects a server that is now a replica, as its reads may be stale. */
+  async #readInfo(redis: Redis): Promise<void> {
+    if (!this.#canReadInfo) return;
     const sections = ["server", "memory", "replication"].map((name) => optional(redis.info(name)));
     const info = (await Promise.all(sections)).join("");
-    this.#mayInform = info !== "";
+    this.#canReadInfo = info !== "";
     if (/^role:slave/m.test(info)) throw new Error("it is a replica");
     this.run = /^run_id:.*/m.exec(info)?.[0] ?? this.run;
     const [, policy] = /^maxmemory_policy:(\S+)/m.exec(info) ?? [];

@@ -5,7 +5,7 @@ import type { KeyNames } from "../local/protocol/reply-codec.ts";
 import type { KeyMaterial } from "../wire/keyring.ts";
 import type { Log } from "./log/log.ts";
 
-/** The keys of this node, as its file had them when it was read last. */
+/** Holds this node's keys, as last read from the key file. */
 export class NodeKeys {
   readonly #file: string;
   readonly #credentialsDirectory: string | undefined;
@@ -27,19 +27,19 @@ export class NodeKeys {
     return { uses: nameOfKey(use), opens: open.map(nameOfKey) };
   }
 
-  /** Those of `opens` that stand before the one in use: it has taken their place. */
+  /** The names of the open keys that the active key has replaced. They precede it in the file. */
   get older(): readonly string[] {
     return this.#content.open.slice(0, this.#content.olderCount).map(nameOfKey);
   }
 
-  /** Reads the file again. Throws OperatorError, and then nothing has changed. */
+  /** Reads the file again. On an OperatorError the previous keys stay in effect. */
   reload(): void {
     const content = readKeyFile(this.#file, this.#credentialsDirectory);
     if (!content.identity.equals(this.#content.identity)) {
       throw new OperatorError(
         "E_KEY_IDENTITY",
         `the identity in the key file ${this.#file} is not the one that this node started with`,
-        "Put back the one that all nodes have; with another this node joins them only by a restart",
+        "Restore the key file that all nodes share; changing the identity needs a restart",
       );
     }
     this.#content = content;
@@ -47,8 +47,8 @@ export class NodeKeys {
 }
 
 /**
- * Has the keys that the file holds now `used`, logs it, and names them. A text: the file cannot be
- * used, why, and what to do; then everything is as it was.
+ * Reloads the key file, passes the keys to `use`, and logs the result. Returns their fingerprints,
+ * or an error message if the file is unusable, in which case nothing changes.
  */
 export function reloadNodeKeys(
   keys: NodeKeys | undefined,
@@ -56,7 +56,10 @@ export function reloadNodeKeys(
   use: (material: KeyMaterial) => void,
 ): KeyNames | string {
   try {
-    if (keys === undefined) throw keyless();
+    if (keys === undefined) {
+      const remedy = "Make one with sessioncast keygen, and start the sidecar with --key-file";
+      throw new OperatorError("E_KEY_NONE", "this sidecar was started without a key file", remedy);
+    }
     keys.reload();
   } catch (error) {
     if (!(error instanceof OperatorError)) throw error;
@@ -67,12 +70,4 @@ export function reloadNodeKeys(
   const { names } = keys;
   log.info("keys_reloaded", { uses: names.uses, opens: names.opens.join(" ") });
   return names;
-}
-
-function keyless(): OperatorError {
-  return new OperatorError(
-    "E_KEY_NONE",
-    "this sidecar was started without a key file",
-    "Make one with sessioncast keygen, and start the sidecar with --key-file",
-  );
 }

@@ -1,6 +1,6 @@
 import { type Fields, listOf, recordOf } from "./report-fields.ts";
 
-/** Of those in `stats`, without former starts of nodes that are there; in trouble ones first. */
+/** Returns the peers, those that are not up first, without earlier boots of nodes that are up. */
 export function presentPeers(stats: Fields): readonly Fields[] {
   const peers = listOf(stats.peers).map(recordOf);
   const there = new Set(peers.filter(isUp).map(({ node }) => node));

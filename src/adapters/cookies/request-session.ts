@@ -1,11 +1,12 @@
 import { randomBytes } from "node:crypto";
 import type { EventEmitter } from "node:events";
 import type { Session } from "../../client/connect.ts";
+import { type Attribute, attributesOf, Json, withAttributes } from "../engine/attributes.ts";
 import { Baseline } from "../engine/baseline.ts";
 import { endName, endOf, isOver } from "../engine/fixed-end.ts";
 import { markName } from "../engine/namespace.ts";
-import { Json, type Part, partsOf, withParts } from "../engine/parts.ts";
-import { type SessionEngine, touchWindowMs } from "../engine/session-engine.ts";
+import { touchWindowMs } from "../engine/recent-touches.ts";
+import type { SessionEngine } from "../engine/session-engine.ts";
 import { type SharedOptions, sharedEngine } from "../engine/shared-engine.ts";
 import type { StoreOptions } from "../engine/store-options.ts";
 import { limits } from "../limits.ts";
@@ -17,7 +18,7 @@ import { asDuration, durationMsMax } from "./cookie-session.ts";
 // biome-ignore lint/suspicious/noExplicitAny: without a type of the data, only the app knows it
 export type AnyData = Record<string, any>;
 
-/** It is declared as a method, so that a function for a narrower type of data fits as well. */
+/** Method syntax makes the parameter bivariant, so a function for a narrower type is accepted. */
 type OwnerOf<Values> = { of(data: Values): string | number | null | undefined }["of"];
 
 export interface RequestSessionOptions<Values = AnyData>
@@ -30,11 +31,11 @@ export interface RequestSessionOptions<Values = AnyData>
   readonly owner?: OwnerOf<string extends keyof Values ? AnyData : Partial<Values>> | undefined;
 }
 
-/** When a session ends, if the store's `idleMs` does not decide that. */
+/** Overrides the store's `idleMs` for one session. */
 export interface Lifetime {
-  /** It ends at this time however it is used. */
+  /** The session expires at this time, even if it is in use. */
   readonly endMs?: number | undefined;
-  /** It ends when it has been unused for so long. */
+  /** The session expires after being unused for this long. */
   readonly idleMs?: number | undefined;
   /** The options of the login that has chosen this lifetime. Later steps of the login keep them. */
   readonly choice?: LifetimeChoice | undefined;
@@ -50,7 +51,7 @@ type Data = Record<string, unknown>;
 const idBytes = 24;
 const idleName = "sessioncast.idle";
 const choiceName = "sessioncast.lifetime";
-/** The names that the data of a session cannot have. */
+/** The names that an app cannot use in a session's data. */
 const reserved: object = Object.assign(Object.create(null), {
   ["__proto__"]: null,
   [endName]: null,
@@ -62,8 +63,9 @@ const reserved: object = Object.assign(Object.create(null), {
 const nothing = new Baseline("", "absent");
 
 /**
- * Sessions for frameworks that leave the ids to their store. No id is ever used again, and none that
- * a browser has made up, so a login after a logout is a new session and a late save is dropped.
+ * Manages sessions for frameworks that let the store choose ids. It never reuses an id or accepts
+ * one that a browser made up, so a login after a logout gets a new session, and a late save is
+ * dropped.
  */
 export class RequestSessions {
   readonly engine: SessionEngine;
@@ -76,7 +78,7 @@ export class RequestSessions {
     this.idleMsMax = options.idleMs === undefined ? durationMsMax : this.engine.idleMs;
   }
 
-  /** Loads the live session among those that the cookies name, which counts as a use, or prepares a new one. */
+  /** Loads and touches the first live session that the cookies name, or prepares a new one. */
   async open(cookieValues: readonly unknown[]): Promise<RequestSession> {
     const { engine } = this;
     // Browsers send the newest cookie last.
@@ -90,10 +92,15 @@ export class RequestSessions {
         return new RequestSession(this, { named, baseline: new Baseline(id, "lost") });
       if (loaded === "replaced") found = { named, baseline: new Baseline(id, "replaced") };
       if (typeof loaded === "string" || isOver(loaded)) continue;
-      const { session: data, parts } = withParts(loaded.attributes, reserved);
+      const { session: data, attributes } = withAttributes(loaded.attributes, reserved);
       const lifetime = lifetimeOf(loaded, id);
       const idleMs = this.idleMsOf(lifetime);
-      const baseline = engine.baselineOf(id, loaded, withLifetime(parts, lifetime, id), idleMs);
+      const baseline = engine.baselineOf(
+        id,
+        loaded,
+        withLifetime(attributes, lifetime, id),
+        idleMs,
+      );
       const lastOwner = lastOwnerOf(loaded, engine.ownerOf(data));
       await engine.touch(baseline, Math.max(1, idleMs));
       return new RequestSession(this, { named, baseline, data, lifetime, lastOwner });
@@ -101,7 +108,7 @@ export class RequestSessions {
     return new RequestSession(this, found);
   }
 
-  /** How long a session may be unused. One with a fixed end has no other limit unless the app sets one. */
+  /** Returns the idle timeout. A session with a fixed end has none unless the app sets one. */
   idleMsOf({ endMs, idleMs }: Lifetime): number {
     if (endMs === undefined) return idleMs ?? this.engine.idleMs;
     return Math.min(asDuration(endMs - Date.now()), idleMs ?? this.idleMsMax);
@@ -109,9 +116,9 @@ export class RequestSessions {
 }
 
 interface Opened {
-  /** The ids that the browser has sent. Such a session may still be on its way to this node. */
+  /** The ids that the browser sent. Their sessions may still be replicating to this node. */
   readonly named: readonly string[];
-  /** Undefined: there is no session. A read draws no id, which Next.js forbids while it prerenders. */
+  /** Undefined if there is no session. Next.js forbids random ids while it prerenders a page. */
   readonly baseline?: Baseline;
   readonly data?: Data;
   readonly lifetime?: Lifetime;
@@ -158,7 +165,7 @@ export class RequestSession {
     return this.#baseline?.standing === "stored" ? this.#baseline.id : undefined;
   }
 
-  /** Whether this request has begun the session, and in place of none that another request knows. */
+  /** Whether this request created the session, and not as the successor of another one. */
   get isNew(): boolean {
     return this.#baseline?.isNew === true && this.#baseline.regenerated === undefined;
   }
@@ -172,7 +179,7 @@ export class RequestSession {
     return this.#baseline?.isUnsaved === true;
   }
 
-  /** Sets the lifetime for the next save. An end that has hardly moved is not worth a write. */
+  /** Sets the lifetime for the next save. A tiny change of expiry is ignored to avoid a write. */
   live(lifetime: Lifetime): void {
     const [{ endMs, idleMs, choice }, before] = [lifetime, this.#lifetime];
     const isNear =
@@ -187,35 +194,34 @@ export class RequestSession {
 
   /** Throws if these values could not be stored. */
   check(values: object): void {
-    partsOf({ ...this.data, ...values }, reserved);
+    attributesOf({ ...this.data, ...values }, reserved);
   }
 
-  /** Whether another opening of this session has found just what this one knows to be stored. */
+  /** Whether `other`, a later load of this session, found what this one knows to be stored. */
   isCurrent(other: RequestSession): boolean {
     if (other.id === undefined || other.#baseline === undefined) return false;
-    const changes = this.#baseline?.changesTo(other.#baseline.parts);
+    const changes = this.#baseline?.changesTo(other.#baseline.attributes);
     return changes?.set.size === 0 && changes.unset.length === 0;
   }
 
   /**
-   * Stores what this request has changed, unless the session was destroyed meanwhile. Returns whether
-   * there was a change.
+   * Stores this request's changes, unless the session was destroyed. Returns whether it had any.
    */
   async save(): Promise<boolean> {
     const { engine } = this.#sessions;
     if (this.#late !== undefined && !(await this.#admit(this.#late))) return false;
-    this.#baseline ??= new Baseline(drawId(), "absent");
+    this.#baseline ??= new Baseline(randomId(), "absent");
     const baseline = this.#baseline;
     const owner = engine.ownerOf(this.data);
     const isWhole = this.#inheritance.handOver(this.data, owner);
-    const parts = withLifetime(
-      partsOf(this.data, reserved),
+    const attributes = withLifetime(
+      attributesOf(this.data, reserved),
       baseline.isUnsaved ? {} : this.#lifetime,
       baseline.id,
     );
-    const { set, unset } = baseline.changesTo(parts);
+    const { set, unset } = baseline.changesTo(attributes);
     const { lastOwner } = this;
-    await engine.save(baseline, { parts, idleMs: this.#idleMs, owner, lastOwner, isWhole });
+    await engine.save(baseline, { attributes, idleMs: this.#idleMs, owner, lastOwner, isWhole });
     return set.size > 0 || unset.some((name) => !(name in reserved));
   }
 
@@ -225,10 +231,10 @@ export class RequestSession {
    */
   async regenerate(): Promise<void> {
     const { engine } = this.#sessions;
-    const [sent = "", newId] = [this.#named[0], drawId()];
+    const [sent = "", newId] = [this.#named[0], randomId()];
     const old = this.#baseline ?? new Baseline(sent, "absent");
     const isGuest = (stored: Session) =>
-      engine.ownerOf(withParts(stored.attributes, reserved).session) === null &&
+      engine.ownerOf(withAttributes(stored.attributes, reserved).session) === null &&
       lastOwnerOf(stored, null) === undefined;
     const digests = (stored: Session) => (isGuest(stored) ? digestsOf(stored) : []);
     const moved = old.standing === "stored" && (await engine.move(old, newId, digests));
@@ -246,7 +252,7 @@ export class RequestSession {
     if (old.id === "") return;
     this.#late = late ?? { id: old.id, loaded: wasGuest ? loaded : undefined };
     this.#named = [this.#late.id];
-    this.#baseline = engine.successorOf(old, newId);
+    this.#baseline = engine.rotations.successorOf(old, newId);
   }
 
   /** Ends the session. A later save starts a new one. */
@@ -264,8 +270,8 @@ export class RequestSession {
   }
 
   /**
-   * Returns whether a late login may store its session yet. One without a user must not, if its
-   * cookie would replace that of a login with a user.
+   * Returns whether a late login may store its session yet. A late login without a user must not,
+   * if its cookie would replace that of a login with a user.
    */
   async #admit({ id, loaded }: LateLogin): Promise<boolean> {
     const { engine } = this.#sessions;
@@ -296,16 +302,20 @@ function lifetimeOf(stored: Session, id: string): Lifetime {
   };
 }
 
-/** A choice holds only for its own id, since an app of 0.3.0 carries it over to the next login. */
+/** Ties a lifetime choice to one id, since an app of 0.3.0 copies it to the next login. */
 function tagOf(id: string): string {
   return digestOf(id).slice(0, 8);
 }
 
-function withLifetime(parts: Map<string, Part>, lifetime: Lifetime, id: string): Map<string, Part> {
+function withLifetime(
+  attributes: Map<string, Attribute>,
+  lifetime: Lifetime,
+  id: string,
+): Map<string, Attribute> {
   const { endMs, idleMs, choice } = lifetime;
-  if (endMs !== undefined) parts.set(endName, endMs);
-  if (choice) parts.set(choiceName, new Json(JSON.stringify({ ...choice, tag: tagOf(id) })));
-  return idleMs === undefined ? parts : parts.set(idleName, idleMs);
+  if (endMs !== undefined) attributes.set(endName, endMs);
+  if (choice) attributes.set(choiceName, new Json(JSON.stringify({ ...choice, tag: tagOf(id) })));
+  return idleMs === undefined ? attributes : attributes.set(idleName, idleMs);
 }
 
 /** A cookie that names anything else, such as a lock or a session of another app, is ignored. */
@@ -313,6 +323,6 @@ export function isSessionId(value: unknown): value is string {
   return typeof value === "string" && /^[0-9a-f]{48}$/.test(value);
 }
 
-function drawId(): string {
+function randomId(): string {
   return randomBytes(idBytes).toString("hex");
 }

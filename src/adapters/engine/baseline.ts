@@ -1,20 +1,22 @@
-import { Composite, Json, type Part, type Parts } from "./parts.ts";
+import { type Attribute, type Attributes, Composite, Json } from "./attributes.ts";
 
-/** Whose a session is; null: nobody's. */
+/** The user that a session belongs to, or null for a guest. */
 export type Owner = string | null;
 
 export interface Changes {
-  readonly set: Parts;
+  readonly set: Attributes;
   readonly unset: readonly string[];
-  /** Undefined: it stays whose it is. */
+  /** Undefined if the owner has not changed. */
   readonly owner: Owner | undefined;
 }
 
 /**
- * - `stored`: it was loaded or saved, and the baseline knows what it held;
- * - `absent`: it was not loaded, so that to save it begins a session;
- * - `lost`: it could not be loaded, and what the request holds instead must not be saved;
- * - `replaced`: the request's id is in grace (see `Rotations`), so nothing is saved and no cookie set.
+ * The state of a request's session:
+ * - `stored`: it was loaded or saved, and the baseline knows its content;
+ * - `absent`: it was not loaded, so saving creates it;
+ * - `lost`: loading failed, and the request's substitute must not be saved;
+ * - `replaced`: a login has just replaced its id (see `Rotations`), so nothing is saved and no
+ *   cookie is set.
  */
 export type Standing = "stored" | "absent" | "lost" | "replaced";
 
@@ -24,48 +26,48 @@ export interface Regeneration {
   /** Whether the request saved the old session first, as logouts do to remove its user. */
   readonly isAfterSave: boolean;
   /** Whether an earlier request had stored the old session. */
-  readonly isOfReturn: boolean;
+  readonly isReturningUser: boolean;
   isConcluded: boolean;
 }
 
-/** No JSON text is empty, so this differs from each. */
-const distrusted = new Json("");
-/** No owner is without a name. */
-const distrustedOwner = "";
+/** Marks an attribute whose stored value is unknown. It equals no value, as JSON is never empty. */
+const unknownValue = new Json("");
+/** Marks the stored owner as unknown. No real owner is an empty string. */
+const unknownOwner = "";
 
 /**
- * What one request knows to be stored of its session, so that it can send what it changed and
- * nothing else. Requests that run at the same time each have their own.
+ * Holds what one request knows to be stored of its session, so that a save sends only that
+ * request's changes. Concurrent requests each have their own baseline.
  */
 export class Baseline {
   readonly id: string;
   standing: Standing;
-  /** The idle time that the session was stored with, as far as it is known. */
+  /** The idle timeout that the session was stored with, if known. */
   idleMs: number | undefined;
-  /** Settles when the saves that this request has begun are over. */
+  /** Settles when all saves that this request has started are finished. */
   saving: Promise<unknown> | undefined;
-  /** Set if this request has begun the session in place of another one. */
+  /** Set if this request has created the session to replace another one. */
   regenerated: Regeneration | undefined;
-  /** Whether this request has begun the session. */
+  /** Whether this request has created the session. */
   isNew = false;
   /** Whether this request has asked for a save. */
   wasSaved = false;
   /** The expiry of the cookie that the request was given, if it has one. */
   cookieEndMs: number | undefined;
   readonly loadedAtMs = Date.now();
-  /** Whether the response would repeat the cookie, so that a save has to find out `hasEnded`. */
+  /** Whether the response would resend the cookie, so that a save must determine `hasEnded`. */
   repeatsCookie = false;
-  /** A save has found that the session is gone. */
+  /** Whether a save has found that the session no longer exists. */
   hasEnded = false;
   #owner: Owner;
-  readonly #parts: Map<string, Part>;
+  readonly #attributes: Map<string, Attribute>;
 
-  /** Keeps the `parts` that are known, and changes them. */
+  /** Takes ownership of `known.attributes`, and modifies that map. */
   constructor(
     id: string,
     standing: Standing,
     known: {
-      readonly parts?: Map<string, Part>;
+      readonly attributes?: Map<string, Attribute>;
       readonly idleMs?: number | undefined;
       readonly owner?: string | undefined;
     } = {},
@@ -74,71 +76,77 @@ export class Baseline {
     this.standing = standing;
     this.idleMs = known.idleMs;
     this.#owner = known.owner ?? null;
-    this.#parts = known.parts ?? new Map();
+    this.#attributes = known.attributes ?? new Map();
   }
 
   get owner(): Owner {
     return this.#owner;
   }
 
-  /** Whether the response must not carry this id, which could replace that of a login. */
+  /** Whether the response must not carry this id, which could overwrite the cookie of a login. */
   get isOutdated(): boolean {
     return this.standing === "replaced" || this.hasEnded;
   }
 
-  /** Whether what the request holds is dropped. */
+  /** Whether this request's changes are dropped instead of saved. */
   get isUnsaved(): boolean {
     return this.standing === "lost" || this.standing === "replaced";
   }
 
-  /** What is known to be stored. */
-  get parts(): Map<string, Part> {
-    return new Map(this.#parts);
+  /** A copy of the attributes that are known to be stored. */
+  get attributes(): Map<string, Attribute> {
+    return new Map(this.#attributes);
   }
 
-  /** The same knowledge, after the session was moved to another id. */
+  /** Returns a copy of this baseline for a session that has moved to `id`. */
   under(id: string): Baseline {
-    const known = { parts: this.parts, idleMs: this.idleMs, owner: this.#owner ?? undefined };
+    const known = {
+      attributes: this.attributes,
+      idleMs: this.idleMs,
+      owner: this.#owner ?? undefined,
+    };
     return Object.assign(new Baseline(id, this.standing, known), { isNew: this.isNew });
   }
 
   has(name: string): boolean {
-    return this.#parts.has(name);
+    return this.#attributes.has(name);
   }
 
-  /** Whether the attribute is stored as it is now, or says the same. */
-  holds(name: string, part: Part): boolean {
-    const before = this.#parts.get(name);
-    if (before === part) return true;
-    return before instanceof Composite && part instanceof Composite && part.isLike(before);
+  /** Whether this value, or an equivalent one, is known to be stored. */
+  holds(name: string, attribute: Attribute): boolean {
+    const before = this.#attributes.get(name);
+    if (before === attribute) return true;
+    return (
+      before instanceof Composite && attribute instanceof Composite && attribute.isLike(before)
+    );
   }
 
-  /** The request is not given this attribute, so its saves must not remove it. */
+  /** Call this for an attribute that the app does not get, so that saves do not remove it. */
   forget(name: string): void {
-    this.#parts.delete(name);
+    this.#attributes.delete(name);
   }
 
-  /** Undefined: the app does not say whose it is. */
+  /** Whether the owner is unchanged. Undefined means that the app does not name owners. */
   isOwnedBy(owner: Owner | undefined): boolean {
     return owner === undefined || owner === this.#owner;
   }
 
-  changesTo(parts: Parts, owner?: Owner): Changes {
-    const set = [...parts].filter(([name, part]) => !this.holds(name, part));
-    const unset = [...this.#parts.keys()].filter((name) => !parts.has(name));
+  changesTo(attributes: Attributes, owner?: Owner): Changes {
+    const set = [...attributes].filter(([name, attribute]) => !this.holds(name, attribute));
+    const unset = [...this.#attributes.keys()].filter((name) => !attributes.has(name));
     return { set: new Map(set), unset, owner: this.isOwnedBy(owner) ? undefined : owner };
   }
 
-  /** The changes are on their way; a second save of this request need not send them again. */
+  /** Records changes as sent, so that a second save of this request does not repeat them. */
   sent({ set, unset, owner }: Changes): void {
     if (owner !== undefined) this.#owner = owner;
-    for (const [name, part] of set) this.#parts.set(name, part);
-    for (const name of unset) this.#parts.delete(name);
+    for (const [name, attribute] of set) this.#attributes.set(name, attribute);
+    for (const name of unset) this.#attributes.delete(name);
   }
 
-  /** Nobody knows whether the changes arrived: the next save sends them again. */
+  /** Records that the changes may not have arrived, so that the next save sends them again. */
   failed({ set, unset, owner }: Changes): void {
-    if (owner !== undefined) this.#owner = distrustedOwner;
-    for (const name of [...set.keys(), ...unset]) this.#parts.set(name, distrusted);
+    if (owner !== undefined) this.#owner = unknownOwner;
+    for (const name of [...set.keys(), ...unset]) this.#attributes.set(name, unknownValue);
   }
 }

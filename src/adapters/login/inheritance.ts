@@ -1,6 +1,6 @@
 import type { Session } from "../../client/connect.ts";
+import { attributeOf } from "../engine/attributes.ts";
 import type { Baseline, Owner } from "../engine/baseline.ts";
-import { partOf } from "../engine/parts.ts";
 
 /** The attribute that names the last user of a session whose user the app has removed. */
 export const formerOwnerName = "sessioncast.formerOwner";
@@ -8,10 +8,10 @@ export const formerOwnerName = "sessioncast.formerOwner";
 const inspectKey = Symbol.for("nodejs.util.inspect.custom");
 
 /**
- * Tells the values that a request has loaded from those that it has assigned, so that a user
- * inherits nothing from another. Comparing values is not enough: an app sets `needsCode = true` for
- * each user, and removing that as the previous user's would skip the second factor. So loaded
- * values are accessor properties, and an assignment turns one into a plain property.
+ * Distinguishes the values that a request has loaded from those that it has assigned, so that one
+ * user inherits nothing from another. Comparing values is not enough: an app sets `needsCode =
+ * true` for each user, and removing that as the previous user's value would skip the second factor.
+ * So loaded values are accessor properties, and an assignment turns one into a plain property.
  */
 export class Inheritance {
   /** The user whose values the session holds, or undefined if it never had one. */
@@ -23,7 +23,7 @@ export class Inheritance {
     this.lastOwner = lastOwner;
   }
 
-  /** Call this before the app gets the data. In a copy, what was assigned in its `original` stays so. */
+  /** Call this before the app gets the data. A copy keeps the assigned values of its `original`. */
   watch(data: object, original?: object): void {
     for (const [name, value] of Object.entries(data)) {
       if (original !== undefined && !isWatched(original, name)) continue;
@@ -40,14 +40,14 @@ export class Inheritance {
   strip(data: object): Record<string, unknown> {
     const inherited = Object.entries(data).filter(([name, value]) => {
       if (!isWatched(data, name)) return false;
-      const part = partOf(name, value);
-      return part !== undefined && this.#loaded.holds(name, part);
+      const attribute = attributeOf(name, value);
+      return attribute !== undefined && this.#loaded.holds(name, attribute);
     });
     for (const [name] of inherited) Reflect.deleteProperty(data, name);
     return Object.fromEntries(inherited);
   }
 
-  /** Strips the data if the session now belongs to another user, and returns whether it does. */
+  /** If the session now belongs to another user, removes the inherited values and returns true. */
   handOver(data: object, owner: Owner | undefined): boolean {
     if (!owner) return false;
     const isOther = this.lastOwner !== undefined && this.lastOwner !== owner;

@@ -1,4 +1,4 @@
-/** Frameworks send the id that a request came with, also if a login has replaced it meanwhile. */
+/** Frameworks resend the id that a request came with, even if a login has replaced it since. */
 
 interface HeaderHolder {
   getHeader(name: string): unknown;
@@ -18,12 +18,8 @@ export function hasCookieWith(response: HeaderHolder, id: string): boolean {
 
 /** Returns the `Set-Cookie` lines of a response without the cookie that has this id, and its signature. */
 export function cookiesWithout(response: HeaderHolder, id: string): string[] {
-  return cookiesExcept(
-    response,
-    linesOf(response)
-      .filter((line) => names(line, id))
-      .map(nameOf),
-  );
+  const outdated = linesOf(response).filter((line) => names(line, id));
+  return cookiesExcept(response, outdated.map(nameOf));
 }
 
 /** Returns the `Set-Cookie` lines of a response without the cookies of these names. */
@@ -31,7 +27,7 @@ export function cookiesExcept(response: HeaderHolder, cookieNames: readonly stri
   return linesOf(response).filter((line) => !cookieNames.includes(nameOf(line)));
 }
 
-/** Koa signs a cookie by a second one, whose name ends in `.sig`. */
+/** Returns a cookie's name. Koa's signature cookie, `<name>.sig`, counts as the same cookie. */
 function nameOf(line: string): string {
   return line.slice(0, line.indexOf("=")).replace(/\.sig$/, "");
 }

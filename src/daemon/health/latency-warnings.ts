@@ -1,10 +1,11 @@
 import type { Peer } from "../../core/membership/peer.ts";
 import type { Replica } from "../../core/replica.ts";
+import { namesOf } from "./peer-standing.ts";
 import type { Warning } from "./warnings.ts";
 
 const remedy = "look at its CPU limit, its restarts and its network";
 
-/** Names the nodes that the others go on without, also if this node is one of them. */
+/** Warns of nodes that writes no longer wait for, including this node. */
 export function latencyWarnings(node: Pick<Replica, "boot" | "peers" | "slowPeers">): Warning[] {
   const { reports } = node.slowPeers;
   const warnings: Warning[] = [];
@@ -29,10 +30,6 @@ export function latencyWarnings(node: Pick<Replica, "boot" | "peers" | "slowPeer
     warnings.push({ code: "peer_cut_off", text, about });
   }
   return warnings;
-}
-
-function namesOf(peers: readonly Peer[]): string[] {
-  return [...new Set(peers.map(({ name }) => name))];
 }
 
 function withTime({ name, roundTrips: { confirmMs } }: Peer): string {

@@ -5,7 +5,7 @@ import { standingOf } from "./peer-standing.ts";
 import type { WarningCode } from "./warning-codes.ts";
 import type { Warning } from "./warnings.ts";
 
-/** What may be wrong with a peer, or between it and this node. */
+/** A possible problem with a peer, or with the path between it and this node. */
 interface Trouble {
   readonly code: WarningCode;
   has(peer: Peer, now: Now): boolean;
@@ -49,7 +49,7 @@ const troubles: readonly Trouble[] = [
     has: ({ hasTwin }) => hasTwin,
     text: (peers) =>
       `${peers}: two processes send under one boot id, as a machine was copied while it ran: ` +
-      "stop both copies, and start each anew",
+      "stop both copies, then start them again",
   },
 ];
 
@@ -75,9 +75,9 @@ function isUnreached(peer: Peer, now: Now): boolean {
   const isHeard = monotonicMs < heartbeatMs + limits.unreachedGapMs;
   const isPresent = Math.abs(peer.clock.aheadMs(now) ?? 0) < limits.recordingMs;
   if (!isHeard || !isPresent || replaced || phase === "leaving") return false;
-  const answersNot = monotonicMs >= unansweredSinceMs + limits.unansweredMs;
-  // A peer that joins with sessions from its disk greets ten times a second, to get digests.
-  return answersNot || (phase === "ready" && reachability.greetings >= limits.greetingsMax);
+  const isUnanswered = monotonicMs >= unansweredSinceMs + limits.unansweredMs;
+  // A peer that joins with sessions from disk sends ten greetings a second to get digests.
+  return isUnanswered || (phase === "ready" && reachability.greetings >= limits.greetingsMax);
 }
 
 function nameAndSource({ name, source }: Peer): string {

@@ -74,18 +74,18 @@ const lesser = [
   "datagrams_dropped_on_purpose",
 ] as const;
 
-/** What a warning is called in the log, in `stats`, in `doctor`, in metrics and on the page. */
+/** A warning's name in the log, `stats`, `doctor`, the metrics and the status page. */
 export type WarningCode = (typeof critical)[number] | (typeof lesser)[number];
 
 export type Severity = "critical" | "warning";
 
 /** All codes, the worst first. */
 export const warningCodes: readonly WarningCode[] = [...critical, ...lesser];
-const critics: ReadonlySet<string> = new Set(critical);
+const criticalCodes: ReadonlySet<string> = new Set(critical);
 
 /** `code` may also be an upper-case error code, which is critical because no sidecar answers. */
 export function severityOf(code: string): Severity {
-  return critics.has(code) || /^[A-Z]/.test(code) ? "critical" : "warning";
+  return criticalCodes.has(code) || /^[A-Z]/.test(code) ? "critical" : "warning";
 }
 
 /** Sorts warnings by severity, the worst first. */

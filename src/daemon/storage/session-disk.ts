@@ -46,7 +46,7 @@ export interface SessionDiskOptions {
 
 interface FilesFound {
   readonly names: readonly string[];
-  /** Files that are left alone; see `withoutOutdated`. */
+  /** Files that are neither read nor removed; see `withoutOutdated`. */
   readonly outdated: readonly string[];
   readonly opener: BlockOpener;
   /** The block that was written last. */
@@ -54,8 +54,8 @@ interface FilesFound {
 }
 
 /**
- * Keeps the sessions of this node in a directory, and takes them back when it starts. Whatever is
- * wrong with the directory is a warning: the node serves its clients all the same, and tries again.
+ * Keeps this node's sessions in a directory, and restores them at startup. A problem with the
+ * directory is only a warning: the node keeps serving its clients, and retries.
  */
 export class SessionDisk {
   readonly #options: SessionDiskOptions;
@@ -66,7 +66,7 @@ export class SessionDisk {
   #ring: Keyring;
   #lock: SocketLock | undefined;
   #hasRead = false;
-  /** This node has run without the directory, so the files lack what it has. */
+  /** Whether this node has run without the directory, so that the files lack some of its data. */
   #isLate = false;
   #isClosed = false;
   #trouble: DiskTrouble = {
@@ -93,25 +93,25 @@ export class SessionDisk {
     this.#members = new MemberFile(this.#directory, seal);
   }
 
-  /** Begins to take back what is there. The node does not get ready before it has that. */
+  /** Starts restoring the files. The node does not become ready until that is done. */
   open(): void {
     this.#options.driver.replica.restoration.begin();
     this.#working = this.#open();
   }
 
-  /** Whether all sessions are on disk, but for the changes of the last moments. */
+  /** Whether all sessions are on disk, apart from the most recent changes. */
   get isKeeping(): boolean {
     return this.#lock !== undefined && this.#diskLog.isComplete && this.#lateMs() === 0;
   }
 
-  /** How long the oldest change has waited, if that is far too long. A device that hangs gives no error. */
+  /** Returns the oldest pending change's age if overdue, or 0. A hung device gives no error. */
   #lateMs(): number {
     const { driver, flushMs } = this.#options;
     const pendingMs = this.#diskLog.pendingMs(driver.now().monotonicMs);
     return pendingMs > flushMs + daemonLimits.diskLateMs ? pendingMs : 0;
   }
 
-  /** All stamps have changed: what is on disk does not fit any more. */
+  /** Rewrites all files. Call this when the stamps or the key have changed. */
   renew(): void {
     if (this.#lock !== undefined) this.#diskLog.renew();
     this.#members.invalidate();
@@ -128,7 +128,7 @@ export class SessionDisk {
     await this.#members.write(this.#options.driver.replica.evidence.membersToRecall());
   }
 
-  /** Writes everything anew under the key that seals now. */
+  /** Takes new keys, and rewrites all files if the active key has changed. */
   rekey(material: KeyMaterial): void {
     const { use } = this.#ring;
     this.#ring = new Keyring(material);
@@ -137,8 +137,8 @@ export class SessionDisk {
   }
 
   /**
-   * The fingerprints of this node's keys. As long as a file needs another key than the one that
-   * seals, that one comes first: peers, and `sessioncast keys`, take it for one in use.
+   * The fingerprints of this node's keys. An older key that a file still needs comes first, so that
+   * peers and `sessioncast keys` treat it as in use.
    */
   get keys(): readonly number[] {
     const { fingerprints, use } = this.#ring;
@@ -147,9 +147,9 @@ export class SessionDisk {
     return [...new Set([...held, ...fingerprints])];
   }
 
-  /** Call it every few seconds. */
+  /** Checks the directory, and returns its warnings. Call it every few seconds. */
   look(): readonly Warning[] {
-    if (this.#lock?.isHeld() === false) this.#lost();
+    if (this.#lock?.isHeld() === false) this.#reopen();
     this.noteMembers();
     this.#options.driver.replica.keys = this.keys;
     const { path } = this.#options;
@@ -201,7 +201,7 @@ export class SessionDisk {
     const found = await this.#directory.list().catch(() => []);
     this.#lock = lock;
     if (lock !== undefined) this.#diskLog.open(found);
-    // Another process that holds the lock has these sessions. Without one they can still be read.
+    // If another process holds the lock, the files are its own. Otherwise they can still be read.
     const isTheirs = refused?.code === "E_SOCKET_BUSY";
     if (lock !== undefined || (!this.#hasRead && !isTheirs)) await this.#restore(found);
     driver.replica.restoration.end();
@@ -231,15 +231,15 @@ export class SessionDisk {
     const [last] = [...blocks.values()].sort((left, right) => right.wallMs - left.wallMs);
     const outdated = found.map(({ name }) => name).filter((name) => !names.includes(name));
     const files = { names, outdated, opener, last };
-    if (isOld(last)) this.#spare(files);
+    if (isOld(last)) this.#offerOldFiles(files);
     else await this.#read(files, true);
   }
 
   /**
-   * Peers may have forgotten which of these sessions were destroyed. So they are taken back only if
-   * nobody else has any.
+   * Handles files so old that peers may have forgotten which of their sessions were destroyed. They
+   * are restored only if no other node has any sessions.
    */
-  #spare(files: FilesFound): void {
+  #offerOldFiles(files: FilesFound): void {
     const { driver, log } = this.#options;
     const { restoration } = driver.replica;
     const use = (isWanted: boolean) => {
@@ -254,25 +254,30 @@ export class SessionDisk {
     else use(false);
   }
 
-  /** `isTaken`: the node takes back what it reads; otherwise it only sees what others may need. */
-  async #read({ names, outdated, opener, last }: FilesFound, isTaken: boolean): Promise<void> {
+  /** Reads the files. Without `shouldRestore`, it only finds out which files to keep. */
+  async #read(
+    { names, outdated, opener, last }: FilesFound,
+    shouldRestore: boolean,
+  ): Promise<void> {
     const { driver, log } = this.#options;
     const { restoration, store } = driver.replica;
     const beganMs = performance.now();
-    if (isTaken && restoration.isOpen && last !== undefined) restoration.goOn(last, driver.now());
+    if (shouldRestore && restoration.isOpen && last !== undefined)
+      restoration.goOn(last, driver.now());
     const reports = await readFiles(this.#directory, names, opener, ({ content, wallMs }) => {
-      if (!isTaken) return;
+      if (!shouldRestore) return;
       if (restoration.isOpen) restoration.take(content, wallMs, driver.now());
-      else this.#bring(content, wallMs);
+      else this.#mergeLate(content, wallMs);
     });
     const ms = Math.round(performance.now() - beganMs);
-    if (isTaken) log.info("disk_read", { files: names.length, sessions: store.live.size, ms });
+    if (shouldRestore)
+      log.info("disk_read", { files: names.length, sessions: store.live.size, ms });
     this.#report(reports, outdated);
-    this.#begin(isTaken && !reports.some((report) => needsRewriting(report, this.#ring.use)));
+    this.#begin(shouldRestore && !reports.some((report) => needsRewriting(report, this.#ring.use)));
   }
 
-  /** The directory came late. The snapshot to come has these sessions, so the journal need not. */
-  #bring(content: Uint8Array, wallMs: number): void {
+  /** Merges a block that was read late. The next snapshot has it, so it bypasses the journal. */
+  #mergeLate(content: Uint8Array, wallMs: number): void {
     const { driver } = this.#options;
     const { store, restoration } = driver.replica;
     store.journal.without(() => restoration.bring(content, wallMs, driver.now()));
@@ -294,8 +299,8 @@ export class SessionDisk {
     this.#trouble = { ...this.#trouble, reports, outdated };
   }
 
-  /** Somebody has removed the directory, or what is in it. */
-  #lost(): void {
+  /** Reopens the directory after it, or its content, was removed. */
+  #reopen(): void {
     this.#lock?.release();
     this.#lock = undefined;
     this.#isLate = true;
@@ -310,7 +315,7 @@ const access: SocketAccess = {
   key: "sessions.directory",
 };
 
-/** Undefined: sessions are not kept on disk. Throws OperatorError (E_DISK_KEY). */
+/** Returns undefined if sessions are not kept on disk. Throws OperatorError (E_DISK_KEY). */
 export function makeSessionDisk(
   { cluster, sessions, gossip }: Configuration,
   driver: Driver,
@@ -330,7 +335,7 @@ export function makeSessionDisk(
   });
 }
 
-/** Sessions are bearer secrets, so no file has them unsealed. */
+/** Refuses a directory without a key, since sessions are bearer secrets and must be encrypted. */
 export function guardDisk(
   { directory }: Pick<Configuration["sessions"], "directory">,
   { keyFile }: Pick<Configuration["gossip"], "keyFile">,

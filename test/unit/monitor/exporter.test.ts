@@ -77,7 +77,7 @@ test("it only reads, and answers no page that had its name lead to loopback", as
   assert.equal((await get("/", { host: "rebound.example:9464" })).code, 421);
   assert.equal((await get("/", { host: "localhost:9464" })).code, 200);
   assert.equal((await get("/", { host: "[::1]:9464" })).code, 200);
-  assert.match((await get("/secret")).body, /^there are \/ \/healthz/);
+  assert.match((await get("/secret")).body, /^not found; the paths are \/ \/healthz/);
   const { headers, body } = await get("/", {}, "HEAD");
   assert.equal(body, "");
   assert.match(String(headers["content-security-policy"]), /default-src 'none'.*'sha256-/);
@@ -104,6 +104,6 @@ test("charts have rates, gaps where nothing was known, and an hour at most", () 
   history.add(statsOf(50), 15_000);
   history.add(statsOf(10), 20_000);
   assert.deepEqual(rates, [null, 100, null, null, 2]);
-  for (let at = 0; at < limits.historyMomentsMax; at++) history.add(statsOf(10), 25_000 + at);
-  assert.equal(rates.length, limits.historyMomentsMax);
+  for (let at = 0; at < limits.historySamplesMax; at++) history.add(statsOf(10), 25_000 + at);
+  assert.equal(rates.length, limits.historySamplesMax);
 });

@@ -1,0 +1,120 @@
+import { invalid } from "../../client/errors.ts";
+import { markName } from "./namespace.ts";
+
+/**
+ * The value of an attribute at one moment. A primitive is immutable and kept as it is. Any other
+ * value is kept as JSON, because the app may modify the object later.
+ */
+export type Attribute = string | number | boolean | null | Composite;
+
+/** The attributes of a session by name. */
+export type Attributes = ReadonlyMap<string, Attribute>;
+
+export abstract class Composite {
+  /** The value as JSON. */
+  abstract readonly text: string;
+
+  /** Whether the two values are equivalent. A subclass may ignore some differences. */
+  isLike(other: Composite): boolean {
+    return this.text === other.text;
+  }
+}
+
+export class Json extends Composite {
+  readonly text: string;
+
+  constructor(text: string) {
+    super();
+    this.text = text;
+  }
+}
+
+/** Captures the value of one attribute, or returns undefined if JSON would omit it. */
+export type AttributeMaker = (name: string, value: unknown) => Attribute | undefined;
+
+/**
+ * Captures the attributes of a session for saving. Throws SESSIONCAST_INVALID for a value that JSON
+ * cannot represent (a BigInt, a cycle), and for a name that the framework's session object `own`
+ * reserves, since such an attribute could not be loaded again.
+ */
+export function attributesOf(
+  session: object,
+  own: object,
+  make: AttributeMaker = attributeOf,
+): Map<string, Attribute> {
+  const attributes = new Map<string, Attribute>();
+  for (const [name, value] of Object.entries(session)) {
+    const attribute = capture(make, name, value);
+    if (attribute === undefined) continue;
+    if (name in own) throw invalid(`"${name}" is reserved by the session: use another key`);
+    attributes.set(name, attribute);
+  }
+  return attributes;
+}
+
+function capture(make: AttributeMaker, name: string, value: unknown): Attribute | undefined {
+  try {
+    return make(name, value);
+  } catch (cause) {
+    const why = "JSON supports neither BigInt nor circular references";
+    throw invalid(`"${name}" cannot be stored: ${why}`, cause);
+  }
+}
+
+/**
+ * Converts stored values to a session object, and captures its attributes. Names that `own`
+ * reserves are left out, but stay stored. BigInts become strings, since frameworks fail on them.
+ */
+export function withAttributes(
+  stored: Readonly<Record<string, unknown>>,
+  own: object,
+  make: AttributeMaker = attributeOf,
+): { readonly session: Record<string, unknown>; readonly attributes: Map<string, Attribute> } {
+  const session: Record<string, unknown> = {};
+  const attributes = new Map<string, Attribute>();
+  for (const name of Object.keys(stored)) {
+    if (name in own || name === markName) continue;
+    let value = stored[name];
+    let attribute: Attribute | undefined;
+    try {
+      attribute = make(name, value);
+    } catch {
+      value = JSON.parse(JSON.stringify(value, integersAsText));
+      attribute = make(name, value);
+    }
+    session[name] = value;
+    if (attribute !== undefined) attributes.set(name, attribute);
+  }
+  return { session, attributes };
+}
+
+function integersAsText(_key: string, value: unknown): unknown {
+  return typeof value === "bigint" ? String(value) : value;
+}
+
+export function attributeOf(_name: string, value: unknown): Attribute | undefined {
+  if (value === null || typeof value === "string" || typeof value === "boolean") return value;
+  if (typeof value === "number") return Number.isFinite(value) ? value : null;
+  const text: string | undefined = JSON.stringify(value);
+  return text === undefined ? undefined : new Json(text);
+}
+
+export function valuesOf(attributes: Attributes): Record<string, unknown> {
+  return Object.fromEntries(
+    [...attributes].map(([name, attribute]) => [name, storedOf(attribute)]),
+  );
+}
+
+/**
+ * Returns the value to store. A lone surrogate, as in a truncated string, is not valid in UTF-8 and
+ * is replaced by U+FFFD. In JSON text it appears as an escape sequence.
+ */
+function storedOf(attribute: Attribute): unknown {
+  if (typeof attribute === "string") return attribute.toWellFormed();
+  if (!(attribute instanceof Composite)) return attribute;
+  const { text } = attribute;
+  if (!text.includes("\\ud")) return JSON.parse(text);
+  // Match every escape sequence, because "ud83d" after an escaped backslash is plain text.
+  const halves = /\\(?:ud[89a-f]..|.)/g;
+  return JSON.parse(text.replace(halves, (found) => (found.length > 2 ? "\ufffd" : found)));
+}
