@@ -4,7 +4,7 @@ import type { Connection } from "./socket/connection.ts";
 
 /** Resolves the doubts about the sessions, and then calls `run` where a reply may be written. */
 export function resolveThenRun(
-  service: SessionService,
+  service: Pick<SessionService, "resolve">,
   connection: Connection,
   ids: readonly string[],
   need: Need,

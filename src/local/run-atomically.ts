@@ -9,7 +9,7 @@ import type { Connection } from "./socket/connection.ts";
  * `leased`: what the command needs of these ids, and the same for the commands that are to share the lease.
  */
 export function runAtomically(
-  service: SessionService,
+  service: Pick<SessionService, "lease" | "resolve">,
   connection: Connection,
   ids: readonly string[],
   run: (lease: Lease | Doubt | "no_lease") => void,

@@ -158,7 +158,7 @@ test("with pages, indexes and slices, replies are those of Redis", {
 }, async (t) => {
   useLimits({
     ...{ attributesPerSessionMax: 4, redisPageItemsMax: 2, redisSortedBlockMax: 3 },
-    ...{ redisAtOnceMax: 4, redisPartItems: 3, redisEmptyPagesMax: 2 },
+    ...{ redisAtOnceMax: 4, redisPieceItems: 3, redisEmptyPagesMax: 2 },
     ...{ redisSliceItems: 5, redisSlicePages: 3, redisSliceIds: 20 },
   });
   t.after(() => useLimits({}));

@@ -6,7 +6,7 @@ export const limits = {
   redisInputSpareBytesMax: 2_097_152,
   /** A command with more keys or items than the first number runs in parts of the second. */
   redisAtOnceMax: 256,
-  redisPartItems: 128,
+  redisPieceItems: 128,
   /** One slice of a long command writes so many items or bytes, or reads so many pages or ids. */
   redisSliceItems: 2_048,
   redisSliceBytes: 1_048_576,

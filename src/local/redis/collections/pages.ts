@@ -10,16 +10,13 @@
  */
 import { randomBytes } from "node:crypto";
 import type { Held } from "../../../core/commands/key-commands.ts";
-import type { Resolved } from "../../../core/reads/doubts.ts";
-import { limits as readsLimits } from "../../../core/reads/limits.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { hashId } from "../../../session/fingerprint.ts";
 import type { Value } from "../../../session/record.ts";
-import type { KeyService, SessionService } from "../../service.ts";
+import type { KeyService } from "../../service.ts";
 import { chainMark, pagePrefix, reservedPrefix, treePrefix } from "../keyspace/key-ids.ts";
 import { isMarked, kindOf } from "../keyspace/record-layout.ts";
 import { storedValue } from "../keyspace/stored-value.ts";
-import { limits } from "../limits.ts";
 
 /** Holds the id of the key in a page. Only the top page of a tree follows a RENAME. */
 export const ownerIdName = `${reservedPrefix}of`;
@@ -120,43 +117,4 @@ export function* walkPages(keys: KeyService, top: Held): Generator<Held | undefi
     if (child?.isVisible) yield* walkPages(keys, child);
     else yield undefined;
   }
-}
-
-/** The same service, but it also resolves the doubts about all pages below a doubted record. */
-export function fetchingPages(service: SessionService): SessionService {
-  const { keys } = service;
-  const descend = (fetched: string[], wanted: string[], done: Resolved) => {
-    let left: number = limits.redisSliceIds;
-    for (let id = fetched.pop(); id !== undefined; id = fetched.pop()) {
-      const held = keys.lookUp(id, true);
-      for (const child of held?.isVisible ? childrenOf(keys, held) : []) {
-        (service.check(child, "linked") === undefined ? fetched : wanted).push(child);
-        left -= 1;
-      }
-      if (left <= 0) return void setImmediate(descend, fetched, wanted, done);
-    }
-    const batch = wanted.splice(0, readsLimits.readRepairBatchMax);
-    if (batch.length === 0) return done();
-    service.resolve(batch, "linked", (failure) =>
-      failure ? done(failure) : descend(batch, wanted, done),
-    );
-  };
-  const chainLength = (sum: number, id: string) => {
-    const held = keys.isCache ? keys.lookUp(id, false) : undefined;
-    return sum + (held?.isVisible ? chainOf(keys, held).length : 0);
-  };
-  const fetchPages = (ids: readonly string[], done: Resolved) => {
-    const before = ids.reduce(chainLength, 0);
-    descend([...ids], [], (failure) =>
-      !failure && ids.reduce(chainLength, 0) > before ? fetchPages(ids, done) : done(failure),
-    );
-  };
-  return {
-    ...service,
-    resolve: (ids, need, done) => {
-      const tops = need === "linked" ? ids : ids.filter((id) => service.check(id, need));
-      if (tops.length === 0) return done();
-      service.resolve(ids, need, (failure) => (failure ? done(failure) : fetchPages(tops, done)));
-    },
-  };
 }

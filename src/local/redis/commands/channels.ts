@@ -1,8 +1,15 @@
 import { limits } from "../../../protocol/limits.ts";
-import { argumentsFrom, type Call, type Command, type Run } from "../execution/command.ts";
+import {
+  argumentsFrom,
+  type Call,
+  type Command,
+  controlsClient,
+  type Run,
+} from "../execution/command.ts";
 import { limits as redisLimits } from "../limits.ts";
 
-type Kind = "subscribe" | "unsubscribe" | "psubscribe" | "punsubscribe";
+const kinds = ["subscribe", "psubscribe", "unsubscribe", "punsubscribe"] as const;
+type Kind = (typeof kinds)[number];
 
 /** Each channel gets a reply of its own, with the number of subscriptions that the client has. */
 function reply({ client, reply }: Call, kind: Kind, channel: string | undefined): void {
@@ -13,13 +20,13 @@ function reply({ client, reply }: Call, kind: Kind, channel: string | undefined)
   reply.integer(client.channels.size + client.patterns.size);
 }
 
-function change(kind: Kind): Run {
-  return (call) => {
-    const { args, channels, client, events } = call;
+function subscriptionCommand(kind: Kind): Command {
+  const run: Run = (call) => {
+    const { channels, client, events } = call;
     if (!kind.includes("unsub")) events.begin();
     const isPattern = kind.startsWith("p");
     const own = isPattern ? client.patterns : client.channels;
-    const named = Array.from({ length: args.count - 1 }, (_, at) => args.raw(at + 1));
+    const named = argumentsFrom(call, 1);
     const all = named.length > 0 ? named : [...own];
     for (const channel of all) {
       if (kind === "subscribe") channels.subscribe(channel, client);
@@ -32,6 +39,8 @@ function change(kind: Kind): Run {
     }
     if (all.length === 0) reply(call, kind, undefined);
   };
+  const arity = kind.includes("unsub") ? -1 : -2;
+  return { name: kind, arity, ...controlsClient, isForSubscribers: true, run };
 }
 
 /** As in Redis Cluster, the reply counts the subscribers of this node. */
@@ -42,17 +51,12 @@ function publish({ args, channels, client, reply }: Call): void {
 
 /** The adapter of socket.io waits for as many answers as this counts, so all nodes are asked. */
 const pubsub: Run = (call) => {
-  const { args, channels, client, reply } = call;
+  const { args, channels, reply } = call;
   if (args.word(1) !== "NUMSUB") return reply.refuse("unknownSubcommand");
   if (call.isQueued)
     return reply.refuse("notSupported", "ERR NUMSUB is not allowed in MULTI or a script");
   if (args.bytes > redisLimits.redisCountedChannelsBytesMax) return reply.refuse("channelsTooMany");
   const named = argumentsFrom(call, 2);
-  const answer = (write: () => void) =>
-    client.connection.reply(() => {
-      client.isBlocked = false;
-      write();
-    });
   const show = (counts: readonly number[]) => {
     reply.array(2 * named.length);
     for (const [at, channel] of named.entries()) {
@@ -60,22 +64,22 @@ const pubsub: Run = (call) => {
       reply.integer(counts[at] as number);
     }
   };
-  client.isBlocked = true;
-  client.connection.defer();
-  if (channels.count(named, (counts) => answer(() => show(counts)))) return;
-  answer(() =>
-    reply.refuse(
-      "notSupported",
-      "ERR subscribers cannot be counted while a node runs version 0.2.0",
-    ),
-  );
+  call.runner.suspend(call, (finish) => {
+    if (channels.count(named, (counts) => finish(() => show(counts)))) return;
+    const text = "ERR subscribers cannot be counted while a node runs version 0.2.0";
+    finish(() => reply.refuse("notSupported", text));
+  });
 };
 
 export const channelCommands: readonly Command[] = [
-  { name: "subscribe", arity: -2, isForSubscribers: true, run: change("subscribe") },
-  { name: "psubscribe", arity: -2, isForSubscribers: true, run: change("psubscribe") },
-  { name: "unsubscribe", arity: -1, isForSubscribers: true, run: change("unsubscribe") },
-  { name: "punsubscribe", arity: -1, isForSubscribers: true, run: change("punsubscribe") },
-  { name: "publish", arity: 3, run: publish },
-  { name: "pubsub", arity: -2, subcommands: ["numsub"], run: pubsub },
+  ...kinds.map(subscriptionCommand),
+  { name: "publish", arity: 3, access: "publish", run: publish },
+  {
+    name: "pubsub",
+    arity: -2,
+    access: "none",
+    inScripts: "unlessReadOnly",
+    subcommands: ["numsub"],
+    run: pubsub,
+  },
 ];

@@ -1,4 +1,10 @@
-import { type Call, type Command, type Run, refuseCount } from "../execution/command.ts";
+import {
+  type Call,
+  type Command,
+  controlsClient,
+  type Run,
+  refuseCount,
+} from "../execution/command.ts";
 import { databaseCount } from "../keyspace/key-ids.ts";
 import type { Channels } from "../pubsub/channels.ts";
 import { eventsKey } from "../pubsub/key-events.ts";
@@ -153,21 +159,23 @@ function time({ reply }: Call): void {
 }
 
 export const connectionCommands: readonly Command[] = [
-  { name: "hello", arity: -1, run: hello },
-  { name: "auth", arity: -2, run: auth },
-  { name: "ping", arity: -1, isForSubscribers: true, run: ping },
-  { name: "echo", arity: 2, run: ({ args, reply }) => reply.bulk(args.raw(1)) },
-  { name: "select", arity: 2, run: select },
+  { name: "hello", arity: -1, ...controlsClient, needsNoPassword: true, run: hello },
+  { name: "auth", arity: -2, ...controlsClient, needsNoPassword: true, run: auth },
+  { name: "ping", arity: -1, access: "none", isForSubscribers: true, run: ping },
+  { name: "echo", arity: 2, access: "none", run: ({ args, reply }) => reply.bulk(args.raw(1)) },
+  { name: "select", arity: 2, access: "none", lease: "endsSharing", run: select },
   {
     name: "client",
     arity: -2,
+    ...controlsClient,
     subcommands: ["setname", "getname", "id", "info", "list", "setinfo", "no-evict", "no-touch"],
     run: clientCommand,
   },
-  { name: "config", arity: -2, subcommands: ["get", "set"], run: config },
+  { name: "config", arity: -2, ...controlsClient, subcommands: ["get", "set"], run: config },
   {
     name: "info",
     arity: -1,
+    access: "none",
     run: (call) => {
       const { args, reply } = call;
       const sections = Array.from({ length: args.count - 1 }, (_, at) => args.word(at + 1));
@@ -177,6 +185,7 @@ export const connectionCommands: readonly Command[] = [
   {
     name: "role",
     arity: 1,
+    ...controlsClient,
     run: ({ reply }) => {
       reply.array(3);
       reply.bulk("master");
@@ -184,10 +193,12 @@ export const connectionCommands: readonly Command[] = [
       reply.array(0);
     },
   },
-  { name: "time", arity: 1, run: time },
+  { name: "time", arity: 1, access: "none", run: time },
   {
     name: "quit",
     arity: -1,
+    ...controlsClient,
+    needsNoPassword: true,
     isForSubscribers: true,
     isNotQueued: true,
     run: ({ client, reply }) => {
@@ -198,6 +209,9 @@ export const connectionCommands: readonly Command[] = [
   {
     name: "reset",
     arity: 1,
+    ...controlsClient,
+    lease: "endsSharing",
+    needsNoPassword: true,
     isForSubscribers: true,
     isNotQueued: true,
     run: ({ channels, client, reply }) => {

@@ -4,8 +4,8 @@ import {
   type Call,
   type Command,
   commit,
-  oneKey,
   type Run,
+  updatesKey,
   writing,
 } from "../execution/command.ts";
 import { rawOf, storedValue } from "../keyspace/stored-value.ts";
@@ -79,11 +79,11 @@ function onField(amount: Amount): Run {
 }
 
 export const counterCommands: readonly Command[] = [
-  { name: "incr", arity: 2, keys: oneKey, run: onString(integer(1n)) },
-  { name: "decr", arity: 2, keys: oneKey, run: onString(integer(-1n)) },
-  { name: "incrby", arity: 3, keys: oneKey, run: onString(integer(1n)) },
-  { name: "decrby", arity: 3, keys: oneKey, run: onString(integer(-1n)) },
-  { name: "incrbyfloat", arity: 3, keys: oneKey, run: onString(float) },
-  { name: "hincrby", arity: 4, keys: oneKey, run: onField(integer(1n)) },
-  { name: "hincrbyfloat", arity: 4, keys: oneKey, run: onField(float) },
+  { name: "incr", arity: 2, ...updatesKey, run: onString(integer(1n)) },
+  { name: "decr", arity: 2, ...updatesKey, run: onString(integer(-1n)) },
+  { name: "incrby", arity: 3, ...updatesKey, run: onString(integer(1n)) },
+  { name: "decrby", arity: 3, ...updatesKey, run: onString(integer(-1n)) },
+  { name: "incrbyfloat", arity: 3, ...updatesKey, run: onString(float) },
+  { name: "hincrby", arity: 4, ...updatesKey, run: onField(integer(1n)) },
+  { name: "hincrbyfloat", arity: 4, ...updatesKey, run: onField(float) },
 ];

@@ -4,8 +4,9 @@ import {
   type Call,
   type Command,
   keyOf,
-  oneKey,
   type Run,
+  readsKey,
+  writesKey,
 } from "../execution/command.ts";
 import type { Entry } from "../keyspace/record-layout.ts";
 import { type ExpiryUnit, pastMs, readExpiry } from "./expiry-option.ts";
@@ -74,13 +75,13 @@ function timeLeft(unitMs: number, isTime: boolean): Run {
 }
 
 export const expiryCommands: readonly Command[] = [
-  { name: "expire", arity: -3, keys: oneKey, run: expire("EX") },
-  { name: "pexpire", arity: -3, keys: oneKey, run: expire("PX") },
-  { name: "expireat", arity: -3, keys: oneKey, run: expire("EXAT") },
-  { name: "pexpireat", arity: -3, keys: oneKey, run: expire("PXAT") },
-  { name: "persist", arity: 2, keys: oneKey, run: persist },
-  { name: "ttl", arity: 2, keys: oneKey, run: timeLeft(1_000, false) },
-  { name: "pttl", arity: 2, keys: oneKey, run: timeLeft(1, false) },
-  { name: "expiretime", arity: 2, keys: oneKey, run: timeLeft(1_000, true) },
-  { name: "pexpiretime", arity: 2, keys: oneKey, run: timeLeft(1, true) },
+  { name: "expire", arity: -3, ...writesKey, conditionsAt: 3, run: expire("EX") },
+  { name: "pexpire", arity: -3, ...writesKey, conditionsAt: 3, run: expire("PX") },
+  { name: "expireat", arity: -3, ...writesKey, conditionsAt: 3, run: expire("EXAT") },
+  { name: "pexpireat", arity: -3, ...writesKey, conditionsAt: 3, run: expire("PXAT") },
+  { name: "persist", arity: 2, ...writesKey, run: persist },
+  { name: "ttl", arity: 2, ...readsKey, run: timeLeft(1_000, false) },
+  { name: "pttl", arity: 2, ...readsKey, run: timeLeft(1, false) },
+  { name: "expiretime", arity: 2, ...readsKey, run: timeLeft(1_000, true) },
+  { name: "pexpiretime", arity: 2, ...readsKey, run: timeLeft(1, true) },
 ];

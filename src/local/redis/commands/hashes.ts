@@ -5,18 +5,21 @@ import {
   type Command,
   commit,
   listOfItems,
-  oneKey,
   type Run,
   type RunOn,
   reading,
+  readsItems,
+  readsKey,
   refuseCount,
+  updatesKey,
+  writesKey,
   writing,
 } from "../execution/command.ts";
 import { replyEach } from "../execution/slices.ts";
 import type { Item } from "../keyspace/record-layout.ts";
 import { rawOf } from "../keyspace/stored-value.ts";
 import type { Arguments } from "../resp/arguments.ts";
-import { countItems, onItem, onItems, removeItems, replyExists, scanItems } from "./items.ts";
+import { countItems, onItem, onItems, removalCommand, replyExists, scanItems } from "./items.ts";
 import { replyValue } from "./strings.ts";
 
 function set(isCounted: boolean): Run {
@@ -40,13 +43,16 @@ const setIfNew: RunOn = (call, fields) => {
 };
 
 /** Only the first save of a session of Spring has this field. Without it, a part might be dropped. */
-export function isFirstSpringSave(args: Arguments): boolean {
+function isFirstSpringSave(args: Arguments): boolean {
   const field = "creationTime";
   for (let index = 2; index < args.count; index++) {
     if (args.bytesOf(index) === field.length && args.raw(index) === field) return true;
   }
   return false;
 }
+
+const isWholeSave: Command["isWholeSave"] = ({ args }, isLeased) =>
+  !isLeased && isFirstSpringSave(args);
 
 const listOfPairs: Command["list"] = (args) =>
   isFirstSpringSave(args) ? undefined : { first: 2, step: 2, writtenTo: "hash" };
@@ -73,48 +79,30 @@ function length({ reply }: Call, value: Value = ""): void {
   reply.integer(rawOf(value).length);
 }
 
+const writesFields = { ...writesKey, list: listOfPairs, isWholeSave };
+
 export const hashCommands: readonly Command[] = [
-  {
-    name: "hset",
-    arity: -4,
-    keys: oneKey,
-    list: listOfPairs,
-    isCounting: true,
-    run: set(true),
-  },
-  {
-    name: "hmset",
-    arity: -4,
-    keys: oneKey,
-    list: listOfPairs,
-    run: set(false),
-  },
-  { name: "hsetnx", arity: 4, keys: oneKey, run: writing("hash", setIfNew) },
-  { name: "hget", arity: 3, keys: oneKey, run: onItem("hash", replyValue) },
-  { name: "hmget", arity: -3, keys: oneKey, list: listOfItems(), run: onItems("hash", replyValue) },
-  { name: "hgetall", arity: 2, keys: oneKey, run: reading("hash", getAll) },
-  {
-    name: "hdel",
-    arity: -3,
-    keys: oneKey,
-    isCounting: true,
-    list: listOfItems("hash"),
-    run: removeItems("hash"),
-  },
-  { name: "hexists", arity: 3, keys: oneKey, run: onItem("hash", replyExists) },
-  { name: "hstrlen", arity: 3, keys: oneKey, run: onItem("hash", length) },
-  { name: "hlen", arity: 2, keys: oneKey, run: countItems("hash") },
+  { name: "hset", arity: -4, ...writesFields, lease: "forCount", run: set(true) },
+  { name: "hmset", arity: -4, ...writesFields, run: set(false) },
+  { name: "hsetnx", arity: 4, ...updatesKey, run: writing("hash", setIfNew) },
+  { name: "hget", arity: 3, ...readsKey, run: onItem("hash", replyValue) },
+  { name: "hmget", arity: -3, ...readsKey, list: listOfItems(), run: onItems("hash", replyValue) },
+  { name: "hgetall", arity: 2, ...readsItems, run: reading("hash", getAll) },
+  removalCommand("hdel", "hash"),
+  { name: "hexists", arity: 3, ...readsKey, run: onItem("hash", replyExists) },
+  { name: "hstrlen", arity: 3, ...readsKey, run: onItem("hash", length) },
+  { name: "hlen", arity: 2, ...readsKey, index: "count", run: countItems("hash") },
   {
     name: "hkeys",
     arity: 2,
-    keys: oneKey,
+    ...readsItems,
     run: eachField(({ reply }, { name }) => reply.bulk(name)),
   },
   {
     name: "hvals",
     arity: 2,
-    keys: oneKey,
+    ...readsItems,
     run: eachField(({ reply }, { value }) => reply.value(value)),
   },
-  { name: "hscan", arity: -3, keys: oneKey, run: scanItems("hash") },
+  { name: "hscan", arity: -3, ...readsItems, run: scanItems("hash") },
 ];

@@ -2,19 +2,30 @@
 
 import type { Value } from "../../../session/record.ts";
 import { commitCounted } from "../execution/claims.ts";
-import { argumentsFrom, type Call, type Run, reading, writing } from "../execution/command.ts";
+import {
+  argumentsFrom,
+  type Call,
+  type Command,
+  listOfItems,
+  type Run,
+  reading,
+  removesKey,
+  writing,
+} from "../execution/command.ts";
 import { eachOf, runSlices } from "../execution/slices.ts";
 import type { Glob } from "../keyspace/glob.ts";
 import type { CollectionKind, Item } from "../keyspace/record-layout.ts";
 import { scoreText } from "../resp/numbers.ts";
 import type { Slices } from "../server/client-state.ts";
-import { readScan } from "./keys.ts";
+import { readScan } from "./listings.ts";
 
-export function removeItems(kind: CollectionKind): Run {
-  return writing(kind, (call, items) => {
+/** HDEL, SREM or ZREM. */
+export function removalCommand(name: string, kind: CollectionKind): Command {
+  const run = writing(kind, (call, items) => {
     const removed = argumentsFrom(call, 2).filter((item) => items.remove(item));
     commitCounted(call, items, removed.length);
   });
+  return { name, arity: -3, ...removesKey, lease: "forCount", list: listOfItems(kind), run };
 }
 
 export function countItems(kind: CollectionKind): Run {

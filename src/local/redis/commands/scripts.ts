@@ -1,4 +1,4 @@
-import { type Call, type Command, oneKey } from "../execution/command.ts";
+import { type Call, type Command, controlsClient, removesKey } from "../execution/command.ts";
 import type { Refusal } from "../execution/refusals.ts";
 import { limits } from "../limits.ts";
 import { knownScripts, release } from "../lua/known-scripts.ts";
@@ -117,7 +117,8 @@ function evalCommand(name: string): Command {
       reply.refuse("syntax", "ERR Number of keys can't be greater than number of args");
     } else call.client.readSet.atOnce(() => evaluate(call, isBySha, name.endsWith("_ro")));
   };
-  return { name, arity: -3, keyCountAt: 2, run, ...(isBySha ? {} : { prepare: prepareFor }) };
+  const command = { name, arity: -3, keyCountAt: 2, run, ...(!isBySha && { prepare: prepareFor }) };
+  return { ...command, access: "none", lease: "always", inScripts: "never" };
 }
 
 function script(call: Call): void {
@@ -152,7 +153,13 @@ function deleteIfEqual(valueIndex: number): Command["run"] {
 
 export const scriptCommands: readonly Command[] = [
   ...["eval", "evalsha", "eval_ro", "evalsha_ro"].map(evalCommand),
-  { name: "script", arity: -2, subcommands: ["load", "exists", "flush", "kill"], run: script },
-  { name: "delifeq", arity: 3, keys: oneKey, run: deleteIfEqual(2) },
-  { name: "delex", arity: 4, keys: oneKey, run: deleteIfEqual(3) },
+  {
+    name: "script",
+    arity: -2,
+    ...controlsClient,
+    subcommands: ["load", "exists", "flush", "kill"],
+    run: script,
+  },
+  { name: "delifeq", arity: 3, ...removesKey, lease: "always", run: deleteIfEqual(2) },
+  { name: "delex", arity: 4, ...removesKey, lease: "always", run: deleteIfEqual(3) },
 ];

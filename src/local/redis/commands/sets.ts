@@ -6,14 +6,16 @@ import {
   type Call,
   type Command,
   listOfItems,
-  oneKey,
   type Run,
   type RunOn,
   reading,
+  readsItems,
+  readsKey,
+  writesKey,
   writing,
 } from "../execution/command.ts";
 import { replyEach } from "../execution/slices.ts";
-import { countItems, onItem, onItems, removeItems, replyExists, scanItems } from "./items.ts";
+import { countItems, onItem, onItems, removalCommand, replyExists, scanItems } from "./items.ts";
 
 const add: RunOn = (call, members) => {
   const added = argumentsFrom(call, 2).filter((member) => members.put(member));
@@ -62,31 +64,24 @@ export const setCommands: readonly Command[] = [
   {
     name: "sadd",
     arity: -3,
-    keys: oneKey,
-    isCounting: true,
+    ...writesKey,
+    lease: "forCount",
     list: listOfItems("set"),
     run: writing("set", add),
   },
-  {
-    name: "srem",
-    arity: -3,
-    keys: oneKey,
-    isCounting: true,
-    list: listOfItems("set"),
-    run: removeItems("set"),
-  },
-  { name: "smembers", arity: 2, keys: oneKey, run: reading("set", show) },
-  { name: "sismember", arity: 3, keys: oneKey, run: onItem("set", replyExists) },
+  removalCommand("srem", "set"),
+  { name: "smembers", arity: 2, ...readsItems, run: reading("set", show) },
+  { name: "sismember", arity: 3, ...readsKey, run: onItem("set", replyExists) },
   {
     name: "smismember",
     arity: -3,
-    keys: oneKey,
+    ...readsKey,
     list: listOfItems(),
     run: onItems("set", replyExists),
   },
-  { name: "sinter", arity: -2, keys: allKeys, run: intersection },
-  { name: "sunion", arity: -2, keys: allKeys, run: union },
-  { name: "sdiff", arity: -2, keys: allKeys, run: difference },
-  { name: "scard", arity: 2, keys: oneKey, run: countItems("set") },
-  { name: "sscan", arity: -3, keys: oneKey, run: scanItems("set") },
+  { name: "sinter", arity: -2, access: "read", index: "items", keys: allKeys, run: intersection },
+  { name: "sunion", arity: -2, access: "read", index: "items", keys: allKeys, run: union },
+  { name: "sdiff", arity: -2, access: "read", index: "items", keys: allKeys, run: difference },
+  { name: "scard", arity: 2, ...readsKey, index: "count", run: countItems("set") },
+  { name: "sscan", arity: -3, ...readsItems, run: scanItems("set") },
 ];

@@ -9,19 +9,22 @@ import {
   type Command,
   commit,
   keyOf,
-  listOfItems,
-  oneKey,
   type Run,
   reading,
+  readsItems,
+  readsKey,
+  removesKey,
+  updatesKey,
+  writesKey,
   writing,
 } from "../execution/command.ts";
-import { cut, type Parts, runParts } from "../execution/command-parts.ts";
+import { cut, type Pieces, runPieces } from "../execution/command-pieces.ts";
 import { replyEach, runSlices } from "../execution/slices.ts";
 import { type Item, scoreOf } from "../keyspace/record-layout.ts";
 import { rawOf, storedValue } from "../keyspace/stored-value.ts";
 import { limits } from "../limits.ts";
 import { floatOf, integerOf, scoreText } from "../resp/numbers.ts";
-import { countItems, onItem, removeItems, scanItems } from "./items.ts";
+import { countItems, onItem, removalCommand, scanItems } from "./items.ts";
 
 interface Scored {
   readonly member: string;
@@ -243,7 +246,7 @@ function removeRange(by: By): Run {
       const all = members.sorted();
       const chosen = all.slice(...choose(all));
       if (call.isQueued || chosen.length <= limits.redisAtOnceMax) remove(call, members, chosen);
-      else runSlices(call, runParts(call, removalsOf(call, chosen)));
+      else runSlices(call, runPieces(call, removalsOf(call, chosen)));
     })(call);
   };
 }
@@ -254,7 +257,7 @@ function remove(call: Call, members: Collection, chosen: readonly Item[]): void 
 }
 
 /** A member that has got another score meanwhile stays, as if that write had come afterwards. */
-function removalsOf(whole: Call, chosen: readonly Item[]): Parts {
+function removalsOf(whole: Call, chosen: readonly Item[]): Pieces {
   const { command, args, keyspace } = whole;
   const target = {
     keyspace,
@@ -263,9 +266,9 @@ function removalsOf(whole: Call, chosen: readonly Item[]): Parts {
     itemAt: (at: number) => (chosen[at] as Item).name,
   } as const;
   return cut(chosen.length, target, (places) => {
-    const part = places.map((at) => chosen[at] as Item);
+    const piece = places.map((at) => chosen[at] as Item);
     const run = writing("zset", (call, members) => {
-      const unchanged = part.filter(({ name, score }) => {
+      const unchanged = piece.filter(({ name, score }) => {
         const value = members.get(name);
         return value !== undefined && scoreOf(value) === score;
       });
@@ -280,25 +283,28 @@ function replyScore({ reply }: Call, value?: Value): void {
   else reply.double(rawOf(value));
 }
 
+const removesRange = { ...removesKey, lease: "forCount", index: "items" } as const;
+
 export const sortedSetCommands: readonly Command[] = [
-  { name: "zadd", arity: -4, keys: oneKey, isCounting: true, list: listOfPairs, run: add() },
-  { name: "zincrby", arity: 4, keys: oneKey, run: add("INCR") },
   {
-    name: "zrem",
-    arity: -3,
-    keys: oneKey,
-    isCounting: true,
-    list: listOfItems("zset"),
-    run: removeItems("zset"),
+    name: "zadd",
+    arity: -4,
+    ...writesKey,
+    conditionsAt: 2,
+    lease: "forCount",
+    list: listOfPairs,
+    run: add(),
   },
-  { name: "zscore", arity: 3, keys: oneKey, run: onItem("zset", replyScore) },
-  { name: "zcard", arity: 2, keys: oneKey, run: countItems("zset") },
-  { name: "zcount", arity: 4, keys: oneKey, run: count },
-  { name: "zrange", arity: -4, keys: oneKey, run: range() },
-  { name: "zrevrange", arity: -4, keys: oneKey, run: range("rank", true) },
-  { name: "zrangebyscore", arity: -4, keys: oneKey, run: range("score", false) },
-  { name: "zrevrangebyscore", arity: -4, keys: oneKey, run: range("score", true) },
-  { name: "zremrangebyscore", arity: 4, keys: oneKey, isCounting: true, run: removeRange("score") },
-  { name: "zremrangebyrank", arity: 4, keys: oneKey, isCounting: true, run: removeRange("rank") },
-  { name: "zscan", arity: -3, keys: oneKey, run: scanItems("zset") },
+  { name: "zincrby", arity: 4, ...updatesKey, run: add("INCR") },
+  removalCommand("zrem", "zset"),
+  { name: "zscore", arity: 3, ...readsKey, run: onItem("zset", replyScore) },
+  { name: "zcard", arity: 2, ...readsKey, index: "count", run: countItems("zset") },
+  { name: "zcount", arity: 4, ...readsItems, run: count },
+  { name: "zrange", arity: -4, ...readsItems, run: range() },
+  { name: "zrevrange", arity: -4, ...readsItems, run: range("rank", true) },
+  { name: "zrangebyscore", arity: -4, ...readsItems, run: range("score", false) },
+  { name: "zrevrangebyscore", arity: -4, ...readsItems, run: range("score", true) },
+  { name: "zremrangebyscore", arity: 4, ...removesRange, run: removeRange("score") },
+  { name: "zremrangebyrank", arity: 4, ...removesRange, run: removeRange("rank") },
+  { name: "zscan", arity: -3, ...readsItems, run: scanItems("zset") },
 ];

@@ -4,12 +4,16 @@ import {
   type Call,
   type Command,
   findFor,
+  isConditional,
   keyOf,
   listOfKeys,
-  oneKey,
   type Run,
+  readsKey,
   refuseCount,
+  removesKey,
   replyOk,
+  updatesKey,
+  writesKey,
 } from "../execution/command.ts";
 import type { Refusal } from "../execution/refusals.ts";
 import { refusalOfString, type StringWrite } from "../keyspace/keyspace.ts";
@@ -145,6 +149,16 @@ function set(call: Call): void {
   else setWith(call, options);
 }
 
+/**
+ * Under a lease, only the lock that PHP holds during a request counts. It is too young to be only in
+ * the backing store, and PHP would retry a refusal until all its workers wait.
+ */
+function isWholeSave(call: Call, isLeased: boolean): boolean {
+  const { args, command, keyspace } = call;
+  if (isLeased) return keyspace.isSessionLock(keyOf(call));
+  return !isConditional(command, args) && !(args.count > 3 && args.word(3) === "KEEPTTL");
+}
+
 function getAndSet(call: Call): void {
   setWith(call, { condition: undefined, returnsOld: true, ttl: undefined, ttlAt: 0 });
 }
@@ -233,24 +247,32 @@ const append: Run = (call) => {
 };
 
 export const stringCommands: readonly Command[] = [
-  { name: "get", arity: 2, keys: oneKey, run: get },
-  { name: "set", arity: -3, keys: oneKey, run: set },
-  { name: "setex", arity: 4, keys: oneKey, run: setWithTime("EX") },
-  { name: "psetex", arity: 4, keys: oneKey, run: setWithTime("PX") },
-  { name: "setnx", arity: 3, keys: oneKey, run: setMany(true) },
-  { name: "getset", arity: 3, keys: oneKey, run: getAndSet },
-  { name: "getdel", arity: 2, keys: oneKey, run: reading(getAndDelete) },
-  { name: "getex", arity: -2, keys: oneKey, run: getAndExpire },
-  { name: "mget", arity: -2, keys: allKeys, list: listOfKeys, run: getMany },
+  { name: "get", arity: 2, ...readsKey, run: get },
+  { name: "set", arity: -3, ...writesKey, conditionsAt: 3, isWholeSave, run: set },
+  { name: "setex", arity: 4, ...writesKey, isWholeSave: () => true, run: setWithTime("EX") },
+  { name: "psetex", arity: 4, ...writesKey, isWholeSave: () => true, run: setWithTime("PX") },
+  { name: "setnx", arity: 3, ...updatesKey, run: setMany(true) },
+  { name: "getset", arity: 3, ...updatesKey, run: getAndSet },
+  { name: "getdel", arity: 2, ...removesKey, lease: "always", run: reading(getAndDelete) },
+  { name: "getex", arity: -2, ...writesKey, run: getAndExpire },
+  { name: "mget", arity: -2, access: "read", keys: allKeys, list: listOfKeys, run: getMany },
   {
     name: "mset",
     arity: -3,
+    access: "write",
     keys: [1, -1, 2],
     list: () => ({ first: 1, step: 2 }),
     run: setMany(false),
   },
-  { name: "msetnx", arity: -3, keys: [1, -1, 2], run: setMany(true) },
-  { name: "strlen", arity: 2, keys: oneKey, run: getLength },
-  { name: "getrange", arity: 4, keys: oneKey, run: getRange },
-  { name: "append", arity: 3, keys: oneKey, onlyReads: appendsNothing, run: append },
+  {
+    name: "msetnx",
+    arity: -3,
+    access: "write",
+    lease: "always",
+    keys: [1, -1, 2],
+    run: setMany(true),
+  },
+  { name: "strlen", arity: 2, ...readsKey, run: getLength },
+  { name: "getrange", arity: 4, ...readsKey, run: getRange },
+  { name: "append", arity: 3, ...updatesKey, onlyReads: appendsNothing, run: append },
 ];

@@ -1,31 +1,11 @@
 import type { IndexedItems } from "../collections/indexed-items.ts";
 import type { IndexNeed } from "../collections/indexes.ts";
 import { childrenOf } from "../collections/pages.ts";
-import { allKeys, type Call, type Command } from "../execution/command.ts";
+import { allKeys, type Call, type Command, controlsClient } from "../execution/command.ts";
 import { idOf, keyOfBytes } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { attributesOf, type Slot } from "../keyspace/record-layout.ts";
 import type { Arguments } from "../resp/arguments.ts";
-
-/** The commands that use the index of a large key: for its size only, or for its items. */
-const counting: ReadonlySet<string> = new Set(["hlen", "scard", "zcard"]);
-const listing: ReadonlySet<string> = new Set([
-  ...[
-    "hgetall",
-    "hkeys",
-    "hvals",
-    "hscan",
-    "smembers",
-    "sscan",
-    "sinter",
-    "sunion",
-    "sdiff",
-    "zscan",
-    "zcount",
-  ],
-  ...["zrange", "zrevrange", "zrangebyscore", "zrevrangebyscore"],
-  ...["zremrangebyscore", "zremrangebyrank"],
-]);
 
 /** Undefined: the key has no pages. */
 function indexOf(
@@ -62,20 +42,20 @@ function isChanged({ client }: Call): boolean {
  * Throws `IndexPending` while the transaction can still wait. It does so once for each command,
  * since an index that does not fit the cache may be gone again by the time the lease is granted.
  */
-function prepareIndexes({ client: { transaction }, keyspace }: Call): void {
+function prepareIndexes({ client: { transaction }, keyspace, runner }: Call): void {
   while (transaction !== undefined && transaction.prepared < transaction.queue.length) {
     const args = transaction.queue[transaction.prepared++] as Arguments;
-    const name = args.raw(0).toLowerCase();
-    if (!counting.has(name) && !listing.has(name)) continue;
+    const index = runner.find(args)?.index;
+    if (index === undefined) continue;
     const slot = keyspace.locate(keyOfBytes(args.raw(1)));
-    indexOf(keyspace, slot, { hasContent: listing.has(name), mayWait: true });
+    indexOf(keyspace, slot, { hasContent: index === "items", mayWait: true });
   }
 }
 
 /** Runs the queued commands in one turn, so that no other client comes in between. */
 function exec(call: Call): void {
   prepareIndexes(call);
-  const { client, reply, runQueued } = call;
+  const { client, reply, runner } = call;
   const { transaction } = client;
   client.transaction = undefined;
   const isStale = isChanged(call);
@@ -88,7 +68,7 @@ function exec(call: Call): void {
     client.readSet.atOnce(() => {
       for (const args of transaction.queue) {
         reply.command = args;
-        runQueued(args, client);
+        runner.runQueued(args, client);
       }
     });
   }
@@ -98,6 +78,7 @@ export const transactionCommands: readonly Command[] = [
   {
     name: "multi",
     arity: 1,
+    ...controlsClient,
     isNotQueued: true,
     run: ({ client, reply }) => {
       if (client.transaction !== undefined) return reply.refuse("nestedMulti");
@@ -105,10 +86,12 @@ export const transactionCommands: readonly Command[] = [
       reply.ok();
     },
   },
-  { name: "exec", arity: 1, isNotQueued: true, run: exec },
+  { name: "exec", arity: 1, ...controlsClient, lease: "always", isNotQueued: true, run: exec },
   {
     name: "discard",
     arity: 1,
+    ...controlsClient,
+    lease: "endsSharing",
     isNotQueued: true,
     run: ({ client, reply }) => {
       if (client.transaction === undefined) {
@@ -122,6 +105,9 @@ export const transactionCommands: readonly Command[] = [
   {
     name: "watch",
     arity: -2,
+    access: "read",
+    inScripts: "never",
+    lease: "endsSharing",
     keys: allKeys,
     isNotQueued: true,
     run: ({ client, keys, keyspace, reply }) => {
@@ -137,6 +123,7 @@ export const transactionCommands: readonly Command[] = [
   {
     name: "unwatch",
     arity: 1,
+    ...controlsClient,
     run: ({ client, reply }) => {
       client.watched.clear();
       reply.ok();

@@ -1,12 +1,14 @@
 import { limits as protocolLimits } from "../../../protocol/limits.ts";
-import type { Command } from "../execution/command.ts";
+import type { Command, Finish } from "../execution/command.ts";
 import { limits } from "../limits.ts";
 
 /** Blocks until so many peers hold the writes of the client, or until the timeout, where 0 is none. */
 export const waitCommand: Command = {
   name: "wait",
   arity: 3,
-  run: ({ activity, args, client, reply, service, isQueued }) => {
+  access: "none",
+  run: (call) => {
+    const { activity, args, client, reply, service, isQueued } = call;
     const [wanted, timeoutMs] = [args.integer(1), args.integer(2)];
     if (wanted === undefined || timeoutMs === undefined) return reply.refuse("notInteger");
     if (timeoutMs < 0) return reply.refuse("notTimeout", "ERR timeout is negative");
@@ -15,24 +17,21 @@ export const waitCommand: Command = {
     const { connection, writes } = client;
     const endMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : performance.now() + timeoutMs;
     const ack = { peers: "all", timeoutMs: protocolLimits.confirmMsDefault } as const;
-    const ask = () => service.replicate(ack, counted, writes?.since);
-    const counted = (holders: number) => {
-      const leftMs = endMs - performance.now();
-      if (holders < wanted && leftMs > 0 && !connection.isInputOver) {
-        setTimeout(ask, Math.min(leftMs, limits.redisWaitRetryMs)).unref();
-        return;
-      }
-      activity.blocked -= 1;
-      connection.reply(() => {
-        client.isBlocked = false;
-        reply.integer(holders);
-      });
+    const ask = (finish: Finish): void => {
+      const counted = (holders: number) => {
+        const leftMs = endMs - performance.now();
+        if (holders < wanted && leftMs > 0 && !connection.isInputOver) {
+          setTimeout(ask, Math.min(leftMs, limits.redisWaitRetryMs), finish).unref();
+          return;
+        }
+        activity.blocked -= 1;
+        finish(() => reply.integer(holders));
+      };
+      service.replicate(ack, counted, writes?.since);
     };
     if (writes !== undefined) writes.wasAwaited = true;
     service.flushRenewals();
     activity.blocked += 1;
-    client.isBlocked = true;
-    connection.defer();
-    ask();
+    call.runner.suspend(call, ask);
   },
 };

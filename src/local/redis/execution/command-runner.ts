@@ -1,46 +1,55 @@
 import { ackOfAll } from "../../../core/consistency/write-barrier.ts";
-import { type Doubt, doubts } from "../../../core/reads/doubts.ts";
+import { type Doubt, doubts, type Need } from "../../../core/reads/doubts.ts";
 import { refusalOf, resolveThenRun } from "../../resolve-then-run.ts";
 import { runAtomically } from "../../run-atomically.ts";
-import type { Lease, SessionService } from "../../service.ts";
+import type { BackingService, Lease, SessionService } from "../../service.ts";
 import { Waits } from "../../waits.ts";
 import { IndexPending } from "../collections/indexes.ts";
-import { fetchingPages, PageMissing } from "../collections/pages.ts";
+import { PageMissing } from "../collections/pages.ts";
 import type { Databases } from "../keyspace/databases.ts";
 import { flushesId } from "../keyspace/key-ids.ts";
 import { ScanCursors } from "../keyspace/scan-cursors.ts";
-import {
-  isRefusedWrite,
-  isWholeSave,
-  loadingFlushes,
-  storedListings,
-  takesSessionLock,
-} from "../keyspace/stored-keys.ts";
 import { limits } from "../limits.ts";
 import { ScriptCache } from "../lua/script-cache.ts";
+import type { ScriptKeys } from "../lua/script-keys.ts";
 import type { Channels } from "../pubsub/channels.ts";
 import type { Activity } from "../reporting/activity.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
 import type { ClientState, SharedLease, Transaction } from "../server/client-state.ts";
-import { type Call, type Command, keysOf } from "./command.ts";
-import { partsOf, runParts } from "./command-parts.ts";
+import {
+  type Call,
+  type Command,
+  type Finish,
+  hasEffect,
+  isConditional,
+  isWrite,
+  keysOf,
+  type Piece,
+  type Runner,
+} from "./command.ts";
+import { piecesOf, runPieces } from "./command-pieces.ts";
 import { findCommand } from "./command-table.ts";
-import { isConditional } from "./conditional-commands.ts";
 import { LeaseNeeded } from "./lease-needed.ts";
-import { covers, planLease } from "./shared-lease.ts";
-import { isWrite } from "./write-commands.ts";
+import { RecordLoader } from "./record-loader.ts";
+import { covers, type LeasePlan, planLease } from "./shared-lease.ts";
 
 /** How much of an unknown command an error repeats. */
 const shownBytesMax = 128;
 const noPages: readonly string[] = [];
 
-/** Why a command has done nothing, and has to run again. */
+/** A command throws one of these before its first write, and then runs again. */
 type Obstacle = PageMissing | IndexPending | LeaseNeeded;
+/** The reason for a wait. A function is a wait of the command's own, which ends with its reply. */
+type Reason = "doubt" | "lease" | PageMissing | IndexPending | ((finish: Finish) => void);
+type Failure = Doubt | "no_lease";
 
 /** Checks commands and runs them, or queues them for a transaction. */
-export class CommandRunner {
+export class CommandRunner implements Runner {
+  readonly find: Runner["find"] = findCommand;
   readonly #service: SessionService;
+  readonly #loader: RecordLoader;
+  readonly #leasing: Pick<SessionService, "lease" | "resolve">;
   readonly #isLocal: boolean;
   readonly #reply: ReplyWriter;
   readonly #databases: Databases;
@@ -61,9 +70,9 @@ export class CommandRunner {
     databases: Databases,
     activity: Activity,
   ) {
-    const { backing } = service;
-    const refresh = () => databases.refreshFlushes();
-    this.#service = fetchingPages(backing ? loadingFlushes(service, backing, refresh) : service);
+    this.#service = service;
+    this.#loader = new RecordLoader(service, databases.flushes);
+    this.#leasing = { lease: service.lease, resolve: this.#loader.resolve };
     this.#isLocal = isLocal;
     this.#reply = reply;
     this.#databases = databases;
@@ -74,6 +83,7 @@ export class CommandRunner {
 
   /** These commands come next. Looking up their keys together costs less than one by one. */
   prefetch(commands: readonly Arguments[]): void {
+    this.#loader.checkFlushes();
     this.#service.prefetch(commands);
   }
 
@@ -96,23 +106,95 @@ export class CommandRunner {
       this.#queue(transaction, args);
       return;
     }
-    const parts = partsOf(command, args, this.#databases.get(client.database));
-    if (parts !== undefined) {
-      client.slices = runParts({ client, reply: this.#reply, runPart: this.#runPart }, parts);
+    const pieces = piecesOf(command, args, this.#databases.get(client.database));
+    if (pieces !== undefined) {
+      client.slices = runPieces({ client, reply: this.#reply, runner: this }, pieces);
       return;
     }
     const call = this.#call(command, args, client, false);
-    if (!command.isAboutAll || !this.#listsStored(call)) this.#dispatch(call);
+    const { runStored } = command;
+    const { backing } = this.#service;
+    if (runStored === undefined || backing === undefined || !this.#service.knowsAll()) {
+      this.#dispatch(call);
+    } else {
+      const list = () => this.suspend(call, (finish) => runStored(call, backing, finish));
+      this.suspend(call, "doubt", list, [flushesId]);
+    }
   }
 
-  /** A command in parts is not atomic anyway, and their leases would hold up all other keys. */
-  readonly #runPart: Call["runPart"] = ({ command, args }, client, reply) =>
+  /** Pieces take no lease for their count: the whole is not atomic, and would hold up other keys. */
+  runPiece({ command, args }: Piece, client: ClientState, reply: ReplyWriter): void {
     this.#dispatch({ ...this.#call(command, args, client, false, reply), mayClaim: true });
+  }
 
-  #dispatch(call: Call, fetched = noPages): void {
-    if (!this.#needsLease(call) && call.ids.some(this.#hasDoubt))
-      this.#resolveThenRun(call, fetched);
-    else this.#start(call, fetched);
+  runQueued(args: Arguments, client: ClientState): void {
+    const command = findCommand(args);
+    if (command !== undefined) this.#runAtOnce(this.#call(command, args, client, true));
+  }
+
+  runScripted(args: Arguments, client: ClientState, keys: ScriptKeys): void {
+    const command = findCommand(args);
+    if (command === undefined || !hasArity(command, args.count)) {
+      this.#refuseUnknown(args, command);
+      return;
+    }
+    const { scripted } = this.#databases.get(client.database);
+    const call = this.#call(command, args, client, true, this.#reply, scripted);
+    if (keys.admit(call.ids, hasEffect(command))) this.#runAtOnce(call);
+    else this.#reply.refuse("keyUndeclared");
+  }
+
+  /**
+   * Every wait of a command passes here. It blocks the client, starts the clock for the histograms,
+   * and then resumes the command or refuses it. A doubt is about `ids`, and `proceed` follows it.
+   */
+  suspend(
+    call: Call,
+    reason: Reason,
+    proceed: () => void = () => this.#start(call),
+    ids: readonly string[] = call.ids,
+  ): void {
+    const { client } = call;
+    const { connection } = client;
+    client.isBlocked = true;
+    call.startMs ??= performance.now();
+    const resume = (failure: Failure | undefined, next = proceed): void => {
+      client.isBlocked = false;
+      if (failure === undefined) next();
+      else this.#refuseAfterWait(call, failure);
+    };
+    if (reason === "doubt") {
+      resolveThenRun(this.#loader, connection, ids, needOf(call, false), resume);
+    } else if (reason === "lease") {
+      const plan = planLease(call);
+      const run = (lease: Lease | Failure): void => {
+        if (typeof lease === "string") resume(lease);
+        else resume(undefined, () => this.#runWithNewLease(call, lease, plan));
+      };
+      runAtomically(this.#leasing, connection, ids, run, plan.scopes, needOf(call, true));
+    } else {
+      connection.defer();
+      if (reason instanceof PageMissing) {
+        this.#loader.resolve([reason.id], "linked", (doubt) =>
+          connection.reply(() => resume(doubt)),
+        );
+      } else if (reason instanceof IndexPending) {
+        // Unless it resumes at once, the key may have been evicted since its doubts were resolved.
+        const recheck = () => this.#dispatch(call);
+        reason.wait((isBuilt) =>
+          connection.reply((wasHeld) => resume(undefined, isBuilt && !wasHeld ? proceed : recheck)),
+        );
+      } else reason((write) => connection.reply(() => resume(undefined, write)));
+    }
+  }
+
+  #dispatch(call: Call): void {
+    if (!this.#needsLease(call) && this.#hasDoubt(call)) this.suspend(call, "doubt");
+    else this.#start(call);
+  }
+
+  #hasDoubt({ ids }: Call): boolean {
+    return ids.some(this.#loader.hasDoubt);
   }
 
   #needsLease(call: Call): boolean {
@@ -121,55 +203,19 @@ export class CommandRunner {
     if (call.restarts > 0) return true;
     if (!isConditional(command, args)) return false;
     const { onlyReads } = command;
-    return onlyReads === undefined || ids.some(this.#hasDoubt) || !onlyReads(call);
+    return onlyReads === undefined || this.#hasDoubt(call) || !onlyReads(call);
   }
 
-  #resolveThenRun(call: Call, fetched: readonly string[]): void {
-    const { client, ids } = call;
-    client.isBlocked = true;
-    call.startMs ??= performance.now();
-    const need = isWholeSave(call) ? "save" : "read";
-    resolveThenRun(this.#service, client.connection, ids, need, (failure) =>
-      this.#resume(call, failure, fetched),
-    );
-  }
-
-  #resume(call: Call, failure: Doubt | undefined, fetched: readonly string[]): void {
-    call.client.isBlocked = false;
-    if (failure === undefined) this.#start(call, fetched);
-    else this.#refuseLate(call, failure);
-  }
-
-  /** Runs a command that lists keys on the backing store. False: it is none, or there is none. */
-  #listsStored(call: Call): boolean {
-    const { backing } = this.#service;
-    const list = storedListings.get(call.command.name);
-    if (backing === undefined || list === undefined || !this.#service.knowsAll()) return false;
-    const { client } = call;
-    const { connection } = client;
-    const finish = (write: () => void) =>
-      connection.reply(() => {
-        client.isBlocked = false;
-        write();
-      });
-    client.isBlocked = true;
-    resolveThenRun(this.#service, connection, [flushesId], "read", (failure) => {
-      if (failure !== undefined) return this.#resume(call, failure, noPages);
-      connection.defer();
-      list(call, backing, finish);
-    });
-    return true;
-  }
-
-  /** `fetched`: the pages that earlier tries of the command have missed. */
-  #start(call: Call, fetched: readonly string[]): void {
+  #start(call: Call): void {
     if (this.#needsLease(call)) {
-      this.#runAtomically(call, fetched);
+      const shared = call.client.sharedLease;
+      if (shared && covers(shared, call) && !this.#hasDoubt(call)) this.#runLeased(call, shared);
+      else this.suspend(call, "lease");
       return;
     }
     const saves = this.#service.saves();
     const obstacle = this.#run(call);
-    if (obstacle !== undefined) this.#runLater(call, obstacle, fetched);
+    if (obstacle !== undefined) this.#retry(call, obstacle);
     else if (this.#noteWrites(call.client, saves)) this.#saved(call);
     else if (call.ids.length > 0) this.#waits.reads.end(call.startMs);
   }
@@ -192,39 +238,27 @@ export class CommandRunner {
     return true;
   }
 
-  #runAtomically(call: Call, fetched: readonly string[]): void {
+  #runWithNewLease(call: Call, lease: Lease, { scopes, followers }: LeasePlan): void {
     const { client } = call;
-    const { connection, sharedLease } = client;
-    if (sharedLease && covers(sharedLease, call) && !call.ids.some(this.#hasDoubt)) {
-      this.#runLeased(call, sharedLease, fetched);
-      return;
-    }
-    client.isBlocked = true;
-    call.startMs ??= performance.now();
-    const { scopes, followers } = planLease(call);
-    const run = (lease: Lease | Doubt | "no_lease") => {
-      client.isBlocked = false;
-      if (typeof lease === "string") return this.#refuseLate(call, lease);
-      const shared = { lease, scopes, users: 0 };
-      this.#runLeased(call, shared, fetched);
-      if (shared.users === 0) return lease.release(() => {});
-      const send = connection.holdReplies();
-      if (followers === 0) return this.#release(call, shared, send);
+    const shared = { lease, scopes, users: 0 };
+    this.#runLeased(call, shared);
+    if (shared.users === 0) lease.release(() => {});
+    else if (followers === 0) this.#release(call, shared, client.connection.holdReplies());
+    else {
+      const send = client.connection.holdReplies();
       client.sharedLease = shared;
-      connection.runAhead(followers);
+      client.connection.runAhead(followers);
       process.nextTick(() => this.#release(call, shared, send));
-    };
-    const need = takesSessionLock(call) ? "save" : "read";
-    runAtomically(this.#service, connection, call.ids, run, scopes, need);
+    }
   }
 
-  #runLeased(call: Call, shared: SharedLease, fetched: readonly string[]): void {
+  #runLeased(call: Call, shared: SharedLease): void {
     call.mayClaim = true;
     const saves = this.#service.saves();
     const obstacle = this.#service.undeferred(() => this.#run(call));
     this.#noteWrites(call.client, saves);
     if (obstacle === undefined) shared.users += 1;
-    else this.#runLater(call, obstacle, fetched);
+    else this.#retry(call, obstacle);
   }
 
   /** Clients of Redis take an error for "not done", and a lost connection for "perhaps". */
@@ -237,43 +271,21 @@ export class CommandRunner {
     });
   }
 
-  #runLater(call: Call, obstacle: Obstacle, fetched: readonly string[]): void {
-    if (obstacle instanceof PageMissing) this.#fetchPage(call, obstacle.id, fetched);
-    else if (obstacle instanceof IndexPending) this.#awaitIndex(call, obstacle, fetched);
-    else {
-      const ids = [...call.ids, ...obstacle.ids];
-      this.#dispatch({ ...call, ids, restarts: call.restarts + 1 }, fetched);
-    }
-  }
-
-  #awaitIndex(call: Call, pending: IndexPending, fetched: readonly string[]): void {
-    const { client } = call;
-    client.isBlocked = true;
-    call.startMs ??= performance.now();
-    client.connection.defer();
-    pending.wait((isBuilt) =>
-      client.connection.reply((wasHeld) => {
-        client.isBlocked = false;
-        // Otherwise the key may have been evicted since its doubts were resolved.
-        if (isBuilt && !wasHeld) this.#start(call, fetched);
-        else this.#dispatch(call, fetched);
-      }),
-    );
-  }
-
-  #fetchPage(call: Call, id: string, fetched: readonly string[]): void {
-    if (fetched.includes(id) || fetched.length >= limits.redisPageFetchesMax) {
+  #retry(call: Call, obstacle: Obstacle): void {
+    const { ids, missedPages, restarts } = call;
+    if (obstacle instanceof LeaseNeeded) {
+      this.#dispatch({ ...call, ids: [...ids, ...obstacle.ids], restarts: restarts + 1 });
+    } else if (obstacle instanceof IndexPending) this.suspend(call, obstacle);
+    else if (
+      missedPages.includes(obstacle.id) ||
+      missedPages.length >= limits.redisPageFetchesMax
+    ) {
       this.#endRefusedWait(call);
       call.reply.refuse("pageMissing");
-      return;
+    } else {
+      call.missedPages = [...missedPages, obstacle.id];
+      this.suspend(call, obstacle);
     }
-    const { connection } = call.client;
-    call.client.isBlocked = true;
-    call.startMs ??= performance.now();
-    connection.defer();
-    this.#service.resolve([id], "linked", (failure) =>
-      connection.reply(() => this.#resume(call, failure, [...fetched, id])),
-    );
   }
 
   #endRefusedWait(call: Call): void {
@@ -282,7 +294,7 @@ export class CommandRunner {
     (this.#needsLease(call) ? leases : isWrite(call.command) ? saves : reads).end(call.startMs);
   }
 
-  #refuseLate(call: Call, failure: Doubt | "no_lease"): void {
+  #refuseAfterWait(call: Call, failure: Failure): void {
     const { command, client, reply } = call;
     this.#endRefusedWait(call);
     // Whatever became of EXEC, its client believes that the transaction has ended.
@@ -316,6 +328,8 @@ export class CommandRunner {
       keyspace,
       databases: this.#databases,
       service: this.#service,
+      loader: this.#loader,
+      runner: this,
       cursors: this.#cursors,
       scripts: this.#scripts,
       channels: this.#channels,
@@ -324,10 +338,8 @@ export class CommandRunner {
       isQueued,
       mayClaim: isQueued || this.#isLocal,
       restarts: 0,
+      missedPages: noPages,
       startMs: undefined,
-      runQueued: this.#runQueued,
-      runScripted: this.#runScripted,
-      runPart: this.#runPart,
     };
   }
 
@@ -339,7 +351,7 @@ export class CommandRunner {
     try {
       if (command.isAboutAll && !this.#service.knowsAll()) reply.refuse("stillJoining");
       else if (backing && isRefusedWrite(backing, command)) reply.refuse("backlogFull");
-      else if (backing && command.isAboutAll && storedListings.has(command.name)) {
+      else if (backing && command.runStored !== undefined) {
         reply.refuse(
           "notSupported",
           "ERR with a backing store, this command is not allowed in MULTI or a script",
@@ -358,25 +370,9 @@ export class CommandRunner {
   #runAtOnce(call: Call): void {
     const obstacle = this.#run(call);
     if (!(obstacle instanceof PageMissing)) return;
-    this.#service.resolve([obstacle.id], "linked", () => {});
+    this.#loader.resolve([obstacle.id], "linked", () => {});
     this.#reply.refuse("pageMissing");
   }
-
-  readonly #runQueued = (args: Arguments, client: ClientState): void => {
-    const command = findCommand(args);
-    if (command !== undefined) this.#runAtOnce(this.#call(command, args, client, true));
-  };
-
-  readonly #runScripted: Call["runScripted"] = (args, client, keys) => {
-    const command = findCommand(args);
-    if (command === undefined || !hasArity(command, args.count)) {
-      return this.#refuseUnknown(args, command);
-    }
-    const { scripted } = this.#databases.get(client.database);
-    const call = this.#call(command, args, client, true, this.#reply, scripted);
-    if (keys.admit(call.ids, isWrite(command) || command.name === "publish")) this.#runAtOnce(call);
-    else this.#reply.refuse("keyUndeclared");
-  };
 
   #idsOfTransaction({ transaction, watched, database }: ClientState): string[] {
     if (transaction === undefined) return [];
@@ -392,8 +388,6 @@ export class CommandRunner {
     }
     return [...ids];
   }
-
-  readonly #hasDoubt = (id: string): boolean => this.#service.check(id) !== undefined;
 
   #queue(transaction: Transaction, args: Arguments): void {
     const bytes = transaction.bytes + args.bytes + limits.redisQueuedCommandBytes;
@@ -421,6 +415,15 @@ export class CommandRunner {
     const text = `ERR unknown command '${name}', with args beginning with: ${shown}`;
     this.#reply.refuse("unknownCommand", text);
   }
+}
+
+function needOf(call: Call, isLeased: boolean): Need {
+  return call.command.isWholeSave?.(call, isLeased) ? "save" : "read";
+}
+
+/** Whether the backlog has no room for this command's write. */
+function isRefusedWrite(backing: BackingService, command: Command): boolean {
+  return backing.refuses(false) && isWrite(command) && backing.refuses(command.access === "remove");
 }
 
 function isObstacle(thrown: unknown): thrown is Obstacle {

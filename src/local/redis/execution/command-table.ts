@@ -12,8 +12,7 @@ import { transactionCommands } from "../commands/transactions.ts";
 import { waitCommand } from "../commands/wait.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
-import { argumentsFrom, type Command } from "./command.ts";
-import { isWrite } from "./write-commands.ts";
+import { argumentsFrom, type Command, isWrite } from "./command.ts";
 
 /** Its ACL categories, tips, key specifications and subcommands are empty. */
 function describe(reply: ReplyWriter, command: Command): void {
@@ -25,13 +24,14 @@ function describe(reply: ReplyWriter, command: Command): void {
   reply.set(flag ? 1 : 0);
   if (flag) reply.status(flag);
   for (const place of keys ?? [0, 0, 0]) reply.integer(place);
-  for (let part = 0; part < 4; part++) reply.set(0);
+  for (let field = 0; field < 4; field++) reply.set(0);
 }
 
 /** What `redis-cli` asks when a person begins to type, and libraries to find the keys of commands. */
 const commandCommand: Command = {
   name: "command",
   arity: -1,
+  access: "none",
   subcommands: ["count", "docs", "info"],
   run: (call) => {
     const { args, reply } = call;

@@ -1,4 +1,4 @@
-import type { SessionService } from "../../service.ts";
+import type { BackingService, SessionService } from "../../service.ts";
 import { Collection } from "../collections/collection.ts";
 import type { Databases } from "../keyspace/databases.ts";
 import { keyOfBytes } from "../keyspace/key-ids.ts";
@@ -13,15 +13,16 @@ import type { Activity } from "../reporting/activity.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
 import type { ClientState } from "../server/client-state.ts";
+import type { RecordLoader } from "./record-loader.ts";
 import type { Refusal } from "./refusals.ts";
 
-/** A command as it runs. It writes exactly one reply. */
+/** One execution of a command. It writes exactly one reply. */
 export interface Call {
   readonly command: Command;
   readonly args: Arguments;
   /** The keys that the command names, as text. */
   readonly keys: readonly string[];
-  /** The records in which they may lie. The first is the own id of the first key. */
+  /** The ids of the records that may hold these keys. The first is the first key's own id. */
   readonly ids: readonly string[];
   readonly client: ClientState;
   readonly reply: ReplyWriter;
@@ -29,73 +30,134 @@ export interface Call {
   readonly keyspace: Keyspace;
   readonly databases: Databases;
   readonly service: SessionService;
+  readonly loader: RecordLoader;
+  readonly runner: Runner;
   readonly cursors: ScanCursors;
   readonly scripts: ScriptCache;
   readonly channels: Channels;
   readonly events: KeyEvents;
   readonly activity: Activity;
-  /** Whether it is a part of a transaction or a script. */
+  /** Whether it runs inside a transaction or a script, and so cannot wait. */
   readonly isQueued: boolean;
-  /** Whether it has a lease when it runs, or goes without one; see claims.ts. */
+  /** Whether it holds a lease or needs none; see claims.ts. */
   mayClaim: boolean;
-  /** How often it has asked for a lease that it lacked. */
+  /** How often it has restarted because it lacked a lease. */
   readonly restarts: number;
-  /** Since when it has waited, if it has; see waits.ts. */
+  /** The pages that earlier attempts have missed. */
+  missedPages: readonly string[];
+  /** When it first had to wait; see waits.ts. */
   startMs: number | undefined;
-  /** Runs a command of a transaction, whose sessions are known. */
-  readonly runQueued: (args: Arguments, client: ClientState) => void;
-  /** Runs a command of a script, or throws `LeaseNeeded` if the script has to begin again. */
-  readonly runScripted: (args: Arguments, client: ClientState, keys: ScriptKeys) => void;
-  /** Runs a part of a long command like a command, and so may block the client. */
-  readonly runPart: (part: Part, client: ClientState, reply: ReplyWriter) => void;
 }
 
-/** The arguments from `first` on, of which each key or item has `step`. */
+/** Ends a wait. `write` writes the reply, and is called once the connection has room for it. */
+export type Finish = (write: () => void) => void;
+
+/** The methods of `CommandRunner` that commands use. */
+export interface Runner {
+  find(args: Arguments): Command | undefined;
+  /** Runs a command of a transaction, whose records are loaded already. */
+  runQueued(args: Arguments, client: ClientState): void;
+  /** Runs a command of a script, or throws `LeaseNeeded` if the script has to restart. */
+  runScripted(args: Arguments, client: ClientState, keys: ScriptKeys): void;
+  /** Runs a piece of a long command like any command, so it may block the client. */
+  runPiece(piece: Piece, client: ClientState, reply: ReplyWriter): void;
+  suspend(call: Call, wait: (finish: Finish) => void): void;
+}
+
+/** A list of keys or items that starts at argument `first`. Each takes `step` arguments. */
 export interface ArgumentList {
   readonly first: number;
   readonly step: number;
-  /** They are items that are written to such a collection, in any order. */
+  /** The kind of collection that the items are written to. Their order then does not matter. */
   readonly writtenTo?: CollectionKind;
 }
 
+/** The whole description of a command. No other place lists commands by name. */
 export interface Command {
-  /** In lower case, as errors name it. */
+  /** The name in lower case, as errors show it. */
   readonly name: string;
-  /** How many arguments it has, its name included; negative: at least. */
+  /** The number of arguments including the name. A negative number is a minimum. */
   readonly arity: number;
-  /** The subcommands that it has, in lower case, for `import --check`. */
+  /**
+   * How it uses keys. A removal is a write for which a full backlog has more room. Transactions and
+   * scripts have `none`, since each of their commands is checked when it runs.
+   */
+  readonly access: "none" | "read" | "write" | "remove" | "publish";
+  /**
+   * `always`: it reads and writes in one step. `forCount`: it needs a lease if its count is not 0; see
+   * claims.ts. `endsSharing`: the records of later commands are hard to predict; see shared-lease.ts.
+   */
+  readonly lease?: "always" | "forCount" | "endsSharing";
+  /** It needs a lease if this argument or a later one is a condition, such as NX. */
+  readonly conditionsAt?: number;
+  /** By default all scripts may run it, and read-only scripts if it neither writes nor publishes. */
+  readonly inScripts?: "never" | "unlessReadOnly";
+  /** It uses the index of a large collection, for the size only or for the items. */
+  readonly index?: "count" | "items";
+  /** Its subcommands in lower case, for `import --check`. */
   readonly subcommands?: readonly string[];
-  /** Which of them are keys: from the first to the last (negative: from the end), in steps. */
+  /** The positions of its keys. A negative `last` counts from the end. */
   readonly keys?: readonly [first: number, last: number, step: number];
-  /** In place of `keys`: this argument says how many keys follow it. */
+  /** Replaces `keys` if this argument says how many keys follow it. */
   readonly keyCountAt?: number;
-  /** Its keys or items, if it may work on them in parts. Undefined: these must not be cut. */
+  /** Returns its list of keys or items if it may run in pieces. */
   readonly list?: (args: Arguments) => ArgumentList | undefined;
-  /** Its count may need a lease; see claims.ts. */
-  readonly isCounting?: true;
   /** It concerns all keys, which a joining node does not know. */
   readonly isAboutAll?: true;
-  /** A client of RESP2 may send it while it has subscriptions. */
+  /** A RESP2 client may send it while it has subscriptions. */
   readonly isForSubscribers?: true;
-  /** It runs between MULTI and EXEC, too. */
+  /** It runs at once even between MULTI and EXEC. */
   readonly isNotQueued?: true;
+  readonly needsNoPassword?: true;
   /** Does slow work beforehand, for which a lease might be too short. It writes no reply. */
   readonly prepare?: (args: Arguments) => void;
   /** Whether a conditional command would write nothing now, and so needs no lease. */
   readonly onlyReads?: (call: Call) => boolean;
+  /** Whether it needs no stored value, and so may run while the backing store is down. */
+  readonly isWholeSave?: (call: Call, isLeased: boolean) => boolean;
   readonly run: (call: Call) => void;
+  /** Replaces `run` on a node with a backing store. */
+  readonly runStored?: (call: Call, backing: BackingService, finish: Finish) => void;
 }
 
-/** A part of a long command; see command-parts.ts. */
-export interface Part {
+/** A piece of a long command; see command-pieces.ts. */
+export interface Piece {
   readonly command: Command;
   readonly args: Arguments;
+}
+
+export function isWrite({ access }: Command): boolean {
+  return access === "write" || access === "remove";
+}
+
+/** Whether it does something that a script cannot take back. */
+export function hasEffect({ access }: Command): boolean {
+  return access !== "none" && access !== "read";
+}
+
+const conditions: ReadonlySet<string> = new Set("NX XX GT LT GET INCR IFEQ IFNE".split(" "));
+
+/** Whether the command reads and writes in one step, and so needs a lease on its keys. */
+export function isConditional({ lease, conditionsAt }: Command, args: Arguments): boolean {
+  if (conditionsAt === undefined) return lease === "always";
+  // A member that looks like an option costs a lease at worst.
+  for (let index = conditionsAt; index < args.count; index++) {
+    if (args.bytesOf(index) <= 4 && conditions.has(args.word(index))) return true;
+  }
+  return false;
 }
 
 export type Run = Command["run"];
 
 export const oneKey = [1, 1, 1] as const;
 export const allKeys = [1, -1, 1] as const;
+/** Common combinations of the fields of `Command`. */
+export const readsKey = { access: "read", keys: oneKey } as const;
+export const readsItems = { ...readsKey, index: "items" } as const;
+export const writesKey = { access: "write", keys: oneKey } as const;
+export const updatesKey = { ...writesKey, lease: "always" } as const;
+export const removesKey = { access: "remove", keys: oneKey } as const;
+export const controlsClient = { access: "none", inScripts: "never" } as const;
 export const listOfKeys = (): ArgumentList => ({ first: 1, step: 1 });
 
 export function listOfItems(writtenTo?: CollectionKind): () => ArgumentList {

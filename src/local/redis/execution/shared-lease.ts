@@ -8,9 +8,8 @@ import type { LeaseScope } from "../../../core/consistency/lease-scope.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { SharedLease } from "../server/client-state.ts";
 import { scopesOf } from "./claims.ts";
-import { type Call, keysOf } from "./command.ts";
+import { type Call, isConditional, keysOf } from "./command.ts";
 import { findCommand } from "./command-table.ts";
-import { isConditional } from "./conditional-commands.ts";
 
 /** What to lease, and how many commands follow up to the last one that may need it. */
 export interface LeasePlan {
@@ -28,10 +27,11 @@ export function planLease(call: Call): LeasePlan {
   let queued: string[] | undefined;
   for (const [index, args] of upcoming.entries()) {
     const command = findCommand(args);
-    if (command === undefined || endsPlan.has(command.name)) break;
+    if (command === undefined || command.lease === "endsSharing") break;
     if (command.name === "multi") queued = [];
     if (args.count < Math.abs(command.arity)) break;
-    if (queued === undefined && !command.isCounting && !isConditional(command, args)) continue;
+    if (queued === undefined && command.lease !== "forCount" && !isConditional(command, args))
+      continue;
     const named = keyspace.idsOf(keysOf(command, args));
     if (queued !== undefined && command.name !== "exec") {
       queued = queued.concat(named);
@@ -45,9 +45,6 @@ export function planLease(call: Call): LeasePlan {
   }
   return { scopes, followers };
 }
-
-/** After these, it is hard to tell which records a command means. */
-const endsPlan: ReadonlySet<string> = new Set(["select", "reset", "discard", "watch"]);
 
 export function covers({ lease, scopes }: SharedLease, { command, args, ids }: Call): boolean {
   const isLeased = (needed: LeaseScope) => scopes.some((leased) => includes(leased, needed));

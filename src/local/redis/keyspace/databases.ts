@@ -38,7 +38,7 @@ export class Databases {
   readonly indexes: Indexes;
   readonly dropped: DroppedWrites;
   readonly #options: DatabaseOptions;
-  readonly #flushes: Flushes;
+  readonly flushes: Flushes;
   readonly #keyspaces: readonly Keyspace[];
 
   constructor(
@@ -55,7 +55,7 @@ export class Databases {
     const parts = { service, flushes, garbage, indexes, rules, dropped, isLocal, isShared };
     this.dropped = dropped;
     this.#options = options;
-    this.#flushes = flushes;
+    this.flushes = flushes;
     this.#keyspaces = numbers.map((database) => new Keyspace(isShared ? 0 : database, parts));
     this.garbage = garbage;
     this.indexes = indexes;
@@ -69,21 +69,17 @@ export class Databases {
     return this.#keyspaces[database] as Keyspace;
   }
 
-  refreshFlushes(): void {
-    this.#flushes.refresh();
-  }
-
   /** `database` undefined: all of them. */
   flush(database: number | undefined, client: string): void {
     const { isShared, log } = this.#options;
-    this.#flushes.flush(database === undefined || isShared ? numbers : [database]);
+    this.flushes.flush(database === undefined || isShared ? numbers : [database]);
     this.garbage.flushed();
     log?.("redis_flushed", { database: database ?? "all", client });
   }
 
   readonly #onChange: Observer = (id, change, state, end) => {
     this.indexes.changed(id);
-    if (id === flushesId) this.#flushes.changed(state);
+    if (id === flushesId) this.flushes.changed(state);
     else if (end === undefined || !isRenamedEnd(end)) this.events.changed(id, change, state);
   };
 }

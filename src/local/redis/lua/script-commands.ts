@@ -1,6 +1,6 @@
 // A script runs commands as a client does.
 
-import type { Call } from "../execution/command.ts";
+import { type Call, type Command, hasEffect } from "../execution/command.ts";
 import { keyOfBytes } from "../keyspace/key-ids.ts";
 import { Arguments } from "../resp/arguments.ts";
 import type { ClientState } from "../server/client-state.ts";
@@ -10,23 +10,21 @@ import { ScriptKeys } from "./script-keys.ts";
 /** Runs a command for a script, and returns its reply in RESP2 or RESP3. */
 export type RunCommand = (words: readonly string[], isResp3?: boolean) => Reply;
 
-const forbidden: ReadonlySet<string> = new Set([
-  ...["auth", "hello", "client", "config", "role", "reset", "quit"],
-  ...["multi", "exec", "discard", "watch", "unwatch"],
-  ...["subscribe", "psubscribe", "unsubscribe", "punsubscribe"],
-  ...["eval", "evalsha", "eval_ro", "evalsha_ro", "script"],
-]);
-
-/** What a read-only script may run. */
-const reading: ReadonlySet<string> = new Set([
-  ...["ping", "echo", "select", "info", "command", "time", "wait", "touch"],
-  ...["get", "mget", "strlen", "getrange", "exists", "type", "scan", "keys", "dbsize"],
-  ...["ttl", "pttl", "expiretime", "pexpiretime"],
-  ...["hget", "hmget", "hgetall", "hexists", "hlen", "hstrlen", "hkeys", "hvals", "hscan"],
-  ...["smembers", "sismember", "smismember", "scard", "sscan", "sinter", "sunion", "sdiff"],
-  ...["zscore", "zmscore", "zcard", "zcount", "zrank", "zrevrank", "zscan"],
-  ...["zrange", "zrevrange", "zrangebyscore", "zrevrangebyscore"],
-]);
+/** Returns why a script may not run this command, in Redis' words. */
+function faultOf(
+  command: Command | undefined,
+  name: string,
+  isReadOnly: boolean,
+): string | undefined {
+  if (command?.inScripts === "never") return "ERR This Redis command is not allowed from script";
+  if (!isReadOnly) return undefined;
+  // These reads are unsupported, and their error should say that instead of calling them writes.
+  const isRead =
+    command === undefined
+      ? /^z(?:mscore|rank|revrank)$/.test(name)
+      : command.inScripts === undefined && !hasEffect(command);
+  return isRead ? undefined : "ERR Write commands are not allowed from read-only scripts.";
+}
 
 /** `keyArguments`: keys that the script will use without having declared them, as bytes. */
 export function commandsFor(
@@ -41,15 +39,14 @@ export function commandsFor(
   const client: ClientState = Object.create(call.client);
   return (words, isResp3 = false) => {
     const name = (words[0] ?? "").toLowerCase();
-    if (forbidden.has(name)) return errorReply("ERR This Redis command is not allowed from script");
-    if (isReadOnly && !reading.has(name)) {
-      return errorReply("ERR Write commands are not allowed from read-only scripts.");
-    }
+    const args = Arguments.of(words);
+    const fault = faultOf(call.runner.find(args), name, isReadOnly);
+    if (fault !== undefined) return errorReply(fault);
     const { position } = reply;
     client.isResp3 = reply.isResp3 = isResp3;
-    reply.command = Arguments.of(words);
+    reply.command = args;
     try {
-      call.runScripted(reply.command, client, keys);
+      call.runner.runScripted(args, client, keys);
     } finally {
       reply.command = call.args;
       reply.isResp3 = call.client.isResp3;

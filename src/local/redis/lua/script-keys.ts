@@ -1,5 +1,5 @@
-import type { SessionService } from "../../service.ts";
 import { LeaseNeeded } from "../execution/lease-needed.ts";
+import type { RecordLoader } from "../execution/record-loader.ts";
 import { limits } from "../limits.ts";
 
 /** What is needed of the script's `Call`. */
@@ -7,7 +7,7 @@ interface Script {
   readonly ids: readonly string[];
   readonly isQueued: boolean;
   readonly restarts: number;
-  readonly service: SessionService;
+  readonly loader: RecordLoader;
 }
 
 /**
@@ -35,9 +35,9 @@ export class ScriptKeys {
 
   /** Call it before each command. Returns false if that cannot run, or throws `LeaseNeeded`. */
   admit(ids: readonly string[], isWrite: boolean): boolean {
-    const { service, restarts } = this.#script;
+    const { loader, restarts } = this.#script;
     const others = ids.filter((id) => !this.#leased.has(id));
-    const doubted = others.filter((id) => service.check(id) !== undefined);
+    const doubted = others.filter(loader.hasDoubt);
     if (!this.#hasWritten) {
       for (const id of others) this.#unleased.add(id);
       const fetches = doubted.length > 0 && restarts < limits.scriptFetchesMax;
@@ -45,7 +45,7 @@ export class ScriptKeys {
       if (fetches || leases) throw new LeaseNeeded([...this.#unleased]);
     }
     // The next call of the script finds them.
-    if (doubted.length > 0) service.resolve(doubted, "read", () => {});
+    if (doubted.length > 0) loader.resolve(doubted, "read", () => {});
     this.#hasWritten ||= isWrite;
     return doubted.length === 0;
   }

@@ -81,11 +81,6 @@ function digestOf(password: Buffer): Buffer {
   return createHash("sha256").update(password).digest();
 }
 
-/** Whether a command may run before the password was given. */
-export function needsNoPassword(args: Arguments): boolean {
-  return ["auth", "hello", "quit", "reset"].some((name) => args.isNamed(name));
-}
-
 /** A web page can make a browser send a request to the port, whose body would be commands. */
 export function isHttp(args: Arguments): boolean {
   return /^HTTP\/\d\.\d$/.test(args.raw(args.count - 1)) || args.word(0) === "HOST:";

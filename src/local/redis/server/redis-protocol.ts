@@ -12,7 +12,7 @@ import { CommandStream } from "../resp/command-stream.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
 import { ReadSet, type SharedReads } from "../sessions/read-set.ts";
 import type { ClientState, Slices, Transaction, Watch } from "./client-state.ts";
-import { isHttp, type Logins, needsNoPassword } from "./logins.ts";
+import { isHttp, type Logins } from "./logins.ts";
 
 /** What all clients of a server share. */
 export interface RedisContext {
@@ -155,7 +155,7 @@ export class RedisProtocol implements Protocol, ClientState {
       this.#unauthenticated > limits.redisUnauthenticatedCommandsMax;
     if (isHttp(args)) this.refuse("http");
     else if (isTooLong) this.refuse("unauthenticatedTooLong");
-    else if (needsNoPassword(args)) this.#context.runner.run(args, this);
+    else if (this.#context.runner.find(args)?.needsNoPassword) this.#context.runner.run(args, this);
     else this.#context.reply.refuse("passwordMissing");
     if (this.isAuthenticated) this.#unauthenticated = 0;
   }

@@ -23,7 +23,7 @@ function served(
   t: TestContext,
   changes: (real: SessionService) => Partial<SessionService> = () => ({}),
 ) {
-  useLimits({ redisAtOnceMax: 8, redisPartItems: 4, redisSliceItems: 4, redisSliceIds: 4 });
+  useLimits({ redisAtOnceMax: 8, redisPieceItems: 4, redisSliceItems: 4, redisSliceIds: 4 });
   const lone = new LoneReplica();
   lone.settle();
   const real = new ReplicaService(lone).service;

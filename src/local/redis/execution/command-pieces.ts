@@ -1,5 +1,5 @@
 /**
- * A command with very many keys or items runs as a series of short ones, one in each slice. Each part
+ * A command with very many keys or items runs as a series of short ones, one in each slice. Each piece
  * takes the way of an ordinary command: it waits for its own records, may be refused, and its reply
  * waits for the peers. Their replies are joined into one.
  */
@@ -11,11 +11,11 @@ import { type CollectionKind, nameOfItem } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import type { Slices } from "../server/client-state.ts";
-import type { Call, Command, Part } from "./command.ts";
+import { type Call, type Command, isWrite, type Piece } from "./command.ts";
 import { refusals } from "./refusals.ts";
 
 /** Undefined stands for a slice that was spent on sorting. */
-export type Parts = Iterable<Part | undefined>;
+export type Pieces = Iterable<Piece | undefined>;
 
 /** The collection to which a command writes its items. */
 interface Target {
@@ -25,12 +25,15 @@ interface Target {
   readonly itemAt: (place: number) => string;
 }
 
-const reads: ReadonlySet<string> = new Set(["exists", "touch", "mget", "hmget", "smismember"]);
 /** Few trees have pages below this level. */
 const sortedDigits = 3;
 
 /** Undefined: the command runs as a whole. */
-export function partsOf(command: Command, args: Arguments, keyspace: Keyspace): Parts | undefined {
+export function piecesOf(
+  command: Command,
+  args: Arguments,
+  keyspace: Keyspace,
+): Pieces | undefined {
   const list = args.count > limits.redisAtOnceMax ? command.list?.(args) : undefined;
   if (list === undefined) return undefined;
   const { first, step, writtenTo: kind } = list;
@@ -49,23 +52,23 @@ export function partsOf(command: Command, args: Arguments, keyspace: Keyspace): 
 
 /**
  * Cuts a list of this length. The items for a collection with pages are sorted by their paths first,
- * or each part would write as many pages as it has items. Equal items keep their order.
+ * or each piece would write as many pages as it has items. Equal items keep their order.
  */
 export function* cut(
   count: number,
   target: Target | undefined,
-  partOf: (places: number[]) => Part,
-): Parts {
-  const size = limits.redisPartItems;
+  pieceOf: (places: number[]) => Piece,
+): Pieces {
+  const size = limits.redisPieceItems;
   for (let next = 0; next < count; next += size) {
     const held = target?.keyspace.locate(target.key, false).held;
     const [tree] = held?.isVisible ? linksOf(held.record) : [];
     if (target !== undefined && tree !== undefined) {
       const sorted = yield* sortByPath(target, tree, next, count);
-      for (let at = 0; at < sorted.length; at += size) yield partOf(sorted.slice(at, at + size));
+      for (let at = 0; at < sorted.length; at += size) yield pieceOf(sorted.slice(at, at + size));
       return;
     }
-    yield partOf(placesFrom(next, Math.min(size, count - next)));
+    yield pieceOf(placesFrom(next, Math.min(size, count - next)));
   }
 }
 
@@ -93,22 +96,25 @@ function placesFrom(first: number, count: number): number[] {
 }
 
 /** Integers are added, and arrays joined. The first error ends the command. */
-export function* runParts(call: Pick<Call, "client" | "reply" | "runPart">, parts: Parts): Slices {
+export function* runPieces(
+  call: Pick<Call, "client" | "reply" | "runner">,
+  pieces: Pieces,
+): Slices {
   const { client, reply } = call;
   const [single, elements] = [reply.fork(), reply.fork()];
   let type = "";
   let sum = 0;
-  for (const part of parts) {
-    if (part !== undefined) call.runPart(part, client, single);
-    // A client is blocked while its part waits, so the next slice finds the reply.
+  for (const piece of pieces) {
+    if (piece !== undefined) call.runner.runPiece(piece, client, single);
+    // A client is blocked while its piece waits, so the next slice finds the reply.
     yield elements.position;
-    if (part === undefined) continue;
+    if (piece === undefined) continue;
     const written = single.written();
     const lineEnd = written.indexOf("\r\n");
     const line = written.toString("latin1", 1, lineEnd);
     if (written.toString("latin1", 0, 1) === "-") {
       // Clients take the usual errors for "not done".
-      const mayHaveWritten = type !== "" && !reads.has(part.command.name);
+      const mayHaveWritten = type !== "" && isWrite(piece.command);
       const reason = line.replace(/ nothing was \w+:/, "");
       if (mayHaveWritten) reply.refuse("partlyDone", `${refusals.partlyDone}: ${reason}`);
       else reply.append(written);
