@@ -17,8 +17,14 @@ import type { Counters } from "../counters.ts";
 import type { Discovery } from "../membership/discovery.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Separations } from "../membership/separations.ts";
-import type { Renewals } from "../renewals/renewals.ts";
-import type { Stability } from "../renewals/stability.ts";
+import {
+  classify,
+  type Effect,
+  isDue,
+  isOtherIdleTime,
+  type RecordEdit,
+  type RenewalParts,
+} from "../renewals/classify.ts";
 import { isUse } from "../store/change.ts";
 import { heirMark, isOfLaterVisit, visitTime } from "../store/eviction/returning.ts";
 import {
@@ -27,7 +33,6 @@ import {
   expiresAtMs,
   isBefore,
   isVisible,
-  touchSlackMs,
   touchWindowMs,
 } from "../store/expiry/lifetime.ts";
 import type { Store } from "../store/store.ts";
@@ -56,12 +61,10 @@ export interface SessionsOptions {
   readonly absoluteMsDefault: number;
 }
 
-interface Parts {
+interface Parts extends RenewalParts {
   readonly store: Store;
   readonly clock: HybridClock;
   readonly counters: Counters;
-  readonly renewals: Pick<Renewals, "isOpen" | "of" | "extend" | "noteReturn">;
-  readonly stability: Pick<Stability, "isStable">;
   readonly separations: Pick<Separations, "wasSeparated">;
   readonly peers: Pick<PeerTable, "up">;
   readonly discovery: Pick<Discovery, "unreachable">;
@@ -71,6 +74,7 @@ interface Parts {
 /** The session exists, and no change of it is to be sent now. */
 const onlyUsed: WriteOutcome = { applied: true, stamp: undefined, refusal: undefined };
 const nothingWritten: WriteOutcome = { applied: false, stamp: undefined, refusal: undefined };
+const use: RecordEdit = { keeps: "all", attributes: [], mayRenew: true, isSliding: true };
 
 export interface SessionHooks {
   /** A write is about to be merged into this record. */
@@ -98,8 +102,7 @@ export class Sessions {
   readonly #store: Store;
   readonly #clock: HybridClock;
   readonly #counters: Counters;
-  readonly #renewals: Parts["renewals"];
-  readonly #stability: Parts["stability"];
+  readonly #renewalParts: RenewalParts;
   readonly #peers: Parts["peers"];
   readonly #discovery: Parts["discovery"];
   readonly #hooks: SessionHooks;
@@ -111,8 +114,7 @@ export class Sessions {
     this.#store = parts.store;
     this.#clock = parts.clock;
     this.#counters = parts.counters;
-    this.#renewals = parts.renewals;
-    this.#stability = parts.stability;
+    this.#renewalParts = parts;
     this.#peers = parts.peers;
     this.#discovery = parts.discovery;
     this.#hooks = parts.hooks;
@@ -172,11 +174,12 @@ export class Sessions {
     if (this.#store.backing !== undefined && !this.#store.protect(id)) return;
     const record = held ?? this.#store.peek(id);
     if (record === undefined || this.#store.isPartial(id)) return;
-    if (this.#renewals.of(record) !== undefined) return;
+    const { renewals } = this.#renewalParts;
+    if (renewals.of(record) !== undefined) return;
     const stamp = { time: begun.time + visitTime, tag };
     const expiry = { ...record.expiry, stamp };
     this.#counters.store.returnsTold += 1;
-    if (this.#renewals.noteReturn(record, expiry)) return void this.#store.protect(id);
+    if (renewals.noteReturn(record, expiry)) return void this.#store.protect(id);
     const { ownDeadlineMs } = record;
     this.write(
       { id, life: undefined, floor: undefined, attributes: [], expiry },
@@ -206,10 +209,10 @@ export class Sessions {
     if (held === undefined || !isVisible(held, wallMs)) {
       return this.#start(id, attributes, lifetime, wallMs);
     }
-    if (this.#isUnchanged(held, attributes, now)) {
-      const expiry = this.#used(held, lifetime.idleMs, held.newest, wallMs);
-      const isDone = expiry === undefined || this.#defer(held, expiry, wallMs);
-      if (isDone) return { applied: true, stamp: held.newest, refusal: undefined };
+    const edit = { keeps: "owner", attributes, mayRenew: true, isSliding: true } as const;
+    const next = nextExpiry(held, lifetime.idleMs, held.life.stamp, wallMs);
+    if (!isDue(this.#classify(held, edit, next, now))) {
+      return { applied: true, stamp: held.newest, refusal: undefined };
     }
     return this.#replace(held, attributes, lifetime, wallMs);
   }
@@ -219,9 +222,10 @@ export class Sessions {
     id: string,
     set: readonly NamedValue[],
     unset: readonly string[],
-    { wallMs }: Now,
+    now: Now,
     ifStamp?: Stamp,
   ): WriteOutcome {
+    const { wallMs } = now;
     const record = this.#visible(id, wallMs);
     if (record === undefined) return nothingWritten;
     if (ifStamp !== undefined && compareStamps(ifStamp, record.newest) !== 0) {
@@ -243,23 +247,16 @@ export class Sessions {
       const kept = overlay(record.attributes, attributes).filter(isKept);
       return this.#replace(record, kept.map(asNamedValue), unchangedLifetime, wallMs);
     }
+    if (attributes.length === 0) return this.#touch(record, undefined, stamp, now);
     const expiry = this.#used(record, undefined, stamp, wallMs);
-    const isUseOnly = attributes.length === 0;
-    if (isUseOnly && (expiry === undefined || this.#defer(record, expiry, wallMs))) return onlyUsed;
     const delta = { id, life: undefined, floor, attributes, expiry };
     this.write(delta, wallMs, floor ?? stamp, record);
     return { applied: true, stamp, refusal: undefined };
   }
 
-  touch(id: string, idleMs: number | undefined, { wallMs }: Now): WriteOutcome {
-    const record = this.#visible(id, wallMs);
-    if (record === undefined) return nothingWritten;
-    const stamp = this.stamp(wallMs);
-    const expiry = this.#used(record, idleMs, stamp, wallMs);
-    if (expiry === undefined || this.#defer(record, expiry, wallMs)) return onlyUsed;
-    if (isOtherIdleTime(record, expiry.idleMs)) this.saves += 1;
-    const delta = { id, life: undefined, floor: undefined, attributes: [], expiry };
-    return this.write(delta, wallMs, stamp, record);
+  touch(id: string, idleMs: number | undefined, now: Now): WriteOutcome {
+    const record = this.#visible(id, now.wallMs);
+    return record ? this.#touch(record, idleMs, this.stamp(now.wallMs), now) : nothingWritten;
   }
 
   /**
@@ -441,23 +438,31 @@ export class Sessions {
     return this.write(delta, wallMs, stamp, record);
   }
 
-  /**
-   * The session was used now. The new deadline is replicated only if it moves by more than the
-   * window that all peers grant; otherwise the use is noted on this node alone. `given`: the
-   * idle time that the client has named.
-   */
+  #touch(record: StoredRecord, idleMs: number | undefined, stamp: Stamp, now: Now): WriteOutcome {
+    const expiry = nextExpiry(record, idleMs, stamp, now.wallMs);
+    const effect = this.#classify(record, use, expiry, now);
+    if (!isDue(effect)) return onlyUsed;
+    const delta = { id: record.id, life: undefined, floor: undefined, attributes: [], expiry };
+    return this.write(delta, now.wallMs, stamp, record, effect);
+  }
+
+  /** A use that peers are not told of now is noted on this node. */
+  #classify(record: StoredRecord, edit: RecordEdit, next: Expiry | undefined, now: Now): Effect {
+    const expiry = next && exceedsWindow(record, next) ? next : undefined;
+    const effect = classify(this.#renewalParts, record, edit, expiry, now);
+    if (next !== undefined && !isDue(effect)) this.#noteUse(record, next);
+    return effect;
+  }
+
+  /** Returns the expiry that a save has to carry, or notes the use on this node alone. */
   #used(
     record: StoredRecord,
-    given: number | undefined,
+    idleMs: number | undefined,
     stamp: Stamp,
     wallMs: number,
   ): Expiry | undefined {
-    if (given === undefined && isFixed(record.expiry)) return undefined;
-    const idleMs = given ?? record.expiry.idleMs;
-    const next = expiryAt(stamp, idleMs, wallMs);
-    const moved = next.idleDeadlineMs - record.expiry.idleDeadlineMs;
-    const isOther = isOtherIdleTime(record, idleMs);
-    if (isOther || moved > touchWindowMs(idleMs)) return next;
+    const next = nextExpiry(record, idleMs, stamp, wallMs);
+    if (next === undefined || exceedsWindow(record, next)) return next;
     this.#noteUse(record, next);
     return undefined;
   }
@@ -467,26 +472,17 @@ export class Sessions {
     this.#store.records.sessions.noteUse(record);
   }
 
-  /** Returns whether a use that peers need is left to the next batch. */
-  #defer(record: StoredRecord, expiry: Expiry, wallMs: number): boolean {
-    if (isOtherIdleTime(record, expiry.idleMs)) return false;
-    if (!this.#renewals.extend(record, expiry, wallMs)) return false;
-    this.#noteUse(record, expiry);
-    return true;
-  }
-
-  /** Whether every node has just these values. An owner that is not named would stay. */
-  #isUnchanged(record: StoredRecord, values: readonly NamedValue[], now: Now): boolean {
-    if (!this.#renewals.isOpen || !this.#stability.isStable(record, now.monotonicMs)) return false;
-    const staysOwned = !names(values, ownerName) && record.attribute(ownerName) !== undefined;
-    return record.count === values.length + Number(staysOwned) && record.holds(values);
-  }
-
   /** Merges a write and has all from `stamp` on sent. `held`: the record, if it was found already. */
-  write(delta: SessionDelta, wallMs: number, stamp: Stamp, held?: StoredRecord): WriteOutcome {
+  write(
+    delta: SessionDelta,
+    wallMs: number,
+    stamp: Stamp,
+    held?: StoredRecord,
+    effect: Effect = isUse(delta) ? "touched" : "saved",
+  ): WriteOutcome {
     if (delta.life?.alive === true) this.#pendingDestroys.forget(delta.id);
     this.writes += 1;
-    if (!isUse(delta)) this.saves += 1;
+    if (effect === "saved") this.saves += 1;
     if (held !== undefined) this.#hooks.willChange(held, delta);
     const applied = this.#store.apply(delta, wallMs, held, true);
     // A session that ends the moment it starts is not worth keeping.
@@ -507,9 +503,21 @@ export class Sessions {
 
 const unchangedLifetime: Lifetime = { idleMs: undefined, absoluteMs: undefined };
 
-/** A client that counts a time to live from the end gets a slightly different one for each use. */
-function isOtherIdleTime({ expiry }: StoredRecord, idleMs: number): boolean {
-  return isFixed(expiry) || Math.abs(idleMs - expiry.idleMs) > touchSlackMs(idleMs);
+/** Returns the expiry after a use. Without an idle time from the client, a fixed deadline stays. */
+function nextExpiry(
+  { expiry }: StoredRecord,
+  idleMs: number | undefined,
+  stamp: Stamp,
+  wallMs: number,
+): Expiry | undefined {
+  if (idleMs === undefined && isFixed(expiry)) return undefined;
+  return expiryAt(stamp, idleMs ?? expiry.idleMs, wallMs);
+}
+
+/** Peers need a new deadline only if it moves by more than the window that they all grant. */
+function exceedsWindow(record: StoredRecord, { idleMs, idleDeadlineMs }: Expiry): boolean {
+  const movedMs = idleDeadlineMs - record.expiry.idleDeadlineMs;
+  return isOtherIdleTime(record, idleMs) || movedMs > touchWindowMs(idleMs);
 }
 
 export function tombstone(id: string, stamp: Stamp, ending: Ending = {}, term = 0): SessionDelta {

@@ -1,0 +1,110 @@
+import type { Now } from "../../base/now.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
+import { type Attribute, type Expiry, isFixed, ownerName } from "../../session/record.ts";
+import { stampWallMs } from "../../session/stamp.ts";
+import { touchSlackMs } from "../store/expiry/lifetime.ts";
+import type { StoredRecord } from "../store/stored-record.ts";
+import { limits } from "./limits.ts";
+import type { Renewals } from "./renewals.ts";
+import type { Stability } from "./stability.ts";
+
+/** Only the reply to a save waits for peers. */
+export type Effect = "unchanged" | "deferred" | "touched" | "saved";
+
+export function isDue(effect: Effect): boolean {
+  return effect === "touched" || effect === "saved";
+}
+
+export interface RenewalParts {
+  readonly renewals: Pick<Renewals, "isOpen" | "of" | "extend" | "access" | "noteReturn">;
+  readonly stability: Pick<Stability, "isStable">;
+}
+
+export interface RecordEdit {
+  /** Which of the other attributes stay; see `Edit`. A whole save of a session keeps its owner. */
+  readonly keeps: "all" | "concurrent" | "none" | "owner";
+  /** A value of undefined removes an attribute. */
+  readonly attributes: readonly Pick<Attribute, "name" | "value">[];
+  /** Whether the write may be deferred or skipped if it changes no value. */
+  readonly mayRenew?: boolean;
+  /** The attribute with a time of access, whose change is a renewal, too. */
+  readonly accessName?: string | undefined;
+  /** Whether it follows the rules of sessions, which have an idle timeout instead of a deadline. */
+  readonly isSliding?: true;
+}
+
+/** Decides whether an edit of a visible record is a renewal, and defers it if it can wait. */
+export function classify(
+  parts: RenewalParts,
+  record: StoredRecord,
+  edit: RecordEdit,
+  expiry: Expiry | undefined,
+  now: Now,
+): Effect {
+  const { renewals } = parts;
+  const { attributes, accessName, isSliding } = edit;
+  const hasContent = edit.keeps !== "all" || attributes.length > 0;
+  if (isSliding && !hasContent && expiry === undefined) return "unchanged";
+  if (edit.mayRenew && renewals.isOpen && keepsValues(parts, record, edit, now)) {
+    const access = accessName && attributes.find(({ name }) => name === accessName);
+    if (access) {
+      const { name, value } = access;
+      const mayWait = !expiry && value !== undefined;
+      return mayWait && renewals.access(record, name, value, now.wallMs) ? "deferred" : "saved";
+    }
+    if (expiry === undefined) return "unchanged";
+    const isEndless = expiry.idleDeadlineMs === 0;
+    if (!isSliding && isEndless && record.expiry.idleDeadlineMs === 0) return "unchanged";
+    const mayWait = isSliding
+      ? !isOtherIdleTime(record, expiry.idleMs)
+      : !isEndless && isFixed(record.expiry);
+    if (mayWait && renewals.extend(record, expiry, now.wallMs)) return "deferred";
+  }
+  if (hasContent) return "saved";
+  if (expiry === undefined) return "touched";
+  const isSame = isSliding
+    ? !isOtherIdleTime(record, expiry.idleMs)
+    : isSameTtl(record, expiry, now);
+  return isSame ? "touched" : "saved";
+}
+
+/** Whether every node already has the values that the edit would leave. */
+function keepsValues(
+  parts: RenewalParts,
+  record: StoredRecord,
+  edit: RecordEdit,
+  now: Now,
+): boolean {
+  const { attributes, accessName, keeps } = edit;
+  if (keeps === "owner") {
+    if (!parts.stability.isStable(record, now.monotonicMs)) return false;
+    const isOwned = record.attribute(ownerName) !== undefined;
+    const staysOwned = isOwned && !attributes.some(({ name }) => name === ownerName);
+    return record.count === attributes.length + Number(staysOwned) && record.holds(attributes);
+  }
+  if (keeps !== "all" && record.count !== attributes.length) return false;
+  const others = accessName ? attributes.filter(({ name }) => name !== accessName) : attributes;
+  if (others.length > 0 && !record.holds(others)) return false;
+  const hasValue = others.some(({ value }) => value !== undefined);
+  return !hasValue || parts.stability.isStable(record, now.monotonicMs);
+}
+
+/** A client that counts a time to live from the end gets a slightly different one for each use. */
+export function isOtherIdleTime({ expiry }: StoredRecord, idleMs: number): boolean {
+  return isFixed(expiry) || Math.abs(idleMs - expiry.idleMs) > touchSlackMs(idleMs);
+}
+
+/** Whether the same time to live is renewed, long before the record would have ended anywhere. */
+function isSameTtl({ expiry }: StoredRecord, next: Expiry, { wallMs }: Now): boolean {
+  const [beforeMs, afterMs] = [ttlMsOf(expiry), ttlMsOf(next)];
+  const isFarOff = expiry.idleDeadlineMs > wallMs + protocolLimits.underWayMs;
+  // The stamp of a deferred renewal makes its time to live look longer.
+  const isLater = next.idleDeadlineMs >= expiry.idleDeadlineMs;
+  const leastMs = beforeMs - (isLater ? limits.renewalBackdatedMs : 0);
+  const slackMs = touchSlackMs(beforeMs);
+  return isFarOff && afterMs >= leastMs - slackMs && afterMs <= beforeMs + slackMs;
+}
+
+function ttlMsOf({ stamp, idleDeadlineMs }: Expiry): number {
+  return idleDeadlineMs - stampWallMs(stamp.time);
+}
