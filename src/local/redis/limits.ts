@@ -2,9 +2,11 @@ export const limits = {
   /** The longest command of the Redis protocol, with all its arguments. */
   redisCommandBytesMax: 12_582_912,
   redisArgumentsMax: 262_144,
-  /** The memory for an incomplete command has no more to spare, so that a client may hold it. */
+  /**
+   * The buffer of an incomplete command has at most this much spare room, to fit a client's quota.
+   */
   redisInputSpareBytesMax: 2_097_152,
-  /** A command with more keys or items than the first number runs in parts of the second. */
+  /** A command with more keys or items than the first number runs in pieces of the second. */
   redisAtOnceMax: 256,
   redisPieceItems: 128,
   /** One slice of a long command writes so many items or bytes, or reads so many pages or ids. */
@@ -14,27 +16,27 @@ export const limits = {
   redisSliceIds: 512,
   /** The memory for the indexes of large collections, unless the daemon gives another bound. */
   redisIndexBytesDefault: 33_554_432,
-  /** What an item takes there beside its bytes, and a page. */
+  /** The overhead of an item and of a page in an index. */
   redisIndexItemBytes: 200,
   redisIndexPageBytes: 400,
-  /** A write ends an index that no command has used for this long. */
+  /** A write drops an index that no command has used for this long. */
   redisIndexIdleMs: 600_000,
-  /** At most this often, the use of an index counts as one of its pages in the order of eviction. */
+  /** At most this often, using an index marks its pages as used for eviction. */
   redisIndexMarkEveryMs: 2_000,
   /** A block of the order of a sorted set is split above so many members. */
   redisSortedBlockMax: 512,
   /** After so many empty pages, the index is asked whether a collection has items. */
   redisEmptyPagesMax: 16,
-  /** The longest command that is typed by hand. */
+  /** The longest inline command. */
   redisInlineBytesMax: 65_536,
-  /** How many connections to the TCP port may not have given the password yet, and what each may use. */
+  /** These bound the unauthenticated connections to the TCP port, and what each may use. */
   redisUnauthenticatedMax: 1_024,
   redisUnauthenticatedMsMax: 5_000,
   redisUnauthenticatedBytesMax: 4_096,
   redisUnauthenticatedCommandsMax: 16,
   /**
-   * With more clients of Redis than this, all that has arrived is read before any is served: then
-   * their replies leave together, and so do their writes to peers.
+   * With more clients, all input is read before any is served, so replies and writes leave
+   * together.
    */
   redisDirectClientsMax: 8,
   /** The longest PUBSUB NUMSUB, whose channels go to all peers. */
@@ -44,8 +46,8 @@ export const limits = {
   /** WAIT counts the peers that hold the writes of a connection within this time. */
   redisWaitSpanMs: 5_000,
   /**
-   * Calls and passes of loops in the code of Lua's virtual machine, for one script. The node does
-   * nothing else meanwhile, so these take about as long as its peers wait for it.
+   * The calls and loop iterations of Lua's VM that one script may use. The node does nothing else
+   * meanwhile, so they take about as long as its peers wait for it.
    */
   scriptStepsMax: 50_000_000,
   /** A script begins no command after this much processor time, which is half of a lease. */
@@ -58,18 +60,18 @@ export const limits = {
   scriptBytesMax: 262_144,
   scriptsMax: 4_096,
   scriptCacheBytesMax: 8_388_608,
-  /** How often a script begins again because it has found a key in doubt, or one without a lease. */
+  /** How often a script may restart for a key in doubt, and for a key without a lease. */
   scriptFetchesMax: 32,
   scriptLeasesMax: 3,
-  /** The bytes of the commands between MULTI and EXEC, and what each takes beside its own. */
+  /** The bytes of the commands between MULTI and EXEC, and the overhead of each. */
   redisQueueBytesMax: 7_340_032,
   redisQueuedCommandBytes: 256,
   /** How many keys KEYS shows before it refers to SCAN. */
   redisKeysMax: 250_000,
-  /** How many scans may go on, and how many cursors that were used may be used again. */
+  /** How many scans may be unfinished, and how many used cursors stay valid. */
   redisCursorsMax: 8_192,
   redisUsedCursorsMax: 1_024,
-  /** INFO shows the time of one call in so many, and rates over this time at least. */
+  /** INFO times one call in this many, and averages rates over at least this long. */
   redisTimedEvery: 64,
   redisRateMsMin: 1_000,
   /** A page of a large collection takes no new item once it has so many, or so many bytes. */
@@ -77,7 +79,7 @@ export const limits = {
   redisPageBytesMax: 32_768,
   /** How often one command waits for evicted pages. */
   redisPageFetchesMax: 32,
-  /** How many records SCAN looks at, at least, for the keys that it is to return. */
+  /** SCAN examines up to this many records, or COUNT if that is more, to fill one reply. */
   redisScanMin: 1_000,
   /** Garbage is collected in steps of so many records, after a flush at the shorter interval. */
   redisCollectedPerStepMax: 512,
@@ -85,16 +87,16 @@ export const limits = {
   redisFlushEveryMs: 20,
   /** An emptied collection and the pages of a deleted one are kept this long for late writes. */
   redisGarbageAgeMs: 20_000,
-  /** So many of each wait for that. Further ones end by their TTL or by eviction. */
+  /** At most this many of each await collection. Further ones end by their TTL or by eviction. */
   redisGarbageMax: 65_536,
-  /** Dropped writes are counted for so many prefixes, of which so much is shown. */
+  /** Dropped writes are counted for this many prefixes, each truncated to this length. */
   redisDroppedPrefixesMax: 32,
   redisDroppedPrefixBytesMax: 96,
-  /** Of so many sessions it is remembered what a client was told. */
+  /** A connection remembers its reads of this many sessions. */
   redisReadSetMax: 64,
-  /** The same for all clients together, of sessions that were missing. */
+  /** All connections together remember this many missing sessions. */
   redisMissesMax: 16_384,
-  /** A random id has so many characters at least, and changes between their kinds so often. */
+  /** A random id has at least this many characters, and changes of character class. */
   redisRandomIdCharsMin: 20,
   redisRandomIdMixesMin: 3,
   /** The longest key without a prefix that a report names by one `?` for each character. */

@@ -40,16 +40,16 @@ import {
 } from "./pages.ts";
 import { SortedItems } from "./sorted-items.ts";
 
-/** A command that seeks more names in one record is served sooner by unpacking all of it. */
-const soughtMax = 6;
+/** After this many lookups in one record, unpacking all of it is faster. */
+const lookupsMax = 6;
 const blankBytes = bytesOf("", "");
 
-/** One record of a collection, with what the command has changed in it so far. */
+/** One record of a collection, with the command's uncommitted changes. */
 class Page {
   readonly id: string;
   readonly held: Held | undefined;
   readonly changes = new Map<string, Value | undefined>();
-  /** The attributes that were sought in the record. */
+  /** Caches the attributes that were looked up. */
   readonly #stored = new Map<string, Attribute | undefined>();
   #isUnpacked = false;
   #load: { count: number; bytes: number } | undefined;
@@ -63,7 +63,7 @@ class Page {
     const stored = this.#stored;
     if (name === this.held?.access?.name) return this.held.access;
     if (this.#isUnpacked || stored.has(name)) return stored.get(name);
-    this.#isUnpacked = stored.size === soughtMax;
+    this.#isUnpacked = stored.size === lookupsMax;
     if (!this.#isUnpacked) stored.set(name, this.held?.record.attribute(name));
     else for (const each of this.held?.record.attributes ?? []) stored.set(each.name, each);
     return stored.get(name);
@@ -82,7 +82,7 @@ class Page {
     this.changes.set(name, value);
   }
 
-  /** A removal counts until it can be shed, so that a busy collection spreads over pages. */
+  /** Removal markers count until they can be dropped, so a busy collection spreads over pages. */
   load(nowMs: number): { count: number; bytes: number } {
     if (this.#load !== undefined) return this.#load;
     const settledTime = stampTimeOf(nowMs - commandsLimits.redisTogetherMs);
@@ -125,7 +125,7 @@ export class Collection {
   readonly #pages = new Map<string, Page>();
   readonly #chain: string[];
   readonly #trees: string[];
-  /** Whether the key had items when the command began. */
+  /** Whether the key had items when the command started. */
   readonly existed: boolean;
   /** Whether the command can wait for an index; see indexes.ts. */
   readonly #mayWait: boolean;
@@ -152,24 +152,23 @@ export class Collection {
     if (kind !== "hash" && !existed) this.#top.set(kindNames[kind], emptyText);
   }
 
-  /** `item`: a field or member, one character a byte. */
+  /** `item` is a field or member as a byte string. */
   get(item: string): Value | undefined {
     const name = nameOfItem(this.#kind, item);
     const packed = this.#holders(name)[0]?.get(name);
     return packed === undefined ? undefined : unpackItem(this.#kind, name, packed)[1];
   }
 
-  /** This and the next two tell of the items as they were when the command began. */
+  /** `count`, `all` and `sorted` do not include the command's own changes. */
   count(): number {
     return this.#index(false)?.size ?? this.#attributesOfItems().length;
   }
 
-  /** A snapshot. */
   all(): Item[] {
     return this.#index(true)?.items() ?? this.#ownItems();
   }
 
-  /** It is valid in this turn only. */
+  /** The result is valid in this turn only. */
   sorted(): SortedItems {
     return this.#index(true)?.order ?? new SortedItems(this.#ownItems());
   }
@@ -199,7 +198,7 @@ export class Collection {
     return holders.length > 0;
   }
 
-  /** Writes all changes, or none. `isNew`: as for a string; see `StringWrite`. */
+  /** Writes all changes or none. For `isNew`, see `StringWrite`. */
   commit(readSet: ReadSet, isNew: boolean): Refusal | undefined {
     if (this.#refusal !== undefined || !(this.existed || this.#hasAdded)) return this.#refusal;
     const outcome = this.#keyspace.change(this.#slot, this.#kind, changesOf(this.#top), {
@@ -218,7 +217,7 @@ export class Collection {
     return this.#chain.length + this.#trees.length > 0;
   }
 
-  /** Undefined: there is no page, and reading the record of the key costs little. */
+  /** Returns undefined for a collection without pages, whose one record is cheap to read. */
   #index(hasContent: boolean): IndexedItems | undefined {
     const { held } = this.#top;
     if (held === undefined || !this.#hasPages()) return undefined;
@@ -255,7 +254,7 @@ export class Collection {
     }
   }
 
-  /** The pages that have an item, the latest first. Nodes that add it at once may choose two. */
+  /** Returns the pages with this item, latest first. Concurrent adds may have chosen two. */
   #holders(name: string): Page[] {
     const pages = [this.#top];
     for (const id of this.#chain) pages.push(this.#page(id));
@@ -301,26 +300,26 @@ export class Collection {
     const top = this.#top;
     if (top.load(nowMs).count < protocolLimits.attributesPerSessionMax && this.#fits(top, bytes))
       return top;
-    const tree = this.#trees[0] ?? this.#plant();
+    const tree = this.#trees[0] ?? this.#addTree();
     const path = this.#path(tree, name);
-    const roomy = path.find((page) => {
+    const withRoom = path.find((page) => {
       const load = page.load(nowMs);
       return (
         load.count < limits.redisPageItemsMax && load.bytes + bytes <= limits.redisPageBytesMax
       );
     });
     const last = path.at(-1) as Page;
-    if (roomy !== undefined || path.length > depthMax) return roomy ?? last;
+    if (withRoom !== undefined || path.length > depthMax) return withRoom ?? last;
     const digit = digitsOf(tree, name).charAt(path.length - 1);
     last.set(linkTo(digit), emptyText);
     const page = this.#add(childOf(last.id, digit));
-    // A node may get a page before its key, and has to know then whether a cache's is to be evicted.
+    // A page may reach a node before its key, and must tell it whether it may be evicted as cache.
     const { id, key } = this.#slot;
     if (!this.#keyspace.belongsToSessions(key)) page.set(ownerIdName, ownerIdValue(id));
     return page;
   }
 
-  #plant(): string {
+  #addTree(): string {
     const tree = newTree();
     this.#trees.push(tree);
     this.#top.set(linkTo(tree), emptyText);

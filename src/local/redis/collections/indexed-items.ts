@@ -20,35 +20,34 @@ interface IndexedPage {
 const stampSumModulus = 2 ** 32;
 
 /**
- * The items of one collection with pages, in the heap. Nothing of it is stored or sent: it is derived
- * from the records, and follows them page by page, whoever has changed them. So a write costs the
- * reading of its page, and a count or a range reads none.
+ * The index of one paged collection, on the heap. It is never stored or sent, but follows the
+ * records page by page. So a write costs one page read, and a count or a range costs none.
  */
 export class IndexedItems {
-  /** The record of the key. */
+  /** The id of the key's own record. */
   readonly id: string;
   readonly kind: CollectionKind;
-  /** False: it can only count, and has no copy of the values of a hash. */
+  /** Without content it can only count, and has no copy of a hash's values. */
   readonly hasContent: boolean;
-  /** Empty unless it is a sorted set. */
+  /** This is empty except for a sorted set. */
   readonly order = new SortedItems();
-  /** An estimate of its memory. */
+  /** Its estimated memory. */
   bytes = 0;
   /** Changes with each write to an item. */
   stampSum = 0;
-  /** The key has ended or was replaced. To start anew costs less than to take pages out. */
+  /** The key has ended or was replaced. Rebuilding then costs less than removing pages. */
   isObsolete = false;
   readonly #keys: KeyService;
   readonly #onPage: (id: string) => void;
   readonly #pages = new Map<string, IndexedPage>();
   readonly #latest = new Map<string, Version>();
-  /** Nodes that add an item at once may choose different pages. These versions have lost. */
+  /** Concurrent adds of an item may choose different pages. These are the losing versions. */
   readonly #shadowed = new Map<string, Version[]>();
   readonly #unread = new Set<string>();
   readonly #changed = new Set<string>();
   readonly #missing = new Set<string>();
 
-  /** `onPage` gets each further record that belongs to it, and whose changes it has to be told. */
+  /** `onPage` is called for each page that is found. The caller must report changes of those. */
   constructor(
     keys: KeyService,
     { id, kind, hasContent }: Pick<IndexedItems, "id" | "kind" | "hasContent">,
@@ -82,12 +81,12 @@ export class IndexedItems {
     return [...this.#latest.values()];
   }
 
-  /** It is called while the store is at work, so the page is read later. */
+  /** The store calls this in the middle of a write, so the page is read later. */
   changed(id: string): void {
     if (!this.#unread.has(id)) this.#changed.add(id);
   }
 
-  /** The store tells nobody of an evicted page that has come back, nor is a chain linked. */
+  /** Looks for evicted pages that are back and for a longer chain, since neither is reported. */
   checkPages(top: Held): void {
     const known = this.#pages.get(this.id) as IndexedPage;
     if (childrenOf(this.#keys, top).length !== known.children.length) this.changed(this.id);
@@ -98,8 +97,8 @@ export class IndexedItems {
   }
 
   /**
-   * Reads all pages that have changed, and so many that it does not know yet. The first cost about as
-   * much as their writes did, so an index gets complete however busy its key is.
+   * Reads all changed pages and up to `unreadMax` new ones. The changed ones cost about as much as
+   * their writes did, so an index is completed however busy its key is.
    */
   update(unreadMax: number): void {
     for (const id of this.#changed) this.#read(id, false);
@@ -110,7 +109,7 @@ export class IndexedItems {
       this.#read(id, true);
       left -= Math.max(1, (this.bytes - bytes) / limits.redisPageBytesMax);
     }
-    // A use may be a write, which may evict a page.
+    // Using a record may write it, which may evict a page.
     for (const id of this.#changed) this.#read(id, false);
   }
 

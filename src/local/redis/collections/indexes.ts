@@ -7,7 +7,7 @@ import { PageMissing, walkPages } from "./pages.ts";
 
 /** A command needs an index that is being built. It has written nothing. */
 export class IndexPending extends Error {
-  /** Calls back later. `isBuilt` false: the key has ended, left or become stale meanwhile. */
+  /** Calls back later, with false if the key has ended, was evicted or has become stale. */
   readonly wait: (done: (isBuilt: boolean) => void) => void;
 
   constructor(wait: IndexPending["wait"]) {
@@ -23,9 +23,9 @@ export interface IndexCounters {
 }
 
 export interface IndexNeed {
-  /** False: a count will do. */
+  /** This is false if a count is enough. */
   readonly hasContent: boolean;
-  /** False: the index is built at once, however long that takes. */
+  /** If this is false, the index is built at once, however long that takes. */
   readonly mayWait: boolean;
 }
 
@@ -40,21 +40,21 @@ interface Cached {
 }
 
 /**
- * The indexes of large collections: an LRU cache that is bounded by bytes. An index is built when a
- * command needs it, a slice in each turn, and brought up to date after each turn that has changed one
- * of its pages. Builds take turns while there is room. After that only the oldest goes on, so the
- * bound is exceeded by one collection at most.
+ * An LRU cache of the indexes of large collections, bounded by bytes. An index is built on demand,
+ * a slice per turn, and updated after each turn that changed one of its pages. Builds alternate
+ * while there is room. After that only the oldest continues, so at most one collection exceeds the
+ * bound.
  */
 export class Indexes {
   readonly #service: SessionService;
   readonly #counters: IndexCounters;
   readonly #bytesMax: number;
-  /** By the id of the key, the least recently used first. */
+  /** The indexes by the id of their key, least recently used first. */
   readonly #cached = new Map<string, Cached>();
-  /** By the id of each record. After two renames at once, two keys have the same pages. */
+  /** The indexes by the id of each page. After concurrent renames, two keys share their pages. */
   readonly #owners = new Map<string, readonly Cached[]>();
   readonly #changed = new Set<Cached>();
-  /** Those with pages to read or to mark, in the order of their turns. */
+  /** The indexes with pages left to read or to mark as used, in round-robin order. */
   readonly #queue = new Set<Cached>();
   #bytes = 0;
   #isDue = false;
@@ -73,7 +73,7 @@ export class Indexes {
     return this.#bytes;
   }
 
-  /** Call it for every change of a record. */
+  /** This must be called for every change of a record. */
   changed(id: string): void {
     const owners = this.#owners.size > 0 ? this.#owners.get(id) : undefined;
     if (owners === undefined) return;
@@ -84,14 +84,14 @@ export class Indexes {
     this.#runSoon();
   }
 
-  /** The index of a key as it is now. Throws `IndexPending` or `PageMissing`. */
+  /** Returns the current index of a key. Throws `IndexPending` or `PageMissing`. */
   complete(top: Held, kind: CollectionKind, need: IndexNeed): IndexedItems {
     const index = this.present(top, kind, need);
     if (index.hasMissing) throw new PageMissing(index.id);
     return index;
   }
 
-  /** The same, but it may lack evicted pages. */
+  /** Returns the index even if it lacks evicted pages. Throws `IndexPending`. */
   present(top: Held, kind: CollectionKind, need: IndexNeed): IndexedItems {
     const { index, waiters } = this.#use(top, kind, need);
     if (!index.hasUnread || index.isObsolete) return index;
@@ -99,15 +99,15 @@ export class Indexes {
   }
 
   /**
-   * A collection with a missing page counts as one that has items. Nearly always one of the first
-   * pages tells. If those are empty, an index spares later commands the search.
+   * A collection with a missing page counts as not empty. One of the first pages nearly always has
+   * an item. If those are empty, an index spares later commands the search.
    */
   hasItems(keys: KeyService, top: Held, kind: CollectionKind): boolean {
     if (holdsItems(kind, top.record)) return true;
     let pages = 0;
     for (const page of walkPages(keys, top)) {
       if (page === undefined || holdsItems(kind, page.record)) return true;
-      // A page of a scan of the backing store has no index.
+      // Records from a scan of the backing store have no index.
       if (++pages !== limits.redisEmptyPagesMax || keys !== this.#service.keys) continue;
       const { index } = this.#use(top, kind, { hasContent: false, mayWait: true });
       if (!index.hasUnread) return index.size > 0 || index.hasMissing;
@@ -159,7 +159,7 @@ export class Indexes {
     return cached;
   }
 
-  /** A store that fills up is told that a count uses all pages, or it would evict them first. */
+  /** Using an index marks its pages as used, or a full store would evict them first. */
   #touch(cached: Cached): void {
     const { index } = cached;
     if (!this.#cached.delete(index.id)) return;
@@ -212,7 +212,7 @@ export class Indexes {
     const isDone = !index.hasUnread && cached.unmarked === undefined;
     if (isDone || this.#bytes <= this.#bytesMax) this.#queue.delete(cached);
     if (!isDone) this.#queue.add(cached);
-    // They run before the cache is trimmed, so that even an index that does not fit serves them.
+    // Waiters run before the cache is trimmed, so even an index that does not fit serves them.
     if (!index.hasUnread) for (const done of waiters.splice(0)) done(!this.#isStale(cached));
   }
 
@@ -224,7 +224,7 @@ export class Indexes {
     }
   }
 
-  /** An index that is too large by itself goes first, and so displaces no other. */
+  /** An index that exceeds the bound by itself is dropped first, and so displaces no other. */
   #trim(): void {
     if (this.#bytes <= this.#bytesMax) return;
     const built = [...this.#cached.values()].filter(

@@ -1,12 +1,11 @@
 /**
- * Finds the pages of a collection that is too large for one record.
+ * A collection that is too large for one record continues in pages.
  *
- * They form a hash trie whose items never move. An item goes into the first page on its path that has
- * room, and a page has a link attribute for each child. So nodes add items and pages at the same time
- * without a lease, and a page that was evicted is missed. A tree has a random id, which no later key
- * has. If two nodes begin one at once, the key has both.
- *
- * Sets of the first releases go on in a chain of pages instead, which has no links.
+ * They form a hash trie whose items never move. An item goes into the first page on its path that
+ * has room, and a page has a link attribute for each child. So nodes can add items and pages
+ * concurrently without a lease, and an evicted page is noticed. A tree has a random id, which no
+ * later key reuses. If two nodes start one concurrently, the key has both. Sets of the first
+ * releases continue in a chain of pages without links instead.
  */
 import { randomBytes } from "node:crypto";
 import type { Held } from "../../../core/commands/key-commands.ts";
@@ -18,7 +17,7 @@ import { chainMark, pagePrefix, reservedPrefix, treePrefix } from "../keyspace/k
 import { isMarked, kindOf } from "../keyspace/record-layout.ts";
 import { storedValue } from "../keyspace/stored-value.ts";
 
-/** Holds the id of the key in a page. Only the top page of a tree follows a RENAME. */
+/** This attribute of a page holds its key's id. RENAME updates it only in a tree's top page. */
 export const ownerIdName = `${reservedPrefix}of`;
 
 export function ownerIdValue(id: string): Value {
@@ -37,7 +36,9 @@ export function newTree(): string {
   return randomBytes(12).toString("base64url");
 }
 
-/** The path of an attribute. The random id of the tree seeds the hash, so that clients cannot crowd one. */
+/**
+ * Returns an item's path. The tree's random id seeds the hash, so clients cannot force collisions.
+ */
 export function digitsOf(tree: string, name: string): string {
   const { high } = hashId(hashId({ high: 0, low: 0 }, tree), name);
   return (high >>> 0).toString(16).padStart(depthMax, "0");
@@ -45,7 +46,7 @@ export function digitsOf(tree: string, name: string): string {
 
 /** A command needs a page that is not here. It has written nothing. */
 export class PageMissing extends Error {
-  /** The record to fetch with all below it: the page, or the key if the command reads all. */
+  /** This record and all below it must be fetched. It is the key's if the command reads all items. */
   readonly id: string;
 
   constructor(id: string) {
@@ -59,7 +60,7 @@ export function linkTo(treeOrDigit: string): string {
   return linkPrefix + treeOrDigit;
 }
 
-/** The native socket can write any name. Links of other forms could make cycles, or ids too long. */
+/** The native socket can write any name. Malformed links could cause cycles or overlong ids. */
 export function linksOf(record: StoredRecord): string[] {
   const { id } = record;
   const isPage = id.startsWith(pagePrefix) || id.startsWith(treePrefix);
@@ -79,7 +80,6 @@ export function childOf(id: string, link: string): string {
   return id.startsWith(treePrefix) ? pagesPrefixOf(id) + link : treePrefix + link;
 }
 
-/** What the ids of all pages below the top of a tree begin with. */
 export function pagesPrefixOf(treeId: string): string {
   return `${pagePrefix}${treeId.slice(treePrefix.length)}/`;
 }
@@ -88,7 +88,7 @@ function chainId(id: string, index: number): string {
   return `${id}${chainMark}${index}`;
 }
 
-/** The ids of the chain behind the record of a key, also of pages that were evicted. */
+/** Returns the ids of a key's chain, including evicted pages. */
 export function chainOf(keys: KeyService, { record }: Held): string[] {
   const ids: string[] = [];
   if (record.id.startsWith(reservedPrefix)) return ids;
@@ -109,7 +109,7 @@ export function childrenOf(keys: KeyService, held: Held): string[] {
   return held.record.id.includes(chainMark) ? linked : [...linked, ...chainOf(keys, held)];
 }
 
-/** A record and all pages below it, depth first. Undefined stands for one that is missing. */
+/** Yields a record and all pages below it depth first, and undefined for a missing one. */
 export function* walkPages(keys: KeyService, top: Held): Generator<Held | undefined> {
   yield top;
   for (const id of childrenOf(keys, top)) {

@@ -2,15 +2,15 @@ import type { Item } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 
 /**
- * The members of a sorted set: by score, then by their bytes. They lie in sorted blocks, so a change
- * costs two binary searches and a short shift, and a rank the sum of the blocks' lengths.
+ * The members of a sorted set, by score and then by name. They are kept in sorted blocks, so a
+ * change costs two binary searches and a short shift, and a rank costs a sum over the blocks.
  */
 export class SortedItems {
-  /** None of them is empty. */
+  /** No block is empty. */
   readonly #blocks: Item[][];
   #size: number;
 
-  /** It keeps the array. */
+  /** Takes ownership of the array. */
   constructor(items: Item[] = []) {
     this.#blocks = items.length === 0 ? [] : [items.sort(compare)];
     this.#size = items.length;
@@ -23,33 +23,33 @@ export class SortedItems {
   add(item: Item): void {
     const blocks = this.#blocks;
     const isBefore = (other: Item) => compare(other, item) < 0;
-    const at = Math.min(this.#blocksWhere(isBefore), blocks.length - 1);
+    const at = Math.min(this.#blocksBefore(isBefore), blocks.length - 1);
     const block = blocks[at];
     this.#size += 1;
     if (block === undefined) {
       blocks.push([item]);
       return;
     }
-    block.splice(leading(block, isBefore), 0, item);
+    block.splice(countLeading(block, isBefore), 0, item);
     if (block.length <= limits.redisSortedBlockMax) return;
     const half = block.length >> 1;
     blocks.splice(at, 1, block.slice(0, half), block.slice(half));
   }
 
-  /** The item has to be there. */
+  /** The item must be present. */
   remove(item: Item): void {
     const isBefore = (other: Item) => compare(other, item) < 0;
-    const at = this.#blocksWhere(isBefore);
+    const at = this.#blocksBefore(isBefore);
     const block = this.#blocks[at] as Item[];
     this.#size -= 1;
     if (block.length === 1) this.#blocks.splice(at, 1);
-    else block.splice(leading(block, isBefore), 1);
+    else block.splice(countLeading(block, isBefore), 1);
   }
 
-  /** The number of items before a bound. `isBefore` holds for the first ones and for no later one. */
+  /** Counts the items before a bound. `isBefore` must hold for a prefix of the order. */
   rank(isBefore: (item: Item) => boolean): number {
-    const at = this.#blocksWhere(isBefore);
-    let rank = leading(this.#blocks[at] ?? [], isBefore);
+    const at = this.#blocksBefore(isBefore);
+    let rank = countLeading(this.#blocks[at] ?? [], isBefore);
     for (let before = 0; before < at; before++) rank += (this.#blocks[before] as Item[]).length;
     return rank;
   }
@@ -67,9 +67,8 @@ export class SortedItems {
     return items;
   }
 
-  /** The number of blocks that lie wholly before a bound. */
-  #blocksWhere(isBefore: (item: Item) => boolean): number {
-    return leading(this.#blocks, (block) => isBefore(block[block.length - 1] as Item));
+  #blocksBefore(isBefore: (item: Item) => boolean): number {
+    return countLeading(this.#blocks, (block) => isBefore(block[block.length - 1] as Item));
   }
 }
 
@@ -78,8 +77,8 @@ function compare(one: Item, other: Item): number {
   return one.name < other.name ? -1 : one.name > other.name ? 1 : 0;
 }
 
-/** A binary search for the number of elements at the start that pass a test. */
-function leading<T>(elements: readonly T[], test: (element: T) => boolean): number {
+/** Counts the countLeading elements that pass a test, by binary search. */
+function countLeading<T>(elements: readonly T[], test: (element: T) => boolean): number {
   let [low, high] = [0, elements.length];
   while (low < high) {
     const middle = (low + high) >> 1;

@@ -11,7 +11,7 @@ import { eventsKey } from "../pubsub/key-events.ts";
 import { configurationLike, describeServer, redisVersion } from "../reporting/server-report.ts";
 import type { ClientState } from "../server/client-state.ts";
 
-/** Clients that get this text of Redis send AUTH next. */
+/** Clients send AUTH when they get this exact error of Redis. */
 const helloWithoutPassword =
   "NOAUTH HELLO must be called with the client already authenticated, otherwise the " +
   "HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select " +
@@ -69,7 +69,7 @@ const hello: Run = (call) => {
   }
   reply.bulk("modules");
   reply.array(0);
-  // Who looks closer sees what really answers.
+  // This extra field shows which server really answers.
   reply.bulk("sessioncast");
   reply.bulk(service.hello().version);
 };
@@ -143,7 +143,6 @@ const select: Run = ({ args, client, events, reply }) => {
   reply.ok();
 };
 
-/** A client that leaves is told nothing more. */
 export function endSubscriptions(client: ClientState, channels: Channels): void {
   for (const channel of client.channels) channels.unsubscribe(channel, client);
   for (const pattern of client.patterns) channels.unsubscribePattern(pattern, client);

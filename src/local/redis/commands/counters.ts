@@ -1,4 +1,3 @@
-/** INCR and its relatives, on strings and on fields of hashes. */
 import type { Value } from "../../../session/record.ts";
 import {
   type Call,
@@ -14,7 +13,7 @@ import { updateString } from "./strings.ts";
 
 /** Returns the sum with the old value, or refuses the command. */
 type Add = (old: Value | undefined, isField: boolean) => bigint | string | undefined;
-/** Reads what is to be added, which Redis mostly looks at before the key, or refuses the command. */
+/** Parses the increment, or refuses the command. Redis mostly checks it before the key. */
 type Amount = (call: Call, index: number) => Add | undefined;
 
 function integer(sign: 1n | -1n): Amount {

@@ -1,7 +1,7 @@
 import type { Call } from "../execution/command.ts";
 import { integerOf, isInt64 } from "../resp/numbers.ts";
 
-/** How a time is given: in seconds or not, from now or from 1970. */
+/** `isTime` means a time since 1970 instead of a duration. */
 const units = {
   EX: { unitMs: 1_000, isTime: false },
   PX: { unitMs: 1, isTime: false },
@@ -9,7 +9,7 @@ const units = {
   PXAT: { unitMs: 1, isTime: true },
 } as const;
 
-/** Stands for any end that is not in the future. */
+/** This value stands for any expiry time that is not in the future. */
 export const pastMs = 1;
 
 export type ExpiryUnit = keyof typeof units;
@@ -19,8 +19,8 @@ export function isExpiryUnit(word: string): word is ExpiryUnit {
 }
 
 /**
- * Returns the end that an argument names, in milliseconds since 1970, or refuses the command. The
- * end may be `pastMs`, but is never 0. `mayBePast`: the number itself may be 0 or negative.
+ * Parses an expiry time into milliseconds since 1970, or refuses the command. The result may be
+ * `pastMs`, but is never 0. With `mayBePast` the argument may be 0 or negative.
  */
 export function readExpiry(
   { args, command, keyspace, reply }: Call,

@@ -13,7 +13,7 @@ import { type ExpiryUnit, pastMs, readExpiry } from "./expiry-option.ts";
 
 type Condition = (newMs: number, oldMs: number) => boolean;
 
-/** When a new end takes the place of the old one; Infinity: never. */
+/** Each option says when a new expiry time replaces the old one. Infinity means no expiry. */
 const conditions: ReadonlyMap<string, Condition> = new Map<string, Condition>([
   ["NX", (_, oldMs) => oldMs === Number.POSITIVE_INFINITY],
   ["XX", (_, oldMs) => oldMs !== Number.POSITIVE_INFINITY],
@@ -33,7 +33,7 @@ function faultOfOptions(given: readonly string[]): string | undefined {
   return isBoth ? "ERR GT and LT options at the same time are not compatible" : undefined;
 }
 
-/** Gives a key another end, which may be `pastMs`; 0: none. */
+/** Sets the expiry time of a key. `pastMs` deletes the key, and 0 makes it persistent. */
 export function expireAt({ client, keyspace }: Call, found: Entry, endMs: number): void {
   if (endMs === pastMs) keyspace.delete(found.key, client.readSet);
   else if (endMs > 0 || found.held.expiresAtMs > 0) keyspace.expire(found, endMs);
@@ -63,7 +63,7 @@ function persist(call: Call): void {
   call.reply.integer(found?.held.expiresAtMs ? 1 : 0);
 }
 
-/** The unit of the reply, and whether it counts from 1970. */
+/** Makes TTL or a relative. With `isTime` the reply counts from 1970. */
 function timeLeft(unitMs: number, isTime: boolean): Run {
   return (call) => {
     const { keyspace, reply } = call;

@@ -42,7 +42,7 @@ const setIfNew: RunOn = (call, fields) => {
   if (commit(call, fields, true)) reply.integer(1);
 };
 
-/** Only the first save of a session of Spring has this field. Without it, a part might be dropped. */
+/** Only the first save of a Spring session has this field. A piece without it might be dropped. */
 function isFirstSpringSave(args: Arguments): boolean {
   const field = "creationTime";
   for (let index = 2; index < args.count; index++) {

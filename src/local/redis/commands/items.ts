@@ -1,4 +1,4 @@
-/** What hashes, sets and sorted sets have in common. */
+/** Hashes, sets and sorted sets share these commands. */
 
 import type { Value } from "../../../session/record.ts";
 import { commitCounted } from "../execution/claims.ts";
@@ -32,12 +32,10 @@ export function countItems(kind: CollectionKind): Run {
   return reading(kind, ({ reply }, items) => reply.integer(items.count()));
 }
 
-/** A command about one item. */
 export function onItem(kind: CollectionKind, show: (call: Call, value?: Value) => void): Run {
   return reading(kind, (call, items) => show(call, items.get(call.args.raw(2))));
 }
 
-/** The same about several, whose replies form an array. */
 export function onItems(kind: CollectionKind, show: (call: Call, value?: Value) => void): Run {
   return reading(kind, (call, items) => {
     const values = argumentsFrom(call, 2).map((item) => items.get(item));

@@ -34,7 +34,7 @@ function type(call: Call): void {
 
 const encodings = { string: "raw", hash: "hashtable", set: "hashtable", zset: "skiplist" } as const;
 
-/** The encoding `msgpack` tells tools that a copy by commands of Redis would not be the same. */
+/** The encoding `msgpack` tells tools that Redis commands cannot copy this key faithfully. */
 const object: Run = (call) => {
   const { args, keyspace, reply } = call;
   if (args.word(1) !== "ENCODING") return reply.refuse("unknownSubcommand");
@@ -43,7 +43,7 @@ const object: Run = (call) => {
   else reply.bulk(isNative(found.held.record) ? "msgpack" : encodings[found.kind]);
 };
 
-/** The ids of a chain of pages hold its key, so its members are copied. */
+/** The page ids of a chain contain its key, so a chained set is renamed by copying its members. */
 function move({ client, keyspace }: Call, source: Entry, newKey: string): Refusal | undefined {
   const { key, kind, held } = source;
   if (kind === "string" || chainOf(keyspace.keys, held).length === 0) {

@@ -13,7 +13,7 @@ import { allKeysLike, estimateKeys, type KeyQuery, listKeys } from "../keyspace/
 import { limits } from "../limits.ts";
 import type { Slices } from "../server/client-state.ts";
 
-/** Reads the cursor of SCAN or a relative and the options behind it, or refuses the command. */
+/** Parses the cursor and options of SCAN or a relative, or refuses the command. */
 export function readScan(
   { args, reply }: Call,
   at: number,

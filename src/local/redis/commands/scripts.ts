@@ -15,7 +15,7 @@ const flags: ReadonlySet<string> = new Set([
   ...["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"],
 ]);
 
-/** Made for the first script that needs it. */
+/** The engine starts with the first script that needs it. */
 let engine: LuaEngine | undefined;
 
 /** Returns the engine, or why there is none. */
@@ -49,7 +49,7 @@ function runLua(call: Call, script: Script, input?: ScriptInput): Reply | undefi
   return undefined;
 }
 
-/** What is wrong with a first line such as `#!lua flags=no-writes`. */
+/** Returns the error in a first line such as `#!lua flags=no-writes`, if it has one. */
 function faultOfShebang(line: string): string | undefined {
   const [name, ...options] = line.trim().split(/\s+/);
   if (name !== "#!lua") return `Unexpected engine in script shebang: ${name}`;

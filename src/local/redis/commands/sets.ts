@@ -31,7 +31,7 @@ const namesOf = (members: Collection) => members.all().map(({ name }) => name);
 
 const show: RunOn = (call, members) => replyMembers(call, namesOf(members));
 
-/** A command that makes one set of those that it names. A missing key is an empty set. */
+/** Makes a command that combines several sets. A missing key is an empty set. */
 function combining(combine: (sets: Collection[]) => string[]): Run {
   return (call) => {
     const { keys, keyspace, reply } = call;
@@ -46,7 +46,7 @@ function combining(combine: (sets: Collection[]) => string[]): Run {
   };
 }
 
-/** It costs by the smallest set. */
+/** The cost depends only on the smallest set. */
 const intersection = combining((sets) => {
   const [smallest, ...others] = sets.sort((one, other) => one.count() - other.count());
   const isInAll = (member: string) => others.every((set) => set.get(member) !== undefined);

@@ -1,4 +1,4 @@
-/** Sorted sets. No order is stored; that of a large one is kept in its index. */
+/** The order of a sorted set is not stored. A large one keeps it in its index. */
 
 import type { Value } from "../../../session/record.ts";
 import type { Collection } from "../collections/collection.ts";
@@ -18,7 +18,7 @@ import {
   writesKey,
   writing,
 } from "../execution/command.ts";
-import { cut, type Pieces, runPieces } from "../execution/command-pieces.ts";
+import { type Pieces, runPieces, splitList } from "../execution/command-pieces.ts";
 import { replyEach, runSlices } from "../execution/slices.ts";
 import { type Item, scoreOf } from "../keyspace/record-layout.ts";
 import { rawOf, storedValue } from "../keyspace/stored-value.ts";
@@ -52,7 +52,7 @@ function isAllowed(options: ReadonlySet<string>, old: number | undefined, score:
   return !(options.has("GT") && score <= old) && !(options.has("LT") && score >= old);
 }
 
-/** ZADD, and with the option INCR given ZINCRBY. */
+/** Makes ZADD, or ZINCRBY if the option INCR is given. */
 function add(...given: string[]): Run {
   return (call) => {
     const { args, reply } = call;
@@ -72,7 +72,7 @@ function add(...given: string[]): Run {
   };
 }
 
-/** A ZADD with a condition or a wrong score is not cut, since it has to be done wholly or not at all. */
+/** A ZADD with a condition or an invalid score is not split, since it must be all or nothing. */
 const listOfPairs: Command["list"] = (args) => {
   const first = args.word(2) === "CH" ? 3 : 2;
   for (let index = first; index < args.count; index += 2) {
@@ -105,13 +105,13 @@ function addPairs(call: Call, members: Collection, pairs: Scored[], options: Set
   }
 }
 
-/** The ranks of a range in ascending order, without its end. */
+/** A range of ranks in ascending order. The end is exclusive. */
 type Span = readonly [start: number, end: number];
-type Choice = (all: SortedItems) => Span;
+type RangeFinder = (all: SortedItems) => Span;
 type By = "rank" | "score" | "lex";
 
 /** Reads the range in arguments 2 and 3, or refuses the command. */
-function readRange({ args, reply }: Call, by: By, isReversed = false): Choice | undefined {
+function readRange({ args, reply }: Call, by: By, isReversed = false): RangeFinder | undefined {
   const given = [args.raw(2), args.raw(3)];
   if (by === "rank") {
     const [first, last] = given.map(integerOf);
@@ -171,7 +171,7 @@ interface RangeOptions {
   limit?: readonly [offset: number, count: number];
 }
 
-/** What `named` leaves undefined may be given as an option. */
+/** Parses the options that the command's name has not fixed in `named`. */
 function readRangeOptions({ args, reply }: Call, named: RangeOptions): RangeOptions | undefined {
   const options = { ...named };
   for (let index = 4; index < args.count; index++) {
@@ -199,7 +199,7 @@ function readRangeOptions({ args, reply }: Call, named: RangeOptions): RangeOpti
   );
 }
 
-/** ZRANGE and its older relatives, which say in their names what it has options for. */
+/** Makes ZRANGE, or an older relative whose name fixes some options. */
 function range(by?: By, isReversed?: boolean): Run {
   return (call) => {
     const options = readRangeOptions(call, { by, isReversed });
@@ -256,7 +256,7 @@ function remove(call: Call, members: Collection, chosen: readonly Item[]): void 
   commitCounted(call, members, removed.length);
 }
 
-/** A member that has got another score meanwhile stays, as if that write had come afterwards. */
+/** A member whose score changes meanwhile stays, as if that write had come afterwards. */
 function removalsOf(whole: Call, chosen: readonly Item[]): Pieces {
   const { command, args, keyspace } = whole;
   const target = {
@@ -265,7 +265,7 @@ function removalsOf(whole: Call, chosen: readonly Item[]): Pieces {
     kind: "zset",
     itemAt: (at: number) => (chosen[at] as Item).name,
   } as const;
-  return cut(chosen.length, target, (places) => {
+  return splitList(chosen.length, target, (places) => {
     const piece = places.map((at) => chosen[at] as Item);
     const run = writing("zset", (call, members) => {
       const unchanged = piece.filter(({ name, score }) => {

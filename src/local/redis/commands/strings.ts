@@ -27,7 +27,7 @@ export function replyValue({ reply }: Call, value: Value | undefined): void {
   else reply.value(value);
 }
 
-/** Looks a key up for a client that is given its string, and may save that again. */
+/** Looks up a string, and records the read for the logout rules, since a save may follow. */
 function read(call: Call, key: string): Entry | undefined {
   const found = findFor(call, key);
   if (found?.kind !== "string") return found;
@@ -51,8 +51,8 @@ function write({ client, keyspace }: Call, slot: Slot, string: StringWrite): Ref
 }
 
 /**
- * Stores what `update` makes of a string, which keeps its TTL, and returns that. Undefined: the
- * command was refused, by `update` or here. A counter is no session, so no logout rule applies.
+ * Updates a string, keeps its TTL, and returns the new value, or undefined after a refusal. A
+ * counter is not a session, so no logout rule applies.
  */
 export function updateString<T extends bigint | string>(
   call: Call,
@@ -72,7 +72,7 @@ export function updateString<T extends bigint | string>(
 
 const getSlowly = reading((call, found) => replyValue(call, found && stringOf(found)));
 
-/** The command that matters most for speed: its value is copied from the store to the reply. */
+/** GET matters most for speed, so its value is copied straight from the store to the reply. */
 function get(call: Call): void {
   const { client, ids, keyspace, reply } = call;
   const record = keyspace.locateString(keyOf(call), ids[0] as string, client.readSet);
@@ -223,7 +223,7 @@ const getLength = reading(({ reply }, found) =>
   reply.integer(rawOf((found && stringOf(found)) ?? "").length),
 );
 
-/** Both ends count, and a negative one counts from the end of the string. */
+/** Both ends are inclusive, and a negative one counts from the end of the string. */
 const getRange: Run = (call) => {
   const { args, reply } = call;
   const [first, last] = [args.integer(2), args.integer(3)];
@@ -235,7 +235,7 @@ const getRange: Run = (call) => {
   })(call);
 };
 
-/** Indexed Spring appends nothing with each request, which only begins the key if it is missing. */
+/** Spring's indexed store appends "" in each request, only to create the key if it is missing. */
 function appendsNothing(call: Call): boolean {
   return call.args.bytesOf(2) === 0 && call.keyspace.find(keyOf(call)) !== undefined;
 }

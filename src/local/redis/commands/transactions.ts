@@ -7,7 +7,7 @@ import type { Keyspace } from "../keyspace/keyspace.ts";
 import { attributesOf, type Slot } from "../keyspace/record-layout.ts";
 import type { Arguments } from "../resp/arguments.ts";
 
-/** Undefined: the key has no pages. */
+/** Returns undefined if the key has no pages. */
 function indexOf(
   { keys, indexes }: Keyspace,
   { held, kind }: Slot,
@@ -17,7 +17,7 @@ function indexOf(
   return childrenOf(keys, held).length > 0 ? indexes.present(held, kind, need) : undefined;
 }
 
-/** Changes with each write to a key, also to its TTL or to one of its pages, and with its end. */
+/** Returns a text that changes when the key, its TTL or a page is written, and when it ends. */
 function versionOf(keyspace: Keyspace, key: string, mayWait: boolean): string {
   const slot = keyspace.locate(key);
   const { held } = slot;

@@ -2,7 +2,7 @@ import { limits as protocolLimits } from "../../../protocol/limits.ts";
 import type { Command, Finish } from "../execution/command.ts";
 import { limits } from "../limits.ts";
 
-/** Blocks until so many peers hold the writes of the client, or until the timeout, where 0 is none. */
+/** WAIT blocks until enough peers hold the client's writes. A timeout of 0 means no limit. */
 export const waitCommand: Command = {
   name: "wait",
   arity: 3,

@@ -10,16 +10,16 @@ import { type Call, type Command, commit } from "./command.ts";
 import { LeaseNeeded } from "./lease-needed.ts";
 
 /**
- * Call it before a write of which the reply says that this client was the one to make it. Sessions
- * are exempt: a logout must not wait for a coordinator, and no library relies on its count. Their
- * locks are, too, since only the holder deletes one.
+ * Demands a lease before a write whose count clients take as a claim. Sessions are exempt: a logout
+ * must not wait for a coordinator, and no library relies on its count. So are their locks, since
+ * only the holder deletes one.
  */
 export function claim({ keys, keyspace, mayClaim }: Call): void {
   const isExempt = (key: string) => keyspace.isProtected(key) || keyspace.isSessionLock(key);
   if (!mayClaim && !keys.every(isExempt)) throw new LeaseNeeded();
 }
 
-/** The same for a command that ends its keys, if there are any. */
+/** Claims the keys that a command deletes, if any of them exists. */
 export function claimKeys(call: Call): void {
   const { keys, keyspace, mayClaim } = call;
   if (!mayClaim && keys.some((key) => keyspace.find(key) !== undefined)) claim(call);
@@ -31,7 +31,7 @@ export function commitCounted(call: Call, items: Collection, count: number): voi
   if (commit(call, items)) call.reply.integer(count);
 }
 
-/** What a claim leases: only its fields or members, so that nodes do not queue on a shared set. */
+/** A claim leases only its fields or members, so that nodes do not queue on a shared set. */
 export function scopesOf(
   command: Command,
   args: Arguments,

@@ -1,7 +1,7 @@
 import type { Arguments } from "../resp/arguments.ts";
 import { findCommand } from "./command-table.ts";
 
-/** Commands of Redis that apps send and the sidecar may lack, so that a warning can name them. */
+/** A warning may name these Redis commands, which the sidecar lacks. */
 const unsupported = wordsOf(`
   LPUSH RPUSH LPUSHX RPUSHX LPOP RPOP LMPOP BLPOP BRPOP BLMPOP LLEN LRANGE LINDEX LINSERT LPOS LREM
   LSET LTRIM LMOVE BLMOVE RPOPLPUSH BRPOPLPUSH SORT SORT_RO XADD XREAD XREADGROUP XACK XCLAIM
@@ -22,8 +22,8 @@ const subcommands = wordsOf(`
   TRACKING CACHING REPLY KILL PAUSE UNPAUSE UNBLOCK SET REWRITE RESETSTAT LOAD FLUSH DEBUG`);
 
 /**
- * What clients and monitors send to find out what the server is. They expect an error. Libraries
- * keep adding such subcommands of CLIENT, so all but the named ones count as probes, too.
+ * Clients and monitors send these to identify the server, and expect errors. Libraries keep adding
+ * such subcommands of CLIENT, so all but those above count as probes, too.
  */
 const probes = wordsOf(`
   HELLO PING INFO COMMAND CLIENT CLUSTER SENTINEL READONLY READWRITE ASKING MODULE ACL WAITAOF
@@ -47,7 +47,7 @@ export function loggedNameOf(args: Arguments): string | undefined {
   return modulePrefixes.has(prefix) ? `${prefix}*` : "other commands";
 }
 
-/** No word of Redis is longer. */
+/** No command or subcommand of Redis is longer. */
 const wordBytesMax = 32;
 
 function wordAt(args: Arguments, index: number): string {

@@ -1,7 +1,7 @@
 /**
- * A command with very many keys or items runs as a series of short ones, one in each slice. Each piece
- * takes the way of an ordinary command: it waits for its own records, may be refused, and its reply
- * waits for the peers. Their replies are joined into one.
+ * A command with very many keys or items runs as a series of short ones, one per slice. Each piece
+ * runs like any command: it waits for its records and for peers, and may be refused. The replies
+ * are then joined.
  */
 
 import { digitsOf, linksOf } from "../collections/pages.ts";
@@ -17,7 +17,6 @@ import { refusals } from "./refusals.ts";
 /** Undefined stands for a slice that was spent on sorting. */
 export type Pieces = Iterable<Piece | undefined>;
 
-/** The collection to which a command writes its items. */
 interface Target {
   readonly keyspace: Keyspace;
   readonly key: string;
@@ -28,7 +27,7 @@ interface Target {
 /** Few trees have pages below this level. */
 const sortedDigits = 3;
 
-/** Undefined: the command runs as a whole. */
+/** Returns undefined if the command runs as a whole. */
 export function piecesOf(
   command: Command,
   args: Arguments,
@@ -43,18 +42,18 @@ export function piecesOf(
   const itemAt = (place: number) =>
     args.raw(first + place * step + (kind === "zset" ? step - 1 : 0));
   const target = kind && { keyspace, key: keyOfBytes(args.raw(1)), kind, itemAt };
-  return cut(count, target, (places) => {
-    const indexes = placesFrom(0, first);
-    for (const place of places) indexes.push(...placesFrom(first + place * step, step));
+  return splitList(count, target, (places) => {
+    const indexes = rangeFrom(0, first);
+    for (const place of places) indexes.push(...rangeFrom(first + place * step, step));
     return { command, args: args.pick(indexes) };
   });
 }
 
 /**
- * Cuts a list of this length. The items for a collection with pages are sorted by their paths first,
- * or each piece would write as many pages as it has items. Equal items keep their order.
+ * Splits a list into pieces. Items for a paged collection are first sorted by path, or each piece
+ * would write as many pages as it has items. Equal items keep their order.
  */
-export function* cut(
+export function* splitList(
   count: number,
   target: Target | undefined,
   pieceOf: (places: number[]) => Piece,
@@ -68,7 +67,7 @@ export function* cut(
       for (let at = 0; at < sorted.length; at += size) yield pieceOf(sorted.slice(at, at + size));
       return;
     }
-    yield pieceOf(placesFrom(next, Math.min(size, count - next)));
+    yield pieceOf(rangeFrom(next, Math.min(size, count - next)));
   }
 }
 
@@ -89,13 +88,13 @@ function* sortByPath(
   return buckets.flat();
 }
 
-function placesFrom(first: number, count: number): number[] {
+function rangeFrom(first: number, count: number): number[] {
   const places: number[] = [];
   for (let at = 0; at < count; at++) places.push(first + at);
   return places;
 }
 
-/** Integers are added, and arrays joined. The first error ends the command. */
+/** Runs the pieces, and sums or joins their replies. The first error ends the command. */
 export function* runPieces(
   call: Pick<Call, "client" | "reply" | "runner">,
   pieces: Pieces,

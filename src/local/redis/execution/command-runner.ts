@@ -34,7 +34,7 @@ import { LeaseNeeded } from "./lease-needed.ts";
 import { RecordLoader } from "./record-loader.ts";
 import { covers, type LeasePlan, planLease } from "./shared-lease.ts";
 
-/** How much of an unknown command an error repeats. */
+/** An error repeats at most this much of an unknown command. */
 const shownBytesMax = 128;
 const noPages: readonly string[] = [];
 
@@ -81,7 +81,7 @@ export class CommandRunner implements Runner {
     this.#activity = activity;
   }
 
-  /** These commands come next. Looking up their keys together costs less than one by one. */
+  /** Looks up the keys of the next commands together, which costs less than one by one. */
   prefetch(commands: readonly Arguments[]): void {
     this.#loader.checkFlushes();
     this.#service.prefetch(commands);
@@ -227,7 +227,7 @@ export class CommandRunner implements Runner {
       this.#service.replicate(ackOfAll, saves.endBefore(client.connection.holdReplies(), startMs));
   }
 
-  /** Returns whether the client has written since the service had so many saves. WAIT needs to know. */
+  /** Returns whether the client has saved since the count was `saves`, and notes that for WAIT. */
   #noteWrites(client: ClientState, saves: number): boolean {
     if (this.#service.saves() === saves) return false;
     const mark = this.#service.mark();

@@ -14,7 +14,7 @@ import type { Arguments } from "../resp/arguments.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
 import { argumentsFrom, type Command, isWrite } from "./command.ts";
 
-/** Its ACL categories, tips, key specifications and subcommands are empty. */
+/** Writes an entry of COMMAND INFO, with empty ACL categories, tips, key specs and subcommands. */
 function describe(reply: ReplyWriter, command: Command): void {
   const { name, arity, keys, keyCountAt } = command;
   const flag = isWrite(command) ? "write" : keys ? "readonly" : keyCountAt && "movablekeys";
@@ -27,7 +27,7 @@ function describe(reply: ReplyWriter, command: Command): void {
   for (let field = 0; field < 4; field++) reply.set(0);
 }
 
-/** What `redis-cli` asks when a person begins to type, and libraries to find the keys of commands. */
+/** `redis-cli` sends this for its hints, and libraries send it to find the keys of commands. */
 const commandCommand: Command = {
   name: "command",
   arity: -1,
@@ -64,12 +64,11 @@ const all: readonly Command[] = [
   commandCommand,
 ];
 
-/** The commands by the lowest five bits of their first letter, which both cases share. */
+/** The index is the lowest five bits of the first letter, which both cases share. */
 const byInitial = Array.from({ length: 32 }, (_, bits) =>
   all.filter(({ name }) => (name.charCodeAt(0) & 31) === bits),
 );
 
-/** The command that the first argument names, in whatever case. */
 export function findCommand(args: Arguments): Command | undefined {
   for (const command of byInitial[args.initial & 31] as Command[]) {
     if (args.isNamed(command.name)) return command;

@@ -164,8 +164,8 @@ export function listOfItems(writtenTo?: CollectionKind): () => ArgumentList {
   return () => ({ first: 2, step: 1, ...(writtenTo && { writtenTo }) });
 }
 
-/** Which arguments are keys. A command whose count of keys is wrong has none, and refuses itself. */
-function placesOfKeys({ keys, keyCountAt }: Command, args: Arguments): Command["keys"] {
+/** A command with a wrong key count has no keys here, and reports the error when it runs. */
+function keyPositions({ keys, keyCountAt }: Command, args: Arguments): Command["keys"] {
   if (keyCountAt === undefined) return keys;
   const count = args.integer(keyCountAt) ?? 0;
   const last = keyCountAt + count;
@@ -173,7 +173,7 @@ function placesOfKeys({ keys, keyCountAt }: Command, args: Arguments): Command["
 }
 
 export function keysOf(command: Command, args: Arguments): string[] {
-  const places = placesOfKeys(command, args);
+  const places = keyPositions(command, args);
   if (places === oneKey) return [keyAt(args, 1)];
   const keys: string[] = [];
   if (places === undefined) return keys;
@@ -191,12 +191,12 @@ export function keyOf({ keys }: Call): string {
   return keys[0] as string;
 }
 
-/** The arguments from this one on, as bytes. */
+/** Returns the arguments from `first` on as byte strings. */
 export function argumentsFrom({ args }: Call, first: number): string[] {
   return Array.from({ length: args.count - first }, (_, at) => args.raw(first + at));
 }
 
-/** Looks a key up for a client, and notes if it is told that there is none. */
+/** Looks up a key, and records a miss for the logout rules. */
 export function findFor({ keyspace, client }: Call, key: string): Entry | undefined {
   const found = keyspace.find(key);
   if (found === undefined) client.readSet.missed(key);
@@ -205,12 +205,12 @@ export function findFor({ keyspace, client }: Call, key: string): Entry | undefi
 
 export type RunOn = (call: Call, items: Collection) => void;
 
-/** A command that reads a key that holds this kind of collection, or nothing. */
+/** Makes a command that reads a collection of this kind, which may be missing. */
 export function reading(kind: CollectionKind, run: RunOn): Run {
   return on(kind, true, run);
 }
 
-/** The same for one that writes, and so does not tell its client of a logout. */
+/** Makes a command that writes a collection. Unlike a read, it tells its client of no logout. */
 export function writing(kind: CollectionKind, run: RunOn): Run {
   return on(kind, false, run);
 }
@@ -227,20 +227,18 @@ function on(kind: CollectionKind, isRead: boolean, run: RunOn): Run {
   };
 }
 
-/** Writes the changes of a collection. Returns false if that was refused, and the client told so. */
+/** Writes the changes of a collection. Returns false if it has replied with a refusal. */
 export function commit({ client, reply }: Call, items: Collection, isNew = false): boolean {
   const refusal = items.commit(client.readSet, isNew);
   if (refusal !== undefined) reply.refuse(refusal);
   return refusal === undefined;
 }
 
-/** The command has too many arguments, or one too few. */
 export function refuseCount({ args, reply }: Call): void {
   const name = args.raw(0).toLowerCase();
   reply.refuse("wrongArguments", `ERR wrong number of arguments for '${name}' command`);
 }
 
-/** Replies with OK unless the write was refused. */
 export function replyOk({ reply }: Call, refusal: Refusal | undefined): void {
   if (refusal === undefined) reply.ok();
   else reply.refuse(refusal);

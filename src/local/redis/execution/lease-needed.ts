@@ -3,7 +3,7 @@
  * `Error`, since it is thrown often and a stack trace is costly.
  */
 export class LeaseNeeded {
-  /** The records that the lease has to cover beside those that the command names. */
+  /** The lease must cover these records besides those that the command names. */
   readonly ids: readonly string[];
 
   constructor(ids: readonly string[] = []) {

@@ -1,10 +1,7 @@
 import { limits as protocolLimits } from "../../../protocol/limits.ts";
 import { limits } from "../limits.ts";
 
-/**
- * Why a command is refused, and what the client is told. Most texts are Redis' own, since clients
- * look at them.
- */
+/** Most of these error texts are Redis' own, since clients match on them. */
 export const refusals = {
   protocolError: "ERR Protocol error",
   clientsTooMany: "ERR max number of clients reached",

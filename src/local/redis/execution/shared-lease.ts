@@ -1,8 +1,7 @@
 /**
  * Lettuce and ioredis send all commands of an app server over one connection. If each conditional
- * command waited for its own lease, they would take turns. So one lease covers those that are there
- * already, and they run in their order when it comes. Several leases at a time could deadlock with
- * those of another node.
+ * command waited for its own lease, each would cost a round trip. So one lease covers those that
+ * have arrived, and they run in order. Holding several leases could deadlock with another node.
  */
 import type { LeaseScope } from "../../../core/consistency/lease-scope.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -11,7 +10,7 @@ import { scopesOf } from "./claims.ts";
 import { type Call, isConditional, keysOf } from "./command.ts";
 import { findCommand } from "./command-table.ts";
 
-/** What to lease, and how many commands follow up to the last one that may need it. */
+/** `followers` counts the next commands up to the last one that may need the lease. */
 export interface LeasePlan {
   readonly scopes: readonly LeaseScope[];
   readonly followers: number;

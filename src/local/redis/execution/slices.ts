@@ -1,7 +1,7 @@
 /**
- * A command that would take long is a generator, of which its connection runs one slice in each turn
- * of the event loop. Peers and other clients are served in between, and backpressure works as it does
- * between commands.
+ * A slow command is a generator, and its connection runs one slice of it per turn of the event
+ * loop. Peers and other clients are served in between, and backpressure applies as between
+ * commands.
  */
 
 import { limits } from "../limits.ts";

@@ -30,7 +30,6 @@ export interface DatabaseOptions {
 
 const numbers = Array.from({ length: databaseCount }, (_, database) => database);
 
-/** The databases of a server, and what they share. */
 export class Databases {
   readonly events: KeyEvents;
   readonly reads: SharedReads;
@@ -69,7 +68,7 @@ export class Databases {
     return this.#keyspaces[database] as Keyspace;
   }
 
-  /** `database` undefined: all of them. */
+  /** Flushes one database, or all if `database` is undefined. */
   flush(database: number | undefined, client: string): void {
     const { isShared, log } = this.#options;
     this.flushes.flush(database === undefined || isShared ? numbers : [database]);

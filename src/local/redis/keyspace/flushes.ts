@@ -4,9 +4,9 @@ import { databaseCount, flushesId } from "./key-ids.ts";
 import { emptyText } from "./stored-value.ts";
 
 /**
- * Knows when each database was last flushed. A flush is one replicated write, whose stamp hides all
- * keys that were begun before it. So it is atomic, and also covers keys that this node has evicted,
- * or that come back from a disk or from the other side of a partition.
+ * Tracks when each database was last flushed. A flush is one replicated write, whose stamp hides
+ * all keys created before it. So it is atomic, and also covers keys that this node has evicted, or
+ * that come back from a disk or from the other side of a partition.
  */
 export class Flushes {
   readonly #keys: KeyService;
@@ -17,7 +17,7 @@ export class Flushes {
     this.refresh();
   }
 
-  /** The stamp time of the last flush; 0: there was none. */
+  /** Returns the stamp time of the last flush, or 0 if there was none. */
   timeOf(database: number): number {
     return this.#times[database] as number;
   }
@@ -29,14 +29,14 @@ export class Flushes {
     this.#keys.edit(flushesId, held, { ...edit, isUnlimited: true });
   }
 
-  /** Call it when the record has changed. The times outlast its eviction. */
+  /** This must be called when the record changes. The times outlast its eviction. */
   changed(state: SessionState | undefined): void {
     for (const { name, stamp } of state?.attributes ?? []) {
       if (this.#times[Number(name)] !== undefined) this.#times[Number(name)] = stamp.time;
     }
   }
 
-  /** Keeps the record from being evicted, and finds one that has come back unannounced. */
+  /** Protects the record from eviction, and notices if it was reloaded without a change event. */
   refresh(): void {
     this.changed(this.#keys.lookUp(flushesId, true)?.record);
   }

@@ -15,23 +15,23 @@ type Ending = "expiry" | "tombstone";
 const stepMax = limits.redisCollectedPerStepMax;
 
 /**
- * Frees records that no client can see any more: keys that a flush hides, collections without items,
- * and trees whose key has ended in whatever way. No reply depends on it, so it works in small steps.
+ * Frees records that no client can see any more: flushed keys, empty collections, and trees whose
+ * key has ended. No reply depends on it, so it works in small steps.
  */
 export class GarbageCollector {
   readonly #service: SessionService;
   readonly #keys: KeyService;
   readonly #flushes: Flushes;
   readonly #indexes: Indexes;
-  /** Since when each of these ids looks like garbage, the oldest first. */
+  /** These map ids to the time since which they look like garbage, oldest first. */
   readonly #emptied = new Map<string, { sinceMs: number; by: Ending }>();
   readonly #orphans = new Map<string, number>();
   #treeCursor = "";
   /** The last page of an orphaned tree that was ended. */
   #pageCursor = "";
-  /** Undefined: no flush is being collected. */
+  /** This is undefined unless a flush is being collected. */
   #flushCursor: string | undefined;
-  /** Where the walk through the backing store goes on; undefined: a step is under way. */
+  /** The cursor in the backing store. It is undefined while a scan is in flight. */
   #storedCursor: string | undefined = "";
   #timer: NodeJS.Timeout | undefined;
 
@@ -60,7 +60,7 @@ export class GarbageCollector {
     if (this.#timer !== undefined) this.#schedule(this.#collectFlushed());
   }
 
-  /** Returns whether more is to be done at once. */
+  /** Returns whether more work is due at once. */
   step(): boolean {
     this.#flushes.refresh();
     const dueMs = this.#keys.nowMs() - limits.redisGarbageAgeMs;
@@ -176,7 +176,7 @@ export class GarbageCollector {
     return !linksOf(held.record).includes(treeId.slice(treePrefix.length));
   }
 
-  /** The top of a tree goes last, so that any node finds what is left if this one stops. */
+  /** A tree's top page goes last, so that any node can find the rest if this one stops. */
   #collectOrphans(dueMs: number): boolean {
     let left: number = stepMax;
     for (const [treeId, sinceMs] of this.#orphans) {

@@ -1,11 +1,11 @@
 interface Step {
-  /** Undefined: any number of any characters. */
+  /** This is undefined for `*`. */
   readonly accepts: ((character: string) => boolean) | undefined;
 }
 
-/** A pattern of Redis: `*`, `?`, `[a-z]`, `[^a]`, and a backslash before what means itself. */
+/** A glob pattern of Redis, with `*`, `?`, `[a-z]`, `[^a]` and backslash escapes. */
 export class Glob {
-  /** The text that everything it matches begins with. */
+  /** Every match starts with this text. */
   readonly prefix: string;
   readonly #steps: readonly Step[];
 
@@ -15,10 +15,7 @@ export class Glob {
     this.#steps = stepsOf(pattern.slice(literal.length));
   }
 
-  /**
-   * Compares a text without recursion: after a mismatch only the last star takes one character
-   * more, so that no pattern takes long.
-   */
+  /** After a mismatch only the last star backtracks, so no pattern takes exponential time. */
   matches(text: string): boolean {
     if (!text.startsWith(this.prefix)) return false;
     const steps = this.#steps;
@@ -47,30 +44,31 @@ export class Glob {
 
 function stepsOf(pattern: string): Step[] {
   const steps: Step[] = [];
-  for (const [part] of pattern.matchAll(/\[\^?(?:\\[\s\S]|[^\]\\])*\]?|\\[\s\S]|[\s\S]/g)) {
-    if (part === "*") steps.push({ accepts: undefined });
-    else if (part === "?") steps.push({ accepts: () => true });
-    else if (part.startsWith("[")) steps.push({ accepts: oneOf(part.slice(1).replace(/]$/, "")) });
+  for (const [token] of pattern.matchAll(/\[\^?(?:\\[\s\S]|[^\]\\])*\]?|\\[\s\S]|[\s\S]/g)) {
+    if (token === "*") steps.push({ accepts: undefined });
+    else if (token === "?") steps.push({ accepts: () => true });
+    else if (token.startsWith("["))
+      steps.push({ accepts: classOf(token.slice(1).replace(/]$/, "")) });
     else {
-      const wanted = part.length > 1 ? part.charAt(1) : part;
+      const wanted = token.length > 1 ? token.charAt(1) : token;
       steps.push({ accepts: (character) => character === wanted });
     }
   }
   return steps;
 }
 
-/** The inside of brackets: characters and ranges, all but these after `^`. */
-function oneOf(inside: string): (character: string) => boolean {
+/** Compiles a character class, given without its brackets. */
+function classOf(inside: string): (character: string) => boolean {
   const isNot = inside.startsWith("^");
   const ranges: (readonly [string, string])[] = [];
-  const parts = (isNot ? inside.slice(1) : inside).matchAll(
+  const matches = (isNot ? inside.slice(1) : inside).matchAll(
     /(\\[\s\S]|[\s\S])(?:-(\\[\s\S]|[\s\S]))?/g,
   );
-  for (const [, from = "", to = from] of parts) {
+  for (const [, from = "", to = from] of matches) {
     const [one, other] = [from.slice(-1), to.slice(-1)];
     ranges.push(one <= other ? [one, other] : [other, one]);
   }
-  // Otherwise a long key would cost its length times that of the brackets.
+  // Without this cache, a match would cost the key's length times that of the class.
   const known = new Map<string, boolean>();
   return (character) => {
     const isIn =

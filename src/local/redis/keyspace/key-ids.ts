@@ -1,9 +1,10 @@
 /**
- * Maps the keys of the 16 databases to ids of records. A key of database 0 is its own id where it can
- * be, so that operators and the client library find it. All other ids begin with `reservedPrefix`.
+ * Maps the keys of the 16 databases to record ids. A key of database 0 is its own id where
+ * possible, so that operators and the client library find it. All other ids begin with
+ * `reservedPrefix`.
  *
- * In the code a key is a text. One that is no UTF-8 has a lone surrogate for each byte above 127,
- * which no valid text has.
+ * In the code a key is text. If it is not UTF-8, each byte above 127 becomes a lone surrogate,
+ * which no valid text has. A "byte string" or "raw" string has one character for each byte.
  */
 import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
@@ -25,7 +26,6 @@ const surrogateBase = 0xdc00;
 const loneSurrogate = /\p{Surrogate}/u;
 const nonAscii = /[^\p{ASCII}]/u;
 
-/** `raw`: bytes, one character each. */
 export function keyOfBytes(raw: string): string {
   if (!nonAscii.test(raw)) return raw;
   const bytes = Buffer.from(raw, "latin1");
@@ -41,7 +41,7 @@ export function bytesOfKey(key: string): string {
   return Buffer.from(key, loneSurrogate.test(key) ? "latin1" : "utf8").toString("latin1");
 }
 
-/** Whether it is a text of 1 to so many bytes. */
+/** Whether the key is valid text of 1 to `bytesMax` bytes. */
 export function isShortText(key: string, bytesMax: number): boolean {
   if (key === "" || key.length > bytesMax) return false;
   return !nonAscii.test(key) || (!loneSurrogate.test(key) && Buffer.byteLength(key) <= bytesMax);
@@ -53,7 +53,7 @@ export function isPlain(key: string): boolean {
   return !key.startsWith(reservedPrefix) || !(ownIds.test(key) || isNote(key));
 }
 
-/** What the ids of a database begin with: those that go on with the key, and those with its hash. */
+/** Returns the id prefixes of a database: one is followed by the key, the other by its hash. */
 export function prefixesOf(database: number): readonly [named: string, hashed: string] {
   return [`${reservedPrefix}db${database}:`, `${reservedPrefix}db${database}#`];
 }
@@ -68,7 +68,7 @@ export function idOf(database: number, key: string): string {
     : hashed + hashOf(bytesOfKey(key));
 }
 
-/** Takes an id apart that is not plain. A hashed one has no `key`, and a page no database. */
+/** Parses an id that is not plain. A hashed id has no `key`, and a page yields undefined. */
 export function parseId(id: string): { database: number; key: string | undefined } | undefined {
   const [prefix = "", database, kind] = ownIds.exec(id) ?? [];
   if (database === undefined) return undefined;

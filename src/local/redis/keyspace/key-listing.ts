@@ -8,15 +8,15 @@ import { keyName, valueIn } from "./record-layout.ts";
 import { rawOf } from "./stored-value.ts";
 
 export interface KeyQuery {
-  /** A pattern of bytes. */
+  /** The pattern is matched against byte strings. */
   readonly glob: Glob;
   readonly type: string | undefined;
   readonly count: number;
 }
 
 /**
- * Returns about `count` keys as bytes, and where to go on; empty: nowhere. A position is the number
- * of a range of ids, and the last id that was looked at. It stays valid while keys come and go.
+ * Returns about `count` keys as byte strings, and the position to continue from, or "" at the end.
+ * A position is the number of an id range plus the last id seen, so it survives changes of keys.
  */
 export function listKeys(
   keyspace: Keyspace,
@@ -45,7 +45,7 @@ export function listKeys(
   return { keys, position: "" };
 }
 
-/** The keys that match, a slice's worth at a time. */
+/** Yields the matching keys, one slice at a time. */
 export function* allKeysLike(
   keyspace: Keyspace,
   glob: Glob,
@@ -59,7 +59,7 @@ export function* allKeysLike(
   } while (position !== "");
 }
 
-/** Counts ids by their prefixes, which takes no time, and so also some keys that have just ended. */
+/** Counts ids by prefix, which is fast but includes some keys that have just ended. */
 export function estimateKeys({ database, keys }: Keyspace): number {
   const [named, hashed] = prefixesOf(database);
   const plain = database === 0 ? keys.count("") - keys.count(reservedPrefix) : 0;

@@ -33,7 +33,7 @@ import {
 } from "./record-layout.ts";
 import { emptyText, storedValue } from "./stored-value.ts";
 
-/** What the databases of a server share. */
+/** All databases of a server share these. */
 export interface KeyspaceParts {
   readonly service: SessionService;
   readonly flushes: Flushes;
@@ -49,19 +49,17 @@ export interface KeyspaceParts {
   readonly isScripted?: boolean;
 }
 
-/** How a string is written. */
 export interface StringWrite {
   readonly value: Value;
-  /** In milliseconds since 1970; 0: never; undefined: as it is. */
+  /** The expiry time in milliseconds since 1970. 0 means never, and undefined keeps the old one. */
   readonly expiresAtMs: number | undefined;
-  /** Whether it surely saves no old session, as with NX, so that no logout rule applies. */
+  /** Whether it cannot be a save of an old session, as with NX. No logout rule applies then. */
   readonly isNew?: boolean;
 }
 
-/** How the record of a collection is written. */
 export interface CollectionWrite {
   readonly begins: boolean;
-  /** As for a string. */
+  /** See `StringWrite`. */
   readonly isNew: boolean;
   /** Whether some of its items lie in other records. */
   readonly hasPages: boolean;
@@ -69,10 +67,10 @@ export interface CollectionWrite {
 }
 
 /**
- * The keys of one database, as records. A key has an id of its own in each database; see
- * key-ids.ts. Releases with one database stored every key under its plain id, and nobody knows
- * through which number. So such a record is found through all numbers, and is written in place
- * until it ends. While members of those releases are about, new keys are made in that form, too.
+ * Maps the keys of one database to records; see key-ids.ts. Releases with one database stored each
+ * key under its plain id, without a database number. Such a record is visible in all databases, and
+ * is updated in place until it ends. With the setting for one shared database (`isShared`), new
+ * keys get that form, too.
  */
 export class Keyspace {
   readonly database: number;
@@ -88,19 +86,19 @@ export class Keyspace {
     this.#parts = parts;
   }
 
-  /** The same database on other records. */
+  /** Returns a view of this database over other records. */
   over(keys: KeyService): Keyspace {
     const { service } = this.#parts;
     return new Keyspace(this.database, { ...this.#parts, service: { ...service, keys } });
   }
 
-  /** The same database for the commands of scripts. */
+  /** The view of this database that scripts use. */
   get scripted(): Keyspace {
     this.#scripted ??= new Keyspace(this.database, { ...this.#parts, isScripted: true });
     return this.#scripted;
   }
 
-  /** The ids under which these keys may lie. */
+  /** Returns the ids of the records that may hold these keys. */
   idsOf(keys: readonly string[]): readonly string[] {
     if (this.database === 0 && keys.every(isPlain)) return keys;
     return keys.flatMap((key) => {
@@ -112,7 +110,7 @@ export class Keyspace {
     });
   }
 
-  /** `isUse`: whether it counts in the order of eviction. */
+  /** `isUse` says whether the lookup counts as a use for eviction. */
   locate(key: string, isUse = true): Slot {
     const own = this.#slot(key, idOf(this.database, key), isUse);
     if (own.kind !== undefined || own.id === key || !isPlain(key)) return own;
@@ -147,8 +145,8 @@ export class Keyspace {
   }
 
   /**
-   * Finds a string in the store's memory without copying it: it is the attribute that the reader has
-   * read last, until the next command. Undefined: `find` has to tell.
+   * Finds a string without copying it. The reader stands at its attribute until the next command.
+   * If this returns undefined, the caller has to use `find`.
    */
   locateString(key: string, id: string, readSet: ReadSet): RecordReader | undefined {
     const flushTime = this.#parts.flushes.timeOf(this.database);
@@ -163,7 +161,7 @@ export class Keyspace {
     return undefined;
   }
 
-  /** Sets a key to a string, whatever it held. A write that a logout rule drops is no refusal. */
+  /** Sets a key of any type to a string. A write that a logout rule drops counts as a success. */
   setString(slot: Slot, write: StringWrite, readSet: ReadSet): Refusal | undefined {
     const { key, held } = slot;
     const string = { name: stringName, value: write.value };
@@ -202,7 +200,7 @@ export class Keyspace {
     return undefined;
   }
 
-  /** Writes to the record of a collection. `late`: a logout rule has dropped the write. */
+  /** Writes to the top record of a collection. Returns `late` if a logout rule drops the write. */
   change(
     slot: Slot,
     kind: CollectionKind,
@@ -212,7 +210,7 @@ export class Keyspace {
     const { key, id, held } = slot;
     if (!begins) {
       if (changes.length === 0) return undefined;
-      // The mark is a removal, and would be shed with the oldest ones.
+      // The mark is a removal marker, and would otherwise be dropped with the oldest ones.
       if (held !== undefined && isMarked(held.record)) changes.push(databaseMark);
       this.keys.edit(id, held, {
         begins,
@@ -227,10 +225,10 @@ export class Keyspace {
     }
     const refusal = refusalOf(key);
     if (refusal !== undefined) return refusal;
-    // A set is no session but an index of them, which often has their prefix.
+    // A set is never a session, but it may index sessions and often has their prefix.
     const maybeSession = kind === "hash";
     if (maybeSession && !isNew && this.#isLate(slot, readSet, changes)) return "late";
-    // What slow requests have written on other nodes since a logout must not show again.
+    // Fields that slow requests wrote on other nodes after a logout must not reappear.
     const isAfterLogout = maybeSession && isTombstone(held) && this.#parts.rules.isReused(key);
     const keeps: Edit["keeps"] = slot.kind === kind ? "all" : isAfterLogout ? "none" : "concurrent";
     if (this.#takesLock(slot, changes, isNew)) changes.push(lockMark);
@@ -241,8 +239,8 @@ export class Keyspace {
   }
 
   /**
-   * Items were removed. A collection without any stays as a record for a while, since a tombstone
-   * would also end an item that another node is adding.
+   * Called after items were removed. An empty collection keeps its record for a while, since a
+   * tombstone would also delete an item that another node is adding.
    */
   mayBeEmpty(key: string): void {
     const slot = this.locate(key);
@@ -252,7 +250,7 @@ export class Keyspace {
     this.#parts.garbage.emptied(slot.id, isRuled ? "expiry" : "tombstone");
   }
 
-  /** `expiresAtMs`: in milliseconds since 1970; 0: never. */
+  /** `expiresAtMs` is in milliseconds since 1970, and 0 means never. */
   expire({ id, held }: Entry, expiresAtMs: number): void {
     const edit = { begins: false, keeps: "all", attributes: [], expiresAtMs } as const;
     const chain = chainOf(this.keys, held);
@@ -260,13 +258,13 @@ export class Keyspace {
     for (const page of chain) this.keys.edit(page, this.keys.lookUp(page, true), edit);
   }
 
-  /** Returns whether there was such a key. `isRenamed`: its end is no event for subscribers. */
+  /** Returns whether the key existed. With `isRenamed`, subscribers get no event. */
   delete(key: string, readSet: ReadSet, isRenamed = false): boolean {
     const slot = this.locate(key);
     const existed = this.exists(slot);
     readSet.deleted(key);
     if (existed && !isRenamed) this.#bequeath(slot, readSet);
-    // What a flush hides may be a session of the native socket.
+    // A record that a flush hides may be a session of the native socket, and must stay.
     if (slot.kind !== undefined || !slot.held?.isVisible) this.#destroy(slot, isRenamed);
     if (slot.kind === undefined || this.database === 0) return existed;
     const other = this.locate(key);
@@ -280,7 +278,7 @@ export class Keyspace {
     return existed;
   }
 
-  /** Moves a key without a chain over another one. Its trees stay where they are. */
+  /** Renames a key that has no chain, and replaces the target. Its trees are not moved. */
   rename(source: Entry, newKey: string, readSet: ReadSet): Refusal | undefined {
     const refusal = refusalOf(newKey);
     if (refusal !== undefined) return refusal;
@@ -328,13 +326,13 @@ export class Keyspace {
     return { key, id, held, kind: isThere ? kindOf(held.record) : undefined };
   }
 
-  /** Libraries begin the key of a lock with NX, or in a script. */
+  /** Libraries create a lock with NX or in a script. */
   #takesLock(slot: Slot, content: readonly Change[], isNew = false): boolean {
     const { isScripted, rules } = this.#parts;
     return (isNew || isScripted === true) && isLockLike(slot, content, rules);
   }
 
-  /** Adds what tells the database or the key of a record that is begun or replaced. */
+  /** Adds the attribute that identifies the database or the key of a new or replaced record. */
   #withMark({ key, id }: Slot, attributes: Change[]): Change[] {
     if (id === key) {
       if (this.database === 0 && !this.#parts.isShared) attributes.push(databaseMark);

@@ -1,4 +1,4 @@
-/** Which attributes the record of a key has. LAYOUT.md describes that for readers of the files. */
+/** Defines the attributes of a key's record. LAYOUT.md describes them for readers of the files. */
 import type { Held } from "../../../core/commands/key-commands.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -17,20 +17,20 @@ export interface Change {
 
 /** A field or member. */
 export interface Item {
-  /** One character a byte. */
+  /** A byte string. */
   readonly name: string;
-  /** Empty unless it is of a hash. */
+  /** This is empty except in a hash. */
   readonly value: Value;
-  /** 0 unless it is of a sorted set. */
+  /** This is 0 except in a sorted set. */
   readonly score: number;
 }
 
-/** Where a key lies, or would be made. */
+/** The record in which a key is stored, or would be created. */
 export interface Slot {
   readonly key: string;
   readonly id: string;
   readonly held: Held | undefined;
-  /** What the record holds, which may be a collection without items; undefined: it is over. */
+  /** The type of the record, even of an empty collection, or undefined if it is not live. */
   readonly kind: Kind | undefined;
 }
 
@@ -41,32 +41,31 @@ export interface Entry extends Slot {
 }
 
 export const stringName = `${reservedPrefix}string`;
-/** Holds the key if the id has only its hash. */
+/** This attribute holds the key if the id has only its hash. */
 export const keyName = `${reservedPrefix}key`;
-/** These tell what a record is, unless it is a hash. */
+/** These attributes mark the type of a collection. A hash has none. */
 export const kindNames = {
   set: `${reservedPrefix}set`,
   zset: `${reservedPrefix}sorted-set`,
 } as const;
 
 /**
- * Says that a record with a plain id is a key of database 0. Without it, it may be a session of the
- * native socket or a key of a release with one database, and shows in all databases. It is an
- * attribute that was removed, so no client of any release sees it.
+ * Marks a record with a plain id as a key of database 0. An unmarked one may be a native session or
+ * a key of a release with one database, and is visible in all databases. The mark is a removed
+ * attribute, so no client of any release sees it.
  */
 export const databaseMark: Change = { name: "\0", value: undefined };
 
-/** Says that a key was taken as locks are, so that it is evicted last. No client sees it either. */
+/** Marks a key that was created like a lock, so that it is evicted last. No client sees it. */
 export const lockMark: Change = { name: `${reservedPrefix}lock`, value: undefined };
 
 export const memberPrefix = "=";
-/** An item whose name is binary or long has its hash as the name, and itself before the value. */
+/** A binary or long item is named by its hash, and its full name is stored before the value. */
 export const hashedPrefix = `${reservedPrefix}#`;
 
 /**
- * A record that never had attributes is an empty string. Two nodes may begin a key as different kinds
- * at once, and hold its attributes in different orders. So a string beats a set, that beats a sorted
- * set, and that beats a hash.
+ * A record that never had attributes is an empty string. Two nodes may concurrently create a key
+ * with different types. So that all agree, the precedence is fixed: string, set, sorted set, hash.
  */
 export function kindOf(record: StoredRecord): Kind {
   let kind: Kind | undefined;
@@ -82,7 +81,7 @@ export function kindOf(record: StoredRecord): Kind {
   return kind ?? (others > 1 || (others === 1 && !isMarked(record)) ? "hash" : "string");
 }
 
-/** Whether the record is the first of a set or a sorted set. */
+/** Whether this is the top record of a set or a sorted set. */
 export function isSet(record: StoredRecord): boolean {
   return record.has(kindNames.set) || record.has(kindNames.zset);
 }
@@ -115,7 +114,7 @@ export function stringOf({ held, kind }: Entry): Value | undefined {
   return kind === "string" ? (valueIn(held.record, stringName) ?? emptyText) : undefined;
 }
 
-/** The name of the attribute of a field or member, which is given as bytes. */
+/** Returns the attribute name for a field or member, which is given as a byte string. */
 export function nameOfItem(kind: CollectionKind, item: string): string {
   const name = kind === "hash" ? keyOfBytes(item) : memberPrefix + item;
   const isOwn = name.startsWith(reservedPrefix) || name === databaseMark.name;
@@ -136,7 +135,7 @@ export function holdsItems(kind: Kind, record: StoredRecord): boolean {
   return record.some((attribute) => isItem(kind, attribute));
 }
 
-/** What the attribute of an item holds. */
+/** Returns the value to store in an item's attribute. */
 export function packItem(name: string, item: string, value: Value): Value {
   return name.startsWith(hashedPrefix)
     ? storedValue(`${item.length}:${item}${rawOf(value)}`)
@@ -147,7 +146,7 @@ export function scoreOf(value: Value): number {
   return floatOf(rawOf(value)) ?? 0;
 }
 
-/** `attribute`: one for which `isItem` holds. */
+/** `isItem` must hold for the attribute. */
 export function itemOf(kind: CollectionKind, attribute: Attribute): Item {
   const [name, value] = unpackItem(kind, attribute.name, attribute.value ?? emptyText);
   if (kind === "hash") return { name, value, score: 0 };

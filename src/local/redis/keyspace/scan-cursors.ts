@@ -2,16 +2,16 @@ import { BoundedMap } from "../../../base/bounded-map.ts";
 import { limits } from "../limits.ts";
 
 /**
- * A scan goes on behind the last id that it has looked at, but clients of Redis expect a number as
- * the cursor. So the server keeps that id for each scan, whichever connection it goes on. Cursors that
- * were used are kept apart, so that a long scan does not push out one that pauses.
+ * A scan continues after the last id it has seen, but Redis clients expect a numeric cursor. So the
+ * server maps cursors to ids, for all connections. Used cursors are kept separately, so that a long
+ * scan does not push out one that has paused.
  */
 export class ScanCursors {
   readonly #unused = new BoundedMap<number, string>(limits.redisCursorsMax);
   readonly #used = new BoundedMap<number, string>(limits.redisUsedCursorsMax);
   #last = 0;
 
-  /** The cursor for a scan that goes on behind this id; empty: it has ended. */
+  /** Returns a cursor for this position, or 0 if the scan has ended. */
   keep(position: string): number {
     if (position === "") return 0;
     this.#last += 1;
@@ -19,7 +19,7 @@ export class ScanCursors {
     return this.#last;
   }
 
-  /** Undefined: too many scans have begun since, and not ended. */
+  /** Returns undefined if too many unfinished scans have pushed the cursor out. */
   find(cursor: number): string | undefined {
     if (cursor === 0) return "";
     const position = this.#unused.get(cursor) ?? this.#used.get(cursor);

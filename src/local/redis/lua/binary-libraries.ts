@@ -1,4 +1,4 @@
-// The libraries of Redis for binary data. They are written in Lua, so that the limits of a script
+// These are Redis' libraries for binary data. They are written in Lua, so that a script's limits
 // cover them. Each result is made a float, as all numbers of Lua 5.1 are.
 
 export const bit = `

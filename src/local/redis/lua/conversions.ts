@@ -4,20 +4,20 @@ import { type LuaApi, type LuaVm, ScriptEnded, type State } from "./lua-vm.ts";
 import { errorReply, type Reply } from "./replies.ts";
 
 export const luaType = { nil: 0, boolean: 1, number: 3, string: 4, table: 5 } as const;
-/** What a value counts towards the size of a reply, besides its text. */
+/** Each value adds this overhead to the size of a reply. */
 const valueBytes = 32;
-/** Places on Lua's stack that one level of a table needs. */
+/** One level of a table needs this many slots on Lua's stack. */
 const levelSlots = 8;
-/** What it costs the host to look at a table, in steps. */
+/** The steps that are charged for converting a table. */
 const tableSteps = 1_000;
 
-/** A number as an argument of a command, or as a double in a reply. */
+/** Formats a number for a command's argument or a reply's double. */
 export function textOfNumber(value: number): string {
   if (Number.isFinite(value)) return String(value);
   return Number.isNaN(value) ? "nan" : value > 0 ? "inf" : "-inf";
 }
 
-/** Cuts off the fraction. What does not fit in 64 bits becomes the lowest integer, as on x86. */
+/** Truncates a number. One that exceeds 64 bits becomes the lowest integer, as on x86. */
 function integerOf(value: number): bigint {
   return Math.abs(value) < 2 ** 63 ? BigInt(Math.trunc(value)) : -(2n ** 63n);
 }
@@ -73,7 +73,7 @@ export class ReplyMaker {
   /** A table may contain the same one many times, so a reply can be larger than Lua's memory. */
   #bytesLeft: number = limits.scriptReplyBytesMax;
 
-  /** `isResp3`: the script has asked for that. */
+  /** `isResp3` says whether the script has asked for RESP3. */
   constructor(vm: LuaVm, state: State, isResp3: boolean) {
     this.#vm = vm;
     this.#api = vm.api;

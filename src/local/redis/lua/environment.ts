@@ -1,5 +1,5 @@
-// What a script sees. The code here runs once, with all of Lua's libraries and the functions of the
-// host. A script gets only the globals that `sandbox` lists.
+// This code builds the sandbox. It runs once, with all of Lua's libraries and the host's functions.
+// A script gets only the globals that `sandbox` lists.
 import { redisVersion } from "../reporting/server-report.ts";
 import { bit, cmsgpack, struct } from "./binary-libraries.ts";
 import { cjson } from "./cjson.ts";
@@ -148,6 +148,6 @@ return run
  */
 export const environment: string = [
   helpers,
-  ...[standardLibraries, bit, struct, cmsgpack, cjson, redis].map((part) => `do ${part} end`),
+  ...[standardLibraries, bit, struct, cmsgpack, cjson, redis].map((library) => `do ${library} end`),
   sandbox,
 ].join("\n");

@@ -1,5 +1,5 @@
-// The scripts that session libraries use for locks and counters, written out, so that they need no
-// Lua. Each has one key.
+// Session libraries use these one-key scripts for locks and counters. They are ported here, so that
+// they need no Lua.
 import { isError, type Reply } from "./replies.ts";
 import type { RunCommand } from "./script-commands.ts";
 
@@ -42,7 +42,7 @@ const increment: KnownScript = (run, key, [seconds = ""]) => {
   return isError(expired) ? expired : count;
 };
 
-/** By the SHA-1 of their text. */
+/** The key is the SHA-1 of the script's text. */
 export const knownScripts: ReadonlyMap<string, KnownScript> = new Map([
   ["b70c2384248f88e6b75b9f89241a180f856ad852", release], // phpredis
   ["647c65a442733a1aa440f99908d249d13b4d6c4a", release], // Laravel

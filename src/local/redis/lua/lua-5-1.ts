@@ -2,7 +2,7 @@
 // is that 5.1 has no integers. Here numerals, conversions and large results become floats, which
 // lua-vm.ts lets print and pass as integers. The rest is functions that 5.4 has dropped or changed.
 
-/** Every token in which a digit is no numeral, and numerals. None fails once it has begun. */
+/** Matches numerals, and every other token that may contain digits. No match fails halfway. */
 const token = new RegExp(
   [
     /(?:--)?\[(=*)\[[\s\S]*?(?:\]\1\]|$)/,

@@ -8,9 +8,9 @@ import { errorReply, isError, type Reply } from "./replies.ts";
 import type { Script } from "./script-cache.ts";
 import type { RunCommand } from "./script-commands.ts";
 
-/** What a call of the host costs besides its strings, in steps. */
+/** The steps that are charged for a call of the host, besides its strings. */
 const callSteps = 1_000;
-/** What a byte of `loadstring` costs the host, in steps. */
+/** The steps that are charged for each byte passed to `loadstring`. */
 const sourceByteSteps = 50;
 
 export interface ScriptInput {
@@ -23,13 +23,13 @@ export function shaOf(text: string): string {
   return createHash("sha1").update(text, "latin1").digest("hex");
 }
 
-/** Unlike the clock, this does not end a script halfway because the host has stalled. */
+/** Unlike wall time, CPU time does not end a script halfway because the host has stalled. */
 function processorMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1_000;
 }
 
-/** Runs scripts, one at a time. It keeps nothing of them. */
+/** Runs scripts one at a time, and keeps no state between them. */
 export class LuaEngine {
   readonly #vm: LuaVm;
   readonly #state: State;
@@ -85,12 +85,12 @@ export class LuaEngine {
     }
   }
 
-  /** Calls the function below so many arguments, and returns whether it has succeeded. */
+  /** Calls the function below `count` arguments on the stack, and returns whether it succeeded. */
   #call(count: number): boolean {
     return this.#vm.api.lua_pcallk(this.#state, count, 1, 0, 0, 0) === 0;
   }
 
-  /** All that Lua can ask of the host. */
+  /** Lua can call only these functions of the host. */
   #hostFunctions(): Record<string, (state: State) => Reply> {
     const vm = this.#vm;
     return {

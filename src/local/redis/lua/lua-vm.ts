@@ -17,13 +17,13 @@ import { adapterModule, type Body, editModule, f64ToI64, op } from "./wasm-edit.
 /** The edits below fit the build in version 1.16.0, so no other is accepted. */
 const moduleSha256 = "95f3f19ddb740125883bc41d5ec670cd0828e7b58c8bdad385323cbff497b55c";
 const pageBytes = 65_536;
-/** What a `longjmp` of C costs the host, in steps. */
+/** The steps that are charged for a `longjmp` of C. */
 const jumpSteps = 1_000;
 
 /** The address of a `lua_State`. */
 export type State = number;
 
-/** The part of Lua's C API that is used; see its reference manual. */
+/** The functions of Lua's C API that are used; see its reference manual. */
 export interface LuaApi {
   luaL_newstate(): State;
   luaL_openlibs(state: State): void;
@@ -52,7 +52,7 @@ export interface LuaApi {
   lua_next(state: State, index: number): number;
 }
 
-/** What Emscripten and `editModule` export besides. */
+/** Emscripten and `editModule` add these exports. */
 interface Runtime {
   readonly memory: { readonly buffer: ArrayBuffer; grow(pages: number): number };
   readonly __indirect_function_table: {
@@ -120,7 +120,7 @@ export class LuaVm {
   readonly api: LuaApi;
   readonly #runtime: Runtime;
   readonly #memory: Buffer;
-  /** Where `lua_tolstring` puts the length. */
+  /** `lua_tolstring` writes the length to this address. */
   readonly #lengthAt: number;
   #image: { readonly at: number; readonly bytes: Buffer }[] = [];
 
@@ -150,7 +150,7 @@ export class LuaVm {
     this.#lengthAt = runtime.malloc(4);
   }
 
-  /** The imports that do something. */
+  /** Only these imports work. All others end the script. */
   #imports(): object {
     return {
       // Lua seeds its hashes with the time, and its library `package` looks at the environment.
@@ -160,7 +160,7 @@ export class LuaVm {
       emscripten_resize_heap: (): never => {
         throw new ScriptEnded("scriptTooLarge");
       },
-      // Emscripten makes `setjmp` and `longjmp`, and so the errors of Lua, of these two.
+      // Emscripten builds `setjmp` and `longjmp`, and so Lua's errors, from these two.
       _emscripten_throw_longjmp: (): never => {
         this.charge(jumpSteps);
         throw jump;
@@ -179,21 +179,21 @@ export class LuaVm {
     };
   }
 
-  /** Keeps the memory as it is now, for `runFresh`: the static data, and the used heap. */
+  /** Takes a snapshot of the static data and the used heap for `runFresh`. */
   keepImage(): void {
     const runtime = this.#runtime;
     const heap = runtime.emscripten_stack_get_base();
     // The allocator marks the end of what it has taken, which is far less than is searched here.
     const words = new Uint32Array(runtime.memory.buffer, heap, 4 * pageBytes);
     const heapEnd = heap + 4 * (words.findLastIndex((word) => word !== 0) + 1);
-    const part = (at: number, end: number) => ({
+    const region = (at: number, end: number) => ({
       at,
       bytes: Buffer.from(this.#memory.subarray(at, end)),
     });
-    this.#image = [part(0, runtime.emscripten_stack_get_end()), part(heap, heapEnd)];
+    this.#image = [region(0, runtime.emscripten_stack_get_end()), region(heap, heapEnd)];
   }
 
-  /** Runs `work` on the kept memory with all steps, and throws `ScriptEnded` if it is ended. */
+  /** Restores the snapshot and the step budget, then runs `work`. It may throw `ScriptEnded`. */
   runFresh<Result>(work: () => Result): Result {
     const runtime = this.#runtime;
     for (const { at, bytes } of this.#image) this.#memory.set(bytes, at);
@@ -223,14 +223,14 @@ export class LuaVm {
     this.api.lua_pushcclosure(state, index, 0);
   }
 
-  /** Strings have one byte in each character, here and in `stringAt`. */
+  /** This and `stringAt` use byte strings. */
   pushString(state: State, text: string): void {
     const address = this.#copyIn(text);
     this.api.lua_pushlstring(state, address, text.length);
     this.#runtime.free(address);
   }
 
-  /** The string or number at a place of the stack. */
+  /** Returns the string or number at a stack index. */
   stringAt(state: State, index: number): string {
     const address = this.api.lua_tolstring(state, index, this.#lengthAt);
     const length = this.#memory.readUInt32LE(this.#lengthAt);

@@ -1,6 +1,6 @@
 import type { ReplyWriter } from "../resp/reply-writer.ts";
 
-/** A reply as a value, on its way to or from a script. Strings have one byte in each character. */
+/** A reply on its way to or from a script. Its strings are byte strings. */
 export type Reply =
   | null
   | boolean
@@ -9,7 +9,7 @@ export type Reply =
   | Reply[]
   | { readonly kind: "ok" | "err" | "double"; readonly text: string }
   | { readonly kind: "big_number" | "verbatim_string"; readonly text: string }
-  /** A map has its keys and values in turn. */
+  /** In a map, keys and values alternate. */
   | { readonly kind: "map" | "set"; readonly items: Reply[] };
 
 export type ErrorReply = { readonly kind: "err"; readonly text: string };

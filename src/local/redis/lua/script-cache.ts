@@ -2,7 +2,7 @@ import { limits } from "../limits.ts";
 
 export interface Script {
   readonly sha: string;
-  /** In Lua 5.4; see `translate`. */
+  /** The source in Lua 5.4; see `translate`. */
   readonly source: string;
   /** Its first line has the flag `no-writes`. */
   readonly isReadOnly: boolean;
@@ -10,7 +10,7 @@ export interface Script {
   readonly keyArguments: readonly number[];
 }
 
-/** The scripts that clients have sent to this node. At a limit the least recently used one goes. */
+/** An LRU cache of the scripts that clients have sent to this node. */
 export class ScriptCache {
   readonly #scripts = new Map<string, Script>();
   #bytes = 0;
@@ -24,7 +24,7 @@ export class ScriptCache {
     return script;
   }
 
-  /** `script` is not in the cache yet. */
+  /** The script must not be in the cache yet. */
   add(script: Script): void {
     this.#scripts.set(script.sha, script);
     this.#bytes += script.source.length;

@@ -26,7 +26,7 @@ function faultOf(
   return isRead ? undefined : "ERR Write commands are not allowed from read-only scripts.";
 }
 
-/** `keyArguments`: keys that the script will use without having declared them, as bytes. */
+/** `keyArguments` are the keys that the script will use without declaring them, as byte strings. */
 export function commandsFor(
   call: Call,
   isReadOnly: boolean,
@@ -35,7 +35,7 @@ export function commandsFor(
   const { reply } = call;
   const keys = new ScriptKeys(call);
   if (keyArguments.length > 0) keys.expect(call.keyspace.idsOf(keyArguments.map(keyOfBytes)));
-  // What a command changes in this view of the client, such as its database, ends with the script.
+  // Changes to this view of the client, such as its database, end with the script.
   const client: ClientState = Object.create(call.client);
   return (words, isResp3 = false) => {
     const name = (words[0] ?? "").toLowerCase();

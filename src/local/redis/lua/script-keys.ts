@@ -2,7 +2,7 @@ import { LeaseNeeded } from "../execution/lease-needed.ts";
 import type { RecordLoader } from "../execution/record-loader.ts";
 import { limits } from "../limits.ts";
 
-/** What is needed of the script's `Call`. */
+/** The fields of the script's `Call` that are needed here. */
 interface Script {
   readonly ids: readonly string[];
   readonly isQueued: boolean;
@@ -11,9 +11,9 @@ interface Script {
 }
 
 /**
- * The node has leased and fetched the declared keys of a script, but the script may use any other. It
- * cannot wait, and its writes cannot be taken back. So it begins again with a wider lease as long as it
- * has written nothing. Later it goes on with what is in memory, unless that is in doubt.
+ * A script's declared keys are leased and loaded, but it may use any other. It cannot wait, and its
+ * writes cannot be undone. So it restarts with a wider lease as long as it has written nothing.
+ * After that it uses what is in memory, unless that is in doubt.
  */
 export class ScriptKeys {
   readonly #script: Script;
@@ -33,7 +33,7 @@ export class ScriptKeys {
     if (!this.#hasWritten) for (const id of ids) if (!this.#leased.has(id)) this.#unleased.add(id);
   }
 
-  /** Call it before each command. Returns false if that cannot run, or throws `LeaseNeeded`. */
+  /** Runs before each command. Returns false if that cannot run, or throws `LeaseNeeded`. */
   admit(ids: readonly string[], isWrite: boolean): boolean {
     const { loader, restarts } = this.#script;
     const others = ids.filter((id) => !this.#leased.has(id));
@@ -44,14 +44,14 @@ export class ScriptKeys {
       const leases = isWrite && this.#unleased.size > 0 && restarts < limits.scriptLeasesMax;
       if (fetches || leases) throw new LeaseNeeded([...this.#unleased]);
     }
-    // The next call of the script finds them.
+    // Loading them now lets the next call of the script succeed.
     if (doubted.length > 0) loader.resolve(doubted, "read", () => {});
     this.#hasWritten ||= isWrite;
     return doubted.length === 0;
   }
 }
 
-/** The places in ARGV that a script plainly uses as keys, as Laravel does for the set of a tag. */
+/** Finds the ARGV entries that a script plainly uses as keys, as Laravel does for a tag's set. */
 export function keyArgumentsOf(text: string): number[] {
   const calls = text.matchAll(/call\s*\(\s*["'](?!publish)\w+["']\s*,\s*ARGV\[(\d+)\]\s*[,)]/gi);
   return [...new Set(Array.from(calls, ([, place]) => Number(place) - 1))];

@@ -63,7 +63,7 @@ class Reader {
     for (let left = count; left > 0; left--) this.number();
   }
 
-  /** Bytes that follow their length. */
+  /** Reads bytes that are prefixed with their length. */
   sized(): Buffer {
     const length = this.number();
     this.at += length;
@@ -95,7 +95,7 @@ function skipOperands(reader: Reader, code: number): void {
   else if (code >= 0x20 ? code <= op.i64Const : oneOperand.includes(code)) reader.number();
 }
 
-/** Below the variables: block, loop, if, br, br_if and call. */
+/** The opcodes below 0x20 that have one operand: block, loop, if, br, br_if and call. */
 const oneOperand: readonly number[] = [0x02, op.loop, op.if, 0x0c, 0x0d, op.call];
 
 /**
@@ -104,10 +104,10 @@ const oneOperand: readonly number[] = [0x02, op.loop, op.if, 0x0c, 0x0d, op.call
  */
 function meter(body: Buffer, step: Buffer, bulkSteps: Buffer): Buffer {
   const reader = new Reader(body);
-  const parts: Buffer[] = [];
+  const chunks: Buffer[] = [];
   let start = 0;
   const insert = (at: number, instructions: Buffer): void => {
-    parts.push(body.subarray(start, at), instructions);
+    chunks.push(body.subarray(start, at), instructions);
     start = at;
   };
   reader.skipNumbers(2 * reader.number());
@@ -123,12 +123,12 @@ function meter(body: Buffer, step: Buffer, bulkSteps: Buffer): Buffer {
       insert(at, bulkSteps);
     }
   }
-  return Buffer.concat([...parts, body.subarray(start)]);
+  return Buffer.concat([...chunks, body.subarray(start)]);
 }
 
 /**
- * Returns the module with an exported global `steps`. Each call and each pass of a loop takes one
- * from it, and traps if there is none left. Each 16 bytes that are copied or filled take one, too.
+ * Returns the module with an exported global `steps`. Each call and loop iteration decrements it,
+ * and traps at zero. Copying or filling memory costs one step per 16 bytes.
  */
 export function editModule(module: Buffer, replaced: Readonly<Record<string, Body>>): Buffer {
   const header = module.subarray(0, 8);
@@ -173,8 +173,8 @@ export function editModule(module: Buffer, replaced: Readonly<Record<string, Bod
   sections.set(section.global, append(append(bytesOf(section.global), mutableI32), mutableI32));
   sections.set(section.export, append(bytesOf(section.export), globalExport));
   sections.set(section.code, Buffer.concat([Buffer.from(leb128(bodies.length)), ...metered]));
-  const parts = [...sections].flatMap(([id, bytes]) => [Buffer.from([id]), sized(bytes)]);
-  return Buffer.concat([header, ...parts]);
+  const chunks = [...sections].flatMap(([id, bytes]) => [Buffer.from([id]), sized(bytes)]);
+  return Buffer.concat([header, ...chunks]);
 }
 
 /** A module that exports its import `host.run`, which is how JavaScript gets into a table. */

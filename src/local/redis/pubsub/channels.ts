@@ -2,15 +2,15 @@ import type { SessionService } from "../../service.ts";
 import type { Connection } from "../../socket/connection.ts";
 import { Glob } from "../keyspace/glob.ts";
 
-/** Who gets messages. They wait until it has its turn. */
+/** A subscriber queues messages until its turn. */
 export interface Subscriber {
-  /** `pattern`: the one that the channel matches; undefined: it was subscribed to by its name. */
+  /** `pattern` is the matching pattern, or undefined for a subscription by name. */
   tell(pattern: string | undefined, channel: string, message: string): void;
 }
 
 type Subscriptions = Map<string, Set<Subscriber>>;
 
-/** The subscriptions of all clients of this node. Names and messages have one character a byte. */
+/** The subscriptions of all clients of this node. Names and messages are byte strings. */
 export class Channels {
   readonly #byName: Subscriptions = new Map();
   readonly #byPattern: Subscriptions = new Map();
@@ -25,7 +25,7 @@ export class Channels {
     service.answerWith((question) => packed(listIn(question).map(this.#countHere)));
   }
 
-  /** Counts the subscribers of each channel on all nodes. False: they cannot be asked. */
+  /** Counts the subscribers of each channel on all nodes. Returns false if peers cannot be asked. */
   count(channels: readonly string[], done: (counts: readonly number[]) => void): boolean {
     return this.#service.ask(packed(channels), (answers) => {
       const ofPeers = answers.map(listIn);
@@ -62,7 +62,7 @@ export class Channels {
     return this.publish(channel, message);
   }
 
-  /** Tells the clients of this node, and returns how many they are. */
+  /** Delivers a message to the subscribers on this node, and returns their number. */
   publish(channel: string, message: string): number {
     let told = 0;
     for (const subscriber of this.#byName.get(channel) ?? []) {

@@ -8,12 +8,12 @@ import { rawOf } from "../keyspace/stored-value.ts";
 import type { Channels } from "./channels.ts";
 
 export const eventsKey = "notify-keyspace-events";
-/** What it is always set to: all events, in both kinds of channels. */
+/** The setting always has this value: all events, on both kinds of channels. */
 export const eventLetters = "AKE";
 
 /**
- * Publishes the end of keys, on whatever node it was caused, to clients of this one. An app that
- * subscribes need not set anything first, as a setting would be gone when this node restarts.
+ * Tells this node's clients of keys that were deleted or have expired on any node. An app need not
+ * enable this first, since such a setting would be lost when the node restarts.
  */
 export class KeyEvents {
   readonly #channels: Channels;
@@ -27,7 +27,7 @@ export class KeyEvents {
     this.#flushes = flushes;
   }
 
-  /** A client has subscribed. Until the first does, nobody looks at changes. */
+  /** Changes are ignored until the first client subscribes. */
   begin(): void {
     this.#isWanted = true;
   }

@@ -9,7 +9,7 @@ export class Calls {
   #timed = 0;
   #timedMs = 0;
 
-  /** Returns the time, if this call is timed. */
+  /** Returns the start time if this call is sampled. */
   begin(): number | undefined {
     return this.count % limits.redisTimedEvery === 0 ? performance.now() : undefined;
   }
@@ -38,14 +38,13 @@ interface Server {
   readonly counters: SocketCounters & { readonly refusals: RefusalCounters };
 }
 
-/** What the clients of a server have done, as INFO shows it. */
+/** The statistics that INFO shows. */
 export class Activity {
   readonly server: Server;
-  /** 0: it has none. */
+  /** The TCP port, or 0 if there is none. */
   readonly port: number;
-  /** The clients that are in WAIT. */
+  /** The number of clients in WAIT. */
   blocked = 0;
-  /** By the name of the command. */
   readonly calls = new Map<string, Calls>();
   #sample = { atMs: performance.now(), commands: 0, bytesRead: 0, bytesWritten: 0 };
   #rates: Totals = { commands: 0, bytesRead: 0, bytesWritten: 0 };
@@ -68,7 +67,7 @@ export class Activity {
     return { commands: this.server.counters.requests, ...this.server.connections.traffic };
   }
 
-  /** For each second since an earlier call, so that an idle node needs no timer for them. */
+  /** Returns the rates per second since an earlier call, so that an idle node needs no timer. */
   rates(totals: Totals): Totals {
     const [before, atMs] = [this.#sample, performance.now()];
     if (atMs < before.atMs + limits.redisRateMsMin) return this.#rates;

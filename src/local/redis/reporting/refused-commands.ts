@@ -5,7 +5,7 @@ import type { Arguments } from "../resp/arguments.ts";
 /** Why a command that may work with Redis was refused here. Each cause has its own remedy. */
 export type Cause = "unsupported" | "options" | "limit" | "evicted" | "lua" | "script" | "password";
 
-/** Answers that Redis gives, too. */
+/** Redis gives these errors, too. */
 type Ordinary =
   | `not${"Integer" | "Float" | "Number" | "Range" | "Timeout"}`
   | ("overflow" | "wrongType" | "noSuchKey" | "noScript" | "scriptFailed" | "databaseInvalid")
@@ -19,8 +19,8 @@ type Noticed =
   | ("passwordLate" | "unauthenticatedTooMany" | "unauthenticatedTooLong" | "http");
 
 /**
- * The compiler demands a cause for each other refusal. An error of syntax has one, because it is
- * also the answer to an option that the sidecar lacks.
+ * The compiler demands a cause for every other refusal. A syntax error has one, because it is also
+ * the reply to an unsupported option.
  */
 const causes: Partial<Record<Refusal, Cause>> = {
   unknownCommand: "unsupported",
@@ -63,7 +63,7 @@ export class RefusedCommands {
     if (cause === undefined) return;
     const name = reason === "wrongPassword" ? "AUTH" : loggedNameOf(args);
     if (name === undefined) return;
-    // Whoever lacks the password has no say in what the log shows.
+    // A client without the password must not control what the log shows.
     const command = reason === "passwordMissing" ? "commands before AUTH" : name;
     const key = `${cause} ${command}`;
     const refused = this.#all.get(key) ?? { command, cause, count: 0 };
@@ -78,7 +78,7 @@ export class RefusedCommands {
     return counts;
   }
 
-  /** In the order in which each was first refused. */
+  /** The commands are in the order of their first refusal. */
   get all(): readonly Readonly<RefusedCommand>[] {
     return [...this.#all.values()];
   }

@@ -6,7 +6,7 @@ import { databaseCount } from "../keyspace/key-ids.ts";
 import { estimateKeys } from "../keyspace/key-listing.ts";
 import { eventLetters, eventsKey } from "../pubsub/key-events.ts";
 
-/** The version whose commands clients may expect; it is the least that all of them accept. */
+/** The Redis version that is reported. It is the lowest that all clients accept. */
 export const redisVersion = "7.2.0";
 
 type Section = (call: Call) => Readonly<Record<string, string | number>>;
@@ -46,7 +46,7 @@ const memory: Section = ({ service }) => {
   return { ...sizes, ...Object.fromEntries(human), maxmemory_policy: policyOf(service) };
 };
 
-/** The sidecar writes no file of Redis, so none has failed. */
+/** The sidecar writes no Redis files, so no save has failed. */
 const persistence: Section = ({ service }) => ({
   loading: service.hello().state === "joining" ? 1 : 0,
   rdb_bgsave_in_progress: 0,
@@ -74,7 +74,7 @@ const stats: Section = ({ activity, service }) => {
   };
 };
 
-/** As in Redis, the children are those that have saved a file. */
+/** In Redis the children are processes that save files. The sidecar has none. */
 const cpu: Section = () => {
   const { user, system } = process.cpuUsage();
   const seconds = (micros: number) => (micros / 1_000_000).toFixed(6);
@@ -108,7 +108,7 @@ const sections: Readonly<Record<string, Section>> = {
   Keyspace: ({ databases }) => describeKeys(databases),
 };
 
-/** What INFO says, as far as clients and monitors ask. `asked`: in upper case. */
+/** Returns the INFO fields that clients and monitors use. `asked` is in upper case. */
 export function describeServer(call: Call, asked: readonly string[]): string {
   const isAll = asked.includes("ALL") || asked.includes("EVERYTHING");
   const isDefault = asked.length === 0 || asked.includes("DEFAULT");
@@ -143,7 +143,7 @@ function describeKeys(databases: Databases): Record<string, string> {
   return lines;
 }
 
-/** What clients ask of Redis' configuration. */
+/** Returns the matching settings among those that clients read with CONFIG GET. */
 export function configurationLike(
   patterns: readonly string[],
   service: SessionService,

@@ -2,32 +2,32 @@ import { isUtf8 } from "node:buffer";
 import type { Value } from "../../../session/record.ts";
 import { bytesTag, headerBytesOf, textTag } from "../keyspace/stored-value.ts";
 
-/** Native methods of Buffer that its type declarations omit; half the cost of `toString`. */
+/** Buffer's type declarations omit these native methods, which cost half as much as `toString`. */
 interface NativeBuffer extends Buffer {
   latin1Slice(start: number, end: number): string;
   utf8Slice(start: number, end: number): string;
 }
 
-/** Below this length a loop finds out faster than a native call whether bytes are a text. */
+/** Below this length a loop checks for text faster than a native call. */
 const shortBytes = 64;
 const keptMax = 256;
 
 /**
- * The arguments of one command, its name included. They are read in place: the bytes before each
- * argument are its length, as RESP has it, and are not needed any more.
+ * The arguments of one command, including its name. They are read in place. The RESP length before
+ * each argument is no longer needed, and `value` overwrites it.
  */
 export class Arguments {
   #buffer: NativeBuffer = Buffer.alloc(0) as NativeBuffer;
-  /** Where the command begins; offsets count from there. */
+  /** The command starts here, and all offsets are relative to it. */
   #base = 0;
   #count = 0;
-  /** They may be longer than `count`, since shortening them costs more than the rest of a read. */
+  /** These may be longer than `count`, since truncating them costs more than the rest of a read. */
   #starts: number[] = [];
   #ends: number[] = [];
   #isAscii = false;
   #first: string | undefined;
 
-  /** A command of these words, which have one byte in each character. */
+  /** Makes a command of byte strings. */
   static of(words: readonly string[]): Arguments {
     const args = new Arguments();
     let text = "";
@@ -44,7 +44,7 @@ export class Arguments {
     return this.#count;
   }
 
-  /** The bytes from the command's first to the last one that was added. */
+  /** The length of the command up to the end of the last added argument. */
   get bytes(): number {
     return this.#count === 0 ? 0 : (this.#ends[this.#count - 1] as number);
   }
@@ -66,14 +66,14 @@ export class Arguments {
     this.#count += 1;
   }
 
-  /** Says where the command lies, and whether all bytes there are known to be ASCII. */
+  /** Sets where the command is, and whether its bytes are known to be ASCII. */
   locate(buffer: Buffer, base: number, isAscii = false): void {
     this.#isAscii = isAscii;
     this.#buffer = buffer as NativeBuffer;
     this.#base = base;
   }
 
-  /** The same with memory of its own, for a command that is served later. */
+  /** Returns a copy with its own memory, for a command that runs later. */
   copy(): Arguments {
     const copy = new Arguments();
     copy.#buffer = Buffer.from(
@@ -85,7 +85,7 @@ export class Arguments {
     return copy;
   }
 
-  /** Some of the arguments, in the same memory. */
+  /** Returns some of the arguments without copying their bytes. */
   pick(indexes: readonly number[]): Arguments {
     const picked = new Arguments();
     picked.locate(this.#buffer, this.#base, this.#isAscii);
@@ -97,12 +97,12 @@ export class Arguments {
     return (this.#ends[index] as number) - (this.#starts[index] as number);
   }
 
-  /** The raw bytes, one character each. */
+  /** Returns an argument as a byte string. */
   raw(index: number): string {
     return this.#buffer.latin1Slice(this.#startOf(index), this.#endOf(index));
   }
 
-  /** An option or a subcommand, whose case does not matter. */
+  /** Returns an option or a subcommand in upper case. */
   word(index: number): string {
     return this.raw(index).toUpperCase();
   }
@@ -112,7 +112,7 @@ export class Arguments {
     return this.#buffer[this.#startOf(0)] as number;
   }
 
-  /** Whether the command has this name in whatever case. `name`: in lower case. */
+  /** Compares the command's name, ignoring case, with a name in lower case. */
   isNamed(name: string): boolean {
     if (this.bytesOf(0) !== name.length) return false;
     const start = this.#startOf(0);
@@ -130,7 +130,7 @@ export class Arguments {
     return this.#first;
   }
 
-  /** Undefined: it is not UTF-8. */
+  /** Returns undefined if the argument is not UTF-8. */
   text(index: number): string | undefined {
     return index === 1 && this.id !== "" ? this.id : this.#decode(index);
   }
@@ -146,7 +146,7 @@ export class Arguments {
     return buffer.latin1Slice(start, end);
   }
 
-  /** Undefined: it is no integer, or JavaScript cannot count so far. */
+  /** Returns undefined unless the argument is a safe integer. */
   integer(index: number): number | undefined {
     const buffer = this.#buffer;
     const end = this.#endOf(index);
@@ -165,8 +165,8 @@ export class Arguments {
   }
 
   /**
-   * The value as the store keeps it; see stored-value.ts. Its header takes the place of the
-   * argument's length, which is never shorter, so that one call reads both as one string.
+   * Returns an argument in its stored form; see stored-value.ts. The header overwrites the
+   * argument's RESP length, which is never shorter, so that one call reads both as one string.
    */
   value(index: number): Value {
     const start = this.#startOf(index);

@@ -5,7 +5,7 @@ import { Arguments } from "./arguments.ts";
 import { splitInline } from "./inline-command.ts";
 
 const noBytes = Buffer.alloc(0);
-/** Above this many digits a length is wrong, whatever it says. */
+/** A length with more digits is invalid. */
 const digitsMax = 10;
 
 const star = 0x2a;
@@ -13,46 +13,45 @@ const dollar = 0x24;
 const carriageReturn = 0x0d;
 const newline = 0x0a;
 
-/** The line is not here yet, or is no number. */
+/** `#readNumber` returns these in place of a number. */
 const incomplete = -2;
 const invalid = -3;
 
 /**
- * Cuts a client's bytes into commands. It keeps its place within an incomplete one, so that bytes
- * are looked at once, however small the pieces are in which they come. The caller pulls: it calls
- * `feed` with a chunk, then `next`. If several commands are there, they are cut together, so that
- * their keys can be looked up together.
+ * Parses a client's bytes into commands. It keeps its place in an incomplete command, so each byte
+ * is read once, however small the chunks are. The caller calls `feed` with a chunk, then `next`.
+ * Pipelined commands are parsed ahead, so that their keys can be looked up together.
  */
 export class CommandStream {
-  readonly #cut: (commands: readonly Arguments[]) => void;
-  /** Used again in turns: as many as are cut ahead, and the one that is incomplete. */
+  readonly #onBatch: (commands: readonly Arguments[]) => void;
+  /** Reusable argument objects: one per parsed command, plus one being parsed. */
   readonly #pool: Arguments[] = [new Arguments()];
-  #place = 0;
+  #poolIndex = 0;
   #ahead: Arguments[] = [];
   #taken = 0;
   #buffer: Buffer = noBytes;
-  /** The memory is this stream's own, and may have room behind `#end`. */
+  /** Whether the stream has allocated the buffer, which may then have room after `#end`. */
   #isOwn = false;
-  /** One look at a whole chunk costs less than one at each text in it. */
+  /** Checking a whole chunk costs less than checking each argument. */
   #isAscii = false;
-  /** The command under way begins here. */
+  /** The command being parsed starts here. */
   #base = 0;
   #position = 0;
   #end = 0;
-  /** How many arguments it has; 0: its first line has not been read. */
+  /** Its number of arguments, or 0 until its first line is read. */
   #expected = 0;
-  /** The length of the argument that comes; -1: that has not been read. */
+  /** The length of the next argument, or -1 until that is read. */
   #argumentBytes = -1;
   #fault: string | undefined;
   /** The bytes of empty lines and empty commands since the last real one. */
   #skippedBytes = 0;
 
-  /** `cut` is called with the commands that come next, if there are several. */
-  constructor(cut: (commands: readonly Arguments[]) => void = () => {}) {
-    this.#cut = cut;
+  /** `onBatch` gets the next commands if several were parsed at once. */
+  constructor(onBatch: (commands: readonly Arguments[]) => void = () => {}) {
+    this.#onBatch = onBatch;
   }
 
-  /** Why nothing more of this client can be understood, in Redis' words. */
+  /** The protocol error that ends this client's input, in Redis' words. */
   get fault(): string | undefined {
     return this.#taken < this.#ahead.length ? undefined : this.#fault;
   }
@@ -62,7 +61,7 @@ export class CommandStream {
     return this.#end - this.#base;
   }
 
-  /** The same, and the empty lines before them. */
+  /** The unread bytes plus the empty lines before them. */
   get bytesSinceCommand(): number {
     return this.#skippedBytes + this.unread;
   }
@@ -99,50 +98,50 @@ export class CommandStream {
   }
 
   /**
-   * Undefined: there is no whole command yet, or there is a `fault`. The arguments are valid until
-   * the next call. At most `countMax` commands are cut ahead, this one included.
+   * Returns the next command, or undefined if it is incomplete or there is a `fault`. It is valid
+   * until the next call. At most `countMax` commands are parsed ahead, including this one.
    */
   next(countMax = 1): Arguments | undefined {
     if (this.#taken < this.#ahead.length) return this.#ahead[this.#taken++];
     this.#ahead = [];
     this.#taken = 1;
-    // A client that sends one command at a time always gets the same one, which stays in the cache.
-    if (this.#expected === 0) this.#place = 0;
-    const first = this.#cutOne();
+    // A client that does not pipeline always reuses one object, which stays in the CPU cache.
+    if (this.#expected === 0) this.#poolIndex = 0;
+    const first = this.#parseOne();
     if (first === undefined || this.unread === 0) return first;
     this.#ahead.push(first);
     while (this.#ahead.length < Math.min(countMax, socketLimits.localRequestsAheadMax)) {
-      const command = this.#cutOne();
+      const command = this.#parseOne();
       if (command === undefined) break;
       this.#ahead.push(command);
     }
-    if (this.#ahead.length > 1) this.#cut(this.#ahead);
+    if (this.#ahead.length > 1) this.#onBatch(this.#ahead);
     return first;
   }
 
-  /** The commands that were cut ahead, as `next` will return them. */
+  /** The commands that were parsed ahead, in the order in which `next` will return them. */
   get upcoming(): readonly Arguments[] {
     return this.#ahead.slice(this.#taken);
   }
 
-  #cutOne(): Arguments | undefined {
-    const found = this.#found();
+  #parseOne(): Arguments | undefined {
+    const current = this.#current();
     while (this.#fault === undefined && this.#position < this.#end) {
       if (this.#expected === 0) {
-        found.clear();
+        current.clear();
         if (this.#buffer[this.#position] !== star) {
           if (!this.#readInline()) break;
-          if (found.count > 0) return this.#complete(found);
+          if (current.count > 0) return this.#complete(current);
           continue;
         }
         if (!this.#readCount()) break;
         continue;
       }
       if (!this.#readArgument()) break;
-      if (found.count < this.#expected) continue;
-      found.locate(this.#buffer, this.#base, this.#isAscii);
-      this.#begin();
-      return this.#complete(found);
+      if (current.count < this.#expected) continue;
+      current.locate(this.#buffer, this.#base, this.#isAscii);
+      this.#startCommand();
+      return this.#complete(current);
     }
     if (this.#base === this.#end) this.#buffer = noBytes;
     return undefined;
@@ -150,20 +149,19 @@ export class CommandStream {
 
   #complete(command: Arguments): Arguments {
     this.#skippedBytes = 0;
-    this.#place = (this.#place + 1) % (socketLimits.localRequestsAheadMax + 1);
-    this.#pool[this.#place] ??= new Arguments();
+    this.#poolIndex = (this.#poolIndex + 1) % (socketLimits.localRequestsAheadMax + 1);
+    this.#pool[this.#poolIndex] ??= new Arguments();
     return command;
   }
 
-  /** The next command begins where the last one ended. */
-  #begin(): void {
+  #startCommand(): void {
     this.#skippedBytes += this.#position - this.#base;
     this.#base = this.#position;
     this.#expected = 0;
   }
 
-  #found(): Arguments {
-    return this.#pool[this.#place] as Arguments;
+  #current(): Arguments {
+    return this.#pool[this.#poolIndex] as Arguments;
   }
 
   #readCount(): boolean {
@@ -172,7 +170,7 @@ export class CommandStream {
     if (count === invalid || count > limits.redisArgumentsMax) {
       return this.#fail("invalid multibulk length");
     }
-    if (count <= 0) this.#begin();
+    if (count <= 0) this.#startCommand();
     else this.#expected = count;
     return true;
   }
@@ -192,15 +190,15 @@ export class CommandStream {
       this.#argumentBytes = bytes;
     }
     const end = this.#position + this.#argumentBytes;
-    // The line end behind it belongs to it, and its content does not matter to Redis either.
+    // Like Redis, this skips the two bytes of the line end without checking them.
     if (this.#end < end + 2) return false;
-    this.#found().add(this.#position - this.#base, end - this.#base);
+    this.#current().add(this.#position - this.#base, end - this.#base);
     this.#position = end + 2;
     this.#argumentBytes = -1;
     return true;
   }
 
-  /** Reads the number behind the next byte, and the end of its line. */
+  /** Reads the number after the type byte, and the line end. */
   #readNumber(): number {
     const buffer = this.#buffer;
     const end = this.#end;
@@ -220,7 +218,7 @@ export class CommandStream {
     return isNegative && value > 0 ? -1 : value;
   }
 
-  /** A line of words, as a person types it. */
+  /** Reads an inline command, which is a line of words as a person types it. */
   #readInline(): boolean {
     const lineEnd = this.#buffer.subarray(0, this.#end).indexOf(newline, this.#position);
     const bytes = (lineEnd < 0 ? this.#end : lineEnd) - this.#base;
@@ -229,14 +227,14 @@ export class CommandStream {
     const words = splitInline(this.#buffer.toString("latin1", this.#base, lineEnd));
     if (words === undefined) return this.#fail("unbalanced quotes in request");
     this.#position = lineEnd + 1;
-    this.#begin();
+    this.#startCommand();
     let line = "";
     for (const word of words) {
       line += `$${word.length}\r\n`;
-      this.#found().add(line.length, line.length + word.length);
+      this.#current().add(line.length, line.length + word.length);
       line += `${word}\r\n`;
     }
-    this.#found().locate(Buffer.from(line, "latin1"), 0);
+    this.#current().locate(Buffer.from(line, "latin1"), 0);
     return true;
   }
 

@@ -1,19 +1,18 @@
 const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", b: "\b", a: "\x07" };
 
-/** A word that may have quoted parts, or the space between two words. */
-const part =
+/** Matches a word, which may be quoted, or the space between two words. */
+const token =
   /[ \t\r]+|"(?:[^"\\]|\\[\s\S])*"(?=[ \t\r]|$)|'(?:[^'\\]|\\[\s\S])*'(?=[ \t\r]|$)|[^ \t\r"']+/y;
 
 /**
- * Splits a line into words as Redis does: in double quotes backslashes have their meaning of C, in
- * single quotes only `\'` has one. Undefined: a quote is not closed, or something follows it
- * directly.
+ * Splits a line into words as Redis does: double quotes allow C escapes, and single quotes only
+ * `\'`. Returns undefined if a quote is not closed, or is not followed by a space.
  */
 export function splitInline(line: string): string[] | undefined {
   const words: string[] = [];
-  part.lastIndex = 0;
-  while (part.lastIndex < line.length) {
-    const [found] = part.exec(line) ?? [];
+  token.lastIndex = 0;
+  while (token.lastIndex < line.length) {
+    const [found] = token.exec(line) ?? [];
     if (found === undefined) return undefined;
     if (!/^[ \t\r]/.test(found)) words.push(unquote(found));
   }

@@ -1,6 +1,6 @@
 /** Reads and writes numbers as Redis does. */
 
-/** As in Redis. */
+/** Redis has the same limit. */
 const floatBytesMax = 5_120;
 const int64 = { min: -(2n ** 63n), max: 2n ** 63n - 1n };
 
@@ -8,14 +8,14 @@ export function isInt64(value: bigint): boolean {
   return value >= int64.min && value <= int64.max;
 }
 
-/** Undefined: it is no integer of 64 bits, or not written as Redis writes one. */
+/** Returns undefined unless the text is a 64-bit integer in canonical form. */
 export function integerOf(text: string): bigint | undefined {
   if (!/^(?:0|-?[1-9]\d{0,18})$/.test(text)) return undefined;
   const value = BigInt(text);
   return isInt64(value) ? value : undefined;
 }
 
-/** Undefined: it is no number, or too large for one. */
+/** Returns undefined if the text is not a number or overflows. */
 export function floatOf(text: string): number | undefined {
   if (/^[+-]?inf(?:inity)?$/i.test(text)) return text.startsWith("-") ? -Infinity : Infinity;
   if (text.length > floatBytesMax) return undefined;
@@ -30,8 +30,8 @@ export function scoreText(score: number): string {
 }
 
 /**
- * The sum of two finite numbers, without an exponent. Redis adds with more digits than it shows, so
- * that 0.1 + 0.2 is 0.3. Adding their decimal forms gives the same.
+ * Adds two finite numbers and prints the sum without an exponent. Redis adds with more digits than
+ * it shows, so 0.1 + 0.2 is 0.3. Adding the decimal forms gives the same result.
  */
 export function decimalSum(left: string, right: string): string {
   const sum = scaled(left) + scaled(right);
@@ -44,7 +44,7 @@ const places = 17;
 
 function scaled(text: string): bigint {
   if (/^0x/i.test(text)) return BigInt(text) * 10n ** BigInt(places);
-  // The number itself bounds the exponent, unless it is nothing.
+  // A finite number bounds the exponent, unless it is zero.
   if (Number(text) === 0) return 0n;
   const [mantissa = "", exponent = "0"] = text.split(/e/i);
   const [whole = "", fraction = ""] = mantissa.split(".");

@@ -10,7 +10,7 @@ type OnRefused = (reason: Refusal, command: Arguments) => void;
 
 /** Writes replies in RESP2 or RESP3, whichever the client has asked for. */
 export class ReplyWriter extends OutputBuffer {
-  /** Of the client that is served now. */
+  /** The protocol of the client that is being served. */
   isResp3 = false;
   /** The command that is answered now. */
   command: Arguments | undefined;
@@ -23,7 +23,7 @@ export class ReplyWriter extends OutputBuffer {
     this.#counters = counters;
   }
 
-  /** A writer for the same command with memory of its own, which may be kept over several turns. */
+  /** Returns a writer for the same command with its own buffer, which may outlast the turn. */
   fork(): ReplyWriter {
     const fork = new ReplyWriter(this.#counters, this.#onRefused);
     fork.isResp3 = this.isResp3;
@@ -31,7 +31,7 @@ export class ReplyWriter extends OutputBuffer {
     return fork;
   }
 
-  /** What a fork has written. */
+  /** Appends the output of a fork. */
   append(written: Buffer): void {
     this.copy(written, 0, written.length);
   }
@@ -40,12 +40,11 @@ export class ReplyWriter extends OutputBuffer {
     this.#line("+OK\r\n");
   }
 
-  /** A status, such as PONG. */
   status(text: string): void {
     this.#line(`+${text}\r\n`);
   }
 
-  /** `text`: the error in place of the reason's usual one. */
+  /** `text` replaces the reason's usual error. */
   refuse(reason: Refusal, text: string = refusals[reason]): void {
     this.#counters[reason] += 1;
     if (this.command !== undefined) this.#onRefused?.(reason, this.command);
@@ -65,12 +64,11 @@ export class ReplyWriter extends OutputBuffer {
     this.#line(this.isResp3 ? "_\r\n" : "$-1\r\n");
   }
 
-  /** In place of an array. */
   nullArray(): void {
     this.#line(this.isResp3 ? "_\r\n" : "*-1\r\n");
   }
 
-  /** Bytes, one character each. */
+  /** Writes a byte string. */
   bulk(raw: string): void {
     this.#header(0x24, raw.length);
     this.latin1(raw);
@@ -81,13 +79,13 @@ export class ReplyWriter extends OutputBuffer {
     this.bulk(Buffer.from(text).toString("latin1"));
   }
 
-  /** Text for people: verbatim in RESP3. */
+  /** Writes text for people, which RESP3 marks as verbatim. */
   verbatim(text: string, format = "txt"): void {
     if (this.isResp3) this.#line(`=${text.length + 4}\r\n${format}:${text}\r\n`);
     else this.bulk(text);
   }
 
-  /** A stored value without its header, which lies for a moment where the length comes. */
+  /** Writes a stored value in one copy. The RESP length then overwrites its MessagePack header. */
   value(value: Value): void {
     const headerBytes = headerBytesOf(value.charCodeAt(0));
     const bytes = value.length - headerBytes;
@@ -108,7 +106,7 @@ export class ReplyWriter extends OutputBuffer {
     this.#end();
   }
 
-  /** The same of a value that lies in the store. */
+  /** Copies a value straight from the store, without its header. */
   copyValue(source: Uint8Array, start: number, bytes: number): void {
     const headerBytes = headerBytesOf(source[start] as number);
     this.#header(0x24, bytes - headerBytes);
@@ -120,7 +118,6 @@ export class ReplyWriter extends OutputBuffer {
     this.#header(0x2a, count);
   }
 
-  /** Followed by so many pairs. */
   map(pairs: number): void {
     if (this.isResp3) this.#header(0x25, pairs);
     else this.#header(0x2a, 2 * pairs);
@@ -130,7 +127,7 @@ export class ReplyWriter extends OutputBuffer {
     this.#header(this.isResp3 ? 0x7e : 0x2a, count);
   }
 
-  /** What comes without having been asked for. */
+  /** Starts a message that the client has not asked for. */
   push(count: number): void {
     this.#header(this.isResp3 ? 0x3e : 0x2a, count);
   }

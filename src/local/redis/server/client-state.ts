@@ -11,20 +11,19 @@ import type { Logins } from "./logins.ts";
 /** A long command; see slices.ts. Each slice yields the bytes that it keeps until the next one. */
 export type Slices = Generator<number, void, void>;
 
-/** Commands that a client sends between MULTI and EXEC. */
 export interface Transaction {
   readonly queue: Arguments[];
   bytes: number;
   /** A command could not be queued, so none of them is to run. */
   isBroken: boolean;
-  /** For so many commands EXEC has seen to the index that they need. */
+  /** The number of queued commands whose index EXEC has prepared. */
   prepared: number;
 }
 
 export interface Watch {
   readonly keyspace: Keyspace;
   readonly key: string;
-  /** What the key was like when the watch began. */
+  /** The version of the key when the watch began. */
   readonly version: string;
 }
 
@@ -36,30 +35,28 @@ export interface SharedLease {
   users: number;
 }
 
-/** What the server knows of one client. */
 export interface ClientState extends Subscriber {
   readonly id: number;
-  /** Checks its password. Undefined: it needs none, since it could open the Unix socket. */
+  /** This is undefined for a client of the Unix socket, which needs no password. */
   readonly logins: Logins | undefined;
   isAuthenticated: boolean;
   name: string;
   database: number;
   isResp3: boolean;
   transaction: Transaction | undefined;
-  /** The writes that WAIT is about. The first write after a WAIT begins them anew. */
+  /** WAIT counts the peers that hold these writes. The first write after a WAIT starts anew. */
   writes: { readonly since: Mark; wasAwaited: boolean } | undefined;
-  /** By the id of the key. */
+  /** The watched keys by id. */
   readonly watched: Map<string, Watch>;
   readonly readSet: ReadSet;
-  /** What it is subscribed to. */
   readonly channels: Set<string>;
   readonly patterns: Set<string>;
   readonly connection: Connection;
-  /** Whether a command waits for its sessions, and the next ones with it. */
+  /** Whether a command is suspended. Later commands wait for it. */
   isBlocked: boolean;
   readonly input: { readonly upcoming: readonly Arguments[] };
   /** The lease that it holds in this turn for its next commands. */
   sharedLease: SharedLease | undefined;
-  /** What is left of a long command. The next ones wait for it. */
+  /** The remaining slices of a long command. Later commands wait for them. */
   slices: Slices | undefined;
 }

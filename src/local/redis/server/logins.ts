@@ -7,15 +7,15 @@ import type { Arguments } from "../resp/arguments.ts";
 
 export interface LoginOptions {
   readonly password: string;
-  /** Bounds in place of those in `limits`. */
+  /** These override the defaults in `limits`. */
   readonly unauthenticatedMax?: number;
   readonly unauthenticatedMsMax?: number;
 }
 
 /**
- * The password of the TCP port, and the connections that have not given it yet. Every user of the
- * host can make those, so they take no place of an app, and cause no line in the log. If there are
- * too many, the oldest is closed: an app sends its password at once, and so it still gets in.
+ * Holds the connections to the TCP port that have not authenticated yet. Any user of the host can
+ * open those, so they do not count as clients and are not logged. If there are too many, the oldest
+ * is closed: an app sends its password at once, and so still gets in.
  */
 export class Logins {
   readonly #digest: Buffer;
@@ -48,8 +48,8 @@ export class Logins {
   }
 
   /**
-   * Gives the connection a place among the clients if the password, one character a byte, is right.
-   * Digests have equal lengths, so the time of the comparison tells nothing about the password.
+   * Admits the connection as a client if the password, a byte string, is right. Digests have equal
+   * lengths, so the time of the comparison reveals nothing about the password.
    */
   logIn(connection: Connection, password: string): Refusal | undefined {
     const given = digestOf(Buffer.from(password, "latin1"));

@@ -14,7 +14,7 @@ import { ReadSet, type SharedReads } from "../sessions/read-set.ts";
 import type { ClientState, Slices, Transaction, Watch } from "./client-state.ts";
 import { isHttp, type Logins } from "./logins.ts";
 
-/** What all clients of a server share. */
+/** All clients of a server share these. */
 export interface RedisContext {
   readonly runner: CommandRunner;
   readonly channels: Channels;
@@ -52,15 +52,15 @@ export class RedisProtocol implements Protocol, ClientState {
   readonly channels = new Set<string>();
   readonly patterns = new Set<string>();
   readonly #context: RedisContext;
-  /** Messages of its channels that wait for its turn. */
+  /** Published messages wait here for the client's turn. */
   readonly #messages: Message[] = [];
   #messageBytes = 0;
   /** The last command, if it had to wait or has slices left. */
   #command: Arguments | undefined;
-  /** What its slices keep between them. */
+  /** The memory that a long command holds between its slices. */
   #sliceBytes = 0;
   /** The number of commands since it was last authenticated. */
-  #unauthenticated = 0;
+  #unauthenticatedCommands = 0;
 
   constructor(connection: Connection, context: RedisContext, logins?: Logins) {
     this.logins = logins;
@@ -109,7 +109,7 @@ export class RedisProtocol implements Protocol, ClientState {
   runNext(countMax: number): number {
     if (this.isBlocked) return 0;
     if (this.slices !== undefined) return this.#runSlice(this.slices);
-    // Keys are looked up when commands are cut ahead, and nobody without a password may cause that.
+    // Parsing ahead looks up keys, which a client without the password must not cause.
     const args = this.input.next(this.isAuthenticated ? countMax : 1);
     if (args === undefined) {
       const { fault, bytesSinceCommand } = this.input;
@@ -149,14 +149,14 @@ export class RedisProtocol implements Protocol, ClientState {
   }
 
   #runUnauthenticated(args: Arguments): void {
-    this.#unauthenticated += 1;
+    this.#unauthenticatedCommands += 1;
     const isTooLong =
       args.bytes > limits.redisUnauthenticatedBytesMax ||
-      this.#unauthenticated > limits.redisUnauthenticatedCommandsMax;
+      this.#unauthenticatedCommands > limits.redisUnauthenticatedCommandsMax;
     if (isHttp(args)) this.refuse("http");
     else if (isTooLong) this.refuse("unauthenticatedTooLong");
     else if (this.#context.runner.find(args)?.needsNoPassword) this.#context.runner.run(args, this);
     else this.#context.reply.refuse("passwordMissing");
-    if (this.isAuthenticated) this.#unauthenticated = 0;
+    if (this.isAuthenticated) this.#unauthenticatedCommands = 0;
   }
 }

@@ -21,14 +21,13 @@ export interface RedisPortOptions extends PortAddress, LoginOptions {}
 /** With an empty `path` there is no Unix socket. */
 export interface RedisServerOptions extends SocketOptions, Omit<DatabaseOptions, "log"> {
   readonly port?: RedisPortOptions | undefined;
-  /** Where waits are counted; by default it has its own. */
+  /** By default the server has histograms of its own. */
   readonly waits?: Waits;
 }
 
 export class RedisCounters extends SocketCounters {
   /** Writes that were dropped since their session was destroyed before; see logout-rules.ts. */
   lateWrites = 0;
-  /** See indexes.ts. */
   indexesBuilt = 0;
   indexesEvicted = 0;
   readonly refusals = createRefusalCounters();
