@@ -1,13 +1,19 @@
 import type { Now } from "../../base/now.ts";
 import { type Attribute, type Expiry, hasLife } from "../../session/record.ts";
 import type { Stamp } from "../../session/stamp.ts";
-import { classify, type Effect, isDue, type RecordEdit, type RenewalParts } from "../renewals/classify.ts";
+import {
+  classify,
+  type Effect,
+  isDue,
+  type RecordEdit,
+  type RenewalParts,
+} from "../renewals/classify.ts";
 import { visitTime } from "../store/eviction/returning.ts";
 import { deadlinesOf, expiresAtMs, isVisible } from "../store/expiry/lifetime.ts";
 import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import type { ClusterTime } from "../time/cluster-time.ts";
-import { type Sessions, tombstone } from "./sessions.ts";
+import { type Sessions, tombstone, touchOf } from "./sessions.ts";
 import { settledTime, shedRemovals } from "./shed-removals.ts";
 
 /** A record together with its pending renewal. It is valid until that record is written. */
@@ -126,13 +132,8 @@ export class KeyCommands {
     const { id } = record;
     const stamp = { time: latestOf(record) + 1, tag: this.#sessions.stamp(wallMs).tag };
     const expiry = { stamp, idleMs: 0, idleDeadlineMs: Math.floor(wallMs) };
-    const expired = { id, life: undefined, floor: undefined, attributes: [], expiry };
-    this.#sessions.write(
-      by === "expiry" ? expired : tombstone(id, stamp, { isMinor: true }),
-      wallMs,
-      stamp,
-      record,
-    );
+    const end = by === "expiry" ? touchOf(id, expiry) : tombstone(id, stamp, { isMinor: true });
+    this.#sessions.write(end, wallMs, stamp, record);
   }
 
   #expiry(machineMs: number | undefined, stamp: Stamp, now: Now): Expiry | undefined {

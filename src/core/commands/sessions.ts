@@ -124,13 +124,8 @@ export class Sessions {
   get(id: string, { wallMs }: Now): SessionView | undefined {
     const record = this.#visible(id, wallMs);
     if (record === undefined) return undefined;
-    return {
-      attributes: record.attributes,
-      stamp: record.newest,
-      expiresAtMs: this.#hooks.toMachineTime(
-        expiresAtMs(deadlinesOf(record), record.ownDeadlineMs),
-      ),
-    };
+    const { attributes, newest: stamp } = record;
+    return { attributes, stamp, expiresAtMs: this.#expiresAtMs(record) };
   }
 
   /**
@@ -181,12 +176,7 @@ export class Sessions {
     this.#counters.store.returnsTold += 1;
     if (renewals.noteReturn(record, expiry)) return void this.#store.protect(id);
     const { ownDeadlineMs } = record;
-    this.write(
-      { id, life: undefined, floor: undefined, attributes: [], expiry },
-      wallMs,
-      stamp,
-      record,
-    );
+    this.write(touchOf(id, expiry), wallMs, stamp, record);
     record.ownDeadlineMs = ownDeadlineMs;
     if (record.place === "sessions") this.#store.records.sessions.noteUse(record);
   }
@@ -248,7 +238,7 @@ export class Sessions {
       return this.#replace(record, kept.map(asNamedValue), unchangedLifetime, wallMs);
     }
     if (attributes.length === 0) return this.#touch(record, undefined, stamp, now);
-    const expiry = this.#used(record, undefined, stamp, wallMs);
+    const expiry = this.#used(record, nextExpiry(record, undefined, stamp, wallMs));
     const delta = { id, life: undefined, floor, attributes, expiry };
     this.write(delta, wallMs, floor ?? stamp, record);
     return { applied: true, stamp, refusal: undefined };
@@ -381,12 +371,13 @@ export class Sessions {
       last = id;
       const record = this.#store.peek(id);
       if (record === undefined || !isVisible(record, wallMs)) continue;
-      const endMs = this.#hooks.toMachineTime(
-        expiresAtMs(deadlinesOf(record), record.ownDeadlineMs),
-      );
-      sessions.push({ id, expiresAtMs: endMs });
+      sessions.push({ id, expiresAtMs: this.#expiresAtMs(record) });
     }
     return { sessions, cursor: "" };
+  }
+
+  #expiresAtMs(record: StoredRecord): number {
+    return this.#hooks.toMachineTime(expiresAtMs(deadlinesOf(record), record.ownDeadlineMs));
   }
 
   #visible(id: string, wallMs: number): StoredRecord | undefined {
@@ -433,7 +424,7 @@ export class Sessions {
     }
     const refusal = refusalOf(record.id, sizeOf(attributes));
     if (refusal !== undefined) return refused(refusal);
-    const expiry = this.#used(record, lifetime.idleMs, stamp, wallMs);
+    const expiry = this.#used(record, nextExpiry(record, lifetime.idleMs, stamp, wallMs));
     const delta = { id: record.id, life: undefined, floor: stamp, attributes, expiry };
     return this.write(delta, wallMs, stamp, record);
   }
@@ -442,8 +433,7 @@ export class Sessions {
     const expiry = nextExpiry(record, idleMs, stamp, now.wallMs);
     const effect = this.#classify(record, use, expiry, now);
     if (!isDue(effect)) return onlyUsed;
-    const delta = { id: record.id, life: undefined, floor: undefined, attributes: [], expiry };
-    return this.write(delta, now.wallMs, stamp, record, effect);
+    return this.write(touchOf(record.id, expiry), now.wallMs, stamp, record, effect);
   }
 
   /** A use that peers are not told of now is noted on this node. */
@@ -455,13 +445,7 @@ export class Sessions {
   }
 
   /** Returns the expiry that a save has to carry, or notes the use on this node alone. */
-  #used(
-    record: StoredRecord,
-    idleMs: number | undefined,
-    stamp: Stamp,
-    wallMs: number,
-  ): Expiry | undefined {
-    const next = nextExpiry(record, idleMs, stamp, wallMs);
+  #used(record: StoredRecord, next: Expiry | undefined): Expiry | undefined {
     if (next === undefined || exceedsWindow(record, next)) return next;
     this.#noteUse(record, next);
     return undefined;
@@ -518,6 +502,10 @@ function nextExpiry(
 function exceedsWindow(record: StoredRecord, { idleMs, idleDeadlineMs }: Expiry): boolean {
   const movedMs = idleDeadlineMs - record.expiry.idleDeadlineMs;
   return isOtherIdleTime(record, idleMs) || movedMs > touchWindowMs(idleMs);
+}
+
+export function touchOf(id: string, expiry: Expiry | undefined): SessionDelta {
+  return { id, life: undefined, floor: undefined, attributes: [], expiry };
 }
 
 export function tombstone(id: string, stamp: Stamp, ending: Ending = {}, term = 0): SessionDelta {

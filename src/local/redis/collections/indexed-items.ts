@@ -185,10 +185,8 @@ export class IndexedItems {
     const shown = this.#latest.get(name) as Version;
     this.bytes -= bytesOf(version);
     const all = [shown, ...(this.#shadowed.get(name) ?? [])];
-    this.#choose(
-      shown,
-      all.filter((other) => other !== version),
-    );
+    const others = all.filter((other) => other !== version);
+    this.#choose(shown, others);
   }
 
   /** Shows the latest of these versions in place of `shown`. */

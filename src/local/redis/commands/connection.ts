@@ -1,4 +1,5 @@
 import {
+  argumentsFrom,
   type Call,
   type Command,
   controlsClient,
@@ -114,7 +115,8 @@ function clientCommand({ args, client, reply }: Call): void {
   }
 }
 
-const config: Run = ({ args, reply, service }) => {
+const config: Run = (call) => {
+  const { args, reply, service } = call;
   const word = args.word(1);
   if (word === "SET" && args.count === 4 && args.word(2) === eventsKey.toUpperCase()) {
     return reply.ok();
@@ -123,10 +125,7 @@ const config: Run = ({ args, reply, service }) => {
     const text = "ERR the configuration of sessioncast is in its own file";
     return reply.refuse("notSupported", text);
   }
-  const found = configurationLike(
-    Array.from({ length: args.count - 2 }, (_, at) => args.raw(at + 2)),
-    service,
-  );
+  const found = configurationLike(argumentsFrom(call, 2), service);
   reply.map(found.length);
   for (const [key, value] of found) {
     reply.bulk(key);
@@ -157,6 +156,37 @@ function time({ reply }: Call): void {
   reply.bulk(String((nowMs % 1_000) * 1_000));
 }
 
+const info: Run = (call) => {
+  const sections = argumentsFrom(call, 1).map((section) => section.toUpperCase());
+  call.reply.verbatim(describeServer(call, sections));
+};
+
+const role: Run = ({ reply }) => {
+  reply.array(3);
+  reply.bulk("master");
+  reply.integer(0);
+  reply.array(0);
+};
+
+const quit: Run = ({ client, reply }) => {
+  reply.ok();
+  client.connection.close();
+};
+
+const reset: Run = ({ channels, client, reply }) => {
+  endSubscriptions(client, channels);
+  client.transaction = undefined;
+  client.watched.clear();
+  client.database = 0;
+  client.name = "";
+  client.isAuthenticated = client.logins === undefined;
+  client.isResp3 = false;
+  reply.isResp3 = false;
+  reply.status("RESET");
+};
+
+const anyTime = { needsNoPassword: true, isForSubscribers: true, isNotQueued: true } as const;
+
 export const connectionCommands: readonly Command[] = [
   { name: "hello", arity: -1, ...controlsClient, needsNoPassword: true, run: hello },
   { name: "auth", arity: -2, ...controlsClient, needsNoPassword: true, run: auth },
@@ -171,58 +201,9 @@ export const connectionCommands: readonly Command[] = [
     run: clientCommand,
   },
   { name: "config", arity: -2, ...controlsClient, subcommands: ["get", "set"], run: config },
-  {
-    name: "info",
-    arity: -1,
-    access: "none",
-    run: (call) => {
-      const { args, reply } = call;
-      const sections = Array.from({ length: args.count - 1 }, (_, at) => args.word(at + 1));
-      reply.verbatim(describeServer(call, sections));
-    },
-  },
-  {
-    name: "role",
-    arity: 1,
-    ...controlsClient,
-    run: ({ reply }) => {
-      reply.array(3);
-      reply.bulk("master");
-      reply.integer(0);
-      reply.array(0);
-    },
-  },
+  { name: "info", arity: -1, access: "none", run: info },
+  { name: "role", arity: 1, ...controlsClient, run: role },
   { name: "time", arity: 1, access: "none", run: time },
-  {
-    name: "quit",
-    arity: -1,
-    ...controlsClient,
-    needsNoPassword: true,
-    isForSubscribers: true,
-    isNotQueued: true,
-    run: ({ client, reply }) => {
-      reply.ok();
-      client.connection.close();
-    },
-  },
-  {
-    name: "reset",
-    arity: 1,
-    ...controlsClient,
-    lease: "endsSharing",
-    needsNoPassword: true,
-    isForSubscribers: true,
-    isNotQueued: true,
-    run: ({ channels, client, reply }) => {
-      endSubscriptions(client, channels);
-      client.transaction = undefined;
-      client.watched.clear();
-      client.database = 0;
-      client.name = "";
-      client.isAuthenticated = client.logins === undefined;
-      client.isResp3 = false;
-      reply.isResp3 = false;
-      reply.status("RESET");
-    },
-  },
+  { name: "quit", arity: -1, ...controlsClient, ...anyTime, run: quit },
+  { name: "reset", arity: 1, ...controlsClient, ...anyTime, lease: "endsSharing", run: reset },
 ];

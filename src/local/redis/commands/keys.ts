@@ -11,6 +11,7 @@ import {
   type Run,
   readsKey,
   replyOk,
+  updatesKey,
 } from "../execution/command.ts";
 import type { Refusal } from "../execution/refusals.ts";
 import { type Entry, isNative } from "../keyspace/record-layout.ts";
@@ -102,22 +103,8 @@ export const keyCommands: readonly Command[] = [
     keys: [2, 2, 1],
     run: object,
   },
-  {
-    name: "rename",
-    arity: 3,
-    access: "write",
-    lease: "always",
-    keys: [1, 2, 1],
-    run: rename(false),
-  },
-  {
-    name: "renamenx",
-    arity: 3,
-    access: "write",
-    lease: "always",
-    keys: [1, 2, 1],
-    run: rename(true),
-  },
+  { name: "rename", arity: 3, ...updatesKey, keys: [1, 2, 1], run: rename(false) },
+  { name: "renamenx", arity: 3, ...updatesKey, keys: [1, 2, 1], run: rename(true) },
   ...listingCommands,
   { name: "flushdb", arity: -1, access: "remove", isAboutAll: true, run: flush(false) },
   { name: "flushall", arity: -1, access: "remove", isAboutAll: true, run: flush(true) },

@@ -1,4 +1,10 @@
-import { type Call, type Command, controlsClient, removesKey } from "../execution/command.ts";
+import {
+  argumentsFrom,
+  type Call,
+  type Command,
+  controlsClient,
+  removesKey,
+} from "../execution/command.ts";
 import type { Refusal } from "../execution/refusals.ts";
 import { limits } from "../limits.ts";
 import { knownScripts, release } from "../lua/known-scripts.ts";
@@ -83,14 +89,10 @@ function load(call: Call, text: string, sha: string): Script | undefined {
   return script;
 }
 
-function wordsOf(args: Arguments, start: number, end: number): string[] {
-  return Array.from({ length: end - start }, (_, index) => args.raw(start + index));
-}
-
 function evaluate(call: Call, isBySha: boolean, isReadOnly: boolean): void {
   const { args, reply } = call;
-  const keys = wordsOf(args, 3, 3 + (args.integer(2) as number));
-  const values = wordsOf(args, 3 + keys.length, args.count);
+  const keys = argumentsFrom(call, 3, 3 + (args.integer(2) as number));
+  const values = argumentsFrom(call, 3 + keys.length);
   const sha = isBySha ? args.raw(1).toLowerCase() : shaOf(args.raw(1));
   const known = keys.length === 1 ? knownScripts.get(sha) : undefined;
   if (known !== undefined) {
@@ -130,9 +132,9 @@ function script(call: Call): void {
     if (has(sha) || load(call, args.raw(2), sha) !== undefined) reply.bulk(sha);
   } else if (word === "EXISTS" && args.count > 2) {
     reply.array(args.count - 2);
-    for (const sha of wordsOf(args, 2, args.count)) reply.integer(has(sha.toLowerCase()) ? 1 : 0);
+    for (const sha of argumentsFrom(call, 2)) reply.integer(has(sha.toLowerCase()) ? 1 : 0);
   } else if (word === "FLUSH") {
-    if (/^(?:A?SYNC)?$/i.test(wordsOf(args, 2, args.count).join(" "))) {
+    if (/^(?:A?SYNC)?$/i.test(argumentsFrom(call, 2).join(" "))) {
       scripts.clear();
       reply.ok();
     } else reply.refuse("syntax", "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
@@ -151,15 +153,11 @@ function deleteIfEqual(valueIndex: number): Command["run"] {
   };
 }
 
+const subcommands = ["load", "exists", "flush", "kill"];
+
 export const scriptCommands: readonly Command[] = [
   ...["eval", "evalsha", "eval_ro", "evalsha_ro"].map(evalCommand),
-  {
-    name: "script",
-    arity: -2,
-    ...controlsClient,
-    subcommands: ["load", "exists", "flush", "kill"],
-    run: script,
-  },
+  { name: "script", arity: -2, ...controlsClient, subcommands, run: script },
   { name: "delifeq", arity: 3, ...removesKey, lease: "always", run: deleteIfEqual(2) },
   { name: "delex", arity: 4, ...removesKey, lease: "always", run: deleteIfEqual(3) },
 ];

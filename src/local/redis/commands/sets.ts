@@ -7,7 +7,6 @@ import {
   type Command,
   listOfItems,
   type Run,
-  type RunOn,
   reading,
   readsItems,
   readsKey,
@@ -17,10 +16,10 @@ import {
 import { replyEach } from "../execution/slices.ts";
 import { countItems, onItem, onItems, removalCommand, replyExists, scanItems } from "./items.ts";
 
-const add: RunOn = (call, members) => {
+const add = writing("set", (call, members) => {
   const added = argumentsFrom(call, 2).filter((member) => members.put(member));
   commitCounted(call, members, added.length);
-};
+});
 
 function replyMembers(call: Call, members: readonly string[]): void {
   call.reply.set(members.length);
@@ -29,7 +28,8 @@ function replyMembers(call: Call, members: readonly string[]): void {
 
 const namesOf = (members: Collection) => members.all().map(({ name }) => name);
 
-const show: RunOn = (call, members) => replyMembers(call, namesOf(members));
+const show = reading("set", (call, members) => replyMembers(call, namesOf(members)));
+const areMembers = onItems("set", replyExists);
 
 /** Makes a command that combines several sets. A missing key is an empty set. */
 function combining(combine: (sets: Collection[]) => string[]): Run {
@@ -61,24 +61,11 @@ const difference = combining(([first, ...others]) => {
 });
 
 export const setCommands: readonly Command[] = [
-  {
-    name: "sadd",
-    arity: -3,
-    ...writesKey,
-    lease: "forCount",
-    list: listOfItems("set"),
-    run: writing("set", add),
-  },
+  { name: "sadd", arity: -3, ...writesKey, lease: "forCount", list: listOfItems("set"), run: add },
   removalCommand("srem", "set"),
-  { name: "smembers", arity: 2, ...readsItems, run: reading("set", show) },
+  { name: "smembers", arity: 2, ...readsItems, run: show },
   { name: "sismember", arity: 3, ...readsKey, run: onItem("set", replyExists) },
-  {
-    name: "smismember",
-    arity: -3,
-    ...readsKey,
-    list: listOfItems(),
-    run: onItems("set", replyExists),
-  },
+  { name: "smismember", arity: -3, ...readsKey, list: listOfItems(), run: areMembers },
   { name: "sinter", arity: -2, access: "read", index: "items", keys: allKeys, run: intersection },
   { name: "sunion", arity: -2, access: "read", index: "items", keys: allKeys, run: union },
   { name: "sdiff", arity: -2, access: "read", index: "items", keys: allKeys, run: difference },

@@ -132,13 +132,8 @@ function readRange({ args, reply }: Call, by: By, isReversed = false): RangeFind
   }
   return (all) => {
     const start = all.rank((one) => !low(one, 1));
-    return [
-      start,
-      Math.max(
-        start,
-        all.rank((one) => high(one, -1)),
-      ),
-    ];
+    const end = all.rank((one) => high(one, -1));
+    return [start, Math.max(start, end)];
   };
 }
 
@@ -283,18 +278,11 @@ function replyScore({ reply }: Call, value?: Value): void {
   else reply.double(rawOf(value));
 }
 
+const addsPairs = { ...writesKey, lease: "forCount", list: listOfPairs } as const;
 const removesRange = { ...removesKey, lease: "forCount", index: "items" } as const;
 
 export const sortedSetCommands: readonly Command[] = [
-  {
-    name: "zadd",
-    arity: -4,
-    ...writesKey,
-    conditionsAt: 2,
-    lease: "forCount",
-    list: listOfPairs,
-    run: add(),
-  },
+  { name: "zadd", arity: -4, ...addsPairs, conditionsAt: 2, run: add() },
   { name: "zincrby", arity: 4, ...updatesKey, run: add("INCR") },
   removalCommand("zrem", "zset"),
   { name: "zscore", arity: 3, ...readsKey, run: onItem("zset", replyScore) },

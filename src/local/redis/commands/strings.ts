@@ -246,6 +246,9 @@ const append: Run = (call) => {
   if (text !== undefined) call.reply.integer(text.length);
 };
 
+const writesPairs = { access: "write", keys: [1, -1, 2] } as const;
+const listOfPairs: Command["list"] = () => ({ first: 1, step: 2 });
+
 export const stringCommands: readonly Command[] = [
   { name: "get", arity: 2, ...readsKey, run: get },
   { name: "set", arity: -3, ...writesKey, conditionsAt: 3, isWholeSave, run: set },
@@ -256,22 +259,8 @@ export const stringCommands: readonly Command[] = [
   { name: "getdel", arity: 2, ...removesKey, lease: "always", run: reading(getAndDelete) },
   { name: "getex", arity: -2, ...writesKey, run: getAndExpire },
   { name: "mget", arity: -2, access: "read", keys: allKeys, list: listOfKeys, run: getMany },
-  {
-    name: "mset",
-    arity: -3,
-    access: "write",
-    keys: [1, -1, 2],
-    list: () => ({ first: 1, step: 2 }),
-    run: setMany(false),
-  },
-  {
-    name: "msetnx",
-    arity: -3,
-    access: "write",
-    lease: "always",
-    keys: [1, -1, 2],
-    run: setMany(true),
-  },
+  { name: "mset", arity: -3, ...writesPairs, list: listOfPairs, run: setMany(false) },
+  { name: "msetnx", arity: -3, ...writesPairs, lease: "always", run: setMany(true) },
   { name: "strlen", arity: 2, ...readsKey, run: getLength },
   { name: "getrange", arity: 4, ...readsKey, run: getRange },
   { name: "append", arity: 3, ...updatesKey, onlyReads: appendsNothing, run: append },

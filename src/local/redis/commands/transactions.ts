@@ -1,7 +1,13 @@
 import type { IndexedItems } from "../collections/indexed-items.ts";
 import type { IndexNeed } from "../collections/indexes.ts";
 import { childrenOf } from "../collections/pages.ts";
-import { allKeys, type Call, type Command, controlsClient } from "../execution/command.ts";
+import {
+  allKeys,
+  type Call,
+  type Command,
+  controlsClient,
+  type Run,
+} from "../execution/command.ts";
 import { idOf, keyOfBytes } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { attributesOf, type Slot } from "../keyspace/record-layout.ts";
@@ -74,59 +80,43 @@ function exec(call: Call): void {
   }
 }
 
+const multi: Run = ({ client, reply }) => {
+  if (client.transaction !== undefined) return reply.refuse("nestedMulti");
+  client.transaction = { queue: [], bytes: 0, isBroken: false, prepared: 0 };
+  reply.ok();
+};
+
+const discard: Run = ({ client, reply }) => {
+  if (client.transaction === undefined) {
+    return reply.refuse("withoutMulti", "ERR DISCARD without MULTI");
+  }
+  client.transaction = undefined;
+  client.watched.clear();
+  reply.ok();
+};
+
+const watch: Run = ({ client, keys, keyspace, reply }) => {
+  if (client.transaction !== undefined) return reply.refuse("watchInMulti");
+  for (const key of keys) {
+    const id = idOf(keyspace.database, key);
+    if (client.watched.has(id)) continue;
+    client.watched.set(id, { keyspace, key, version: versionOf(keyspace, key, true) });
+  }
+  reply.ok();
+};
+
+const unwatch: Run = ({ client, reply }) => {
+  client.watched.clear();
+  reply.ok();
+};
+
+const controlsTransaction = { ...controlsClient, isNotQueued: true } as const;
+const watchesKeys = { access: "read", keys: allKeys, lease: "endsSharing" } as const;
+
 export const transactionCommands: readonly Command[] = [
-  {
-    name: "multi",
-    arity: 1,
-    ...controlsClient,
-    isNotQueued: true,
-    run: ({ client, reply }) => {
-      if (client.transaction !== undefined) return reply.refuse("nestedMulti");
-      client.transaction = { queue: [], bytes: 0, isBroken: false, prepared: 0 };
-      reply.ok();
-    },
-  },
-  { name: "exec", arity: 1, ...controlsClient, lease: "always", isNotQueued: true, run: exec },
-  {
-    name: "discard",
-    arity: 1,
-    ...controlsClient,
-    lease: "endsSharing",
-    isNotQueued: true,
-    run: ({ client, reply }) => {
-      if (client.transaction === undefined) {
-        return reply.refuse("withoutMulti", "ERR DISCARD without MULTI");
-      }
-      client.transaction = undefined;
-      client.watched.clear();
-      reply.ok();
-    },
-  },
-  {
-    name: "watch",
-    arity: -2,
-    access: "read",
-    inScripts: "never",
-    lease: "endsSharing",
-    keys: allKeys,
-    isNotQueued: true,
-    run: ({ client, keys, keyspace, reply }) => {
-      if (client.transaction !== undefined) return reply.refuse("watchInMulti");
-      for (const key of keys) {
-        const id = idOf(keyspace.database, key);
-        if (client.watched.has(id)) continue;
-        client.watched.set(id, { keyspace, key, version: versionOf(keyspace, key, true) });
-      }
-      reply.ok();
-    },
-  },
-  {
-    name: "unwatch",
-    arity: 1,
-    ...controlsClient,
-    run: ({ client, reply }) => {
-      client.watched.clear();
-      reply.ok();
-    },
-  },
+  { name: "multi", arity: 1, ...controlsTransaction, run: multi },
+  { name: "exec", arity: 1, ...controlsTransaction, lease: "always", run: exec },
+  { name: "discard", arity: 1, ...controlsTransaction, lease: "endsSharing", run: discard },
+  { name: "watch", arity: -2, ...controlsTransaction, ...watchesKeys, run: watch },
+  { name: "unwatch", arity: 1, ...controlsClient, run: unwatch },
 ];

@@ -27,6 +27,7 @@ import {
   keysOf,
   type Piece,
   type Runner,
+  refuseCount,
 } from "./command.ts";
 import { piecesOf, runPieces } from "./command-pieces.ts";
 import { findCommand } from "./command-table.ts";
@@ -60,16 +61,13 @@ export class CommandRunner implements Runner {
   readonly #activity: Activity;
 
   constructor(
-    {
-      service,
-      isLocal = false,
-      waits = new Waits(),
-    }: { service: SessionService; isLocal?: boolean; waits?: Waits },
+    options: { service: SessionService; isLocal?: boolean; waits?: Waits },
     reply: ReplyWriter,
     channels: Channels,
     databases: Databases,
     activity: Activity,
   ) {
+    const { service, isLocal = false, waits = new Waits() } = options;
     this.#service = service;
     this.#loader = new RecordLoader(service, databases.flushes);
     this.#leasing = { lease: service.lease, resolve: this.#loader.resolve };
@@ -403,8 +401,7 @@ export class CommandRunner implements Runner {
 
   #refuseUnknown(args: Arguments, command: Command | undefined): void {
     if (command !== undefined) {
-      const text = `ERR wrong number of arguments for '${command.name}' command`;
-      this.#reply.refuse("wrongArguments", text);
+      refuseCount({ args, reply: this.#reply });
       return;
     }
     let shown = "";

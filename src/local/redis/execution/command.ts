@@ -191,9 +191,9 @@ export function keyOf({ keys }: Call): string {
   return keys[0] as string;
 }
 
-/** Returns the arguments from `first` on as byte strings. */
-export function argumentsFrom({ args }: Call, first: number): string[] {
-  return Array.from({ length: args.count - first }, (_, at) => args.raw(first + at));
+/** Returns the arguments from `first` up to `end` as byte strings. */
+export function argumentsFrom({ args }: Call, first: number, end: number = args.count): string[] {
+  return Array.from({ length: end - first }, (_, at) => args.raw(first + at));
 }
 
 /** Looks up a key, and records a miss for the logout rules. */
@@ -234,7 +234,7 @@ export function commit({ client, reply }: Call, items: Collection, isNew = false
   return refusal === undefined;
 }
 
-export function refuseCount({ args, reply }: Call): void {
+export function refuseCount({ args, reply }: Pick<Call, "args" | "reply">): void {
   const name = args.raw(0).toLowerCase();
   reply.refuse("wrongArguments", `ERR wrong number of arguments for '${name}' command`);
 }

@@ -1,5 +1,6 @@
 // Redis' rules for turning replies into values of Lua, and back.
 import { limits } from "../limits.ts";
+import { scoreText } from "../resp/numbers.ts";
 import { type LuaApi, type LuaVm, ScriptEnded, type State } from "./lua-vm.ts";
 import { errorReply, type Reply } from "./replies.ts";
 
@@ -10,12 +11,6 @@ const valueBytes = 32;
 const levelSlots = 8;
 /** The steps that are charged for converting a table. */
 const tableSteps = 1_000;
-
-/** Formats a number for a command's argument or a reply's double. */
-export function textOfNumber(value: number): string {
-  if (Number.isFinite(value)) return String(value);
-  return Number.isNaN(value) ? "nan" : value > 0 ? "inf" : "-inf";
-}
 
 /** Truncates a number. One that exceeds 64 bits becomes the lowest integer, as on x86. */
 function integerOf(value: number): bigint {
@@ -104,7 +99,7 @@ export class ReplyMaker {
     this.#vm.charge(tableSteps);
     const line = (kind: "err" | "ok" | "big_number"): Reply | undefined =>
       this.#field(kind, luaType.string, () => ({ kind, text: this.#text() }));
-    const double = (): Reply => ({ kind: "double", text: textOfNumber(this.#number()) });
+    const double = (): Reply => ({ kind: "double", text: scoreText(this.#number()) });
     return (
       line("err") ??
       line("ok") ??

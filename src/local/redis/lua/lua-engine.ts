@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { limits } from "../limits.ts";
-import { luaType, pushReply, ReplyMaker, textOfNumber } from "./conversions.ts";
+import { scoreText } from "../resp/numbers.ts";
+import { luaType, pushReply, ReplyMaker } from "./conversions.ts";
 import { environment } from "./environment.ts";
 import { translate } from "./lua-5-1.ts";
 import { LuaVm, ScriptEnded, type State } from "./lua-vm.ts";
@@ -133,7 +134,7 @@ export class LuaEngine {
       }
       const word =
         type === luaType.number
-          ? textOfNumber(api.lua_tonumberx(state, index, 0))
+          ? scoreText(api.lua_tonumberx(state, index, 0))
           : this.#vm.stringAt(state, index);
       bytes += word.length;
       if (bytes > limits.redisCommandBytesMax || index > limits.redisArgumentsMax) {

@@ -26,7 +26,7 @@ export function floatOf(text: string): number | undefined {
 
 export function scoreText(score: number): string {
   if (Number.isFinite(score)) return String(score);
-  return score > 0 ? "inf" : "-inf";
+  return Number.isNaN(score) ? "nan" : score > 0 ? "inf" : "-inf";
 }
 
 /**

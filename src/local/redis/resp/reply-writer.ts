@@ -37,18 +37,18 @@ export class ReplyWriter extends OutputBuffer {
   }
 
   ok(): void {
-    this.#line("+OK\r\n");
+    this.latin1("+OK\r\n");
   }
 
   status(text: string): void {
-    this.#line(`+${text}\r\n`);
+    this.latin1(`+${text}\r\n`);
   }
 
   /** `text` replaces the reason's usual error. */
   refuse(reason: Refusal, text: string = refusals[reason]): void {
     this.#counters[reason] += 1;
     if (this.command !== undefined) this.#onRefused?.(reason, this.command);
-    this.#line(`-${text.replace(/[\r\n]/g, " ")}\r\n`);
+    this.latin1(`-${text.replace(/[\r\n]/g, " ")}\r\n`);
   }
 
   integer(value: number | bigint): void {
@@ -57,15 +57,15 @@ export class ReplyWriter extends OutputBuffer {
       this.buffer[this.end++] = 0x3a;
       this.buffer[this.end++] = zero + value;
       this.#lineEnd();
-    } else this.#line(`:${value}\r\n`);
+    } else this.latin1(`:${value}\r\n`);
   }
 
   null(): void {
-    this.#line(this.isResp3 ? "_\r\n" : "$-1\r\n");
+    this.latin1(this.isResp3 ? "_\r\n" : "$-1\r\n");
   }
 
   nullArray(): void {
-    this.#line(this.isResp3 ? "_\r\n" : "*-1\r\n");
+    this.latin1(this.isResp3 ? "_\r\n" : "*-1\r\n");
   }
 
   /** Writes a byte string. */
@@ -75,13 +75,9 @@ export class ReplyWriter extends OutputBuffer {
     this.#end();
   }
 
-  text(text: string): void {
-    this.bulk(Buffer.from(text).toString("latin1"));
-  }
-
   /** Writes text for people, which RESP3 marks as verbatim. */
   verbatim(text: string, format = "txt"): void {
-    if (this.isResp3) this.#line(`=${text.length + 4}\r\n${format}:${text}\r\n`);
+    if (this.isResp3) this.latin1(`=${text.length + 4}\r\n${format}:${text}\r\n`);
     else this.bulk(text);
   }
 
@@ -133,17 +129,17 @@ export class ReplyWriter extends OutputBuffer {
   }
 
   double(value: string): void {
-    if (this.isResp3) this.#line(`,${value}\r\n`);
+    if (this.isResp3) this.latin1(`,${value}\r\n`);
     else this.bulk(value);
   }
 
   boolean(value: boolean): void {
-    if (this.isResp3) this.#line(value ? "#t\r\n" : "#f\r\n");
+    if (this.isResp3) this.latin1(value ? "#t\r\n" : "#f\r\n");
     else this.integer(value ? 1 : 0);
   }
 
   bigNumber(digits: string): void {
-    if (this.isResp3) this.#line(`(${digits}\r\n`);
+    if (this.isResp3) this.latin1(`(${digits}\r\n`);
     else this.bulk(digits);
   }
 
@@ -159,10 +155,6 @@ export class ReplyWriter extends OutputBuffer {
     }
     this.end += 1 + digits;
     this.#lineEnd();
-  }
-
-  #line(line: string): void {
-    this.latin1(line);
   }
 
   #end(): void {
