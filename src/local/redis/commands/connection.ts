@@ -1,11 +1,18 @@
-import { type Call, type Command, type Run, refuseCount } from "../execution/command.ts";
+import {
+  argumentsFrom,
+  type Call,
+  type Command,
+  controlsClient,
+  type Run,
+  refuseCount,
+} from "../execution/command.ts";
 import { databaseCount } from "../keyspace/key-ids.ts";
 import type { Channels } from "../pubsub/channels.ts";
 import { eventsKey } from "../pubsub/key-events.ts";
 import { configurationLike, describeServer, redisVersion } from "../reporting/server-report.ts";
 import type { ClientState } from "../server/client-state.ts";
 
-/** Clients that get this text of Redis send AUTH next. */
+/** Clients send AUTH when they get this exact error of Redis. */
 const helloWithoutPassword =
   "NOAUTH HELLO must be called with the client already authenticated, otherwise the " +
   "HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select " +
@@ -63,7 +70,7 @@ const hello: Run = (call) => {
   }
   reply.bulk("modules");
   reply.array(0);
-  // Who looks closer sees what really answers.
+  // This extra field shows which server really answers.
   reply.bulk("sessioncast");
   reply.bulk(service.hello().version);
 };
@@ -108,7 +115,8 @@ function clientCommand({ args, client, reply }: Call): void {
   }
 }
 
-const config: Run = ({ args, reply, service }) => {
+const config: Run = (call) => {
+  const { args, reply, service } = call;
   const word = args.word(1);
   if (word === "SET" && args.count === 4 && args.word(2) === eventsKey.toUpperCase()) {
     return reply.ok();
@@ -117,10 +125,7 @@ const config: Run = ({ args, reply, service }) => {
     const text = "ERR the configuration of sessioncast is in its own file";
     return reply.refuse("notSupported", text);
   }
-  const found = configurationLike(
-    Array.from({ length: args.count - 2 }, (_, at) => args.raw(at + 2)),
-    service,
-  );
+  const found = configurationLike(argumentsFrom(call, 2), service);
   reply.map(found.length);
   for (const [key, value] of found) {
     reply.bulk(key);
@@ -137,7 +142,6 @@ const select: Run = ({ args, client, events, reply }) => {
   reply.ok();
 };
 
-/** A client that leaves is told nothing more. */
 export function endSubscriptions(client: ClientState, channels: Channels): void {
   for (const channel of client.channels) channels.unsubscribe(channel, client);
   for (const pattern of client.patterns) channels.unsubscribePattern(pattern, client);
@@ -152,64 +156,54 @@ function time({ reply }: Call): void {
   reply.bulk(String((nowMs % 1_000) * 1_000));
 }
 
+const info: Run = (call) => {
+  const sections = argumentsFrom(call, 1).map((section) => section.toUpperCase());
+  call.reply.verbatim(describeServer(call, sections));
+};
+
+const role: Run = ({ reply }) => {
+  reply.array(3);
+  reply.bulk("master");
+  reply.integer(0);
+  reply.array(0);
+};
+
+const quit: Run = ({ client, reply }) => {
+  reply.ok();
+  client.connection.close();
+};
+
+const reset: Run = ({ channels, client, reply }) => {
+  endSubscriptions(client, channels);
+  client.transaction = undefined;
+  client.watched.clear();
+  client.database = 0;
+  client.name = "";
+  client.isAuthenticated = client.logins === undefined;
+  client.isResp3 = false;
+  reply.isResp3 = false;
+  reply.status("RESET");
+};
+
+const anyTime = { needsNoPassword: true, isForSubscribers: true, isNotQueued: true } as const;
+
 export const connectionCommands: readonly Command[] = [
-  { name: "hello", arity: -1, run: hello },
-  { name: "auth", arity: -2, run: auth },
-  { name: "ping", arity: -1, isForSubscribers: true, run: ping },
-  { name: "echo", arity: 2, run: ({ args, reply }) => reply.bulk(args.raw(1)) },
-  { name: "select", arity: 2, run: select },
+  { name: "hello", arity: -1, ...controlsClient, needsNoPassword: true, run: hello },
+  { name: "auth", arity: -2, ...controlsClient, needsNoPassword: true, run: auth },
+  { name: "ping", arity: -1, access: "none", isForSubscribers: true, run: ping },
+  { name: "echo", arity: 2, access: "none", run: ({ args, reply }) => reply.bulk(args.raw(1)) },
+  { name: "select", arity: 2, access: "none", lease: "endsSharing", run: select },
   {
     name: "client",
     arity: -2,
+    ...controlsClient,
     subcommands: ["setname", "getname", "id", "info", "list", "setinfo", "no-evict", "no-touch"],
     run: clientCommand,
   },
-  { name: "config", arity: -2, subcommands: ["get", "set"], run: config },
-  {
-    name: "info",
-    arity: -1,
-    run: (call) => {
-      const { args, reply } = call;
-      const sections = Array.from({ length: args.count - 1 }, (_, at) => args.word(at + 1));
-      reply.verbatim(describeServer(call, sections));
-    },
-  },
-  {
-    name: "role",
-    arity: 1,
-    run: ({ reply }) => {
-      reply.array(3);
-      reply.bulk("master");
-      reply.integer(0);
-      reply.array(0);
-    },
-  },
-  { name: "time", arity: 1, run: time },
-  {
-    name: "quit",
-    arity: -1,
-    isForSubscribers: true,
-    isNotQueued: true,
-    run: ({ client, reply }) => {
-      reply.ok();
-      client.connection.close();
-    },
-  },
-  {
-    name: "reset",
-    arity: 1,
-    isForSubscribers: true,
-    isNotQueued: true,
-    run: ({ channels, client, reply }) => {
-      endSubscriptions(client, channels);
-      client.transaction = undefined;
-      client.watched.clear();
-      client.database = 0;
-      client.name = "";
-      client.isAuthenticated = client.logins === undefined;
-      client.isResp3 = false;
-      reply.isResp3 = false;
-      reply.status("RESET");
-    },
-  },
+  { name: "config", arity: -2, ...controlsClient, subcommands: ["get", "set"], run: config },
+  { name: "info", arity: -1, access: "none", run: info },
+  { name: "role", arity: 1, ...controlsClient, run: role },
+  { name: "time", arity: 1, access: "none", run: time },
+  { name: "quit", arity: -1, ...controlsClient, ...anyTime, run: quit },
+  { name: "reset", arity: 1, ...controlsClient, ...anyTime, lease: "endsSharing", run: reset },
 ];

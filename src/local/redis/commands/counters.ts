@@ -1,11 +1,10 @@
-/** INCR and its relatives, on strings and on fields of hashes. */
 import type { Value } from "../../../session/record.ts";
 import {
   type Call,
   type Command,
   commit,
-  oneKey,
   type Run,
+  updatesKey,
   writing,
 } from "../execution/command.ts";
 import { rawOf, storedValue } from "../keyspace/stored-value.ts";
@@ -14,7 +13,7 @@ import { updateString } from "./strings.ts";
 
 /** Returns the sum with the old value, or refuses the command. */
 type Add = (old: Value | undefined, isField: boolean) => bigint | string | undefined;
-/** Reads what is to be added, which Redis mostly looks at before the key, or refuses the command. */
+/** Parses the increment, or refuses the command. Redis mostly checks it before the key. */
 type Amount = (call: Call, index: number) => Add | undefined;
 
 function integer(sign: 1n | -1n): Amount {
@@ -79,11 +78,11 @@ function onField(amount: Amount): Run {
 }
 
 export const counterCommands: readonly Command[] = [
-  { name: "incr", arity: 2, keys: oneKey, run: onString(integer(1n)) },
-  { name: "decr", arity: 2, keys: oneKey, run: onString(integer(-1n)) },
-  { name: "incrby", arity: 3, keys: oneKey, run: onString(integer(1n)) },
-  { name: "decrby", arity: 3, keys: oneKey, run: onString(integer(-1n)) },
-  { name: "incrbyfloat", arity: 3, keys: oneKey, run: onString(float) },
-  { name: "hincrby", arity: 4, keys: oneKey, run: onField(integer(1n)) },
-  { name: "hincrbyfloat", arity: 4, keys: oneKey, run: onField(float) },
+  { name: "incr", arity: 2, ...updatesKey, run: onString(integer(1n)) },
+  { name: "decr", arity: 2, ...updatesKey, run: onString(integer(-1n)) },
+  { name: "incrby", arity: 3, ...updatesKey, run: onString(integer(1n)) },
+  { name: "decrby", arity: 3, ...updatesKey, run: onString(integer(-1n)) },
+  { name: "incrbyfloat", arity: 3, ...updatesKey, run: onString(float) },
+  { name: "hincrby", arity: 4, ...updatesKey, run: onField(integer(1n)) },
+  { name: "hincrbyfloat", arity: 4, ...updatesKey, run: onField(float) },
 ];

@@ -4,15 +4,16 @@ import {
   type Call,
   type Command,
   keyOf,
-  oneKey,
   type Run,
+  readsKey,
+  writesKey,
 } from "../execution/command.ts";
 import type { Entry } from "../keyspace/record-layout.ts";
 import { type ExpiryUnit, pastMs, readExpiry } from "./expiry-option.ts";
 
 type Condition = (newMs: number, oldMs: number) => boolean;
 
-/** When a new end takes the place of the old one; Infinity: never. */
+/** Each option says when a new expiry time replaces the old one. Infinity means no expiry. */
 const conditions: ReadonlyMap<string, Condition> = new Map<string, Condition>([
   ["NX", (_, oldMs) => oldMs === Number.POSITIVE_INFINITY],
   ["XX", (_, oldMs) => oldMs !== Number.POSITIVE_INFINITY],
@@ -32,7 +33,7 @@ function faultOfOptions(given: readonly string[]): string | undefined {
   return isBoth ? "ERR GT and LT options at the same time are not compatible" : undefined;
 }
 
-/** Gives a key another end, which may be `pastMs`; 0: none. */
+/** Sets the expiry time of a key. `pastMs` deletes the key, and 0 makes it persistent. */
 export function expireAt({ client, keyspace }: Call, found: Entry, endMs: number): void {
   if (endMs === pastMs) keyspace.delete(found.key, client.readSet);
   else if (endMs > 0 || found.held.expiresAtMs > 0) keyspace.expire(found, endMs);
@@ -62,7 +63,7 @@ function persist(call: Call): void {
   call.reply.integer(found?.held.expiresAtMs ? 1 : 0);
 }
 
-/** The unit of the reply, and whether it counts from 1970. */
+/** Makes TTL or a relative. With `isTime` the reply counts from 1970. */
 function timeLeft(unitMs: number, isTime: boolean): Run {
   return (call) => {
     const { keyspace, reply } = call;
@@ -74,13 +75,13 @@ function timeLeft(unitMs: number, isTime: boolean): Run {
 }
 
 export const expiryCommands: readonly Command[] = [
-  { name: "expire", arity: -3, keys: oneKey, run: expire("EX") },
-  { name: "pexpire", arity: -3, keys: oneKey, run: expire("PX") },
-  { name: "expireat", arity: -3, keys: oneKey, run: expire("EXAT") },
-  { name: "pexpireat", arity: -3, keys: oneKey, run: expire("PXAT") },
-  { name: "persist", arity: 2, keys: oneKey, run: persist },
-  { name: "ttl", arity: 2, keys: oneKey, run: timeLeft(1_000, false) },
-  { name: "pttl", arity: 2, keys: oneKey, run: timeLeft(1, false) },
-  { name: "expiretime", arity: 2, keys: oneKey, run: timeLeft(1_000, true) },
-  { name: "pexpiretime", arity: 2, keys: oneKey, run: timeLeft(1, true) },
+  { name: "expire", arity: -3, ...writesKey, conditionsAt: 3, run: expire("EX") },
+  { name: "pexpire", arity: -3, ...writesKey, conditionsAt: 3, run: expire("PX") },
+  { name: "expireat", arity: -3, ...writesKey, conditionsAt: 3, run: expire("EXAT") },
+  { name: "pexpireat", arity: -3, ...writesKey, conditionsAt: 3, run: expire("PXAT") },
+  { name: "persist", arity: 2, ...writesKey, run: persist },
+  { name: "ttl", arity: 2, ...readsKey, run: timeLeft(1_000, false) },
+  { name: "pttl", arity: 2, ...readsKey, run: timeLeft(1, false) },
+  { name: "expiretime", arity: 2, ...readsKey, run: timeLeft(1_000, true) },
+  { name: "pexpiretime", arity: 2, ...readsKey, run: timeLeft(1, true) },
 ];

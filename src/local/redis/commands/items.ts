@@ -1,32 +1,41 @@
-/** What hashes, sets and sorted sets have in common. */
+/** Hashes, sets and sorted sets share these commands. */
 
 import type { Value } from "../../../session/record.ts";
 import { commitCounted } from "../execution/claims.ts";
-import { argumentsFrom, type Call, type Run, reading, writing } from "../execution/command.ts";
+import {
+  argumentsFrom,
+  type Call,
+  type Command,
+  listOfItems,
+  type Run,
+  reading,
+  removesKey,
+  writing,
+} from "../execution/command.ts";
 import { eachOf, runSlices } from "../execution/slices.ts";
 import type { Glob } from "../keyspace/glob.ts";
 import type { CollectionKind, Item } from "../keyspace/record-layout.ts";
 import { scoreText } from "../resp/numbers.ts";
 import type { Slices } from "../server/client-state.ts";
-import { readScan } from "./keys.ts";
+import { readScan } from "./listings.ts";
 
-export function removeItems(kind: CollectionKind): Run {
-  return writing(kind, (call, items) => {
+/** HDEL, SREM or ZREM. */
+export function removalCommand(name: string, kind: CollectionKind): Command {
+  const run = writing(kind, (call, items) => {
     const removed = argumentsFrom(call, 2).filter((item) => items.remove(item));
     commitCounted(call, items, removed.length);
   });
+  return { name, arity: -3, ...removesKey, lease: "forCount", list: listOfItems(kind), run };
 }
 
 export function countItems(kind: CollectionKind): Run {
   return reading(kind, ({ reply }, items) => reply.integer(items.count()));
 }
 
-/** A command about one item. */
 export function onItem(kind: CollectionKind, show: (call: Call, value?: Value) => void): Run {
   return reading(kind, (call, items) => show(call, items.get(call.args.raw(2))));
 }
 
-/** The same about several, whose replies form an array. */
 export function onItems(kind: CollectionKind, show: (call: Call, value?: Value) => void): Run {
   return reading(kind, (call, items) => {
     const values = argumentsFrom(call, 2).map((item) => items.get(item));

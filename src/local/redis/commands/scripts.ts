@@ -1,4 +1,10 @@
-import { type Call, type Command, oneKey } from "../execution/command.ts";
+import {
+  argumentsFrom,
+  type Call,
+  type Command,
+  controlsClient,
+  removesKey,
+} from "../execution/command.ts";
 import type { Refusal } from "../execution/refusals.ts";
 import { limits } from "../limits.ts";
 import { knownScripts, release } from "../lua/known-scripts.ts";
@@ -15,7 +21,7 @@ const flags: ReadonlySet<string> = new Set([
   ...["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"],
 ]);
 
-/** Made for the first script that needs it. */
+/** The engine starts with the first script that needs it. */
 let engine: LuaEngine | undefined;
 
 /** Returns the engine, or why there is none. */
@@ -49,7 +55,7 @@ function runLua(call: Call, script: Script, input?: ScriptInput): Reply | undefi
   return undefined;
 }
 
-/** What is wrong with a first line such as `#!lua flags=no-writes`. */
+/** Returns the error in a first line such as `#!lua flags=no-writes`, if it has one. */
 function faultOfShebang(line: string): string | undefined {
   const [name, ...options] = line.trim().split(/\s+/);
   if (name !== "#!lua") return `Unexpected engine in script shebang: ${name}`;
@@ -83,14 +89,10 @@ function load(call: Call, text: string, sha: string): Script | undefined {
   return script;
 }
 
-function wordsOf(args: Arguments, start: number, end: number): string[] {
-  return Array.from({ length: end - start }, (_, index) => args.raw(start + index));
-}
-
 function evaluate(call: Call, isBySha: boolean, isReadOnly: boolean): void {
   const { args, reply } = call;
-  const keys = wordsOf(args, 3, 3 + (args.integer(2) as number));
-  const values = wordsOf(args, 3 + keys.length, args.count);
+  const keys = argumentsFrom(call, 3, 3 + (args.integer(2) as number));
+  const values = argumentsFrom(call, 3 + keys.length);
   const sha = isBySha ? args.raw(1).toLowerCase() : shaOf(args.raw(1));
   const known = keys.length === 1 ? knownScripts.get(sha) : undefined;
   if (known !== undefined) {
@@ -117,7 +119,8 @@ function evalCommand(name: string): Command {
       reply.refuse("syntax", "ERR Number of keys can't be greater than number of args");
     } else call.client.readSet.atOnce(() => evaluate(call, isBySha, name.endsWith("_ro")));
   };
-  return { name, arity: -3, keyCountAt: 2, run, ...(isBySha ? {} : { prepare: prepareFor }) };
+  const command = { name, arity: -3, keyCountAt: 2, run, ...(!isBySha && { prepare: prepareFor }) };
+  return { ...command, access: "none", lease: "always", inScripts: "never" };
 }
 
 function script(call: Call): void {
@@ -129,9 +132,9 @@ function script(call: Call): void {
     if (has(sha) || load(call, args.raw(2), sha) !== undefined) reply.bulk(sha);
   } else if (word === "EXISTS" && args.count > 2) {
     reply.array(args.count - 2);
-    for (const sha of wordsOf(args, 2, args.count)) reply.integer(has(sha.toLowerCase()) ? 1 : 0);
+    for (const sha of argumentsFrom(call, 2)) reply.integer(has(sha.toLowerCase()) ? 1 : 0);
   } else if (word === "FLUSH") {
-    if (/^(?:A?SYNC)?$/i.test(wordsOf(args, 2, args.count).join(" "))) {
+    if (/^(?:A?SYNC)?$/i.test(argumentsFrom(call, 2).join(" "))) {
       scripts.clear();
       reply.ok();
     } else reply.refuse("syntax", "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
@@ -150,9 +153,11 @@ function deleteIfEqual(valueIndex: number): Command["run"] {
   };
 }
 
+const subcommands = ["load", "exists", "flush", "kill"];
+
 export const scriptCommands: readonly Command[] = [
   ...["eval", "evalsha", "eval_ro", "evalsha_ro"].map(evalCommand),
-  { name: "script", arity: -2, subcommands: ["load", "exists", "flush", "kill"], run: script },
-  { name: "delifeq", arity: 3, keys: oneKey, run: deleteIfEqual(2) },
-  { name: "delex", arity: 4, keys: oneKey, run: deleteIfEqual(3) },
+  { name: "script", arity: -2, ...controlsClient, subcommands, run: script },
+  { name: "delifeq", arity: 3, ...removesKey, lease: "always", run: deleteIfEqual(2) },
+  { name: "delex", arity: 4, ...removesKey, lease: "always", run: deleteIfEqual(3) },
 ];

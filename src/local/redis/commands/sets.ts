@@ -6,19 +6,20 @@ import {
   type Call,
   type Command,
   listOfItems,
-  oneKey,
   type Run,
-  type RunOn,
   reading,
+  readsItems,
+  readsKey,
+  writesKey,
   writing,
 } from "../execution/command.ts";
 import { replyEach } from "../execution/slices.ts";
-import { countItems, onItem, onItems, removeItems, replyExists, scanItems } from "./items.ts";
+import { countItems, onItem, onItems, removalCommand, replyExists, scanItems } from "./items.ts";
 
-const add: RunOn = (call, members) => {
+const add = writing("set", (call, members) => {
   const added = argumentsFrom(call, 2).filter((member) => members.put(member));
   commitCounted(call, members, added.length);
-};
+});
 
 function replyMembers(call: Call, members: readonly string[]): void {
   call.reply.set(members.length);
@@ -27,9 +28,10 @@ function replyMembers(call: Call, members: readonly string[]): void {
 
 const namesOf = (members: Collection) => members.all().map(({ name }) => name);
 
-const show: RunOn = (call, members) => replyMembers(call, namesOf(members));
+const show = reading("set", (call, members) => replyMembers(call, namesOf(members)));
+const areMembers = onItems("set", replyExists);
 
-/** A command that makes one set of those that it names. A missing key is an empty set. */
+/** Makes a command that combines several sets. A missing key is an empty set. */
 function combining(combine: (sets: Collection[]) => string[]): Run {
   return (call) => {
     const { keys, keyspace, reply } = call;
@@ -44,7 +46,7 @@ function combining(combine: (sets: Collection[]) => string[]): Run {
   };
 }
 
-/** It costs by the smallest set. */
+/** The cost depends only on the smallest set. */
 const intersection = combining((sets) => {
   const [smallest, ...others] = sets.sort((one, other) => one.count() - other.count());
   const isInAll = (member: string) => others.every((set) => set.get(member) !== undefined);
@@ -59,34 +61,14 @@ const difference = combining(([first, ...others]) => {
 });
 
 export const setCommands: readonly Command[] = [
-  {
-    name: "sadd",
-    arity: -3,
-    keys: oneKey,
-    isCounting: true,
-    list: listOfItems("set"),
-    run: writing("set", add),
-  },
-  {
-    name: "srem",
-    arity: -3,
-    keys: oneKey,
-    isCounting: true,
-    list: listOfItems("set"),
-    run: removeItems("set"),
-  },
-  { name: "smembers", arity: 2, keys: oneKey, run: reading("set", show) },
-  { name: "sismember", arity: 3, keys: oneKey, run: onItem("set", replyExists) },
-  {
-    name: "smismember",
-    arity: -3,
-    keys: oneKey,
-    list: listOfItems(),
-    run: onItems("set", replyExists),
-  },
-  { name: "sinter", arity: -2, keys: allKeys, run: intersection },
-  { name: "sunion", arity: -2, keys: allKeys, run: union },
-  { name: "sdiff", arity: -2, keys: allKeys, run: difference },
-  { name: "scard", arity: 2, keys: oneKey, run: countItems("set") },
-  { name: "sscan", arity: -3, keys: oneKey, run: scanItems("set") },
+  { name: "sadd", arity: -3, ...writesKey, lease: "forCount", list: listOfItems("set"), run: add },
+  removalCommand("srem", "set"),
+  { name: "smembers", arity: 2, ...readsItems, run: show },
+  { name: "sismember", arity: 3, ...readsKey, run: onItem("set", replyExists) },
+  { name: "smismember", arity: -3, ...readsKey, list: listOfItems(), run: areMembers },
+  { name: "sinter", arity: -2, access: "read", index: "items", keys: allKeys, run: intersection },
+  { name: "sunion", arity: -2, access: "read", index: "items", keys: allKeys, run: union },
+  { name: "sdiff", arity: -2, access: "read", index: "items", keys: allKeys, run: difference },
+  { name: "scard", arity: 2, ...readsKey, index: "count", run: countItems("set") },
+  { name: "sscan", arity: -3, ...readsItems, run: scanItems("set") },
 ];

@@ -1,4 +1,4 @@
-/** Sorted sets. No order is stored; that of a large one is kept in its index. */
+/** The order of a sorted set is not stored. A large one keeps it in its index. */
 
 import type { Value } from "../../../session/record.ts";
 import type { Collection } from "../collections/collection.ts";
@@ -9,19 +9,22 @@ import {
   type Command,
   commit,
   keyOf,
-  listOfItems,
-  oneKey,
   type Run,
   reading,
+  readsItems,
+  readsKey,
+  removesKey,
+  updatesKey,
+  writesKey,
   writing,
 } from "../execution/command.ts";
-import { cut, type Parts, runParts } from "../execution/command-parts.ts";
+import { type Pieces, runPieces, splitList } from "../execution/command-pieces.ts";
 import { replyEach, runSlices } from "../execution/slices.ts";
 import { type Item, scoreOf } from "../keyspace/record-layout.ts";
 import { rawOf, storedValue } from "../keyspace/stored-value.ts";
 import { limits } from "../limits.ts";
 import { floatOf, integerOf, scoreText } from "../resp/numbers.ts";
-import { countItems, onItem, removeItems, scanItems } from "./items.ts";
+import { countItems, onItem, removalCommand, scanItems } from "./items.ts";
 
 interface Scored {
   readonly member: string;
@@ -49,7 +52,7 @@ function isAllowed(options: ReadonlySet<string>, old: number | undefined, score:
   return !(options.has("GT") && score <= old) && !(options.has("LT") && score >= old);
 }
 
-/** ZADD, and with the option INCR given ZINCRBY. */
+/** Makes ZADD, or ZINCRBY if the option INCR is given. */
 function add(...given: string[]): Run {
   return (call) => {
     const { args, reply } = call;
@@ -69,7 +72,7 @@ function add(...given: string[]): Run {
   };
 }
 
-/** A ZADD with a condition or a wrong score is not cut, since it has to be done wholly or not at all. */
+/** A ZADD with a condition or an invalid score is not split, since it must be all or nothing. */
 const listOfPairs: Command["list"] = (args) => {
   const first = args.word(2) === "CH" ? 3 : 2;
   for (let index = first; index < args.count; index += 2) {
@@ -102,13 +105,13 @@ function addPairs(call: Call, members: Collection, pairs: Scored[], options: Set
   }
 }
 
-/** The ranks of a range in ascending order, without its end. */
+/** A range of ranks in ascending order. The end is exclusive. */
 type Span = readonly [start: number, end: number];
-type Choice = (all: SortedItems) => Span;
+type RangeFinder = (all: SortedItems) => Span;
 type By = "rank" | "score" | "lex";
 
 /** Reads the range in arguments 2 and 3, or refuses the command. */
-function readRange({ args, reply }: Call, by: By, isReversed = false): Choice | undefined {
+function readRange({ args, reply }: Call, by: By, isReversed = false): RangeFinder | undefined {
   const given = [args.raw(2), args.raw(3)];
   if (by === "rank") {
     const [first, last] = given.map(integerOf);
@@ -129,13 +132,8 @@ function readRange({ args, reply }: Call, by: By, isReversed = false): Choice | 
   }
   return (all) => {
     const start = all.rank((one) => !low(one, 1));
-    return [
-      start,
-      Math.max(
-        start,
-        all.rank((one) => high(one, -1)),
-      ),
-    ];
+    const end = all.rank((one) => high(one, -1));
+    return [start, Math.max(start, end)];
   };
 }
 
@@ -168,7 +166,7 @@ interface RangeOptions {
   limit?: readonly [offset: number, count: number];
 }
 
-/** What `named` leaves undefined may be given as an option. */
+/** Parses the options that the command's name has not fixed in `named`. */
 function readRangeOptions({ args, reply }: Call, named: RangeOptions): RangeOptions | undefined {
   const options = { ...named };
   for (let index = 4; index < args.count; index++) {
@@ -196,7 +194,7 @@ function readRangeOptions({ args, reply }: Call, named: RangeOptions): RangeOpti
   );
 }
 
-/** ZRANGE and its older relatives, which say in their names what it has options for. */
+/** Makes ZRANGE, or an older relative whose name fixes some options. */
 function range(by?: By, isReversed?: boolean): Run {
   return (call) => {
     const options = readRangeOptions(call, { by, isReversed });
@@ -243,7 +241,7 @@ function removeRange(by: By): Run {
       const all = members.sorted();
       const chosen = all.slice(...choose(all));
       if (call.isQueued || chosen.length <= limits.redisAtOnceMax) remove(call, members, chosen);
-      else runSlices(call, runParts(call, removalsOf(call, chosen)));
+      else runSlices(call, runPieces(call, removalsOf(call, chosen)));
     })(call);
   };
 }
@@ -253,8 +251,8 @@ function remove(call: Call, members: Collection, chosen: readonly Item[]): void 
   commitCounted(call, members, removed.length);
 }
 
-/** A member that has got another score meanwhile stays, as if that write had come afterwards. */
-function removalsOf(whole: Call, chosen: readonly Item[]): Parts {
+/** A member whose score changes meanwhile stays, as if that write had come afterwards. */
+function removalsOf(whole: Call, chosen: readonly Item[]): Pieces {
   const { command, args, keyspace } = whole;
   const target = {
     keyspace,
@@ -262,10 +260,10 @@ function removalsOf(whole: Call, chosen: readonly Item[]): Parts {
     kind: "zset",
     itemAt: (at: number) => (chosen[at] as Item).name,
   } as const;
-  return cut(chosen.length, target, (places) => {
-    const part = places.map((at) => chosen[at] as Item);
+  return splitList(chosen.length, target, (places) => {
+    const piece = places.map((at) => chosen[at] as Item);
     const run = writing("zset", (call, members) => {
-      const unchanged = part.filter(({ name, score }) => {
+      const unchanged = piece.filter(({ name, score }) => {
         const value = members.get(name);
         return value !== undefined && scoreOf(value) === score;
       });
@@ -280,25 +278,21 @@ function replyScore({ reply }: Call, value?: Value): void {
   else reply.double(rawOf(value));
 }
 
+const addsPairs = { ...writesKey, lease: "forCount", list: listOfPairs } as const;
+const removesRange = { ...removesKey, lease: "forCount", index: "items" } as const;
+
 export const sortedSetCommands: readonly Command[] = [
-  { name: "zadd", arity: -4, keys: oneKey, isCounting: true, list: listOfPairs, run: add() },
-  { name: "zincrby", arity: 4, keys: oneKey, run: add("INCR") },
-  {
-    name: "zrem",
-    arity: -3,
-    keys: oneKey,
-    isCounting: true,
-    list: listOfItems("zset"),
-    run: removeItems("zset"),
-  },
-  { name: "zscore", arity: 3, keys: oneKey, run: onItem("zset", replyScore) },
-  { name: "zcard", arity: 2, keys: oneKey, run: countItems("zset") },
-  { name: "zcount", arity: 4, keys: oneKey, run: count },
-  { name: "zrange", arity: -4, keys: oneKey, run: range() },
-  { name: "zrevrange", arity: -4, keys: oneKey, run: range("rank", true) },
-  { name: "zrangebyscore", arity: -4, keys: oneKey, run: range("score", false) },
-  { name: "zrevrangebyscore", arity: -4, keys: oneKey, run: range("score", true) },
-  { name: "zremrangebyscore", arity: 4, keys: oneKey, isCounting: true, run: removeRange("score") },
-  { name: "zremrangebyrank", arity: 4, keys: oneKey, isCounting: true, run: removeRange("rank") },
-  { name: "zscan", arity: -3, keys: oneKey, run: scanItems("zset") },
+  { name: "zadd", arity: -4, ...addsPairs, conditionsAt: 2, run: add() },
+  { name: "zincrby", arity: 4, ...updatesKey, run: add("INCR") },
+  removalCommand("zrem", "zset"),
+  { name: "zscore", arity: 3, ...readsKey, run: onItem("zset", replyScore) },
+  { name: "zcard", arity: 2, ...readsKey, index: "count", run: countItems("zset") },
+  { name: "zcount", arity: 4, ...readsItems, run: count },
+  { name: "zrange", arity: -4, ...readsItems, run: range() },
+  { name: "zrevrange", arity: -4, ...readsItems, run: range("rank", true) },
+  { name: "zrangebyscore", arity: -4, ...readsItems, run: range("score", false) },
+  { name: "zrevrangebyscore", arity: -4, ...readsItems, run: range("score", true) },
+  { name: "zremrangebyscore", arity: 4, ...removesRange, run: removeRange("score") },
+  { name: "zremrangebyrank", arity: 4, ...removesRange, run: removeRange("rank") },
+  { name: "zscan", arity: -3, ...readsItems, run: scanItems("zset") },
 ];

@@ -4,12 +4,16 @@ import {
   type Call,
   type Command,
   findFor,
+  isConditional,
   keyOf,
   listOfKeys,
-  oneKey,
   type Run,
+  readsKey,
   refuseCount,
+  removesKey,
   replyOk,
+  updatesKey,
+  writesKey,
 } from "../execution/command.ts";
 import type { Refusal } from "../execution/refusals.ts";
 import { refusalOfString, type StringWrite } from "../keyspace/keyspace.ts";
@@ -23,7 +27,7 @@ export function replyValue({ reply }: Call, value: Value | undefined): void {
   else reply.value(value);
 }
 
-/** Looks a key up for a client that is given its string, and may save that again. */
+/** Looks up a string, and records the read for the logout rules, since a save may follow. */
 function read(call: Call, key: string): Entry | undefined {
   const found = findFor(call, key);
   if (found?.kind !== "string") return found;
@@ -47,8 +51,8 @@ function write({ client, keyspace }: Call, slot: Slot, string: StringWrite): Ref
 }
 
 /**
- * Stores what `update` makes of a string, which keeps its TTL, and returns that. Undefined: the
- * command was refused, by `update` or here. A counter is no session, so no logout rule applies.
+ * Updates a string, keeps its TTL, and returns the new value, or undefined after a refusal. A
+ * counter is not a session, so no logout rule applies.
  */
 export function updateString<T extends bigint | string>(
   call: Call,
@@ -68,7 +72,7 @@ export function updateString<T extends bigint | string>(
 
 const getSlowly = reading((call, found) => replyValue(call, found && stringOf(found)));
 
-/** The command that matters most for speed: its value is copied from the store to the reply. */
+/** GET matters most for speed, so its value is copied straight from the store to the reply. */
 function get(call: Call): void {
   const { client, ids, keyspace, reply } = call;
   const record = keyspace.locateString(keyOf(call), ids[0] as string, client.readSet);
@@ -145,6 +149,16 @@ function set(call: Call): void {
   else setWith(call, options);
 }
 
+/**
+ * Under a lease, only the lock that PHP holds during a request counts. It is too young to be only in
+ * the backing store, and PHP would retry a refusal until all its workers wait.
+ */
+function isWholeSave(call: Call, isLeased: boolean): boolean {
+  const { args, command, keyspace } = call;
+  if (isLeased) return keyspace.isSessionLock(keyOf(call));
+  return !isConditional(command, args) && !(args.count > 3 && args.word(3) === "KEEPTTL");
+}
+
 function getAndSet(call: Call): void {
   setWith(call, { condition: undefined, returnsOld: true, ttl: undefined, ttlAt: 0 });
 }
@@ -209,7 +223,7 @@ const getLength = reading(({ reply }, found) =>
   reply.integer(rawOf((found && stringOf(found)) ?? "").length),
 );
 
-/** Both ends count, and a negative one counts from the end of the string. */
+/** Both ends are inclusive, and a negative one counts from the end of the string. */
 const getRange: Run = (call) => {
   const { args, reply } = call;
   const [first, last] = [args.integer(2), args.integer(3)];
@@ -221,7 +235,7 @@ const getRange: Run = (call) => {
   })(call);
 };
 
-/** Indexed Spring appends nothing with each request, which only begins the key if it is missing. */
+/** Spring's indexed store appends "" in each request, only to create the key if it is missing. */
 function appendsNothing(call: Call): boolean {
   return call.args.bytesOf(2) === 0 && call.keyspace.find(keyOf(call)) !== undefined;
 }
@@ -232,25 +246,22 @@ const append: Run = (call) => {
   if (text !== undefined) call.reply.integer(text.length);
 };
 
+const writesPairs = { access: "write", keys: [1, -1, 2] } as const;
+const listOfPairs: Command["list"] = () => ({ first: 1, step: 2 });
+
 export const stringCommands: readonly Command[] = [
-  { name: "get", arity: 2, keys: oneKey, run: get },
-  { name: "set", arity: -3, keys: oneKey, run: set },
-  { name: "setex", arity: 4, keys: oneKey, run: setWithTime("EX") },
-  { name: "psetex", arity: 4, keys: oneKey, run: setWithTime("PX") },
-  { name: "setnx", arity: 3, keys: oneKey, run: setMany(true) },
-  { name: "getset", arity: 3, keys: oneKey, run: getAndSet },
-  { name: "getdel", arity: 2, keys: oneKey, run: reading(getAndDelete) },
-  { name: "getex", arity: -2, keys: oneKey, run: getAndExpire },
-  { name: "mget", arity: -2, keys: allKeys, list: listOfKeys, run: getMany },
-  {
-    name: "mset",
-    arity: -3,
-    keys: [1, -1, 2],
-    list: () => ({ first: 1, step: 2 }),
-    run: setMany(false),
-  },
-  { name: "msetnx", arity: -3, keys: [1, -1, 2], run: setMany(true) },
-  { name: "strlen", arity: 2, keys: oneKey, run: getLength },
-  { name: "getrange", arity: 4, keys: oneKey, run: getRange },
-  { name: "append", arity: 3, keys: oneKey, onlyReads: appendsNothing, run: append },
+  { name: "get", arity: 2, ...readsKey, run: get },
+  { name: "set", arity: -3, ...writesKey, conditionsAt: 3, isWholeSave, run: set },
+  { name: "setex", arity: 4, ...writesKey, isWholeSave: () => true, run: setWithTime("EX") },
+  { name: "psetex", arity: 4, ...writesKey, isWholeSave: () => true, run: setWithTime("PX") },
+  { name: "setnx", arity: 3, ...updatesKey, run: setMany(true) },
+  { name: "getset", arity: 3, ...updatesKey, run: getAndSet },
+  { name: "getdel", arity: 2, ...removesKey, lease: "always", run: reading(getAndDelete) },
+  { name: "getex", arity: -2, ...writesKey, run: getAndExpire },
+  { name: "mget", arity: -2, access: "read", keys: allKeys, list: listOfKeys, run: getMany },
+  { name: "mset", arity: -3, ...writesPairs, list: listOfPairs, run: setMany(false) },
+  { name: "msetnx", arity: -3, ...writesPairs, lease: "always", run: setMany(true) },
+  { name: "strlen", arity: 2, ...readsKey, run: getLength },
+  { name: "getrange", arity: 4, ...readsKey, run: getRange },
+  { name: "append", arity: 3, ...updatesKey, onlyReads: appendsNothing, run: append },
 ];

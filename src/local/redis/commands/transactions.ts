@@ -1,33 +1,19 @@
 import type { IndexedItems } from "../collections/indexed-items.ts";
 import type { IndexNeed } from "../collections/indexes.ts";
 import { childrenOf } from "../collections/pages.ts";
-import { allKeys, type Call, type Command } from "../execution/command.ts";
+import {
+  allKeys,
+  type Call,
+  type Command,
+  controlsClient,
+  type Run,
+} from "../execution/command.ts";
 import { idOf, keyOfBytes } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { attributesOf, type Slot } from "../keyspace/record-layout.ts";
 import type { Arguments } from "../resp/arguments.ts";
 
-/** The commands that use the index of a large key: for its size only, or for its items. */
-const counting: ReadonlySet<string> = new Set(["hlen", "scard", "zcard"]);
-const listing: ReadonlySet<string> = new Set([
-  ...[
-    "hgetall",
-    "hkeys",
-    "hvals",
-    "hscan",
-    "smembers",
-    "sscan",
-    "sinter",
-    "sunion",
-    "sdiff",
-    "zscan",
-    "zcount",
-  ],
-  ...["zrange", "zrevrange", "zrangebyscore", "zrevrangebyscore"],
-  ...["zremrangebyscore", "zremrangebyrank"],
-]);
-
-/** Undefined: the key has no pages. */
+/** Returns undefined if the key has no pages. */
 function indexOf(
   { keys, indexes }: Keyspace,
   { held, kind }: Slot,
@@ -37,7 +23,7 @@ function indexOf(
   return childrenOf(keys, held).length > 0 ? indexes.present(held, kind, need) : undefined;
 }
 
-/** Changes with each write to a key, also to its TTL or to one of its pages, and with its end. */
+/** Returns a text that changes when the key, its TTL or a page is written, and when it ends. */
 function versionOf(keyspace: Keyspace, key: string, mayWait: boolean): string {
   const slot = keyspace.locate(key);
   const { held } = slot;
@@ -62,20 +48,20 @@ function isChanged({ client }: Call): boolean {
  * Throws `IndexPending` while the transaction can still wait. It does so once for each command,
  * since an index that does not fit the cache may be gone again by the time the lease is granted.
  */
-function prepareIndexes({ client: { transaction }, keyspace }: Call): void {
+function prepareIndexes({ client: { transaction }, keyspace, runner }: Call): void {
   while (transaction !== undefined && transaction.prepared < transaction.queue.length) {
     const args = transaction.queue[transaction.prepared++] as Arguments;
-    const name = args.raw(0).toLowerCase();
-    if (!counting.has(name) && !listing.has(name)) continue;
+    const index = runner.find(args)?.index;
+    if (index === undefined) continue;
     const slot = keyspace.locate(keyOfBytes(args.raw(1)));
-    indexOf(keyspace, slot, { hasContent: listing.has(name), mayWait: true });
+    indexOf(keyspace, slot, { hasContent: index === "items", mayWait: true });
   }
 }
 
 /** Runs the queued commands in one turn, so that no other client comes in between. */
 function exec(call: Call): void {
   prepareIndexes(call);
-  const { client, reply, runQueued } = call;
+  const { client, reply, runner } = call;
   const { transaction } = client;
   client.transaction = undefined;
   const isStale = isChanged(call);
@@ -88,58 +74,49 @@ function exec(call: Call): void {
     client.readSet.atOnce(() => {
       for (const args of transaction.queue) {
         reply.command = args;
-        runQueued(args, client);
+        runner.runQueued(args, client);
       }
     });
   }
 }
 
+const multi: Run = ({ client, reply }) => {
+  if (client.transaction !== undefined) return reply.refuse("nestedMulti");
+  client.transaction = { queue: [], bytes: 0, isBroken: false, prepared: 0 };
+  reply.ok();
+};
+
+const discard: Run = ({ client, reply }) => {
+  if (client.transaction === undefined) {
+    return reply.refuse("withoutMulti", "ERR DISCARD without MULTI");
+  }
+  client.transaction = undefined;
+  client.watched.clear();
+  reply.ok();
+};
+
+const watch: Run = ({ client, keys, keyspace, reply }) => {
+  if (client.transaction !== undefined) return reply.refuse("watchInMulti");
+  for (const key of keys) {
+    const id = idOf(keyspace.database, key);
+    if (client.watched.has(id)) continue;
+    client.watched.set(id, { keyspace, key, version: versionOf(keyspace, key, true) });
+  }
+  reply.ok();
+};
+
+const unwatch: Run = ({ client, reply }) => {
+  client.watched.clear();
+  reply.ok();
+};
+
+const controlsTransaction = { ...controlsClient, isNotQueued: true } as const;
+const watchesKeys = { access: "read", keys: allKeys, lease: "endsSharing" } as const;
+
 export const transactionCommands: readonly Command[] = [
-  {
-    name: "multi",
-    arity: 1,
-    isNotQueued: true,
-    run: ({ client, reply }) => {
-      if (client.transaction !== undefined) return reply.refuse("nestedMulti");
-      client.transaction = { queue: [], bytes: 0, isBroken: false, prepared: 0 };
-      reply.ok();
-    },
-  },
-  { name: "exec", arity: 1, isNotQueued: true, run: exec },
-  {
-    name: "discard",
-    arity: 1,
-    isNotQueued: true,
-    run: ({ client, reply }) => {
-      if (client.transaction === undefined) {
-        return reply.refuse("withoutMulti", "ERR DISCARD without MULTI");
-      }
-      client.transaction = undefined;
-      client.watched.clear();
-      reply.ok();
-    },
-  },
-  {
-    name: "watch",
-    arity: -2,
-    keys: allKeys,
-    isNotQueued: true,
-    run: ({ client, keys, keyspace, reply }) => {
-      if (client.transaction !== undefined) return reply.refuse("watchInMulti");
-      for (const key of keys) {
-        const id = idOf(keyspace.database, key);
-        if (client.watched.has(id)) continue;
-        client.watched.set(id, { keyspace, key, version: versionOf(keyspace, key, true) });
-      }
-      reply.ok();
-    },
-  },
-  {
-    name: "unwatch",
-    arity: 1,
-    run: ({ client, reply }) => {
-      client.watched.clear();
-      reply.ok();
-    },
-  },
+  { name: "multi", arity: 1, ...controlsTransaction, run: multi },
+  { name: "exec", arity: 1, ...controlsTransaction, lease: "always", run: exec },
+  { name: "discard", arity: 1, ...controlsTransaction, lease: "endsSharing", run: discard },
+  { name: "watch", arity: -2, ...controlsTransaction, ...watchesKeys, run: watch },
+  { name: "unwatch", arity: 1, ...controlsClient, run: unwatch },
 ];

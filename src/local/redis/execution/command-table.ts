@@ -12,10 +12,9 @@ import { transactionCommands } from "../commands/transactions.ts";
 import { waitCommand } from "../commands/wait.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
-import { argumentsFrom, type Command } from "./command.ts";
-import { isWrite } from "./write-commands.ts";
+import { argumentsFrom, type Command, isWrite } from "./command.ts";
 
-/** Its ACL categories, tips, key specifications and subcommands are empty. */
+/** Writes an entry of COMMAND INFO, with empty ACL categories, tips, key specs and subcommands. */
 function describe(reply: ReplyWriter, command: Command): void {
   const { name, arity, keys, keyCountAt } = command;
   const flag = isWrite(command) ? "write" : keys ? "readonly" : keyCountAt && "movablekeys";
@@ -25,13 +24,14 @@ function describe(reply: ReplyWriter, command: Command): void {
   reply.set(flag ? 1 : 0);
   if (flag) reply.status(flag);
   for (const place of keys ?? [0, 0, 0]) reply.integer(place);
-  for (let part = 0; part < 4; part++) reply.set(0);
+  for (let field = 0; field < 4; field++) reply.set(0);
 }
 
-/** What `redis-cli` asks when a person begins to type, and libraries to find the keys of commands. */
+/** `redis-cli` sends this for its hints, and libraries send it to find the keys of commands. */
 const commandCommand: Command = {
   name: "command",
   arity: -1,
+  access: "none",
   subcommands: ["count", "docs", "info"],
   run: (call) => {
     const { args, reply } = call;
@@ -64,12 +64,11 @@ const all: readonly Command[] = [
   commandCommand,
 ];
 
-/** The commands by the lowest five bits of their first letter, which both cases share. */
+/** The index is the lowest five bits of the first letter, which both cases share. */
 const byInitial = Array.from({ length: 32 }, (_, bits) =>
   all.filter(({ name }) => (name.charCodeAt(0) & 31) === bits),
 );
 
-/** The command that the first argument names, in whatever case. */
 export function findCommand(args: Arguments): Command | undefined {
   for (const command of byInitial[args.initial & 31] as Command[]) {
     if (args.isNamed(command.name)) return command;

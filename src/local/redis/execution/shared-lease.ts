@@ -1,18 +1,16 @@
 /**
  * Lettuce and ioredis send all commands of an app server over one connection. If each conditional
- * command waited for its own lease, they would take turns. So one lease covers those that are there
- * already, and they run in their order when it comes. Several leases at a time could deadlock with
- * those of another node.
+ * command waited for its own lease, each would cost a round trip. So one lease covers those that
+ * have arrived, and they run in order. Holding several leases could deadlock with another node.
  */
 import type { LeaseScope } from "../../../core/consistency/lease-scope.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { SharedLease } from "../server/client-state.ts";
 import { scopesOf } from "./claims.ts";
-import { type Call, keysOf } from "./command.ts";
+import { type Call, isConditional, keysOf } from "./command.ts";
 import { findCommand } from "./command-table.ts";
-import { isConditional } from "./conditional-commands.ts";
 
-/** What to lease, and how many commands follow up to the last one that may need it. */
+/** `followers` counts the next commands up to the last one that may need the lease. */
 export interface LeasePlan {
   readonly scopes: readonly LeaseScope[];
   readonly followers: number;
@@ -28,10 +26,11 @@ export function planLease(call: Call): LeasePlan {
   let queued: string[] | undefined;
   for (const [index, args] of upcoming.entries()) {
     const command = findCommand(args);
-    if (command === undefined || endsPlan.has(command.name)) break;
+    if (command === undefined || command.lease === "endsSharing") break;
     if (command.name === "multi") queued = [];
     if (args.count < Math.abs(command.arity)) break;
-    if (queued === undefined && !command.isCounting && !isConditional(command, args)) continue;
+    if (queued === undefined && command.lease !== "forCount" && !isConditional(command, args))
+      continue;
     const named = keyspace.idsOf(keysOf(command, args));
     if (queued !== undefined && command.name !== "exec") {
       queued = queued.concat(named);
@@ -45,9 +44,6 @@ export function planLease(call: Call): LeasePlan {
   }
   return { scopes, followers };
 }
-
-/** After these, it is hard to tell which records a command means. */
-const endsPlan: ReadonlySet<string> = new Set(["select", "reset", "discard", "watch"]);
 
 export function covers({ lease, scopes }: SharedLease, { command, args, ids }: Call): boolean {
   const isLeased = (needed: LeaseScope) => scopes.some((leased) => includes(leased, needed));
