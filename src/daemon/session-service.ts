@@ -144,6 +144,7 @@ export function keyService(
       driver.wake();
       return true;
     },
+    droppedTombstoneTime: (id) => store.droppedTombstoneTime(id),
     isRoomy: () => store.roomy,
     isCache: backing !== undefined,
     mayBeBehind: () => replica.state !== "ready" || keyCommands.mayBeBehind,

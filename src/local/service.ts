@@ -180,6 +180,8 @@ export interface KeyService {
   count(prefix: string): number;
   /** Whether there may be such a record, which this node has evicted. */
   isEvicted(id: string): boolean;
+  /** The approximate stamp time of a deletion whose tombstone this node has dropped, or undefined. */
+  droppedTombstoneTime(id: string): number | undefined;
   /** Whether the store is far from evicting records. */
   isRoomy(): boolean;
   /** Whether there is a backing store, so that this is true of every id that was not read. */

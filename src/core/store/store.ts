@@ -1,4 +1,5 @@
 import type { DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
+import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Hash64, HashKey } from "../../session/fingerprint.ts";
 import { merge, mergeHead } from "../../session/merge.ts";
 import {
@@ -11,7 +12,7 @@ import {
   type SessionState,
 } from "../../session/record.ts";
 import { type Correction, earliestTime, restamp } from "../../session/restamp.ts";
-import { compareStamps, stampWallMs } from "../../session/stamp.ts";
+import { compareStamps, stampTimeOf, stampWallMs } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import { changeOf, isUse, mayChangeOwner, type Observer } from "./change.ts";
 import { DigestTrie } from "./digest/digest-trie.ts";
@@ -221,6 +222,14 @@ export class Store {
   /** Whether the session was evicted, so that there is only a stub of it. */
   hasStub(id: string): boolean {
     return this.stubs.size > 0 && !this.has(id) && this.stubs.has(this.records.hashOf(id));
+  }
+
+  /** The stamp time of a deletion of which only a stub is left, rounded up to an expiry slot. */
+  droppedTombstoneTime(id: string): number | undefined {
+    const stub = this.stubs.dead > 0 ? this.stubs.find(this.records.hashOf(id)) : undefined;
+    if (stub === undefined || !isDead(stub)) return undefined;
+    const deletedMs = stub.endSlot * protocolLimits.expirySlotMs - this.tombstoneRetentionMs;
+    return stampTimeOf(Math.max(0, deletedMs));
   }
 
   /**

@@ -123,6 +123,8 @@ export function shown(session: object): object {
 
 export async function listen(t: TestContext, listener: RequestListener): Promise<string> {
   const server = createServer(listener).listen(0, "127.0.0.1");
+  // On a slow machine the server would close an idle connection just as the client reuses it.
+  server.keepAliveTimeout = 0;
   t.after(() => {
     server.close();
     server.closeAllConnections();

@@ -52,7 +52,8 @@ export function virtualRedis(
         const reply = replies.next();
         if (reply !== undefined) return reply;
         await turn();
-        cluster.advance(0.25);
+        // A connection that has yielded, as on a slow machine, must not cost virtual time.
+        if (socket.taken.length === 0) cluster.advance(0.25);
       }
       assert.fail(`no reply to ${command[0]}`);
     };

@@ -36,8 +36,8 @@ export function compareHashes(left: Readonly<Hash64>, right: Readonly<Hash64>): 
 }
 
 /**
- * Whether the stub is of a dropped tombstone. It only keeps the digest equal to that of peers which
- * still have the tombstone. To everything else the session is simply absent.
+ * Whether the stub is of a dropped tombstone. It keeps the digest equal to that of peers which still
+ * have the tombstone, and lets logout rules drop a late save. Otherwise the session is simply absent.
  */
 export function isDead({ bytes, endSlot }: Pick<Stub, "bytes" | "endSlot">): boolean {
   return bytes === 0 && endSlot > 0;

@@ -343,16 +343,18 @@ export class Keyspace {
   }
 
   /** Whether a write comes from a request that began before a logout; see logout-rules.ts. */
-  #isLate({ key, held, kind }: Slot, readSet: ReadSet, fields?: readonly Change[]): boolean {
-    const { rules, dropped } = this.#parts;
+  #isLate({ id, key, held, kind }: Slot, readSet: ReadSet, fields?: readonly Change[]): boolean {
+    const { service, rules, dropped } = this.#parts;
     if (readSet.isReplacing(key)) return false;
+    let logoutTime = isTombstone(held) ? held.record.life.stamp.time : undefined;
+    if (held === undefined) logoutTime = service.keys.droppedTombstoneTime(id);
     let isLate = false;
     if (kind !== undefined && held !== undefined)
       isLate = readSet.isOfEarlierLife(key, held.record);
     else if (fields !== undefined && isPartialSpringSave(fields)) {
-      isLate = rules.dropsPartialSave(key, isTombstone(held));
+      isLate = rules.dropsPartialSave(key, logoutTime !== undefined);
     }
-    isLate ||= isTombstone(held) && readSet.isBeforeLogout(key, held.record.life.stamp.time);
+    isLate ||= logoutTime !== undefined && readSet.isBeforeLogout(key, logoutTime);
     if (isLate) dropped.note(rules.matchOf(key));
     return isLate;
   }

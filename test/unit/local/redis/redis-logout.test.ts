@@ -7,6 +7,7 @@ import { idOf } from "../../../support/generators/session-id.ts";
 import { limits } from "../../../support/limits.ts";
 import { RedisClient } from "../../../support/redis/redis-client.ts";
 import { serveRedis } from "../../../support/redis/served-redis.ts";
+import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 
 /** A slow request has read a session. */
 async function loggedIn(t: test.TestContext, key: string) {
@@ -40,6 +41,21 @@ for (const key of [
     });
   }
 }
+
+test("a node that has dropped the tombstone still drops the late save", async (t) => {
+  const { cluster, one: slow, two: quick } = virtualRedis(t, {}, { each: [{ tombstonesMax: 2 }] });
+  const keys = ["a", "b", "c", "d"].map((name) => `PHPREDIS_SESSION:${idOf(name)}`);
+  const [key = ""] = keys;
+  for (const each of keys) await quick("SETEX", each, "3600", "ada");
+  assert.equal(await slow("GET", key), "ada");
+  for (const each of keys) await quick("DEL", each);
+  assert(!cluster.node(0).replica.store.has(key));
+  await slow("SETEX", key, "3600", "ada, late");
+  assert.equal(await quick("GET", key), null);
+  assert.equal(await slow("GET", key), null);
+  await slow("SETEX", key, "3600", "grace");
+  assert.equal(await quick("GET", key), "grace");
+});
 
 test("without a logout the later of two parallel saves counts", async (t) => {
   const key = `PHPREDIS_SESSION:${idOf("a")}`;
