@@ -1,24 +1,24 @@
-import { canonicalHost } from "../net/address.ts";
+import { BlockList, isIP } from "node:net";
 
-/**
- * Checks the syntax of an IP address. It does not use node:net, because the import rules allow
- * that module only in the folders that open stream sockets.
- */
+/** The families need separate lists, because an IPv4 rule also matches `::ffff:224.0.0.1`. */
+const ipv4Groups = new BlockList();
+ipv4Groups.addSubnet("224.0.0.0", 4);
+const ipv6Groups = new BlockList();
+ipv6Groups.addSubnet("ff00::", 8, "ipv6");
+// These two are not multicast, but the setting accepts any address that is written "ff...".
+ipv6Groups.addSubnet("ff0::", 12, "ipv6");
+ipv6Groups.addSubnet("ff::", 16, "ipv6");
+
 export function isIpv4Address(candidate: string): boolean {
-  const octets = candidate.split(".");
-  const isOctet = (octet: string) => /^(0|[1-9]\d{0,2})$/.test(octet) && Number(octet) <= 255;
-  return octets.length === 4 && octets.every(isOctet);
+  return isIP(candidate) === 4;
 }
 
-/** The address may have a zone index ("fe80::1%eth0"). */
+/** The address may have a zone index ("fe80::1%eth0"), which must be a valid interface name. */
 export function isIpv6Address(candidate: string): boolean {
-  if (!/^[0-9a-fA-F:.]+(?:%[\w.-]{1,15})?$/.test(candidate) || !candidate.includes(":"))
-    return false;
-  const [plain = ""] = candidate.split("%");
-  return URL.canParse(`http://[${plain}]/`);
+  return isIP(/^([^%]+)(?:%[\w.-]{1,15})?$/.exec(candidate)?.[1] ?? "") === 6;
 }
 
 export function isMulticastAddress(address: string): boolean {
-  if (isIpv4Address(address)) return (Number.parseInt(address, 10) & 0xf0) === 224;
-  return !address.includes("%") && isIpv6Address(address) && /^ff/.test(canonicalHost(address));
+  if (isIpv4Address(address)) return ipv4Groups.check(address);
+  return !address.includes("%") && isIpv6Address(address) && ipv6Groups.check(address, "ipv6");
 }
