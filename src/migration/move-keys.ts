@@ -4,11 +4,12 @@
  */
 import { createHash } from "node:crypto";
 import type { Redis } from "ioredis";
+import { importNotePrefix } from "../local/redis/sessions/key-patterns.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { type Change, Conflict, type Content, KeyAccess, NotMoved } from "./key-access.ts";
 import { KeyCost } from "./key-cost.ts";
 import { limits } from "./limits.ts";
-import { Notes, noteBytes, notesDatabase, notesPrefix, prefixOfNotes } from "./notes.ts";
+import { Notes, noteBytes, notesDatabase, prefixOfNotes } from "./notes.ts";
 import { SidecarRoom } from "./sidecar-room.ts";
 import { merge, type Outcome } from "./three-way.ts";
 
@@ -81,7 +82,7 @@ async function* keysOf(move: Move, source: Endpoint, database: number): AsyncGen
   const seen = new Set<string>();
   const isNew = (key: Buffer) => {
     const digest = createHash("sha256").update(key).digest().toString("latin1", 0, 16);
-    return !seen.has(digest) && seen.add(digest) && !key.toString().startsWith(notesPrefix);
+    return !seen.has(digest) && seen.add(digest) && !key.toString().startsWith(importNotePrefix);
   };
   for (const node of await source.primaries(database)) {
     for await (const key of scan(source, node, move.pattern)) if (isNew(key)) yield key;

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { importNotePrefix } from "../local/redis/sessions/key-patterns.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { type Change, type Command, KeyAccess, NotMoved } from "./key-access.ts";
@@ -7,14 +8,13 @@ import { limits } from "./limits.ts";
 import type { Version } from "./three-way.ts";
 
 export const notesDatabase = 15;
-export const notesPrefix = "sessioncast:moved:";
 /** A digest, a space, and a time in milliseconds. */
 const noteValueBytes = 22 + 1 + 13;
 
 /** What the notes on one database of this Redis begin with. */
 export function prefixOfNotes(redis: Endpoint, database: number): string {
   const server = createHash("sha256").update(redis.name).digest("hex").slice(0, 8);
-  return `${notesPrefix}${server}:${database}:`;
+  return `${importNotePrefix}${server}:${database}:`;
 }
 
 /** A key without a note cannot be moved. */

@@ -1,4 +1,5 @@
 import type { InferredOptionTypes, Options } from "yargs";
+import { betterAuthPrefix } from "../../local/redis/sessions/libraries.ts";
 import type { Command } from "../arguments/command.ts";
 import { meantId } from "../arguments/meant-id.ts";
 import { count } from "../output/format.ts";
@@ -38,7 +39,7 @@ export const logoutCommand: Command<Arguments> = {
       // Better Auth's store has a prefix by default, and its ids of users are random.
       const isOver = prefix !== undefined || own.count > 0 || owner.length > betterAuthIdLengthMax;
       if (isOver) return own;
-      const ofBetterAuth = await end(`better-auth::${owner}`);
+      const ofBetterAuth = await end(`${betterAuthPrefix}:${owner}`);
       return { ...ofBetterAuth, complete: own.complete && ofBetterAuth.complete };
     });
     await logRemoval(socket, { ...outcome, isOfOwner: true });

@@ -3,6 +3,9 @@ import type { Command } from "../../arguments/command.ts";
 import { fullOption } from "../../output/short-id.ts";
 import { idPositional, jsonOption, socketOption } from "../../sidecar-client/client-session.ts";
 
+/** A sidecar asks its peers about at most this many ids at a time; see `censusesMax`. */
+const parallelAsksMax = 16;
+
 const options = {
   ...socketOption,
   ...jsonOption,
@@ -26,13 +29,16 @@ export const whyCommand: Command<Arguments> = {
     const { idsOfCookie } = await import("./cookie-ids.ts");
     const { formatStory, storyJson } = await import("./story.ts");
     const { print, printError, printJson } = await import("../../output/output.ts");
-    const ask = async (meant: string) => ({ meant, story: await askStory(socket, meant) });
+    const ask = async (key: string) => ({ key, story: await askStory(socket, key) });
     const [first = id, ...others] = idsOfCookie(id, prefix);
-    const likeliest = await ask(first);
-    const more = likeliest.story.state === "unknown" ? await Promise.all(others.map(ask)) : [];
-    const { meant, story } = more.find((each) => each.story.state !== "unknown") ?? likeliest;
-    if (json) printJson(storyJson(story, meant, full));
-    else print(formatStory(story, { id: meant, isFull: full, nowMs: Date.now() }));
+    let found = await ask(first);
+    while (found.story.state === "unknown" && others.length > 0) {
+      const batch = await Promise.all(others.splice(0, parallelAsksMax).map(ask));
+      found = batch.find(({ story }) => story.state !== "unknown") ?? found;
+    }
+    const { key, story } = found;
+    if (json) printJson(storyJson(story, key, full));
+    else print(formatStory(story, { id: key, isFull: full, nowMs: Date.now() }));
     if (!json && story.state === "unknown") {
       printError("An id includes the prefix of its store or Redis key. Pass that with --prefix");
     }

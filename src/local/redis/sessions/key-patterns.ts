@@ -1,6 +1,9 @@
 /** Finds the id in the name of a key, and names keys in reports without it. */
 import { limits } from "../limits.ts";
 
+/** An import records each key that it has copied under this prefix; see migration/notes.ts. */
+export const importNotePrefix = "sessioncast:moved:";
+
 const longRuns = new RegExp(`[\\w+/=-]{${limits.redisRandomIdCharsMin},}`, "g");
 /** Letters meet digits, or the case changes, other than at the start of a word. */
 const mixes = /[A-Za-z](?=\d)|\d(?=[A-Za-z])|[a-z](?=[A-Z](?![a-z]{2}))/g;

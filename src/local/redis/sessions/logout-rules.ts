@@ -1,101 +1,72 @@
 /**
- * Libraries made for Redis save whole sessions without looking. So a slow request that had read a
- * session before its logout would bring it back. A plain write to a key that was deleted is
- * therefore dropped if the key is a session's, except where the library uses an id again after a
- * logout: then it counts if its client was told that the session is gone. Nor does the slow request
- * replace the session that was begun anew under that id, as the page after a logout does.
+ * Session libraries for Redis save whole sessions unconditionally, so a slow request that read a
+ * session before its logout would bring it back. A plain write to a deleted session key is therefore
+ * dropped. Some libraries reuse an id after a logout: their write is accepted if its client was told
+ * that the session is gone. A slow request also cannot overwrite the new session that the page after
+ * a logout starts under the same id.
  *
- * Locks, caches and all other keys can be made again at any time. A prefix does not prove a library,
- * since apps keep one login for each user under `session:42`. So a default rule also asks for a
- * random id.
+ * Locks, caches and all other keys can be recreated at any time. A prefix alone does not identify a
+ * library, because apps keep one login per user under keys such as `session:42`. So a default rule
+ * also requires a random id.
  */
 import { Glob } from "../keyspace/glob.ts";
 import type { Change } from "../keyspace/record-layout.ts";
+import { importNotePrefix } from "./key-patterns.ts";
+import { type LogoutRule, libraries, springKeys } from "./libraries.ts";
 
-/**
- * - `never`: the library chooses a new id if there is no session.
- * - `spring`: the same, and a save of some fields does not begin a session that has expired.
- * - `connection`: it goes on with the browser's id, and a request has a connection of its own.
- * - `pool`: the same, but a request may read by one connection and write by another.
- */
-export type LogoutRule = "never" | "spring" | "connection" | "pool" | "off";
-
-/** A rule, and the words for the keys that it covers. They show nothing of a session's id. */
+/** A rule, and a pattern for the keys that it covers. The pattern reveals no session id. */
 export interface RuleMatch {
   readonly rule: LogoutRule;
   readonly keys: string;
 }
 
-/** Names such as `shopping_cart_of_user_42` and `activeProductsPage2` are not random. */
-const noWords = /(?![a-z_-]*(?:[A-Z][a-z]{2,}[_-]?)*\d*$|[A-Z_-]*\d*$)/.source;
-const uuid = /[\dA-Fa-f]{8}(?:-[\dA-Fa-f]{4}){3}-[\dA-Fa-f]{12}/.source;
-/** For libraries that let an app make ids. Fewer than 32 hex digits are a user's, as in MongoDB. */
-const randomId = `${uuid}|[\\da-f]{32,}|(?![\\da-f]*$)${noWords}[\\w+/=.-]{20,}`;
-const phpId = /[A-Za-z\d,-]{22,}/.source;
+/** Each source matches the prefix of a library's session keys, if a valid id follows it. */
+const forms = libraries.flatMap(({ key }) => {
+  if (key === undefined) return [];
+  const prefix = typeof key.prefix === "string" ? `^${quoted(key.prefix)}` : key.prefix.source;
+  return { source: `${prefix}(?=(?:${key.id})$)`, rule: key.rule };
+});
+const ruled = forms.filter(({ rule }) => rule !== "off");
 
-/** What comes before the id, the id, and the rule. The first match counts. */
-const defaults: readonly (readonly [prefix: RegExp, id: string, rule: LogoutRule])[] = [
-  [/^spring:session:sessions:/, randomId, "spring"],
-  // Flask-Session shares its prefix with gorilla's stores. A UUID here is often that of a user.
-  [/^session:/, `${noWords}[\\w-]{43}`, "never"],
-  [/^session[:_]/, `[A-Z2-7]{52,}|${noWords}[\\w-]{40,}`, "pool"],
-  // An app or Keyv may add a namespace. After `user:` comes the id of a user.
-  [/^(?:koa:)?sess:(?:(?![\w.-]*(?:[Uu]ser|uid|account))[\w.-]{0,19}:){0,2}/, randomId, "never"],
-  [/^(?:scs|shiro):session:/, randomId, "never"],
-  [/^rack:session:(?:\d::)?/, randomId, "never"],
-  [/:\d+:django\.contrib\.sessions\.cache(?:d_db)?/, "[a-z\\d]{32}", "never"],
-  // PHP, Symfony, and CodeIgniter, which may put the cookie's name and an address before the id.
-  [/^(?:PHPREDIS_SESSION:|sf_s)/, phpId, "connection"],
-  [/^ci_session:/, `(?:.*:)?${phpId}`, "connection"],
-  // Laravel keeps its sessions in its cache. An SHA-1 there is no session's id.
-  [/[_-](?:cache[_-]?:?|database[_-])/, `(?![\\dA-Fa-f]*$)${noWords}[A-Za-z\\d]{40}`, "connection"],
-];
+/** Every read runs this test, and most keys fail it. */
+const reused = anyOf(forms.filter(({ rule }) => isReusing(rule)));
+const unruled = anyOf(forms.filter(({ rule }) => rule === "off"));
+const logins = anyOf(libraries.map((each) => each.logins));
+/** Every write runs this test. */
+const known = anyOf([
+  ...libraries.flatMap((each) => [each.logins, each.namespace, each.indexes]),
+  ...forms,
+]);
+const lockSuffixes = libraries.flatMap(({ lockSuffix }) => lockSuffix ?? []);
+const lock = new RegExp(`(?:${lockSuffixes.map(quoted).join("|")})$`);
 
-const forms = defaults.map(([{ source }, id]) => `${source}(?=(?:${id})$)`);
-
-/** The notes of an import end with the keys that they are about. */
-const note = /^sessioncast:moved:/;
-
-/** Every read asks for these, so there is one test that most keys fail. */
-const reused = new RegExp(forms.filter((_, at) => isReusing(defaults[at]?.[2])).join("|"));
-
-/** One expression costs a process that has just woken much less than ten. Its groups keep the order. */
-const firstDefault = new RegExp(
-  `^(?!${note.source})(?:${forms.map((form) => `([^]*?${form})`).join("|")})`,
+/**
+ * This has one group per rule, in the table's order. One expression costs a process that has just
+ * woken much less than ten. An import's notes are excluded, because they end with a session's key.
+ */
+const firstRule = new RegExp(
+  `^(?!${importNotePrefix})(?:${ruled
+    .map(({ source }) => (source.startsWith("^") ? `(${source})` : `([^]*?${source})`))
+    .join("|")})`,
 );
 
-/** What is under these prefixes is a login, whatever its id. */
-const loginPrefixes =
-  /^(?:session[:_]|(?:sess|koa:sess|(?:scs|rack|shiro):session|PHPREDIS_SESSION|ci_session):)|:\d+:django\.contrib\.sessions\.c/;
+/** Anchored patterns share one `^`, so that they are not tried at every position of a key. */
+function anyOf(patterns: readonly ({ readonly source: string } | undefined)[]): RegExp {
+  const sources = patterns.flatMap((each) => each?.source ?? []);
+  const anchored = sources.filter((source) => source.startsWith("^")).join("|") || "(?!)";
+  return new RegExp([`^(?:${anchored})`, ...sources.filter((each) => each[0] !== "^")].join("|"));
+}
 
-/** Sessions of libraries that have no rule, and what Spring keeps beside its own. */
-const unruled = [
-  /^(?:spring:session:|redisson:tomcat_session:|satoken:|_oauth2_proxy-|better-auth:)/,
-  // Spring under any namespace.
-  /:(?:sessions:(?:[\da-f]{8}-|expires:|expirations|index:)|expirations:\d+$|index:org\.springframework\.session\.)/,
-];
-
-/** The sessions of Magento, starsessions and Roundcube, whose key is a bare id of PHP. They have no rule. */
-const unruledLogins = new RegExp(
-  `^(?:sess_${phpId}|starsessions\\.[\\da-f]{32,}|(?!\\d+$)[\\da-v]{26})$`,
-);
-
-/** Every write asks for these. */
-const known = new RegExp(
-  [...[loginPrefixes, unruledLogins, ...unruled].map(({ source }) => source), ...forms].join("|"),
-);
-
-const ofAnySpring = new RegExp(`^[^]*?:sessions:(?=(?:${randomId})$)`);
-const lock = /_LOCK$|:lock$/;
+function quoted(text: string): string {
+  return text.replace(/[^\w:]/g, "\\$&");
+}
 
 function defaultMatchOf(key: string): RuleMatch | undefined {
-  const groups = firstDefault.exec(key) ?? [];
+  const groups = firstRule.exec(key) ?? [];
   for (let at = 1; at < groups.length; at++) {
     const prefix = groups[at];
     if (prefix === undefined) continue;
-    return lock.test(key)
-      ? undefined
-      : { rule: defaults[at - 1]?.[2] ?? "off", keys: `${prefix}*` };
+    return lock.test(key) ? undefined : { rule: ruled[at - 1]?.rule ?? "off", keys: `${prefix}*` };
   }
   return undefined;
 }
@@ -107,7 +78,7 @@ function isReusing(rule: LogoutRule | undefined): boolean {
 export class LogoutRules {
   readonly #configured: readonly (RuleMatch & { readonly glob: Glob })[];
 
-  /** `configured`: valid entries of the form `rule=pattern`, which come before the defaults. */
+  /** `configured` has valid entries of the form `rule=pattern`, which override the defaults. */
   constructor(configured: readonly string[] = []) {
     this.#configured = configured.map((entry) => {
       const at = entry.indexOf("=");
@@ -118,22 +89,22 @@ export class LogoutRules {
 
   ruleOf(key: string): LogoutRule {
     const rule = this.#configured.length > 0 ? this.#configuredFor(key)?.rule : undefined;
-    if (rule === "spring" && key.includes(":sessions:expires:")) return "off";
+    if (rule === "spring" && key.includes(springKeys.expiresInfix)) return "off";
     return rule ?? defaultMatchOf(key)?.rule ?? "off";
   }
 
-  /** The rule that has dropped a write to this key. */
+  /** Returns the rule that has dropped a write to this key. */
   matchOf(key: string): RuleMatch {
     const match = this.#configuredFor(key) ?? defaultMatchOf(key);
-    return match ?? { rule: "spring", keys: `${ofAnySpring.exec(key)?.[0] ?? ""}*` };
+    return match ?? { rule: "spring", keys: `${springKeys.session.exec(key)?.[0] ?? ""}*` };
   }
 
-  /** Whether the key is a session's whose id is used again after a logout. */
+  /** Whether the key holds a session whose library reuses the id after a logout. */
   isReused(key: string): boolean {
     return this.reuseOf(key) !== undefined;
   }
 
-  /** The rule of such a key. */
+  /** Returns the key's rule if its library reuses ids. */
   reuseOf(key: string): LogoutRule | undefined {
     const rule = this.#configured.length > 0 || reused.test(key) ? this.ruleOf(key) : "off";
     return isReusing(rule) ? rule : undefined;
@@ -144,37 +115,38 @@ export class LogoutRules {
     return this.ruleOf(key) !== "off" || this.dropsPartialSave(key, true);
   }
 
-  /** Whether the deletion of the key is a logout, also if its user may log in again under it. */
+  /** Whether deleting the key is a logout, even if its user may log in again under the same key. */
   isSession(key: string): boolean {
-    return this.#isLogin(key) || (unruledLogins.test(key) && !this.isOff(key));
+    return this.#isLogin(key) || (unruled.test(key) && !this.isOff(key));
   }
 
-  /** Whether the operator has said that the key is no session. */
+  /** Whether the operator has configured the key as not being a session. */
   isOff(key: string): boolean {
     return this.#configuredFor(key)?.rule === "off";
   }
 
   #isLogin(key: string): boolean {
     if (this.isProtected(key)) return true;
-    const isLogin = loginPrefixes.test(key) || key.includes(":sessions:");
-    return isLogin && !lock.test(key) && !note.test(key) && this.#configuredFor(key) === undefined;
+    const isLogin = logins.test(key) || key.includes(springKeys.infix);
+    if (!isLogin || lock.test(key) || key.startsWith(importNotePrefix)) return false;
+    return this.#configuredFor(key) === undefined;
   }
 
-  /** Whether the key is the lock that a request holds on its session, as phpredis and CodeIgniter do. */
+  /** Whether the key is the lock that a request holds on its session. */
   isSessionLock(key: string): boolean {
     return lock.test(key) && this.#isLogin(key.replace(lock, ""));
   }
 
-  /** Whether the key is a session, or what a library keeps beside its sessions. */
+  /** Whether the key is a session or a related key of its library, such as an index. */
   belongsToSessions(key: string): boolean {
     const rule = this.#configured.length > 0 ? this.#configuredFor(key)?.rule : undefined;
     return rule === undefined ? known.test(key) : rule !== "off";
   }
 
-  /** Under a namespace that nobody has named, only a deleted key is surely a session of Spring. */
+  /** Under an unconfigured namespace, only a deleted key is certain to be a Spring session. */
   dropsPartialSave(key: string, wasDeleted: boolean): boolean {
     if (this.ruleOf(key) === "spring") return true;
-    return wasDeleted && ofAnySpring.test(key) && this.#configuredFor(key) === undefined;
+    return wasDeleted && springKeys.session.test(key) && this.#configuredFor(key) === undefined;
   }
 
   #configuredFor(key: string): RuleMatch | undefined {
@@ -183,8 +155,8 @@ export class LogoutRules {
 }
 
 /**
- * Spring saves only what a request has changed, also if the session has ended meanwhile. That would
- * leave a part of a session, and maybe one without an end. The first save has a `creationTime`.
+ * Spring saves only the fields that a request has changed, even if the session has ended meanwhile.
+ * That would leave an incomplete session, perhaps without a TTL. A first save has a `creationTime`.
  */
 export function isPartialSpringSave(fields: readonly Change[]): boolean {
   return fields.every(({ name }) =>

@@ -10,11 +10,11 @@ import { reservedPrefix } from "../keyspace/key-ids.ts";
 import { databaseMark, isSet, keyName, memberPrefix } from "../keyspace/record-layout.ts";
 import { rawOf } from "../keyspace/stored-value.ts";
 import { limits } from "../limits.ts";
-import { randomIdAt } from "./key-patterns.ts";
+import { importNotePrefix, randomIdAt } from "./key-patterns.ts";
 import { isLock } from "./lock-keys.ts";
 import type { LogoutRules } from "./logout-rules.ts";
 
-const otherUses = /cache|(?<![bc])lock|limit|throttl|^sessioncast:moved:/i;
+const otherUses = new RegExp(`cache|(?<![bc])lock|limit|throttl|^${importNotePrefix}`, "i");
 const indexNames = /sessions|session[_:.-]?(?:ids|index|keys)|user[_:.-]?sess|(?<![a-z])sids\b/i;
 const number = /^[\d.e+-]+$/;
 

@@ -1,0 +1,168 @@
+/**
+ * The table of session libraries. Logout rules, eviction, `why` and `import --check` know a library
+ * only from its row. The patterns are joined into a few expressions, so they must have no flags and
+ * no capturing groups, and one that starts with `^` is tried only at the start of a key.
+ */
+
+/**
+ * - `never`: the library chooses a new id if it finds no session.
+ * - `spring`: the same, and a save of some fields does not recreate an expired session.
+ * - `connection`: the library reuses the browser's id, and each request has its own connection.
+ * - `pool`: the same, but a request may read on one connection and write on another.
+ * - `off`: no write is dropped.
+ */
+export type LogoutRule = "never" | "spring" | "connection" | "pool" | "off";
+
+export interface SessionLibrary {
+  readonly name: string;
+  /** A session's key is the prefix, followed by an id that matches the pattern `id`. */
+  readonly key?: {
+    readonly prefix: string | RegExp;
+    readonly id: string;
+    readonly rule: LogoutRule;
+  };
+  /** Deleting such a key is a logout, whatever its id. */
+  readonly logins?: RegExp;
+  /** Eviction treats all of these keys as sessions. */
+  readonly namespace?: RegExp;
+  /** These keys list sessions or mark their expiry, and are evicted as late as they are. */
+  readonly indexes?: RegExp;
+  /** A lock's key is the session's key with this suffix. It holds under any prefix. */
+  readonly lockSuffix?: string;
+  /** By default the cookie holds the id, and `why` tries `key.prefix` if that is a string. */
+  readonly cookie?: CookieForm;
+}
+
+interface CookieForm {
+  /** `why` tries these prefixes, with every id unless `id` restricts them. */
+  readonly prefixes?: readonly string[];
+  readonly id?: string;
+  /**
+   * Returns the id if the value is in this library's encoding. The id is then sought only under
+   * `prefixes`. A library without prefixes works with any store, so all prefixes are tried.
+   */
+  readonly decode?: (value: string) => string | undefined;
+}
+
+/** Names such as `shopping_cart_of_user_42` and `activeProductsPage2` are not random. */
+const noWords = /(?![a-z_-]*(?:[A-Z][a-z]{2,}[_-]?)*\d*$|[A-Z_-]*\d*$)/.source;
+const uuid = /[\dA-Fa-f]{8}(?:-[\dA-Fa-f]{4}){3}-[\dA-Fa-f]{12}/.source;
+/** Some libraries let the app make ids. Fewer than 32 hex digits are a user's id, as in MongoDB. */
+const randomId = `${uuid}|[\\da-f]{32,}|(?![\\da-f]*$)${noWords}[\\w+/=.-]{20,}`;
+const phpId = /[A-Za-z\d,-]{22,}/.source;
+
+export const betterAuthPrefix = "better-auth:";
+
+/** Apps may rename Spring's namespace, so the rule `spring` recognizes its keys by these parts. */
+export const springKeys = {
+  infix: ":sessions:",
+  expiresInfix: ":sessions:expires:",
+  session: new RegExp(`^[^]*?:sessions:(?=(?:${randomId})$)`),
+} as const;
+
+/** If a key matches several rows, the first one decides its rule. */
+export const libraries: readonly SessionLibrary[] = [
+  { name: "React Router", cookie: { decode: (value) => /^"(\w+)"$/.exec(fromBase64(value))?.[1] } },
+  { name: "@fastify/session", cookie: { decode: storeIdOfFastify } },
+  { name: "unstorage", cookie: { prefixes: ["unstorage:"] } },
+  {
+    name: "Better Auth",
+    namespace: new RegExp(`^${betterAuthPrefix}`),
+    cookie: { prefixes: [betterAuthPrefix] },
+  },
+  {
+    name: "connect-redis, koa-redis",
+    key: {
+      // An app or Keyv may add a namespace. After `user:` comes the id of a user.
+      prefix: /^(?:koa:)?sess:(?:(?![\w.-]*(?:[Uu]ser|uid|account))[\w.-]{0,19}:){0,2}/,
+      id: randomId,
+      rule: "never",
+    },
+    logins: /^(?:koa:)?sess:/,
+    cookie: { prefixes: ["sess:"] },
+  },
+  // Flask-Session shares its prefix with gorilla's stores. A UUID there is often a user's id.
+  { name: "Flask-Session", key: { prefix: "session:", id: `${noWords}[\\w-]{43}`, rule: "never" } },
+  {
+    name: "gorilla/sessions",
+    key: { prefix: /^session[:_]/, id: `[A-Z2-7]{52,}|${noWords}[\\w-]{40,}`, rule: "pool" },
+    logins: /^session[:_]/,
+  },
+  {
+    name: "scs, Shiro",
+    key: { prefix: /^(?:scs|shiro):session:/, id: randomId, rule: "never" },
+    logins: /^(?:scs|shiro):session:/,
+  },
+  {
+    name: "Rack",
+    key: { prefix: /^rack:session:(?:\d::)?/, id: randomId, rule: "never" },
+    logins: /^rack:session:/,
+  },
+  {
+    name: "Django",
+    key: {
+      prefix: /:\d+:django\.contrib\.sessions\.cache(?:d_db)?/,
+      id: "[a-z\\d]{32}",
+      rule: "never",
+    },
+    logins: /:\d+:django\.contrib\.sessions\.c/,
+  },
+  {
+    name: "phpredis",
+    key: { prefix: "PHPREDIS_SESSION:", id: phpId, rule: "connection" },
+    logins: /^PHPREDIS_SESSION:/,
+    lockSuffix: "_LOCK",
+    cookie: { prefixes: ["PHPREDIS_SESSION:"] },
+  },
+  { name: "Symfony", key: { prefix: "sf_s", id: phpId, rule: "connection" } },
+  {
+    name: "CodeIgniter",
+    // The cookie's name and the client's address may come before the id.
+    key: { prefix: "ci_session:", id: `(?:.*:)?${phpId}`, rule: "connection" },
+    logins: /^ci_session:/,
+    lockSuffix: ":lock",
+  },
+  {
+    name: "Spring Session",
+    key: { prefix: "spring:session:sessions:", id: randomId, rule: "spring" },
+    namespace: /^spring:session:/,
+    indexes:
+      /:(?:sessions:(?:[\da-f]{8}-|expires:|expirations|index:)|expirations:\d+$|index:org\.springframework\.session\.)/,
+    cookie: {
+      // The indexed repository keeps the hash of an expired session, so `expires` is tried first.
+      prefixes: ["spring:session:sessions:expires:", "spring:session:sessions:"],
+      id: uuid,
+      decode: (value) => /^[\da-f-]{36}$/.exec(fromBase64(value))?.[0],
+    },
+  },
+  {
+    name: "Laravel",
+    key: {
+      // Laravel keeps its sessions in its cache, where an SHA-1 is not a session's id.
+      prefix: /[_-](?:cache[_-]?:?|database[_-])/,
+      id: `(?![\\dA-Fa-f]*$)${noWords}[A-Za-z\\d]{40}`,
+      rule: "connection",
+    },
+  },
+  { name: "Magento", key: { prefix: "sess_", id: phpId, rule: "off" } },
+  { name: "starsessions", key: { prefix: "starsessions.", id: "[\\da-f]{32,}", rule: "off" } },
+  { name: "Roundcube", key: { prefix: "", id: "(?!\\d+$)[\\da-v]{26}", rule: "off" } },
+  { name: "Redisson for Tomcat", namespace: /^redisson:tomcat_session:/ },
+  { name: "Sa-Token", namespace: /^satoken:/ },
+  { name: "oauth2-proxy", namespace: /^_oauth2_proxy-/ },
+];
+
+/** From 11.2 on, @fastify/session may send the store's id and the session's id as a JSON array. */
+function storeIdOfFastify(value: string): string | undefined {
+  const [, encoded = ""] = /^(?:[\w.-]+=)?@fastify\/session:v1\.([\w-]+)/.exec(value) ?? [];
+  try {
+    const [storeId] = JSON.parse(fromBase64(encoded));
+    return typeof storeId === "string" ? storeId : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function fromBase64(text: string): string {
+  return Buffer.from(text, "base64").toString();
+}
