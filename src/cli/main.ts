@@ -1,19 +1,22 @@
 import yargs from "yargs";
 import { readVersion } from "../daemon/version.ts";
-import { type Command, type CommandWords, nameOfCommand } from "./arguments/command.ts";
-import { plainArguments } from "./arguments/plain-words.ts";
-import { discreet, UsageError } from "./arguments/usage-error.ts";
-import { commandIn, readWords } from "./arguments/words.ts";
+import { type Command, type CommandWords, nameOfCommand, UsageError } from "./arguments/command.ts";
+import {
+  commandIn,
+  prepareArguments,
+  rewordParserError,
+  unescapeArguments,
+} from "./arguments/words.ts";
 import { configCommand } from "./commands/config.ts";
 import { demoCommand } from "./commands/demo/demo.ts";
 import { destroyCommand } from "./commands/destroy.ts";
 import { doctorCommand } from "./commands/doctor/doctor.ts";
-import { drainCommand } from "./commands/drain/drain.ts";
-import { exportCommand } from "./commands/export.ts";
+import { drainCommand } from "./commands/drain.ts";
 import { exporterCommand } from "./commands/exporter.ts";
 import { getCommand } from "./commands/get.ts";
 import { healthCommand } from "./commands/health.ts";
-import { importCommand } from "./commands/import/import.ts";
+import { exportCommand } from "./commands/import-export/export.ts";
+import { importCommand } from "./commands/import-export/import.ts";
 import { keygenCommand } from "./commands/keygen.ts";
 import { keysCommand } from "./commands/keys/keys.ts";
 import { listCommand } from "./commands/list.ts";
@@ -23,7 +26,7 @@ import { peersCommand } from "./commands/peers.ts";
 import { preloadCommand } from "./commands/preload/preload.ts";
 import { rotateCommand } from "./commands/rotate.ts";
 import { runCommand } from "./commands/run/run.ts";
-import { setCommand } from "./commands/set/set.ts";
+import { setCommand } from "./commands/set.ts";
 import { startCommand } from "./commands/start.ts";
 import { statsCommand } from "./commands/stats.ts";
 import { waitCommand } from "./commands/wait.ts";
@@ -41,10 +44,12 @@ export async function main(argv: readonly string[]): Promise<void> {
   const command = commandIn(argv, commands);
   parser.fail((message, error) => {
     const isUsage = error === undefined || error.name === "YError";
-    throw isUsage ? new UsageError(discreet(message, command?.command ?? "<command>")) : error;
+    throw isUsage
+      ? new UsageError(rewordParserError(message, command?.command ?? "<command>"))
+      : error;
   });
   try {
-    await parser.parseAsync(readWords(argv, commands));
+    await parser.parseAsync(prepareArguments(argv, commands));
   } catch (error) {
     process.exitCode = reportError(error, command && nameOfCommand(command));
   }
@@ -63,7 +68,7 @@ export function createParser(commands: CommandWords[]) {
     .wrap(Math.min(columnsMax, process.stdout.columns ?? columnsMax))
     .demandCommand(1)
     .strict()
-    .middleware(plainArguments, true)
+    .middleware(unescapeArguments, true)
     .check(refuseRepeated)
     .exitProcess(false)
     .epilogue("sessioncast <command> --help shows the options and examples of a command.");

@@ -4,7 +4,7 @@ import { databaseCount } from "../local/redis/keyspace/key-ids.ts";
 import { reasonOf } from "../redis-connector/connector.ts";
 import { type MissingCommand, missingCommands } from "./command-usage.ts";
 import type { Endpoint } from "./endpoint.ts";
-import { type SampledKey, sampleKeys, tooLarge } from "./key-sample.ts";
+import { type InspectedKey, inspectKeys, tooLarge } from "./key-inspection.ts";
 import { limits } from "./limits.ts";
 import { prefixOfNotes } from "./notes.ts";
 import { UnprotectedKeys, type UnprotectedPattern } from "./unprotected-keys.ts";
@@ -51,7 +51,7 @@ export async function checkFit(
         // Redis 7.2 and later then leave the order of eviction alone.
         await connection.call("CLIENT", "NO-TOUCH", "ON").catch(() => {});
         const place = { connection, database: number, prefixOfNotes: prefixOfNotes(redis, number) };
-        for await (const keys of sampleKeys(place, pattern)) {
+        for await (const keys of inspectKeys(place, pattern)) {
           addTo(groups, number, keys);
           unknown.add(keys);
           seen += keys.length;
@@ -68,13 +68,17 @@ export async function checkFit(
   }
 }
 
-function addTo(groups: Map<string, KeyGroup>, database: number, keys: readonly SampledKey[]): void {
+function addTo(
+  groups: Map<string, KeyGroup>,
+  database: number,
+  keys: readonly InspectedKey[],
+): void {
   for (const { prefix: own, type, bytes, obstacle } of keys) {
     const hasRoom = groups.size < limits.checkGroupsMax || groups.has(`${database} false ${own}`);
     const prefix = hasRoom ? own : "";
     // One large value says nothing of the keys beside it, and nor does a list among keys without a prefix.
-    const isApart = obstacle !== undefined && (prefix === "" || obstacle === tooLarge);
-    const name = `${database} ${isApart} ${prefix}`;
+    const isSeparate = obstacle !== undefined && (prefix === "" || obstacle === tooLarge);
+    const name = `${database} ${isSeparate} ${prefix}`;
     const empty = { database, prefix, types: new Set<string>(), keys: 0, bytes: 0 };
     const group = groups.get(name) ?? { ...empty, obstacles: new Set<string>() };
     groups.set(name, group);

@@ -5,7 +5,7 @@ import { commandNamed } from "../local/redis/execution/command-table.ts";
  * What operators, replicas, monitors and the probes of clients send. Of a command that apps use too,
  * only single subcommands are listed, so that an unknown one counts as missing.
  */
-const ofNoApp = [
+const nonAppCommands = [
   /^(?:acl|asking|bg.*|cluster|debug|failover|lastsave|hpttl|latency|lolwut|memory|module|monitor|p?sync|read(?:only|write)|repl.*|save|sentinel|shutdown|slaveof|slowlog|waitaof)(?:\||$)/,
   /^client\|(?:capa|kill|pause|unpause)$/,
   /^config\|(?:resetstat|rewrite)$/,
@@ -52,7 +52,7 @@ export function missingCommands(reports: readonly string[]): MissingCommand[] {
 }
 
 function isMissing(name: string): boolean {
-  if (ofNoApp.some((pattern) => pattern.test(name))) return false;
+  if (nonAppCommands.some((pattern) => pattern.test(name))) return false;
   const [command = "", subcommand] = name.split("|");
   const known = commandNamed(command);
   if (known === undefined) return true;

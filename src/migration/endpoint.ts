@@ -26,7 +26,7 @@ export class Endpoint {
   readonly #connector: Connector;
   readonly #opened: Redis[] = [];
   #primaries: Promise<readonly (Host | string)[]> | undefined;
-  #lastTurn: Promise<unknown> = Promise.resolve();
+  #lastWork: Promise<unknown> = Promise.resolve();
 
   /** `sidecar`: its host or the path of its socket. */
   constructor(options: EngineOptions, sidecar?: Host | string) {
@@ -68,10 +68,10 @@ export class Endpoint {
    * Runs work that carries values, for a sidecar one at a time. A sidecar disconnects clients whose
    * commands and replies overfill its buffers together, and no two writes may count on the same room.
    */
-  inTurn<T>(work: () => Promise<T>): Promise<T> {
+  serialized<T>(work: () => Promise<T>): Promise<T> {
     if (!this.isSidecar) return work();
-    const done = this.#lastTurn.then(work);
-    this.#lastTurn = done.catch(() => {});
+    const done = this.#lastWork.then(work);
+    this.#lastWork = done.catch(() => {});
     return done;
   }
 

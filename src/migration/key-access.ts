@@ -69,7 +69,7 @@ export class KeyAccess {
         ["PTTL", key],
       ];
     });
-    const replies = await this.#endpoint.inTurn(() => this.ask(commands));
+    const replies = await this.#endpoint.serialized(() => this.ask(commands));
     const contents = types.map((type) => {
       if (type === "msgpack") return new NotMoved("of the native socket; export those to a file");
       if (!isMovable(type)) return type === "none" ? undefined : new NotMoved(`of type ${type}`);

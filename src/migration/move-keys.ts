@@ -177,7 +177,7 @@ class Mover {
     });
     const taken = steps.filter(({ outcome }) => outcome !== "kept");
     const growth = room === undefined ? 0 : this.#growthOf(taken);
-    const refused = await this.#route.target.inTurn(async () => {
+    const refused = await this.#route.target.serialized(async () => {
       if (growth > 0) await room?.check(growth);
       const refused = await to.write(taken.filter(({ outcome }) => outcome !== "unchanged"));
       await notes.set(taken.filter(({ key }) => !refused.has(key)));

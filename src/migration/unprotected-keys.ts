@@ -1,7 +1,7 @@
 import { patternOf } from "../local/redis/sessions/key-patterns.ts";
 import { LogoutRules } from "../local/redis/sessions/logout-rules.ts";
 import { isIndexName, mayNameSession } from "../local/redis/sessions/session-signs.ts";
-import type { SampledKey } from "./key-sample.ts";
+import type { InspectedKey } from "./key-inspection.ts";
 
 export interface UnprotectedPattern {
   /** See `patternOf`. */
@@ -16,7 +16,7 @@ export class UnprotectedKeys {
   readonly #rules = new LogoutRules();
   readonly #all = new Map<string, UnprotectedPattern>();
 
-  add(keys: readonly SampledKey[]): void {
+  add(keys: readonly InspectedKey[]): void {
     for (const { key, type, obstacle } of keys) {
       if (obstacle !== undefined || this.#rules.belongsToSessions(key)) continue;
       if (type !== "string" && isIndexName(key, type !== "hash")) continue;

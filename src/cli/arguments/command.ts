@@ -8,16 +8,21 @@ export interface CommandWords {
   readonly synonyms?: readonly string[];
   readonly options: Readonly<Record<string, Options>>;
   /** Whether its first word begins the command of another program, whose options follow. */
-  readonly runsAnother?: boolean;
+  readonly wrapsProgram?: boolean;
 }
 
 export type Command<Arguments> = CommandModule<object, Arguments> & CommandWords;
 
 /** Whether something else than options follows it, such as the id of a session. */
-export function takesWords({ command }: CommandWords): boolean {
+export function takesPositionals({ command }: CommandWords): boolean {
   return /[<[]/.test(command);
 }
 
 export function nameOfCommand({ command }: CommandWords): string {
   return command.split(" ", 1).join();
+}
+
+/** What was typed cannot be understood; exit code 2, as shells have it. */
+export class UsageError extends Error {
+  override name = "UsageError";
 }

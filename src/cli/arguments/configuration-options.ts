@@ -1,6 +1,6 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import type { LoadedConfiguration } from "../../configuration/configuration.ts";
-import { socketOption } from "../sidecar-client/client-session.ts";
+import { socketOption } from "./shared-options.ts";
 
 /** Texts throughout: the schema judges them, with the same words as for the environment. */
 export const configurationOptions = {

@@ -1,22 +1,20 @@
-import { type CommandWords, nameOfCommand, takesWords } from "./command.ts";
-import {
-  isLikeOption,
-  type KnownOptions,
-  nearMiss,
-  optionName,
-  unknownOption,
-} from "./option-names.ts";
-import { markWord } from "./plain-words.ts";
-import { shownWord, UsageError } from "./usage-error.ts";
+import type { Options } from "yargs";
+import { nameDistance, nearest } from "../../base/nearest-name.ts";
+import { isUrl } from "../../redis-connector/engine-url.ts";
+import { shortId } from "../output/short-id.ts";
+import { type CommandWords, nameOfCommand, takesPositionals, UsageError } from "./command.ts";
 
 /**
  * Makes what was typed ready for the argument parser: synonyms become names of commands, and of
- * words with a dash before them those are marked that are no options. Throws a UsageError where a
+ * words with a dash before them those are escaped that are no options. Throws a UsageError where a
  * command or an option is misspelled.
  */
-export function readWords(argv: readonly string[], commands: readonly CommandWords[]): string[] {
+export function prepareArguments(
+  argv: readonly string[],
+  commands: readonly CommandWords[],
+): string[] {
   const [first, ...others] = argv;
-  if (first === "help") return readWords([...others, "--help"], commands);
+  if (first === "help") return prepareArguments([...others, "--help"], commands);
   if (first === "version") return ["--version"];
   const command = commandIn(argv, commands);
   if (command === undefined) {
@@ -26,17 +24,17 @@ export function readWords(argv: readonly string[], commands: readonly CommandWor
       commands,
     );
   }
-  const divider = endOfWords(argv, command);
+  const divider = endOfOptions(argv, command);
   const words = argv.slice(0, divider);
   words[words.findIndex((word) => isCalled(command, word))] = nameOfCommand(command);
-  const behind = argv.slice(argv[divider] === "--" ? divider + 1 : divider).map(markWord);
-  return [...markWords(words, command), ...behind];
+  const afterDivider = argv.slice(argv[divider] === "--" ? divider + 1 : divider).map(escapeWord);
+  return [...escapeDashedWords(words, command), ...afterDivider];
 }
 
 /** At `--`, or where the command of another program begins. */
-function endOfWords(argv: readonly string[], command: CommandWords): number {
+function endOfOptions(argv: readonly string[], command: CommandWords): number {
   const divider = argv.includes("--") ? argv.indexOf("--") : argv.length;
-  if (!command.runsAnother) return divider;
+  if (!command.wrapsProgram) return divider;
   let at = argv.findIndex((word) => isCalled(command, word)) + 1;
   while (at < divider && isDashed(argv[at] ?? "")) {
     at += takesNext(argv[at] ?? "", command.options) ? 2 : 1;
@@ -62,7 +60,7 @@ function namesOf(command: CommandWords): readonly string[] {
 }
 
 /** What is looked for here and done by other programs. */
-const elsewhere: Readonly<Record<string, string>> = {
+const missingCommands: Readonly<Record<string, string>> = {
   stop: "Write systemctl stop sessioncast, or press Ctrl-C where the sidecar runs",
   restart: "Write systemctl restart sessioncast, on one host after the other",
   reload: "Write sessioncast keys reload; other changes need a restart",
@@ -72,8 +70,8 @@ const elsewhere: Readonly<Record<string, string>> = {
 function noCommand(word: string | undefined, commands: readonly CommandWords[]): UsageError {
   const all = `there are ${commands.map(nameOfCommand).join(", ")}`;
   if (word === undefined) return new UsageError(`name a command: ${all}`);
-  if (Object.hasOwn(elsewhere, word)) {
-    return new UsageError(`there is no command ${word}. ${elsewhere[word]}`);
+  if (Object.hasOwn(missingCommands, word)) {
+    return new UsageError(`there is no command ${word}. ${missingCommands[word]}`);
   }
   const near = nearMiss(word, commands.flatMap(namesOf));
   const meant = commandIn([near ?? ""], commands);
@@ -86,26 +84,132 @@ function isDashed(word: string): boolean {
   return /^[-–—]./u.test(word);
 }
 
-function markWords(words: readonly string[], command: CommandWords): readonly string[] {
+function escapeDashedWords(words: readonly string[], command: CommandWords): readonly string[] {
   const { options } = command;
-  const marked: string[] = [];
-  /** The option before, if this word is to be its value. */
-  let open: string | undefined;
+  const escaped: string[] = [];
+  /** The previous option, if it takes this word as its value. */
+  let pending: string | undefined;
   for (const word of words) {
     const name = optionName(word, options);
-    if (open !== undefined && name !== undefined) break;
-    const isWord = open !== undefined || (takesWords(command) && !isLikeOption(word, options));
-    const isMarked = name === undefined && (isDashed(word) || word === "-");
-    if (isMarked && !isWord) throw unknownOption(word, command);
-    marked.push(isMarked ? markWord(word) : word);
-    open = takesNext(word, options) ? word : undefined;
+    if (pending !== undefined && name !== undefined) break;
+    const isWord =
+      pending !== undefined || (takesPositionals(command) && !looksLikeOption(word, options));
+    const isEscaped = name === undefined && (isDashed(word) || word === "-");
+    if (isEscaped && !isWord) throw unknownOption(word, command);
+    escaped.push(isEscaped ? escapeWord(word) : word);
+    pending = takesNext(word, options) ? word : undefined;
   }
-  if (open !== undefined) throw new UsageError(`${open} needs a value`);
-  return marked;
+  if (pending !== undefined) throw new UsageError(`${pending} needs a value`);
+  return escaped;
 }
 
 /** Whether this is an option whose value is the next word. */
 function takesNext(word: string, options: KnownOptions): boolean {
   const name = optionName(word, options);
   return name !== undefined && options[name]?.type === "string" && !word.includes("=");
+}
+
+type KnownOptions = Readonly<Record<string, Options>>;
+
+const globalOptions = ["help", "version"];
+
+/** `key-file` of `--key-file=x` and `--keyFile`; undefined: the word is none of these options. */
+function optionName(word: string, options: KnownOptions): string | undefined {
+  if (word === "-h" || word === "-v") return word;
+  const [, typed = ""] = /^--(?:no-)?([a-zA-Z-]+)(?:=|$)/.exec(word) ?? [];
+  const name = typed.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+  return globalOptions.includes(name) || Object.hasOwn(options, name) ? name : undefined;
+}
+
+/** Whether a word with a dash before it is a misspelled option and no session id. */
+function looksLikeOption(word: string, options: KnownOptions): boolean {
+  const name = bareName(word);
+  return looksLikeName(name) || Object.hasOwn(options, name.toLowerCase());
+}
+
+/** What other programs call an option that is here under another name. */
+const optionSynonyms: Readonly<Record<string, string>> = {
+  count: "limit",
+  n: "limit",
+  path: "socket",
+  ttl: "idle",
+  user: "owner",
+};
+
+function unknownOption(word: string, command: CommandWords): UsageError {
+  const name = bareName(word);
+  const names = [...Object.keys(command.options), ...globalOptions];
+  const synonym = Object.hasOwn(optionSynonyms, name) ? optionSynonyms[name] : undefined;
+  const near = names.find((known) => known === synonym) ?? nearMiss(name, names);
+  const all = `It has --${names.join(", --")}`;
+  const other = takesPositionals(command)
+    ? `${all}; an id with a dash before it goes behind --`
+    : all;
+  const hint = near === undefined ? other : `Did you mean --${near}?`;
+  return new UsageError(`${nameOfCommand(command)} has no option ${shownWord(word)}. ${hint}`);
+}
+
+function bareName(word: string): string {
+  return word.replace(/^[-–—]+/u, "").replace(/=.*/s, "");
+}
+
+/** Of these names the one that the word may be a misspelling of, or the beginning. */
+function nearMiss(word: string, names: readonly string[]): string | undefined {
+  const typed = word.toLowerCase();
+  const whole = names.find((name) => name.startsWith(typed));
+  if (whole !== undefined) return whole;
+  const letters = (name: string) => [...name].sort().join("");
+  const anagram = names.find((name) => letters(name) === letters(typed));
+  const near = anagram ?? nearest(names, (name) => nameDistance(typed, name));
+  const isNear = nameDistance(typed, near) <= Math.max(1, near.length / 3);
+  return anagram !== undefined || isNear ? near : undefined;
+}
+
+/**
+ * The parser's message, without what may be a session id: such a word in a wrong place. `usage`:
+ * how the command is written.
+ */
+export function rewordParserError(message: string, usage: string): string {
+  if (message.startsWith("Not enough non-option")) return `more is needed: sessioncast ${usage}`;
+  const [, list] = /^Unknown arguments?: (.+)$/s.exec(message) ?? [];
+  if (list === undefined) return message.replaceAll(/\s+/g, " ");
+  const words = list.split(", ").map(shownWord).join(", ");
+  return `too much is given (${words}): sessioncast ${usage}`;
+}
+
+const nameCharactersMax = 20;
+
+/** Whether this is spelled as names of commands and options are, and as session ids are not. */
+function looksLikeName(word: string): boolean {
+  return /^[a-z]+(?:[-_][a-z]+)*$/.test(word) && word.length <= nameCharactersMax;
+}
+
+function shownWord(given: string): string {
+  if (isUrl(given)) return "a URL";
+  const word = unescapeWord(given);
+  const name = word.replace(/=.*/s, "");
+  return looksLikeName(name.replace(/^[-–—]+/u, "")) || word.length <= 2 ? name : shortId(word);
+}
+
+/**
+ * The argument parser takes every word with a dash before it for an option, also after `--`, and
+ * session ids may begin with one. So such words travel through it behind a character that no
+ * argument can hold.
+ */
+const mark = "\0";
+
+function escapeWord(word: string): string {
+  return mark + word;
+}
+
+function unescapeWord(word: string): string {
+  return word.startsWith(mark) ? word.slice(mark.length) : word;
+}
+
+/** Of all that the parser has made of the words. */
+export function unescapeArguments(parsed: Record<string, unknown>): void {
+  for (const [name, value] of Object.entries(parsed)) {
+    if (typeof value === "string") parsed[name] = unescapeWord(value);
+    if (Array.isArray(value)) parsed[name] = value.map((item) => unescapeWord(String(item)));
+  }
 }

@@ -5,10 +5,10 @@ import {
   configurationOptions,
   loadFromArguments,
 } from "../arguments/configuration-options.ts";
+import { jsonOption } from "../arguments/shared-options.ts";
 import { formatDuration, formatSize, printable } from "../output/format.ts";
 import { print, printJson } from "../output/output.ts";
 import { formatTable } from "../output/table.ts";
-import { jsonOption } from "../sidecar-client/client-session.ts";
 
 const options = { ...configurationOptions, ...jsonOption };
 

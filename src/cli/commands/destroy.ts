@@ -1,37 +1,27 @@
-import type { InferredOptionTypes, Options } from "yargs";
+import type { InferredOptionTypes } from "yargs";
 import type { Command } from "../arguments/command.ts";
-import { meantId } from "../arguments/meant-id.ts";
+import { idPositional, sessionOptions } from "../arguments/shared-options.ts";
 import { print, printJson } from "../output/output.ts";
 import { printNoSession } from "../output/session-output.ts";
-import { fullOption, idField, shownId } from "../output/short-id.ts";
-import {
-  idPositional,
-  jsonOption,
-  socketOption,
-  withClient,
-} from "../sidecar-client/client-session.ts";
-import { logRemoval } from "../sidecar-client/log-removal.ts";
+import { idField, shownId } from "../output/short-id.ts";
+import { logRemoval, resolveId, withClient } from "../sidecar-client.ts";
 
-const options = { ...socketOption, ...jsonOption, ...fullOption } as const satisfies Record<
-  string,
-  Options
->;
-type Arguments = InferredOptionTypes<typeof options> & { readonly id: string };
+type Arguments = InferredOptionTypes<typeof sessionOptions> & { readonly id: string };
 
 export const destroyCommand: Command<Arguments> = {
   command: "destroy <id>",
   synonyms: ["delete", "del", "remove", "rm"],
-  options,
+  options: sessionOptions,
   describe: "Delete a session on all nodes (exit code 1 if not found)",
   builder: (yargs) =>
     yargs
       .positional("id", idPositional)
-      .options(options)
+      .options(sessionOptions)
       .example("$0 destroy cart-1", "log this visitor out")
       .example("$0 destroy 3kQz…9f04ab", "use a shortened id from list"),
   handler: async ({ id: typed, json, full, socket }) => {
     const { id, destroyed } = await withClient(socket, async (client) => {
-      const id = await meantId(client, typed);
+      const id = await resolveId(client, typed);
       return { id, destroyed: (await client.destroy(id, { ack: "all" })).applied };
     });
     await logRemoval(socket, { isOfOwner: false, count: Number(destroyed), complete: true });

@@ -1,8 +1,9 @@
 import { once } from "node:events";
 import type { InferredOptionTypes, Options } from "yargs";
-import type { Command } from "../arguments/command.ts";
-import { UsageError } from "../arguments/usage-error.ts";
-import { socketOption, withClient } from "../sidecar-client/client-session.ts";
+import { type Command, UsageError } from "../arguments/command.ts";
+import { socketOption } from "../arguments/shared-options.ts";
+import { print } from "../output/output.ts";
+import { readStats } from "../sidecar-client.ts";
 
 const options = {
   ...socketOption,
@@ -29,10 +30,9 @@ export const exporterCommand: Command<InferredOptionTypes<typeof options>> = {
       throw new UsageError(`--port "${port}" is no TCP port`);
     }
     const { startExporter } = await import("../../monitor/exporter.ts");
-    const { print } = await import("../output/output.ts");
     const stopped = Promise.race(["SIGTERM", "SIGINT"].map((name) => once(process, name)));
     const exporter = await startExporter({
-      ask: () => withClient(socket, (client) => client.stats()),
+      ask: () => readStats(socket),
       host,
       port: Number(port),
     });

@@ -1,37 +1,27 @@
-import type { InferredOptionTypes, Options } from "yargs";
+import type { InferredOptionTypes } from "yargs";
 import type { Command } from "../arguments/command.ts";
-import { meantId } from "../arguments/meant-id.ts";
+import { idPositional, sessionOptions } from "../arguments/shared-options.ts";
 import { printJson } from "../output/output.ts";
 import { printNoSession, printSession, sessionJson } from "../output/session-output.ts";
-import { fullOption } from "../output/short-id.ts";
-import {
-  idPositional,
-  jsonOption,
-  socketOption,
-  withClient,
-} from "../sidecar-client/client-session.ts";
+import { resolveId, withClient } from "../sidecar-client.ts";
 
-const options = { ...socketOption, ...jsonOption, ...fullOption } as const satisfies Record<
-  string,
-  Options
->;
-type Arguments = InferredOptionTypes<typeof options> & { readonly id: string };
+type Arguments = InferredOptionTypes<typeof sessionOptions> & { readonly id: string };
 
 export const getCommand: Command<Arguments> = {
   command: "get <id>",
   synonyms: ["show"],
-  options,
+  options: sessionOptions,
   describe: "Show a session (exit code 1 if not found)",
   builder: (yargs) =>
     yargs
       .positional("id", idPositional)
-      .options(options)
+      .options(sessionOptions)
       .example("$0 get cart-1", "show its attributes and expiry")
       .example("$0 get cart-1 --json", "print JSON for scripts")
       .example("$0 get 3kQz…9f04ab", "use a shortened id from list"),
   handler: async ({ id, json, full, socket }) => {
     const session = await withClient(socket, async (client) =>
-      client.get(await meantId(client, id)),
+      client.get(await resolveId(client, id)),
     );
     if (session === undefined) {
       printNoSession(id, full);

@@ -1,7 +1,7 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import type { Command } from "../arguments/command.ts";
+import { socketOption } from "../arguments/shared-options.ts";
 import { isHealthy } from "../health-probe.ts";
-import { socketOption } from "../sidecar-client/client-session.ts";
 
 const options = {
   ...socketOption,

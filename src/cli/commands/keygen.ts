@@ -1,9 +1,8 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import { shellWord } from "../../base/shell-word.ts";
 import { requirePath } from "../../files/typed-path.ts";
-import type { Command } from "../arguments/command.ts";
-import { UsageError } from "../arguments/usage-error.ts";
-import { commandName } from "../output/command-name.ts";
+import { type Command, UsageError } from "../arguments/command.ts";
+import { commandName } from "../output/format.ts";
 import { print } from "../output/output.ts";
 
 const options = {

@@ -1,13 +1,17 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import type { Command } from "../arguments/command.ts";
-import { UsageError } from "../arguments/usage-error.ts";
+import {
+  fullOption,
+  jsonOption,
+  readPositiveInteger,
+  socketOption,
+} from "../arguments/shared-options.ts";
 import { count } from "../output/format.ts";
 import { print, printJson } from "../output/output.ts";
 import { formatEnd } from "../output/session-output.ts";
-import { fullOption, idField, shownId } from "../output/short-id.ts";
+import { idField, shownId } from "../output/short-id.ts";
 import { formatTable } from "../output/table.ts";
-import { jsonOption, socketOption, withClient } from "../sidecar-client/client-session.ts";
-import { collect, type Listing } from "../sidecar-client/listing.ts";
+import { type Listing, listSessions, withClient } from "../sidecar-client.ts";
 
 const limitDefault = 50;
 
@@ -47,20 +51,15 @@ export const listCommand: Command<InferredOptionTypes<typeof options>> = {
       .example("$0 list --owner ada", "show one user's sessions")
       .example("$0 list --json", "print JSON; add --full for full ids"),
   handler: async (argv) => {
-    const limit = parseLimit(argv.limit);
+    const limit = readPositiveInteger("limit", argv.limit);
     const { listing, total } = await withClient(argv.socket, async (client) => ({
-      listing: await collect({ client, prefix: argv.prefix, owner: argv.owner, limit }),
+      listing: await listSessions({ client, prefix: argv.prefix, owner: argv.owner, limit }),
       total: await client.count(),
     }));
     if (argv.json) printJson({ ...listingJson(listing, argv.full), total });
     else printListing({ ...listing, total, isFull: argv.full });
   },
 };
-
-function parseLimit(text: string): number {
-  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
-  throw new UsageError(`--limit "${text}" is no number from 1 to 999999999`);
-}
 
 function listingJson({ sessions, more }: Listing, isFull: boolean): object {
   return {

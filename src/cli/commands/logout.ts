@@ -1,11 +1,10 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import { betterAuthPrefix } from "../../local/redis/sessions/libraries.ts";
 import type { Command } from "../arguments/command.ts";
-import { meantId } from "../arguments/meant-id.ts";
+import { jsonOption, socketOption } from "../arguments/shared-options.ts";
 import { count } from "../output/format.ts";
 import { print, printError, printJson } from "../output/output.ts";
-import { jsonOption, socketOption, withClient } from "../sidecar-client/client-session.ts";
-import { logRemoval } from "../sidecar-client/log-removal.ts";
+import { logRemoval, resolveId, withClient } from "../sidecar-client.ts";
 
 const options = {
   ...socketOption,
@@ -33,12 +32,12 @@ export const logoutCommand: Command<Arguments> = {
       .example("$0 logout ada --except cart-1", "keep this one session"),
   handler: async ({ owner, except, json, socket, prefix }) => {
     const outcome = await withClient(socket, async (client) => {
-      const stays = except === undefined ? undefined : await meantId(client, except);
+      const stays = except === undefined ? undefined : await resolveId(client, except);
       const end = (name: string) => client.destroyAll({ owner: name, except: stays, ack: "all" });
       const own = await end(prefix ? `${prefix}:${owner}` : owner);
       // Better Auth's store has a prefix by default, and its ids of users are random.
-      const isOver = prefix !== undefined || own.count > 0 || owner.length > betterAuthIdLengthMax;
-      if (isOver) return own;
+      const isDone = prefix !== undefined || own.count > 0 || owner.length > betterAuthIdLengthMax;
+      if (isDone) return own;
       const ofBetterAuth = await end(`${betterAuthPrefix}:${owner}`);
       return { ...ofBetterAuth, complete: own.complete && ofBetterAuth.complete };
     });

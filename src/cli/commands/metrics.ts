@@ -1,24 +1,23 @@
-import type { InferredOptionTypes, Options } from "yargs";
+import type { InferredOptionTypes } from "yargs";
 import type { Command } from "../arguments/command.ts";
-import { socketOption, withClient } from "../sidecar-client/client-session.ts";
+import { socketOption } from "../arguments/shared-options.ts";
+import { print } from "../output/output.ts";
+import { readStats } from "../sidecar-client.ts";
 
-const options = socketOption satisfies Record<string, Options>;
-
-export const metricsCommand: Command<InferredOptionTypes<typeof options>> = {
+export const metricsCommand: Command<InferredOptionTypes<typeof socketOption>> = {
   command: "metrics",
-  options,
+  options: socketOption,
   describe: "Print Prometheus metrics in the OpenMetrics format",
   builder: (yargs) =>
     yargs
-      .options(options)
+      .options(socketOption)
       .example("$0 metrics", "sessioncast_up is 0 if the sidecar does not respond")
       .example("$0 metrics | grep peer_up", "show one metric"),
   handler: async ({ socket }) => {
     const { metricsOf } = await import("../../monitor/metrics.ts");
     const { formatMetrics } = await import("../../monitor/open-metrics.ts");
     const { askReport } = await import("../../monitor/problems.ts");
-    const { print } = await import("../output/output.ts");
-    const report = await askReport(() => withClient(socket, (client) => client.stats()));
+    const report = await askReport(() => readStats(socket));
     print(formatMetrics(metricsOf(report), "openmetrics").trimEnd());
   },
 };

@@ -2,10 +2,11 @@ import type { InferredOptionTypes, Options } from "yargs";
 import { presentPeers } from "../../monitor/present-peers.ts";
 import { listOf } from "../../monitor/report-fields.ts";
 import type { Command } from "../arguments/command.ts";
+import { jsonOption, socketOption } from "../arguments/shared-options.ts";
 import { formatCounters } from "../output/counters.ts";
 import { print, printJson } from "../output/output.ts";
 import { formatPeers, peerTroubles } from "../output/peer-table.ts";
-import { jsonOption, socketOption, withClient } from "../sidecar-client/client-session.ts";
+import { readStats } from "../sidecar-client.ts";
 
 const options = {
   ...socketOption,
@@ -26,7 +27,7 @@ export const peersCommand: Command<InferredOptionTypes<typeof options>> = {
       .example("$0 peers", "show each peer and any connection problems")
       .example("$0 peers --json", "print every field as JSON"),
   handler: async ({ socket, json, all }) => {
-    const stats = await withClient(socket, async (client) => ({ ...(await client.stats()) }));
+    const stats = await readStats(socket);
     const peers = presentPeers(stats);
     if (json) printJson(listOf(stats.peers));
     else if (peers.length === 0) print("no peers");

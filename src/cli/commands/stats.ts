@@ -1,12 +1,13 @@
 import type { InferredOptionTypes, Options } from "yargs";
+import type { Fields } from "../../monitor/report-fields.ts";
 import type { Command } from "../arguments/command.ts";
-import { type Counters, formatCounters } from "../output/counters.ts";
+import { jsonOption, socketOption } from "../arguments/shared-options.ts";
+import { formatCounters } from "../output/counters.ts";
 import { jsonValue, print } from "../output/output.ts";
-import { formatOverview } from "../output/overview.ts";
-import { isPassing } from "../output/report-error.ts";
-import { formatWarnings } from "../output/warnings.ts";
-import { jsonOption, socketOption, withClient } from "../sidecar-client/client-session.ts";
-import { watch } from "../sidecar-client/watch.ts";
+import { formatOverview, formatWarnings } from "../output/overview.ts";
+import { isTransient } from "../output/report-error.ts";
+import { watch } from "../process/polling.ts";
+import { withClient } from "../sidecar-client.ts";
 
 const options = {
   ...socketOption,
@@ -29,12 +30,12 @@ export const statsCommand: Command<InferredOptionTypes<typeof options>> = {
       .example("$0 stats --json | jq .digest", "print one line of JSON for scripts"),
   handler: async (argv) => {
     await withClient(argv.socket, async (client) => {
-      const ask = async () => format({ ...(await client.stats()) }, argv);
+      const ask = async () => format(await client.stats(), argv);
       const first = await ask();
       if (!argv.watch) return print(first);
       await watch(async () => {
         // A sidecar that restarts meanwhile is what somebody may want to look at.
-        const text = argv.json ? await ask() : await ask().catch(messageIfPassing);
+        const text = argv.json ? await ask() : await ask().catch(messageIfTransient);
         print(argv.json ? text : `${heading()}${text}`);
       });
     });
@@ -48,12 +49,12 @@ function heading(): string {
   return process.stdout.isTTY ? redrawScreen : `--- ${new Date().toISOString()}\n`;
 }
 
-function messageIfPassing(error: unknown): string {
-  if (isPassing(error)) return error.message;
+function messageIfTransient(error: unknown): string {
+  if (isTransient(error)) return error.message;
   throw error;
 }
 
-function format(stats: Counters, shown: { readonly json: boolean; readonly all: boolean }): string {
+function format(stats: Fields, shown: { readonly json: boolean; readonly all: boolean }): string {
   if (shown.json) return JSON.stringify(stats, jsonValue);
   if (!shown.all) return formatOverview(stats);
   const { warnings, warningCodes, ...counters } = stats;

@@ -1,8 +1,6 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import type { Command } from "../arguments/command.ts";
-import { readDuration } from "../arguments/duration.ts";
-import { UsageError } from "../arguments/usage-error.ts";
-import { socketOption } from "../sidecar-client/client-session.ts";
+import { readDuration, readPositiveInteger, socketOption } from "../arguments/shared-options.ts";
 
 const options = {
   ...socketOption,
@@ -32,12 +30,7 @@ export const waitCommand: Command<InferredOptionTypes<typeof options>> = {
     await waitUntilReady({
       socket,
       timeoutMs: timeout === undefined ? Number.POSITIVE_INFINITY : readDuration(timeout),
-      pid: pid === undefined ? undefined : parsePid(pid),
+      pid: pid === undefined ? undefined : readPositiveInteger("pid", pid),
     });
   },
 };
-
-function parsePid(text: string): number {
-  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
-  throw new UsageError(`"${text}" is no process id`);
-}

@@ -1,10 +1,11 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import type { SessionEvent } from "../../client/connect.ts";
 import type { Command } from "../arguments/command.ts";
+import { fullOption, socketOption } from "../arguments/shared-options.ts";
 import { print, printError, printJson } from "../output/output.ts";
-import { fullOption, idField, shownId } from "../output/short-id.ts";
-import { socketOption, withClient } from "../sidecar-client/client-session.ts";
-import { untilLeft } from "../sidecar-client/watch.ts";
+import { idField, shownId } from "../output/short-id.ts";
+import { untilInterrupted } from "../process/polling.ts";
+import { withClient } from "../sidecar-client.ts";
 
 const options = {
   ...socketOption,
@@ -36,7 +37,7 @@ export const watchCommand: Command<InferredOptionTypes<typeof options>> = {
     await withClient(socket, async (client) => {
       client.on("disconnect", () => printError("sessioncast: the sidecar is gone; waiting for it"));
       client.on("connect", () => printError("sessioncast: the sidecar is back"));
-      await untilLeft(async () => {
+      await untilInterrupted(async () => {
         await client.watch({ prefix }, show);
       });
       client.removeAllListeners();

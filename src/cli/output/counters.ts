@@ -1,11 +1,9 @@
+import type { Fields } from "../../monitor/report-fields.ts";
 import { formatBytes, formatDuration, printable } from "./format.ts";
 import { formatPairs } from "./table.ts";
 
-/** What `stats` prints is whatever the sidecar counts: no list here that could fall behind it. */
-export type Counters = Readonly<Record<string, unknown>>;
-
 /** Single values first, then one block for each group and each record of a list, all sorted. */
-export function formatCounters(counters: Counters): string {
+export function formatCounters(counters: Fields): string {
   const blocks: string[] = [];
   const pairs = pairsOf(counters);
   if (pairs.length > 0) blocks.push(formatPairs(pairs));
@@ -19,13 +17,13 @@ export function formatCounters(counters: Counters): string {
   return blocks.filter((block) => block !== "").join("\n\n");
 }
 
-function formatGroup(name: string, group: Counters): string {
+function formatGroup(name: string, group: Fields): string {
   const pairs = pairsOf(group, name);
   return pairs.length === 0 ? "" : `${printable(name)}:\n${formatPairs(pairs, "  ")}`;
 }
 
 /** `group`: the name of that which they are of; groups in it become names such as `naks.sent`. */
-function pairsOf(counters: Counters, group?: string): (readonly [string, string])[] {
+function pairsOf(counters: Fields, group?: string): (readonly [string, string])[] {
   const pairs: (readonly [string, string])[] = [];
   for (const [name, value] of sortedEntries(counters)) {
     if (isGroup(value)) {
@@ -54,14 +52,14 @@ function formatValue(name: string, group: string | undefined, value: unknown): s
   return printable(name === "boot" ? value.slice(0, shownBootCharacters) : value);
 }
 
-function sortedEntries(counters: Counters): [string, unknown][] {
+function sortedEntries(counters: Fields): [string, unknown][] {
   return Object.entries(counters).sort(([left], [right]) => (left < right ? -1 : 1));
 }
 
-function isGroup(value: unknown): value is Counters {
+function isGroup(value: unknown): value is Fields {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-function isRecordList(value: unknown): value is readonly Counters[] {
+function isRecordList(value: unknown): value is readonly Fields[] {
   return Array.isArray(value) && value.length > 0 && value.every(isGroup);
 }

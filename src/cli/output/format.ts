@@ -1,3 +1,5 @@
+import { basename, relative } from "node:path";
+import { shellWord } from "../../base/shell-word.ts";
 /**
  * Foreign text without what could move the cursor of a terminal or break a line of a table. The two
  * characters that join letters and emoji do neither, and belong to what they join.
@@ -70,4 +72,16 @@ function trimmed(value: number): string {
 
 export function count(amount: number, noun: string): string {
   return `${amount} ${noun}${amount === 1 ? "" : "s"}`;
+}
+
+/** How the user can run this program again: it may be installed, in a package or in a checkout. */
+export function commandName(script = process.argv[1] ?? "", directory = process.cwd()): string {
+  if (basename(script) === "sessioncast.js")
+    return `node ${shellWord(shortest(script, directory))}`;
+  return script.includes("/node_modules/.bin/") ? "npx sessioncast" : "sessioncast";
+}
+
+function shortest(path: string, directory: string): string {
+  const relativePath = relative(directory, path);
+  return relativePath.length < path.length ? relativePath : path;
 }

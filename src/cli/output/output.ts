@@ -86,3 +86,23 @@ function isBufferJson(value: unknown): value is { readonly data: readonly number
     Array.isArray(value.data)
   );
 }
+
+const progressEveryMs = 100;
+
+/** Tells on a terminal how far a long command is; elsewhere it says nothing. */
+export class Progress {
+  readonly #isShown = process.stderr.isTTY === true;
+  #shownMs = Number.NEGATIVE_INFINITY;
+
+  show(text: string): void {
+    const nowMs = performance.now();
+    if (!this.#isShown || nowMs < this.#shownMs + progressEveryMs) return;
+    this.#shownMs = nowMs;
+    process.stderr.write(`\r\u001b[K${text}`);
+  }
+
+  /** Removes the line. */
+  end(): void {
+    if (this.#shownMs > 0) process.stderr.write("\r\u001b[K");
+  }
+}

@@ -3,9 +3,7 @@ import { isUp, presentPeers } from "../../monitor/present-peers.ts";
 import { type Fields, numberOf, recordOf, textsOf } from "../../monitor/report-fields.ts";
 import { count, formatDuration, formatSize, printable } from "./format.ts";
 import { formatPeers } from "./peer-table.ts";
-import { formatPairs } from "./table.ts";
-import { warningTexts } from "./warnings.ts";
-import { wrap } from "./wrap.ts";
+import { formatPairs, wrap } from "./table.ts";
 
 const columnsMax = 80;
 /** Of warnings and peers together, so that all of it fits a terminal of 30 lines. */
@@ -89,4 +87,18 @@ function describePeers({ digest }: Fields, peers: readonly Fields[]): string {
   });
   if (present.length > 0) counts.unshift(`${present.length} up ${sameness}`);
   return counts.join(", ") || "none";
+}
+
+/** Each with the name that the log has for it, which is missing from older sidecars. */
+function warningTexts({ warnings, warningCodes }: Fields): readonly string[] {
+  const codes = textsOf(warningCodes);
+  return textsOf(warnings).map((text, at) => {
+    return printable(codes[at] === undefined ? text : `${text} (${codes[at]})`);
+  });
+}
+
+export function formatWarnings(stats: Fields): string {
+  const texts = warningTexts(stats);
+  if (texts.length === 0) return "warnings  none";
+  return ["warnings:", ...texts.map((text) => `  ${text}`)].join("\n");
 }

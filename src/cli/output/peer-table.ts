@@ -1,8 +1,7 @@
 import { isUp } from "../../monitor/present-peers.ts";
 import { type Fields, numberOf } from "../../monitor/report-fields.ts";
 import { formatDuration, printable } from "./format.ts";
-import { formatTable } from "./table.ts";
-import { wrap } from "./wrap.ts";
+import { formatTable, wrap } from "./table.ts";
 
 const titles = ["node", "state", "sessions", "heard"];
 
@@ -36,7 +35,7 @@ function sameness({ digest, isBacked }: Fields, own: unknown): string {
   return isBacked === true ? "a cache" : digest === own ? "the same" : "others";
 }
 
-/** What is wrong with a peer or on the way to it, and what to do, each told on its own. */
+/** What is wrong with a peer or on the way to it, and what to do, each listed on its own. */
 export function peerTroubles(peers: readonly Fields[], columnsMax: number): readonly string[] {
   return peers.flatMap((peer) => {
     const share = Math.round(100 * numberOf(peer.missedShare));
@@ -46,7 +45,7 @@ export function peerTroubles(peers: readonly Fields[], columnsMax: number): read
       peer.isSlow && "far slower than the others, so writes do not wait for it",
       peer.lags && `misses ${share} % of the datagrams sent to it: give it more CPU`,
     ];
-    const told = troubles.filter((trouble) => typeof trouble === "string");
-    return told.flatMap((trouble) => wrap(printable(`${peer.node}: ${trouble}`), columnsMax));
+    const listed = troubles.filter((trouble) => typeof trouble === "string");
+    return listed.flatMap((trouble) => wrap(printable(`${peer.node}: ${trouble}`), columnsMax));
   });
 }

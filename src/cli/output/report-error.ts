@@ -1,7 +1,7 @@
 import { traceOf } from "../../base/error-trace.ts";
 import { OperatorError } from "../../base/operator-error.ts";
 import { codeOf, isSessioncastError, remedyOf } from "../../monitor/remedies.ts";
-import { UsageError } from "../arguments/usage-error.ts";
+import { UsageError } from "../arguments/command.ts";
 import { printable } from "./format.ts";
 import { printError } from "./output.ts";
 
@@ -33,11 +33,16 @@ export function reportCrashes(): void {
   process.on("uncaughtException", (error) => process.exit(reportError(error)));
 }
 
-const passing: ReadonlySet<string> = new Set(["SESSIONCAST_UNAVAILABLE", "SESSIONCAST_TIMEOUT"]);
+const transientCodes: ReadonlySet<string> = new Set([
+  "SESSIONCAST_UNAVAILABLE",
+  "SESSIONCAST_TIMEOUT",
+]);
 
 /** There is no sidecar yet, or it is busy: who waits may find one that answers. */
-export function isPassing(error: unknown): error is Error {
-  return isSessioncastError(error) && passing.has(error.code) && codeOf(error.cause) !== "EACCES";
+export function isTransient(error: unknown): error is Error {
+  return (
+    isSessioncastError(error) && transientCodes.has(error.code) && codeOf(error.cause) !== "EACCES"
+  );
 }
 
 function sentences(...parts: readonly (string | undefined)[]): string {

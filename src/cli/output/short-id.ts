@@ -1,15 +1,5 @@
 import { createHash } from "node:crypto";
-import type { Options } from "yargs";
 import { printable } from "./format.ts";
-
-/** Session ids are bearer secrets, and what a command prints ends up on screens and in logs. */
-export const fullOption = {
-  full: {
-    type: "boolean",
-    default: false,
-    describe: "Show full session ids; anyone who has an id can use the session",
-  },
-} as const satisfies Record<string, Options>;
 
 const charactersMax = 4;
 const digestCharacters = 6;

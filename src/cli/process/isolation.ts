@@ -27,7 +27,7 @@ export async function isolated(loaded: LoadedConfiguration): Promise<LoadedConfi
 }
 
 /** On the usual port the other sidecars would warn of a foreign cluster. */
-async function freePort(): Promise<number> {
+export async function freePort(): Promise<number> {
   const socket = createSocket("udp4");
   await once(socket.bind(0, "127.0.0.1"), "listening");
   const { port } = socket.address();

@@ -7,8 +7,7 @@ import { createLog, formatLine } from "../../daemon/log/log.ts";
 import { LogOutput } from "../../daemon/log/log-output.ts";
 import type { Sidecar } from "../../daemon/sidecar.ts";
 import { readVersion } from "../../daemon/version.ts";
-import { commandName } from "../output/command-name.ts";
-import { count } from "../output/format.ts";
+import { commandName, count } from "../output/format.ts";
 import { printIfPossible } from "../output/output.ts";
 import { formatPairs } from "../output/table.ts";
 
@@ -104,11 +103,11 @@ function onTerminalGone(act: () => void): void {
   });
 }
 
-function gossipWords({ mode, group, port, peers }: Configuration["gossip"]): string {
+function describeGossip({ mode, group, port, peers }: Configuration["gossip"]): string {
   return mode === "unicast" ? `port ${port}, ${count(peers.length, "peer")}` : `${group}:${port}`;
 }
 
-function sealWords({ keyFile, insecurePlaintext }: Configuration["gossip"]): string {
+function describeSealing({ keyFile, insecurePlaintext }: Configuration["gossip"]): string {
   if (keyFile !== "") return `sealed with the keys in ${keyFile}`;
   return insecurePlaintext
     ? "NOT SEALED, not even on a network"
@@ -135,8 +134,8 @@ function describeStart(
         ...ofStats,
         ...ofRedis,
         ...(local.redisPort === "" ? [] : [["redis port", local.redisPort] as const]),
-        ["gossip", `${gossipWords(gossip)}, interface ${gossip.interface}`],
-        ["datagrams", sealWords(gossip)],
+        ["gossip", `${describeGossip(gossip)}, interface ${gossip.interface}`],
+        ["datagrams", describeSealing(gossip)],
       ],
       "  ",
     ),

@@ -1,9 +1,10 @@
 import { OperatorError } from "../../base/operator-error.ts";
+import { codeOf } from "../../monitor/remedies.ts";
 import { numberOf, recordOf } from "../../monitor/report-fields.ts";
 import { count, formatDuration, printable } from "../output/format.ts";
-import { isPassing } from "../output/report-error.ts";
-import { withClient } from "../sidecar-client/client-session.ts";
-import { waitWhile } from "../sidecar-client/patience.ts";
+import { isTransient } from "../output/report-error.ts";
+import { readStats } from "../sidecar-client.ts";
+import { waitWhile } from "./polling.ts";
 
 export interface WaitOptions {
   readonly socket: string | undefined;
@@ -25,13 +26,13 @@ export async function waitUntilReady({ socket, timeoutMs, pid }: WaitOptions): P
 
 async function whyNotReady(socket: string | undefined): Promise<string | undefined> {
   try {
-    const { state, sessions, waitsFor } = await withClient(socket, (client) => client.stats());
+    const { state, sessions, waitsFor } = await readStats(socket);
     if (state === "ready") return undefined;
     if (typeof waitsFor === "string") return `the sidecar is ${state}: ${printable(waitsFor)}`;
     const held = count(numberOf(recordOf(sessions).count), "session");
     return `the sidecar is ${state} and has ${held} so far`;
   } catch (error) {
-    if (isPassing(error)) return error.message;
+    if (isTransient(error)) return error.message;
     throw error;
   }
 }
@@ -41,7 +42,7 @@ function isRunning(pid: number): boolean {
   try {
     return process.kill(pid, 0);
   } catch (error) {
-    return error instanceof Error && "code" in error && error.code === "EPERM";
+    return codeOf(error) === "EPERM";
   }
 }
 

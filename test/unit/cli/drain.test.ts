@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { drain } from "../../../src/cli/commands/drain/handover-proof.ts";
+import { drain } from "../../../src/cli/commands/drain.ts";
 import { serveFake } from "../../support/client/local-server.ts";
 
 const minuteMs = 60_000;

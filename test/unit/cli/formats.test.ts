@@ -1,18 +1,22 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { shellWord } from "../../../src/base/shell-word.ts";
-import { readDuration } from "../../../src/cli/arguments/duration.ts";
-import { UsageError } from "../../../src/cli/arguments/usage-error.ts";
-import { HopelessError, until } from "../../../src/cli/commands/demo/deadline.ts";
-import { parseAssignments, parseValue } from "../../../src/cli/commands/set/assignments.ts";
-import { commandName } from "../../../src/cli/output/command-name.ts";
+import { UsageError } from "../../../src/cli/arguments/command.ts";
+import { readDuration } from "../../../src/cli/arguments/shared-options.ts";
+import { FatalError, until } from "../../../src/cli/commands/demo/deadline.ts";
+import { parseAssignments, parseValue } from "../../../src/cli/commands/set.ts";
 import { formatCounters } from "../../../src/cli/output/counters.ts";
-import { formatBytes, formatDuration, printable } from "../../../src/cli/output/format.ts";
+import {
+  commandName,
+  formatBytes,
+  formatDuration,
+  printable,
+} from "../../../src/cli/output/format.ts";
 import { jsonValue } from "../../../src/cli/output/output.ts";
+import { formatWarnings } from "../../../src/cli/output/overview.ts";
 import { formatEnd } from "../../../src/cli/output/session-output.ts";
 import { idField, shortId, shownId } from "../../../src/cli/output/short-id.ts";
 import { formatPairs, formatTable, width } from "../../../src/cli/output/table.ts";
-import { formatWarnings } from "../../../src/cli/output/warnings.ts";
 
 describe("durations", () => {
   test("each unit is read", () => {
@@ -139,9 +143,9 @@ describe("polling", () => {
     let asked = 0;
     const check = () => {
       asked += 1;
-      return Promise.reject(new HopelessError("ended"));
+      return Promise.reject(new FatalError("ended"));
     };
-    await assert.rejects(until({ ...options, check }), HopelessError);
+    await assert.rejects(until({ ...options, check }), FatalError);
     assert.equal(asked, 1);
   });
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { heldKeys } from "../../../src/cli/commands/keys/key-holders.ts";
+import { heldKeys } from "../../../src/cli/commands/keys/key-rotation.ts";
 
 const [a, b, c] = ["0000aaaa", "1111bbbb", "2222cccc"];
 

@@ -4,15 +4,15 @@ export interface Condition<T> {
   readonly deadlineMs: number;
   readonly everyMs: number;
   readonly signal: AbortSignal;
-  /** Undefined while it does not hold yet; any error but a HopelessError counts as such. */
+  /** Undefined while it does not hold yet; any error but a FatalError counts as such. */
   check(): Promise<T | undefined>;
   /** Completes "gave up after 5 s: ...". */
   describe(): string;
 }
 
 /** Waiting longer is in vain: a process has ended. */
-export class HopelessError extends Error {
-  override name = "HopelessError";
+export class FatalError extends Error {
+  override name = "FatalError";
 }
 
 /** Polls: the demo must see what any user could see, so it has no other way to be told. */
@@ -26,7 +26,7 @@ export async function until<T>(condition: Condition<T>): Promise<T> {
       if (value !== undefined) return value;
       lastError = undefined;
     } catch (error) {
-      if (error instanceof HopelessError) throw error;
+      if (error instanceof FatalError) throw error;
       lastError = error;
     }
     await delay(condition.everyMs, undefined, { signal: condition.signal });

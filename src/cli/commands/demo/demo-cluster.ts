@@ -1,6 +1,4 @@
 import { randomBytes } from "node:crypto";
-import { createSocket } from "node:dgram";
-import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -65,15 +63,4 @@ export class DemoCluster {
     for (const node of this.nodes) node.killNow();
     rmSync(this.directory, { recursive: true, force: true });
   }
-}
-
-/** Free at this moment. Should another process take it meanwhile, cluster names keep us apart. */
-export async function pickFreePort(): Promise<number> {
-  const socket = createSocket("udp4");
-  socket.bind(0);
-  await once(socket, "listening");
-  const { port } = socket.address();
-  socket.close();
-  await once(socket, "close");
-  return port;
 }

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import type { Client } from "../../../client/connect.ts";
-import { HopelessError } from "./deadline.ts";
+import { FatalError } from "./deadline.ts";
 
 export interface DemoNodeOptions {
   readonly node: string;
@@ -46,7 +46,7 @@ export class DemoNode {
   }
 
   /** The end of what it wrote to stderr; shown when a step fails. */
-  get lastWords(): string {
+  get stderrTail(): string {
     return this.#stderr.trim();
   }
 
@@ -70,7 +70,7 @@ export class DemoNode {
   }
 
   async client(): Promise<Client> {
-    if (!this.isRunning) throw new HopelessError(`the process of node ${this.name} has ended`);
+    if (!this.isRunning) throw new FatalError(`the process of node ${this.name} has ended`);
     this.#client ??= this.#connect();
     return this.#client;
   }

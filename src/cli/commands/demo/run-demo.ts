@@ -1,7 +1,8 @@
 import { OperatorError } from "../../../base/operator-error.ts";
 import { formatDuration } from "../../output/format.ts";
 import { outputClosed, print, printError } from "../../output/output.ts";
-import { DemoCluster, pickFreePort } from "./demo-cluster.ts";
+import { freePort } from "../../process/isolation.ts";
+import { DemoCluster } from "./demo-cluster.ts";
 import { type DemoStep, demoSteps } from "./demo-steps.ts";
 
 const interruptSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
@@ -13,7 +14,7 @@ export async function runDemo(): Promise<void> {
   const onSignal = () => abort.abort(new Error("interrupted"));
   for (const signal of interruptSignals) process.on(signal, onSignal);
   outputClosed.addEventListener("abort", onSignal);
-  const cluster = new DemoCluster({ port: await pickFreePort(), signal: abort.signal });
+  const cluster = new DemoCluster({ port: await freePort(), signal: abort.signal });
   const onExit = () => cluster.removeNow();
   process.on("exit", onExit);
   try {
@@ -61,7 +62,7 @@ async function runStep(run: {
   } catch (error) {
     if (signal.aborted) throw error;
     for (const node of cluster.nodes) {
-      if (node.lastWords !== "") printError(`--- stderr of node ${node.name}\n${node.lastWords}`);
+      if (node.stderrTail !== "") printError(`--- stderr of node ${node.name}\n${node.stderrTail}`);
     }
     throw new OperatorError(
       "E_DEMO_STEP",

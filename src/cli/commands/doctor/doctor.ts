@@ -5,7 +5,8 @@ import {
   configurationOptions,
   loadFromArguments,
 } from "../../arguments/configuration-options.ts";
-import { jsonOption } from "../../sidecar-client/client-session.ts";
+import { jsonOption } from "../../arguments/shared-options.ts";
+import { print, printJson } from "../../output/output.ts";
 
 const options = { ...configurationOptions, ...jsonOption };
 
@@ -25,7 +26,6 @@ export const doctorCommand: Command<ConfigurationArguments & { readonly json: bo
       .example("$0 doctor --json", "print JSON for scripts"),
   handler: async (argv) => {
     const { examine, formatExamination } = await import("./examination.ts");
-    const { print, printJson } = await import("../../output/output.ts");
     const found = await examine(() => loadFromArguments(argv), argv.socket);
     if (argv.json) printJson(found);
     else print(formatExamination(found));

@@ -6,9 +6,9 @@ import { codeOf, isServiceDown } from "../../../monitor/remedies.ts";
 import { type Fields, numberOf, recordOf } from "../../../monitor/report-fields.ts";
 import { count, printable } from "../../output/format.ts";
 import { formatHeading } from "../../output/overview.ts";
-import { isPassing } from "../../output/report-error.ts";
-import { wrap } from "../../output/wrap.ts";
-import { withClient } from "../../sidecar-client/client-session.ts";
+import { isTransient } from "../../output/report-error.ts";
+import { wrap } from "../../output/table.ts";
+import { readStats } from "../../sidecar-client.ts";
 
 /** What `doctor` has found. */
 export interface Examination {
@@ -37,9 +37,9 @@ export async function examine(
   const socket = loaded === undefined ? givenSocket : loaded.configuration.local.socket;
   let absence: Error | undefined;
   const report = await askReport(() =>
-    withClient(socket || undefined, (client) => client.stats()).catch((error: unknown) => {
+    readStats(socket || undefined).catch((error: unknown) => {
       // Without a reason of the system somebody listens there, and is stopped or busy.
-      if (isPassing(error) && codeOf(error.cause) !== undefined) absence = error;
+      if (isTransient(error) && codeOf(error.cause) !== undefined) absence = error;
       throw error;
     }),
   );
@@ -48,7 +48,9 @@ export async function examine(
   if (stats !== undefined) {
     const { node, cluster, state } = stats;
     const remarks = [...remarksOn(stats), ...unconfirmedRemarks(stats)];
-    const harmless = isTrial(stats) ? problems.filter(({ code }) => ofClusters.includes(code)) : [];
+    const harmless = isTrial(stats)
+      ? problems.filter(({ code }) => trialWarnings.includes(code))
+      : [];
     if (stats.backing !== undefined)
       remarks.push(`Its backing store is ${describeBacking(stats)}.`);
     return {
@@ -81,7 +83,7 @@ function settingsRemark(own: readonly string[]): string {
 }
 
 /** A developer's first sidecar cannot avoid these warnings. */
-const ofClusters = ["no_key", "receive_buffer_small"];
+const trialWarnings = ["no_key", "receive_buffer_small"];
 
 function isTrial(stats: Fields): boolean {
   return isOnLoopback(stats) && presentPeers(stats).length === 0;
@@ -114,8 +116,8 @@ export function formatExamination(found: Examination): string {
   const { problems, remarks, node } = found;
   const warnings = problems.map(({ text }) => text);
   const heading = node === undefined ? [] : [formatHeading({ ...found, warnings }, "problem")];
-  const told = problems.map(({ text, code }, at) => `${at + 1}. ${text} (${code})`);
-  const gap = told.length === 0 || remarks.length === 0 ? [] : [""];
-  const lines = [...heading, ...told, ...gap, ...remarks].map(printable);
+  const listed = problems.map(({ text, code }, at) => `${at + 1}. ${text} (${code})`);
+  const gap = listed.length === 0 || remarks.length === 0 ? [] : [""];
+  const lines = [...heading, ...listed, ...gap, ...remarks].map(printable);
   return lines.flatMap((line) => wrap(line, columnsMax)).join("\n");
 }

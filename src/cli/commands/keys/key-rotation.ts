@@ -1,3 +1,5 @@
+import { type Fields, listOf, recordOf, textsOf } from "../../../monitor/report-fields.ts";
+
 /** What `sessioncast keys` knows of a node. Keys are named by their fingerprints. */
 export interface KeyHolder {
   readonly node: string;
@@ -17,7 +19,7 @@ export interface KeyHolder {
 export function nextStep(holders: readonly KeyHolder[], older: readonly string[]): string {
   const known = holders.filter(isKnown);
   const away = holders.filter((holder) => !isKnown(holder));
-  const step = conflict(known) ?? stepsWithOneUser(known, older);
+  const step = conflict(known) ?? stepsIfAllUseOneKey(known, older);
   if (away.length === 0) return step;
   const list = away.map(({ node, state }) => `${node} (${state})`).join(", ");
   return `not known: what ${list} may hold, so give it the file of each step; the others: ${step}`;
@@ -31,10 +33,10 @@ export function isKnown({ state }: KeyHolder): boolean {
 function conflict(nodes: readonly KeyHolder[]): string | undefined {
   const used = [...new Set(nodes.map(({ uses }) => uses))];
   for (const key of used) {
-    const deaf = nodes.filter((node) => !holds(node, key));
-    if (deaf.length === 0) continue;
+    const lacking = nodes.filter((node) => !holds(node, key));
+    if (lacking.length === 0) continue;
     const users = nodes.filter(({ uses }) => uses === key);
-    const fault = `wrong: ${key} is in use on ${namesOf(users)} and not held by ${namesOf(deaf)}`;
+    const fault = `wrong: ${key} is in use on ${namesOf(users)} and not held by ${namesOf(lacking)}`;
     return `${fault}; add it there as open, and reload`;
   }
   if (used.length <= 1) return undefined;
@@ -42,7 +44,7 @@ function conflict(nodes: readonly KeyHolder[]): string | undefined {
   return `under way: in use are ${groups.join(", ")}; retire none before all use the same`;
 }
 
-function stepsWithOneUser(nodes: readonly KeyHolder[], older: readonly string[]): string {
+function stepsIfAllUseOneKey(nodes: readonly KeyHolder[], older: readonly string[]): string {
   const others = [...new Set(nodes.flatMap(({ opens }) => opens))];
   if (others.length > 0) return others.map((key) => stepFor(key, nodes, older)).join("; ");
   const [used = ""] = nodes.map(({ uses }) => uses);
@@ -77,4 +79,35 @@ function holds({ uses, opens }: KeyHolder, key: string): boolean {
 
 function namesOf(nodes: readonly KeyHolder[]): string {
   return nodes.map(({ node }) => node).join(", ");
+}
+
+export interface HeldKeys {
+  /** This node first, the others by name. */
+  readonly holders: readonly KeyHolder[];
+  /** See `nextStep`. */
+  readonly older: readonly string[];
+}
+
+/** From what `stats` shows. Undefined: this node has no keys. */
+export function heldKeys(stats: Fields): HeldKeys | undefined {
+  const own = recordOf(stats.keys);
+  if (typeof own.uses !== "string") return undefined;
+  const here = holderOf({ node: stats.node, state: "here", ...own });
+  const peers = listOf(stats.peers).map((peer) => holderOf(recordOf(peer)));
+  const present = new Set([here, ...peers].filter(isKnown).map(({ node }) => node));
+  // Who has left is gone on purpose, and a former start of a node has no say.
+  const others = peers
+    .filter((peer) => peer.state !== "left" && (isKnown(peer) || !present.has(peer.node)))
+    .sort((left, right) => (left.node < right.node ? -1 : 1));
+  return { holders: [here, ...others], older: textsOf(own.older) };
+}
+
+function holderOf(record: Fields): KeyHolder {
+  const { node, address, state, uses, opens } = record;
+  return {
+    node: String(node || address),
+    state: String(state),
+    uses: typeof uses === "string" ? uses : "",
+    opens: textsOf(opens),
+  };
 }

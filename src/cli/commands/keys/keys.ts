@@ -2,12 +2,12 @@ import type { InferredOptionTypes, Options } from "yargs";
 import { OperatorError } from "../../../base/operator-error.ts";
 import type { Client } from "../../../client/connect.ts";
 import type { Command } from "../../arguments/command.ts";
+import { jsonOption, socketOption } from "../../arguments/shared-options.ts";
 import { printable } from "../../output/format.ts";
 import { print, printJson } from "../../output/output.ts";
 import { formatTable } from "../../output/table.ts";
-import { jsonOption, socketOption, withClient } from "../../sidecar-client/client-session.ts";
-import { type HeldKeys, heldKeys } from "./key-holders.ts";
-import { isKnown, nextStep } from "./key-rotation.ts";
+import { withClient } from "../../sidecar-client.ts";
+import { type HeldKeys, heldKeys, isKnown, nextStep } from "./key-rotation.ts";
 
 const options = { ...socketOption, ...jsonOption } as const satisfies Record<string, Options>;
 

@@ -5,8 +5,7 @@ import { askPreload } from "../../../client/operator-reports.ts";
 import { limits } from "../../../daemon/limits.ts";
 import type { Amounts, PreloadState } from "../../../daemon/storage/preload.ts";
 import { count, formatDuration, formatSize, printable } from "../../output/format.ts";
-import { print } from "../../output/output.ts";
-import { Progress } from "../../output/progress.ts";
+import { Progress, print } from "../../output/output.ts";
 
 interface Report {
   readonly own: PreloadState;
@@ -15,7 +14,7 @@ interface Report {
   readonly isUnderstood: boolean;
 }
 
-const lookEveryMs = 200;
+const pollEveryMs = 200;
 const settings: readonly (readonly [keyof Amounts, string, (amount: number) => string])[] = [
   ["bytes", "sessions.bytesMax", formatSize],
   ["sessions", "sessions.countMax", String],
@@ -48,9 +47,9 @@ type Nodes = readonly [own: PreloadState, ...peers: PreloadState[]];
 
 async function follow(ask: () => Promise<unknown>, isLoading: boolean, timeoutMs: number) {
   const progress = new Progress();
-  let [last, movedMs] = ["", performance.now()];
+  let [last, progressMs] = ["", performance.now()];
   try {
-    for (; ; await delay(lookEveryMs)) {
+    for (; ; await delay(pollEveryMs)) {
       const report = (await ask()) as Report;
       const nodes = nodesIn(report, isLoading);
       const working = (isLoading ? nodes : [report.own]).filter(isWorking);
@@ -58,10 +57,10 @@ async function follow(ask: () => Promise<unknown>, isLoading: boolean, timeoutMs
       if (working.length === 0 && silent <= 0) return nodes;
       const steps = working.map((node) => describe(node, isLoading));
       const text = printable(steps.join("; ") || `no answer from ${count(silent, "node")}`);
-      progress.tell(text);
+      progress.show(text);
       const state = JSON.stringify(working);
-      if (state !== last) [last, movedMs] = [state, performance.now()];
-      if (performance.now() < movedMs + timeoutMs) continue;
+      if (state !== last) [last, progressMs] = [state, performance.now()];
+      if (performance.now() < progressMs + timeoutMs) continue;
       const fact = `nothing has moved for ${formatDuration(timeoutMs)} (${text})`;
       throw failure(fact, "Keep the backing store, and see sessioncast doctor");
     }

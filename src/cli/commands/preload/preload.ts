@@ -1,7 +1,6 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import type { Command } from "../../arguments/command.ts";
-import { readDuration } from "../../arguments/duration.ts";
-import { socketOption } from "../../sidecar-client/client-session.ts";
+import { readDuration, socketOption } from "../../arguments/shared-options.ts";
 
 const options = {
   ...socketOption,

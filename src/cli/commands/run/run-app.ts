@@ -5,6 +5,7 @@ import { isatty } from "node:tty";
 import { OperatorError } from "../../../base/operator-error.ts";
 import { shellWord } from "../../../base/shell-word.ts";
 import type { LoadedConfiguration } from "../../../configuration/configuration.ts";
+import { codeOf } from "../../../monitor/remedies.ts";
 import { reportError } from "../../output/report-error.ts";
 import { AppSidecar } from "../../process/app-sidecar.ts";
 
@@ -63,7 +64,7 @@ async function exitCodeOf(app: ChildProcess): Promise<number> {
     const [code, signal] = await once(app, "exit");
     return code ?? codeOfSignal(signal);
   } catch (error) {
-    const isMissing = error instanceof Error && "code" in error && error.code === "ENOENT";
+    const isMissing = codeOf(error) === "ENOENT";
     const reason = isMissing ? "there is no program" : "nobody may run";
     const fact = `the app was not started, as ${reason} ${shellWord(app.spawnfile)}`;
     reportError(new OperatorError("E_APP", fact, "Write its command behind --, as in a shell"));

@@ -12,7 +12,7 @@ export const runCommand: Command<Arguments> = {
   command: "run <app..>",
   synonyms: ["exec"],
   options: configurationOptions,
-  runsAnother: true,
+  wrapsProgram: true,
   describe: "Run an app with its own sidecar, and exit with the app's exit code",
   builder: (yargs) =>
     yargs

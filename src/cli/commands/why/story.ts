@@ -41,11 +41,11 @@ export function formatStory(story: Fields, shown: ShownStory): string {
     ["evicted on", names("evicted")],
     ["no reply from", names("silent")],
   ];
-  const told = lines.flatMap(([title, text]) =>
+  const listed = lines.flatMap(([title, text]) =>
     text === undefined ? [] : [[title, text] as const],
   );
   const table =
-    told.length === 0 ? [] : [formatPairs(told.map(([t, text]) => [t, printable(text)]))];
+    listed.length === 0 ? [] : [formatPairs(listed.map(([t, text]) => [t, printable(text)]))];
   return [printable(headingOf(story, shown)), ...table].join("\n");
 }
 

@@ -1,15 +1,13 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import type { Command } from "../../arguments/command.ts";
-import { fullOption } from "../../output/short-id.ts";
-import { idPositional, jsonOption, socketOption } from "../../sidecar-client/client-session.ts";
+import { idPositional, sessionOptions } from "../../arguments/shared-options.ts";
+import { print, printError, printJson } from "../../output/output.ts";
 
 /** A sidecar asks its peers about at most this many ids at a time; see `censusesMax`. */
 const parallelAsksMax = 16;
 
 const options = {
-  ...socketOption,
-  ...jsonOption,
-  ...fullOption,
+  ...sessionOptions,
   prefix: { type: "string", requiresArg: true, describe: "The prefix that the app's store uses" },
 } as const satisfies Record<string, Options>;
 type Arguments = InferredOptionTypes<typeof options> & { readonly id: string };
@@ -28,7 +26,6 @@ export const whyCommand: Command<Arguments> = {
     const { askStory } = await import("../../../client/operator-reports.ts");
     const { idsOfCookie } = await import("./cookie-ids.ts");
     const { formatStory, storyJson } = await import("./story.ts");
-    const { print, printError, printJson } = await import("../../output/output.ts");
     const ask = async (key: string) => ({ key, story: await askStory(socket, key) });
     const [first = id, ...others] = idsOfCookie(id, prefix);
     let found = await ask(first);

@@ -2,14 +2,13 @@ import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import type { InferredOptionTypes, Options } from "yargs";
 import { OperatorError } from "../../../base/operator-error.ts";
+import { codeOf } from "../../../monitor/remedies.ts";
 import { isUrl } from "../../../redis-connector/engine-url.ts";
-import type { Command } from "../../arguments/command.ts";
-import { UsageError } from "../../arguments/usage-error.ts";
+import { type Command, UsageError } from "../../arguments/command.ts";
+import { socketOption } from "../../arguments/shared-options.ts";
 import { count, formatSize } from "../../output/format.ts";
-import { print, printError } from "../../output/output.ts";
-import { Progress } from "../../output/progress.ts";
-import { socketOption } from "../../sidecar-client/client-session.ts";
-import { moveOptions, runCheck, runMove } from "./move-keys.ts";
+import { Progress, print, printError } from "../../output/output.ts";
+import { moveOptions, runCheck, runMove } from "./redis-keys.ts";
 
 const options = {
   ...socketOption,
@@ -64,7 +63,7 @@ export const importCommand: Command<Arguments> = {
     };
     const tell = ({ records }: { readonly records: number }) => {
       const share = size === undefined ? "" : ` (${Math.floor((read / size) * 100)} %)`;
-      progress.tell(`${formatSize(read)}${share}, ${count(records, "session")}`);
+      progress.show(`${formatSize(read)}${share}, ${count(records, "session")}`);
     };
     try {
       const imported = await stream.give(pieces(), evenOld, tell);
@@ -96,7 +95,7 @@ async function sizeOf(path: string): Promise<number> {
   try {
     return (await stat(path)).size;
   } catch (cause) {
-    const code = cause instanceof Error && "code" in cause ? String(cause.code) : "unknown error";
+    const code = codeOf(cause) ?? "unknown error";
     throw new OperatorError(
       "E_IMPORT_FILE",
       `${path} cannot be read (${code})`,

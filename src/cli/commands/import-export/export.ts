@@ -1,17 +1,15 @@
 import { open, rename, unlink } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { InferredOptionTypes, Options } from "yargs";
-import { OperatorError } from "../../base/operator-error.ts";
-import type { StateStream } from "../../client/state-stream.ts";
-import { syncDirectory } from "../../files/sync-directory.ts";
-import { isUrl } from "../../redis-connector/engine-url.ts";
-import type { Command } from "../arguments/command.ts";
-import { UsageError } from "../arguments/usage-error.ts";
-import { count, formatSize } from "../output/format.ts";
-import { printError } from "../output/output.ts";
-import { Progress } from "../output/progress.ts";
-import { socketOption } from "../sidecar-client/client-session.ts";
-import { moveOptions, runMove } from "./import/move-keys.ts";
+import { OperatorError } from "../../../base/operator-error.ts";
+import type { StateStream } from "../../../client/state-stream.ts";
+import { syncDirectory } from "../../../files/sync-directory.ts";
+import { isUrl } from "../../../redis-connector/engine-url.ts";
+import { type Command, UsageError } from "../../arguments/command.ts";
+import { socketOption } from "../../arguments/shared-options.ts";
+import { count, formatSize } from "../../output/format.ts";
+import { Progress, printError } from "../../output/output.ts";
+import { moveOptions, runMove } from "./redis-keys.ts";
 
 const options = { ...socketOption, ...moveOptions } as const satisfies Record<string, Options>;
 type Arguments = InferredOptionTypes<typeof options> & { readonly file?: string | undefined };
@@ -36,7 +34,7 @@ export const exportCommand: Command<Arguments> = {
     if (file === undefined && process.stdout.isTTY === true) {
       throw new UsageError("name a file, or send the output to one: it is not for a terminal");
     }
-    const { StateStream: Stream } = await import("../../client/state-stream.ts");
+    const { StateStream: Stream } = await import("../../../client/state-stream.ts");
     const stream = new Stream(socket);
     try {
       if (file === undefined) await copy(stream, (bytes) => writeOut(bytes), "standard output");
@@ -60,7 +58,7 @@ async function copy(
       await write(piece.bytes);
       records += piece.records;
       size += piece.bytes.length;
-      progress.tell(`${records} of ${piece.recordsInAll} sessions, ${formatSize(size)}`);
+      progress.show(`${records} of ${piece.recordsInAll} sessions, ${formatSize(size)}`);
     }
   } finally {
     progress.end();
@@ -95,8 +93,8 @@ async function writeFile(stream: StateStream, path: string): Promise<void> {
 }
 
 function unwritable(path: string, cause: unknown): unknown {
-  const isSystems = cause instanceof Error && "syscall" in cause && "code" in cause;
-  if (!isSystems) return cause;
+  const isSystemError = cause instanceof Error && "syscall" in cause && "code" in cause;
+  if (!isSystemError) return cause;
   return new OperatorError(
     "E_EXPORT_FILE",
     `${path} cannot be written (${String(cause.code)})`,

@@ -1,16 +1,17 @@
 /** What `import --check` prints. */
+
 import { sizing } from "../../../daemon/memory/sizing.ts";
 import type { Fit, KeyGroup } from "../../../migration/check-fit.ts";
 import type { MissingCommand } from "../../../migration/command-usage.ts";
+import type { UnprotectedPattern } from "../../../migration/unprotected-keys.ts";
 import { formatSize, printable } from "../../output/format.ts";
 import { formatTable } from "../../output/table.ts";
-import { describeUnprotected } from "./unprotected-report.ts";
 
 const mebi = 1_048_576;
 /** Further groups are summed up in one row. */
 const rowsMax = 20;
 
-export function hasToStay({ groups, missing }: Fit): boolean {
+export function needsRedis({ groups, missing }: Fit): boolean {
   return (
     groups.some(({ obstacles }) => obstacles.size > 0) ||
     (Array.isArray(missing) && missing.length > 0)
@@ -83,4 +84,30 @@ function sumOf(groups: readonly KeyGroup[], field: "keys" | "bytes"): number {
 
 function namesOf(groups: readonly KeyGroup[], field: "types" | "obstacles"): string {
   return printable([...new Set(groups.flatMap((group) => [...group[field]]))].sort().join(", "));
+}
+
+const patternsMax = 10;
+
+/** The section of `import --check` on keys that a full node evicts first, if there are any. */
+function describeUnprotected(patterns: readonly UnprotectedPattern[]): string[] {
+  if (patterns.length === 0) return [];
+  const rows = patterns
+    .slice(0, patternsMax)
+    .map(({ pattern, keys, hasRandomIds }) => [
+      pattern || "(no prefix)",
+      String(Math.round(keys)),
+      hasRandomIds ? "random ids, as of sessions or tokens" : "",
+    ]);
+  const others = patterns.slice(patternsMax).reduce((sum, { keys }) => sum + keys, 0);
+  if (others > 0) rows.push(["(others)", String(Math.round(others)), ""]);
+  const columns = [
+    { title: "KEYS" },
+    { title: "COUNT", align: "right" } as const,
+    { title: "NOTE" },
+  ];
+  return [
+    `Keys that are not known as sessions\n${formatTable(columns, rows)}\n` +
+      "A full node evicts these first. If some are sessions, tokens or lists of them, add their " +
+      "pattern to sessions.evictLast.",
+  ];
 }

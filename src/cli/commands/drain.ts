@@ -1,9 +1,37 @@
-import { OperatorError } from "../../../base/operator-error.ts";
-import { isUp, presentPeers } from "../../../monitor/present-peers.ts";
-import { type Fields, numberOf, recordOf } from "../../../monitor/report-fields.ts";
-import { count, formatDuration, printable } from "../../output/format.ts";
-import { withClient } from "../../sidecar-client/client-session.ts";
-import { waitWhile } from "../../sidecar-client/patience.ts";
+import type { InferredOptionTypes, Options } from "yargs";
+import { OperatorError } from "../../base/operator-error.ts";
+import { isUp, presentPeers } from "../../monitor/present-peers.ts";
+import { type Fields, numberOf, recordOf } from "../../monitor/report-fields.ts";
+import type { Command } from "../arguments/command.ts";
+import { readDuration, socketOption } from "../arguments/shared-options.ts";
+import { count, formatDuration, printable } from "../output/format.ts";
+import { print } from "../output/output.ts";
+import { waitWhile } from "../process/polling.ts";
+import { readStats } from "../sidecar-client.ts";
+
+const options = {
+  ...socketOption,
+  timeout: {
+    type: "string",
+    requiresArg: true,
+    default: "2m",
+    describe: "Fail after this time, such as 90s or 10m; 0 checks once",
+  },
+} as const satisfies Record<string, Options>;
+
+export const drainCommand: Command<InferredOptionTypes<typeof options>> = {
+  command: "drain",
+  options,
+  describe: "Wait until this node can stop without losing sessions",
+  builder: (yargs) =>
+    yargs
+      .options(options)
+      .example("$0 drain && systemctl stop sessioncast", "before you remove a host")
+      .example("$0 drain --timeout 0", "check whether it is safe to stop now"),
+  handler: async ({ socket, timeout }) => {
+    print(await drain(socket, readDuration(timeout)));
+  },
+};
 
 /**
  * Resolves with the proof that nothing is lost when this node stops. Peers take over what they lack
@@ -12,9 +40,7 @@ import { waitWhile } from "../../sidecar-client/patience.ts";
 export async function drain(socket: string | undefined, timeoutMs: number): Promise<string> {
   let proof = "";
   const reason = await waitWhile(async () => {
-    const stats: Fields = await withClient(socket, async (client) => ({
-      ...(await client.stats()),
-    }));
+    const stats = await readStats(socket);
     const { unstored } = recordOf(stats.backing);
     const sessions = numberOf(unstored ?? recordOf(stats.sessions).count);
     const none = unstored === undefined ? "it has no sessions" : "the backing store has all";

@@ -1,23 +1,14 @@
 import type { InferredOptionTypes, Options } from "yargs";
-import type { Client, SessioncastErrorCode } from "../../../client/connect.ts";
-import type { Command } from "../../arguments/command.ts";
-import { readDuration } from "../../arguments/duration.ts";
-import { meantId } from "../../arguments/meant-id.ts";
-import { print, printJson } from "../../output/output.ts";
-import { printSession, sessionJson } from "../../output/session-output.ts";
-import { fullOption } from "../../output/short-id.ts";
-import {
-  idPositional,
-  jsonOption,
-  socketOption,
-  withClient,
-} from "../../sidecar-client/client-session.ts";
-import { type Attributes, parseAssignments } from "./assignments.ts";
+import type { Client, SessioncastErrorCode } from "../../client/connect.ts";
+import { codeOf } from "../../monitor/remedies.ts";
+import { type Command, UsageError } from "../arguments/command.ts";
+import { idPositional, readDuration, sessionOptions } from "../arguments/shared-options.ts";
+import { print, printJson } from "../output/output.ts";
+import { printSession, sessionJson } from "../output/session-output.ts";
+import { resolveId, withClient } from "../sidecar-client.ts";
 
 const options = {
-  ...socketOption,
-  ...jsonOption,
-  ...fullOption,
+  ...sessionOptions,
   idle: {
     type: "string",
     requiresArg: true,
@@ -56,7 +47,7 @@ export const setCommand: Command<Arguments> = {
     const attributes = parseAssignments(argv.attributes);
     const idleMs = argv.idle === undefined ? undefined : readDuration(argv.idle);
     await withClient(argv.socket, async (client) => {
-      const id = await meantId(client, argv.id);
+      const id = await resolveId(client, argv.id);
       const outcome = await store({ client, id, attributes, idleMs, owner: argv.owner });
       const session = await client.get(id);
       if (argv.json) {
@@ -86,8 +77,7 @@ async function store(change: Change): Promise<"changed" | "created"> {
     await client.create(id, attributes, { idleMs, owner, ack: "all" });
     return "created";
   } catch (error) {
-    const isConflict = error instanceof Error && "code" in error && error.code === conflictCode;
-    if (!isConflict) throw error;
+    if (codeOf(error) !== conflictCode) throw error;
     // An app has started the session since the patch; now a patch finds it.
     if (await patch(change)) return "changed";
     throw error;
@@ -98,4 +88,39 @@ async function patch({ client, id, attributes, idleMs, owner }: Change): Promise
   const { applied } = await client.patch(id, { set: attributes, owner, ack: "all" });
   if (applied && idleMs !== undefined) await client.touch(id, { idleMs, ack: "all" });
   return applied;
+}
+
+type Attributes = Record<string, unknown>;
+
+/** `name=value` words, as the attributes of a session. The first equals sign divides. */
+export function parseAssignments(words: readonly string[]): Attributes {
+  const assigned = new Map<string, unknown>();
+  for (const [index, word] of words.entries()) {
+    const divider = word.indexOf("=");
+    const name = word.slice(0, divider);
+    // The word itself may be the value of a session, or its id.
+    if (divider <= 0) throw new UsageError(`attribute ${index + 1} is not written name=value`);
+    if (assigned.has(name)) throw new UsageError(`the attribute "${name}" is given twice`);
+    assigned.set(name, parseValue(word.slice(divider + 1)));
+  }
+  // Unlike an assignment, fromEntries makes a plain property even of `__proto__`.
+  return Object.fromEntries(assigned);
+}
+
+/** JSON where it is JSON, else the text itself, so that `name=ada` needs no quotes for a shell. */
+export function parseValue(text: string): unknown {
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch {
+    return text;
+  }
+  // A number that a double cannot hold, such as a long account number, would lose its last digits.
+  if (typeof value === "number" && isBeyondDoubles(value, text)) return text;
+  return value;
+}
+
+function isBeyondDoubles(value: number, text: string): boolean {
+  const isInteger = /^-?\d+$/.test(text);
+  return !Number.isFinite(value) || (isInteger && !Number.isSafeInteger(value));
 }

@@ -7,7 +7,7 @@ import { KeyCost } from "./key-cost.ts";
 import { limits } from "./limits.ts";
 import { isTooLongForNote, noteBytes } from "./notes.ts";
 
-export interface SampledKey {
+export interface InspectedKey {
   readonly key: string;
   /** It shows nothing of an id. */
   readonly prefix: string;
@@ -30,19 +30,19 @@ export interface Place {
 const scans = { hash: ["HSCAN", 2], set: ["SSCAN", 1], zset: ["ZSCAN", 2] } as const;
 
 /** Looks at every key, since one is enough to fail an import. It sends reads only. */
-export async function* sampleKeys(place: Place, pattern: string): AsyncGenerator<SampledKey[]> {
+export async function* inspectKeys(place: Place, pattern: string): AsyncGenerator<InspectedKey[]> {
   const { connection } = place;
   let cursor = "0";
   do {
     const scan = connection.scanBuffer(cursor, "MATCH", pattern, "COUNT", limits.checkBatchKeys);
     const [next, page] = await scan;
     cursor = next.toString();
-    yield (await Promise.all(page.map((key) => look(place, key)))).flat();
+    yield (await Promise.all(page.map((key) => inspect(place, key)))).flat();
   } while (cursor !== "0");
 }
 
 /** Returns nothing for a key that has ended or changed its type meanwhile. */
-async function look(place: Place, key: Buffer): Promise<SampledKey[]> {
+async function inspect(place: Place, key: Buffer): Promise<InspectedKey[]> {
   const { connection, database, prefixOfNotes } = place;
   const type = await connection.type(key);
   if (type === "none") return [];

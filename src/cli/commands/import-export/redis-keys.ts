@@ -6,11 +6,10 @@ import type { Endpoint } from "../../../migration/endpoint.ts";
 import type { Move, Summary } from "../../../migration/move-keys.ts";
 import type { EngineOptions } from "../../../redis-connector/connector.ts";
 import { isUrl, readEngineUrl } from "../../../redis-connector/engine-url.ts";
-import { UsageError } from "../../arguments/usage-error.ts";
+import { UsageError } from "../../arguments/command.ts";
 import { count } from "../../output/format.ts";
-import { print, printError } from "../../output/output.ts";
-import { Progress } from "../../output/progress.ts";
-import { describeFit, hasToStay } from "./fit-report.ts";
+import { Progress, print, printError } from "../../output/output.ts";
+import { describeFit, needsRedis } from "./fit-report.ts";
 
 export const moveOptions = {
   match: {
@@ -72,11 +71,11 @@ export async function runCheck(url: string, given: Given): Promise<void> {
   const { Endpoint } = await import("../../../migration/endpoint.ts");
   const { checkFit } = await import("../../../migration/check-fit.ts");
   const progress = new Progress();
-  const tell = (keys: number) => progress.tell(`checked ${count(keys, "key")}`);
+  const tell = (keys: number) => progress.show(`checked ${count(keys, "key")}`);
   const checking = checkFit(new Endpoint(engine), engine.database, given.match ?? "*", tell);
   const fit = await checking.finally(() => progress.end());
   print(describeFit(fit));
-  if (hasToStay(fit)) process.exitCode = 1;
+  if (needsRedis(fit)) process.exitCode = 1;
 }
 
 /** Runs `import` or `export` with the URL of a Redis. */
@@ -101,7 +100,7 @@ export async function runMove(
     database,
     pattern: given.match ?? "*",
     isFresh: given.fresh === true,
-    onProgress: (sum) => progress.tell(describe(sum)),
+    onProgress: (sum) => progress.show(describe(sum)),
   }).finally(() => progress.end());
   print(describe(summary));
   if (direction === "export" && summary.deleted > 0) {

@@ -1,0 +1,45 @@
+import type { Options, PositionalOptions } from "yargs";
+import { parseDuration } from "../../base/duration.ts";
+import { UsageError } from "./command.ts";
+
+export const socketOption = {
+  socket: {
+    type: "string",
+    requiresArg: true,
+    describe: "Path of the sidecar's local socket",
+  },
+} as const satisfies Record<string, Options>;
+
+export const jsonOption = {
+  json: { type: "boolean", default: false, describe: "Print JSON" },
+} as const satisfies Record<string, Options>;
+
+export const idPositional = {
+  type: "string",
+  demandOption: true,
+  describe: "The session id",
+} as const satisfies PositionalOptions;
+
+/** Session ids are bearer secrets, and what a command prints ends up on screens and in logs. */
+export const fullOption = {
+  full: {
+    type: "boolean",
+    default: false,
+    describe: "Show full session ids; anyone who has an id can use the session",
+  },
+} as const satisfies Record<string, Options>;
+
+/** The options of the commands that show a session. */
+export const sessionOptions = { ...socketOption, ...jsonOption, ...fullOption } as const;
+
+/** `30m`, `12h`, `1h30m`; `0` needs no unit. Any other bare number would be a guess. */
+export function readDuration(text: string): number {
+  const durationMs = text === "0" ? 0 : parseDuration(text);
+  if (durationMs !== undefined) return durationMs;
+  throw new UsageError(`"${text}" is no duration: write 500ms, 30s, 30m, 12h, 7d or 0 for never`);
+}
+
+export function readPositiveInteger(option: string, text: string): number {
+  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
+  throw new UsageError(`--${option} "${text}" is not a number from 1 to 999999999`);
+}

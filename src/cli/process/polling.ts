@@ -1,0 +1,70 @@
+import { setTimeout as delay } from "node:timers/promises";
+import { formatDuration } from "../output/format.ts";
+import { outputClosed, printError, watchReader } from "../output/output.ts";
+
+const pollEveryMs = 200;
+/** Who waits for longer is told why, and then as often. */
+const reportEveryMs = 5_000;
+
+/**
+ * Looks again and again until nothing is in the way any more, or this time is over. Returns what
+ * still is.
+ */
+export async function waitWhile(
+  obstacle: () => Promise<string | undefined>,
+  timeoutMs: number,
+): Promise<string | undefined> {
+  const startMs = performance.now();
+  let reportAtMs = startMs + reportEveryMs;
+  for (;;) {
+    const reason = await obstacle();
+    const nowMs = performance.now();
+    if (reason === undefined || nowMs - startMs >= timeoutMs) return reason;
+    if (nowMs >= reportAtMs) {
+      reportAtMs += reportEveryMs;
+      printError(`sessioncast: waiting for ${formatDuration(nowMs - startMs)}: ${reason}`);
+    }
+    await delay(Math.min(pollEveryMs, startMs + timeoutMs - nowMs));
+  }
+}
+
+const watchEveryMs = 1_000;
+/** The longest that a timer takes; nobody watches for weeks. */
+const timerMsMax = 2_147_483_647;
+
+/** Shows at once and then every second, until Ctrl-C or until nobody reads any more. */
+export async function watch(show: () => Promise<void>): Promise<void> {
+  await untilStopped(async (signal) => {
+    while (!signal.aborted) {
+      await show();
+      await pause(watchEveryMs, signal);
+    }
+  });
+}
+
+/** Starts what prints by itself, and returns at Ctrl-C or when nobody reads any more. */
+export async function untilInterrupted(start: () => Promise<void>): Promise<void> {
+  await untilStopped(async (signal) => {
+    await start();
+    await pause(timerMsMax, signal);
+  });
+}
+
+async function untilStopped(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+  const stop = new AbortController();
+  const onSignal = () => stop.abort();
+  process.once("SIGINT", onSignal);
+  process.once("SIGTERM", onSignal);
+  const stopWatching = watchReader();
+  try {
+    await work(AbortSignal.any([stop.signal, outputClosed]));
+  } finally {
+    stopWatching();
+    process.off("SIGINT", onSignal);
+    process.off("SIGTERM", onSignal);
+  }
+}
+
+async function pause(durationMs: number, signal: AbortSignal): Promise<void> {
+  await delay(durationMs, undefined, { signal }).catch(() => {});
+}
