@@ -2,15 +2,15 @@ import { expandPath } from "../files/typed-path.ts";
 import { clientSocketPath } from "../local/socket/socket-path.ts";
 import { probeState } from "../local/socket/socket-probe.ts";
 
-/** Whether a sidecar answers, and with `ready` whether it has all sessions. */
+/** Whether a sidecar responds. With `ready`, it must also have all sessions. */
 export async function isHealthy(socket: string | undefined, ready: boolean): Promise<boolean> {
   const state = await probeState(socket ? expandPath(socket) : clientSocketPath());
   return ready ? state === "ready" : state !== undefined;
 }
 
 /**
- * Answers by the exit code if these words behind `health` are what probes write. Anything else is
- * for the parser of all commands, which explains mistakes.
+ * Handles the usual arguments of a `health` probe without loading yargs, and sets the exit code.
+ * Returns false for any other arguments, which are left to the full parser and its error messages.
  */
 export async function answerProbe(words: readonly string[]): Promise<boolean> {
   const rest = words.filter((word) => word !== "--ready");

@@ -35,7 +35,7 @@ import { whyCommand } from "./commands/why/why.ts";
 import { handleOutputErrors } from "./output/output.ts";
 import { reportCrashes, reportError } from "./output/report-error.ts";
 
-/** Runs one command; ends with `process.exitCode` set: 0, 1 (it failed) or 2 (wrong usage). */
+/** Runs one command. The exit code is 0 on success, 1 on failure and 2 for a usage error. */
 export async function main(argv: readonly string[]): Promise<void> {
   handleOutputErrors();
   reportCrashes();
@@ -104,7 +104,7 @@ export function createParser(commands: CommandWords[]) {
   return parser;
 }
 
-/** The parser makes a list of what is given twice, where every command expects one value. */
+/** yargs turns a repeated option into an array, but every command expects a single value. */
 function refuseRepeated(parsed: Readonly<Record<string, unknown>>): true {
   const repeated = Object.keys(parsed).find(
     (name) => !["_", "attributes", "app"].includes(name) && Array.isArray(parsed[name]),

@@ -5,7 +5,7 @@ import type { Fields } from "../monitor/report-fields.ts";
 import { printError } from "./output/output.ts";
 import { shortId } from "./output/short-id.ts";
 
-/** Connects, works, always closes: an open connection would keep the command from ending. */
+/** The connection is always closed, because an open one would keep the process alive. */
 export async function withClient<T>(
   socket: string | undefined,
   work: (client: Client) => Promise<T>,
@@ -33,7 +33,7 @@ export interface Listing {
   readonly more: boolean;
 }
 
-/** Page after page: one answer of the sidecar is bounded, what the user asks for need not be. */
+/** Reads page by page, because the user may ask for more sessions than one reply can hold. */
 export async function listSessions(query: {
   readonly client: Client;
   readonly prefix: string;
@@ -56,8 +56,8 @@ export async function listSessions(query: {
 }
 
 /**
- * The id of the session that is meant: as it was typed or, if that is how commands show ids, the
- * one that is shown so. Throws an OperatorError (E_SESSION_ID) when there is none, or several.
+ * Expands a short id, as commands print it, to the full id. Any other text is returned unchanged.
+ * Throws E_SESSION_ID unless exactly one session has the short id.
  */
 export async function resolveId(client: Client, typed: string): Promise<string> {
   const [, prefix, digest] = /^(.{0,4})(?:…|\.{3})([0-9a-f]{6})$/su.exec(typed) ?? [];
@@ -73,7 +73,7 @@ export async function resolveId(client: Client, typed: string): Promise<string> 
   );
 }
 
-/** The sessions are gone by now, so a line that cannot be logged does not fail the command. */
+/** The sessions are already deleted, so a failure to log that does not fail the command. */
 export async function logRemoval(socket: string | undefined, removal: Removal): Promise<void> {
   const { askToLog } = await import("../client/operator-reports.ts");
   await askToLog(socket, removal).catch((error: Error & { code?: string }) => {

@@ -8,11 +8,11 @@ export interface EvictedPattern {
   /** See `patternOf`. */
   readonly pattern: string;
   count: number;
-  /** How many of these keys were probably sessions or their indexes. */
+  /** The number of these keys that were probably sessions or their indexes. */
   probable: number;
 }
 
-/** Counts the evicted keys that were in use by pattern, since only the operator knows what they are. */
+/** Counts by pattern the keys that were evicted while in use. Only the operator knows what they are. */
 export class EvictedKeys {
   readonly #classify: Classifier;
   readonly #all = new Map<string, EvictedPattern>();
@@ -35,7 +35,7 @@ export class EvictedKeys {
     return [...this.#all.values()].sort(compare);
   }
 
-  /** Clients choose their prefixes, so the least telling pattern makes way. */
+  /** Clients choose their prefixes, so the table is bounded, and drops its least important pattern. */
   #add(pattern: string): EvictedPattern {
     if (this.#all.size >= limits.evictedPatternsMax) {
       const last = [...this.#all.values()].reduce((a, b) => (compare(a, b) < 0 ? b : a));

@@ -1,4 +1,4 @@
-/** Tells the store what a record is, from the forms in which both sockets write; see redis/LAYOUT.md. */
+/** Derives a record's eviction class from the layout that its socket wrote; see redis/LAYOUT.md. */
 import type { Classifier, EvictionClass } from "../core/store/eviction/eviction-class.ts";
 import type { StoredRecord } from "../core/store/stored-record.ts";
 import { isFixed } from "../session/record.ts";
@@ -28,7 +28,7 @@ import { isLock } from "./redis/sessions/lock-keys.ts";
 import { LogoutRules } from "./redis/sessions/logout-rules.ts";
 import { isProbableIndex, isProbableSession } from "./redis/sessions/session-signs.ts";
 
-/** `evictLast`: patterns of keys and ids, as `KEYS` takes them. */
+/** `evictLast` has patterns of keys and ids in the syntax of `KEYS`. */
 export function classifier(options: {
   readonly logoutRules: readonly string[];
   readonly evictLast: readonly string[];
@@ -40,7 +40,7 @@ export function classifier(options: {
   function ofKey(record: StoredRecord, key: string, database: number): EvictionClass {
     if (isNamed(key)) return "kept";
     if (isLock(record)) return "lock";
-    // A set is an index of sessions, which nobody may read before "log out everywhere".
+    // A set is an index of sessions. It may never be read until a user logs out everywhere.
     if (rules.belongsToSessions(key)) return isSet(record) ? "kept" : "session";
     const isProbable =
       isProbableSession(key, record, rules) ||
@@ -48,7 +48,7 @@ export function classifier(options: {
     return isProbable ? "probable" : database % databaseCount;
   }
 
-  /** `id`: that of its key. A page without it is of a session or an index, or of an earlier release. */
+  /** `id` is the id of the page's key. Pages of sessions, indexes and earlier releases lack it. */
   function ofPage(page: StoredRecord, id: string | undefined): EvictionClass {
     if (id === undefined) return "kept";
     const { database, key = "" } = parseId(id) ?? { database: 0, key: id };
@@ -76,7 +76,7 @@ export function classifier(options: {
   };
 }
 
-/** The key of a record that `classifier` takes for one. Undefined: the record is a page. */
+/** Returns the Redis key that a record holds, or undefined if the record is a page. */
 export function keyOfRecord(record: StoredRecord): string | undefined {
   const { id } = record;
   const own = parseId(id);
@@ -84,7 +84,7 @@ export function keyOfRecord(record: StoredRecord): string | undefined {
   return isPlain(id) ? id : undefined;
 }
 
-/** Where all databases are one, nothing tells a hash without a TTL from a native session. */
+/** If the databases are shared, a hash without a TTL cannot be told from a native session. */
 function isKey(record: StoredRecord): boolean {
   const { expiry } = record;
   if (expiry.idleMs > 0) return false;

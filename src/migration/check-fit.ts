@@ -1,4 +1,4 @@
-/** Finds out before a move what of a Redis would fit sessioncast. It changes nothing on either side. */
+/** Checks before an import which keys and commands of a Redis sessioncast supports. It only reads. */
 
 import { databaseCount } from "../local/redis/keyspace/key-ids.ts";
 import { reasonOf } from "../redis-connector/connector.ts";
@@ -16,19 +16,22 @@ export interface KeyGroup {
   readonly types: Set<string>;
   keys: number;
   bytes: number;
-  /** Why the keys stay on Redis. One list is enough, since a queue needs the hashes beside it. */
+  /**
+   * The reasons why the group must stay on Redis. One list key is enough, since a queue needs its
+   * hashes too.
+   */
   readonly obstacles: Set<string>;
 }
 
 export interface Fit {
-  /** The largest come first. */
+  /** The groups with the most keys come first. */
   readonly groups: readonly KeyGroup[];
   readonly unprotected: readonly UnprotectedPattern[];
-  /** Or the reason why the server does not tell. */
+  /** A string is the reason why the server shows no command statistics. */
   readonly missing: readonly MissingCommand[] | string;
 }
 
-/** `database`: undefined for all that have keys. */
+/** If `database` is undefined, all databases that have keys are checked. */
 export async function checkFit(
   redis: Endpoint,
   database: number | undefined,
@@ -48,7 +51,7 @@ export async function checkFit(
     const unknown = new UnprotectedKeys();
     for (const number of database === undefined ? (await redis.databases()).keys() : [database]) {
       for (const connection of await redis.primaries(number)) {
-        // Redis 7.2 and later then leave the order of eviction alone.
+        // With this, Redis 7.2 and later do not count these reads for their eviction order.
         await connection.call("CLIENT", "NO-TOUCH", "ON").catch(() => {});
         const place = { connection, database: number, prefixOfNotes: prefixOfNotes(redis, number) };
         for await (const keys of inspectKeys(place, pattern)) {
@@ -76,7 +79,7 @@ function addTo(
   for (const { prefix: own, type, bytes, obstacle } of keys) {
     const hasRoom = groups.size < limits.checkGroupsMax || groups.has(`${database} false ${own}`);
     const prefix = hasRoom ? own : "";
-    // One large value says nothing of the keys beside it, and nor does a list among keys without a prefix.
+    // An oversized value does not hold back its group, nor does a list among unprefixed keys.
     const isSeparate = obstacle !== undefined && (prefix === "" || obstacle === tooLarge);
     const name = `${database} ${isSeparate} ${prefix}`;
     const empty = { database, prefix, types: new Set<string>(), keys: 0, bytes: 0 };

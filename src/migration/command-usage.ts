@@ -2,8 +2,8 @@
 import { commandNamed } from "../local/redis/execution/command-table.ts";
 
 /**
- * What operators, replicas, monitors and the probes of clients send. Of a command that apps use too,
- * only single subcommands are listed, so that an unknown one counts as missing.
+ * Operators, replicas, monitors and client probes send these. If apps use a command too, only single
+ * subcommands are listed, so that an unknown one counts as missing.
  */
 const nonAppCommands = [
   /^(?:acl|asking|bg.*|cluster|debug|failover|lastsave|hpttl|latency|lolwut|memory|module|monitor|p?sync|read(?:only|write)|repl.*|save|sentinel|shutdown|slaveof|slowlog|waitaof)(?:\||$)/,
@@ -12,7 +12,7 @@ const nonAppCommands = [
   /^(?:command\|.*|pubsub\|shard.*|script\|debug|.*\|help)$/,
 ];
 
-/** The first match names what an app does with a command. */
+/** The first match describes what apps use a command for. */
 const uses: readonly (readonly [RegExp, string])[] = [
   [
     /^(?:b?[lr]m?pop|[lr]push|b?lmove|b?rpoplpush|l(?:len|range|index|insert|pos|rem|set|trim))/,
@@ -33,14 +33,17 @@ export interface MissingCommand {
   readonly calls: number;
 }
 
-/** `reports`: the sections `commandstats` and `clients` of each server. Returns the commands by their calls, the most frequent first. */
+/**
+ * Returns the missing commands, the most frequent first. `reports` has the INFO sections
+ * `commandstats` and `clients` of each server.
+ */
 export function missingCommands(reports: readonly string[]): MissingCommand[] {
   const calls = new Map<string, number>();
   for (const [, name = "", count] of reports.join("\n").matchAll(/^cmdstat_(\S+?):calls=(\d+)/gm)) {
     if (Number(count) > 0 && isMissing(name))
       calls.set(name, (calls.get(name) ?? 0) + Number(count));
   }
-  // Redis 6 does not count subcommands, and a client may have sent this before a reset of the counts.
+  // Redis 6 does not count subcommands, and a client may have been tracking since before a reset.
   for (const [, count] of reports.join("\n").matchAll(/^tracking_clients:([1-9]\d*)/gm)) {
     if (!calls.has("client|tracking")) calls.set("client|tracking", Number(count));
   }

@@ -18,9 +18,9 @@ const remedies: readonly (readonly [RegExp, string])[] = [
   [/^OOM/, "Give it more memory, and run the command again"],
 ];
 
-/** The old Redis, or a sidecar's socket for clients of Redis. Its errors never show a password. */
+/** A Redis server, or a sidecar's Redis socket. Its errors never show a password. */
 export class Endpoint {
-  /** Host and port, or the path. */
+  /** The host and port, or the socket's path. */
   readonly name: string;
   readonly isSidecar: boolean;
   readonly #connector: Connector;
@@ -28,7 +28,7 @@ export class Endpoint {
   #primaries: Promise<readonly (Host | string)[]> | undefined;
   #lastWork: Promise<unknown> = Promise.resolve();
 
-  /** `sidecar`: its host or the path of its socket. */
+  /** For a sidecar, `sidecar` is its host or the path of its socket. */
   constructor(options: EngineOptions, sidecar?: Host | string) {
     const place = sidecar ?? (options.hosts[0] as Host);
     const name = typeof place === "string" ? place : nameOf(place);
@@ -38,7 +38,7 @@ export class Endpoint {
     if (sidecar !== undefined) this.#primaries = Promise.resolve([sidecar]);
   }
 
-  /** Opens a connection of its own, by default to the first primary. */
+  /** Opens a new connection, by default to the first primary. */
   async connect(database: number, to?: Host | string): Promise<Redis> {
     const place = to ?? ((await this.#places())[0] as Host);
     const connection = await this.ask(this.#connector.connect(place, database));
@@ -46,14 +46,14 @@ export class Endpoint {
     return connection;
   }
 
-  /** One connection to each node that holds keys. */
+  /** Opens one connection to each node that holds keys. */
   async primaries(database: number): Promise<Redis[]> {
     const connections: Redis[] = [];
     for (const place of await this.#places()) connections.push(await this.connect(database, place));
     return connections;
   }
 
-  /** The number of keys in each database that has some. */
+  /** Returns the number of keys in each database that is not empty. */
   async databases(): Promise<Map<number, number>> {
     const sizes = new Map<number, number>();
     for (const server of await this.primaries(0)) {
@@ -65,8 +65,9 @@ export class Endpoint {
   }
 
   /**
-   * Runs work that carries values, for a sidecar one at a time. A sidecar disconnects clients whose
-   * commands and replies overfill its buffers together, and no two writes may count on the same room.
+   * Runs work that transfers values, one at a time if this is a sidecar. A sidecar disconnects
+   * clients if together they overfill its buffers, and two writes must not count on the same free
+   * memory.
    */
   serialized<T>(work: () => Promise<T>): Promise<T> {
     if (!this.isSidecar) return work();
@@ -75,7 +76,7 @@ export class Endpoint {
     return done;
   }
 
-  /** Makes any failure of a request an OperatorError. */
+  /** Turns any failure of a request into an OperatorError. */
   ask<T>(reply: Promise<T>): Promise<T> {
     return reply.catch((error) => {
       throw this.failure(error);
@@ -111,7 +112,7 @@ export class Endpoint {
   }
 }
 
-/** A user who may not run INFO has to look into each database. */
+/** If the user may not run INFO, each database is selected and counted. */
 async function sizesOf(server: Redis): Promise<(readonly [database: number, keys: number])[]> {
   const lines = (await optional(server.info("keyspace")))?.matchAll(/^db(\d+):keys=(\d+)/gm);
   if (lines) return Array.from(lines, ([, database, keys]) => [Number(database), Number(keys)]);

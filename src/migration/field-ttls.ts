@@ -4,7 +4,7 @@ import { limits } from "./limits.ts";
 
 export const expiringFields = "fields that expire";
 
-/** Whether one of these fields has a TTL of its own. Undefined: the server knows no such TTLs. */
+/** Whether one of these fields has its own TTL. Returns undefined if the server has no field TTLs. */
 export async function hasExpiringFields(
   redis: Redis,
   key: Buffer,

@@ -9,7 +9,7 @@ import { wordBytes } from "./key-cost.ts";
 import { limits } from "./limits.ts";
 import type { Version } from "./three-way.ts";
 
-/** How the kinds of collections are read and written. */
+/** The commands that read and write each type of collection. */
 const kinds = {
   hash: { read: ["HGETALL"], add: "HSET", remove: "HDEL" },
   set: { read: ["SMEMBERS"], add: "SADD", remove: "SREM" },
@@ -18,22 +18,22 @@ const kinds = {
 
 export type Command = [name: string, ...words: (string | Buffer)[]];
 
-/** All texts have one character a byte. */
+/** All strings are latin1, with one character per byte. */
 export interface Content extends Version {
   readonly type: keyof typeof kinds | "string";
   /** Fields or members with their values. A string is one item without a name. */
   readonly items: ReadonlyMap<string, string>;
 }
 
-/** A key cannot be moved, but others can. The message is the reason. */
+/** One key cannot be moved, and the run continues. The message completes "left out 3 keys ...". */
 export class NotMoved extends Error {}
 
-/** A key has changed or moved while it was being copied, or these keys cannot go together. */
+/** A key has changed or moved to another node during the copy, or a batch spans several hash slots. */
 export class Conflict extends Error {}
 
 export interface Change {
   readonly key: Buffer;
-  /** What `read` has returned. */
+  /** The target's content, as `read` has returned it. */
   readonly before: Content | undefined;
   readonly after: Content | undefined;
 }
@@ -44,7 +44,7 @@ export class KeyAccess {
   readonly #database: number;
   readonly #byNode = new Map<string | undefined, Redis>();
   #node: Host | undefined;
-  /** Servers before Redis 7.4 and Valkey 9 know no TTLs of fields, and nor does a sidecar. */
+  /** Servers before Redis 7.4 and Valkey 9 have no field TTLs, and neither has a sidecar. */
   #mayHaveFieldTtls: boolean;
 
   constructor(endpoint: Endpoint, database: number) {
@@ -100,7 +100,7 @@ export class KeyAccess {
     return has === true;
   }
 
-  /** A sidecar shows the sessions of its native socket as hashes, and tells them by their encoding. */
+  /** A sidecar reports native sessions as hashes. Only their encoding distinguishes them. */
   async #typesOf(keys: readonly Buffer[]): Promise<string[]> {
     const types = (await this.ask(keys.map((key) => ["TYPE", key]))).map(String);
     const hashes = this.#endpoint.isSidecar ? keys.filter((_, at) => types[at] === "hash") : [];
@@ -110,8 +110,8 @@ export class KeyAccess {
   }
 
   /**
-   * Makes the changes in one transaction, and returns the keys that it has refused. A collection is
-   * changed in place, since a sidecar takes the deletion of a session for a logout.
+   * Applies the changes in one transaction, and returns the keys that the server has refused. A
+   * collection is changed in place, because a sidecar treats the deletion of a session as a logout.
    */
   async write(changes: readonly Change[]): Promise<Map<Buffer, NotMoved>> {
     const refused = new Map<Buffer, NotMoved>();
@@ -121,7 +121,7 @@ export class KeyAccess {
       const writes = after ? changesOf(key, isReplaced ? undefined : before, after) : [];
       return isReplaced ? [["DEL", key], ...writes] : writes;
     });
-    // A sidecar would refuse it, or even end the connection while it arrives.
+    // A sidecar would refuse this transaction, or even close the connection while receiving it.
     if (this.#endpoint.isSidecar && queuedBytes(commands) > redisLimits.redisQueueBytesMax) {
       throw new NotMoved("too large");
     }
@@ -164,7 +164,7 @@ export class KeyAccess {
   }
 }
 
-/** The size of a transaction, as a sidecar counts it. */
+/** Returns the size of a transaction as a sidecar counts it. */
 function queuedBytes(commands: readonly Command[]): number {
   let bytes = 0;
   for (const words of commands) {
@@ -184,7 +184,7 @@ function itemsOf(type: Content["type"], texts: string[]): Map<string, string> {
   const items = new Map<string, string>();
   for (let at = 0; at < texts.length; at += 2) {
     const value = texts[at + 1] as string;
-    // Servers write one score with different numbers of digits.
+    // Servers format the same score with different numbers of digits.
     const isScore = type === "zset" && !value.endsWith("inf");
     items.set(texts[at] as string, isScore ? String(Number(value)) : value);
   }

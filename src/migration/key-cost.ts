@@ -1,4 +1,7 @@
-/** Predicts what a key takes in a sidecar and whether it can be imported, by the sidecar's layout. */
+/**
+ * Predicts from the record layout how much memory a key takes in a sidecar, and whether it can be
+ * imported.
+ */
 import { attributeBytes, chargeOf } from "../core/store/stored-record.ts";
 import { idOf, keyOfBytes, prefixesOf } from "../local/redis/keyspace/key-ids.ts";
 import {
@@ -15,21 +18,21 @@ import { limits as redisLimits } from "../local/redis/limits.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import { limits } from "./limits.ts";
 
-/** The children of a page: one for each hex digit. */
+/** A page has one child for each hex digit. */
 const pageFanOut = 16;
 const emptyRecordBytes = chargeOf("", 0, 0);
 
-/** Sums up one key, item by item. Keys and names have one character a byte. */
+/** Adds up the cost of one key, item by item. Keys and names are latin1 strings. */
 export class KeyCost {
   readonly #key: string;
   readonly #id: string;
   readonly #kind: Kind;
   #items = 0;
-  /** Names and values, as the limits of records count them. */
+  /** The size of names and values, as the limits of a record count it. */
   #itemBytes = 0;
   #textBytes = 0;
   #largest = 0;
-  /** The items as arguments of commands. */
+  /** The size of the items when they are sent as command arguments. */
   #sentBytes = 0;
   #attributes = 0;
 
@@ -58,7 +61,7 @@ export class KeyCost {
     return this;
   }
 
-  /** The memory that a sidecar charges. That of pages is an estimate. */
+  /** The memory that a sidecar charges for the key. The share of its pages is an estimate. */
   get bytes(): number {
     const pages = this.#pages();
     const textBytes = this.#textBytes + pages * (limits.pageTextBytes + this.#id.length);
@@ -92,7 +95,7 @@ export class KeyCost {
     let left = this.#items - fitting(attributesPerSessionMax, sessionBytesMax);
     let pages = 0;
     for (let width = 1; left > 0; width *= pageFanOut) {
-      // So many of a level's pages are hit by at least one item.
+      // This is the expected number of pages on this level that get at least one item.
       pages += width * (1 - Math.exp(-left / width));
       left -= width * perPage * limits.pageFullShare;
     }

@@ -1,4 +1,4 @@
-/** Finds out what the keys of a database are, and what they would take in a sidecar. */
+/** Finds the type of each key in a database, and the memory that it would take in a sidecar. */
 import type { Redis } from "ioredis";
 import type { Kind } from "../local/redis/keyspace/record-layout.ts";
 import { prefixOf } from "../local/redis/sessions/key-patterns.ts";
@@ -9,12 +9,12 @@ import { isTooLongForNote, noteBytes } from "./notes.ts";
 
 export interface InspectedKey {
   readonly key: string;
-  /** It shows nothing of an id. */
+  /** The prefix reveals no part of an id. */
   readonly prefix: string;
   readonly type: string;
-  /** The memory in a sidecar, with that of the import's note; 0 if it cannot move. */
+  /** The memory in a sidecar, including the import's note. It is 0 if the key cannot be moved. */
   readonly bytes: number;
-  /** Why it cannot move, if it cannot. */
+  /** The reason why the key cannot be moved, if there is one. */
   readonly obstacle: string | undefined;
 }
 
@@ -26,10 +26,10 @@ export interface Place {
   readonly prefixOfNotes: string;
 }
 
-/** How to get the items of a type, and how many words each takes in that reply. */
+/** The scan command of each type, and the number of reply elements per item. */
 const scans = { hash: ["HSCAN", 2], set: ["SSCAN", 1], zset: ["ZSCAN", 2] } as const;
 
-/** Looks at every key, since one is enough to fail an import. It sends reads only. */
+/** Reads every key rather than a sample, because one key is enough to fail an import. */
 export async function* inspectKeys(place: Place, pattern: string): AsyncGenerator<InspectedKey[]> {
   const { connection } = place;
   let cursor = "0";
@@ -41,7 +41,7 @@ export async function* inspectKeys(place: Place, pattern: string): AsyncGenerato
   } while (cursor !== "0");
 }
 
-/** Returns nothing for a key that has ended or changed its type meanwhile. */
+/** Returns nothing for a key that has expired, was deleted or has changed its type meanwhile. */
 async function inspect(place: Place, key: Buffer): Promise<InspectedKey[]> {
   const { connection, database, prefixOfNotes } = place;
   const type = await connection.type(key);

@@ -1,25 +1,26 @@
 export const limits = {
-  /** An import from Redis moves so many batches at a time, and tries a key that changes so often. */
+  /** The number of batches that are moved in parallel. */
   migrationWorkers: 4,
   migrationBatchKeys: 64,
+  /** A key that changes while it is copied is tried this many times. */
   migrationTriesMax: 5,
   migrationItemsPerCommandMax: 1_000,
   migrationReplyMsMax: 60_000,
-  /** Without INFO, it looks into so many databases at most. */
+  /** Without INFO, at most this many databases are searched for keys. */
   migrationDatabasesMax: 1_024,
-  /** How long the cluster remembers what a key was like at the last run: seven days. */
+  /** The cluster remembers each key's version from the last run for seven days. */
   migrationNoteMs: 604_800_000,
-  /** An import fills no more of a node's limit, since peers may not keep records beyond that. */
+  /** An import fills at most this share of a node's limit, as peers may not keep more. */
   migrationFullShare: 0.97,
-  /** A check looks at so many keys at a time, and at so many items of each. */
+  /** A check scans this many keys, and this many items of each key, at a time. */
   checkBatchKeys: 256,
   checkBatchItems: 64,
-  /** Keys with further prefixes count as having none. */
+  /** Once there are this many groups, keys with a new prefix count as having none. */
   checkGroupsMax: 20_000,
-  /** About the length of a page's id, of its link, and of the name under which it has its key. */
+  /** The approximate length of a page's id, its link, and the name of the attribute that holds its key. */
   pageTextBytes: 95,
   /** Items spread unevenly, so pages begin to have children when they are this full on average. */
   pageFullShare: 0.85,
-  /** The framing and the short words of a command that an import sends, at most. */
+  /** The most bytes that the framing and the short arguments of an import's command take. */
   commandFrameBytes: 48,
 } as const;

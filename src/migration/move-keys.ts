@@ -1,6 +1,6 @@
 /**
- * Copies keys between a Redis and the cluster, in either direction, while apps use both. What each key
- * was like after the last run is noted in the cluster, so any host can do the next run.
+ * Copies keys between a Redis and the cluster, in either direction, while apps use both. The cluster
+ * keeps a note with each key's version after the last run, so any host can do the next run.
  */
 import { createHash } from "node:crypto";
 import type { Redis } from "ioredis";
@@ -17,17 +17,17 @@ export interface Move {
   readonly direction: "import" | "export";
   readonly redis: Endpoint;
   readonly sidecar: Endpoint;
-  /** Undefined: all that have keys, or had some at the last run. */
+  /** Undefined means all databases that have keys, or had some at the last run. */
   readonly database: number | undefined;
   readonly pattern: string;
-  /** Whether the notes of earlier runs do not count. */
+  /** Whether the notes of earlier runs are ignored. */
   readonly isFresh: boolean;
   readonly onProgress: (summary: Summary) => void;
 }
 
 export interface Summary {
   readonly counts: Record<Outcome, number>;
-  /** How many of the kept keys the target has deleted, or lost. */
+  /** The number of `kept` keys that the target has deleted or lost. */
   deleted: number;
   /** The number of keys for each reason. */
   readonly notMoved: Map<string, number>;
@@ -77,7 +77,7 @@ async function* scan(
   } while (cursor !== "0");
 }
 
-/** The keys of the source, and then those of the last run that it no longer has. Each comes once. */
+/** Yields each key of the source once, and then the keys of the last run that the source no longer has. */
 async function* keysOf(move: Move, source: Endpoint, database: number): AsyncGenerator<Buffer> {
   const seen = new Set<string>();
   const isNew = (key: Buffer) => {
@@ -126,7 +126,7 @@ interface Route {
   readonly to: KeyAccess;
   readonly target: Endpoint;
   readonly notes: Notes;
-  /** Undefined: the target is a Redis. */
+  /** This is undefined if the target is a Redis. */
   readonly room: SidecarRoom | undefined;
   readonly database: number;
 }
@@ -136,7 +136,7 @@ interface Step extends Change {
   readonly hasNote: boolean;
 }
 
-/** Moves one batch after the other, and counts what becomes of each key. */
+/** Moves one batch at a time, and counts the outcome for each key. */
 class Mover {
   readonly #route: Route;
   readonly #summary: Summary;
@@ -146,7 +146,7 @@ class Mover {
     this.#summary = summary;
   }
 
-  /** A batch that fails is moved key by key, so that one key holds up no other. */
+  /** A failed batch is retried key by key, so that one key cannot block the others. */
   async move(keys: readonly Buffer[], tries = 1): Promise<void> {
     try {
       await this.#moveTogether(keys);
@@ -190,7 +190,7 @@ class Mover {
     }
   }
 
-  /** The memory that these steps add to a sidecar. A key that it will refuse adds none. */
+  /** Returns the memory that these steps add to a sidecar. A key that it will refuse adds none. */
   #growthOf(steps: readonly Step[]): number {
     const { database, notes } = this.#route;
     const bytesOf = (key: Buffer, content: Content | undefined) => {

@@ -8,27 +8,27 @@ import { limits } from "./limits.ts";
 import type { Version } from "./three-way.ts";
 
 export const notesDatabase = 15;
-/** A digest, a space, and a time in milliseconds. */
+/** A note holds a digest, a space and a time in milliseconds. */
 const noteValueBytes = 22 + 1 + 13;
 
-/** What the notes on one database of this Redis begin with. */
+/** Returns the prefix of the notes for one database of this Redis. */
 export function prefixOfNotes(redis: Endpoint, database: number): string {
   const server = createHash("sha256").update(redis.name).digest("hex").slice(0, 8);
   return `${importNotePrefix}${server}:${database}:`;
 }
 
-/** A key without a note cannot be moved. */
+/** A note's name includes its key, and a key cannot be moved without a note. */
 export function isTooLongForNote(prefix: string, key: Buffer): boolean {
   return prefix.length + key.length > protocolLimits.redisKeyBytesMax;
 }
 
-/** The memory of a key's note in a sidecar. */
+/** Returns the memory that a key's note takes in a sidecar. */
 export function noteBytes(prefix: string, key: Buffer): number {
   const name = prefix + key.toString("latin1");
   return new KeyCost(notesDatabase, name, "string").add("", noteValueBytes).bytes;
 }
 
-/** The versions of the last run, as keys of the cluster. */
+/** Stores each key's version from the last run in a key of the cluster, which is called its note. */
 export class Notes {
   readonly prefix: string;
   readonly #access: KeyAccess;

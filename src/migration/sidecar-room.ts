@@ -4,14 +4,14 @@ import type { Endpoint } from "./endpoint.ts";
 import { limits } from "./limits.ts";
 
 interface Usage {
-  /** Infinity with a backing store, which keeps what leaves memory. */
+  /** This is Infinity with a backing store, which keeps the evicted keys. */
   readonly freeBytes: number;
   readonly evicted: number;
 }
 
 /**
- * Ends an import before it fills the sidecar. A full sidecar accepts every write and evicts other keys
- * for it, which the next run would take for logouts.
+ * Stops an import before it fills the sidecar. A full sidecar accepts every write by evicting other
+ * keys, and the next run would mistake those for logouts.
  */
 export class SidecarRoom {
   readonly #sidecar: Endpoint;
@@ -30,8 +30,8 @@ export class SidecarRoom {
   }
 
   /**
-   * Rejects unless so many more bytes fit. It also rejects after an eviction, since apps may fill the
-   * sidecar meanwhile, and INFO does not show `sessions.countMax`.
+   * Rejects unless `bytes` more bytes fit. It also rejects after any eviction, because apps may fill
+   * the sidecar meanwhile, and INFO does not show `sessions.countMax`.
    */
   async check(bytes = 0): Promise<void> {
     const { freeBytes, evicted } = await usageOf(this.#sidecar, this.#connection);

@@ -1,26 +1,26 @@
-/** A key as one side has it, or as both had it after the last run. */
+/** The state of a key on one side, or on both sides after the last run. */
 export interface Version {
-  /** Of its type and value. */
+  /** A hash of the key's type and value. */
   readonly digest: string;
-  /** In milliseconds since 1970; Infinity: never. */
+  /** The expiry time in milliseconds since 1970, or Infinity. */
   readonly endMs: number;
 }
 
-/** `kept`: the target has changed or deleted the key itself, and that counts. */
+/** `kept` means that the target has changed or deleted the key itself, and its version wins. */
 export type Outcome = "copied" | "removed" | "prolonged" | "unchanged" | "kept";
 
-/** Ends that were read at different moments differ by the time that a reply takes. */
+/** Expiry times that were read at different moments differ by the latency of a reply. */
 const slackMs = 1_000;
 
 /**
- * Decides what becomes of a key in the target, by a three-way merge: Redis does not say when a key
- * was written, so only the last run shows which side has changed it.
+ * Decides by a three-way merge what happens to a key in the target. Redis does not record when a key
+ * was written, so only the version from the last run shows which side has changed it.
  */
 export function merge(
   { source, target, base }: Record<"source" | "target" | "base", Version | undefined>,
   nowMs: number,
 ): Outcome {
-  // A key that is gone after its end has expired, whereas one that is gone before was deleted.
+  // A key that is missing before its expiry time was deleted. After that time, it has simply expired.
   const isDeleted = base !== undefined && base.endMs > nowMs + slackMs;
   if (source === undefined) {
     if (target === undefined || !isDeleted) return "unchanged";

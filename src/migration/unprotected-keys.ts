@@ -11,7 +11,7 @@ export interface UnprotectedPattern {
   hasRandomIds: boolean;
 }
 
-/** Counts the keys that move and that a node with default settings does not know as sessions. */
+/** Counts the importable keys that a node with default settings would not recognize as sessions. */
 export class UnprotectedKeys {
   readonly #rules = new LogoutRules();
   readonly #all = new Map<string, UnprotectedPattern>();
@@ -28,7 +28,7 @@ export class UnprotectedKeys {
     }
   }
 
-  /** Those with random ids come first, then the most frequent. */
+  /** Patterns with random ids come first, then the most frequent. */
   get patterns(): UnprotectedPattern[] {
     return [...this.#all.values()].sort(
       (a, b) => Number(b.hasRandomIds) - Number(a.hasRandomIds) || b.keys - a.keys,

@@ -1,19 +1,18 @@
 import type { CommandModule, Options } from "yargs";
 
-/** What is known of a command before the parser looks at the words that were typed. */
+/** The parts of a command's definition that are needed before yargs parses the arguments. */
 export interface CommandWords {
-  /** Its name, and what follows it: `get <id>`. */
+  /** The name and the positional arguments, such as `get <id>`. */
   readonly command: string;
-  /** What people call it who know other programs. */
+  /** The names that other programs use for this command. */
   readonly synonyms?: readonly string[];
   readonly options: Readonly<Record<string, Options>>;
-  /** Whether its first word begins the command of another program, whose options follow. */
+  /** Whether the first positional argument starts another program's command line. */
   readonly wrapsProgram?: boolean;
 }
 
 export type Command<Arguments> = CommandModule<object, Arguments> & CommandWords;
 
-/** Whether something else than options follows it, such as the id of a session. */
 export function takesPositionals({ command }: CommandWords): boolean {
   return /[<[]/.test(command);
 }
@@ -22,7 +21,7 @@ export function nameOfCommand({ command }: CommandWords): string {
   return command.split(" ", 1).join();
 }
 
-/** What was typed cannot be understood; exit code 2, as shells have it. */
+/** The command line is invalid. The process exits with code 2, as shell builtins do. */
 export class UsageError extends Error {
   override name = "UsageError";
 }

@@ -2,7 +2,7 @@ import type { InferredOptionTypes, Options } from "yargs";
 import type { LoadedConfiguration } from "../../configuration/configuration.ts";
 import { socketOption } from "./shared-options.ts";
 
-/** Texts throughout: the schema judges them, with the same words as for the environment. */
+/** The values stay strings, so that the schema validates them exactly like environment variables. */
 export const configurationOptions = {
   config: {
     type: "string",

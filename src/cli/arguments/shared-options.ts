@@ -20,7 +20,7 @@ export const idPositional = {
   describe: "The session id",
 } as const satisfies PositionalOptions;
 
-/** Session ids are bearer secrets, and what a command prints ends up on screens and in logs. */
+/** Ids are shortened by default, because they are bearer secrets and output ends up in logs. */
 export const fullOption = {
   full: {
     type: "boolean",
@@ -32,7 +32,10 @@ export const fullOption = {
 /** The options of the commands that show a session. */
 export const sessionOptions = { ...socketOption, ...jsonOption, ...fullOption } as const;
 
-/** `30m`, `12h`, `1h30m`; `0` needs no unit. Any other bare number would be a guess. */
+/**
+ * Parses a duration such as `30m` or `1h30m`. Only `0` may lack a unit, since any other would be a
+ * guess.
+ */
 export function readDuration(text: string): number {
   const durationMs = text === "0" ? 0 : parseDuration(text);
   if (durationMs !== undefined) return durationMs;

@@ -5,9 +5,8 @@ import { shortId } from "../output/short-id.ts";
 import { type CommandWords, nameOfCommand, takesPositionals, UsageError } from "./command.ts";
 
 /**
- * Makes what was typed ready for the argument parser: synonyms become names of commands, and of
- * words with a dash before them those are escaped that are no options. Throws a UsageError where a
- * command or an option is misspelled.
+ * Prepares the arguments for yargs: replaces a synonym with the command's name, and escapes the words
+ * that start with a dash but are not options. Throws a UsageError for an unknown command or option.
  */
 export function prepareArguments(
   argv: readonly string[],
@@ -31,7 +30,7 @@ export function prepareArguments(
   return [...escapeDashedWords(words, command), ...afterDivider];
 }
 
-/** At `--`, or where the command of another program begins. */
+/** Returns the index of `--`, or that of the wrapped program's name. */
 function endOfOptions(argv: readonly string[], command: CommandWords): number {
   const divider = argv.includes("--") ? argv.indexOf("--") : argv.length;
   if (!command.wrapsProgram) return divider;
@@ -42,7 +41,7 @@ function endOfOptions(argv: readonly string[], command: CommandWords): number {
   return Math.min(at, divider);
 }
 
-/** The first word that is one; options may stand before it. */
+/** Returns the first command that is named. Options may come before it. */
 export function commandIn(
   argv: readonly string[],
   commands: readonly CommandWords[],
@@ -59,7 +58,7 @@ function namesOf(command: CommandWords): readonly string[] {
   return [nameOfCommand(command), ...(command.synonyms ?? [])];
 }
 
-/** What is looked for here and done by other programs. */
+/** Users may expect these commands, whose work other programs do. */
 const missingCommands: Readonly<Record<string, string>> = {
   stop: "Write systemctl stop sessioncast, or press Ctrl-C where the sidecar runs",
   restart: "Write systemctl restart sessioncast, on one host after the other",
@@ -79,7 +78,7 @@ function noCommand(word: string | undefined, commands: readonly CommandWords[]):
   return new UsageError(`there is no command ${shownWord(word)}${hint}`);
 }
 
-/** Also behind one of the longer dashes that editors of text make of two. */
+/** This includes the en and em dashes that text editors make of `--`. */
 function isDashed(word: string): boolean {
   return /^[-–—]./u.test(word);
 }
@@ -103,7 +102,6 @@ function escapeDashedWords(words: readonly string[], command: CommandWords): rea
   return escaped;
 }
 
-/** Whether this is an option whose value is the next word. */
 function takesNext(word: string, options: KnownOptions): boolean {
   const name = optionName(word, options);
   return name !== undefined && options[name]?.type === "string" && !word.includes("=");
@@ -113,7 +111,7 @@ type KnownOptions = Readonly<Record<string, Options>>;
 
 const globalOptions = ["help", "version"];
 
-/** `key-file` of `--key-file=x` and `--keyFile`; undefined: the word is none of these options. */
+/** Returns `key-file` for `--key-file=x` or `--keyFile`, and undefined for an unknown option. */
 function optionName(word: string, options: KnownOptions): string | undefined {
   if (word === "-h" || word === "-v") return word;
   const [, typed = ""] = /^--(?:no-)?([a-zA-Z-]+)(?:=|$)/.exec(word) ?? [];
@@ -121,13 +119,13 @@ function optionName(word: string, options: KnownOptions): string | undefined {
   return globalOptions.includes(name) || Object.hasOwn(options, name) ? name : undefined;
 }
 
-/** Whether a word with a dash before it is a misspelled option and no session id. */
+/** Whether a word that starts with a dash is a misspelled option rather than a session id. */
 function looksLikeOption(word: string, options: KnownOptions): boolean {
   const name = bareName(word);
   return looksLikeName(name) || Object.hasOwn(options, name.toLowerCase());
 }
 
-/** What other programs call an option that is here under another name. */
+/** Maps the option names of other programs to ours, for suggestions. */
 const optionSynonyms: Readonly<Record<string, string>> = {
   count: "limit",
   n: "limit",
@@ -153,7 +151,7 @@ function bareName(word: string): string {
   return word.replace(/^[-–—]+/u, "").replace(/=.*/s, "");
 }
 
-/** Of these names the one that the word may be a misspelling of, or the beginning. */
+/** Returns the name that the word probably abbreviates or misspells. */
 function nearMiss(word: string, names: readonly string[]): string | undefined {
   const typed = word.toLowerCase();
   const whole = names.find((name) => name.startsWith(typed));
@@ -166,8 +164,8 @@ function nearMiss(word: string, names: readonly string[]): string | undefined {
 }
 
 /**
- * The parser's message, without what may be a session id: such a word in a wrong place. `usage`:
- * how the command is written.
+ * Shortens the words that a message of yargs quotes, because a misplaced word may be a session id.
+ * `usage` is the command's synopsis.
  */
 export function rewordParserError(message: string, usage: string): string {
   if (message.startsWith("Not enough non-option")) return `more is needed: sessioncast ${usage}`;
@@ -179,7 +177,7 @@ export function rewordParserError(message: string, usage: string): string {
 
 const nameCharactersMax = 20;
 
-/** Whether this is spelled as names of commands and options are, and as session ids are not. */
+/** Whether the word is spelled like a command or an option, which session ids are not. */
 function looksLikeName(word: string): boolean {
   return /^[a-z]+(?:[-_][a-z]+)*$/.test(word) && word.length <= nameCharactersMax;
 }
@@ -192,9 +190,8 @@ function shownWord(given: string): string {
 }
 
 /**
- * The argument parser takes every word with a dash before it for an option, also after `--`, and
- * session ids may begin with one. So such words travel through it behind a character that no
- * argument can hold.
+ * yargs takes every word that starts with a dash for an option, even after `--`, but session ids may
+ * start with one. Such words get this prefix during parsing, since no real argument can contain it.
  */
 const mark = "\0";
 
@@ -206,7 +203,6 @@ function unescapeWord(word: string): string {
   return word.startsWith(mark) ? word.slice(mark.length) : word;
 }
 
-/** Of all that the parser has made of the words. */
 export function unescapeArguments(parsed: Record<string, unknown>): void {
   for (const [name, value] of Object.entries(parsed)) {
     if (typeof value === "string") parsed[name] = unescapeWord(value);

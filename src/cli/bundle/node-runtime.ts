@@ -5,7 +5,7 @@ import { whyNodeIsTooOld } from "../../base/node-version.ts";
 import { OperatorError } from "../../base/operator-error.ts";
 
 export interface NodeRuntime {
-  /** The binary itself, also if it was named through a link or a wrapper. */
+  /** The real path of the binary, even if it was named through a link or a wrapper. */
   readonly path: string;
   readonly version: string;
   readonly platform: string;
@@ -20,7 +20,7 @@ const probe = `JSON.stringify({ path: process.execPath, version: process.version
 const useOfficialBuild =
   "Unpack a build from nodejs.org and run npm run bundle -- --node DIRECTORY/bin/node";
 
-/** Relative to the directory above `bin`: nodejs.org's archives first, then system packages. */
+/** These are relative to the parent of `bin`. nodejs.org's layout comes before those of system packages. */
 const licensePaths = [
   "LICENSE",
   "share/doc/node/LICENSE",

@@ -33,7 +33,7 @@ export const configCommand: Command<ConfigurationArguments & { readonly json: bo
   },
 };
 
-/** As it is in the file, and what is hard to read also with a unit. */
+/** Shows the value as a file would have it, and adds a readable form to large durations and sizes. */
 function formatValue(key: string, value: unknown): string {
   const text = String(value);
   if (typeof value !== "number" || value < 1_000) return text === "" ? '""' : printable(text);

@@ -34,8 +34,9 @@ export const drainCommand: Command<InferredOptionTypes<typeof options>> = {
 };
 
 /**
- * Resolves with the proof that nothing is lost when this node stops. Peers take over what they lack
- * by themselves; a sidecar that is told to stop waits for the same, and sends its last writes then.
+ * Waits until this node can stop without losing sessions, and returns the reason. It only observes:
+ * peers pull what they lack by themselves. A stopping sidecar waits for the same condition, and then
+ * sends its last writes.
  */
 export async function drain(socket: string | undefined, timeoutMs: number): Promise<string> {
   let proof = "";

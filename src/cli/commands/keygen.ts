@@ -92,7 +92,7 @@ function nextSteps(): string[] {
   ];
 }
 
-/** Does not repeat it: it may be a whole key, pasted by mistake. */
+/** The error does not quote the word, which may be a secret key pasted by mistake. */
 function requireFingerprint(option: string, word: string): string {
   if (/^[0-9a-f]{8}$/i.test(word)) return word;
   throw new UsageError(

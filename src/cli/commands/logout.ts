@@ -35,7 +35,7 @@ export const logoutCommand: Command<Arguments> = {
       const stays = except === undefined ? undefined : await resolveId(client, except);
       const end = (name: string) => client.destroyAll({ owner: name, except: stays, ack: "all" });
       const own = await end(prefix ? `${prefix}:${owner}` : owner);
-      // Better Auth's store has a prefix by default, and its ids of users are random.
+      // Better Auth's store has a default prefix. Its user ids are random, so trying it hits no other user.
       const isDone = prefix !== undefined || own.count > 0 || owner.length > betterAuthIdLengthMax;
       if (isDone) return own;
       const ofBetterAuth = await end(`${betterAuthPrefix}:${owner}`);

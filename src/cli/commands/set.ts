@@ -78,7 +78,7 @@ async function store(change: Change): Promise<"changed" | "created"> {
     return "created";
   } catch (error) {
     if (codeOf(error) !== conflictCode) throw error;
-    // An app has started the session since the patch; now a patch finds it.
+    // An app has created the session since the first patch, so a second one finds it.
     if (await patch(change)) return "changed";
     throw error;
   }
@@ -92,13 +92,13 @@ async function patch({ client, id, attributes, idleMs, owner }: Change): Promise
 
 type Attributes = Record<string, unknown>;
 
-/** `name=value` words, as the attributes of a session. The first equals sign divides. */
+/** Parses `name=value` words into attributes. The first equals sign ends the name. */
 export function parseAssignments(words: readonly string[]): Attributes {
   const assigned = new Map<string, unknown>();
   for (const [index, word] of words.entries()) {
     const divider = word.indexOf("=");
     const name = word.slice(0, divider);
-    // The word itself may be the value of a session, or its id.
+    // The error does not quote the word, which may be a session's id or one of its values.
     if (divider <= 0) throw new UsageError(`attribute ${index + 1} is not written name=value`);
     if (assigned.has(name)) throw new UsageError(`the attribute "${name}" is given twice`);
     assigned.set(name, parseValue(word.slice(divider + 1)));
@@ -107,7 +107,7 @@ export function parseAssignments(words: readonly string[]): Attributes {
   return Object.fromEntries(assigned);
 }
 
-/** JSON where it is JSON, else the text itself, so that `name=ada` needs no quotes for a shell. */
+/** Text that is not valid JSON is kept as a string, so that `name=ada` needs no shell quotes. */
 export function parseValue(text: string): unknown {
   let value: unknown;
   try {

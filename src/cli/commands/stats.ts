@@ -34,7 +34,7 @@ export const statsCommand: Command<InferredOptionTypes<typeof options>> = {
       const first = await ask();
       if (!argv.watch) return print(first);
       await watch(async () => {
-        // A sidecar that restarts meanwhile is what somebody may want to look at.
+        // The screen survives a restart of the sidecar, which may be just what the user is watching.
         const text = argv.json ? await ask() : await ask().catch(messageIfTransient);
         print(argv.json ? text : `${heading()}${text}`);
       });
@@ -42,7 +42,7 @@ export const statsCommand: Command<InferredOptionTypes<typeof options>> = {
   },
 };
 
-/** Home and clear below, so that a watched screen does not flicker as a full clear would. */
+/** This moves the cursor home and clears below it, which flickers less than a full clear. */
 const redrawScreen = "\u001b[H\u001b[J";
 
 function heading(): string {

@@ -2,7 +2,10 @@ import type { Fields } from "../../monitor/report-fields.ts";
 import { formatBytes, formatDuration, printable } from "./format.ts";
 import { formatPairs } from "./table.ts";
 
-/** Single values first, then one block for each group and each record of a list, all sorted. */
+/**
+ * Prints single values first, then one sorted block for each group and each record of a list. It
+ * knows no counter by name, so it cannot fall behind the sidecar.
+ */
 export function formatCounters(counters: Fields): string {
   const blocks: string[] = [];
   const pairs = pairsOf(counters);
@@ -22,7 +25,7 @@ function formatGroup(name: string, group: Fields): string {
   return pairs.length === 0 ? "" : `${printable(name)}:\n${formatPairs(pairs, "  ")}`;
 }
 
-/** `group`: the name of that which they are of; groups in it become names such as `naks.sent`. */
+/** `group` is the name of the enclosing group. Nested groups are flattened to names such as `naks.sent`. */
 function pairsOf(counters: Fields, group?: string): (readonly [string, string])[] {
   const pairs: (readonly [string, string])[] = [];
   for (const [name, value] of sortedEntries(counters)) {
@@ -39,7 +42,7 @@ function pairsOf(counters: Fields, group?: string): (readonly [string, string])[
 
 const shownBootCharacters = 8;
 
-/** Units are the last words of a name, or of that of its group. */
+/** The unit is taken from the counter's name, or from its group's name. */
 function formatValue(name: string, group: string | undefined, value: unknown): string {
   if (typeof value === "number") {
     if (/Ms$/.test(name) || /Ms$/.test(group ?? "")) return formatDuration(value);

@@ -1,8 +1,8 @@
 import { basename, relative } from "node:path";
 import { shellWord } from "../../base/shell-word.ts";
 /**
- * Foreign text without what could move the cursor of a terminal or break a line of a table. The two
- * characters that join letters and emoji do neither, and belong to what they join.
+ * Escapes the characters of untrusted text that could move a terminal's cursor or break a table's
+ * line. The zero-width joiner and non-joiner are harmless, and scripts and emoji need them.
  */
 export function printable(text: string): string {
   return text.replace(/(?![\u200c\u200d])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (character) => {
@@ -14,7 +14,7 @@ export function printable(text: string): string {
 const kibi = 1024;
 const byteUnits = ["KiB", "MiB", "GiB", "TiB"] as const;
 
-/** Rounded: `256 MiB`. */
+/** Returns a rounded size, such as `256 MiB`. */
 export function formatSize(bytes: number): string {
   let scaled = bytes;
   let unit = "B";
@@ -26,7 +26,7 @@ export function formatSize(bytes: number): string {
   return `${trimmed(scaled)} ${unit}`;
 }
 
-/** Exact, and rounded where the exact number is hard to read: `268435456 B (256 MiB)`. */
+/** Returns the exact size, and a rounded one if it is large: `268435456 B (256 MiB)`. */
 export function formatBytes(bytes: number): string {
   return bytes < kibi ? `${bytes} B` : `${bytes} B (${formatSize(bytes)})`;
 }
@@ -53,7 +53,7 @@ const unitPairs: readonly UnitPair[] = [
   },
 ];
 
-/** Two units at most: `12 ms`, `3.4 s`, `5m 12s`, `3h 20m`, `2d 4h`. */
+/** Uses at most two units: `12 ms`, `3.4 s`, `5m 12s`, `3h 20m`, `2d 4h`. */
 export function formatDuration(durationMs: number): string {
   if (durationMs < 0) return `-${formatDuration(-durationMs)}`;
   if (durationMs < secondMs) return `${trimmed(Math.floor(durationMs * 10) / 10)} ms`;
@@ -65,7 +65,7 @@ export function formatDuration(durationMs: number): string {
   return rest === 0 ? large : `${large} ${rest}${units.names[1]}`;
 }
 
-/** One decimal, none where it says nothing. */
+/** Rounds to one decimal place, and omits `.0`. */
 function trimmed(value: number): string {
   return value.toFixed(1).replace(/\.0$/, "");
 }
@@ -74,7 +74,7 @@ export function count(amount: number, noun: string): string {
   return `${amount} ${noun}${amount === 1 ? "" : "s"}`;
 }
 
-/** How the user can run this program again: it may be installed, in a package or in a checkout. */
+/** Returns the command that runs this program: a global install, a dependency or a checkout. */
 export function commandName(script = process.argv[1] ?? "", directory = process.cwd()): string {
   if (basename(script) === "sessioncast.js")
     return `node ${shellWord(shortest(script, directory))}`;

@@ -8,12 +8,12 @@ type Attributes = Readonly<Record<string, unknown>>;
 
 /** The attribute in which a store keeps its prefix; see adapters/engine/namespace.ts. */
 const prefixName = "sessioncast.prefix";
-/** A code may have only six digits, which a digest would give away. */
+/** A verification code gets no digest, because six digits could be recovered from one. */
 const hidden = "…";
 
-/** Returns the attributes with each token in the short form of its session's id, and without codes. */
+/** Replaces each token with its session's short id, and hides verification codes. */
 export function withoutTokens(id: string, attributes: Attributes): Attributes {
-  // A key that is too long for an id is an attribute.
+  // A key that is too long for an id is stored in an attribute.
   const { key = id, value, [prefixName]: prefix = "" } = attributes;
   const entry = parsed(value);
   if (typeof key !== "string" || entry === undefined) return attributes;

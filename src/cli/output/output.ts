@@ -4,7 +4,7 @@ import { OperatorError } from "../../base/operator-error.ts";
 
 const readerGone = new AbortController();
 
-/** Aborted when nobody reads what is printed any more, as in `sessioncast watch | head`. */
+/** This is aborted when the reader of stdout has gone, as in `sessioncast watch | head`. */
 export const outputClosed: AbortSignal = readerGone.signal;
 
 export function print(text: string): void {
@@ -20,9 +20,9 @@ export function printError(text: string): void {
 }
 
 /**
- * A pipe tells that its reader has gone when something is written to it, and who watches may have
- * nothing to write for hours. GNU tail hears of it at once and ends by SIGPIPE; any other tail, or
- * none, changes nothing. Returns how to end this.
+ * A process notices a closed pipe only when it writes, and `watch` may have nothing to write for
+ * hours. GNU tail notices at once and dies of SIGPIPE, so one runs as a sentinel. Any other tail, or
+ * none, is harmless. Returns a function that stops it.
  */
 export function watchReader(): () => void {
   if (!fstatSync(process.stdout.fd).isFIFO()) return () => {};
@@ -35,18 +35,18 @@ export function watchReader(): () => void {
   return () => tail.kill();
 }
 
-/** For a process that goes on whatever becomes of its output. */
+/** Ignores write errors, for a process that must keep running. */
 export function printIfPossible(text: string): void {
   try {
     writeSync(process.stdout.fd, `${text}\n`);
   } catch {
-    // A full disk, or a pipe that nobody reads any more.
+    // The disk is full, or the pipe is closed.
   }
 }
 
 /**
- * Without a listener a closed pipe would end the process with a stack trace. Anything else that
- * keeps a command from showing what it was asked for is an error; of stderr nobody can be told.
+ * Without a listener, a closed pipe would end the process with a stack trace. Other errors on stdout
+ * fail the command. Errors on stderr are ignored, because there is nowhere to report them.
  */
 export function handleOutputErrors(): void {
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
@@ -65,7 +65,7 @@ function unwritable(cause: NodeJS.ErrnoException): OperatorError {
   );
 }
 
-/** Attributes are whatever the app stored; JSON lacks some of the types that msgpack carries. */
+/** This JSON replacer converts the types that MessagePack can store in attributes but JSON lacks. */
 export function jsonValue(_key: string, value: unknown): unknown {
   if (typeof value === "bigint") return value.toString();
   if (value instanceof Map) return Object.fromEntries(value);
@@ -75,7 +75,7 @@ export function jsonValue(_key: string, value: unknown): unknown {
   return value;
 }
 
-/** What the `toJSON` of a Buffer has made of it before a replacer sees it. */
+/** A replacer sees a Buffer only after its `toJSON` has turned it into this form. */
 function isBufferJson(value: unknown): value is { readonly data: readonly number[] } {
   return (
     typeof value === "object" &&
@@ -89,7 +89,7 @@ function isBufferJson(value: unknown): value is { readonly data: readonly number
 
 const progressEveryMs = 100;
 
-/** Tells on a terminal how far a long command is; elsewhere it says nothing. */
+/** Shows the progress of a long command on a terminal, and prints nothing elsewhere. */
 export class Progress {
   readonly #isShown = process.stderr.isTTY === true;
   #shownMs = Number.NEGATIVE_INFINITY;

@@ -6,11 +6,11 @@ import { formatPeers } from "./peer-table.ts";
 import { formatPairs, wrap } from "./table.ts";
 
 const columnsMax = 80;
-/** Of warnings and peers together, so that all of it fits a terminal of 30 lines. */
+/** Warnings and peers share this many lines, so that the overview fits a terminal of 30 lines. */
 const listedLinesMax = 15;
 const peerLinesMin = 4;
 
-/** One screen for somebody who has just been woken up; `counters.ts` shows the rest. */
+/** Summarizes the node on one screen. `stats --all` shows the rest. */
 export function formatOverview(stats: Fields): string {
   const peers = presentPeers(stats);
   const reserved = Math.min(peerLinesMin, peers.length);
@@ -45,7 +45,7 @@ export function formatHeading(
   return printable(`${node} of cluster ${cluster} ${what}; ${trouble}`);
 }
 
-/** Whole warnings, as many as there is room for, and the names of the others. */
+/** Returns as many full warnings as fit, followed by the codes of the others. */
 function warningLines(stats: Fields, linesMax: number): string[] {
   const texts = warningTexts(stats).map((text) => wrap(text, columnsMax, "  "));
   const lines: string[] = [];
@@ -76,7 +76,7 @@ function figures(stats: Fields, peers: readonly Fields[]): (readonly [string, st
   ];
 }
 
-/** `2 up with the same sessions, 1 down`. */
+/** Returns a text such as `2 up with the same sessions, 1 down`. */
 function describePeers({ digest }: Fields, peers: readonly Fields[]): string {
   const present = peers.filter(isUp);
   const isEqual = present.every((peer) => peer.digest === digest || peer.isBacked === true);
@@ -89,7 +89,7 @@ function describePeers({ digest }: Fields, peers: readonly Fields[]): string {
   return counts.join(", ") || "none";
 }
 
-/** Each with the name that the log has for it, which is missing from older sidecars. */
+/** Appends the code that the log uses for each warning. Older sidecars send no codes. */
 function warningTexts({ warnings, warningCodes }: Fields): readonly string[] {
   const codes = textsOf(warningCodes);
   return textsOf(warnings).map((text, at) => {

@@ -5,7 +5,7 @@ import { formatTable, wrap } from "./table.ts";
 
 const titles = ["node", "state", "sessions", "heard"];
 
-/** One line each; `digest`: of the sessions that this node holds. */
+/** Prints one line per peer. `digest` is the digest of this node's sessions. */
 export function formatPeers(
   peers: readonly Fields[],
   shown: { readonly digest: unknown; readonly columnsMax: number; readonly addresses: boolean },
@@ -35,7 +35,7 @@ function sameness({ digest, isBacked }: Fields, own: unknown): string {
   return isBacked === true ? "a cache" : digest === own ? "the same" : "others";
 }
 
-/** What is wrong with a peer or on the way to it, and what to do, each listed on its own. */
+/** Describes each problem of a peer or of the path to it, with its remedy. */
 export function peerTroubles(peers: readonly Fields[], columnsMax: number): readonly string[] {
   return peers.flatMap((peer) => {
     const share = Math.round(100 * numberOf(peer.missedShare));

@@ -6,8 +6,8 @@ import { printable } from "./format.ts";
 import { printError } from "./output.ts";
 
 /**
- * Says on stderr what is wrong and returns the exit code. A stack is shown only for our bugs, and
- * without the message: it may quote a session. `command`: its name, if one was typed.
+ * Prints the error to stderr and returns the exit code. Only a bug gets a stack trace, and that omits
+ * the message, which may quote a session. `command` is the name of the command that was typed.
  */
 export function reportError(error: unknown, command?: string): number {
   if (error instanceof UsageError) {
@@ -28,7 +28,7 @@ export function reportError(error: unknown, command?: string): number {
   return 1;
 }
 
-/** What Node prints of an error that nobody caught has its message and all of its properties. */
+/** Node would print an uncaught error's message and properties, which may hold session data. */
 export function reportCrashes(): void {
   process.on("uncaughtException", (error) => process.exit(reportError(error)));
 }
@@ -38,7 +38,7 @@ const transientCodes: ReadonlySet<string> = new Set([
   "SESSIONCAST_TIMEOUT",
 ]);
 
-/** There is no sidecar yet, or it is busy: who waits may find one that answers. */
+/** Whether the sidecar is absent or busy, so that a later attempt may succeed. */
 export function isTransient(error: unknown): error is Error {
   return (
     isSessioncastError(error) && transientCodes.has(error.code) && codeOf(error.cause) !== "EACCES"

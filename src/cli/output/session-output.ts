@@ -7,7 +7,6 @@ import { formatPairs } from "./table.ts";
 
 export type Session = NonNullable<Awaited<ReturnType<Client["get"]>>>;
 
-/** For JSON. */
 export function sessionJson(session: Session, isFull: boolean): object {
   const { id, ...rest } = session;
   return { ...idField(id, isFull), ...rest, attributes: shownAttributes(session, isFull) };
@@ -42,12 +41,12 @@ export function printNoSession(id: string, isFull: boolean): void {
   printError(`sessioncast: there is no session ${shown}; sessioncast list shows those held here`);
 }
 
-/** 0, Infinity or nothing at all stand for a session without a deadline. */
+/** 0, Infinity and undefined all mean that the session never expires. */
 export function formatEnd(expiresAt: number | Date | undefined, nowMs: number): string {
   const expiresAtMs = Number(expiresAt ?? 0);
   if (expiresAtMs === 0 || !Number.isFinite(expiresAtMs)) return "never";
   const leftMs = Math.max(0, expiresAtMs - nowMs);
-  // Whole seconds, rounded up: right after `--idle 30m` it should say 30m, not 29m 59s.
+  // The time is rounded up to whole seconds, so that `--idle 30m` shows 30m and not 29m 59s.
   return `in ${formatDuration(leftMs < 1_000 ? leftMs : Math.ceil(leftMs / 1_000) * 1_000)}`;
 }
 

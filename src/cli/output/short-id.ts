@@ -5,9 +5,9 @@ const charactersMax = 4;
 const digestCharacters = 6;
 
 /**
- * The first characters, a quarter of them and four at most, and six of the hexadecimal SHA-256:
- * `3kQz…9f04ab`. Of ids that begin alike, as behind a common prefix, only a digest tells two apart.
- * Both together say 48 bits of an id at most; generators draw 120 and more.
+ * Returns a form such as `3kQz…9f04ab`: the first quarter of the id, up to four characters, and six
+ * hex digits of its SHA-256. The digest distinguishes ids with a common prefix. Together they reveal
+ * at most 48 bits, and generators draw 120 or more.
  */
 export function shortId(id: string): string {
   const characters = [...id];
@@ -20,7 +20,7 @@ export function shownId(id: string, isFull: boolean): string {
   return isFull ? printable(id) : shortId(id);
 }
 
-/** For JSON. Under another name when it is short: no script may take it for an id. */
+/** A short id gets its own JSON field, so that no script mistakes it for an id. */
 export function idField(id: string, isFull: boolean): { id: string } | { shortId: string } {
   return isFull ? { id } : { shortId: shortId(id) };
 }

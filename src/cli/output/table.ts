@@ -6,12 +6,12 @@ export interface Column {
 }
 
 const gap = "  ";
-/** What is left of the longest cell at least, so that it can still be told from others. */
+/** A truncated cell keeps at least this many characters, so that it stays recognizable. */
 const cutCharactersMin = 8;
 
 /**
- * Rows under titles; widths follow the longest cell, but of the first column what would make lines
- * longer than `columnsMax` is cut. No trailing spaces: lines may be compared.
+ * Each column is as wide as its longest cell, but the first is truncated to keep lines within
+ * `columnsMax`. Lines have no trailing spaces, so that they can be compared.
  */
 export function formatTable(
   columns: readonly Column[],
@@ -49,14 +49,14 @@ function pad(cell: string, columnWidth: number, align: Alignment = "left"): stri
 }
 
 const asciiOnly = /^[ -~]*$/;
-/** The writing of East Asia, but for its narrow forms, and emoji. */
+/** Emoji and East Asian scripts take two columns, except for the half-width forms. */
 const wide = new RegExp(
   "\\p{Emoji_Presentation}|\\ufe0f|(?![\\uff61-\\uffdc])[\\u3000\\uff01-\\uff60\\uffe0-\\uffe6" +
     "\\p{scx=Han}\\p{scx=Hangul}\\p{scx=Hira}\\p{scx=Kana}\\p{scx=Bopo}\\p{scx=Yi}]",
   "u",
 );
 
-/** In columns of a terminal: what is written in one place, such as é of two parts, counts once. */
+/** Returns the width in terminal columns. A grapheme of several code points, such as é, counts once. */
 export function width(cell: string): number {
   if (asciiOnly.test(cell)) return cell.length;
   let columns = 0;
@@ -66,7 +66,7 @@ export function width(cell: string): number {
   return columns;
 }
 
-/** Lines of at most so many columns, the first `indent` to the left of the others. */
+/** Wraps text at `columnsMax`. Continuation lines are indented two spaces more than the first. */
 export function wrap(text: string, columnsMax: number, indent = ""): string[] {
   const lines: string[] = [];
   let line = indent;

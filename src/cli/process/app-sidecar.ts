@@ -11,12 +11,12 @@ const program = fileURLToPath(new URL("sidecar-process.js", import.meta.url));
 const pauseMs = 2_000;
 
 /**
- * The sidecar of one app, in a process of its own. One that ends while the app runs is replaced:
- * who supervises `sessioncast run` sees one process, and would stop an app that serves for a fault
- * that passes. The other nodes give its sessions back.
+ * Runs one app's sidecar in a child process, and restarts it if it exits while the app runs. A
+ * supervisor sees `sessioncast run` as one process, so exiting would stop a working app for a
+ * temporary fault. The restarted sidecar gets its sessions back from the other nodes.
  */
 export class AppSidecar {
-  /** Resolves when it has been stopped, or has ended before it was ready. */
+  /** Resolves when the sidecar was stopped, or has exited before it was ready. */
   readonly ended: Promise<void>;
   readonly #loaded: LoadedConfiguration;
   readonly #stopping = new AbortController();
@@ -29,7 +29,7 @@ export class AppSidecar {
     this.ended = this.#keep();
   }
 
-  /** Resolves with the path of its socket when it has all sessions of the cluster. */
+  /** Resolves with the socket's path when the sidecar has all sessions of the cluster. */
   async ready(): Promise<string> {
     const child = this.#child;
     const [socket] = await Promise.race([once(child, "message"), this.ended.then(() => [])]);
@@ -39,13 +39,13 @@ export class AppSidecar {
     return socket;
   }
 
-  /** In order: its sessions are handed over first. */
+  /** Stops the sidecar gracefully, so that it hands over its sessions first. */
   stop(): void {
     this.#stopping.abort();
     if (this.#child.connected) this.#child.disconnect();
   }
 
-  /** A supervisor is ending the app, so that the sidecar should linger once it is stopped. */
+  /** Tells the sidecar that a supervisor is terminating the app, so that it lingers when it is stopped. */
   noteTermination(): void {
     if (this.#child.connected) this.#child.send("SIGTERM", () => {});
   }
@@ -56,7 +56,7 @@ export class AppSidecar {
 
   #start(): ChildProcess {
     const child = fork(program, { stdio: ["ignore", "ignore", "inherit", "ipc"] });
-    // Should it have ended already, that is heard elsewhere.
+    // If the child has already exited, the `exit` event reports that.
     child.send(this.#loaded, () => {});
     return child;
   }

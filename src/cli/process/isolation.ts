@@ -9,8 +9,9 @@ import { daemonSocketPath } from "../../local/socket/socket-path.ts";
 import { probeState } from "../../local/socket/socket-probe.ts";
 
 /**
- * Keeps the sidecar of `sessioncast run` apart from the others on this machine, unless its settings
- * name a cluster, a key or peers. Otherwise a test that clears its store would end the developer's sessions.
+ * Isolates the sidecar of `sessioncast run` from the others on this machine, unless its settings name
+ * a cluster, a key or peers. Otherwise a test that clears its store would delete the developer's
+ * sessions.
  */
 export async function isolated(loaded: LoadedConfiguration): Promise<LoadedConfiguration> {
   const { configuration, origins } = loaded;
@@ -26,7 +27,10 @@ export async function isolated(loaded: LoadedConfiguration): Promise<LoadedConfi
   return { ...loaded, configuration: { ...configuration, ...own } };
 }
 
-/** On the usual port the other sidecars would warn of a foreign cluster. */
+/**
+ * On the default port, other sidecars would warn of a foreign cluster. If another process takes this
+ * port meanwhile, the cluster names still keep both apart.
+ */
 export async function freePort(): Promise<number> {
   const socket = createSocket("udp4");
   await once(socket.bind(0, "127.0.0.1"), "listening");

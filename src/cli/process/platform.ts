@@ -1,6 +1,6 @@
 import { OperatorError } from "../../base/operator-error.ts";
 
-/** Throws where a sidecar cannot run, since it would fail there in ways that do not tell why. */
+/** Throws on unsupported platforms, where a sidecar would otherwise fail with obscure errors. */
 export function checkPlatform(): void {
   if (process.platform === "win32") {
     throw new OperatorError(

@@ -3,13 +3,10 @@ import { formatDuration } from "../output/format.ts";
 import { outputClosed, printError, watchReader } from "../output/output.ts";
 
 const pollEveryMs = 200;
-/** Who waits for longer is told why, and then as often. */
+/** A long wait prints its reason at this interval. */
 const reportEveryMs = 5_000;
 
-/**
- * Looks again and again until nothing is in the way any more, or this time is over. Returns what
- * still is.
- */
+/** Polls until `obstacle` returns undefined or the timeout passes. Returns the remaining obstacle. */
 export async function waitWhile(
   obstacle: () => Promise<string | undefined>,
   timeoutMs: number,
@@ -29,10 +26,10 @@ export async function waitWhile(
 }
 
 const watchEveryMs = 1_000;
-/** The longest that a timer takes; nobody watches for weeks. */
+/** This is the longest delay of a timer, almost 25 days. */
 const timerMsMax = 2_147_483_647;
 
-/** Shows at once and then every second, until Ctrl-C or until nobody reads any more. */
+/** Calls `show` now and then every second, until Ctrl-C or until stdout is closed. */
 export async function watch(show: () => Promise<void>): Promise<void> {
   await untilStopped(async (signal) => {
     while (!signal.aborted) {
@@ -42,7 +39,7 @@ export async function watch(show: () => Promise<void>): Promise<void> {
   });
 }
 
-/** Starts what prints by itself, and returns at Ctrl-C or when nobody reads any more. */
+/** Starts a subscription that prints by itself, and returns at Ctrl-C or when stdout is closed. */
 export async function untilInterrupted(start: () => Promise<void>): Promise<void> {
   await untilStopped(async (signal) => {
     await start();

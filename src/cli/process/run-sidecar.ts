@@ -12,18 +12,18 @@ import { printIfPossible } from "../output/output.ts";
 import { formatPairs } from "../output/table.ts";
 
 /**
- * Runs until SIGTERM or SIGINT, which leave the cluster first, so that peers need not find out.
- * Whoever sends a second signal wants it to end at once. SIGHUP has the keys read again.
+ * Runs until SIGTERM or SIGINT, and then leaves the cluster, so that peers need not detect a failure.
+ * A second signal exits at once. SIGHUP reloads the keys.
  */
 export function runSidecar(loaded: LoadedConfiguration): Promise<void> {
-  // Before the start: a signal that arrives meanwhile must not leave a socket file behind.
+  // The handlers are installed first, so that a signal during startup leaves no socket file behind.
   const stopped = nextSignal(loaded.configuration.gossip.keyFile !== "");
   return serveUntil(stopped, loaded, (sidecar) => {
     printIfPossible(describeStart(loaded, sidecar));
   });
 }
 
-/** `stopped` resolves with the reason. */
+/** Runs a sidecar until `stopped` resolves with the reason for stopping. */
 export async function serveUntil(
   stopped: Promise<string>,
   { configuration, credentialsDirectory }: LoadedConfiguration,
@@ -48,14 +48,14 @@ export async function serveUntil(
   const end = await Promise.race([stopped, sidecar.failed]);
   if (typeof end !== "string") log.error("failed", { code: end.code });
   else log.info("stopping", { signal: end });
-  // A supervisor sends SIGTERM, and to the app as well. Whoever presses Ctrl-C is waiting.
+  // Only SIGTERM lingers: a supervisor sends it to the app too, whereas Ctrl-C has a user waiting.
   await sidecar.close(end === "SIGTERM");
   if (typeof end !== "string") throw end;
   log.info("stopped");
 }
 
 function openLogOutput(): LogOutput {
-  // Beyond the size that the system allows for a file it ends who does not listen to this signal.
+  // Without a handler, this signal kills the process when the log reaches the file size limit.
   process.on("SIGXFSZ", () => {});
   return new LogOutput({
     write: (bytes) => writeSync(process.stderr.fd, bytes),
@@ -65,8 +65,9 @@ function openLogOutput(): LogOutput {
 }
 
 /**
- * Of keys that change while it starts, it may have read either. Without any the log says so, and
- * the sidecar goes on: service managers and scripts send this signal to whatever they reload.
+ * A signal during startup reloads afterwards, because startup may have read the old keys. A sidecar
+ * without keys only logs the signal, since service managers and scripts send it to whatever they
+ * reload.
  */
 function reloadOnSignal(starting: Promise<{ reloadKeys(): void }>): void {
   process.on("SIGHUP", () => {
@@ -93,8 +94,8 @@ function nextSignal(hasKeys: boolean): Promise<string> {
 }
 
 /**
- * Who closes a terminal means to end what runs in it. It has gone by the time of the signal; if it
- * is still there, or never was, as after nohup, the signal means something else.
+ * Closing a terminal should stop what runs in it. The terminal is already gone when SIGHUP arrives.
+ * If it still exists, or never did, as under nohup, the signal asks for a reload.
  */
 function onTerminalGone(act: () => void): void {
   const terminals = [0, 1, 2].filter((descriptor) => isatty(descriptor));

@@ -1,8 +1,7 @@
 /**
- * The process in which `sessioncast run` has its sidecar. It is sent the configuration, answers
- * with the path of the socket, and stops when the channel to its parent closes, on purpose or since
- * that has died. Signals to a whole group of processes are for the app: it has sessions to save.
- * So the parent says in a message if it was SIGTERM that ended the app.
+ * The sidecar process of `sessioncast run`. It receives the configuration, replies with the socket's
+ * path, and stops when its parent disconnects or dies. It ignores signals sent to the process group,
+ * because the app must save its sessions first. So the parent sends a message if the app got SIGTERM.
  */
 import { once } from "node:events";
 import type { LoadedConfiguration } from "../../configuration/configuration.ts";

@@ -1,6 +1,6 @@
 /**
- * The process in which `sessioncast/testing` has its sidecar. It has the settings in its environment,
- * says when it is ready, and stops when its parent has gone.
+ * The sidecar process of `sessioncast/testing`. It reads its settings from the environment, reports
+ * when it is ready, and stops when its parent disconnects.
  */
 import { once } from "node:events";
 import { loadConfiguration } from "../../configuration/configuration.ts";

@@ -8,13 +8,13 @@ import { waitWhile } from "./polling.ts";
 
 export interface WaitOptions {
   readonly socket: string | undefined;
-  /** Infinity: as long as it takes. */
+  /** Infinity means no timeout. */
   readonly timeoutMs: number;
-  /** The process of the sidecar, if known: without it there is nothing to wait for. */
+  /** If the sidecar's process id is known, the wait fails as soon as that process exits. */
   readonly pid: number | undefined;
 }
 
-/** Until the sidecar has all sessions. Rejects with an OperatorError (E_NOT_READY). */
+/** Waits until the sidecar has all sessions, or rejects with E_NOT_READY. */
 export async function waitUntilReady({ socket, timeoutMs, pid }: WaitOptions): Promise<void> {
   const reason = await waitWhile(async () => {
     const obstacle = await whyNotReady(socket);
@@ -37,7 +37,7 @@ async function whyNotReady(socket: string | undefined): Promise<string | undefin
   }
 }
 
-/** That of another user runs, too: then the system refuses to signal it. */
+/** EPERM means that the process exists but belongs to another user. */
 function isRunning(pid: number): boolean {
   try {
     return process.kill(pid, 0);

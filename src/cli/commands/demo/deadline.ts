@@ -4,18 +4,18 @@ export interface Condition<T> {
   readonly deadlineMs: number;
   readonly everyMs: number;
   readonly signal: AbortSignal;
-  /** Undefined while it does not hold yet; any error but a FatalError counts as such. */
+  /** Returns undefined until the condition holds. Any error but a FatalError is retried too. */
   check(): Promise<T | undefined>;
-  /** Completes "gave up after 5 s: ...". */
+  /** Returns the text that follows "gave up after 5 s: ". */
   describe(): string;
 }
 
-/** Waiting longer is in vain: a process has ended. */
+/** This ends a wait at once, because a process has exited. */
 export class FatalError extends Error {
   override name = "FatalError";
 }
 
-/** Polls: the demo must see what any user could see, so it has no other way to be told. */
+/** The demo polls, because it should observe only what any user could observe. */
 export async function until<T>(condition: Condition<T>): Promise<T> {
   const giveUpAtMs = performance.now() + condition.deadlineMs;
   let lastError: unknown;

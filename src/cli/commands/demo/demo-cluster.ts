@@ -8,7 +8,7 @@ import { DemoNode } from "./demo-node.ts";
 const stopMs = 3_000;
 const pollEveryMs = 20;
 
-/** Three sidecars that no other cluster meets: own name, own port, own directory. */
+/** Three sidecars with their own cluster name, port and directory, so that no other cluster meets them. */
 export class DemoCluster {
   readonly directory: string;
   readonly cluster: string;
@@ -31,7 +31,7 @@ export class DemoCluster {
     this.nodes = [node("a"), node("b"), node("c")];
   }
 
-  /** Waits until `holds` is true of every node; all must live, else waiting would be in vain. */
+  /** Waits until `holds` accepts the stats of all nodes. Fails at once if a node has exited. */
   async untilAll(options: {
     readonly deadlineMs: number;
     readonly what: string;
@@ -51,14 +51,14 @@ export class DemoCluster {
     });
   }
 
-  /** Leaves nothing behind, whatever happened before; may be called twice. */
+  /** Stops all nodes and removes their directory. It may be called twice. */
   async close(): Promise<readonly (number | string)[]> {
     const endings = await Promise.all(this.nodes.map((node) => node.stop("SIGTERM", stopMs)));
     this.removeNow();
     return endings;
   }
 
-  /** What can be done in an exit handler. */
+  /** Cleans up synchronously, for use in an exit handler. */
   removeNow(): void {
     for (const node of this.nodes) node.killNow();
     rmSync(this.directory, { recursive: true, force: true });

@@ -23,7 +23,7 @@ const program = fileURLToPath(new URL("../../../../../bin/sessioncast.js", impor
 const requestTimeoutMs = 1_000;
 const stderrCharactersMax = 4_000;
 
-/** One sidecar as a process of its own, and a connection to it. */
+/** A sidecar in a child process, and a connection to it. */
 export class DemoNode {
   readonly name: string;
   readonly #options: DemoNodeOptions;
@@ -45,7 +45,7 @@ export class DemoNode {
     return child !== undefined && child.exitCode === null && child.signalCode === null;
   }
 
-  /** The end of what it wrote to stderr; shown when a step fails. */
+  /** The demo shows this when a step fails. */
   get stderrTail(): string {
     return this.#stderr.trim();
   }
@@ -54,9 +54,9 @@ export class DemoNode {
     const { node, cluster, socket, port } = this.#options;
     const flags = { node, cluster, socket, port: String(port), interface: "loopback" };
     const words = Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value]);
-    // Not detached: all stay in the process group of the demo, so Ctrl-C reaches every one of them.
+    // The child stays in the demo's process group, so that Ctrl-C reaches it.
     const child = spawn(process.execPath, [program, "start", ...words, "--log-level", "warn"], {
-      // Nobody comes after these nodes, for whom the last one would wait.
+      // No node replaces these, so the last one must not wait to hand over its sessions.
       env: { ...environmentWithoutSettings(), SESSIONCAST_GOSSIP_HANDOVER_MS: "0" },
       stdio: ["ignore", "ignore", "pipe"],
     });
@@ -80,7 +80,7 @@ export class DemoNode {
       const { connect } = await import("../../../client/connect.ts");
       return await connect({ socket: this.#options.socket, timeoutMs: requestTimeoutMs });
     } catch (error) {
-      // The next call tries anew: the socket appears some time after the process.
+      // The next call retries, because the socket appears some time after the process starts.
       this.#client = undefined;
       throw error;
     }
@@ -89,7 +89,7 @@ export class DemoNode {
   async stats(): Promise<DemoStats> {
     const client = await this.client();
     const stats = readStats(await client.stats());
-    // A restarted node leaves its socket behind; only the new process may answer for it.
+    // A killed node leaves its socket file behind, so the reply must come from the new process.
     if (stats.pid !== this.pid) throw new Error(`another process answers for node ${this.name}`);
     return stats;
   }
@@ -100,7 +100,7 @@ export class DemoNode {
     await client?.close();
   }
 
-  /** How the process ended: its exit code, or the signal that killed it. */
+  /** Returns the exit code, or the signal that killed the process. */
   async stop(signal: "SIGTERM" | "SIGKILL", deadlineMs: number): Promise<number | string> {
     const child = this.#child;
     if (child === undefined) return 0;
@@ -115,13 +115,13 @@ export class DemoNode {
     return child.exitCode ?? child.signalCode ?? "unknown";
   }
 
-  /** For the last moment of the process, when nothing can be waited for. */
+  /** Kills without waiting, for use in an exit handler. */
   killNow(): void {
     if (this.isRunning) this.#child?.kill("SIGKILL");
   }
 }
 
-/** Settings of the user's own sidecar must not reach those of the demo. */
+/** The settings of the user's own sidecar must not affect the demo's sidecars. */
 function environmentWithoutSettings(): NodeJS.ProcessEnv {
   return Object.fromEntries(
     Object.entries(process.env).filter(([name]) => !name.startsWith("SESSIONCAST_")),

@@ -4,7 +4,7 @@ import type { DemoNode } from "./demo-node.ts";
 
 export interface StepResult {
   readonly detail: string;
-  /** When only a part of the step is worth a time. */
+  /** This replaces the step's duration if only a part of the step is worth timing. */
   readonly tookMs?: number;
 }
 
@@ -21,7 +21,7 @@ const stopMs = 5_000;
 const users = Array.from({ length: 100 }, (_, at) => `user-${at}`);
 const sessionsWhileAway = 200;
 
-/** In order; each builds on those before it. The writer is node a. */
+/** Each step builds on the previous ones. Node a is the writer. */
 export const demoSteps: readonly DemoStep[] = [
   { name: "start sidecars a, b and c", run: startAll },
   { name: `log in ${users.length} users on a`, run: logInOnFirst },
@@ -59,7 +59,7 @@ async function readThroughLast(
   signal: AbortSignal,
 ): Promise<StepResult> {
   await untilAttribute({ node: c, name: "user", value: "ada", signal });
-  // The first read may have come long after the write; a second write gives the time itself.
+  // The first read may have come long after its write, so a second write is timed.
   const writer = await a.client();
   const startedAtMs = performance.now();
   const { applied } = await writer.patch(sessionId, { set: { visits: 2 }, unset: [] });

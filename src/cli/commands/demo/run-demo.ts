@@ -8,7 +8,7 @@ import { type DemoStep, demoSteps } from "./demo-steps.ts";
 const interruptSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 const exitCodeOfInterrupt = 130;
 
-/** Prints each step as it really happens; throws with the step's name when one does not hold. */
+/** Runs and prints each step. Throws an error that names the step if one fails. */
 export async function runDemo(): Promise<void> {
   const abort = new AbortController();
   const onSignal = () => abort.abort(new Error("interrupted"));

@@ -10,20 +10,19 @@ import { isTransient } from "../../output/report-error.ts";
 import { wrap } from "../../output/table.ts";
 import { readStats } from "../../sidecar-client.ts";
 
-/** What `doctor` has found. */
 export interface Examination {
-  /** Of the sidecar; "unknown": it does not answer. */
+  /** The sidecar's state, or "unknown" if it does not respond. */
   readonly state: string;
   readonly node?: string;
   readonly cluster?: string;
   readonly problems: readonly Problem[];
-  /** What is no problem, and may still surprise. */
+  /** Facts that are not problems but may surprise the user. */
   readonly remarks: readonly string[];
 }
 
 /**
- * Asks the running node, which knows best. If there is none, it looks for what would keep one from
- * starting with this configuration.
+ * Asks the running node for its problems. If none is running, checks whether one could start with
+ * this configuration.
  */
 export async function examine(
   load: () => Promise<LoadedConfiguration>,
@@ -38,7 +37,7 @@ export async function examine(
   let absence: Error | undefined;
   const report = await askReport(() =>
     readStats(socket || undefined).catch((error: unknown) => {
-      // Without a reason of the system somebody listens there, and is stopped or busy.
+      // Without a system error code, a sidecar is listening but is suspended or busy.
       if (isTransient(error) && codeOf(error.cause) !== undefined) absence = error;
       throw error;
     }),

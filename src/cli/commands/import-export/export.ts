@@ -73,7 +73,7 @@ function writeOut(bytes: Uint8Array): Promise<void> {
   });
 }
 
-/** An earlier file of this name stays until the new one is complete. */
+/** An existing file is replaced only when the new one is complete. */
 async function writeFile(stream: StateStream, path: string): Promise<void> {
   const part = `${path}.part`;
   try {

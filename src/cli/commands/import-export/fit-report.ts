@@ -1,4 +1,4 @@
-/** What `import --check` prints. */
+/** Formats the report of `import --check`. */
 
 import { sizing } from "../../../daemon/memory/sizing.ts";
 import type { Fit, KeyGroup } from "../../../migration/check-fit.ts";
@@ -21,7 +21,7 @@ export function needsRedis({ groups, missing }: Fit): boolean {
 export function describeFit({ groups, unprotected, missing }: Fit): string {
   const moving = groups.filter(({ obstacles }) => obstacles.size === 0);
   const staying = groups.filter(({ obstacles }) => obstacles.size > 0);
-  // An import also copies the keys beside one that must stay.
+  // An import also copies the other keys of a group that must stay.
   const sessionBytes = sumOf(groups, "bytes");
   const { bytesMax, memoryLimit } = sizing({ sessionBytes });
   return [
@@ -88,7 +88,7 @@ function namesOf(groups: readonly KeyGroup[], field: "types" | "obstacles"): str
 
 const patternsMax = 10;
 
-/** The section of `import --check` on keys that a full node evicts first, if there are any. */
+/** Returns the section on the keys that a full node evicts first, if there are any. */
 function describeUnprotected(patterns: readonly UnprotectedPattern[]): string[] {
   if (patterns.length === 0) return [];
   const rows = patterns

@@ -77,7 +77,7 @@ export const importCommand: Command<Arguments> = {
             "Raise sessions.bytesMax or sessions.countMax on every node, and import the file again",
         );
       }
-      // A journal of sessions.directory has no end.
+      // A journal from sessions.directory has no end marker.
       if ((isWhole || file.endsWith(".journal")) && damagedBytes === 0) return;
       process.exitCode = 1;
       printError(

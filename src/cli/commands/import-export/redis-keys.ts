@@ -42,7 +42,7 @@ const fileBytesMax = 1_048_576;
 
 type Given = InferredOptionTypes<typeof moveOptions>;
 
-/** The password of a file counts before that of the URL. */
+/** A password file overrides the password in the URL. */
 function engineAt(url: string, passwordFile?: string, caFile?: string): EngineOptions {
   const address = readEngineUrl(url);
   if (typeof address === "string") throw new UsageError(`the URL cannot be used: ${address}`);

@@ -1,20 +1,19 @@
 import { type Fields, listOf, recordOf, textsOf } from "../../../monitor/report-fields.ts";
 
-/** What `sessioncast keys` knows of a node. Keys are named by their fingerprints. */
+/** The keys of one node, named by their fingerprints. */
 export interface KeyHolder {
   readonly node: string;
-  /** `here`, or that of the peer. Of others than `up` it is not known what they hold now. */
+  /** This is `here` or the peer's state. The keys are current only for `here` and `up`. */
   readonly state: string;
   readonly uses: string;
-  /** The others, which only open. */
+  /** The other keys, which only decrypt. */
   readonly opens: readonly string[];
 }
 
 /**
  * Says in one line which step of a key rotation is safe; see config/manual/network-and-keys.md.
- * `older`: of the keys that only open, those that this node has longer than the one that it uses,
- * as the order in its file tells. That decides only what is proposed: of a key that no node uses,
- * and all hold, both steps are safe.
+ * `older` lists the keys that precede the active key in this node's file. It affects only the
+ * proposal: if all nodes hold a key and none uses it, both using and retiring it are safe.
  */
 export function nextStep(holders: readonly KeyHolder[], older: readonly string[]): string {
   const known = holders.filter(isKnown);
@@ -29,7 +28,7 @@ export function isKnown({ state }: KeyHolder): boolean {
   return state === "here" || state === "up";
 }
 
-/** Several keys are in use: a step is under way, or went too far. */
+/** If several keys are in use, a step is under way or was taken too early. */
 function conflict(nodes: readonly KeyHolder[]): string | undefined {
   const used = [...new Set(nodes.map(({ uses }) => uses))];
   for (const key of used) {
@@ -51,7 +50,7 @@ function stepsIfAllUseOneKey(nodes: readonly KeyHolder[], older: readonly string
   return `all use ${used} and hold no other; to change it: sessioncast keygen --add`;
 }
 
-/** Of a key that nobody seals with. */
+/** Proposes the next step for a key that no node encrypts with. */
 function stepFor(key: string, nodes: readonly KeyHolder[], older: readonly string[]): string {
   const lacking = nodes.filter((node) => !holds(node, key));
   const holding = nodes.filter((node) => holds(node, key));
@@ -82,20 +81,20 @@ function namesOf(nodes: readonly KeyHolder[]): string {
 }
 
 export interface HeldKeys {
-  /** This node first, the others by name. */
+  /** This node comes first, and the others are sorted by name. */
   readonly holders: readonly KeyHolder[];
   /** See `nextStep`. */
   readonly older: readonly string[];
 }
 
-/** From what `stats` shows. Undefined: this node has no keys. */
+/** Returns undefined if this node has no keys. */
 export function heldKeys(stats: Fields): HeldKeys | undefined {
   const own = recordOf(stats.keys);
   if (typeof own.uses !== "string") return undefined;
   const here = holderOf({ node: stats.node, state: "here", ...own });
   const peers = listOf(stats.peers).map((peer) => holderOf(recordOf(peer)));
   const present = new Set([here, ...peers].filter(isKnown).map(({ node }) => node));
-  // Who has left is gone on purpose, and a former start of a node has no say.
+  // Nodes that have left are ignored, and so are earlier boots of a node that is up.
   const others = peers
     .filter((peer) => peer.state !== "left" && (isKnown(peer) || !present.has(peer.node)))
     .sort((left, right) => (left.node < right.node ? -1 : 1));

@@ -92,7 +92,7 @@ function describe({ node, state, pass, share }: PreloadState, isLoading: boolean
   return `${node} ${verb}, ${Math.floor(100 * share)} %`;
 }
 
-/** A margin is left for the logins until the restarts. */
+/** This leaves a margin for the logins that happen before the nodes are restarted. */
 function checkFit(nodes: Nodes): void {
   const [{ found, share }] = nodes;
   const lacks = settings.flatMap(([name, setting, format]) => {

@@ -11,12 +11,12 @@ import { AppSidecar } from "../../process/app-sidecar.ts";
 
 const endingSignals = ["SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT"] as const;
 const otherSignals = ["SIGUSR1", "SIGUSR2"] as const;
-/** A terminal sends these to the app itself; twice would mean something else to many. */
+/** A terminal sends these to the app too, and many apps treat a second signal as a forced exit. */
 const terminalSignals: readonly NodeJS.Signals[] = ["SIGINT", "SIGHUP", "SIGQUIT"];
 
 /**
- * Starts a sidecar, then the app, and stops them in the opposite order: the app saves its last
- * sessions, and the sidecar hands them over. Resolves with the exit code that a shell would tell.
+ * Starts a sidecar and then the app, and stops them in reverse order: the app saves its last
+ * sessions, and the sidecar hands them over. Resolves with the exit code that a shell would report.
  */
 export async function runApp(
   command: readonly string[],
@@ -24,7 +24,7 @@ export async function runApp(
 ): Promise<number> {
   const sidecar = new AppSidecar(loaded);
   let app: ChildProcess | undefined;
-  /** Those that came while there was no app: the first stops the sidecar, the next ends it. */
+  /** The signals received while no app was running. The first stops the sidecar, and the next kills it. */
   const own: NodeJS.Signals[] = [];
   const hasTerminal = [0, 1, 2].some((descriptor) => isatty(descriptor));
   const pass = (signal: NodeJS.Signals) => {
@@ -58,7 +58,7 @@ function startApp([file = "", ...words]: readonly string[], socket: string): Chi
   return spawn(file, words, { stdio: "inherit", env });
 }
 
-/** As shells have it, also where the app cannot be run at all. */
+/** Follows the shell's convention, including 126 and 127 for a program that cannot be run. */
 async function exitCodeOf(app: ChildProcess): Promise<number> {
   try {
     const [code, signal] = await once(app, "exit");

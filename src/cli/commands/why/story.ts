@@ -10,7 +10,7 @@ export interface ShownStory {
   readonly nowMs: number;
 }
 
-/** For JSON. The id of the session that it became is as secret as its own. */
+/** The id in `movedTo` is shortened too, because it is as secret as the session's own. */
 export function storyJson({ movedTo, ...story }: Fields, id: string, isFull: boolean): object {
   const moved = typeof movedTo === "string" ? { movedTo: idField(movedTo, isFull) } : {};
   return { ...idField(id, isFull), ...story, ...moved };
@@ -81,7 +81,7 @@ function headingOf(story: Fields, shown: ShownStory): string {
   }
 }
 
-/** As in the log, and how long ago. */
+/** Shows the time in the log's format, and how long ago it was. */
 function formatTime(atMs: number, nowMs: number): string {
   const time = new Date(atMs).toISOString().replace(/\.\d+/, "");
   return `${time} (${formatDuration(Math.max(0, nowMs - atMs))} ago)`;

@@ -5,7 +5,10 @@ export interface DroppedWrite extends RuleMatch {
   count: number;
 }
 
-/** Counts the writes that logout rules have dropped, since their clients were told OK. */
+/**
+ * Counts the writes that logout rules have dropped. Their clients were told OK, so only this shows
+ * them.
+ */
 export class DroppedWrites {
   readonly #counters: { lateWrites: number };
   readonly #all = new Map<string, DroppedWrite>();
@@ -16,7 +19,7 @@ export class DroppedWrites {
 
   note({ rule, keys: given }: RuleMatch): void {
     this.#counters.lateWrites += 1;
-    // A prefix is a client's text, of which there may be any number.
+    // Clients choose the prefixes, so their length and number are limited.
     const shown = given.slice(-limits.redisDroppedPrefixBytesMax).replace(/[^ -~]/g, "?");
     const hasRoom = this.#all.size < limits.redisDroppedPrefixesMax;
     const keys = hasRoom || this.#all.has(`${rule}=${shown}`) ? shown : "other keys";
@@ -25,7 +28,7 @@ export class DroppedWrites {
     this.#all.set(`${rule}=${keys}`, dropped);
   }
 
-  /** In the order in which each was first dropped. */
+  /** The entries are in the order of their first dropped write. */
   get all(): readonly Readonly<DroppedWrite>[] {
     return [...this.#all.values()];
   }

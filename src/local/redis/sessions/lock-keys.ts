@@ -1,4 +1,4 @@
-/** Redis has no type for locks. So they are told by how they are written, and get a mark. */
+/** Redis has no lock type, so a lock is recognized by how it is written, and then marked. */
 import { measureBytes, type StoredRecord } from "../../../core/store/stored-record.ts";
 import type { Value } from "../../../session/record.ts";
 import { limits } from "../../limits.ts";
@@ -11,7 +11,7 @@ import {
 } from "../keyspace/record-layout.ts";
 import type { LogoutRules } from "./logout-rules.ts";
 
-/** Django begins sessions with NX, too. Some libraries name a lock after its session. */
+/** Django also creates sessions with NX, and some libraries name a lock after its session. */
 export function isLockLike(
   { id, key }: Slot,
   content: readonly Change[],

@@ -53,8 +53,9 @@ const firstRule = new RegExp(
 /** Anchored patterns share one `^`, so that they are not tried at every position of a key. */
 function anyOf(patterns: readonly ({ readonly source: string } | undefined)[]): RegExp {
   const sources = patterns.flatMap((each) => each?.source ?? []);
-  const anchored = sources.filter((source) => source.startsWith("^")).join("|") || "(?!)";
-  return new RegExp([`^(?:${anchored})`, ...sources.filter((each) => each[0] !== "^")].join("|"));
+  const anchored = sources.flatMap((source) => (source.startsWith("^") ? source.slice(1) : []));
+  const others = sources.filter((source) => !source.startsWith("^"));
+  return new RegExp([`^(?:${anchored.join("|") || "(?!)"})`, ...others].join("|"));
 }
 
 function quoted(text: string): string {

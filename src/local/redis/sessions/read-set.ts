@@ -4,36 +4,36 @@ import { limits } from "../limits.ts";
 import type { LogoutRules } from "./logout-rules.ts";
 import { Succession } from "./succession.ts";
 
-/** When a session was begun, and when its content was last replaced. */
+/** The stamp times at which a session was created and its content was last replaced. */
 interface Version {
   readonly lifeTime: number;
   readonly floorTime: number;
 }
 
-/** What all clients of a node share. */
+/** All clients of a node share this state. */
 export interface SharedReads {
   readonly rules: LogoutRules;
-  /** The keys of which any client was told that they are missing, since this stamp time. */
+  /** The keys that were reported as missing to any client since the stamp time `sinceTime`. */
   readonly misses: BoundedMap<string, true>;
   readonly sinceTime: number;
 }
 
 /**
- * What a client was last told of sessions whose ids are used again. That shows whether its write
- * knows of a logout; see logout-rules.ts.
+ * Remembers what one client last read of the sessions whose ids are reused. That shows whether its
+ * write was made before or after a logout; see logout-rules.ts.
  */
 export class ReadSet {
   readonly succession = new Succession();
   readonly #own = new BoundedMap<string, Version | "missing">(limits.redisReadSetMax);
   readonly #shared: SharedReads;
-  /** The keys that the transaction or script has deleted which is running, if one is. */
+  /** The keys that the running transaction or script has deleted. It is undefined if none is running. */
   #deletedAtOnce: Set<string> | undefined;
 
   constructor(shared: SharedReads) {
     this.#shared = shared;
   }
 
-  /** The client is told that there is no such key. */
+  /** Records that the client was told that the key does not exist. */
   missed(key: string): void {
     const { rules, misses } = this.#shared;
     if (!rules.isReused(key)) return;
@@ -41,7 +41,7 @@ export class ReadSet {
     misses.set(key, true);
   }
 
-  /** Runs a transaction or a script. If it writes a key that it has deleted, it knows of that. */
+  /** Runs a transaction or a script, which may write a key again after deleting it. */
   atOnce(run: () => void): void {
     const outer = this.#deletedAtOnce;
     this.#deletedAtOnce ??= new Set();
@@ -61,7 +61,7 @@ export class ReadSet {
     if (this.#shared.rules.isReused(key)) this.#note(key, "missing");
   }
 
-  /** The client is given a session, which it may save again. */
+  /** Records that the client has read a session, which it may save again. */
   read(key: string, lifeTime: number, floorTime: number): void {
     this.succession.found(key);
     this.#knows(key, lifeTime, floorTime);
@@ -74,7 +74,7 @@ export class ReadSet {
     if (rule !== undefined && misses.size > 0) misses.delete(key);
   }
 
-  /** The client has saved a whole session, and so knows of it up to that write. */
+  /** Records that the client has saved a whole session, and so knows it up to that write. */
   wrote(key: string, time: number): void {
     this.#knows(key, time, time);
   }
@@ -84,7 +84,7 @@ export class ReadSet {
     return this.#own.get(key) === "missing" || (misses.has(key) && rules.ruleOf(key) === "pool");
   }
 
-  /** Whether a write of this client does not know of the logout with this stamp time. */
+  /** Whether this client writes without having seen the logout at this stamp time. */
   isBeforeLogout(key: string, time: number): boolean {
     const { rules, misses, sinceTime } = this.#shared;
     const rule = rules.ruleOf(key);
@@ -97,8 +97,8 @@ export class ReadSet {
   }
 
   /**
-   * Whether the session that this client has read has ended, and another one has its id. A later
-   * start alone does not say so: two nodes may start one session together.
+   * Whether the session that this client has read was replaced by a new one with the same id. A later
+   * creation time alone does not prove that, because two nodes may create one session concurrently.
    */
   isOfEarlierLife(key: string, { life, floor }: SessionState): boolean {
     const told = this.#own.size > 0 ? this.#own.get(key) : undefined;

@@ -1,6 +1,6 @@
 /**
- * Recognises sessions and their indexes where no rule knows their names. A guess decides what is
- * evicted and how long a deletion is remembered, and never whether a write is dropped.
+ * Guesses which keys are sessions or their indexes if no library or rule covers them. A guess decides
+ * what is evicted and how long a deletion is remembered, but never whether a write is dropped.
  */
 import { heirMark, visitTime } from "../../../core/store/eviction/returning.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
@@ -18,7 +18,7 @@ const otherUses = new RegExp(`cache|(?<![bc])lock|limit|throttl|^${importNotePre
 const indexNames = /sessions|session[_:.-]?(?:ids|index|keys)|user[_:.-]?sess|(?<![a-z])sids\b/i;
 const number = /^[\d.e+-]+$/;
 
-/** Nobody may guess the id of a session. Caches and limiters hash their names, but often say what they are. */
+/** Session ids are random. Caches and rate limiters hash their keys too, but often name their purpose. */
 export function mayNameSession(key: string): boolean {
   const at = randomIdAt(key);
   if (at < 0) return false;
@@ -41,7 +41,7 @@ export function isProbableSession(key: string, record: StoredRecord, rules: Logo
   return mayNameSession(key) && !isCounter(record) && !rules.isOff(key);
 }
 
-/** A rate limiter changes its numbers whenever it renews them. A session that is just a user's id does not. */
+/** A rate limiter changes its numbers at each renewal. A session that holds only a user's id does not. */
 function isCounter(record: StoredRecord): boolean {
   const isChanging = record.expiry.stamp.time <= record.newest.time + visitTime;
   return isChanging && !record.some(isText);
@@ -56,17 +56,17 @@ function isText(attribute: Attribute): boolean {
 /** Whether a collection, or a page of one, probably lists sessions, as for "log out everywhere". */
 export function isProbableIndex(key: string, record: StoredRecord, rules: LogoutRules): boolean {
   const member = firstMemberOf(record);
-  // A bare id may be that of anything.
+  // A member without a prefix could be the id of anything.
   const listsSessions = /[:._]/.test(member) && rules.belongsToSessions(member);
   return (listsSessions || isIndexName(key, member !== "" || isSet(record))) && !rules.isOff(key);
 }
 
-/** A hash such as `sessions:<id>` is a session, which a crawler can make, and no index. */
+/** A hash such as `sessions:<id>` is not an index but a session, which any crawler can create. */
 export function isIndexName(key: string, isOfSet: boolean): boolean {
   return indexNames.test(key) && (isOfSet || /sessions$/i.test(key) || randomIdAt(key) < 0);
 }
 
-/** An index holds nothing but sessions, so any member tells. Empty: the record has none. */
+/** Returns "" if the record has no members. An index lists only sessions, so one member is enough. */
 function firstMemberOf(record: StoredRecord): string {
   let member = "";
   record.some(({ name }) => {
@@ -76,7 +76,7 @@ function firstMemberOf(record: StoredRecord): string {
   return member;
 }
 
-/** Any other name that is no member's is a field of a hash. */
+/** A name that is neither internal nor a member's is a hash field. */
 function isOwnName(name: string): boolean {
   return name === databaseMark.name || name.startsWith(reservedPrefix);
 }

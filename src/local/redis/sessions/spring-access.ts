@@ -1,4 +1,4 @@
-/** Spring Session saves the time of each request in a field, and ends a session by that field. */
+/** Spring Session saves the time of each request in a field, and expires a session by that field. */
 import type { Held } from "../../../core/commands/key-commands.ts";
 import { isFarFromEnd } from "../../../core/renewals/renewals.ts";
 import type { Value } from "../../../session/record.ts";
@@ -8,12 +8,12 @@ import { rawOf } from "../keyspace/stored-value.ts";
 export const accessField = "lastAccessedTime";
 const intervalField = "maxInactiveInterval";
 
-/** A `Long` or an `Integer` as Java serializes it. The number is in the last bytes. */
+/** This matches a `Long` or an `Integer` in Java's serialization. The last bytes hold the number. */
 const javaNumber = /^\xac\xed.{6}java\.lang\.(?:Long.{52}(.{8})|Integer.{52}(.{4}))$/s;
 /** Jackson writes the digits, and may put the type before them. */
 const jsonNumber = /^(?:\["java\.lang\.(?:Long|Integer)",)?(-?\d{1,16})\]?$/;
 
-/** Whether these fields move the time of access on, in a session that is far from its end. */
+/** Whether these fields advance the last access time of a session that is far from expiring. */
 export function isSpringRenewal({ record, access }: Held, fields: readonly Change[]): boolean {
   const written = fields.find(({ name }) => name === accessField);
   if (written === undefined) return false;
@@ -21,11 +21,11 @@ export function isSpringRenewal({ record, access }: Held, fields: readonly Chang
   const lastMs = numberOf(valueIn(record, accessField));
   const intervalMs = 1_000 * numberOf(valueIn(record, intervalField));
   if (!(nextMs >= (access === undefined ? lastMs : numberOf(access.value)))) return false;
-  // A negative interval says that the session has no end.
+  // A negative interval means that the session never expires.
   return intervalMs < 0 || isFarFromEnd(lastMs + intervalMs - nextMs, intervalMs);
 }
 
-/** Returns NaN for what another serializer has written. */
+/** Returns NaN if the value was written by another serializer. */
 function numberOf(value: Value | undefined): number {
   const raw = value === undefined ? "" : rawOf(value);
   const [, long, integer] = javaNumber.exec(raw) ?? [];

@@ -1,8 +1,8 @@
 /**
- * Most libraries give a session a new id by deleting its key and beginning another, in either order.
- * The new session would be evicted like a crawler's, just when its user has logged in. So a connection
- * that deletes a returning user's session passes its standing on to one key of the same form.
- * On a connection that requests share, that may be another visitor's.
+ * Most libraries change a session's id by deleting its key and creating another, in either order. The
+ * new session would be evicted as early as a crawler's, just when its user has logged in. So when a
+ * connection deletes a returning user's session, one new key of the same form inherits its protection
+ * from eviction (its standing). If requests share the connection, that key may be another visitor's.
  */
 import { limits as protocolLimits } from "../../../protocol/limits.ts";
 import { stampWallMs } from "../../../session/stamp.ts";
@@ -13,17 +13,17 @@ import { patternOf } from "./key-patterns.ts";
 
 type Clock = Pick<KeyService, "nowMs">;
 
-/** What one connection has begun and ended last. */
+/** Tracks the last key that one connection has created, and the last session that it has deleted. */
 export class Succession {
   #begun: string | undefined;
   #ended: { readonly key: string; readonly untilMs: number } | undefined;
 
-  /** A request reads its session first, so what was begun before belongs to an earlier request. */
+  /** A request reads its session first, so a key created before the read belongs to an earlier request. */
   found(key: string): void {
     if (key !== this.#begun) this.#begun = undefined;
   }
 
-  /** Returns whether the new key succeeds one that has ended. */
+  /** Records a new key, and returns whether it replaces a session that was just deleted. */
   begins(key: string, clock: Clock): boolean {
     if (this.#ended !== undefined && clock.nowMs() > this.#ended.untilMs) this.#ended = undefined;
     const isHeir = this.#ended !== undefined && isSuccessor(key, this.#ended.key);
@@ -32,7 +32,7 @@ export class Succession {
     return isHeir;
   }
 
-  /** A session with a standing ends. Returns its successor, if that was begun already. */
+  /** Records the deletion of a session with a standing. Returns its successor, if that already exists. */
   ends(key: string, clock: Clock): string | undefined {
     const begun = this.#begun;
     this.#begun = undefined;
@@ -46,7 +46,7 @@ function isSuccessor(key: string, old: string): boolean {
   return key.length === old.length && key !== old && patternOf(key) === patternOf(old);
 }
 
-/** Whether somebody has come back for the key, be it only with this command. */
+/** Whether the key's user has returned after the first visit, if only with this command. */
 export function hasStanding({ held: { record } }: Entry, clock: Clock): boolean {
   const ageMs = clock.nowMs() - stampWallMs(record.life.stamp.time);
   return record.hasReturned || ageMs >= protocolLimits.oneVisitMs;
