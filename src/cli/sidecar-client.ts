@@ -68,8 +68,8 @@ export async function resolveId(client: Client, typed: string): Promise<string> 
   if (found !== undefined && other === undefined) return found.id;
   throw new OperatorError(
     "E_SESSION_ID",
-    `${found === undefined ? "no session" : "more than one session"} here is shown as ${shown}`,
-    "sessioncast list shows what this node holds, and with --full whole ids",
+    `${found === undefined ? "no session" : "more than one session"} on this node has the short id ${shown}`,
+    "sessioncast list --full shows the full ids of its sessions",
   );
 }
 

@@ -5,10 +5,7 @@ import { type Host, nameOf } from "../redis-connector/engine-url.ts";
 import { limits } from "./limits.ts";
 
 const remedies: readonly (readonly [RegExp, string])[] = [
-  [
-    /certificate/,
-    "Use the name that the certificate has, and name a private authority with --ca-file",
-  ],
+  [/certificate/, "Use the host name in the certificate, and pass a private CA with --ca-file"],
   [
     /^(?:WRONGPASS|NOAUTH)/,
     "Name the user as in redis://user@host, and the password with --password-file",
@@ -95,7 +92,7 @@ export class Endpoint {
     const reason = reasonOf(error);
     const remedy =
       remedies.find(([pattern]) => pattern.test(reason))?.[1] ??
-      "Check its address and whether it needs rediss://. Run the command again, and it goes on with what is left";
+      "Check its address and whether it needs rediss://. Run the command again to copy the remaining keys";
     return new OperatorError("E_MIGRATION", `${this.name} has failed (${reason})`, remedy);
   }
 

@@ -155,7 +155,7 @@ class Mover {
       if (keys.length > 1) for (const key of keys) await this.move([key]);
       else if (error instanceof NotMoved) this.#countNotMoved(error.message);
       else if (tries < limits.migrationTriesMax) await this.move(keys, tries + 1);
-      else this.#countNotMoved("changing all the time");
+      else this.#countNotMoved("that kept changing during the copy");
     }
   }
 

@@ -60,7 +60,7 @@ export class Notes {
   }
 
   #nameOf(key: Buffer): Buffer {
-    if (isTooLongForNote(this.prefix, key)) throw new NotMoved("too long");
+    if (isTooLongForNote(this.prefix, key)) throw new NotMoved("whose name is too long");
     return Buffer.concat([Buffer.from(this.prefix), key]);
   }
 }

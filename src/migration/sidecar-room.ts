@@ -47,8 +47,8 @@ export class SidecarRoom {
       throw new OperatorError(
         "E_MIGRATION",
         "the keys do not fit: the import has stopped, since the sidecar would evict others for the rest",
-        "Raise sessions.bytesMax on every node, to what import --check names plus what the cluster " +
-          "held before. Then run the command again",
+        "Raise sessions.bytesMax on every node, to the size that import --check reports plus what " +
+          "the cluster held before. Then run the command again",
       );
     }
   }

@@ -16,7 +16,7 @@ test("a node that was drained under load may stop: the other has every write", a
   const drain = ["drain", "--socket", one.socket];
   const alone = await runCommand([...drain, "--timeout", "0"]);
   assert.equal(alone.code, 1);
-  assert.match(alone.stderr, /no other node is there, and it has 200 sessions.*E_NOT_DRAINED/);
+  assert.match(alone.stderr, /no other node is up, and this one has 200 sessions.*E_NOT_DRAINED/);
 
   const two = await cluster.add("two").start();
   const writer = new LoadWriter(client, "by-one", sessions);

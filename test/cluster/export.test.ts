@@ -47,7 +47,7 @@ test("sessions go from one cluster into another by a file", async (context) => {
   truncateSync(file, statSync(file).size - 512);
   const torn = await runCommand(["import", file, "--socket", young.socket]);
   assert.equal(torn.code, 1);
-  assert.match(torn.stderr, /the file is not whole/);
+  assert.match(torn.stderr, /the file is incomplete/);
   writeFileSync(file, "not sessions");
   const wrong = await runCommand(["import", file, "--socket", young.socket]);
   assert.equal(wrong.code, 1);

@@ -95,7 +95,7 @@ test("a sidecar that dies is replaced, and the app goes on", async (context) => 
   const { code, said } = run(context, cluster, connected(script));
   assert.equal(await code, 0, said.stderr);
   assert.equal(said.stdout, "true\n");
-  assert.match(said.stderr, /the sidecar has ended by SIGKILL/);
+  assert.match(said.stderr, /the sidecar was killed by SIGKILL/);
 });
 
 test("a sidecar does not outlive who started it", async (context) => {

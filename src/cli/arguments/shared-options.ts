@@ -39,7 +39,9 @@ export const sessionOptions = { ...socketOption, ...jsonOption, ...fullOption } 
 export function readDuration(text: string): number {
   const durationMs = text === "0" ? 0 : parseDuration(text);
   if (durationMs !== undefined) return durationMs;
-  throw new UsageError(`"${text}" is no duration: write 500ms, 30s, 30m, 12h, 7d or 0 for never`);
+  throw new UsageError(
+    `"${text}" is not a duration: write 500ms, 30s, 30m, 12h, 7d or 0 for never`,
+  );
 }
 
 export function readPositiveInteger(option: string, text: string): number {

@@ -60,14 +60,14 @@ function namesOf(command: CommandWords): readonly string[] {
 
 /** Users may expect these commands, whose work other programs do. */
 const missingCommands: Readonly<Record<string, string>> = {
-  stop: "Write systemctl stop sessioncast, or press Ctrl-C where the sidecar runs",
-  restart: "Write systemctl restart sessioncast, on one host after the other",
-  reload: "Write sessioncast keys reload; other changes need a restart",
+  stop: "Run systemctl stop sessioncast, or press Ctrl-C where the sidecar runs",
+  restart: "Run systemctl restart sessioncast, on one host at a time",
+  reload: "Run sessioncast keys reload; other changes need a restart",
   logs: "The log is on standard error: journalctl --unit sessioncast",
 };
 
 function noCommand(word: string | undefined, commands: readonly CommandWords[]): UsageError {
-  const all = `there are ${commands.map(nameOfCommand).join(", ")}`;
+  const all = `the commands are ${commands.map(nameOfCommand).join(", ")}`;
   if (word === undefined) return new UsageError(`name a command: ${all}`);
   if (Object.hasOwn(missingCommands, word)) {
     return new UsageError(`there is no command ${word}. ${missingCommands[word]}`);
@@ -139,9 +139,9 @@ function unknownOption(word: string, command: CommandWords): UsageError {
   const names = [...Object.keys(command.options), ...globalOptions];
   const synonym = Object.hasOwn(optionSynonyms, name) ? optionSynonyms[name] : undefined;
   const near = names.find((known) => known === synonym) ?? nearMiss(name, names);
-  const all = `It has --${names.join(", --")}`;
+  const all = `Its options are --${names.join(", --")}`;
   const other = takesPositionals(command)
-    ? `${all}; an id with a dash before it goes behind --`
+    ? `${all}; put an id that starts with a dash after --`
     : all;
   const hint = near === undefined ? other : `Did you mean --${near}?`;
   return new UsageError(`${nameOfCommand(command)} has no option ${shownWord(word)}. ${hint}`);
@@ -168,11 +168,11 @@ function nearMiss(word: string, names: readonly string[]): string | undefined {
  * `usage` is the command's synopsis.
  */
 export function rewordParserError(message: string, usage: string): string {
-  if (message.startsWith("Not enough non-option")) return `more is needed: sessioncast ${usage}`;
+  if (message.startsWith("Not enough non-option")) return `missing arguments: sessioncast ${usage}`;
   const [, list] = /^Unknown arguments?: (.+)$/s.exec(message) ?? [];
   if (list === undefined) return message.replaceAll(/\s+/g, " ");
   const words = list.split(", ").map(shownWord).join(", ");
-  return `too much is given (${words}): sessioncast ${usage}`;
+  return `unexpected arguments (${words}): sessioncast ${usage}`;
 }
 
 const nameCharactersMax = 20;

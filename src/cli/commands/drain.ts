@@ -59,7 +59,7 @@ export async function drain(socket: string | undefined, timeoutMs: number): Prom
     `sessions would be lost if this node stopped now: ${reason}`,
     timeoutMs === 0
       ? "Wait for another node with sessioncast drain"
-      : `This is after ${formatDuration(timeoutMs)}. Start another node, or see sessioncast doctor`,
+      : `Waited for ${formatDuration(timeoutMs)}. Start another node, or see sessioncast doctor`,
   );
 }
 
@@ -72,12 +72,12 @@ function whyNot(stats: Fields, sessions: number): string {
       "Stop it once sessioncast wait has returned on another node",
     );
   }
-  if (up.length === 0) return `no other node is there, and it has ${count(sessions, "session")}`;
+  if (up.length === 0) return `no other node is up, and this one has ${count(sessions, "session")}`;
   const all = up.map(({ node, phase, records, stubs }) => {
     if (phase !== "ready") return `${node} is ${phase}, and has ${numberOf(records)} so far`;
     const lacking = numberOf(stubs);
     if (lacking > 0) return `${node} has evicted ${count(lacking, "session")}`;
-    return `${node} may lack some, and compares`;
+    return `${node} may lack some, and is still synchronizing`;
   });
   return `${count(sessions, "session")} are here; ${all.join("; ")}`;
 }

@@ -27,7 +27,7 @@ export const exporterCommand: Command<InferredOptionTypes<typeof options>> = {
       .example("$0 exporter --socket /run/shop/stats.sock", "use the stats socket"),
   handler: async ({ socket, host, port }) => {
     if (!/^\d{1,5}$/.test(port) || Number(port) > 65_535) {
-      throw new UsageError(`--port "${port}" is no TCP port`);
+      throw new UsageError(`--port "${port}" is not a TCP port`);
     }
     const { startExporter } = await import("../../monitor/exporter.ts");
     const stopped = Promise.race(["SIGTERM", "SIGINT"].map((name) => once(process, name)));

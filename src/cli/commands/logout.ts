@@ -45,7 +45,7 @@ export const logoutCommand: Command<Arguments> = {
     if (json) printJson(outcome);
     else print(`destroyed ${count(outcome.count, "session")}`);
     if (outcome.count === 0 && outcome.complete && !json) {
-      printError("A store needs the option owner. If it has a prefix, name that with --prefix");
+      printError("The app's store must set the option owner. If it has a prefix, pass --prefix");
     }
     if (outcome.complete) return;
     process.exitCode = 1;

@@ -99,7 +99,7 @@ export function parseAssignments(words: readonly string[]): Attributes {
     const divider = word.indexOf("=");
     const name = word.slice(0, divider);
     // The error does not quote the word, which may be a session's id or one of its values.
-    if (divider <= 0) throw new UsageError(`attribute ${index + 1} is not written name=value`);
+    if (divider <= 0) throw new UsageError(`attribute ${index + 1} is not of the form name=value`);
     if (assigned.has(name)) throw new UsageError(`the attribute "${name}" is given twice`);
     assigned.set(name, parseValue(word.slice(divider + 1)));
   }

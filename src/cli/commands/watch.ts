@@ -52,6 +52,6 @@ function eventJson({ type, id }: SessionEvent, full: boolean): object {
 
 function describe({ type, id }: SessionEvent, full: boolean): string {
   const time = new Date().toISOString();
-  if (type === "missed") return `${time} missed     more than could be told`;
+  if (type === "missed") return `${time} missed     some events were dropped`;
   return `${time} ${type.padEnd(10)} ${shownId(id, full)}`;
 }

@@ -66,8 +66,8 @@ export class AppSidecar {
     for (;;) {
       const [code, killedBy] = await once(this.#child, "exit");
       if (signal.aborted || !this.#wasReady) return;
-      const how = killedBy === null ? `with exit code ${code}` : `by ${killedBy}`;
-      printError(`sessioncast: the sidecar has ended ${how}. It starts again, and the app goes on`);
+      const how = killedBy === null ? `exited with code ${code}` : `was killed by ${killedBy}`;
+      printError(`sessioncast: the sidecar ${how} and will be restarted. The app keeps running`);
       await delay(pauseMs, undefined, { signal }).catch(() => {});
       if (signal.aborted) return;
       this.#child = this.#start();
@@ -78,7 +78,7 @@ export class AppSidecar {
 function notStarted(): OperatorError {
   return new OperatorError(
     "E_NOT_READY",
-    "the app was not started, as its sidecar has ended",
-    "What it wrote before this says why",
+    "the app was not started, because its sidecar exited",
+    "See the sidecar's messages above",
   );
 }

@@ -49,8 +49,8 @@ function isRunning(pid: number): boolean {
 function ended(pid: number): OperatorError {
   return new OperatorError(
     "E_NOT_READY",
-    `process ${pid}, which was to become ready, has ended`,
-    "Its log says why",
+    `process ${pid} exited before it was ready`,
+    "See the sidecar's log",
   );
 }
 
@@ -58,6 +58,6 @@ function notReady(reason: string, timeoutMs: number): OperatorError {
   return new OperatorError(
     "E_NOT_READY",
     `not ready after ${formatDuration(timeoutMs)}: ${reason}`,
-    "Wait for longer (--timeout), or look at the log of the sidecar",
+    "Raise --timeout, or see the sidecar's log",
   );
 }

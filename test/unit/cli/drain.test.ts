@@ -23,8 +23,8 @@ test("a node may stop as soon as another one has all of its sessions", async (t)
 });
 
 const obstacles = [
-  [[], /no other node is there, and it has 3 sessions/],
-  [[{ ...successor, state: "down", hasAll: false }], /no other node is there/],
+  [[], /no other node is up, and this one has 3 sessions/],
+  [[{ ...successor, state: "down", hasAll: false }], /no other node is up/],
   [
     [{ ...successor, phase: "joining", records: 1, hasAll: false }],
     /app-2 is joining, and has 1 so far/,

@@ -39,5 +39,5 @@ test("waiting ends with the time that there is, and says what for", async (t) =>
 test("waiting ends with the process", async (t) => {
   const { pid } = spawnSync(process.execPath, ["--version"]);
   const wait = waitUntilReady({ socket: socketPathFor(t), ...forEver, pid });
-  await assert.rejects(wait, new RegExp(`process ${pid}.* has ended`));
+  await assert.rejects(wait, new RegExp(`process ${pid} exited before it was ready`));
 });

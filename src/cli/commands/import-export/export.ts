@@ -32,7 +32,9 @@ export const exportCommand: Command<Arguments> = {
     if (named !== undefined && isUrl(named)) return await runMove("export", named, given);
     const file = named === "-" ? undefined : named;
     if (file === undefined && process.stdout.isTTY === true) {
-      throw new UsageError("name a file, or send the output to one: it is not for a terminal");
+      throw new UsageError(
+        "an export cannot be printed to a terminal: name a file, or redirect it",
+      );
     }
     const { StateStream: Stream } = await import("../../../client/state-stream.ts");
     const stream = new Stream(socket);

@@ -81,7 +81,7 @@ export const importCommand: Command<Arguments> = {
       if ((isWhole || file.endsWith(".journal")) && damagedBytes === 0) return;
       process.exitCode = 1;
       printError(
-        `sessioncast: the file is not whole (${damagedBytes} damaged bytes): sessions may be ` +
+        `sessioncast: the file is incomplete (${damagedBytes} damaged bytes): sessions may be ` +
           "missing. Import another copy as well, if there is one",
       );
     } finally {

@@ -37,7 +37,7 @@ export async function preload(socket: string | undefined, isCheck: boolean, time
   if (unreadable > 0) {
     throw failure(
       `${count(unreadable, "more session")} cannot be read, and would be lost with the backing store`,
-      "Put the key of that time back as an open key, and run the command again",
+      "Add the key that encrypted them to the key file as an open key, and run the command again",
     );
   }
   if (!isCheck) print("Now restart one node after the other without backing.url");
@@ -61,7 +61,7 @@ async function follow(ask: () => Promise<unknown>, isLoading: boolean, timeoutMs
       const state = JSON.stringify(working);
       if (state !== last) [last, progressMs] = [state, performance.now()];
       if (performance.now() < progressMs + timeoutMs) continue;
-      const fact = `nothing has moved for ${formatDuration(timeoutMs)} (${text})`;
+      const fact = `no node has made progress for ${formatDuration(timeoutMs)} (${text})`;
       throw failure(fact, "Keep the backing store, and see sessioncast doctor");
     }
   } finally {
@@ -104,7 +104,7 @@ function checkFit(nodes: Nodes): void {
   if (lacks.length === 0) return;
   throw failure(
     `nothing was loaded: the sessions need ${lacks.join("; ")}`,
-    "Raise that on each node, and its memory if need be, or keep the backing store",
+    "Raise these settings and, if needed, the memory of each node, or keep the backing store",
   );
 }
 

@@ -65,9 +65,9 @@ async function exitCodeOf(app: ChildProcess): Promise<number> {
     return code ?? codeOfSignal(signal);
   } catch (error) {
     const isMissing = codeOf(error) === "ENOENT";
-    const reason = isMissing ? "there is no program" : "nobody may run";
-    const fact = `the app was not started, as ${reason} ${shellWord(app.spawnfile)}`;
-    reportError(new OperatorError("E_APP", fact, "Write its command behind --, as in a shell"));
+    const reason = isMissing ? "there is no program" : "this user cannot execute";
+    const fact = `the app was not started, because ${reason} ${shellWord(app.spawnfile)}`;
+    reportError(new OperatorError("E_APP", fact, "Put the app's command after --"));
     return isMissing ? 127 : 126;
   }
 }
