@@ -1,4 +1,4 @@
-import yargs from "yargs";
+import yargs, { type Argv } from "yargs";
 import { readVersion } from "../daemon/version.ts";
 import { type Command, type CommandWords, nameOfCommand, UsageError } from "./arguments/command.ts";
 import {
@@ -74,7 +74,9 @@ export function createParser(commands: CommandWords[]) {
     .epilogue("sessioncast <command> --help shows the options and examples of a command.");
   const add = <Arguments>(command: Command<Arguments>) => {
     commands.push(command);
-    parser.command(command);
+    const builder = (inner: Argv) =>
+      command.builder(inner).options(command.options) as Argv<Arguments>;
+    parser.command({ ...command, builder });
   };
   add(startCommand);
   add(runCommand);

@@ -16,10 +16,7 @@ export interface KeyGroup {
   readonly types: Set<string>;
   keys: number;
   bytes: number;
-  /**
-   * The reasons why the group must stay on Redis. One list key is enough, since a queue needs its
-   * hashes too.
-   */
+  /** Why the group must stay on Redis. One list is enough, since a queue needs its hashes too. */
   readonly obstacles: Set<string>;
 }
 

@@ -33,10 +33,7 @@ export interface MissingCommand {
   readonly calls: number;
 }
 
-/**
- * Returns the missing commands, the most frequent first. `reports` has the INFO sections
- * `commandstats` and `clients` of each server.
- */
+/** `reports` has each server's `commandstats` and `clients`. The most frequent command comes first. */
 export function missingCommands(reports: readonly string[]): MissingCommand[] {
   const calls = new Map<string, number>();
   for (const [, name = "", count] of reports.join("\n").matchAll(/^cmdstat_(\S+?):calls=(\d+)/gm)) {

@@ -1,7 +1,4 @@
-/**
- * Predicts from the record layout how much memory a key takes in a sidecar, and whether it can be
- * imported.
- */
+/** Predicts how much memory a key takes in a sidecar, and whether it can be imported. */
 import { attributeBytes, chargeOf } from "../core/store/stored-record.ts";
 import { idOf, keyOfBytes, prefixesOf } from "../local/redis/keyspace/key-ids.ts";
 import {

@@ -37,12 +37,12 @@ export async function* inspectKeys(place: Place, pattern: string): AsyncGenerato
     const scan = connection.scanBuffer(cursor, "MATCH", pattern, "COUNT", limits.checkBatchKeys);
     const [next, page] = await scan;
     cursor = next.toString();
-    yield (await Promise.all(page.map((key) => inspect(place, key)))).flat();
+    yield (await Promise.all(page.map((key) => inspectKey(place, key)))).flat();
   } while (cursor !== "0");
 }
 
 /** Returns nothing for a key that has expired, was deleted or has changed its type meanwhile. */
-async function inspect(place: Place, key: Buffer): Promise<InspectedKey[]> {
+async function inspectKey(place: Place, key: Buffer): Promise<InspectedKey[]> {
   const { connection, database, prefixOfNotes } = place;
   const type = await connection.type(key);
   if (type === "none") return [];

@@ -1,4 +1,4 @@
-import type { CommandModule, Options } from "yargs";
+import type { ArgumentsCamelCase, Argv, Options } from "yargs";
 
 /** The parts of a command's definition that are needed before yargs parses the arguments. */
 export interface CommandWords {
@@ -11,7 +11,12 @@ export interface CommandWords {
   readonly wrapsProgram?: boolean;
 }
 
-export type Command<Arguments> = CommandModule<object, Arguments> & CommandWords;
+export interface Command<Arguments> extends CommandWords {
+  readonly describe: string;
+  /** Adds the positional arguments and the examples. */
+  readonly builder: (yargs: Argv) => Argv;
+  readonly handler: (argv: ArgumentsCamelCase<Arguments>) => Promise<void>;
+}
 
 export function takesPositionals({ command }: CommandWords): boolean {
   return /[<[]/.test(command);

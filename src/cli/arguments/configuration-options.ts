@@ -1,53 +1,25 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import type { LoadedConfiguration } from "../../configuration/configuration.ts";
-import { socketOption } from "./shared-options.ts";
+import { socketOption, stringOption } from "./shared-options.ts";
 
 /** The values stay strings, so that the schema validates them exactly like environment variables. */
 export const configurationOptions = {
-  config: {
-    type: "string",
-    requiresArg: true,
-    describe: "Configuration file in JSON (default: SESSIONCAST_CONFIG)",
-  },
-  node: {
-    type: "string",
-    requiresArg: true,
-    describe: "Unique name of this node (default: the host name)",
-  },
-  cluster: {
-    type: "string",
-    requiresArg: true,
-    describe: "Cluster name; nodes of other clusters are ignored",
-  },
+  config: stringOption("Configuration file in JSON (default: SESSIONCAST_CONFIG)"),
+  node: stringOption("Unique name of this node (default: the host name)"),
+  cluster: stringOption("Cluster name; nodes of other clusters are ignored"),
   ...socketOption,
-  mode: { type: "string", requiresArg: true, describe: "How to reach peers: multicast or unicast" },
-  peers: {
-    type: "string",
-    requiresArg: true,
-    describe: "Comma-separated hosts of the other nodes; required without multicast",
-  },
-  group: { type: "string", requiresArg: true, describe: "Multicast group address" },
-  port: { type: "string", requiresArg: true, describe: "UDP port for replication" },
-  interface: {
-    type: "string",
-    requiresArg: true,
-    describe: 'Network interface: "loopback", "auto", a name or a local address',
-  },
-  "key-file": {
-    type: "string",
-    requiresArg: true,
-    describe: "Key file that encrypts cluster traffic; see sessioncast keygen",
-  },
+  mode: stringOption("How to reach peers: multicast or unicast"),
+  peers: stringOption("Comma-separated hosts of the other nodes; required without multicast"),
+  group: stringOption("Multicast group address"),
+  port: stringOption("UDP port for replication"),
+  interface: stringOption('Network interface: "loopback", "auto", a name or a local address'),
+  "key-file": stringOption("Key file that encrypts cluster traffic; see sessioncast keygen"),
   "insecure-plaintext": {
     type: "boolean",
     describe: "Allow unencrypted, unauthenticated traffic to other hosts",
   },
-  "backing-url": {
-    type: "string",
-    requiresArg: true,
-    describe: "Backing store (Valkey or Redis), such as redis://host:6379",
-  },
-  "log-level": { type: "string", requiresArg: true, describe: "debug, info, warn or error" },
+  "backing-url": stringOption("Backing store (Valkey or Redis), such as redis://host:6379"),
+  "log-level": stringOption("debug, info, warn or error"),
 } as const satisfies Record<string, Options>;
 
 export type ConfigurationArguments = InferredOptionTypes<typeof configurationOptions>;

@@ -2,13 +2,12 @@ import type { Options, PositionalOptions } from "yargs";
 import { parseDuration } from "../../base/duration.ts";
 import { UsageError } from "./command.ts";
 
-export const socketOption = {
-  socket: {
-    type: "string",
-    requiresArg: true,
-    describe: "Path of the sidecar's local socket",
-  },
-} as const satisfies Record<string, Options>;
+/** Defines an option that needs a value. */
+export function stringOption(describe: string) {
+  return { type: "string", requiresArg: true, describe } as const satisfies Options;
+}
+
+export const socketOption = { socket: stringOption("Path of the sidecar's local socket") } as const;
 
 export const jsonOption = {
   json: { type: "boolean", default: false, describe: "Print JSON" },
@@ -32,10 +31,7 @@ export const fullOption = {
 /** The options of the commands that show a session. */
 export const sessionOptions = { ...socketOption, ...jsonOption, ...fullOption } as const;
 
-/**
- * Parses a duration such as `30m` or `1h30m`. Only `0` may lack a unit, since any other would be a
- * guess.
- */
+/** Parses `30m` or `1h30m`. Only `0` may lack a unit, since any other would be a guess. */
 export function readDuration(text: string): number {
   const durationMs = text === "0" ? 0 : parseDuration(text);
   if (durationMs !== undefined) return durationMs;

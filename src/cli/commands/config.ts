@@ -1,4 +1,3 @@
-import type { Argv } from "yargs";
 import type { Command } from "../arguments/command.ts";
 import {
   type ConfigurationArguments,
@@ -16,9 +15,8 @@ export const configCommand: Command<ConfigurationArguments & { readonly json: bo
   command: "config",
   options,
   describe: "Show every setting with its value and source",
-  builder: (yargs: Argv) =>
+  builder: (yargs) =>
     yargs
-      .options(options)
       .example("$0 config", "show the settings that start would use")
       .example("$0 config --config sessioncast.json", "validate a file and show the result")
       .example("$0 config --json", "print JSON for scripts"),

@@ -16,7 +16,6 @@ export const destroyCommand: Command<Arguments> = {
   builder: (yargs) =>
     yargs
       .positional("id", idPositional)
-      .options(sessionOptions)
       .example("$0 destroy cart-1", "log this visitor out")
       .example("$0 destroy 3kQz…9f04ab", "use a shortened id from list"),
   handler: async ({ id: typed, json, full, socket }) => {

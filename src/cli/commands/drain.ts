@@ -3,7 +3,7 @@ import { OperatorError } from "../../base/operator-error.ts";
 import { isUp, presentPeers } from "../../monitor/present-peers.ts";
 import { type Fields, numberOf, recordOf } from "../../monitor/report-fields.ts";
 import type { Command } from "../arguments/command.ts";
-import { readDuration, socketOption } from "../arguments/shared-options.ts";
+import { readDuration, socketOption, stringOption } from "../arguments/shared-options.ts";
 import { count, formatDuration, printable } from "../output/format.ts";
 import { print } from "../output/output.ts";
 import { waitWhile } from "../process/polling.ts";
@@ -12,10 +12,8 @@ import { readStats } from "../sidecar-client.ts";
 const options = {
   ...socketOption,
   timeout: {
-    type: "string",
-    requiresArg: true,
+    ...stringOption("Fail after this time, such as 90s or 10m; 0 checks once"),
     default: "2m",
-    describe: "Fail after this time, such as 90s or 10m; 0 checks once",
   },
 } as const satisfies Record<string, Options>;
 
@@ -25,7 +23,6 @@ export const drainCommand: Command<InferredOptionTypes<typeof options>> = {
   describe: "Wait until this node can stop without losing sessions",
   builder: (yargs) =>
     yargs
-      .options(options)
       .example("$0 drain && systemctl stop sessioncast", "before you remove a host")
       .example("$0 drain --timeout 0", "check whether it is safe to stop now"),
   handler: async ({ socket, timeout }) => {

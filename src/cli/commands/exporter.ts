@@ -1,18 +1,16 @@
 import { once } from "node:events";
 import type { InferredOptionTypes, Options } from "yargs";
 import { type Command, UsageError } from "../arguments/command.ts";
-import { socketOption } from "../arguments/shared-options.ts";
+import { socketOption, stringOption } from "../arguments/shared-options.ts";
 import { print } from "../output/output.ts";
 import { readStats } from "../sidecar-client.ts";
 
 const options = {
   ...socketOption,
-  port: { type: "string", requiresArg: true, default: "9464", describe: "TCP port" },
+  port: { ...stringOption("TCP port"), default: "9464" },
   host: {
-    type: "string",
-    requiresArg: true,
+    ...stringOption("Address to listen on; there is no authentication"),
     default: "127.0.0.1",
-    describe: "Address to listen on; there is no authentication",
   },
 } as const satisfies Record<string, Options>;
 
@@ -22,7 +20,6 @@ export const exporterCommand: Command<InferredOptionTypes<typeof options>> = {
   describe: "Serve the status page and Prometheus metrics over HTTP",
   builder: (yargs) =>
     yargs
-      .options(options)
       .example("$0 exporter", "serve them at http://localhost:9464")
       .example("$0 exporter --socket /run/shop/stats.sock", "use the stats socket"),
   handler: async ({ socket, host, port }) => {

@@ -15,7 +15,6 @@ export const getCommand: Command<Arguments> = {
   builder: (yargs) =>
     yargs
       .positional("id", idPositional)
-      .options(sessionOptions)
       .example("$0 get cart-1", "show its attributes and expiry")
       .example("$0 get cart-1 --json", "print JSON for scripts")
       .example("$0 get 3kQz…9f04ab", "use a shortened id from list"),

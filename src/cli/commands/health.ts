@@ -15,7 +15,6 @@ export const healthCommand: Command<InferredOptionTypes<typeof options>> = {
   describe: "Silent health check: exit code 0 if the sidecar responds, else 1",
   builder: (yargs) =>
     yargs
-      .options(options)
       .example("$0 health", "liveness check (livenessProbe, HEALTHCHECK)")
       .example("$0 health --ready", "readiness check (readinessProbe)"),
   handler: async ({ socket, ready }) => {

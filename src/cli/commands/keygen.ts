@@ -2,21 +2,14 @@ import type { InferredOptionTypes, Options } from "yargs";
 import { shellWord } from "../../base/shell-word.ts";
 import { requirePath } from "../../files/typed-path.ts";
 import { type Command, UsageError } from "../arguments/command.ts";
+import { stringOption } from "../arguments/shared-options.ts";
 import { commandName } from "../output/format.ts";
 import { print } from "../output/output.ts";
 
 const options = {
   add: { type: "boolean", describe: "Rotation step 1: add a key that only decrypts" },
-  use: {
-    type: "string",
-    requiresArg: true,
-    describe: "Step 2: encrypt with this key (a fingerprint)",
-  },
-  retire: {
-    type: "string",
-    requiresArg: true,
-    describe: "Step 3: remove this key (a fingerprint)",
-  },
+  use: stringOption("Step 2: encrypt with this key (a fingerprint)"),
+  retire: stringOption("Step 3: remove this key (a fingerprint)"),
 } as const satisfies Record<string, Options>;
 
 type Arguments = InferredOptionTypes<typeof options> & { readonly file?: string | undefined };
@@ -31,7 +24,6 @@ export const keygenCommand: Command<Arguments> = {
         type: "string",
         describe: "Key file (default: /etc/sessioncast/key)",
       })
-      .options(options)
       .conflicts({ add: ["use", "retire"], use: "retire" })
       .example("$0 keygen", "create a key file, then copy it to all nodes")
       .example("$0 keygen --add", "add a new key; see sessioncast keys")

@@ -5,6 +5,7 @@ import {
   jsonOption,
   readPositiveInteger,
   socketOption,
+  stringOption,
 } from "../arguments/shared-options.ts";
 import { count } from "../output/format.ts";
 import { print, printJson } from "../output/output.ts";
@@ -18,23 +19,9 @@ const limitDefault = 50;
 const options = {
   ...socketOption,
   ...jsonOption,
-  prefix: {
-    type: "string",
-    requiresArg: true,
-    default: "",
-    describe: "Only ids with this prefix",
-  },
-  owner: {
-    type: "string",
-    requiresArg: true,
-    describe: "Only sessions of this user",
-  },
-  limit: {
-    type: "string",
-    requiresArg: true,
-    default: String(limitDefault),
-    describe: "Maximum number of sessions to show",
-  },
+  prefix: { ...stringOption("Only ids with this prefix"), default: "" },
+  owner: stringOption("Only sessions of this user"),
+  limit: { ...stringOption("Maximum number of sessions to show"), default: String(limitDefault) },
   ...fullOption,
 } as const satisfies Record<string, Options>;
 
@@ -45,7 +32,6 @@ export const listCommand: Command<InferredOptionTypes<typeof options>> = {
   describe: "List the sessions in the local sidecar's memory",
   builder: (yargs) =>
     yargs
-      .options(options)
       .example("$0 list --limit 10", "show ten sessions")
       .example("$0 list --prefix cart- --full", "show full ids that start with cart-")
       .example("$0 list --owner ada", "show one user's sessions")

@@ -1,7 +1,7 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import { betterAuthPrefix } from "../../local/redis/sessions/libraries.ts";
 import type { Command } from "../arguments/command.ts";
-import { jsonOption, socketOption } from "../arguments/shared-options.ts";
+import { jsonOption, socketOption, stringOption } from "../arguments/shared-options.ts";
 import { count } from "../output/format.ts";
 import { print, printError, printJson } from "../output/output.ts";
 import { logRemoval, resolveId, withClient } from "../sidecar-client.ts";
@@ -9,8 +9,8 @@ import { logRemoval, resolveId, withClient } from "../sidecar-client.ts";
 const options = {
   ...socketOption,
   ...jsonOption,
-  prefix: { type: "string", requiresArg: true, describe: "The prefix that the app's store uses" },
-  except: { type: "string", requiresArg: true, describe: "Id of a session to keep" },
+  prefix: stringOption("The prefix that the app's store uses"),
+  except: stringOption("Id of a session to keep"),
 } as const satisfies Record<string, Options>;
 const betterAuthIdLengthMax = 64;
 
@@ -27,7 +27,6 @@ export const logoutCommand: Command<Arguments> = {
         demandOption: true,
         describe: "The user, as the app sets it in the owner option",
       })
-      .options(options)
       .example("$0 logout ada", "log this user out everywhere")
       .example("$0 logout ada --except cart-1", "keep this one session"),
   handler: async ({ owner, except, json, socket, prefix }) => {

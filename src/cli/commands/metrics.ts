@@ -10,7 +10,6 @@ export const metricsCommand: Command<InferredOptionTypes<typeof socketOption>> =
   describe: "Print Prometheus metrics in the OpenMetrics format",
   builder: (yargs) =>
     yargs
-      .options(socketOption)
       .example("$0 metrics", "sessioncast_up is 0 if the sidecar does not respond")
       .example("$0 metrics | grep peer_up", "show one metric"),
   handler: async ({ socket }) => {

@@ -23,7 +23,6 @@ export const peersCommand: Command<InferredOptionTypes<typeof options>> = {
   describe: "Show the other nodes of the cluster, as the local sidecar sees them",
   builder: (yargs) =>
     yargs
-      .options(options)
       .example("$0 peers", "show each peer and any connection problems")
       .example("$0 peers --json", "print every field as JSON"),
   handler: async ({ socket, json, all }) => {

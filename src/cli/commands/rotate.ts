@@ -20,7 +20,6 @@ export const rotateCommand: Command<Arguments> = {
     yargs
       .positional("id", idPositional)
       .positional("newId", { ...idPositional, describe: "The new session id" })
-      .options(sessionOptions)
       .example("$0 rotate cart-1 cart-2", "cart-1 stops working"),
   handler: async ({ id: typed, newId, json, full, socket }) => {
     const { id, applied } = await withClient(socket, async (client) => {

@@ -2,23 +2,20 @@ import type { InferredOptionTypes, Options } from "yargs";
 import type { Client, SessioncastErrorCode } from "../../client/connect.ts";
 import { codeOf } from "../../monitor/remedies.ts";
 import { type Command, UsageError } from "../arguments/command.ts";
-import { idPositional, readDuration, sessionOptions } from "../arguments/shared-options.ts";
+import {
+  idPositional,
+  readDuration,
+  sessionOptions,
+  stringOption,
+} from "../arguments/shared-options.ts";
 import { print, printJson } from "../output/output.ts";
 import { printSession, sessionJson } from "../output/session-output.ts";
 import { resolveId, withClient } from "../sidecar-client.ts";
 
 const options = {
   ...sessionOptions,
-  idle: {
-    type: "string",
-    requiresArg: true,
-    describe: "Idle timeout, such as 500ms, 30s, 30m, 12h or 7d; 0 means never",
-  },
-  owner: {
-    type: "string",
-    requiresArg: true,
-    describe: "The session's user, for list --owner and logout",
-  },
+  idle: stringOption("Idle timeout, such as 500ms, 30s, 30m, 12h or 7d; 0 means never"),
+  owner: stringOption("The session's user, for list --owner and logout"),
 } as const satisfies Record<string, Options>;
 
 type Arguments = InferredOptionTypes<typeof options> & {
@@ -40,7 +37,6 @@ export const setCommand: Command<Arguments> = {
         demandOption: true,
         describe: "name=value; the value is parsed as JSON if possible, else stored as a string",
       })
-      .options(options)
       .example("$0 set cart-1 name=ada visits=3", "set a string and a number")
       .example(`$0 set cart-1 'items=["tea"]' --idle 12h`, "set a list and a 12-hour idle timeout"),
   handler: async (argv) => {

@@ -1,4 +1,3 @@
-import type { Argv } from "yargs";
 import type { Command } from "../arguments/command.ts";
 import {
   type ConfigurationArguments,
@@ -12,9 +11,8 @@ export const startCommand: Command<ConfigurationArguments> = {
   synonyms: ["serve"],
   options: configurationOptions,
   describe: "Run the sidecar in the foreground; no configuration is needed on one machine",
-  builder: (yargs: Argv) =>
+  builder: (yargs) =>
     yargs
-      .options(configurationOptions)
       .example("$0 start", "start one node with the defaults")
       .example("$0 start --node b --socket /tmp/b.sock", "start a second node on this machine")
       .example("$0 start --config /etc/sessioncast.json", "start with a configuration file"),

@@ -23,7 +23,6 @@ export const statsCommand: Command<InferredOptionTypes<typeof options>> = {
   describe: "Show a one-screen summary of the local node and its cluster",
   builder: (yargs) =>
     yargs
-      .options(options)
       .example("$0 stats", "show warnings, memory use and peers")
       .example("$0 stats --all", "show all counters")
       .example("$0 stats --watch", "refresh every second")

@@ -1,19 +1,16 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import type { Command } from "../arguments/command.ts";
-import { readDuration, readPositiveInteger, socketOption } from "../arguments/shared-options.ts";
+import {
+  readDuration,
+  readPositiveInteger,
+  socketOption,
+  stringOption,
+} from "../arguments/shared-options.ts";
 
 const options = {
   ...socketOption,
-  timeout: {
-    type: "string",
-    requiresArg: true,
-    describe: "Fail after this time, such as 90s or 10m (default: wait forever)",
-  },
-  pid: {
-    type: "string",
-    requiresArg: true,
-    describe: "Process id of the sidecar; fail as soon as it exits",
-  },
+  timeout: stringOption("Fail after this time, such as 90s or 10m (default: wait forever)"),
+  pid: stringOption("Process id of the sidecar; fail as soon as it exits"),
 } as const satisfies Record<string, Options>;
 
 export const waitCommand: Command<InferredOptionTypes<typeof options>> = {
@@ -22,7 +19,6 @@ export const waitCommand: Command<InferredOptionTypes<typeof options>> = {
   describe: "Wait until the local sidecar is ready, with all sessions of the cluster",
   builder: (yargs) =>
     yargs
-      .options(options)
       .example("$0 wait", "before the next host is restarted, or before the app starts")
       .example("$0 start & $0 wait --pid $!", "in a script that starts the sidecar itself"),
   handler: async ({ socket, timeout, pid }) => {

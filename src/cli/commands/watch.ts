@@ -1,7 +1,7 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import type { SessionEvent } from "../../client/connect.ts";
 import type { Command } from "../arguments/command.ts";
-import { fullOption, socketOption } from "../arguments/shared-options.ts";
+import { fullOption, socketOption, stringOption } from "../arguments/shared-options.ts";
 import { print, printError, printJson } from "../output/output.ts";
 import { idField, shownId } from "../output/short-id.ts";
 import { untilInterrupted } from "../process/polling.ts";
@@ -10,12 +10,7 @@ import { withClient } from "../sidecar-client.ts";
 const options = {
   ...socketOption,
   json: { type: "boolean", default: false, describe: "Print one line of JSON per event" },
-  prefix: {
-    type: "string",
-    requiresArg: true,
-    default: "",
-    describe: "Only ids with this prefix",
-  },
+  prefix: { ...stringOption("Only ids with this prefix"), default: "" },
   ...fullOption,
 } as const satisfies Record<string, Options>;
 
@@ -26,7 +21,6 @@ export const watchCommand: Command<InferredOptionTypes<typeof options>> = {
   describe: "Print session events (create, change, destroy, expire) until Ctrl-C",
   builder: (yargs) =>
     yargs
-      .options(options)
       .example("$0 watch --prefix cart-", "watch ids that start with cart-")
       .example("$0 watch --json", "print JSON; add --full for full ids"),
   handler: async ({ socket, prefix, json, full }) => {

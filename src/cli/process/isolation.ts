@@ -27,10 +27,7 @@ export async function isolated(loaded: LoadedConfiguration): Promise<LoadedConfi
   return { ...loaded, configuration: { ...configuration, ...own } };
 }
 
-/**
- * On the default port, other sidecars would warn of a foreign cluster. If another process takes this
- * port meanwhile, the cluster names still keep both apart.
- */
+/** On the default port, other sidecars would warn of a foreign cluster. */
 export async function freePort(): Promise<number> {
   const socket = createSocket("udp4");
   await once(socket.bind(0, "127.0.0.1"), "listening");

@@ -1,4 +1,3 @@
-import type { Argv } from "yargs";
 import type { Command } from "../../arguments/command.ts";
 import {
   type ConfigurationArguments,
@@ -15,9 +14,8 @@ export const doctorCommand: Command<ConfigurationArguments & { readonly json: bo
   synonyms: ["check", "diagnose"],
   options,
   describe: "List the local node's problems and their fixes, worst first",
-  builder: (yargs: Argv) =>
+  builder: (yargs) =>
     yargs
-      .options(options)
       .example("$0 doctor", "exit code 0 only if there are no problems")
       .example(
         "$0 doctor --config sessioncast.json",

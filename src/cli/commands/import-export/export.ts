@@ -24,7 +24,6 @@ export const exportCommand: Command<Arguments> = {
         type: "string",
         describe: "File (replaced when complete), - for stdout, or redis://host:port/0",
       })
-      .options(options)
       .example("$0 export backup.sessions", "make a backup for sessioncast import")
       .example("$0 export | ssh new-1 sessioncast import -", "copy sessions to another host"),
   handler: async (given) => {

@@ -36,7 +36,6 @@ export const importCommand: Command<Arguments> = {
         demandOption: true,
         describe: "File from sessioncast export, - for stdin, or redis://host:port",
       })
-      .options(options)
       .example("$0 import backup.sessions", "restore a backup; newer changes are kept")
       .example(
         "$0 import --check redis://redis.internal",

@@ -7,35 +7,22 @@ import type { Move, Summary } from "../../../migration/move-keys.ts";
 import type { EngineOptions } from "../../../redis-connector/connector.ts";
 import { isUrl, readEngineUrl } from "../../../redis-connector/engine-url.ts";
 import { UsageError } from "../../arguments/command.ts";
+import { stringOption } from "../../arguments/shared-options.ts";
 import { count } from "../../output/format.ts";
 import { Progress, print, printError } from "../../output/output.ts";
 import { describeFit, needsRedis } from "./fit-report.ts";
 
 export const moveOptions = {
-  match: {
-    type: "string",
-    requiresArg: true,
-    describe: "With a URL: copy only keys that match this pattern",
-  },
+  match: stringOption("With a URL: copy only keys that match this pattern"),
   fresh: {
     type: "boolean",
     describe: "With a URL: ignore earlier runs; use it after emptying the target",
   },
-  "password-file": {
-    type: "string",
-    requiresArg: true,
-    describe: "With a URL: file that holds the Redis password",
-  },
-  "ca-file": {
-    type: "string",
-    requiresArg: true,
-    describe: "With a URL: certificate of a private CA, in PEM",
-  },
-  "redis-socket": {
-    type: "string",
-    requiresArg: true,
-    describe: "With a URL: the sidecar's Redis socket, or the URL of its Redis port",
-  },
+  "password-file": stringOption("With a URL: file that holds the Redis password"),
+  "ca-file": stringOption("With a URL: certificate of a private CA, in PEM"),
+  "redis-socket": stringOption(
+    "With a URL: the sidecar's Redis socket, or the URL of its Redis port",
+  ),
 } as const satisfies Record<string, Options>;
 
 const fileBytesMax = 1_048_576;

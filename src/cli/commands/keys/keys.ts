@@ -23,7 +23,6 @@ export const keysCommand: Command<Arguments> = {
         choices: ["reload"],
         describe: "Make the sidecar reload its key file, as SIGHUP does",
       })
-      .options(options)
       .example("$0 keys", "show key fingerprints by node, and the next step")
       .example("$0 keys reload", "after editing the file; an invalid file is ignored"),
   handler: async ({ action, json, socket }) => {

@@ -1,16 +1,11 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import type { Command } from "../../arguments/command.ts";
-import { readDuration, socketOption } from "../../arguments/shared-options.ts";
+import { readDuration, socketOption, stringOption } from "../../arguments/shared-options.ts";
 
 const options = {
   ...socketOption,
   check: { type: "boolean", default: false, describe: "Only check that the sessions would fit" },
-  timeout: {
-    type: "string",
-    requiresArg: true,
-    default: "1m",
-    describe: "Fail if no node makes progress for this long",
-  },
+  timeout: { ...stringOption("Fail if no node makes progress for this long"), default: "1m" },
 } as const satisfies Record<string, Options>;
 
 export const preloadCommand: Command<InferredOptionTypes<typeof options>> = {
@@ -19,7 +14,6 @@ export const preloadCommand: Command<InferredOptionTypes<typeof options>> = {
   describe: "Load the whole backing store onto every node, so that it can be turned off",
   builder: (yargs) =>
     yargs
-      .options(options)
       .example("$0 preload", "run on one node, then restart each node without backing.url")
       .example("$0 preload --check", "check that each node has enough memory"),
   handler: async ({ socket, check, timeout }) => {

@@ -16,7 +16,6 @@ export const runCommand: Command<Arguments> = {
   describe: "Run an app with its own sidecar, and exit with the app's exit code",
   builder: (yargs) =>
     yargs
-      .options(configurationOptions)
       .positional("app", {
         type: "string",
         array: true,

@@ -1,6 +1,6 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import type { Command } from "../../arguments/command.ts";
-import { idPositional, sessionOptions } from "../../arguments/shared-options.ts";
+import { idPositional, sessionOptions, stringOption } from "../../arguments/shared-options.ts";
 import { print, printError, printJson } from "../../output/output.ts";
 
 /** A sidecar asks its peers about at most this many ids at a time; see `censusesMax`. */
@@ -8,7 +8,7 @@ const parallelAsksMax = 16;
 
 const options = {
   ...sessionOptions,
-  prefix: { type: "string", requiresArg: true, describe: "The prefix that the app's store uses" },
+  prefix: stringOption("The prefix that the app's store uses"),
 } as const satisfies Record<string, Options>;
 type Arguments = InferredOptionTypes<typeof options> & { readonly id: string };
 
@@ -19,7 +19,6 @@ export const whyCommand: Command<Arguments> = {
   builder: (yargs) =>
     yargs
       .positional("id", { ...idPositional, describe: "The session id, or its cookie" })
-      .options(options)
       .example("$0 why 3kQzT0aXv2", "look up a session id")
       .example("$0 why s%3A3kQzT0aXv2.c2lnbmF0dXJl", "look up an Express cookie"),
   handler: async ({ id, socket, json, full, prefix }) => {

@@ -5,10 +5,7 @@ export interface DroppedWrite extends RuleMatch {
   count: number;
 }
 
-/**
- * Counts the writes that logout rules have dropped. Their clients were told OK, so only this shows
- * them.
- */
+/** Counts the writes that logout rules have dropped, because their clients were told OK. */
 export class DroppedWrites {
   readonly #counters: { lateWrites: number };
   readonly #all = new Map<string, DroppedWrite>();

@@ -21,7 +21,7 @@ export interface SessionLibrary {
     readonly id: string;
     readonly rule: LogoutRule;
   };
-  /** Deleting such a key is a logout, whatever its id. */
+  /** Deleting such a key is a logout, whatever its id. It must match every key of the form `key`. */
   readonly logins?: RegExp;
   /** Eviction treats all of these keys as sessions. */
   readonly namespace?: RegExp;

@@ -12,7 +12,7 @@
 import { Glob } from "../keyspace/glob.ts";
 import type { Change } from "../keyspace/record-layout.ts";
 import { importNotePrefix } from "./key-patterns.ts";
-import { type LogoutRule, libraries, springKeys } from "./libraries.ts";
+import { type LogoutRule, libraries, type SessionLibrary, springKeys } from "./libraries.ts";
 
 /** A rule, and a pattern for the keys that it covers. The pattern reveals no session id. */
 export interface RuleMatch {
@@ -20,23 +20,17 @@ export interface RuleMatch {
   readonly keys: string;
 }
 
-/** Each source matches the prefix of a library's session keys, if a valid id follows it. */
-const forms = libraries.flatMap(({ key }) => {
-  if (key === undefined) return [];
-  const prefix = typeof key.prefix === "string" ? `^${quoted(key.prefix)}` : key.prefix.source;
-  return { source: `${prefix}(?=(?:${key.id})$)`, rule: key.rule };
-});
+const forms = libraries.flatMap((each) => formOf(each) ?? []);
 const ruled = forms.filter(({ rule }) => rule !== "off");
 
 /** Every read runs this test, and most keys fail it. */
 const reused = anyOf(forms.filter(({ rule }) => isReusing(rule)));
 const unruled = anyOf(forms.filter(({ rule }) => rule === "off"));
 const logins = anyOf(libraries.map((each) => each.logins));
-/** Every write runs this test. */
-const known = anyOf([
-  ...libraries.flatMap((each) => [each.logins, each.namespace, each.indexes]),
-  ...forms,
-]);
+/** Every write runs this test. A library's `logins` include all keys of its form. */
+const known = anyOf(
+  libraries.flatMap((each) => [each.logins ?? formOf(each), each.namespace, each.indexes]),
+);
 const lockSuffixes = libraries.flatMap(({ lockSuffix }) => lockSuffix ?? []);
 const lock = new RegExp(`(?:${lockSuffixes.map(quoted).join("|")})$`);
 
@@ -49,6 +43,13 @@ const firstRule = new RegExp(
     .map(({ source }) => (source.startsWith("^") ? `(${source})` : `([^]*?${source})`))
     .join("|")})`,
 );
+
+/** The source matches the prefix of the library's session keys, if a valid id follows it. */
+function formOf({ key }: SessionLibrary): { source: string; rule: LogoutRule } | undefined {
+  if (key === undefined) return undefined;
+  const prefix = typeof key.prefix === "string" ? `^${quoted(key.prefix)}` : key.prefix.source;
+  return { source: `${prefix}(?=(?:${key.id})$)`, rule: key.rule };
+}
 
 /** Anchored patterns share one `^`, so that they are not tried at every position of a key. */
 function anyOf(patterns: readonly ({ readonly source: string } | undefined)[]): RegExp {
