@@ -92,7 +92,7 @@ test("a key that is refused holds up no other of its batch", { skip }, async (t)
   await each(redis, `SET large ${"x".repeat(1_100_000)}`, `SET ${"k".repeat(17_000)} 1`);
   const [summary, ...reasons] = (await run("import", url)).trim().split("\n");
   assert.match(summary ?? "", /^1 copied 300 keys, removed 0, prolonged 0; 0 unchanged/);
-  assert.match(reasons.sort().join(), /^.* 1 key refused: ERR .*,.* 1 key too long$/);
+  assert.match(reasons.sort().join(), /^.* 1 key refused: ERR .*,.* 1 key whose name is too long$/);
   assert.deepEqual(await ours.ask("MGET", ...keysOf(300)), { type: "*", items: keysOf(300) });
 });
 
