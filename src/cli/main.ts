@@ -1,19 +1,22 @@
-import yargs from "yargs";
+import yargs, { type Argv } from "yargs";
 import { readVersion } from "../daemon/version.ts";
-import { type Command, type CommandWords, nameOfCommand } from "./arguments/command.ts";
-import { plainArguments } from "./arguments/plain-words.ts";
-import { discreet, UsageError } from "./arguments/usage-error.ts";
-import { commandIn, readWords } from "./arguments/words.ts";
+import { type Command, type CommandWords, nameOfCommand, UsageError } from "./arguments/command.ts";
+import {
+  commandIn,
+  prepareArguments,
+  rewordParserError,
+  unescapeArguments,
+} from "./arguments/words.ts";
 import { configCommand } from "./commands/config.ts";
 import { demoCommand } from "./commands/demo/demo.ts";
 import { destroyCommand } from "./commands/destroy.ts";
 import { doctorCommand } from "./commands/doctor/doctor.ts";
-import { drainCommand } from "./commands/drain/drain.ts";
-import { exportCommand } from "./commands/export.ts";
+import { drainCommand } from "./commands/drain.ts";
 import { exporterCommand } from "./commands/exporter.ts";
 import { getCommand } from "./commands/get.ts";
 import { healthCommand } from "./commands/health.ts";
-import { importCommand } from "./commands/import/import.ts";
+import { exportCommand } from "./commands/import-export/export.ts";
+import { importCommand } from "./commands/import-export/import.ts";
 import { keygenCommand } from "./commands/keygen.ts";
 import { keysCommand } from "./commands/keys/keys.ts";
 import { listCommand } from "./commands/list.ts";
@@ -23,7 +26,7 @@ import { peersCommand } from "./commands/peers.ts";
 import { preloadCommand } from "./commands/preload/preload.ts";
 import { rotateCommand } from "./commands/rotate.ts";
 import { runCommand } from "./commands/run/run.ts";
-import { setCommand } from "./commands/set/set.ts";
+import { setCommand } from "./commands/set.ts";
 import { startCommand } from "./commands/start.ts";
 import { statsCommand } from "./commands/stats.ts";
 import { waitCommand } from "./commands/wait.ts";
@@ -32,7 +35,7 @@ import { whyCommand } from "./commands/why/why.ts";
 import { handleOutputErrors } from "./output/output.ts";
 import { reportCrashes, reportError } from "./output/report-error.ts";
 
-/** Runs one command; ends with `process.exitCode` set: 0, 1 (it failed) or 2 (wrong usage). */
+/** Runs one command. The exit code is 0 on success, 1 on failure and 2 for a usage error. */
 export async function main(argv: readonly string[]): Promise<void> {
   handleOutputErrors();
   reportCrashes();
@@ -41,10 +44,12 @@ export async function main(argv: readonly string[]): Promise<void> {
   const command = commandIn(argv, commands);
   parser.fail((message, error) => {
     const isUsage = error === undefined || error.name === "YError";
-    throw isUsage ? new UsageError(discreet(message, command?.command ?? "<command>")) : error;
+    throw isUsage
+      ? new UsageError(rewordParserError(message, command?.command ?? "<command>"))
+      : error;
   });
   try {
-    await parser.parseAsync(readWords(argv, commands));
+    await parser.parseAsync(prepareArguments(argv, commands));
   } catch (error) {
     process.exitCode = reportError(error, command && nameOfCommand(command));
   }
@@ -63,13 +68,15 @@ export function createParser(commands: CommandWords[]) {
     .wrap(Math.min(columnsMax, process.stdout.columns ?? columnsMax))
     .demandCommand(1)
     .strict()
-    .middleware(plainArguments, true)
+    .middleware(unescapeArguments, true)
     .check(refuseRepeated)
     .exitProcess(false)
     .epilogue("sessioncast <command> --help shows the options and examples of a command.");
   const add = <Arguments>(command: Command<Arguments>) => {
     commands.push(command);
-    parser.command(command);
+    const builder = (inner: Argv) =>
+      command.builder(inner).options(command.options) as Argv<Arguments>;
+    parser.command({ ...command, builder });
   };
   add(startCommand);
   add(runCommand);
@@ -99,7 +106,7 @@ export function createParser(commands: CommandWords[]) {
   return parser;
 }
 
-/** The parser makes a list of what is given twice, where every command expects one value. */
+/** yargs turns a repeated option into an array, but every command expects a single value. */
 function refuseRepeated(parsed: Readonly<Record<string, unknown>>): true {
   const repeated = Object.keys(parsed).find(
     (name) => !["_", "attributes", "app"].includes(name) && Array.isArray(parsed[name]),

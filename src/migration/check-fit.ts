@@ -1,10 +1,10 @@
-/** Finds out before a move what of a Redis would fit sessioncast. It changes nothing on either side. */
+/** Checks before an import which keys and commands of a Redis sessioncast supports. It only reads. */
 
 import { databaseCount } from "../local/redis/keyspace/key-ids.ts";
 import { reasonOf } from "../redis-connector/connector.ts";
 import { type MissingCommand, missingCommands } from "./command-usage.ts";
 import type { Endpoint } from "./endpoint.ts";
-import { type SampledKey, sampleKeys, tooLarge } from "./key-sample.ts";
+import { type InspectedKey, inspectKeys, tooLarge } from "./key-inspection.ts";
 import { limits } from "./limits.ts";
 import { prefixOfNotes } from "./notes.ts";
 import { UnprotectedKeys, type UnprotectedPattern } from "./unprotected-keys.ts";
@@ -16,19 +16,19 @@ export interface KeyGroup {
   readonly types: Set<string>;
   keys: number;
   bytes: number;
-  /** Why the keys stay on Redis. One list is enough, since a queue needs the hashes beside it. */
+  /** Why the group must stay on Redis. One list is enough, since a queue needs its hashes too. */
   readonly obstacles: Set<string>;
 }
 
 export interface Fit {
-  /** The largest come first. */
+  /** The groups with the most keys come first. */
   readonly groups: readonly KeyGroup[];
   readonly unprotected: readonly UnprotectedPattern[];
-  /** Or the reason why the server does not tell. */
+  /** A string is the reason why the server shows no command statistics. */
   readonly missing: readonly MissingCommand[] | string;
 }
 
-/** `database`: undefined for all that have keys. */
+/** If `database` is undefined, all databases that have keys are checked. */
 export async function checkFit(
   redis: Endpoint,
   database: number | undefined,
@@ -48,10 +48,10 @@ export async function checkFit(
     const unknown = new UnprotectedKeys();
     for (const number of database === undefined ? (await redis.databases()).keys() : [database]) {
       for (const connection of await redis.primaries(number)) {
-        // Redis 7.2 and later then leave the order of eviction alone.
+        // With this, Redis 7.2 and later do not count these reads for their eviction order.
         await connection.call("CLIENT", "NO-TOUCH", "ON").catch(() => {});
         const place = { connection, database: number, prefixOfNotes: prefixOfNotes(redis, number) };
-        for await (const keys of sampleKeys(place, pattern)) {
+        for await (const keys of inspectKeys(place, pattern)) {
           addTo(groups, number, keys);
           unknown.add(keys);
           seen += keys.length;
@@ -68,13 +68,17 @@ export async function checkFit(
   }
 }
 
-function addTo(groups: Map<string, KeyGroup>, database: number, keys: readonly SampledKey[]): void {
+function addTo(
+  groups: Map<string, KeyGroup>,
+  database: number,
+  keys: readonly InspectedKey[],
+): void {
   for (const { prefix: own, type, bytes, obstacle } of keys) {
     const hasRoom = groups.size < limits.checkGroupsMax || groups.has(`${database} false ${own}`);
     const prefix = hasRoom ? own : "";
-    // One large value says nothing of the keys beside it, and nor does a list among keys without a prefix.
-    const isApart = obstacle !== undefined && (prefix === "" || obstacle === tooLarge);
-    const name = `${database} ${isApart} ${prefix}`;
+    // An oversized value does not hold back its group, nor does a list among unprefixed keys.
+    const isSeparate = obstacle !== undefined && (prefix === "" || obstacle === tooLarge);
+    const name = `${database} ${isSeparate} ${prefix}`;
     const empty = { database, prefix, types: new Set<string>(), keys: 0, bytes: 0 };
     const group = groups.get(name) ?? { ...empty, obstacles: new Set<string>() };
     groups.set(name, group);

@@ -1,14 +1,15 @@
 /**
- * Copies keys between a Redis and the cluster, in either direction, while apps use both. What each key
- * was like after the last run is noted in the cluster, so any host can do the next run.
+ * Copies keys between a Redis and the cluster, in either direction, while apps use both. The cluster
+ * keeps a note with each key's version after the last run, so any host can do the next run.
  */
 import { createHash } from "node:crypto";
 import type { Redis } from "ioredis";
+import { importNotePrefix } from "../local/redis/sessions/key-patterns.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { type Change, Conflict, type Content, KeyAccess, NotMoved } from "./key-access.ts";
 import { KeyCost } from "./key-cost.ts";
 import { limits } from "./limits.ts";
-import { Notes, noteBytes, notesDatabase, notesPrefix, prefixOfNotes } from "./notes.ts";
+import { Notes, noteBytes, notesDatabase, prefixOfNotes } from "./notes.ts";
 import { noRoomError, SidecarRoom } from "./sidecar-room.ts";
 import { merge, type Outcome } from "./three-way.ts";
 
@@ -16,10 +17,10 @@ export interface Move {
   readonly direction: "import" | "export";
   readonly redis: Endpoint;
   readonly sidecar: Endpoint;
-  /** Undefined: all that have keys, or had some at the last run. */
+  /** Undefined means all databases that have keys, or had some at the last run. */
   readonly database: number | undefined;
   readonly pattern: string;
-  /** Whether the notes of earlier runs do not count. */
+  /** Whether the notes of earlier runs are ignored. */
   readonly isFresh: boolean;
   /** Whether a full sidecar may evict other keys for those of an import. */
   readonly mayEvict: boolean;
@@ -28,7 +29,7 @@ export interface Move {
 
 export interface Summary {
   readonly counts: Record<Outcome, number>;
-  /** How many of the kept keys the target has deleted, or lost. */
+  /** The number of `kept` keys that the target has deleted or lost. */
   deleted: number;
   /** The number of keys for each reason. */
   readonly notMoved: Map<string, number>;
@@ -80,12 +81,12 @@ async function* scan(
   } while (cursor !== "0");
 }
 
-/** The keys of the source, and then those of the last run that it no longer has. Each comes once. */
+/** Yields each key of the source once, and then the keys of the last run that the source no longer has. */
 async function* keysOf(move: Move, source: Endpoint, database: number): AsyncGenerator<Buffer> {
   const seen = new Set<string>();
   const isNew = (key: Buffer) => {
     const digest = createHash("sha256").update(key).digest().toString("latin1", 0, 16);
-    return !seen.has(digest) && seen.add(digest) && !key.toString().startsWith(notesPrefix);
+    return !seen.has(digest) && seen.add(digest) && !key.toString().startsWith(importNotePrefix);
   };
   for (const node of await source.primaries(database)) {
     for await (const key of scan(source, node, move.pattern)) if (isNew(key)) yield key;
@@ -142,7 +143,7 @@ interface Step extends Change {
   readonly hasNote: boolean;
 }
 
-/** Moves one batch after the other, and counts what becomes of each key. */
+/** Moves one batch at a time, and counts the outcome for each key. */
 class Mover {
   readonly #route: Route;
   readonly #summary: Summary;
@@ -152,7 +153,7 @@ class Mover {
     this.#summary = summary;
   }
 
-  /** A batch that fails is moved key by key, so that one key holds up no other. */
+  /** A failed batch is retried key by key, so that one key cannot block the others. */
   async move(keys: readonly Buffer[], tries = 1): Promise<void> {
     try {
       await this.#moveTogether(keys);
@@ -161,7 +162,7 @@ class Mover {
       if (keys.length > 1) for (const key of keys) await this.move([key]);
       else if (error instanceof NotMoved) this.#countNotMoved(error.message);
       else if (tries < limits.migrationTriesMax) await this.move(keys, tries + 1);
-      else this.#countNotMoved("changing all the time");
+      else this.#countNotMoved("that kept changing during the copy");
     }
   }
 
@@ -183,7 +184,7 @@ class Mover {
     });
     let taken = steps.filter(({ outcome }) => outcome !== "kept");
     const growth = room === undefined ? 0 : this.#growthOf(taken);
-    const refused = await this.#route.target.inTurn(async () => {
+    const refused = await this.#route.target.serialized(async () => {
       // Logouts need no room, and must reach a full sidecar too.
       if (growth > 0 && (await room?.fits(growth)) === false)
         taken = taken.filter(({ outcome }) => outcome === "removed");
@@ -198,7 +199,7 @@ class Mover {
     }
   }
 
-  /** The memory that these steps add to a sidecar. A key that it will refuse adds none. */
+  /** Returns the memory that these steps add to a sidecar. A key that it will refuse adds none. */
   #growthOf(steps: readonly Step[]): number {
     const { database, notes } = this.#route;
     const bytesOf = (key: Buffer, content: Content | undefined) => {

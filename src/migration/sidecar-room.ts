@@ -4,7 +4,7 @@ import type { Endpoint } from "./endpoint.ts";
 import { limits } from "./limits.ts";
 
 interface Usage {
-  /** Infinity with a backing store, which keeps what leaves memory. */
+  /** This is Infinity with a backing store, which keeps the evicted keys. */
   readonly freeBytes: number;
   readonly evicted: number;
 }

@@ -1,7 +1,7 @@
 import { patternOf } from "../local/redis/sessions/key-patterns.ts";
 import { LogoutRules } from "../local/redis/sessions/logout-rules.ts";
 import { isIndexName, mayNameSession } from "../local/redis/sessions/session-signs.ts";
-import type { SampledKey } from "./key-sample.ts";
+import type { InspectedKey } from "./key-inspection.ts";
 
 export interface UnprotectedPattern {
   /** See `patternOf`. */
@@ -11,12 +11,12 @@ export interface UnprotectedPattern {
   hasRandomIds: boolean;
 }
 
-/** Counts the keys that move and that a node with default settings does not know as sessions. */
+/** Counts the importable keys that a node with default settings would not recognize as sessions. */
 export class UnprotectedKeys {
   readonly #rules = new LogoutRules();
   readonly #all = new Map<string, UnprotectedPattern>();
 
-  add(keys: readonly SampledKey[]): void {
+  add(keys: readonly InspectedKey[]): void {
     for (const { key, type, obstacle } of keys) {
       if (obstacle !== undefined || this.#rules.belongsToSessions(key)) continue;
       if (type !== "string" && isIndexName(key, type !== "hash")) continue;
@@ -28,7 +28,7 @@ export class UnprotectedKeys {
     }
   }
 
-  /** Those with random ids come first, then the most frequent. */
+  /** Patterns with random ids come first, then the most frequent. */
   get patterns(): UnprotectedPattern[] {
     return [...this.#all.values()].sort(
       (a, b) => Number(b.hasRandomIds) - Number(a.hasRandomIds) || b.keys - a.keys,

@@ -1,23 +1,32 @@
-import type { CommandModule, Options } from "yargs";
+import type { ArgumentsCamelCase, Argv, Options } from "yargs";
 
-/** What is known of a command before the parser looks at the words that were typed. */
+/** The parts of a command's definition that are needed before yargs parses the arguments. */
 export interface CommandWords {
-  /** Its name, and what follows it: `get <id>`. */
+  /** The name and the positional arguments, such as `get <id>`. */
   readonly command: string;
-  /** What people call it who know other programs. */
+  /** The names that other programs use for this command. */
   readonly synonyms?: readonly string[];
   readonly options: Readonly<Record<string, Options>>;
-  /** Whether its first word begins the command of another program, whose options follow. */
-  readonly runsAnother?: boolean;
+  /** Whether the first positional argument starts another program's command line. */
+  readonly wrapsProgram?: boolean;
 }
 
-export type Command<Arguments> = CommandModule<object, Arguments> & CommandWords;
+export interface Command<Arguments> extends CommandWords {
+  readonly describe: string;
+  /** Adds the positional arguments and the examples. */
+  readonly builder: (yargs: Argv) => Argv;
+  readonly handler: (argv: ArgumentsCamelCase<Arguments>) => Promise<void>;
+}
 
-/** Whether something else than options follows it, such as the id of a session. */
-export function takesWords({ command }: CommandWords): boolean {
+export function takesPositionals({ command }: CommandWords): boolean {
   return /[<[]/.test(command);
 }
 
 export function nameOfCommand({ command }: CommandWords): string {
   return command.split(" ", 1).join();
+}
+
+/** The command line is invalid. The process exits with code 2, as shell builtins do. */
+export class UsageError extends Error {
+  override name = "UsageError";
 }

@@ -1,14 +1,13 @@
-import type { Argv } from "yargs";
 import type { Command } from "../arguments/command.ts";
 import {
   type ConfigurationArguments,
   configurationOptions,
   loadFromArguments,
 } from "../arguments/configuration-options.ts";
+import { jsonOption } from "../arguments/shared-options.ts";
 import { formatDuration, formatSize, printable } from "../output/format.ts";
 import { print, printJson } from "../output/output.ts";
 import { formatTable } from "../output/table.ts";
-import { jsonOption } from "../sidecar-client/client-session.ts";
 
 const options = { ...configurationOptions, ...jsonOption };
 
@@ -16,9 +15,8 @@ export const configCommand: Command<ConfigurationArguments & { readonly json: bo
   command: "config",
   options,
   describe: "Show every setting with its value and source",
-  builder: (yargs: Argv) =>
+  builder: (yargs) =>
     yargs
-      .options(options)
       .example("$0 config", "show the settings that start would use")
       .example("$0 config --config sessioncast.json", "validate a file and show the result")
       .example("$0 config --json", "print JSON for scripts"),
@@ -33,7 +31,7 @@ export const configCommand: Command<ConfigurationArguments & { readonly json: bo
   },
 };
 
-/** As it is in the file, and what is hard to read also with a unit. */
+/** Shows the value as a file would have it, and adds a readable form to large durations and sizes. */
 function formatValue(key: string, value: unknown): string {
   const text = String(value);
   if (typeof value !== "number" || value < 1_000) return text === "" ? '""' : printable(text);

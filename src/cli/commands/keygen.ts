@@ -1,23 +1,15 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import { shellWord } from "../../base/shell-word.ts";
 import { requirePath } from "../../files/typed-path.ts";
-import type { Command } from "../arguments/command.ts";
-import { UsageError } from "../arguments/usage-error.ts";
-import { commandName } from "../output/command-name.ts";
+import { type Command, UsageError } from "../arguments/command.ts";
+import { stringOption } from "../arguments/shared-options.ts";
+import { commandName } from "../output/format.ts";
 import { print } from "../output/output.ts";
 
 const options = {
   add: { type: "boolean", describe: "Rotation step 1: add a key that only decrypts" },
-  use: {
-    type: "string",
-    requiresArg: true,
-    describe: "Step 2: encrypt with this key (a fingerprint)",
-  },
-  retire: {
-    type: "string",
-    requiresArg: true,
-    describe: "Step 3: remove this key (a fingerprint)",
-  },
+  use: stringOption("Step 2: encrypt with this key (a fingerprint)"),
+  retire: stringOption("Step 3: remove this key (a fingerprint)"),
 } as const satisfies Record<string, Options>;
 
 type Arguments = InferredOptionTypes<typeof options> & { readonly file?: string | undefined };
@@ -32,7 +24,6 @@ export const keygenCommand: Command<Arguments> = {
         type: "string",
         describe: "Key file (default: /etc/sessioncast/key)",
       })
-      .options(options)
       .conflicts({ add: ["use", "retire"], use: "retire" })
       .example("$0 keygen", "create a key file, then copy it to all nodes")
       .example("$0 keygen --add", "add a new key; see sessioncast keys")
@@ -93,7 +84,7 @@ function nextSteps(): string[] {
   ];
 }
 
-/** Does not repeat it: it may be a whole key, pasted by mistake. */
+/** The error does not quote the word, which may be a secret key pasted by mistake. */
 function requireFingerprint(option: string, word: string): string {
   if (/^[0-9a-f]{8}$/i.test(word)) return word;
   throw new UsageError(

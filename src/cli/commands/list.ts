@@ -1,36 +1,27 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import type { Command } from "../arguments/command.ts";
-import { UsageError } from "../arguments/usage-error.ts";
+import {
+  fullOption,
+  jsonOption,
+  readPositiveInteger,
+  socketOption,
+  stringOption,
+} from "../arguments/shared-options.ts";
 import { count } from "../output/format.ts";
 import { print, printJson } from "../output/output.ts";
 import { formatEnd } from "../output/session-output.ts";
-import { fullOption, idField, shownId } from "../output/short-id.ts";
+import { idField, shownId } from "../output/short-id.ts";
 import { formatTable } from "../output/table.ts";
-import { jsonOption, socketOption, withClient } from "../sidecar-client/client-session.ts";
-import { collect, type Listing } from "../sidecar-client/listing.ts";
+import { type Listing, listSessions, withClient } from "../sidecar-client.ts";
 
 const limitDefault = 50;
 
 const options = {
   ...socketOption,
   ...jsonOption,
-  prefix: {
-    type: "string",
-    requiresArg: true,
-    default: "",
-    describe: "Only ids with this prefix",
-  },
-  owner: {
-    type: "string",
-    requiresArg: true,
-    describe: "Only sessions of this user",
-  },
-  limit: {
-    type: "string",
-    requiresArg: true,
-    default: String(limitDefault),
-    describe: "Maximum number of sessions to show",
-  },
+  prefix: { ...stringOption("Only ids with this prefix"), default: "" },
+  owner: stringOption("Only sessions of this user"),
+  limit: { ...stringOption("Maximum number of sessions to show"), default: String(limitDefault) },
   ...fullOption,
 } as const satisfies Record<string, Options>;
 
@@ -41,26 +32,20 @@ export const listCommand: Command<InferredOptionTypes<typeof options>> = {
   describe: "List the sessions in the local sidecar's memory",
   builder: (yargs) =>
     yargs
-      .options(options)
       .example("$0 list --limit 10", "show ten sessions")
       .example("$0 list --prefix cart- --full", "show full ids that start with cart-")
       .example("$0 list --owner ada", "show one user's sessions")
       .example("$0 list --json", "print JSON; add --full for full ids"),
   handler: async (argv) => {
-    const limit = parseLimit(argv.limit);
+    const limit = readPositiveInteger("limit", argv.limit);
     const { listing, total } = await withClient(argv.socket, async (client) => ({
-      listing: await collect({ client, prefix: argv.prefix, owner: argv.owner, limit }),
+      listing: await listSessions({ client, prefix: argv.prefix, owner: argv.owner, limit }),
       total: await client.count(),
     }));
     if (argv.json) printJson({ ...listingJson(listing, argv.full), total });
     else printListing({ ...listing, total, isFull: argv.full });
   },
 };
-
-function parseLimit(text: string): number {
-  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
-  throw new UsageError(`--limit "${text}" is no number from 1 to 999999999`);
-}
 
 function listingJson({ sessions, more }: Listing, isFull: boolean): object {
   return {

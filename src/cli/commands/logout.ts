@@ -1,16 +1,16 @@
 import type { InferredOptionTypes, Options } from "yargs";
+import { betterAuthPrefix } from "../../local/redis/sessions/libraries.ts";
 import type { Command } from "../arguments/command.ts";
-import { meantId } from "../arguments/meant-id.ts";
+import { jsonOption, socketOption, stringOption } from "../arguments/shared-options.ts";
 import { count } from "../output/format.ts";
 import { print, printError, printJson } from "../output/output.ts";
-import { jsonOption, socketOption, withClient } from "../sidecar-client/client-session.ts";
-import { logRemoval } from "../sidecar-client/log-removal.ts";
+import { logRemoval, resolveId, withClient } from "../sidecar-client.ts";
 
 const options = {
   ...socketOption,
   ...jsonOption,
-  prefix: { type: "string", requiresArg: true, describe: "The prefix that the app's store uses" },
-  except: { type: "string", requiresArg: true, describe: "Id of a session to keep" },
+  prefix: stringOption("The prefix that the app's store uses"),
+  except: stringOption("Id of a session to keep"),
 } as const satisfies Record<string, Options>;
 const betterAuthIdLengthMax = 64;
 
@@ -27,25 +27,24 @@ export const logoutCommand: Command<Arguments> = {
         demandOption: true,
         describe: "The user, as the app sets it in the owner option",
       })
-      .options(options)
       .example("$0 logout ada", "log this user out everywhere")
       .example("$0 logout ada --except cart-1", "keep this one session"),
   handler: async ({ owner, except, json, socket, prefix }) => {
     const outcome = await withClient(socket, async (client) => {
-      const stays = except === undefined ? undefined : await meantId(client, except);
+      const stays = except === undefined ? undefined : await resolveId(client, except);
       const end = (name: string) => client.destroyAll({ owner: name, except: stays, ack: "all" });
       const own = await end(prefix ? `${prefix}:${owner}` : owner);
-      // Better Auth's store has a prefix by default, and its ids of users are random.
-      const isOver = prefix !== undefined || own.count > 0 || owner.length > betterAuthIdLengthMax;
-      if (isOver) return own;
-      const ofBetterAuth = await end(`better-auth::${owner}`);
+      // Better Auth's store has a default prefix. Its user ids are random, so trying it hits no other user.
+      const isDone = prefix !== undefined || own.count > 0 || owner.length > betterAuthIdLengthMax;
+      if (isDone) return own;
+      const ofBetterAuth = await end(`${betterAuthPrefix}:${owner}`);
       return { ...ofBetterAuth, complete: own.complete && ofBetterAuth.complete };
     });
     await logRemoval(socket, { ...outcome, isOfOwner: true });
     if (json) printJson(outcome);
     else print(`destroyed ${count(outcome.count, "session")}`);
     if (outcome.count === 0 && outcome.complete && !json) {
-      printError("A store needs the option owner. If it has a prefix, name that with --prefix");
+      printError("The app's store must set the option owner. If it has a prefix, pass --prefix");
     }
     if (outcome.complete) return;
     process.exitCode = 1;

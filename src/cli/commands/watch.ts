@@ -1,20 +1,16 @@
 import type { InferredOptionTypes, Options } from "yargs";
 import type { SessionEvent } from "../../client/connect.ts";
 import type { Command } from "../arguments/command.ts";
+import { fullOption, socketOption, stringOption } from "../arguments/shared-options.ts";
 import { print, printError, printJson } from "../output/output.ts";
-import { fullOption, idField, shownId } from "../output/short-id.ts";
-import { socketOption, withClient } from "../sidecar-client/client-session.ts";
-import { untilLeft } from "../sidecar-client/watch.ts";
+import { idField, shownId } from "../output/short-id.ts";
+import { untilInterrupted } from "../process/polling.ts";
+import { withClient } from "../sidecar-client.ts";
 
 const options = {
   ...socketOption,
   json: { type: "boolean", default: false, describe: "Print one line of JSON per event" },
-  prefix: {
-    type: "string",
-    requiresArg: true,
-    default: "",
-    describe: "Only ids with this prefix",
-  },
+  prefix: { ...stringOption("Only ids with this prefix"), default: "" },
   ...fullOption,
 } as const satisfies Record<string, Options>;
 
@@ -25,7 +21,6 @@ export const watchCommand: Command<InferredOptionTypes<typeof options>> = {
   describe: "Print session events (create, change, destroy, expire) until Ctrl-C",
   builder: (yargs) =>
     yargs
-      .options(options)
       .example("$0 watch --prefix cart-", "watch ids that start with cart-")
       .example("$0 watch --json", "print JSON; add --full for full ids"),
   handler: async ({ socket, prefix, json, full }) => {
@@ -36,7 +31,7 @@ export const watchCommand: Command<InferredOptionTypes<typeof options>> = {
     await withClient(socket, async (client) => {
       client.on("disconnect", () => printError("sessioncast: the sidecar is gone; waiting for it"));
       client.on("connect", () => printError("sessioncast: the sidecar is back"));
-      await untilLeft(async () => {
+      await untilInterrupted(async () => {
         await client.watch({ prefix }, show);
       });
       client.removeAllListeners();
@@ -51,6 +46,6 @@ function eventJson({ type, id }: SessionEvent, full: boolean): object {
 
 function describe({ type, id }: SessionEvent, full: boolean): string {
   const time = new Date().toISOString();
-  if (type === "missed") return `${time} missed     more than could be told`;
+  if (type === "missed") return `${time} missed     some events were dropped`;
   return `${time} ${type.padEnd(10)} ${shownId(id, full)}`;
 }

@@ -1,11 +1,12 @@
+import type { Fields } from "../../monitor/report-fields.ts";
 import { formatBytes, formatDuration, printable } from "./format.ts";
 import { formatPairs } from "./table.ts";
 
-/** What `stats` prints is whatever the sidecar counts: no list here that could fall behind it. */
-export type Counters = Readonly<Record<string, unknown>>;
-
-/** Single values first, then one block for each group and each record of a list, all sorted. */
-export function formatCounters(counters: Counters): string {
+/**
+ * Prints single values first, then one sorted block for each group and each record of a list. It
+ * knows no counter by name, so it cannot fall behind the sidecar.
+ */
+export function formatCounters(counters: Fields): string {
   const blocks: string[] = [];
   const pairs = pairsOf(counters);
   if (pairs.length > 0) blocks.push(formatPairs(pairs));
@@ -19,13 +20,13 @@ export function formatCounters(counters: Counters): string {
   return blocks.filter((block) => block !== "").join("\n\n");
 }
 
-function formatGroup(name: string, group: Counters): string {
+function formatGroup(name: string, group: Fields): string {
   const pairs = pairsOf(group, name);
   return pairs.length === 0 ? "" : `${printable(name)}:\n${formatPairs(pairs, "  ")}`;
 }
 
-/** `group`: the name of that which they are of; groups in it become names such as `naks.sent`. */
-function pairsOf(counters: Counters, group?: string): (readonly [string, string])[] {
+/** `group` is the name of the enclosing group. Nested groups are flattened to names such as `naks.sent`. */
+function pairsOf(counters: Fields, group?: string): (readonly [string, string])[] {
   const pairs: (readonly [string, string])[] = [];
   for (const [name, value] of sortedEntries(counters)) {
     if (isGroup(value)) {
@@ -41,7 +42,7 @@ function pairsOf(counters: Counters, group?: string): (readonly [string, string]
 
 const shownBootCharacters = 8;
 
-/** Units are the last words of a name, or of that of its group. */
+/** The unit is taken from the counter's name, or from its group's name. */
 function formatValue(name: string, group: string | undefined, value: unknown): string {
   if (typeof value === "number") {
     if (/Ms$/.test(name) || /Ms$/.test(group ?? "")) return formatDuration(value);
@@ -54,14 +55,14 @@ function formatValue(name: string, group: string | undefined, value: unknown): s
   return printable(name === "boot" ? value.slice(0, shownBootCharacters) : value);
 }
 
-function sortedEntries(counters: Counters): [string, unknown][] {
+function sortedEntries(counters: Fields): [string, unknown][] {
   return Object.entries(counters).sort(([left], [right]) => (left < right ? -1 : 1));
 }
 
-function isGroup(value: unknown): value is Counters {
+function isGroup(value: unknown): value is Fields {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-function isRecordList(value: unknown): value is readonly Counters[] {
+function isRecordList(value: unknown): value is readonly Fields[] {
   return Array.isArray(value) && value.length > 0 && value.every(isGroup);
 }

@@ -3,16 +3,14 @@ import { isUp, presentPeers } from "../../monitor/present-peers.ts";
 import { type Fields, numberOf, recordOf, textsOf } from "../../monitor/report-fields.ts";
 import { count, formatDuration, formatSize, printable } from "./format.ts";
 import { formatPeers } from "./peer-table.ts";
-import { formatPairs } from "./table.ts";
-import { warningTexts } from "./warnings.ts";
-import { wrap } from "./wrap.ts";
+import { formatPairs, wrap } from "./table.ts";
 
 const columnsMax = 80;
-/** Of warnings and peers together, so that all of it fits a terminal of 30 lines. */
+/** Warnings and peers share this many lines, so that the overview fits a terminal of 30 lines. */
 const listedLinesMax = 15;
 const peerLinesMin = 4;
 
-/** One screen for somebody who has just been woken up; `counters.ts` shows the rest. */
+/** Summarizes the node on one screen. `stats --all` shows the rest. */
 export function formatOverview(stats: Fields): string {
   const peers = presentPeers(stats);
   const reserved = Math.min(peerLinesMin, peers.length);
@@ -47,7 +45,7 @@ export function formatHeading(
   return printable(`${node} of cluster ${cluster} ${what}; ${trouble}`);
 }
 
-/** Whole warnings, as many as there is room for, and the names of the others. */
+/** Returns as many full warnings as fit, followed by the codes of the others. */
 function warningLines(stats: Fields, linesMax: number): string[] {
   const texts = warningTexts(stats).map((text) => wrap(text, columnsMax, "  "));
   const lines: string[] = [];
@@ -78,7 +76,7 @@ function figures(stats: Fields, peers: readonly Fields[]): (readonly [string, st
   ];
 }
 
-/** `2 up with the same sessions, 1 down`. */
+/** Returns a text such as `2 up with the same sessions, 1 down`. */
 function describePeers({ digest }: Fields, peers: readonly Fields[]): string {
   const present = peers.filter(isUp);
   const isEqual = present.every((peer) => peer.digest === digest || peer.isBacked === true);
@@ -89,4 +87,18 @@ function describePeers({ digest }: Fields, peers: readonly Fields[]): string {
   });
   if (present.length > 0) counts.unshift(`${present.length} up ${sameness}`);
   return counts.join(", ") || "none";
+}
+
+/** Appends the code that the log uses for each warning. Older sidecars send no codes. */
+function warningTexts({ warnings, warningCodes }: Fields): readonly string[] {
+  const codes = textsOf(warningCodes);
+  return textsOf(warnings).map((text, at) => {
+    return printable(codes[at] === undefined ? text : `${text} (${codes[at]})`);
+  });
+}
+
+export function formatWarnings(stats: Fields): string {
+  const texts = warningTexts(stats);
+  if (texts.length === 0) return "warnings  none";
+  return ["warnings:", ...texts.map((text) => `  ${text}`)].join("\n");
 }

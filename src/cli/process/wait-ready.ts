@@ -1,19 +1,20 @@
 import { OperatorError } from "../../base/operator-error.ts";
+import { codeOf } from "../../monitor/remedies.ts";
 import { numberOf, recordOf } from "../../monitor/report-fields.ts";
 import { count, formatDuration, printable } from "../output/format.ts";
-import { isPassing } from "../output/report-error.ts";
-import { withClient } from "../sidecar-client/client-session.ts";
-import { waitWhile } from "../sidecar-client/patience.ts";
+import { isTransient } from "../output/report-error.ts";
+import { readStats } from "../sidecar-client.ts";
+import { waitWhile } from "./polling.ts";
 
 export interface WaitOptions {
   readonly socket: string | undefined;
-  /** Infinity: as long as it takes. */
+  /** Infinity means no timeout. */
   readonly timeoutMs: number;
-  /** The process of the sidecar, if known: without it there is nothing to wait for. */
+  /** If the sidecar's process id is known, the wait fails as soon as that process exits. */
   readonly pid: number | undefined;
 }
 
-/** Until the sidecar has all sessions. Rejects with an OperatorError (E_NOT_READY). */
+/** Waits until the sidecar has all sessions, or rejects with E_NOT_READY. */
 export async function waitUntilReady({ socket, timeoutMs, pid }: WaitOptions): Promise<void> {
   const reason = await waitWhile(async () => {
     const obstacle = await whyNotReady(socket);
@@ -25,31 +26,31 @@ export async function waitUntilReady({ socket, timeoutMs, pid }: WaitOptions): P
 
 async function whyNotReady(socket: string | undefined): Promise<string | undefined> {
   try {
-    const { state, sessions, waitsFor } = await withClient(socket, (client) => client.stats());
+    const { state, sessions, waitsFor } = await readStats(socket);
     if (state === "ready") return undefined;
     if (typeof waitsFor === "string") return `the sidecar is ${state}: ${printable(waitsFor)}`;
     const held = count(numberOf(recordOf(sessions).count), "session");
     return `the sidecar is ${state} and has ${held} so far`;
   } catch (error) {
-    if (isPassing(error)) return error.message;
+    if (isTransient(error)) return error.message;
     throw error;
   }
 }
 
-/** That of another user runs, too: then the system refuses to signal it. */
+/** EPERM means that the process exists but belongs to another user. */
 function isRunning(pid: number): boolean {
   try {
     return process.kill(pid, 0);
   } catch (error) {
-    return error instanceof Error && "code" in error && error.code === "EPERM";
+    return codeOf(error) === "EPERM";
   }
 }
 
 function ended(pid: number): OperatorError {
   return new OperatorError(
     "E_NOT_READY",
-    `process ${pid}, which was to become ready, has ended`,
-    "Its log says why",
+    `process ${pid} exited before it was ready`,
+    "See the sidecar's log",
   );
 }
 
@@ -57,6 +58,6 @@ function notReady(reason: string, timeoutMs: number): OperatorError {
   return new OperatorError(
     "E_NOT_READY",
     `not ready after ${formatDuration(timeoutMs)}: ${reason}`,
-    "Wait for longer (--timeout), or look at the log of the sidecar",
+    "Raise --timeout, or see the sidecar's log",
   );
 }

@@ -1,11 +1,11 @@
-import type { Argv } from "yargs";
 import type { Command } from "../../arguments/command.ts";
 import {
   type ConfigurationArguments,
   configurationOptions,
   loadFromArguments,
 } from "../../arguments/configuration-options.ts";
-import { jsonOption } from "../../sidecar-client/client-session.ts";
+import { jsonOption } from "../../arguments/shared-options.ts";
+import { print, printJson } from "../../output/output.ts";
 
 const options = { ...configurationOptions, ...jsonOption };
 
@@ -14,9 +14,8 @@ export const doctorCommand: Command<ConfigurationArguments & { readonly json: bo
   synonyms: ["check", "diagnose"],
   options,
   describe: "List the local node's problems and their fixes, worst first",
-  builder: (yargs: Argv) =>
+  builder: (yargs) =>
     yargs
-      .options(options)
       .example("$0 doctor", "exit code 0 only if there are no problems")
       .example(
         "$0 doctor --config sessioncast.json",
@@ -25,7 +24,6 @@ export const doctorCommand: Command<ConfigurationArguments & { readonly json: bo
       .example("$0 doctor --json", "print JSON for scripts"),
   handler: async (argv) => {
     const { examine, formatExamination } = await import("./examination.ts");
-    const { print, printJson } = await import("../../output/output.ts");
     const found = await examine(() => loadFromArguments(argv), argv.socket);
     if (argv.json) printJson(found);
     else print(formatExamination(found));

@@ -6,24 +6,23 @@ import { codeOf, isServiceDown } from "../../../monitor/remedies.ts";
 import { type Fields, numberOf, recordOf } from "../../../monitor/report-fields.ts";
 import { count, printable } from "../../output/format.ts";
 import { formatHeading } from "../../output/overview.ts";
-import { isPassing } from "../../output/report-error.ts";
-import { wrap } from "../../output/wrap.ts";
-import { withClient } from "../../sidecar-client/client-session.ts";
+import { isTransient } from "../../output/report-error.ts";
+import { wrap } from "../../output/table.ts";
+import { readStats } from "../../sidecar-client.ts";
 
-/** What `doctor` has found. */
 export interface Examination {
-  /** Of the sidecar; "unknown": it does not answer. */
+  /** The sidecar's state, or "unknown" if it does not respond. */
   readonly state: string;
   readonly node?: string;
   readonly cluster?: string;
   readonly problems: readonly Problem[];
-  /** What is no problem, and may still surprise. */
+  /** Facts that are not problems but may surprise the user. */
   readonly remarks: readonly string[];
 }
 
 /**
- * Asks the running node, which knows best. If there is none, it looks for what would keep one from
- * starting with this configuration.
+ * Asks the running node for its problems. If none is running, checks whether one could start with
+ * this configuration.
  */
 export async function examine(
   load: () => Promise<LoadedConfiguration>,
@@ -37,9 +36,9 @@ export async function examine(
   const socket = loaded === undefined ? givenSocket : loaded.configuration.local.socket;
   let absence: Error | undefined;
   const report = await askReport(() =>
-    withClient(socket || undefined, (client) => client.stats()).catch((error: unknown) => {
-      // Without a reason of the system somebody listens there, and is stopped or busy.
-      if (isPassing(error) && codeOf(error.cause) !== undefined) absence = error;
+    readStats(socket || undefined).catch((error: unknown) => {
+      // Without a system error code, a sidecar is listening but is suspended or busy.
+      if (isTransient(error) && codeOf(error.cause) !== undefined) absence = error;
       throw error;
     }),
   );
@@ -48,7 +47,9 @@ export async function examine(
   if (stats !== undefined) {
     const { node, cluster, state } = stats;
     const remarks = [...remarksOn(stats), ...unconfirmedRemarks(stats)];
-    const harmless = isTrial(stats) ? problems.filter(({ code }) => ofClusters.includes(code)) : [];
+    const harmless = isTrial(stats)
+      ? problems.filter(({ code }) => trialWarnings.includes(code))
+      : [];
     if (stats.backing !== undefined)
       remarks.push(`Its backing store is ${describeBacking(stats)}.`);
     return {
@@ -81,7 +82,7 @@ function settingsRemark(own: readonly string[]): string {
 }
 
 /** A developer's first sidecar cannot avoid these warnings. */
-const ofClusters = ["no_key", "receive_buffer_small"];
+const trialWarnings = ["no_key", "receive_buffer_small"];
 
 function isTrial(stats: Fields): boolean {
   return isOnLoopback(stats) && presentPeers(stats).length === 0;
@@ -114,8 +115,8 @@ export function formatExamination(found: Examination): string {
   const { problems, remarks, node } = found;
   const warnings = problems.map(({ text }) => text);
   const heading = node === undefined ? [] : [formatHeading({ ...found, warnings }, "problem")];
-  const told = problems.map(({ text, code }, at) => `${at + 1}. ${text} (${code})`);
-  const gap = told.length === 0 || remarks.length === 0 ? [] : [""];
-  const lines = [...heading, ...told, ...gap, ...remarks].map(printable);
+  const listed = problems.map(({ text, code }, at) => `${at + 1}. ${text} (${code})`);
+  const gap = listed.length === 0 || remarks.length === 0 ? [] : [""];
+  const lines = [...heading, ...listed, ...gap, ...remarks].map(printable);
   return lines.flatMap((line) => wrap(line, columnsMax)).join("\n");
 }

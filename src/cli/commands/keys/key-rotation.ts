@@ -1,23 +1,24 @@
-/** What `sessioncast keys` knows of a node. Keys are named by their fingerprints. */
+import { type Fields, listOf, recordOf, textsOf } from "../../../monitor/report-fields.ts";
+
+/** The keys of one node, named by their fingerprints. */
 export interface KeyHolder {
   readonly node: string;
-  /** `here`, or that of the peer. Of others than `up` it is not known what they hold now. */
+  /** This is `here` or the peer's state. The keys are current only for `here` and `up`. */
   readonly state: string;
   readonly uses: string;
-  /** The others, which only open. */
+  /** The other keys, which only decrypt. */
   readonly opens: readonly string[];
 }
 
 /**
  * Says in one line which step of a key rotation is safe; see config/manual/network-and-keys.md.
- * `older`: of the keys that only open, those that this node has longer than the one that it uses,
- * as the order in its file tells. That decides only what is proposed: of a key that no node uses,
- * and all hold, both steps are safe.
+ * `older` lists the keys that precede the active key in this node's file. It affects only the
+ * proposal: if all nodes hold a key and none uses it, both using and retiring it are safe.
  */
 export function nextStep(holders: readonly KeyHolder[], older: readonly string[]): string {
   const known = holders.filter(isKnown);
   const away = holders.filter((holder) => !isKnown(holder));
-  const step = conflict(known) ?? stepsWithOneUser(known, older);
+  const step = conflict(known) ?? stepsIfAllUseOneKey(known, older);
   if (away.length === 0) return step;
   const list = away.map(({ node, state }) => `${node} (${state})`).join(", ");
   return `not known: what ${list} may hold, so give it the file of each step; the others: ${step}`;
@@ -27,14 +28,14 @@ export function isKnown({ state }: KeyHolder): boolean {
   return state === "here" || state === "up";
 }
 
-/** Several keys are in use: a step is under way, or went too far. */
+/** If several keys are in use, a step is under way or was taken too early. */
 function conflict(nodes: readonly KeyHolder[]): string | undefined {
   const used = [...new Set(nodes.map(({ uses }) => uses))];
   for (const key of used) {
-    const deaf = nodes.filter((node) => !holds(node, key));
-    if (deaf.length === 0) continue;
+    const lacking = nodes.filter((node) => !holds(node, key));
+    if (lacking.length === 0) continue;
     const users = nodes.filter(({ uses }) => uses === key);
-    const fault = `wrong: ${key} is in use on ${namesOf(users)} and not held by ${namesOf(deaf)}`;
+    const fault = `wrong: ${key} is in use on ${namesOf(users)} and not held by ${namesOf(lacking)}`;
     return `${fault}; add it there as open, and reload`;
   }
   if (used.length <= 1) return undefined;
@@ -42,14 +43,14 @@ function conflict(nodes: readonly KeyHolder[]): string | undefined {
   return `under way: in use are ${groups.join(", ")}; retire none before all use the same`;
 }
 
-function stepsWithOneUser(nodes: readonly KeyHolder[], older: readonly string[]): string {
+function stepsIfAllUseOneKey(nodes: readonly KeyHolder[], older: readonly string[]): string {
   const others = [...new Set(nodes.flatMap(({ opens }) => opens))];
   if (others.length > 0) return others.map((key) => stepFor(key, nodes, older)).join("; ");
   const [used = ""] = nodes.map(({ uses }) => uses);
   return `all use ${used} and hold no other; to change it: sessioncast keygen --add`;
 }
 
-/** Of a key that nobody seals with. */
+/** Proposes the next step for a key that no node encrypts with. */
 function stepFor(key: string, nodes: readonly KeyHolder[], older: readonly string[]): string {
   const lacking = nodes.filter((node) => !holds(node, key));
   const holding = nodes.filter((node) => holds(node, key));
@@ -77,4 +78,35 @@ function holds({ uses, opens }: KeyHolder, key: string): boolean {
 
 function namesOf(nodes: readonly KeyHolder[]): string {
   return nodes.map(({ node }) => node).join(", ");
+}
+
+export interface HeldKeys {
+  /** This node comes first, and the others are sorted by name. */
+  readonly holders: readonly KeyHolder[];
+  /** See `nextStep`. */
+  readonly older: readonly string[];
+}
+
+/** Returns undefined if this node has no keys. */
+export function heldKeys(stats: Fields): HeldKeys | undefined {
+  const own = recordOf(stats.keys);
+  if (typeof own.uses !== "string") return undefined;
+  const here = holderOf({ node: stats.node, state: "here", ...own });
+  const peers = listOf(stats.peers).map((peer) => holderOf(recordOf(peer)));
+  const present = new Set([here, ...peers].filter(isKnown).map(({ node }) => node));
+  // Nodes that have left are ignored, and so are earlier boots of a node that is up.
+  const others = peers
+    .filter((peer) => peer.state !== "left" && (isKnown(peer) || !present.has(peer.node)))
+    .sort((left, right) => (left.node < right.node ? -1 : 1));
+  return { holders: [here, ...others], older: textsOf(own.older) };
+}
+
+function holderOf(record: Fields): KeyHolder {
+  const { node, address, state, uses, opens } = record;
+  return {
+    node: String(node || address),
+    state: String(state),
+    uses: typeof uses === "string" ? uses : "",
+    opens: textsOf(opens),
+  };
 }

@@ -5,8 +5,7 @@ import { askPreload } from "../../../client/operator-reports.ts";
 import { limits } from "../../../daemon/limits.ts";
 import type { Amounts, PreloadState } from "../../../daemon/storage/preload.ts";
 import { count, formatDuration, formatSize, printable } from "../../output/format.ts";
-import { print } from "../../output/output.ts";
-import { Progress } from "../../output/progress.ts";
+import { Progress, print } from "../../output/output.ts";
 
 interface Report {
   readonly own: PreloadState;
@@ -15,7 +14,7 @@ interface Report {
   readonly isUnderstood: boolean;
 }
 
-const lookEveryMs = 200;
+const pollEveryMs = 200;
 const settings: readonly (readonly [keyof Amounts, string, (amount: number) => string])[] = [
   ["bytes", "sessions.bytesMax", formatSize],
   ["sessions", "sessions.countMax", String],
@@ -38,7 +37,7 @@ export async function preload(socket: string | undefined, isCheck: boolean, time
   if (unreadable > 0) {
     throw failure(
       `${count(unreadable, "more session")} cannot be read, and would be lost with the backing store`,
-      "Put the key of that time back as an open key, and run the command again",
+      "Add the key that encrypted them to the key file as an open key, and run the command again",
     );
   }
   if (!isCheck) print("Now restart one node after the other without backing.url");
@@ -48,9 +47,9 @@ type Nodes = readonly [own: PreloadState, ...peers: PreloadState[]];
 
 async function follow(ask: () => Promise<unknown>, isLoading: boolean, timeoutMs: number) {
   const progress = new Progress();
-  let [last, movedMs] = ["", performance.now()];
+  let [last, progressMs] = ["", performance.now()];
   try {
-    for (; ; await delay(lookEveryMs)) {
+    for (; ; await delay(pollEveryMs)) {
       const report = (await ask()) as Report;
       const nodes = nodesIn(report, isLoading);
       const working = (isLoading ? nodes : [report.own]).filter(isWorking);
@@ -58,11 +57,11 @@ async function follow(ask: () => Promise<unknown>, isLoading: boolean, timeoutMs
       if (working.length === 0 && silent <= 0) return nodes;
       const steps = working.map((node) => describe(node, isLoading));
       const text = printable(steps.join("; ") || `no answer from ${count(silent, "node")}`);
-      progress.tell(text);
+      progress.show(text);
       const state = JSON.stringify(working);
-      if (state !== last) [last, movedMs] = [state, performance.now()];
-      if (performance.now() < movedMs + timeoutMs) continue;
-      const fact = `nothing has moved for ${formatDuration(timeoutMs)} (${text})`;
+      if (state !== last) [last, progressMs] = [state, performance.now()];
+      if (performance.now() < progressMs + timeoutMs) continue;
+      const fact = `no node has made progress for ${formatDuration(timeoutMs)} (${text})`;
       throw failure(fact, "Keep the backing store, and see sessioncast doctor");
     }
   } finally {
@@ -93,7 +92,7 @@ function describe({ node, state, pass, share }: PreloadState, isLoading: boolean
   return `${node} ${verb}, ${Math.floor(100 * share)} %`;
 }
 
-/** A margin is left for the logins until the restarts. */
+/** This leaves a margin for the logins that happen before the nodes are restarted. */
 function checkFit(nodes: Nodes): void {
   const [{ found, share }] = nodes;
   const lacks = settings.flatMap(([name, setting, format]) => {
@@ -105,7 +104,7 @@ function checkFit(nodes: Nodes): void {
   if (lacks.length === 0) return;
   throw failure(
     `nothing was loaded: the sessions need ${lacks.join("; ")}`,
-    "Raise that on each node, and its memory if need be, or keep the backing store",
+    "Raise these settings and, if needed, the memory of each node, or keep the backing store",
   );
 }
 

@@ -6,44 +6,30 @@ import type { Endpoint } from "../../../migration/endpoint.ts";
 import type { Move, Summary } from "../../../migration/move-keys.ts";
 import type { EngineOptions } from "../../../redis-connector/connector.ts";
 import { isUrl, readEngineUrl } from "../../../redis-connector/engine-url.ts";
-import { UsageError } from "../../arguments/usage-error.ts";
+import { UsageError } from "../../arguments/command.ts";
+import { stringOption } from "../../arguments/shared-options.ts";
 import { count } from "../../output/format.ts";
-import { print, printError } from "../../output/output.ts";
-import { Progress } from "../../output/progress.ts";
-import { describeFit, hasToStay } from "./fit-report.ts";
+import { Progress, print, printError } from "../../output/output.ts";
+import { describeFit, needsRedis } from "./fit-report.ts";
 
 export const moveOptions = {
-  match: {
-    type: "string",
-    requiresArg: true,
-    describe: "With a URL: copy only keys that match this pattern",
-  },
+  match: stringOption("With a URL: copy only keys that match this pattern"),
   fresh: {
     type: "boolean",
     describe: "With a URL: ignore earlier runs; use it after emptying the target",
   },
-  "password-file": {
-    type: "string",
-    requiresArg: true,
-    describe: "With a URL: file that holds the Redis password",
-  },
-  "ca-file": {
-    type: "string",
-    requiresArg: true,
-    describe: "With a URL: certificate of a private CA, in PEM",
-  },
-  "redis-socket": {
-    type: "string",
-    requiresArg: true,
-    describe: "With a URL: the sidecar's Redis socket, or the URL of its Redis port",
-  },
+  "password-file": stringOption("With a URL: file that holds the Redis password"),
+  "ca-file": stringOption("With a URL: certificate of a private CA, in PEM"),
+  "redis-socket": stringOption(
+    "With a URL: the sidecar's Redis socket, or the URL of its Redis port",
+  ),
 } as const satisfies Record<string, Options>;
 
 const fileBytesMax = 1_048_576;
 
 type Given = InferredOptionTypes<typeof moveOptions> & { readonly evict?: boolean | undefined };
 
-/** The password of a file counts before that of the URL. */
+/** A password file overrides the password in the URL. */
 function engineAt(url: string, passwordFile?: string, caFile?: string): EngineOptions {
   const address = readEngineUrl(url);
   if (typeof address === "string") throw new UsageError(`the URL cannot be used: ${address}`);
@@ -72,11 +58,11 @@ export async function runCheck(url: string, given: Given): Promise<void> {
   const { Endpoint } = await import("../../../migration/endpoint.ts");
   const { checkFit } = await import("../../../migration/check-fit.ts");
   const progress = new Progress();
-  const tell = (keys: number) => progress.tell(`checked ${count(keys, "key")}`);
+  const tell = (keys: number) => progress.show(`checked ${count(keys, "key")}`);
   const checking = checkFit(new Endpoint(engine), engine.database, given.match ?? "*", tell);
   const fit = await checking.finally(() => progress.end());
   print(describeFit(fit));
-  if (hasToStay(fit)) process.exitCode = 1;
+  if (needsRedis(fit)) process.exitCode = 1;
 }
 
 /** Runs `import` or `export` with the URL of a Redis. */
@@ -102,7 +88,7 @@ export async function runMove(
     pattern: given.match ?? "*",
     isFresh: given.fresh === true,
     mayEvict: given.evict === true,
-    onProgress: (sum) => progress.tell(describe(sum)),
+    onProgress: (sum) => progress.show(describe(sum)),
   }).finally(() => progress.end());
   print(describe(summary));
   if (direction === "export" && summary.deleted > 0) {

@@ -1,0 +1,80 @@
+import type { InferredOptionTypes, Options } from "yargs";
+import { OperatorError } from "../../base/operator-error.ts";
+import { isUp, presentPeers } from "../../monitor/present-peers.ts";
+import { type Fields, numberOf, recordOf } from "../../monitor/report-fields.ts";
+import type { Command } from "../arguments/command.ts";
+import { readDuration, socketOption, stringOption } from "../arguments/shared-options.ts";
+import { count, formatDuration, printable } from "../output/format.ts";
+import { print } from "../output/output.ts";
+import { waitWhile } from "../process/polling.ts";
+import { readStats } from "../sidecar-client.ts";
+
+const options = {
+  ...socketOption,
+  timeout: {
+    ...stringOption("Fail after this time, such as 90s or 10m; 0 checks once"),
+    default: "2m",
+  },
+} as const satisfies Record<string, Options>;
+
+export const drainCommand: Command<InferredOptionTypes<typeof options>> = {
+  command: "drain",
+  options,
+  describe: "Wait until this node can stop without losing sessions",
+  builder: (yargs) =>
+    yargs
+      .example("$0 drain && systemctl stop sessioncast", "before you remove a host")
+      .example("$0 drain --timeout 0", "check whether it is safe to stop now"),
+  handler: async ({ socket, timeout }) => {
+    print(await drain(socket, readDuration(timeout)));
+  },
+};
+
+/**
+ * Waits until this node can stop without losing sessions, and returns the reason. It only observes:
+ * peers pull what they lack by themselves. A stopping sidecar waits for the same condition, and then
+ * sends its last writes.
+ */
+export async function drain(socket: string | undefined, timeoutMs: number): Promise<string> {
+  let proof = "";
+  const reason = await waitWhile(async () => {
+    const stats = await readStats(socket);
+    const { unstored } = recordOf(stats.backing);
+    const sessions = numberOf(unstored ?? recordOf(stats.sessions).count);
+    const none = unstored === undefined ? "it has no sessions" : "the backing store has all";
+    const successor = presentPeers(stats).find(({ hasAll }) => hasAll === true);
+    if (sessions > 0 && successor === undefined) return whyNot(stats, sessions);
+    proof =
+      successor === undefined
+        ? `${stats.node} may stop: ${none}`
+        : `${stats.node} may stop: ${successor.node} has all ${count(sessions, "session")}, too`;
+    return undefined;
+  }, timeoutMs);
+  if (reason === undefined) return printable(proof);
+  throw new OperatorError(
+    "E_NOT_DRAINED",
+    `sessions would be lost if this node stopped now: ${reason}`,
+    timeoutMs === 0
+      ? "Wait for another node with sessioncast drain"
+      : `Waited for ${formatDuration(timeoutMs)}. Start another node, or see sessioncast doctor`,
+  );
+}
+
+function whyNot(stats: Fields, sessions: number): string {
+  const up = presentPeers(stats).filter(isUp);
+  if (up.length > 0 && up.every(({ hasAll }) => hasAll === undefined)) {
+    throw new OperatorError(
+      "E_NOT_DRAINED",
+      "this sidecar still runs version 0.1.0, which cannot tell whether others have its sessions",
+      "Stop it once sessioncast wait has returned on another node",
+    );
+  }
+  if (up.length === 0) return `no other node is up, and this one has ${count(sessions, "session")}`;
+  const all = up.map(({ node, phase, records, stubs }) => {
+    if (phase !== "ready") return `${node} is ${phase}, and has ${numberOf(records)} so far`;
+    const lacking = numberOf(stubs);
+    if (lacking > 0) return `${node} has evicted ${count(lacking, "session")}`;
+    return `${node} may lack some, and is still synchronizing`;
+  });
+  return `${count(sessions, "session")} are here; ${all.join("; ")}`;
+}

@@ -1,0 +1,84 @@
+import { OperatorError } from "../base/operator-error.ts";
+import type { Client } from "../client/connect.ts";
+import type { Removal } from "../local/protocol/requests.ts";
+import type { Fields } from "../monitor/report-fields.ts";
+import { printError } from "./output/output.ts";
+import { shortId } from "./output/short-id.ts";
+
+/** The connection is always closed, because an open one would keep the process alive. */
+export async function withClient<T>(
+  socket: string | undefined,
+  work: (client: Client) => Promise<T>,
+): Promise<T> {
+  const { connect } = await import("../client/connect.ts");
+  const client = await connect(socket === undefined ? {} : { socket });
+  try {
+    return await work(client);
+  } finally {
+    await client.close();
+  }
+}
+
+export function readStats(socket: string | undefined): Promise<Fields> {
+  return withClient(socket, (client) => client.stats());
+}
+
+const pageMax = 1_000;
+
+type ListedSession = Awaited<ReturnType<Client["list"]>>["sessions"][number];
+
+export interface Listing {
+  readonly sessions: readonly ListedSession[];
+  /** Whether there are sessions beyond the limit. */
+  readonly more: boolean;
+}
+
+/** Reads page by page, because the user may ask for more sessions than one reply can hold. */
+export async function listSessions(query: {
+  readonly client: Client;
+  readonly prefix: string;
+  readonly owner?: string | undefined;
+  readonly limit: number;
+}): Promise<Listing> {
+  const sessions: ListedSession[] = [];
+  let cursor: string | undefined;
+  do {
+    const page = await query.client.list({
+      prefix: query.prefix,
+      owner: query.owner,
+      limit: Math.min(pageMax, query.limit - sessions.length),
+      cursor,
+    });
+    sessions.push(...page.sessions);
+    cursor = page.cursor;
+  } while (cursor !== undefined && sessions.length < query.limit);
+  return { sessions, more: cursor !== undefined };
+}
+
+/**
+ * Expands a short id, as commands print it, to the full id. Any other text is returned unchanged.
+ * Throws E_SESSION_ID unless exactly one session has the short id.
+ */
+export async function resolveId(client: Client, typed: string): Promise<string> {
+  const [, prefix, digest] = /^(.{0,4})(?:…|\.{3})([0-9a-f]{6})$/su.exec(typed) ?? [];
+  if (prefix === undefined) return typed;
+  const shown = `${prefix}…${digest}`;
+  const { sessions } = await listSessions({ client, prefix, limit: Number.POSITIVE_INFINITY });
+  const [found, other] = sessions.filter(({ id }) => shortId(id) === shown);
+  if (found !== undefined && other === undefined) return found.id;
+  throw new OperatorError(
+    "E_SESSION_ID",
+    `${found === undefined ? "no session" : "more than one session"} on this node has the short id ${shown}`,
+    "sessioncast list --full shows the full ids of its sessions",
+  );
+}
+
+/** The sessions are already deleted, so a failure to log that does not fail the command. */
+export async function logRemoval(socket: string | undefined, removal: Removal): Promise<void> {
+  const { askToLog } = await import("../client/operator-reports.ts");
+  await askToLog(socket, removal).catch((error: Error & { code?: string }) => {
+    const isOlderSidecar = error.code === "SESSIONCAST_PROTOCOL";
+    if (!isOlderSidecar)
+      printError(`sessioncast: the sidecar has not logged this: ${error.message}`);
+  });
+}
