@@ -1,10 +1,10 @@
 import { createHash } from "node:crypto";
 import type { BackingReply, BackingRequest, Save, Scan } from "../core/backing/backing-store.ts";
 import { mergeStored, stateOf } from "../core/backing/merge-stored.ts";
-import { latestTime } from "../core/intake.ts";
 import { forgetAtMs } from "../core/store/expiry/lifetime.ts";
 import {
   findAttribute,
+  latestTime,
   ownerName,
   type SessionDelta,
   type SessionState,

@@ -23,12 +23,13 @@ import {
   type Receipt,
   Tag,
 } from "../protocol/frames.ts";
-import type { Leases } from "./consistency/leases.ts";
+import { progressOf } from "./consistency/peer-progress.ts";
 import type { WriteBarrier } from "./consistency/write-barrier.ts";
 import type { Counters } from "./counters.ts";
-import type { BaseMiss, Intake } from "./intake.ts";
+import type { Intake } from "./intake.ts";
 import type { RetryBudget } from "./latency/retry-budget.ts";
 import type { SlowPeers } from "./latency/slow-peers.ts";
+import type { Leases } from "./leases/leases.ts";
 import type { Join } from "./lifecycle/join.ts";
 import type { Group } from "./membership/group.ts";
 import type { Membership } from "./membership/membership.ts";
@@ -38,11 +39,12 @@ import type { Messages } from "./messages/messages.ts";
 import type { Fetcher } from "./reads/fetcher.ts";
 import type { Freshness } from "./reads/freshness.ts";
 import type { AntiEntropy } from "./reconcile/anti-entropy.ts";
+import type { BaseMiss, BaseMisses } from "./reconcile/base-misses.ts";
 import type { Donor } from "./reconcile/donor.ts";
 import type { Puller } from "./reconcile/puller.ts";
 import type { Refill } from "./reconcile/refill.ts";
-import type { BaseMisses } from "./stream/base-misses.ts";
 import type { OutgoingStream } from "./stream/outgoing-stream.ts";
+import { streamOf } from "./stream/peer-stream.ts";
 
 /** The parts of a replica that handle frames. */
 export interface FrameTakers {
@@ -77,6 +79,8 @@ export interface FrameTakers {
 /** Passes each frame of a known peer to the part of the replica that handles it. */
 export class Dispatch {
   readonly #to: FrameTakers;
+  /** The peers that have asked for a heartbeat, and get it once they have proved that they live. */
+  readonly #helloWaits = new WeakSet<Peer>();
   #now: Now = { monotonicMs: 0, wallMs: 0 };
 
   constructor(to: FrameTakers) {
@@ -86,7 +90,8 @@ export class Dispatch {
   take(peer: Peer, frame: Frame, now: Now): void {
     this.#now = now;
     // The features of a boot never change, so even a recording tells them truly.
-    if (frame.tag === Tag.chunk && frame.transfer === paddingTransfer) peer.features = frame.index;
+    if (frame.tag === Tag.chunk && frame.transfer === paddingTransfer)
+      peer.announceFeatures(frame.index);
     else if (peer.trusted) this.#takeTrusted(peer, frame, now);
     else this.#takeUntrusted(peer, frame);
   }
@@ -100,12 +105,12 @@ export class Dispatch {
         this.#onData(peer, frame);
         return;
       case Tag.nak:
-        peer.progress.lost();
-        to.stream.repair(frame, peer, monotonicMs);
+        progressOf(peer).lost();
+        to.stream.repair(frame, streamOf(peer), monotonicMs);
         return;
       case Tag.nakMiss:
         this.#to.counters.naks.missesReceived += 1;
-        this.#count(peer.incoming.forget(frame.oldest));
+        this.#count(streamOf(peer).incoming.forget(frame.oldest));
         return;
       case Tag.digest:
         if (this.#compares()) to.antiEntropy.onDigest(peer, frame, monotonicMs);
@@ -171,8 +176,8 @@ export class Dispatch {
     switch (frame.tag) {
       case Tag.heartbeat:
         this.#introduce(peer, frame);
-        peer.incoming.noteAnnounced(frame.sequence);
-        peer.helloWaits ||= frame.hello;
+        streamOf(peer).incoming.noteAnnounced(frame.sequence);
+        if (frame.hello) this.#helloWaits.add(peer);
         return;
       case Tag.ping:
       case Tag.ack:
@@ -180,7 +185,7 @@ export class Dispatch {
         return;
       case Tag.delta:
       case Tag.fragment:
-        peer.incoming.note(frame.sequence);
+        streamOf(peer).incoming.note(frame.sequence);
         break;
       default:
     }
@@ -243,20 +248,20 @@ export class Dispatch {
     const { monotonicMs } = this.#now;
     if (this.#to.membership.paths.onAck(peer, nonce, monotonicMs)) return;
     const isUp = this.#to.peers.onAck(peer, nonce, monotonicMs);
-    const hasSent = peer.trusted && peer.incoming.open(monotonicMs);
+    const hasSent = peer.trusted && streamOf(peer).incoming.open(monotonicMs);
     // A joining node gets earlier writes by its join. Any other may have missed some, and so may
     // the peer.
     const isLate = hasSent && this.#to.phase() !== "joining";
     if (isUp) this.#to.antiEntropy.meet(peer);
-    if (hasSent && this.#to.join.hasBegun) peer.sync.lost();
+    if (hasSent && this.#to.join.hasBegun) streamOf(peer).sync.lost();
     if (isLate) this.#to.antiEntropy.metLate(peer, monotonicMs);
-    if (isUp && (isLate || peer.helloWaits)) this.#answerHello(peer);
+    if (isUp && (isLate || this.#helloWaits.has(peer))) this.#answerHello(peer);
   }
 
   #onHeartbeat(peer: Peer, heartbeat: Heartbeat): void {
     const { monotonicMs } = this.#now;
     const isLatest = this.#introduce(peer, heartbeat);
-    peer.incoming.announce(heartbeat.sequence, monotonicMs);
+    streamOf(peer).incoming.announce(heartbeat.sequence, monotonicMs);
     if (isLatest && this.#to.antiEntropy.compare(peer, monotonicMs)) this.#to.barrier.holds(peer);
     if (this.#to.phase() === "ready") this.#to.refill.from(peer, monotonicMs);
     if (heartbeat.hello) this.#answerHello(peer);
@@ -272,23 +277,24 @@ export class Dispatch {
   }
 
   #answerHello(peer: Peer): void {
-    peer.helloWaits = false;
+    this.#helloWaits.delete(peer);
     this.#to.counters.membership.heartbeatsSent += 1;
     this.#to.outbox.unicast(peer.address, [this.#to.heartbeat()]);
   }
 
   #onData(peer: Peer, frame: DeltaFrame | Fragment): void {
     const { monotonicMs } = this.#now;
-    if (!peer.incoming.accept(frame.sequence, monotonicMs)) {
+    const { incoming, reassembly } = streamOf(peer);
+    if (!incoming.accept(frame.sequence, monotonicMs)) {
       this.#to.counters.stream.duplicates += 1;
       return;
     }
     this.#to.budget.earn();
-    const block = frame.tag === Tag.delta ? frame.block : peer.reassembly.add(frame, monotonicMs);
+    const block = frame.tag === Tag.delta ? frame.block : reassembly.add(frame, monotonicMs);
     if (block === undefined) return;
     const { intake, baseMisses } = this.#to;
     const onMiss = (miss: BaseMiss) => baseMisses.add(peer, frame.sequence, miss, monotonicMs);
-    if (!intake.takeBlock(peer, block, this.#now, onMiss)) peer.incoming.spoil(frame.sequence);
+    if (!intake.takeBlock(peer, block, this.#now, onMiss)) incoming.spoil(frame.sequence);
   }
 
   #onConsistency(peer: Peer, frame: Receipt | Commit | LeaseFrame | Confirmed): void {
@@ -312,11 +318,11 @@ export class Dispatch {
   /** A peer gets receipts only once it has announced that it knows them. */
   #onConfirm(peer: Peer, confirm: Confirm): void {
     if (peer.supports(Feature.consistency)) {
-      peer.sync.confirmAsked(confirm.last, this.#now.monotonicMs);
+      streamOf(peer).sync.confirmAsked(confirm.last, this.#now.monotonicMs);
       return;
     }
     const { first, last } = confirm;
-    if (first < peer.heldFrom || last > peer.incoming.contiguous) return;
+    if (first < streamOf(peer).heldFrom || last > streamOf(peer).incoming.contiguous) return;
     this.#to.counters.confirmations.given += 1;
     this.#to.outbox.unicast(peer.address, [{ tag: Tag.confirmed, boot: peer.boot, first, last }]);
   }

@@ -3,37 +3,27 @@ import type { DeltaCodec } from "../protocol/delta-codec.ts";
 import type { Difference } from "../protocol/difference-codec.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import type { HybridClock } from "../session/hybrid-clock.ts";
-import type { SessionDelta } from "../session/record.ts";
-import { compareStamps, type Stamp, stampTimeOf, stampWallMs } from "../session/stamp.ts";
+import { latestTime, type SessionDelta } from "../session/record.ts";
+import { compareStamps, stampTimeOf, stampWallMs } from "../session/stamp.ts";
 import { limits } from "./backing/limits.ts";
 import type { Arrived } from "./commands/pending-destroys.ts";
 import type { Counters } from "./counters.ts";
 import type { Peer } from "./membership/peer.ts";
+import type { BaseMiss } from "./reconcile/base-misses.ts";
 import type { TransferBlock } from "./reconcile/block-assembler.ts";
+import type { Taken } from "./reconcile/puller.ts";
+import { roundsOf } from "./reconcile/rounds.ts";
 import { readStubs } from "./reconcile/stub-block.ts";
 import { compareHashes } from "./store/digest/stubs.ts";
 import type { Store } from "./store/store.ts";
 import type { StoredRecord } from "./store/stored-record.ts";
 import { baseIn, versionOf } from "./stream/difference-base.ts";
-
-/** Counts what happened to the records of a transfer; see `Intake.takeTransfer`. */
-export interface Taken {
-  readonly changes: number;
-  readonly skipped: number;
-  /** Skipped records whose stamps are further in the future than this node accepts. */
-  readonly skewed: number;
-}
+import { streamOf } from "./stream/peer-stream.ts";
 
 /** `stub`: only a stub is kept; `skipped`: there is no room even for a stub. */
 type Outcome = "changed" | "known" | "late" | "skewed" | "stub" | "skipped";
 
 type FetchOutcome = "complete" | "partial" | "rejected";
-
-/** A write of a peer that came as a difference from a version that is not here. */
-export interface BaseMiss {
-  readonly id: string;
-  readonly stamp: Stamp;
-}
 
 export interface IntakeHooks {
   /** Whether this node has yet to take over a whole state. */
@@ -90,7 +80,7 @@ export class Intake {
     this.#counters.stream.deltasReceived += deltas.length;
     if (peer.clock.isApart) {
       this.#counters.stream.skewedDeltas += deltas.length;
-      peer.sync.lost();
+      streamOf(peer).sync.lost();
       return false;
     }
     // The peer keeps what it has written until that is stored.
@@ -189,7 +179,7 @@ export class Intake {
         this.#counters.reconcile.stubsReceived += stubs.length;
         for (const stub of stubs) {
           const outcome = outcomeOf(this.#store.mergeStub(stub, now.wallMs, isJoining));
-          if (outcome === "changed") peer.sync.tookOld();
+          if (outcome === "changed") streamOf(peer).sync.tookOld();
           count(outcome);
         }
         continue;
@@ -201,7 +191,7 @@ export class Intake {
       this.#store.journal.receive({ bytes, deltas }, (delta) => {
         const outcome = this.#applyWhole(peer, delta, isWanted, now);
         if (delta.life !== undefined) this.#store.records.settle(delta.id);
-        if (outcome === "changed" && latestTime(delta) < oldTime) peer.sync.tookOld();
+        if (outcome === "changed" && latestTime(delta) < oldTime) streamOf(peer).sync.tookOld();
         count(outcome);
       });
     }
@@ -211,8 +201,8 @@ export class Intake {
   /** Follows the peer's hybrid clock, or notes how far it is ahead without following it. */
   noteClock(peer: Peer, time: number, { wallMs }: Now): void {
     const isAccepted = this.#clock.observe(time, wallMs);
-    if (isAccepted && peer.skewMs > 0) peer.compareSoon();
-    peer.skewMs = isAccepted ? 0 : stampWallMs(time) - wallMs;
+    if (isAccepted && streamOf(peer).skewMs > 0) roundsOf(peer).compareSoon();
+    streamOf(peer).skewMs = isAccepted ? 0 : stampWallMs(time) - wallMs;
   }
 
   #decode(block: Uint8Array): SessionDelta[] | undefined {
@@ -273,7 +263,7 @@ export class Intake {
     const time = latestTime(delta);
     if (this.#clock.observe(time, now.wallMs)) return false;
     this.#counters.stream.skewedDeltas += 1;
-    peer.sync.lost();
+    streamOf(peer).sync.lost();
     this.noteClock(peer, time, now);
     return true;
   }
@@ -308,15 +298,4 @@ export class Intake {
 function outcomeOf(isNews: boolean | undefined): Outcome {
   if (isNews === undefined) return "skipped";
   return isNews ? "changed" : "known";
-}
-
-/** The latest of all stamp times in a delta. */
-export function latestTime(delta: SessionDelta): number {
-  let time = Math.max(
-    delta.life?.stamp.time ?? 0,
-    delta.floor?.time ?? 0,
-    delta.expiry?.stamp.time ?? 0,
-  );
-  for (const attribute of delta.attributes) time = Math.max(time, attribute.stamp.time);
-  return time;
 }

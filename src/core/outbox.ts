@@ -28,6 +28,12 @@ export interface GroupOutbox extends Outbox {
   readonly datagramBytes: number;
 }
 
+/** Limits the datagrams that are sent again. Each call returns the earliest time for the next retry. */
+export interface Budget {
+  spend(datagrams: number, nowMs: number): number;
+  spendSpare(datagrams: number, nowMs: number): number;
+}
+
 export type ReadyReason = "in_sync" | "together" | "alone";
 
 /** An event that an operator wants to read in the log. It never carries session ids. */

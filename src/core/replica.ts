@@ -4,52 +4,52 @@ import type { DeltaCodec } from "../protocol/delta-codec.ts";
 import { type BootId, type Datagram, type Heartbeat, type Phase, Tag } from "../protocol/frames.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import { HybridClock } from "../session/hybrid-clock.ts";
-import type { SessionDelta } from "../session/record.ts";
 import { stampWallMs, tagOf } from "../session/stamp.ts";
 import { Backing } from "./backing/backing.ts";
 import type { BackingStore } from "./backing/backing-store.ts";
 import { KeyCommands } from "./commands/key-commands.ts";
-import { type SessionHooks, Sessions } from "./commands/sessions.ts";
-import { Leases } from "./consistency/leases.ts";
+import { Sessions } from "./commands/sessions.ts";
 import { WriteBarrier } from "./consistency/write-barrier.ts";
 import { Counters } from "./counters.ts";
 import { Dispatch } from "./dispatch.ts";
-import { Intake, type IntakeHooks } from "./intake.ts";
+import { Intake } from "./intake.ts";
 import { LocalHealth } from "./latency/local-health.ts";
 import { RetryBudget } from "./latency/retry-budget.ts";
 import { SlowPeers } from "./latency/slow-peers.ts";
+import { Leases } from "./leases/leases.ts";
 import { Departure } from "./lifecycle/departure.ts";
 import type { Linger } from "./lifecycle/handover.ts";
 import { Join } from "./lifecycle/join.ts";
+import { limits as lifecycleLimits } from "./lifecycle/limits.ts";
 import { Restoration } from "./lifecycle/restoration.ts";
 import { type GossipMode, Group } from "./membership/group.ts";
 import { HeartbeatSchedule } from "./membership/heartbeat-schedule.ts";
 import { limits } from "./membership/limits.ts";
 import { Membership, type MembershipOptions } from "./membership/membership.ts";
 import type { Peer } from "./membership/peer.ts";
-import type { PeerTable } from "./membership/peer-table.ts";
 import type { Via } from "./membership/reachability.ts";
-import { Separations } from "./membership/separations.ts";
 import { Messages } from "./messages/messages.ts";
 import type { Address, Outbox } from "./outbox.ts";
+import { peerObserver } from "./peer-observer.ts";
 import { Fetcher } from "./reads/fetcher.ts";
 import { Freshness } from "./reads/freshness.ts";
 import { Reads } from "./reads/reads.ts";
 import { AntiEntropy } from "./reconcile/anti-entropy.ts";
-import { Donor, type DonorHooks } from "./reconcile/donor.ts";
-import { Puller, type PullerHooks } from "./reconcile/puller.ts";
+import { BaseMisses } from "./reconcile/base-misses.ts";
+import { Donor } from "./reconcile/donor.ts";
+import { Puller } from "./reconcile/puller.ts";
 import { Refill } from "./reconcile/refill.ts";
 import { Renewals } from "./renewals/renewals.ts";
 import { Stability } from "./renewals/stability.ts";
 import { isRoutine, isSteady } from "./routine.ts";
-import { latestOf, Store, type StoreHooks, type StoreOptions } from "./store/store.ts";
-import type { StoredRecord } from "./store/stored-record.ts";
-import { BaseMisses } from "./stream/base-misses.ts";
+import { latestOf, Store, type StoreOptions } from "./store/store.ts";
 import { Gaps } from "./stream/gaps.ts";
 import { limits as streamLimits } from "./stream/limits.ts";
-import { OutgoingStream, type Sender } from "./stream/outgoing-stream.ts";
+import { OutgoingStream } from "./stream/outgoing-stream.ts";
 import { Pacer } from "./stream/pacer.ts";
+import { streamOf } from "./stream/peer-stream.ts";
 import { RateControl } from "./stream/rate-control.ts";
+import { Separations } from "./stream/separations.ts";
 import { Sweep } from "./sweep.ts";
 import { ClusterTime } from "./time/cluster-time.ts";
 import { TimeAgreement } from "./time/time-agreement.ts";
@@ -71,24 +71,20 @@ export interface ReplicaOptions extends StoreOptions, MembershipOptions {
   readonly deferRenewals?: boolean;
 }
 
-type Hooks = Omit<StoreHooks & IntakeHooks, "backing"> &
-  SessionHooks &
-  DonorHooks &
-  PullerHooks &
-  Pick<Sender, "makesDifferences" | "packed" | "givenUp"> & {
-    phase(): Phase;
-    heartbeat(hello?: boolean): Heartbeat;
-    backing(): Backing | undefined;
-    isFresh(): boolean;
-    defersRenewals(): boolean;
-    renewed(record: StoredRecord, delta: SessionDelta): void;
-    committedTime(): number;
-    followTime(aheadMs: number, now: Now): void;
-    lost(peer: Peer): void;
-    reportChanged(nowMs: number): void;
-    returned(fromMs: number): void;
-    onNotice(peer: Peer, text: Uint8Array): void;
-  };
+/** Holds the arguments of `Replica`, so that the initializers of its fields can use them. */
+class ReplicaArguments {
+  protected readonly options: ReplicaOptions;
+  protected readonly codec: DeltaCodec;
+  protected readonly shell: Outbox;
+  protected readonly prng: Prng;
+
+  constructor(options: ReplicaOptions, codec: DeltaCodec, shell: Outbox, prng: Prng) {
+    this.options = options;
+    this.codec = codec;
+    this.shell = shell;
+    this.prng = prng;
+  }
+}
 
 /**
  * One node of the cluster, as a pure state machine. Datagrams, commands and the time go in;
@@ -97,179 +93,350 @@ type Hooks = Omit<StoreHooks & IntakeHooks, "backing"> &
  *
  * The caller passes in the current time as read from `time`. It calls `tick` once after each batch
  * of `receive` and command calls, and again no later than `deadline`.
+ *
+ * The fields make the parts in the order of their dependencies. A part reaches a later one only
+ * through a callback.
  */
-export class Replica {
+export class Replica extends ReplicaArguments {
   readonly counters = new Counters();
-  readonly store: Store;
   /** Fingerprints of this node's keys, the one that seals first; see `Heartbeat`. */
   keys: readonly number[] = [];
   readonly time = new ClusterTime();
   /** The shell tells it how late its timers fire. */
   readonly health = new LocalHealth();
-  readonly #budget = new RetryBudget(this.health, this.counters);
-  readonly #options: ReplicaOptions;
-  readonly #clock = new HybridClock(protocolLimits.clockDriftMsMax);
-  readonly membership: Membership;
-  readonly peers: PeerTable;
-  readonly discovery: Membership["discovery"];
-  readonly evidence: Membership["evidence"];
-  readonly separations: Separations;
-  readonly #gaps: Gaps;
-  readonly #baseMisses: BaseMisses;
-  /** The commands of clients. Ask `reads` first. */
-  readonly sessions: Sessions;
-  readonly keyCommands: KeyCommands;
-  readonly renewals: Renewals;
-  readonly #stability: Stability;
-  readonly #intake: Intake;
-  readonly #pacer: Pacer;
-  readonly #rateControl: RateControl;
-  readonly #outgoing: OutgoingStream;
-  readonly #heartbeats: HeartbeatSchedule;
-  readonly #donor: Donor;
-  readonly #puller: Puller;
-  readonly #antiEntropy: AntiEntropy;
-  readonly #refill: Refill;
-  readonly join: Join;
-  readonly fetcher: Fetcher;
-  readonly restoration: Restoration;
-  readonly slowPeers: SlowPeers;
-  readonly barrier: WriteBarrier;
-  readonly #freshness: Freshness;
-  readonly leases: Leases;
-  readonly reads: Reads;
-  readonly messages: Messages;
-  readonly backing: Backing | undefined;
-  readonly #departure: Departure;
-  readonly #group: Group;
-  readonly #sweep: Sweep;
-  readonly #agreement: TimeAgreement;
-  readonly #dispatch: Dispatch;
   #now: Now = { monotonicMs: 0, wallMs: 0 };
-  /**
-   * Until when `tickWrites` may replace `tick`, or undefined if not computed since the last tick.
-   */
+  /** Until when `tickWrites` may replace `tick`, or undefined if not computed since the last tick. */
   #routineUntilMs: number | undefined = Number.NEGATIVE_INFINITY;
+  readonly #tag = tagOf(this.boot);
+  readonly #nodesMin = this.options.nodesMin ?? 1;
+  readonly #budget = new RetryBudget(this.health, this.counters);
+  readonly #clock = new HybridClock(protocolLimits.clockDriftMsMax);
+  readonly #phase = (): Phase => this.phase;
+  readonly #heartbeat = (hello = false): Heartbeat => this.#makeHeartbeat(hello);
+  readonly #lost = (peer: Peer): void => this.#antiEntropy.suspect(peer, this.#now.monotonicMs);
+  /** All parts send through the group, which knows the paths to all peers. */
+  readonly #group = new Group(this.mode, this.shell, this.counters);
+  readonly store: Store = new Store(this.options, this.codec, this.counters, {
+    evicted: (id) => this.fetcher.askAnew(id),
+    backing: () => this.backing,
+  });
+  readonly membership: Membership = new Membership(
+    {
+      boot: this.boot,
+      name: this.options.name,
+      observer: peerObserver,
+      budget: this.#budget,
+      heartbeat: this.#heartbeat,
+    },
+    this.options,
+    this.prng,
+    this.#group,
+    this.counters,
+  );
+  readonly peers = this.membership.peers;
+  readonly discovery = this.membership.discovery;
+  readonly evidence = this.membership.evidence;
+  readonly separations: Separations = new Separations({
+    peers: this.peers,
+    discovery: this.discovery,
+    phase: this.#phase,
+    returned: (fromMs) => this.backing?.scans.loadOwners(this.sessions.ownersEndedSince(fromMs)),
+  });
 
-  /** Makes the parts in the order of their dependencies. Callbacks may use parts made later. */
-  constructor(options: ReplicaOptions, codec: DeltaCodec, shell: Outbox, prng: Prng) {
-    this.#options = options;
-    const { counters, time, health } = this;
-    const { boot, name, idleMsDefault, absoluteMsDefault, nodesMin = 1, backingStore } = options;
-    const { rateBytesPerSecondMax = streamLimits.rateBytesPerSecondDefault } = options;
-    const [tag, clock, budget] = [tagOf(boot), this.#clock, this.#budget];
-    // All parts below send through the group, which knows the paths to all peers.
-    const outbox = new Group(this.mode, shell, counters);
-    this.#group = outbox;
-    const hooks = this.#makeHooks();
-    const store = new Store(options, codec, counters, hooks);
-    this.store = store;
-    const self = { ...hooks, boot, name, tag, budget, health, keeper: store.records };
-    const membership = new Membership(self, options, prng, outbox, counters);
-    this.membership = membership;
-    const { peers, evidence, discovery } = membership;
-    [this.peers, this.evidence, this.discovery] = [peers, evidence, discovery];
-    this.separations = new Separations({ ...hooks, peers, discovery });
-    // Sending: writes leave as numbered deltas, as fast as the pacer allows.
-    this.#heartbeats = new HeartbeatSchedule(prng);
-    this.#pacer = new Pacer(rateBytesPerSecondMax);
-    this.#rateControl = new RateControl(this.#pacer, counters);
-    const stream = new OutgoingStream(self, codec, this.#pacer, outbox, counters);
-    this.#outgoing = stream;
-    // Commands of clients and deltas of peers are merged into the same store.
-    const base = { ...self, store, peers, evidence, discovery, clock, time, codec, stream, hooks };
-    this.renewals = new Renewals(base, counters);
-    this.#stability = new Stability(base);
-    const local = { ...base, counters, renewals: this.renewals, stability: this.#stability };
-    const defaults = { tag, idleMsDefault, absoluteMsDefault };
-    this.sessions = new Sessions(defaults, { ...local, separations: this.separations });
-    this.keyCommands = new KeyCommands({ ...local, sessions: this.sessions }, absoluteMsDefault);
-    this.#intake = new Intake(codec, store, clock, counters, hooks);
-    this.restoration = new Restoration(base);
-    // Anti-entropy finds what repair misses. Refill, join and reads also use transfers.
-    this.#donor = new Donor(store, codec, outbox, counters, hooks);
-    this.#puller = new Puller(prng, budget, outbox, counters, hooks);
-    this.join = new Join(this, this.#puller, outbox, prng);
-    const parts = { ...base, outbox, counters, puller: this.#puller, join: this.join };
-    this.#antiEntropy = new AntiEntropy(parts, outbox, counters);
-    this.#gaps = new Gaps(base, outbox, counters, hooks.lost);
-    this.#baseMisses = new BaseMisses(store, this.#puller, counters, hooks.lost);
-    this.#refill = new Refill(store, this.#puller, counters);
-    this.#departure = new Departure(boot, outbox, options.handoverMs);
-    this.#sweep = new Sweep(store, this.restoration, peers, this.#gaps);
-    this.#agreement = new TimeAgreement(this, clock, this.#heartbeats, outbox);
-    // Writes wait at the barrier, so that reads can stay local.
-    this.slowPeers = new SlowPeers({ ...base, nodesMin }, outbox, counters);
-    const timed = { ...parts, nodesMin, slowPeers: this.slowPeers };
-    this.barrier = new WriteBarrier(timed, outbox, counters);
-    this.#freshness = new Freshness(timed, outbox, counters);
-    const upper = { ...timed, barrier: this.barrier, freshness: this.#freshness };
-    this.leases = new Leases(upper, outbox, counters);
-    this.messages = new Messages(upper, outbox, counters);
-    this.fetcher = new Fetcher(upper, prng, outbox, counters);
-    const { leases, messages, fetcher } = this;
-    this.backing = backingStore && new Backing({ ...parts, messages }, backingStore);
-    this.reads = new Reads({ ...upper, fetcher, backing: this.backing });
-    // Last, since it passes frames to all other parts.
-    this.#dispatch = new Dispatch({
-      ...{ ...upper, membership, leases, messages, fetcher },
-      ...{ intake: this.#intake, baseMisses: this.#baseMisses, donor: this.#donor },
-      ...{ antiEntropy: this.#antiEntropy, refill: this.#refill, compares: () => this.#compares() },
-    });
-  }
-
-  /** How parts reach those that are made after them. Each part's type says which it needs. */
-  #makeHooks(): Hooks {
-    return {
-      phase: () => this.phase,
-      heartbeat: (hello = false) => this.#heartbeat(hello),
-      backing: () => this.backing,
-      isJoining: () => this.join.phase === "joining",
-      isEarly: () => this.restoration.isOpen,
-      isFresh: () => this.reads.isFresh,
-      isCatchingUp: (nowMs) => this.#freshness.isCatchingUp(nowMs),
-      mayBeBehind: () => this.keyCommands.mayBeBehind,
+  // Writes leave as numbered deltas, as fast as the pacer allows.
+  readonly #heartbeats = new HeartbeatSchedule(this.prng);
+  readonly #pacer = new Pacer(
+    this.options.rateBytesPerSecondMax ?? streamLimits.rateBytesPerSecondDefault,
+  );
+  readonly #receivers = { up: () => Array.from(this.peers.up(), streamOf) };
+  readonly #rateControl = new RateControl(this.#pacer, this.counters);
+  readonly #outgoing: OutgoingStream = new OutgoingStream(
+    {
+      boot: this.boot,
+      tag: this.#tag,
+      keeper: this.store.records,
       makesDifferences: () => this.#areDifferencesOfUse(),
-      toMachineTime: (wallMs) => this.time.onMachine(wallMs),
-      followTime: (aheadMs, now) => this.#agreement.restored(aheadMs, now),
-      willChange: (record, delta) => this.#outgoing.packer.willChange(record, delta),
-      changed: (record, stamp, delta) => {
-        this.backing?.wrote(record, delta);
-        this.#outgoing.changed(record, stamp);
-      },
-      defersRenewals: () =>
-        this.#options.deferRenewals !== false &&
-        this.join.phase === "ready" &&
-        !this.#departure.isStopping,
-      renewed: (record, delta) => this.backing?.wrote(record, delta),
-      committedTime: () => this.barrier.committedTime,
-      movedTogether: (source, target) => this.#outgoing.changedTogether(source, target),
       packed: (block) => this.store.journal.sent(block),
       givenUp: (record) => {
         this.barrier.givenUp(latestOf(record));
         this.backing?.unsent(this.#now);
       },
-      written: (id) => this.fetcher.askAnew(id),
-      evicted: (id) => this.fetcher.askAnew(id),
-      arrived: (session, delta, now) => this.sessions.arrived(session, delta, now),
-      lost: (peer) => this.#antiEntropy.suspect(peer, this.#now.monotonicMs),
+    },
+    this.codec,
+    this.#pacer,
+    this.#group,
+    this.counters,
+  );
+  readonly #gaps = new Gaps(
+    { peers: this.peers, budget: this.#budget },
+    this.#group,
+    this.counters,
+    this.#lost,
+  );
+
+  // Commands of clients and deltas of peers are merged into the same store.
+  readonly renewals: Renewals = new Renewals(
+    {
+      tag: this.#tag,
+      store: this.store,
+      stream: this.#outgoing,
+      defersRenewals: () =>
+        this.options.deferRenewals !== false &&
+        this.join.phase === "ready" &&
+        !this.#departure.isStopping,
+      renewed: (record, delta) => this.backing?.wrote(record, delta),
+    },
+    this.counters,
+  );
+  readonly #stability: Stability = new Stability({
+    tag: this.#tag,
+    store: this.store,
+    peers: this.peers,
+    committedTime: () => this.barrier.committedTime,
+  });
+  /** The commands of clients. Ask `reads` first. */
+  readonly sessions: Sessions = new Sessions(
+    {
+      tag: this.#tag,
+      idleMsDefault: this.options.idleMsDefault,
+      absoluteMsDefault: this.options.absoluteMsDefault,
+    },
+    {
+      store: this.store,
+      clock: this.#clock,
+      counters: this.counters,
+      renewals: this.renewals,
+      stability: this.#stability,
+      separations: this.separations,
+      peers: this.peers,
+      discovery: this.discovery,
+      hooks: {
+        willChange: (record, delta) => this.#outgoing.packer.willChange(record, delta),
+        changed: (record, stamp, delta) => {
+          this.backing?.wrote(record, delta);
+          this.#outgoing.changed(record, stamp);
+        },
+        movedTogether: (source, target) => this.#outgoing.changedTogether(source, target),
+        toMachineTime: (wallMs) => this.time.onMachine(wallMs),
+        mayBeBehind: () => this.keyCommands.mayBeBehind,
+      },
+    },
+  );
+  readonly keyCommands: KeyCommands = new KeyCommands(
+    {
+      store: this.store,
+      sessions: this.sessions,
+      time: this.time,
+      renewals: this.renewals,
+      stability: this.#stability,
+    },
+    this.options.absoluteMsDefault,
+  );
+  readonly #intake: Intake = new Intake(this.codec, this.store, this.#clock, this.counters, {
+    isJoining: () => this.join.phase === "joining",
+    written: (id) => this.fetcher.askAnew(id),
+    arrived: (session, delta, now) => this.sessions.arrived(session, delta, now),
+    backing: () => this.backing,
+  });
+  readonly restoration: Restoration = new Restoration({
+    store: this.store,
+    codec: this.codec,
+    clock: this.#clock,
+    time: this.time,
+    sessions: this.sessions,
+    followTime: (aheadMs, now) => this.#agreement.restored(aheadMs, now),
+  });
+
+  // Anti-entropy finds what repair misses. Refill, join and reads also use transfers.
+  readonly #donor: Donor = new Donor(this.store, this.codec, this.#group, this.counters, {
+    isEarly: () => this.restoration.isOpen,
+    isCatchingUp: (nowMs) => this.#freshness.isCatchingUp(nowMs),
+  });
+  readonly #puller: Puller = new Puller(this.prng, this.#budget, this.#group, this.counters, {
+    received: (peer, blocks) =>
+      this.#intake.takeTransfer(peer, blocks, this.fetcher.bringer(peer), this.#now),
+    ended: (transfer, completed) => {
+      if (this.join.ended(transfer, completed, this.#now.monotonicMs)) return;
+      this.fetcher.onTransferEnded(transfer, completed);
+      this.#antiEntropy.ended(transfer, completed);
+      if (!completed || transfer.skipped > 0) this.#refill.failed(transfer.peer);
+    },
+  });
+  readonly join: Join = new Join(
+    { store: this.store, restoration: this.restoration, evidence: this.evidence },
+    this.#puller,
+    this.#group,
+    this.prng,
+  );
+  readonly #antiEntropy: AntiEntropy = new AntiEntropy(
+    {
+      store: this.store,
+      puller: this.#puller,
+      budget: this.#budget,
+      stream: this.#outgoing,
+      join: this.join,
+    },
+    this.#group,
+    this.counters,
+  );
+  readonly #baseMisses = new BaseMisses(this.store, this.#puller, this.counters, this.#lost);
+  readonly #refill = new Refill(this.store, this.#puller, this.counters);
+  readonly #departure = new Departure(this.boot, this.#group, this.options.handoverMs);
+  readonly #sweep = new Sweep(this.store, this.restoration, this.peers, this.#gaps);
+  readonly #agreement: TimeAgreement = new TimeAgreement(
+    {
+      time: this.time,
+      store: this.store,
+      peers: this.peers,
+      counters: this.counters,
+      restoration: this.restoration,
+      renewals: this.renewals,
+      join: this.join,
+      phase: this.#phase,
+    },
+    this.#clock,
+    this.#heartbeats,
+    this.#group,
+  );
+
+  // Writes wait at the barrier, so that reads can stay local.
+  readonly slowPeers: SlowPeers = new SlowPeers(
+    {
+      boot: this.boot,
+      nodesMin: this.#nodesMin,
+      peers: this.peers,
+      budget: this.#budget,
+      health: this.health,
       reportChanged: (nowMs) =>
         this.#heartbeats.hurry(this.#budget.spend(this.#group.fanOut, nowMs)),
-      returned: (fromMs) => this.backing?.scans.loadOwners(this.sessions.ownersEndedSince(fromMs)),
-      received: (peer, blocks) =>
-        this.#intake.takeTransfer(peer, blocks, this.fetcher.bringer(peer), this.#now),
-      ended: (transfer, completed) => {
-        if (this.join.ended(transfer, completed, this.#now.monotonicMs)) return;
-        this.fetcher.onTransferEnded(transfer, completed);
-        this.#antiEntropy.ended(transfer, completed);
-        if (!completed || transfer.skipped > 0) this.#refill.failed(transfer.peer);
-      },
+    },
+    this.#group,
+    this.counters,
+  );
+  readonly barrier: WriteBarrier = new WriteBarrier(
+    {
+      peers: this.peers,
+      slowPeers: this.slowPeers,
+      budget: this.#budget,
+      stream: this.#outgoing,
+      clock: this.#clock,
+    },
+    this.#group,
+    this.counters,
+  );
+  readonly #freshness: Freshness = new Freshness(
+    {
+      boot: this.boot,
+      peers: this.peers,
+      slowPeers: this.slowPeers,
+      budget: this.#budget,
+      evidence: this.evidence,
+      phase: this.#phase,
+      heartbeat: this.#heartbeat,
+    },
+    this.#group,
+    this.counters,
+  );
+  readonly leases: Leases = new Leases(
+    {
+      boot: this.boot,
+      nodesMin: this.#nodesMin,
+      peers: this.peers,
+      slowPeers: this.slowPeers,
+      budget: this.#budget,
+      store: this.store,
+      puller: this.#puller,
+      evidence: this.evidence,
+      discovery: this.discovery,
+      barrier: this.barrier,
+      freshness: this.#freshness,
+      phase: this.#phase,
+      heartbeat: this.#heartbeat,
+    },
+    this.#group,
+    this.counters,
+  );
+  readonly messages: Messages = new Messages(
+    {
+      boot: this.boot,
+      peers: this.peers,
+      barrier: this.barrier,
+      budget: this.#budget,
       onNotice: (peer, text) => {
         if (this.backing === undefined) this.counters.backing.foreignNotices += 1;
         else this.backing.receive(peer, text, this.#now);
       },
-    };
-  }
+    },
+    this.#group,
+    this.counters,
+  );
+  readonly fetcher: Fetcher = new Fetcher(
+    {
+      store: this.store,
+      peers: this.peers,
+      join: this.join,
+      evidence: this.evidence,
+      freshness: this.#freshness,
+    },
+    this.prng,
+    this.#group,
+    this.counters,
+  );
+  readonly backing: Backing | undefined =
+    this.options.backingStore &&
+    new Backing(
+      {
+        store: this.store,
+        codec: this.codec,
+        clock: this.#clock,
+        sessions: this.sessions,
+        counters: this.counters,
+        peers: this.peers,
+        discovery: this.discovery,
+        join: this.join,
+        messages: this.messages,
+        stream: this.#outgoing,
+        isFresh: () => this.reads.isFresh,
+      },
+      this.options.backingStore,
+    );
+  readonly reads: Reads = new Reads({
+    tag: this.#tag,
+    store: this.store,
+    peers: this.peers,
+    evidence: this.evidence,
+    join: this.join,
+    puller: this.#puller,
+    freshness: this.#freshness,
+    fetcher: this.fetcher,
+    backing: this.backing,
+    counters: this.counters,
+  });
+  readonly #dispatch: Dispatch = new Dispatch({
+    boot: this.boot,
+    slowPeers: this.slowPeers,
+    budget: this.#budget,
+    barrier: this.barrier,
+    freshness: this.#freshness,
+    leases: this.leases,
+    messages: this.messages,
+    peers: this.peers,
+    membership: this.membership,
+    outbox: this.#group,
+    counters: this.counters,
+    stream: this.#outgoing,
+    intake: this.#intake,
+    baseMisses: this.#baseMisses,
+    donor: this.#donor,
+    puller: this.#puller,
+    antiEntropy: this.#antiEntropy,
+    refill: this.#refill,
+    fetcher: this.fetcher,
+    join: this.join,
+    phase: this.#phase,
+    heartbeat: this.#heartbeat,
+    compares: () => this.#compares(),
+  });
 
   start(now: Now): void {
     this.#now = now;
@@ -292,7 +459,11 @@ export class Replica {
   /** The clients are gone. The node passes on their last writes, and then `hasLeft`. */
   leave(now: Now): void {
     this.renewals.flush(now.wallMs);
-    this.#antiEntropy.hurry(this.peers);
+    this.#antiEntropy.hurry(
+      this.peers,
+      lifecycleLimits.leaveMismatchMs,
+      lifecycleLimits.leaveHelloMs,
+    );
     this.#departure.begin(now.monotonicMs);
   }
 
@@ -333,7 +504,7 @@ export class Replica {
 
   /** Takes in one datagram. `source`: the address of its sender's unicast socket. */
   receive(datagram: Datagram, source: Address, now: Now, via: Via = "unicast"): void {
-    if (datagram.boot === this.#options.boot) return;
+    if (datagram.boot === this.options.boot) return;
     this.#now = now;
     const wasSteady = isSteady(this.peers.get(datagram.boot));
     const peer = this.membership.hear(datagram, source, via, now.monotonicMs);
@@ -356,7 +527,7 @@ export class Replica {
     const { monotonicMs } = now;
     if (monotonicMs >= this.#routineEndMs()) return undefined;
     this.#now = now;
-    this.#rateControl.tick(this.peers, monotonicMs);
+    this.#rateControl.tick(this.#receivers, monotonicMs);
     this.#send(now);
     this.#freshness.sendReceipts();
     this.barrier.tick(monotonicMs);
@@ -390,7 +561,7 @@ export class Replica {
     const { monotonicMs } = now;
     this.#sweep.tick(now);
     this.#group.tick(this.peers, monotonicMs);
-    this.#rateControl.tick(this.peers, monotonicMs);
+    this.#rateControl.tick(this.#receivers, monotonicMs);
     this.#send(now);
     this.membership.tick(monotonicMs);
     this.separations.tick(monotonicMs);
@@ -459,16 +630,16 @@ export class Replica {
   }
 
   get boot(): BootId {
-    return this.#options.boot;
+    return this.options.boot;
   }
 
   get mode(): GossipMode {
-    return this.#options.mode ?? "multicast";
+    return this.options.mode ?? "multicast";
   }
 
   /** The configured time. `Store.tombstoneRetentionMs` is the one in force. */
   get ownRetentionMs(): number {
-    return this.#options.tombstoneRetentionMs;
+    return this.options.tombstoneRetentionMs;
   }
 
   get phase(): Phase {
@@ -486,7 +657,7 @@ export class Replica {
 
   /** A joining peer lacks most bases, and a node that joins or leaves may not give whole records. */
   #areDifferencesOfUse(): boolean {
-    if (this.#options.differences === false || this.phase !== "ready") return false;
+    if (this.options.differences === false || this.phase !== "ready") return false;
     for (const peer of this.peers.all()) {
       const isThere = peer.trusted || (peer.state === "unproven" && !peer.replaced);
       if (isThere && peer.phase === "joining") return false;
@@ -524,9 +695,9 @@ export class Replica {
     const ofPeers = (sizeOf: (peer: Peer) => number) =>
       [...this.peers.all()].reduce((sum, peer) => sum + sizeOf(peer), 0);
     return {
-      missingSequences: ofPeers((peer) => peer.incoming.missingCount),
-      reassemblyBytes: ofPeers((peer) => peer.reassembly.bytes),
-      reassemblyMessages: ofPeers((peer) => peer.reassembly.messages),
+      missingSequences: ofPeers((peer) => streamOf(peer).incoming.missingCount),
+      reassemblyBytes: ofPeers((peer) => streamOf(peer).reassembly.bytes),
+      reassemblyMessages: ofPeers((peer) => streamOf(peer).reassembly.messages),
       repairRingBytes: this.#outgoing.ringBytes,
       repairRingDatagrams: this.#outgoing.ringDatagrams,
       differenceBaseBytes: this.#outgoing.packer.baseBytes,
@@ -552,16 +723,16 @@ export class Replica {
     }
     this.#heartbeats.sent(nowMs);
     this.counters.membership.heartbeatsSent += 1;
-    this.#group.multicast([this.#heartbeat(hello), ...this.slowPeers.reports.take(nowMs)]);
+    this.#group.multicast([this.#makeHeartbeat(hello), ...this.slowPeers.reports.take(nowMs)]);
   }
 
-  #heartbeat(hello: boolean): Heartbeat {
+  #makeHeartbeat(hello: boolean): Heartbeat {
     const { wallMs } = this.#now;
     // Nodes that start must not believe that nobody has sessions while a disk or a backlog has some.
     const hasMore = this.restoration.isOpen || (this.backing?.backlog.size ?? 0) > 0;
     return {
       tag: Tag.heartbeat,
-      name: this.#options.name,
+      name: this.options.name,
       hello,
       sequence: this.#outgoing.sequence,
       phase: this.phase,

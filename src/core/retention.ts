@@ -2,6 +2,7 @@ import type { Now } from "../base/now.ts";
 import { Feature } from "../protocol/features.ts";
 import type { Peer } from "./membership/peer.ts";
 import type { PeerTable } from "./membership/peer-table.ts";
+import { roundsOf } from "./reconcile/rounds.ts";
 import { limits } from "./store/limits.ts";
 import type { Store } from "./store/store.ts";
 
@@ -41,7 +42,7 @@ export class Retention {
     const endsEarly = monotonicMs >= this.#endEarlyFromMs;
     if (endsEarly === this.#store.endsTombstonesEarly) return;
     this.#store.endsTombstonesEarly = endsEarly;
-    for (const peer of this.#peers.all()) peer.compareSoon();
+    for (const peer of this.#peers.all()) roundsOf(peer).compareSoon();
   }
 
   #checkTime({ monotonicMs, wallMs }: Now): void {
@@ -58,6 +59,6 @@ export class Retention {
     if (longestMs === keptMs) return;
     this.#store.retainTombstones(longestMs, wallMs);
     // Records that were refused as expired may be accepted now.
-    for (const peer of this.#peers.all()) peer.compareSoon();
+    for (const peer of this.#peers.all()) roundsOf(peer).compareSoon();
   }
 }

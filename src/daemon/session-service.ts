@@ -1,5 +1,5 @@
 import type { Now } from "../base/now.ts";
-import type { KeyLease } from "../core/consistency/leases.ts";
+import type { KeyLease } from "../core/leases/leases.ts";
 import { isOfNodes } from "../core/messages/messages.ts";
 import { Topic } from "../core/messages/questions.ts";
 import type { KeyService, Lease, SessionService } from "../local/service.ts";

@@ -1,4 +1,4 @@
-import type { LeaseScope } from "../core/consistency/lease-scope.ts";
+import type { LeaseScope } from "../core/leases/lease-scope.ts";
 import type { Doubt, Need } from "../core/reads/doubts.ts";
 import type { Lease, SessionService } from "./service.ts";
 import type { Connection } from "./socket/connection.ts";

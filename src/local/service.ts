@@ -12,8 +12,8 @@ import type {
   WriteOutcome,
 } from "../core/commands/commands.ts";
 import type { Edit, Held } from "../core/commands/key-commands.ts";
-import type { LeaseScope } from "../core/consistency/lease-scope.ts";
 import type { Mark } from "../core/consistency/write-barrier.ts";
+import type { LeaseScope } from "../core/leases/lease-scope.ts";
 import type { MessageListener } from "../core/messages/incoming-messages.ts";
 import type { Doubt, Need, Resolved } from "../core/reads/doubts.ts";
 import type { Observer } from "../core/store/change.ts";

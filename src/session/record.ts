@@ -216,3 +216,20 @@ export function findAttribute(state: SessionState, name: string): Attribute | un
   for (const attribute of state.attributes) if (attribute.name === name) return attribute;
   return undefined;
 }
+
+/** This is a loop and not a closure, since every write calls it for each attribute held. */
+export function names(changes: readonly Pick<Attribute, "name">[], name: string): boolean {
+  for (const change of changes) if (change.name === name) return true;
+  return false;
+}
+
+/** The latest of all stamp times in a delta. */
+export function latestTime(delta: SessionDelta): number {
+  let time = Math.max(
+    delta.life?.stamp.time ?? 0,
+    delta.floor?.time ?? 0,
+    delta.expiry?.stamp.time ?? 0,
+  );
+  for (const attribute of delta.attributes) time = Math.max(time, attribute.stamp.time);
+  return time;
+}

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Prng } from "../../src/base/prng.ts";
 import { Counters } from "../../src/core/counters.ts";
-import { Peer } from "../../src/core/membership/peer.ts";
+import { PeerEntry } from "../../src/core/membership/peer.ts";
 import { encodeMessage, IncomingMessages } from "../../src/core/messages/incoming-messages.ts";
 import { BlockAssembler, framed } from "../../src/core/reconcile/block-assembler.ts";
 import { IncomingTransfer } from "../../src/core/reconcile/incoming-transfer.ts";
@@ -177,7 +177,7 @@ function chunkStreams(): Buffer[] {
 
 function runChunks(input: Buffer): Features {
   const features = new Set<string>();
-  const peer = new Peer("0".repeat(24), "peer:1", 0, new Prng(1));
+  const peer = new PeerEntry("0".repeat(24), "peer:1", 0, new Prng(1));
   const incoming = new IncomingTransfer(1, peer, [{ level: 0, prefix: 0 }], 0);
   const reader = new ByteReader(input);
   let fed = 0;

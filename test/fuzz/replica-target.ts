@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { framed } from "../../src/core/reconcile/block-assembler.ts";
 import { packStubs } from "../../src/core/reconcile/stub-block.ts";
+import { streamOf } from "../../src/core/stream/peer-stream.ts";
 import { type Frame, Tag } from "../../src/protocol/frames.ts";
 import { framesBytesMax } from "../../src/protocol/limits.ts";
 import type { SessionDelta } from "../../src/session/record.ts";
@@ -130,7 +131,7 @@ class Script {
     const { store, buffers } = replica;
     const peers = [...replica.peers.all()];
     assert(peers.length <= limits.peersMax);
-    for (const { incoming, reassembly } of peers) {
+    for (const { incoming, reassembly } of peers.map(streamOf)) {
       assert(incoming.missingCount <= limits.gapAheadMax);
       assert(reassembly.bytes <= limits.reassemblyBytesMax);
     }

@@ -1,4 +1,5 @@
 import type { Prng } from "../../src/base/prng.ts";
+import { latencyOf } from "../../src/core/latency/peer-latency.ts";
 import type { Address, CoreEvent } from "../../src/core/outbox.ts";
 import type { BootId } from "../../src/protocol/frames.ts";
 import { limits, useLimits } from "../support/limits.ts";
@@ -400,10 +401,12 @@ export class Simulation implements World {
   /** A peer that was found slow is measured until it is awaited again, and a little longer. */
   #demandAllAwaited(untilMs: number): void {
     const isWatchful = ({ life }: SimNode) =>
-      [...(life?.replica.peers.all() ?? [])].some(
-        ({ isSlow, roundTrips }) =>
-          isSlow || this.nowMs < roundTrips.askedMs + limits.echoEveryMsMax,
-      );
+      [...(life?.replica.peers.all() ?? [])]
+        .map(latencyOf)
+        .some(
+          ({ isSlow, roundTrips }) =>
+            isSlow || this.nowMs < roundTrips.askedMs + limits.echoEveryMsMax,
+        );
     while (this.nodes.some(isWatchful)) {
       if (this.nowMs >= untilMs)
         throw new Violation("slow-peers-return", "one has not", "liveness");

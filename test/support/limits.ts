@@ -6,6 +6,7 @@ import { limits as backing } from "../../src/core/backing/limits.ts";
 import { limits as commands } from "../../src/core/commands/limits.ts";
 import { limits as consistency } from "../../src/core/consistency/limits.ts";
 import { limits as latency } from "../../src/core/latency/limits.ts";
+import { limits as leases } from "../../src/core/leases/limits.ts";
 import { limits as lifecycle } from "../../src/core/lifecycle/limits.ts";
 import { limits as membership } from "../../src/core/membership/limits.ts";
 import { limits as messages } from "../../src/core/messages/limits.ts";
@@ -36,6 +37,7 @@ export const limitsOfFolders = [
   commands,
   consistency,
   latency,
+  leases,
   lifecycle,
   membership,
   messages,

@@ -96,6 +96,37 @@ const allowedImports: Readonly<Record<string, Allowed>> = {
   },
 };
 
+/**
+ * An entry of `src/core` imports only from those before it. The other files at the top of the core
+ * connect the parts, and come last.
+ */
+const coreOrder = [
+  "counters.ts",
+  "outbox.ts",
+  "membership",
+  "store",
+  "latency",
+  "stream",
+  "reconcile",
+  "time",
+  "renewals",
+  "commands",
+  "consistency",
+  "messages",
+  "lifecycle",
+  "backing",
+  "reads",
+  "leases",
+];
+
+function judgeCoreOrder(path: string, target: string): string | undefined {
+  const [from = "", to = ""] = [path, target].map((each) => each.split("/")[2]);
+  const rankOf = (entry: string) =>
+    coreOrder.includes(entry) ? coreOrder.indexOf(entry) : coreOrder.length;
+  if (!to.endsWith(".ts") && !coreOrder.includes(to)) return `core/${to} has no place in the order`;
+  return rankOf(to) > rankOf(from) ? `core/${from} must not import from core/${to}` : undefined;
+}
+
 const packageOwners: ReadonlyMap<string, string> = new Map([
   // A general decoder builds what octets name: nothing reaches it but by the file that guards it.
   ["msgpackr", "src/client/values.ts"],
@@ -122,6 +153,7 @@ function judgeRelative(path: string, folder: string, allowed: Allowed, specifier
   const target = posix.join(posix.dirname(path), specifier);
   const targetFolder = folderOf(target);
   if (targetFolder === undefined) return `imports ${target}, which is in no folder of src`;
+  if (folder === "core" && targetFolder === "core") return judgeCoreOrder(path, target);
   if ([folder, ...allowed.folders].some((open) => `${target}/`.startsWith(`src/${open}/`)))
     return undefined;
   return `folder ${folder} must not import from ${targetFolder} (${specifier})`;

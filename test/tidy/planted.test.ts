@@ -206,6 +206,16 @@ plant(
   ],
 );
 
+test("a folder of the core imports only from those before it, also for types", () => {
+  const count = (path: string, from: string) =>
+    importsAreAllowed(`src/core/${path}`, `import type { A } from "${from}";`).length;
+  equal(count("membership/peer.ts", "../stream/gaps.ts"), 1);
+  equal(count("stream/gaps.ts", "../intake.ts"), 1);
+  equal(count("replica.ts", "./unlisted/part.ts"), 1);
+  equal(count("stream/gaps.ts", "../membership/peer.ts"), 0);
+  equal(count("replica.ts", "./leases/leases.ts"), 0);
+});
+
 test("a circle of imports is noticed, also one of types", () => {
   const one = { path: "src/a/one.ts", text: 'import "../two.ts"; import "../three.ts";' };
   const two = { path: "src/two.ts", text: 'import { three } from "./three.ts";' };

@@ -6,7 +6,7 @@ import type { Join } from "../lifecycle/join.ts";
 import type { Discovery } from "../membership/discovery.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
-import type { Messages } from "../messages/messages.ts";
+import { backingChannel, type Messages } from "../messages/messages.ts";
 import type { StoreBacking } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import { Audit } from "./audit.ts";
@@ -14,7 +14,7 @@ import type { BackingReply, BackingStore } from "./backing-store.ts";
 import { Backlog } from "./backlog.ts";
 import { Cache, type CacheParts } from "./cache.ts";
 import { limits } from "./limits.ts";
-import { backingChannel, decodeNotice, encodeNotice, type Notice } from "./notice.ts";
+import { decodeNotice, encodeNotice, type Notice } from "./notice.ts";
 import { PeerBacklog, type Stewardship, takenOverTime } from "./peer-backlog.ts";
 import { ReadThrough } from "./read-through.ts";
 import { Requests } from "./requests.ts";
@@ -73,23 +73,26 @@ export class Backing implements StoreBacking, Stewardship {
   #isRepairing = false;
 
   constructor(parts: BackingParts, backingStore: BackingStore) {
-    const { store, codec, counters } = parts;
+    const { store, codec, stream, counters } = parts;
     const { backlog } = this;
     const requests = new Requests(backingStore, codec);
     const validity = new Validity(store);
     const audit = new Audit(store);
     const cache = new Cache(parts, backlog, validity, audit);
-    const own = { ...parts, requests, validity, cache, audit, backlog };
     this.#parts = parts;
     this.#requests = requests;
     this.#validity = validity;
     this.#cache = cache;
     this.audit = audit;
-    this.#reads = new ReadThrough(own, counters);
+    this.#reads = new ReadThrough({ store, requests, cache, validity }, counters);
     const mayRelease = () =>
       [...parts.peers.up()].every((peer) => this.#of(peer).notice?.released !== undefined);
-    this.#writes = new WriteBehind({ ...own, fullness: () => this.fullness, mayRelease }, counters);
-    this.scans = new Scans({ ...own, writes: this.#writes });
+    const fullness = () => this.fullness;
+    this.#writes = new WriteBehind(
+      { store, codec, stream, requests, backlog, cache, validity, audit, fullness, mayRelease },
+      counters,
+    );
+    this.scans = new Scans({ requests, backlog, audit, cache, writes: this.#writes });
   }
 
   start(now: Now): void {
@@ -322,8 +325,7 @@ export class Backing implements StoreBacking, Stewardship {
     else if (message.kind === "notice") {
       const { storeId } = message;
       const isSame = storeId === this.#storeId;
-      peer.isBacked = isSame || storeId === 0 || this.#storeId === 0;
-      peer.isSound = peer.isBacked && message.isSound;
+      peer.announceBacking(isSame || storeId === 0 || this.#storeId === 0, message.isSound);
       // Until both have reached their stores, it is not known where the peer has saved anything.
       const notice = isSame && storeId !== 0 ? message : { ...message, ...nothingSaved };
       if (peer.isBacked) this.#of(peer).onNotice(notice, now.monotonicMs);

@@ -2,10 +2,10 @@ import type { Now } from "../../base/now.ts";
 import type { DeltaCodec, DeltaPacker } from "../../protocol/delta-codec.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
-import { type SessionDelta, wholeDelta } from "../../session/record.ts";
+import { latestTime, type SessionDelta, wholeDelta } from "../../session/record.ts";
 import { stampsPerMs, stampTimeOf } from "../../session/stamp.ts";
+import type { Sessions } from "../commands/sessions.ts";
 import type { Counters } from "../counters.ts";
-import { type IntakeHooks, latestTime } from "../intake.ts";
 import type { Store } from "../store/store.ts";
 import type { Audit } from "./audit.ts";
 import type { Backlog } from "./backlog.ts";
@@ -18,7 +18,7 @@ export interface CacheParts {
   readonly store: Store;
   readonly codec: DeltaCodec;
   readonly clock: HybridClock;
-  readonly hooks: Pick<IntakeHooks, "arrived">;
+  readonly sessions: Pick<Sessions, "arrived">;
   readonly counters: Counters;
 }
 
@@ -108,7 +108,7 @@ export class Cache {
 
   /** Returns false if the record is stamped in the future, or is too large for this node. */
   #merge(id: string, stored: SessionDelta | undefined, now: Now, mayEnd = true): boolean {
-    const { store, clock, hooks } = this.#parts;
+    const { store, clock, sessions } = this.#parts;
     const spilled = this.#backlog.spilled(id);
     const base = stored && spilled && mergeStored(stateOf(stored), wholeDelta(spilled)).state;
     const rest = base ?? spilled;
@@ -119,7 +119,7 @@ export class Cache {
     if (held?.life.alive && hasEndedBefore(stateOf(delta), held)) return true;
     const applied = store.load(delta, now.wallMs);
     if (applied && held === undefined && spilled === undefined) this.#audit.spare(applied.record);
-    if (applied?.changed && mayEnd) hooks.arrived(applied.record, delta, now);
+    if (applied?.changed && mayEnd) sessions.arrived(applied.record, delta, now);
     return applied?.record.place !== "none";
   }
 }

@@ -1,9 +1,3 @@
-/**
- * The channel on which nodes with a backing store exchange notices. Like all messages, these arrive
- * in order and at most once; see PROTOCOL.md.
- */
-export const backingChannel = Uint8Array.from("\0backing", (text) => text.charCodeAt(0));
-
 export interface Notice {
   readonly kind: "notice";
   /** The random number of the sender's backing store, or 0 until it has reached it. */
@@ -31,11 +25,6 @@ const Kind = { notice: 1, copies: 2 } as const;
 const noticeBytesMin = 30;
 const noticeBytes = 38;
 const copiesHeadBytes = 9;
-
-export function isBackingChannel(channel: Uint8Array): boolean {
-  const { length } = backingChannel;
-  return channel.length === length && channel.every((byte, at) => byte === backingChannel[at]);
-}
 
 export function encodeNotice(message: Notice | Copies): Uint8Array {
   const isNotice = message.kind === "notice";

@@ -2,6 +2,7 @@ import type { Now } from "../../base/now.ts";
 import { limits } from "../../protocol/limits.ts";
 import { stampTimeOf } from "../../session/stamp.ts";
 import type { Peer } from "../membership/peer.ts";
+import { streamOf } from "../stream/peer-stream.ts";
 import type { Backlog } from "./backlog.ts";
 import type { Notice } from "./notice.ts";
 
@@ -61,7 +62,8 @@ export class PeerBacklog {
 
   /** Whether writes have not arrived that may be stored, and so no longer at the peer. */
   get isInDoubt(): boolean {
-    const { trusted, incoming } = this.#peer;
+    const { trusted } = this.#peer;
+    const { incoming } = streamOf(this.#peer);
     const { stored = 0, released = 0 } = this.notice ?? {};
     return !this.#isJudged || (trusted && incoming.contiguous < Math.max(stored, released));
   }
@@ -71,13 +73,13 @@ export class PeerBacklog {
     if (!this.#isInReach) return;
     this.#gapTime = Math.max(this.#gapTime, time);
     this.#isJudged = false;
-    this.#peer.sync.holdsUnsaved();
+    streamOf(this.#peer).sync.holdsUnsaved();
   }
 
   written(id: string, nowMs: number): void {
     if (this.#pinned.size === 0) this.#advancedMs = nowMs;
     const { size } = this.#pinned;
-    this.#pinned.set(id, this.#peer.incoming.highest);
+    this.#pinned.set(id, streamOf(this.#peer).incoming.highest);
     if (this.#pinned.size > size) this.#node.backlog.pin(id);
   }
 
@@ -105,13 +107,14 @@ export class PeerBacklog {
     }
     if (savedTime >= this.#gapTime) this.#gapTime = 0;
     const isWhole = !this.hasGap && this.#lossesNow() === this.#losses;
-    if (isWhole && peer.incoming.contiguous >= stored) peer.sync.converged();
+    if (isWhole && streamOf(peer).incoming.contiguous >= stored) streamOf(peer).sync.converged();
   }
 
   /** `countsLosses`: false while a join is still to bring all that was sent before. */
   tick(countsLosses: boolean, now: Now): void {
     const peer = this.#peer;
-    const { sync, incoming, trusted } = peer;
+    const { trusted } = peer;
+    const { sync, incoming } = streamOf(peer);
     // A peer without the backing store makes up for a gap by anti-entropy.
     if (this.hasGap && !peer.isBacked && !sync.hasGap) this.#giveUpGap();
     if (this.#lossesNow() !== this.#losses && countsLosses) this.#lost();
@@ -142,21 +145,21 @@ export class PeerBacklog {
   }
 
   #lossesNow(): number {
-    const { sync, heldFrom, incoming } = this.#peer;
+    const { sync, heldFrom, incoming } = streamOf(this.#peer);
     return sync.losses + (heldFrom > Math.max(1, incoming.baseline) ? heldFrom : 0);
   }
 
   #lost(): void {
-    const last = this.#peer.incoming.highest;
+    const last = streamOf(this.#peer).incoming.highest;
     this.#gap = { first: Math.min(this.#gap?.first ?? last, this.#contiguous + 1), last };
     this.#isJudged = false;
   }
 
   #leave(): void {
-    const { sync, incoming, state } = this.#peer;
+    const { sync, incoming } = streamOf(this.#peer);
     const isMissed = this.hasGap || sync.mayHaveLeftWrites(this.#contiguous < incoming.highest);
     if (isMissed) this.#node.invalidate();
-    if (isMissed || state !== "left") this.#node.lose(isMissed);
+    if (isMissed || this.#peer.state !== "left") this.#node.lose(isMissed);
     this.#closeGap();
   }
 

@@ -1,5 +1,5 @@
 import { limits } from "../../protocol/limits.ts";
-import { type Attribute, ownerName, valueBytesOf } from "../../session/record.ts";
+import { type Attribute, names, ownerName, valueBytesOf } from "../../session/record.ts";
 import { attributeBytes, type StoredRecord } from "../store/stored-record.ts";
 import type { Refusal } from "./commands.ts";
 
@@ -33,12 +33,6 @@ export function sizeAfter(held: StoredRecord, changes: readonly Attribute[]): Si
     if (!names(changes, attribute.name)) addSize(size, attribute);
   }
   return size;
-}
-
-/** This is a loop and not a closure, since every write calls it for each attribute held. */
-export function names(changes: readonly Pick<Attribute, "name">[], name: string): boolean {
-  for (const change of changes) if (change.name === name) return true;
-  return false;
 }
 
 function addSize(size: Size, attribute: Attribute): void {

@@ -8,6 +8,7 @@ import {
   isFixed,
   isNote,
   type Life,
+  names,
   ownerName,
   type SessionDelta,
   type Value,
@@ -16,7 +17,6 @@ import { compareStamps, type Stamp, stampTimeOf, stampWallMs } from "../../sessi
 import type { Counters } from "../counters.ts";
 import type { Discovery } from "../membership/discovery.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
-import type { Separations } from "../membership/separations.ts";
 import type { Renewals } from "../renewals/renewals.ts";
 import type { Stability } from "../renewals/stability.ts";
 import { isUse } from "../store/change.ts";
@@ -32,6 +32,8 @@ import {
 } from "../store/expiry/lifetime.ts";
 import type { Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
+import { streamOf } from "../stream/peer-stream.ts";
+import type { Separations } from "../stream/separations.ts";
 import type {
   DestroyedAll,
   Ending,
@@ -46,7 +48,7 @@ import type {
 } from "./commands.ts";
 import { limits } from "./limits.ts";
 import { type Arrived, PendingDestroys } from "./pending-destroys.ts";
-import { isKept, names, refusalOf, sizeAfter, sizeOf } from "./session-size.ts";
+import { isKept, refusalOf, sizeAfter, sizeOf } from "./session-size.ts";
 import { shedRemovals } from "./shed-removals.ts";
 
 export interface SessionsOptions {
@@ -291,7 +293,7 @@ export class Sessions {
 
   /** Whether a member may have writes that this node lacks for more than a moment. */
   get mayBeBehind(): boolean {
-    for (const { sync } of this.#peers.up()) if (sync.mayKnowMore) return true;
+    for (const peer of this.#peers.up()) if (streamOf(peer).sync.mayKnowMore) return true;
     return this.#discovery.unreachable().length > 0;
   }
 

@@ -1,8 +1,8 @@
-import type { Attribute } from "../../session/record.ts";
+import { type Attribute, names } from "../../session/record.ts";
 import { compareStamps, type Stamp, stampTimeOf } from "../../session/stamp.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import { limits } from "./limits.ts";
-import { isKept, names } from "./session-size.ts";
+import { isKept } from "./session-size.ts";
 
 /** No write that is stamped before this time is still on its way among nodes in reach. */
 export function settledTime(wallMs: number): number {

@@ -17,13 +17,4 @@ export const limits = {
   warningsMin: 4,
   /** How often a peer is told that it is left out. */
   leftOutRemindMs: 100,
-  /** For how long after a grant further commands may use its lease. */
-  leaseSharedMs: 2,
-  /** This leaves room in the smallest datagram for the members that have missed a write. */
-  releasesPerFrameMax: 22,
-  leaseRetryMs: 5,
-  leaseRetryMsMax: 80,
-  /** The leases that one node may wait for, and that a coordinator holds or queues. */
-  leasesWantedMax: 16_384,
-  leaseTableMax: 4_096,
 } as const;

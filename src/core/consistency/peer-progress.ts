@@ -1,4 +1,5 @@
 import { backOffMs } from "../../base/back-off.ts";
+import { perPeer } from "../membership/peer.ts";
 import { limits } from "./limits.ts";
 
 /** Tracks how much of this node's stream one peer has confirmed; see `WriteBarrier`. */
@@ -89,3 +90,5 @@ export class PeerProgress {
     return Math.max(limits.barrierRetryMsMin, 3 * this.#roundTripMs);
   }
 }
+
+export const progressOf = perPeer(() => new PeerProgress());

@@ -5,14 +5,17 @@ import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
 import type { Ack } from "../commands/commands.ts";
 import type { Counters } from "../counters.ts";
+import { limits as latencyLimits } from "../latency/limits.ts";
+import { latencyOf } from "../latency/peer-latency.ts";
 import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { SlowPeers } from "../latency/slow-peers.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { GroupOutbox } from "../outbox.ts";
-import { limits as readsLimits } from "../reads/limits.ts";
 import { confirmOf, type OutgoingStream } from "../stream/outgoing-stream.ts";
+import { streamOf } from "../stream/peer-stream.ts";
 import { limits } from "./limits.ts";
+import { progressOf } from "./peer-progress.ts";
 
 export const ackOfAll: Ack = { peers: "all", timeoutMs: protocolLimits.confirmMsMax };
 
@@ -171,19 +174,20 @@ export class WriteBarrier {
   }
 
   onReceipt(peer: Peer, { first, last, nonce, echoMs }: Receipt, nowMs: number): void {
-    const { progress } = peer;
+    const progress = progressOf(peer);
     this.#advance(peer, last, nowMs);
     this.holds(peer, first, last);
     if (nonce === 0) return;
     const isPrompt = echoMs > 0 && nowMs < echoMs + warnAfterMs(this.#slowPeers.timeoutMs);
-    if (progress.state === "left_out" && isPrompt && !peer.isSlow) progress.state = "awaited";
+    if (progress.state === "left_out" && isPrompt && !latencyOf(peer).isSlow)
+      progress.state = "awaited";
     progress.inquiredMs = progress.state === "left_out" ? nowMs : Number.NEGATIVE_INFINITY;
     this.#outbox.unicast(peer.address, [this.#commitFor(peer, nonce, nowMs)]);
   }
 
   /** A peer answers so until it knows the features of this node. Returns whether that is news. */
   onConfirmed(peer: Peer, { first, last }: Confirmed, nowMs: number): boolean {
-    const { confirmed } = peer.progress;
+    const { confirmed } = progressOf(peer);
     if (last <= confirmed || last > this.#stream.sequence) return false;
     if (first <= Math.max(this.#settled(), confirmed) + 1) this.#advance(peer, last, nowMs);
     this.holds(peer, first, last);
@@ -192,7 +196,7 @@ export class WriteBarrier {
 
   /** The peer holds the writes of these numbers, by default of all that were sent. */
   holds(peer: Peer, first = 0, last = this.#stream.sequence): void {
-    peer.progress.claimed(first, Math.min(last, this.#stream.sequence));
+    progressOf(peer).claimed(first, Math.min(last, this.#stream.sequence));
     for (const barrier of this.#sent) noteHolder(barrier, peer);
     for (const barrier of this.#counting) noteHolder(barrier, peer);
   }
@@ -213,7 +217,7 @@ export class WriteBarrier {
     for (const peer of this.#peers.all()) {
       if (isAwaited(peer)) this.#dismissIfSlow(peer, nowMs);
       if (isAwaited(peer)) this.#chase(peer, nowMs);
-      if (isAwaited(peer)) confirmed = Math.min(confirmed, peer.progress.confirmed);
+      if (isAwaited(peer)) confirmed = Math.min(confirmed, progressOf(peer).confirmed);
       else if (peer.state === "up" && peer.supports(Feature.consistency)) this.#remind(peer, nowMs);
     }
     for (let next = this.#sent[0]; next && next.last <= confirmed; next = this.#sent[0]) {
@@ -275,8 +279,8 @@ export class WriteBarrier {
     barrier.timeoutMs = this.#slowPeers.timeoutMs;
     for (const peer of this.#peers.all()) {
       noteHolder(barrier, peer);
-      const isOwed = peer.state === "up" && peer.progress.confirmed < barrier.last;
-      if (isOwed) peer.roundTrips.sent(barrier.last, nowMs);
+      const isOwed = peer.state === "up" && progressOf(peer).confirmed < barrier.last;
+      if (isOwed) latencyOf(peer).roundTrips.sent(barrier.last, nowMs);
     }
     if (barrier.ack.peers === "all") this.#sent.push(barrier);
     else if (this.#counting.push(barrier) === 1 || this.#tries > 0) {
@@ -306,13 +310,14 @@ export class WriteBarrier {
     );
   }
 
-  #oldestOwedBy({ progress }: Peer): Barrier | undefined {
+  #oldestOwedBy(peer: Peer): Barrier | undefined {
+    const progress = progressOf(peer);
     for (const barrier of this.#sent) if (barrier.last > progress.confirmed) return barrier;
     return undefined;
   }
 
   #advance(peer: Peer, last: number, nowMs: number): void {
-    const { progress } = peer;
+    const progress = progressOf(peer);
     const owed = this.#oldestOwedBy(peer);
     progress.confirmed = Math.max(progress.confirmed, Math.min(last, this.#stream.sequence));
     this.#slowPeers.confirmed(peer, progress.confirmed, nowMs);
@@ -320,14 +325,14 @@ export class WriteBarrier {
     progress.measured(nowMs - owed.sentMs);
     this.#budget.earn();
     progress.tries = 0;
-    if (!peer.isSlow) progress.state = "awaited";
+    if (!latencyOf(peer).isSlow) progress.state = "awaited";
   }
 
   /** A slow peer is warned for the whole time in which it would notice a pause of its own. */
   #dismissIfSlow(peer: Peer, nowMs: number): void {
-    const { progress } = peer;
+    const progress = progressOf(peer);
     if (progress.state === "awaited") progress.dismissedMs = Number.POSITIVE_INFINITY;
-    if (peer.isSlow && nowMs < progress.dismissedMs) {
+    if (latencyOf(peer).isSlow && nowMs < progress.dismissedMs) {
       progress.warn();
       progress.dismissedMs = nowMs;
       progress.askedMs = Number.NEGATIVE_INFINITY;
@@ -342,7 +347,7 @@ export class WriteBarrier {
 
   /** Asks again, warns, and at last leaves out a peer whose confirmation is overdue. */
   #chase(peer: Peer, nowMs: number): void {
-    const { progress } = peer;
+    const progress = progressOf(peer);
     const owed = this.#oldestOwedBy(peer);
     if (owed === undefined) return;
     const sinceMs = timeoutStartMs(owed, peer);
@@ -367,25 +372,25 @@ export class WriteBarrier {
   }
 
   #probe(peer: Peer, owed: Barrier, nowMs: number): void {
-    const { progress } = peer;
+    const progress = progressOf(peer);
     // On a very lossy path the peer's own requests for repairs would give up first.
     const isStuck = nowMs >= owed.sentMs + protocolLimits.barrierMsMax;
     const count = isStuck ? Math.min(owed.last - progress.confirmed, limits.probedFramesMax) : 1;
-    this.#stream.probe(peer, owed, count, nowMs);
+    this.#stream.probe(streamOf(peer), owed, count, nowMs);
     progress.budgetMs = this.#budget.spend(count + 1, nowMs);
     this.#slowPeers.check(peer, nowMs);
   }
 
   #remind(peer: Peer, nowMs: number): void {
-    const { progress } = peer;
+    const progress = progressOf(peer);
     const dueMs = () =>
-      Math.max(progress.askDueMs(progress.askedMs), progress.inquiredMs + readsLimits.slowForMs);
+      Math.max(progress.askDueMs(progress.askedMs), progress.inquiredMs + latencyLimits.slowForMs);
     if (nowMs >= dueMs()) this.#ask(peer, nowMs);
     this.#dueMs = Math.min(this.#dueMs, dueMs());
   }
 
   #ask(peer: Peer, nowMs: number): void {
-    const { progress } = peer;
+    const progress = progressOf(peer);
     progress.asked(nowMs);
     if (progress.state === "awaited") return;
     progress.budgetMs = this.#budget.spend(1, nowMs);
@@ -396,7 +401,7 @@ export class WriteBarrier {
     return {
       tag: Tag.commit,
       nonce,
-      isAwaited: peer.progress.state === "awaited",
+      isAwaited: progressOf(peer).state === "awaited",
       committed: this.#committed,
       settled: peer.phase === "joining" ? this.#settledAtDonors() : this.#settled(),
       sentMs: Math.ceil(nowMs),
@@ -406,8 +411,9 @@ export class WriteBarrier {
   /** A joining node may take its state from a peer that is left out and has not heard of that. */
   #settledAtDonors(): number {
     let settled = this.#settled();
-    for (const { phase, progress } of this.#peers.up()) {
-      const isBehind = phase === "ready" && progress.confirmed < this.#committed;
+    for (const peer of this.#peers.up()) {
+      const progress = progressOf(peer);
+      const isBehind = peer.phase === "ready" && progress.confirmed < this.#committed;
       if (isBehind) settled = Math.min(settled, progress.confirmed);
     }
     return settled;
@@ -417,10 +423,11 @@ export class WriteBarrier {
     this.#committed = Math.max(this.#committed, barrier.last);
     this.#committedTime = Math.max(this.#committedTime, barrier.time);
     let isEverywhere = true;
-    for (const { state, phase, progress } of this.#peers.all()) {
+    for (const peer of this.#peers.all()) {
+      const progress = progressOf(peer);
       if (progress.confirmed >= barrier.last) continue;
       progress.state = "left_out";
-      if (state === "up" && phase === "ready") isEverywhere = false;
+      if (peer.state === "up" && peer.phase === "ready") isEverywhere = false;
     }
     this.#answer(barrier, isEverywhere, nowMs);
   }
@@ -438,8 +445,11 @@ export class WriteBarrier {
 
 /** A peer that has not announced its features may not have verified this node, and cannot confirm. */
 export function isAwaited(peer: Peer): boolean {
-  const { state, progress } = peer;
-  return state === "up" && peer.supports(Feature.consistency) && progress.state !== "left_out";
+  return (
+    peer.state === "up" &&
+    peer.supports(Feature.consistency) &&
+    progressOf(peer).state !== "left_out"
+  );
 }
 
 /** The slow node may be seconds behind its socket, so it keeps waiting for a peer that it hears. */
@@ -453,7 +463,7 @@ function warnAfterMs(timeoutMs: number): number {
 }
 
 function noteHolder({ since, last, holders }: Barrier, peer: Peer): void {
-  if (peer.progress.holds(since.first, last)) holders?.add(peer);
+  if (progressOf(peer).holds(since.first, last)) holders?.add(peer);
 }
 
 /** A peer that has left or restarted has forgotten the writes. */

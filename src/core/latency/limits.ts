@@ -49,4 +49,14 @@ export const limits = {
   relapseMs: 60_000,
   /** So many boots in each list of a report fit the smallest datagram beside a heartbeat. */
   reportedWithHeartbeatMax: 12,
+
+  /** How often a node asks a peer whether it is awaited, and how soon one in reach answers. */
+  questionRetryMs: 20,
+  reachMs: 250,
+  /** A peer whose answer took the first time counts as slow for the second; see `Inquiry`. */
+  slowAnswerMs: 60,
+  slowForMs: 2_000,
+  patienceMsMax: 500,
+  /** How long the answer may take while other datagrams of the peer arrive. */
+  reachHeardMs: 2_000,
 } as const;

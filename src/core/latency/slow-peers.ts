@@ -7,6 +7,7 @@ import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
 import { limits } from "./limits.ts";
 import type { LocalHealth } from "./local-health.ts";
+import { latencyOf } from "./peer-latency.ts";
 import { Penalty } from "./penalty.ts";
 import { Reports } from "./reports.ts";
 import type { RetryBudget } from "./retry-budget.ts";
@@ -23,7 +24,7 @@ interface Parts {
 
 /**
  * Finds peers that are far slower than the rest, so that no node waits for them, like Envoy's
- * outlier detection. It sets `Peer.isSlow` and `Peer.isCutOff`.
+ * outlier detection. It sets `isSlow` and `isCutOff` of `PeerLatency`.
  *
  * In a healthy cluster this sends nothing. Any sign of trouble with a peer triggers one echo
  * request, and after a late reply the peer is monitored. The fastest peer is then probed equally
@@ -66,13 +67,13 @@ export class SlowPeers {
   /** There is a sign that the peer is slow, or does not hear this node. */
   check(peer: Peer, nowMs: number): void {
     if (this.#parts.health.isLate(nowMs)) return;
-    peer.roundTrips.doubtedMs = nowMs;
+    latencyOf(peer).roundTrips.doubtedMs = nowMs;
     this.#request(peer, nowMs);
   }
 
   /** The peer has confirmed this node's stream up to this number. */
   confirmed(peer: Peer, last: number, nowMs: number): void {
-    if (peer.roundTrips.confirmed(last, nowMs) >= this.#lateMs) this.check(peer, nowMs);
+    if (latencyOf(peer).roundTrips.confirmed(last, nowMs) >= this.#lateMs) this.check(peer, nowMs);
   }
 
   receive(peer: Peer, frame: Echo | Report, nowMs: number): void {
@@ -85,41 +86,37 @@ export class SlowPeers {
     } else if (frame.tag === Tag.echoRequest) {
       this.#outbox.unicast(peer.address, [{ ...frame, tag: Tag.echoReply }]);
     } else {
-      this.#penalize(
-        peer,
-        peer.roundTrips.replied(frame.sentMs, this.#lateMs, nowMs),
-        false,
-        nowMs,
-      );
-      if (peer.isCutOff) this.dueMs = nowMs;
+      const lateMs = latencyOf(peer).roundTrips.replied(frame.sentMs, this.#lateMs, nowMs);
+      this.#penalize(peer, lateMs, false, nowMs);
+      if (latencyOf(peer).isCutOff) this.dueMs = nowMs;
     }
   }
 
   resumed(pausedMs: number): void {
-    for (const { roundTrips } of this.#parts.peers.all()) roundTrips.discard(pausedMs);
+    for (const peer of this.#parts.peers.all()) latencyOf(peer).roundTrips.discard(pausedMs);
   }
 
   tick(nowMs: number): void {
     if (nowMs < this.dueMs && nowMs < this.#silenceMs) return;
     const all = [...this.#parts.peers.all()];
     const measured = all.filter(isMeasured);
-    const typicalMs = lowerMedian(measured.map(({ roundTrips }) => roundTrips.leastMs));
+    const typicalMs = lowerMedian(measured.map((peer) => latencyOf(peer).roundTrips.leastMs));
     this.#lateMs = Math.max(limits.lateMsMin, limits.lateFactor * typicalMs);
     const passedMs = Math.min(nowMs - this.#tickedMs, limits.echoEveryMsMax);
     this.#tickedMs = nowMs;
     for (const peer of measured) {
-      this.#penalize(peer, peer.roundTrips.takeStall(this.#lateMs, nowMs), true, nowMs);
+      this.#penalize(peer, latencyOf(peer).roundTrips.takeStall(this.#lateMs, nowMs), true, nowMs);
       // Heavy loss looks like a cut for a while, and must not be forgotten when a reply gets through.
-      if (peer.isCutOff) this.#penalize(peer, passedMs, false, nowMs);
+      if (latencyOf(peer).isCutOff) this.#penalize(peer, passedMs, false, nowMs);
     }
     this.#judge(measured, nowMs);
     const slow = new Set(this.#isSlowItself() ? [] : this.#chooseSlow(all, nowMs));
     for (const peer of all) {
-      if (slow.has(peer) && !peer.isSlow) this.#counters.peersSlow += 1;
-      peer.isSlow = slow.has(peer);
-      peer.isCutOff = isCutOff(peer, nowMs);
+      if (slow.has(peer) && !latencyOf(peer).isSlow) this.#counters.peersSlow += 1;
+      latencyOf(peer).isSlow = slow.has(peer);
+      latencyOf(peer).isCutOff = isCutOff(peer, nowMs);
     }
-    const cutOff = all.filter((peer) => peer.isCutOff);
+    const cutOff = all.filter((peer) => latencyOf(peer).isCutOff);
     if (this.reports.tick([...slow], cutOff, nowMs)) this.#parts.reportChanged(nowMs);
     const holdMs = slow.size > 0 ? nowMs + limits.echoEveryMsMax : Number.POSITIVE_INFINITY;
     this.dueMs = Math.min(this.#ask(measured, nowMs), holdMs, this.reports.dueMs);
@@ -134,38 +131,41 @@ export class SlowPeers {
 
   #request(peer: Peer, nowMs: number): void {
     if (!isMeasured(peer) || nowMs < this.#nextMs(peer)) return;
-    peer.roundTrips.asked(nowMs);
+    const { roundTrips, isSlow } = latencyOf(peer);
+    roundTrips.asked(nowMs);
     // The reply counts too, since the peer sends it whatever its own budget says.
-    peer.roundTrips.budgetMs = this.#parts.budget.spendSpare(2, nowMs);
+    roundTrips.budgetMs = this.#parts.budget.spendSpare(2, nowMs);
     this.#counters.echoes += 1;
     const request = { tag: Tag.echoRequest, sentMs: Math.floor(nowMs) };
     // A lossy node that missed a few reports in a row would claim to be the coordinator again.
-    this.#outbox.unicast(peer.address, peer.isSlow ? [request, this.reports.own] : [request]);
+    this.#outbox.unicast(peer.address, isSlow ? [request, this.reports.own] : [request]);
     this.dueMs = Math.min(this.dueMs, this.#nextMs(peer));
   }
 
   #nextMs(peer: Peer): number {
-    return peer.roundTrips.nextMs(peer === this.#control ? this.#areAllSlow : peer.isSlow);
+    const { roundTrips, isSlow } = latencyOf(peer);
+    return roundTrips.nextMs(peer === this.#control ? this.#areAllSlow : isSlow);
   }
 
   #penalize(peer: Peer, ms: number, isStall: boolean, nowMs: number): void {
     // A joining node is busy for a good reason.
     if (ms === 0 || (!isStall && peer.phase === "joining")) return;
-    peer.penalty.add(ms, isStall, nowMs);
+    latencyOf(peer).penalty.add(ms, isStall, nowMs);
     if (peer === this.#control) this.#background.add(ms, isStall, nowMs);
     this.dueMs = Math.min(this.dueMs, nowMs + limits.echoRetryMs);
   }
 
   #judge(peers: readonly Peer[], nowMs: number): void {
     if (peers.length < 2) return;
-    const scores = peers.map(({ penalty }) => penalty.at(nowMs));
+    const scores = peers.map((peer) => latencyOf(peer).penalty.at(nowMs));
     const sorted = scores.toSorted((one, other) => one - other);
     // The lower median of the others is one of two values, depending on which side a peer is on.
     const [low = 0, high = 0] = sorted.slice((peers.length - 2) >> 1);
     const reporters = this.reports.reporters("slow");
-    for (const [index, { penalty, boot }] of peers.entries()) {
+    for (const [index, peer] of peers.entries()) {
       const ofOthers = (scores[index] ?? 0) <= low ? high : low;
-      const isReported = reporters.get(boot)?.some(({ isSlow }) => !isSlow) ?? false;
+      const isReported = reporters.get(peer.boot)?.some((by) => !latencyOf(by).isSlow) ?? false;
+      const { penalty } = latencyOf(peer);
       penalty.judge(Math.max(this.#background.at(nowMs), ofOthers), isReported, nowMs);
     }
   }
@@ -176,30 +176,31 @@ export class SlowPeers {
    */
   #chooseSlow(all: readonly Peer[], nowMs: number): Peer[] {
     const isMember = ({ replaced, phase }: Peer) => !replaced && phase !== "leaving";
-    const slow = all.filter((peer) => isMember(peer) && peer.penalty.isSlow(nowMs));
+    const slow = all.filter((peer) => isMember(peer) && latencyOf(peer).penalty.isSlow(nowMs));
     const isSound = (peer: Peer) =>
-      peer.state === "up" && peer.phase === "ready" && !peer.roundTrips.isStalled;
-    const sound = 1 + all.filter((peer) => isSound(peer) && !peer.penalty.isSlow(nowMs)).length;
+      peer.state === "up" && peer.phase === "ready" && !latencyOf(peer).roundTrips.isStalled;
+    const sound =
+      1 + all.filter((peer) => isSound(peer) && !latencyOf(peer).penalty.isSlow(nowMs)).length;
     const nodes = sound + slow.length;
     const most = Math.min(Math.ceil(nodes / 2) - 1, nodes - this.#parts.nodesMin);
     // Peers that are already slow come first, so that two do not alternate.
-    slow.sort((one, other) => Number(other.isSlow) - Number(one.isSlow));
+    slow.sort((one, other) => Number(latencyOf(other).isSlow) - Number(latencyOf(one).isSlow));
     return slow.slice(0, Math.max(0, most));
   }
 
   /** Sends the requests that are due. Returns when the next one is. */
   #ask(peers: readonly Peer[], nowMs: number): number {
     const ranked = peers
-      .map((peer) => ({ peer, score: peer.penalty.at(nowMs) }))
+      .map((peer) => ({ peer, score: latencyOf(peer).penalty.at(nowMs) }))
       .sort((one, other) => other.score - one.score)
       .map(({ peer }) => peer);
     const watched = ranked.filter((peer) => isWatched(peer, nowMs)).slice(0, limits.watchedMax);
-    const best = ranked.slice(1).findLast(({ roundTrips }) => !roundTrips.isStalled);
+    const best = ranked.slice(1).findLast((peer) => !latencyOf(peer).roundTrips.isStalled);
     this.#control = watched.length > 0 ? best : undefined;
-    this.#areAllSlow = watched.every(({ isSlow }) => isSlow);
+    this.#areAllSlow = watched.every((peer) => latencyOf(peer).isSlow);
     let nextMs = Number.POSITIVE_INFINITY;
     for (const peer of peers) {
-      const isOwed = peer.roundTrips.isWaiting || isSilent(peer, nowMs);
+      const isOwed = latencyOf(peer).roundTrips.isWaiting || isSilent(peer, nowMs);
       if (!isOwed && peer !== this.#control && !watched.includes(peer)) continue;
       this.#request(peer, nowMs);
       nextMs = Math.min(nextMs, this.#nextMs(peer), cutOffMs(peer, nowMs));
@@ -213,8 +214,8 @@ function isSilent({ lastHeardMs }: Peer, nowMs: number): boolean {
 }
 
 /** When a peer that does not reply may begin to count as cut off, or Infinity if that is past. */
-function cutOffMs({ roundTrips }: Peer, nowMs: number): number {
-  const atMs = roundTrips.waitsSinceMs + protocolLimits.leaseMs;
+function cutOffMs(peer: Peer, nowMs: number): number {
+  const atMs = latencyOf(peer).roundTrips.waitsSinceMs + protocolLimits.leaseMs;
   return atMs > nowMs ? atMs : Number.POSITIVE_INFINITY;
 }
 
@@ -223,14 +224,16 @@ function isMeasured(peer: Peer): boolean {
 }
 
 /** Late replies alone do not prolong a watch, or a network with jitter would never be idle. */
-function isWatched({ isSlow, penalty, roundTrips }: Peer, nowMs: number): boolean {
+function isWatched(peer: Peer, nowMs: number): boolean {
+  const { isSlow, penalty, roundTrips } = latencyOf(peer);
   const isLate = nowMs < penalty.lateMs + limits.watchMs;
   return isSlow || (isLate && nowMs < roundTrips.doubtedMs + limits.watchMsMax);
 }
 
 /** Whether the peer shows signs of life, but has not replied for as long as a lease lasts. */
-function isCutOff({ state, roundTrips, lastHeardMs, suspicion }: Peer, nowMs: number): boolean {
-  const { waitsSinceMs } = roundTrips;
+function isCutOff(peer: Peer, nowMs: number): boolean {
+  const { state, lastHeardMs, suspicion } = peer;
+  const { waitsSinceMs } = latencyOf(peer).roundTrips;
   const isAlive =
     Math.max(lastHeardMs, suspicion.vouchedMs) > waitsSinceMs + protocolLimits.heartbeatMs;
   return state === "up" && isAlive && nowMs >= waitsSinceMs + protocolLimits.leaseMs;

@@ -1,10 +1,12 @@
 import type { BootId } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
+import { progressOf } from "../consistency/peer-progress.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
 import { limits as reconcileLimits } from "../reconcile/limits.ts";
 import type { Store } from "../store/store.ts";
+import { streamOf } from "../stream/peer-stream.ts";
 import { limits } from "./limits.ts";
 
 /** How a node lingers after a supervisor has told it to stop. */
@@ -138,12 +140,12 @@ export class Handover {
 
 /** Sessions of which a peer has only stubs do not count, and neither does a peer that is silent. */
 function isSuccessor(peer: Peer, store: Store, nowMs: number): boolean {
-  const { state, phase, sync, count, lastHeardMs } = peer;
+  const { state, phase, count, lastHeardMs } = peer;
   if (state !== "up" || phase !== "ready") return false;
   const isThere = nowMs <= lastHeardMs + limits.successorSilentMs;
   // A peer that has confirmed the stream, and has no gap in any, has the whole backlog.
-  if (peer.isBacked) return isThere && peer.isSound && peer.progress.state === "awaited";
-  if (sync.mayLack) return false;
+  if (peer.isBacked) return isThere && peer.isSound && progressOf(peer).state === "awaited";
+  if (streamOf(peer).sync.mayLack) return false;
   return isThere && count >= (store.recordCount * reconcileLimits.donorSharePercent) / 100;
 }
 

@@ -8,11 +8,19 @@ import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox, ReadyReason } from "../outbox.ts";
-import { apartAmong, donorsAmong, partsAmong, unreachableAmong } from "../reconcile/donors.ts";
+import {
+  apartAmong,
+  donorsAmong,
+  failuresOf,
+  partsAmong,
+  unreachableAmong,
+} from "../reconcile/donors.ts";
 import type { IncomingTransfer } from "../reconcile/incoming-transfer.ts";
 import { limits as reconcileLimits } from "../reconcile/limits.ts";
 import type { Puller } from "../reconcile/puller.ts";
+import { roundsOf } from "../reconcile/rounds.ts";
 import type { Store } from "../store/store.ts";
+import { streamOf } from "../stream/peer-stream.ts";
 import { limits } from "./limits.ts";
 import { joinRangeCount, RangeQueue } from "./range-queue.ts";
 import type { Restoration } from "./restoration.ts";
@@ -179,7 +187,7 @@ export class Join {
     if (!this.#mayPull && donors.length + parts.length > 0 && nowMs >= introducedMs) {
       this.#mayPull = true;
       // The donors may lack writes that these peers have answered.
-      for (const peer of peers.up()) if (!peer.isEnrolled) peer.sync.lost();
+      for (const peer of peers.up()) if (!streamOf(peer).isEnrolled) streamOf(peer).sync.lost();
     }
     // Records that are being read from disk need not be pulled.
     const isReading = this.#restoration.isOpen;
@@ -222,13 +230,10 @@ export class Join {
     const { peer } = transfer;
     if (isDone) this.#advancedMs = nowMs;
     if (isDone) this.#givers.add(peer);
-    const pauseMs = backOffMs(
-      limits.transferPauseMs,
-      peer.donorFailures,
-      limits.transferPauseMsMax,
-    );
-    peer.donorFailures = isDone ? 0 : peer.donorFailures + 1;
-    if (!isDone) peer.donorPauseUntilMs = nowMs + pauseMs;
+    const failures = failuresOf(peer);
+    const pauseMs = backOffMs(limits.transferPauseMs, failures.count, limits.transferPauseMsMax);
+    failures.count = isDone ? 0 : failures.count + 1;
+    if (!isDone) failures.pauseUntilMs = nowMs + pauseMs;
     return true;
   }
 
@@ -266,8 +271,8 @@ export class Join {
       this.#isComparing = true;
       this.#comparesSinceMs = nowMs;
       // As long as this node was reading, equal digests meant nothing.
-      for (const peer of up) peer.doubt();
-      for (const peer of up) peer.compareAtOnce();
+      for (const peer of up) roundsOf(peer).doubt();
+      for (const peer of up) roundsOf(peer).compareAtOnce();
     }
     return this.#isComparing;
   }
@@ -288,13 +293,14 @@ export class Join {
     return this.#isComparing ? this.#isEqual(peer) : this.#partOf(peer).isDone;
   }
 
-  #isEqual({ equalMs }: Peer): boolean {
-    return equalMs >= this.#comparesSinceMs;
+  #isEqual(peer: Peer): boolean {
+    return roundsOf(peer).equalMs >= this.#comparesSinceMs;
   }
 
   /** Pulls the next few ranges from this peer, unless it is giving some already. */
   #pull(peer: Peer, queue: RangeQueue, nowMs: number): void {
-    if (!queue.hasWaiting || nowMs < peer.donorPauseUntilMs || !this.#puller.isFree(peer)) return;
+    if (!queue.hasWaiting || nowMs < failuresOf(peer).pauseUntilMs || !this.#puller.isFree(peer))
+      return;
     const share = Math.floor((limits.joinTransferRecords * joinRangeCount) / peer.count);
     const ranges = queue.take(Math.max(1, Math.min(share, rangesOf(peer.path.datagramBytes))));
     this.#transfers.set(this.#puller.join(peer, ranges, nowMs), queue);
@@ -338,7 +344,7 @@ export class Join {
     consider(this.#notBeforeMs);
     for (const atMs of waitsMs) consider(atMs);
     consider(this.#advancedMs + limits.joinStalledMs);
-    for (const { donorPauseUntilMs } of sources) consider(donorPauseUntilMs);
+    for (const peer of sources) consider(failuresOf(peer).pauseUntilMs);
     return dueMs;
   }
 
@@ -352,7 +358,7 @@ export class Join {
     this.#parts.clear();
     this.#donors.clear();
     this.#evidence.conclude(reason === "in_sync");
-    if (this.#givers.size === 1) for (const peer of this.#givers) peer.sync.converged();
+    if (this.#givers.size === 1) for (const peer of this.#givers) streamOf(peer).sync.converged();
     this.#givers.clear();
     this.#outbox.notify({ event: "ready", reason, sessions: this.#store.live.size });
   }

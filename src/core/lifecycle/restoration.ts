@@ -2,17 +2,18 @@ import type { Now } from "../../base/now.ts";
 import type { DeltaCodec } from "../../protocol/delta-codec.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
-import { isNote, type SessionDelta } from "../../session/record.ts";
+import { isNote, latestTime, type SessionDelta } from "../../session/record.ts";
 import { restampDelta } from "../../session/restamp.ts";
-import { type IntakeHooks, latestTime } from "../intake.ts";
+import type { Sessions } from "../commands/sessions.ts";
 import type { Store } from "../store/store.ts";
 import type { ClusterTime, Written } from "../time/cluster-time.ts";
 
-interface Parts extends Pick<IntakeHooks, "arrived"> {
+interface Parts {
   readonly store: Store;
   readonly codec: DeltaCodec;
   readonly clock: HybridClock;
   readonly time: ClusterTime;
+  readonly sessions: Pick<Sessions, "arrived">;
   /** The sessions that come back follow a time that is so far ahead of ours. */
   followTime(aheadMs: number, now: Now): void;
 }
@@ -99,7 +100,8 @@ export class Restoration {
       const isNews = this.#parts.store.journal.without(() =>
         this.#merge(delta, writtenMs, wallMs, true),
       );
-      if (isNews) this.#parts.arrived(delta, delta, { monotonicMs: now.monotonicMs, wallMs });
+      if (isNews)
+        this.#parts.sessions.arrived(delta, delta, { monotonicMs: now.monotonicMs, wallMs });
     }
     this.#deltas += deltas.length;
     return true;
@@ -115,7 +117,8 @@ export class Restoration {
     for (const written of deltas ?? []) {
       const delta = aheadMs > limits.timeApartMs ? restampDelta(written, -aheadMs) : written;
       const atMs = Math.min(writtenMs, now.wallMs);
-      if (this.#merge(delta, atMs, now.wallMs, false)) this.#parts.arrived(delta, delta, now);
+      if (this.#merge(delta, atMs, now.wallMs, false))
+        this.#parts.sessions.arrived(delta, delta, now);
     }
     return deltas?.filter(({ id }) => !isNote(id)).length;
   }

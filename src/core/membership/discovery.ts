@@ -6,7 +6,7 @@ import type { Address } from "../outbox.ts";
 import type { FailureDetector } from "./failure-detector.ts";
 import type { Greeter } from "./greeter.ts";
 import { limits } from "./limits.ts";
-import type { Peer } from "./peer.ts";
+import type { Peer, PeerEntry } from "./peer.ts";
 import type { PeerTable } from "./peer-table.ts";
 import type { Seeds } from "./seeds.ts";
 
@@ -64,7 +64,8 @@ export class Discovery {
   resolved(name: string, addresses: readonly Address[] | undefined, nowMs: number): void {
     const before = this.seeds.listed;
     if (!this.seeds.answer(name, addresses, nowMs)) return;
-    for (const peer of this.#peers.all()) {
+    const all: Iterable<PeerEntry> = this.#peers.all();
+    for (const peer of all) {
       if (before.has(peer.address)) peer.listedAddress = peer.address;
     }
     for (const [boot, { member }] of this.#rumours) {

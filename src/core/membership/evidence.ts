@@ -102,7 +102,10 @@ export class Evidence {
   /** The time until which to wait for all members to know this node, and for it to know them. */
   introducedMs(patienceMs: number = limits.introductionMs): number {
     const unmet = this.#discovery.unmet().map(({ firstMs }) => firstMs);
-    const open = [...this.#peers.up()].filter((peer) => !peer.isIntroduced || !peer.isEnrolled);
+    const { observer } = this.#peers;
+    const open = [...this.#peers.up()].filter(
+      (peer) => !peer.isIntroduced || !observer.isEnrolled(peer),
+    );
     const sinceMs = Math.max(...unmet, ...open.map(({ listRequest }) => listRequest.upSinceMs));
     return sinceMs + patienceMs;
   }

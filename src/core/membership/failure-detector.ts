@@ -9,10 +9,9 @@ import {
 } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
-import type { RetryBudget } from "../latency/retry-budget.ts";
-import type { Outbox } from "../outbox.ts";
+import type { Budget, Outbox } from "../outbox.ts";
 import { limits } from "./limits.ts";
-import type { Peer } from "./peer.ts";
+import type { Peer, PeerEntry } from "./peer.ts";
 import type { PeerTable } from "./peer-table.ts";
 
 /**
@@ -33,7 +32,7 @@ export class FailureDetector {
   readonly #peers: PeerTable;
   readonly #outbox: Outbox;
   readonly #counters: Counters;
-  readonly #budget: RetryBudget;
+  readonly #budget: Budget;
   readonly #heartbeat: () => Heartbeat;
   #refutedMs = Number.NEGATIVE_INFINITY;
   /** Since when this node has heard nobody; Infinity: it hears somebody. */
@@ -44,7 +43,7 @@ export class FailureDetector {
   constructor(
     self: {
       readonly boot: BootId;
-      readonly budget: RetryBudget;
+      readonly budget: Budget;
       /** This node's present heartbeat. */
       heartbeat(): Heartbeat;
     },
@@ -75,7 +74,7 @@ export class FailureDetector {
     if (suspicion.suspected) {
       suspicion.suspected = false;
       // Writes made meanwhile may be missing on either side.
-      peer.doubt();
+      this.#peers.observer.peerWasSilent(peer);
       this.#outbox.notify({ event: "peer_heard_again", peer: peer.who });
     }
     // A datagram of a peer that is not up may be a recording.
@@ -181,10 +180,11 @@ export class FailureDetector {
 
   /** Gives all peers back the time in which none of them could be heard. */
   #forgive(silentMs: number, nowMs: number): void {
-    for (const peer of this.#peers.up()) {
+    const up: Iterable<PeerEntry> = this.#peers.up();
+    for (const peer of up) {
       peer.lastHeardMs = Math.min(nowMs, peer.lastHeardMs + silentMs);
       peer.suspicion.pingAtOnce = true;
-      peer.doubt();
+      this.#peers.observer.peerWasSilent(peer);
     }
     this.#dueMs = nowMs;
   }

@@ -82,4 +82,6 @@ export const limits = {
   pathRaiseMs: 60_000,
   /** Fewer nodes than there should be are no restart any more after this time. */
   nodeMissingMs: 60_000,
+  /** How long a lower estimate of a peer's time must last to count; see `PeerClock`. */
+  timeDelayedMs: 10_000,
 } as const;

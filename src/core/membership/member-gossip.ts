@@ -4,8 +4,7 @@ import { membersThatFit } from "../../protocol/datagram-room.ts";
 import { Feature } from "../../protocol/features.ts";
 import { type AskMembers, type Member, type Members, Tag } from "../../protocol/frames.ts";
 import type { Counters } from "../counters.ts";
-import type { RetryBudget } from "../latency/retry-budget.ts";
-import type { Outbox } from "../outbox.ts";
+import type { Budget, Outbox } from "../outbox.ts";
 import type { Discovery } from "./discovery.ts";
 import { limits } from "./limits.ts";
 import { listStart } from "./list-request.ts";
@@ -23,14 +22,14 @@ import type { PeerTable } from "./peer-table.ts";
 export class MemberGossip {
   readonly #peers: PeerTable;
   readonly #discovery: Discovery;
-  readonly #budget: RetryBudget;
+  readonly #budget: Budget;
   readonly #prng: Prng;
   readonly #outbox: Outbox;
   readonly #counters: Counters;
   #dueMs = Number.POSITIVE_INFINITY;
 
   constructor(
-    { peers, budget }: { peers: PeerTable; budget: RetryBudget },
+    { peers, budget }: { peers: PeerTable; budget: Budget },
     discovery: Discovery,
     prng: Prng,
     outbox: Outbox,

@@ -1,8 +1,7 @@
 import type { Prng } from "../../base/prng.ts";
 import { type BootId, type Datagram, type Heartbeat, Tag } from "../../protocol/frames.ts";
 import type { Counters } from "../counters.ts";
-import type { RetryBudget } from "../latency/retry-budget.ts";
-import type { Address, Outbox } from "../outbox.ts";
+import type { Address, Budget, Outbox } from "../outbox.ts";
 import { Discovery } from "./discovery.ts";
 import { Evidence, type EvidenceOptions } from "./evidence.ts";
 import { FailureDetector } from "./failure-detector.ts";
@@ -12,7 +11,7 @@ import { MemberGossip } from "./member-gossip.ts";
 import { MulticastMonitor } from "./multicast-monitor.ts";
 import { PathProbing } from "./path-probing.ts";
 import type { Peer } from "./peer.ts";
-import { PeerTable } from "./peer-table.ts";
+import { type PeerObserver, PeerTable } from "./peer-table.ts";
 import type { Via } from "./reachability.ts";
 import { Seeds } from "./seeds.ts";
 
@@ -20,7 +19,8 @@ import { Seeds } from "./seeds.ts";
 export interface Speaker {
   readonly boot: BootId;
   readonly name: string;
-  readonly budget: RetryBudget;
+  readonly budget: Budget;
+  readonly observer: PeerObserver;
   heartbeat(hello: boolean): Heartbeat;
 }
 
@@ -54,17 +54,18 @@ export class Membership {
     counters: Counters,
   ) {
     this.#counters = counters;
-    this.peers = new PeerTable(speaker, prng, outbox, counters);
-    const self = { ...speaker, heartbeat: () => speaker.heartbeat(false) };
+    const { boot, budget, observer } = speaker;
+    this.peers = new PeerTable(speaker, observer, prng, outbox, counters);
+    const self = { boot, budget, heartbeat: () => speaker.heartbeat(false) };
     this.failureDetector = new FailureDetector(self, prng, this.peers, outbox, counters);
-    this.paths = new PathProbing(speaker.budget, prng, outbox, counters);
+    this.paths = new PathProbing({ budget, observer }, prng, outbox, counters);
     this.#reception =
       options.mode === "unicast" ? undefined : new MulticastMonitor(outbox, counters);
     this.greeter = new Greeter(outbox, counters, () => speaker.heartbeat(true));
     const { peers, greeter, failureDetector } = this;
     const seeds = new Seeds(options.seeds ?? []);
     this.discovery = new Discovery(speaker, { seeds, peers, greeter, failureDetector }, counters);
-    this.gossip = new MemberGossip({ ...speaker, peers }, this.discovery, prng, outbox, counters);
+    this.gossip = new MemberGossip({ budget, peers }, this.discovery, prng, outbox, counters);
     this.evidence = new Evidence(peers, this.discovery, options);
   }
 

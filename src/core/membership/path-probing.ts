@@ -4,11 +4,10 @@ import { announcement } from "../../protocol/features.ts";
 import { Tag } from "../../protocol/frames.ts";
 import { framesBytesOf, limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
-import type { RetryBudget } from "../latency/retry-budget.ts";
-import type { Outbox } from "../outbox.ts";
+import type { Budget, Outbox } from "../outbox.ts";
 import { limits } from "./limits.ts";
 import type { Peer } from "./peer.ts";
-import type { PeerTable } from "./peer-table.ts";
+import type { PeerObserver, PeerTable } from "./peer-table.ts";
 
 /** Nearly every path passes the usual size, and every path should pass the smallest. */
 const sizes = [
@@ -32,13 +31,20 @@ const probeFixedBytes = protocolLimits.frameHeaderBytes + 8 + protocolLimits.fra
  * may grow.
  */
 export class PathProbing {
-  readonly #budget: RetryBudget;
+  readonly #budget: Budget;
+  readonly #observer: PeerObserver;
   readonly #prng: Prng;
   readonly #outbox: Outbox;
   readonly #counters: Counters;
 
-  constructor(budget: RetryBudget, prng: Prng, outbox: Outbox, counters: Counters) {
+  constructor(
+    { budget, observer }: { budget: Budget; observer: PeerObserver },
+    prng: Prng,
+    outbox: Outbox,
+    counters: Counters,
+  ) {
     this.#budget = budget;
+    this.#observer = observer;
     this.#prng = prng;
     this.#outbox = outbox;
     this.#counters = counters;
@@ -92,7 +98,7 @@ export class PathProbing {
    */
   #check(peer: Peer, tries: number, nowMs: number): void {
     const { path } = peer;
-    const firstMs = Math.max(limits.pathTryMs, peer.inquiry.patienceMs(nowMs));
+    const firstMs = Math.max(limits.pathTryMs, this.#observer.patienceMs(peer, nowMs));
     const budgetMs = tries > 0 ? this.#budget.spendSpare(sizes.length, nowMs) : nowMs;
     path.dueMs = Math.max(nowMs + backOffMs(firstMs, tries), budgetMs);
     path.tries = tries + 1;

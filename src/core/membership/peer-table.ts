@@ -3,14 +3,28 @@ import type { Prng } from "../../base/prng.ts";
 import { type BootId, type Heartbeat, Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
-import { RoundTrips } from "../latency/round-trips.ts";
 import type { Address, Outbox } from "../outbox.ts";
 import { limits } from "./limits.ts";
 import { ListRequest } from "./list-request.ts";
 import { Path } from "./path.ts";
-import { Peer } from "./peer.ts";
+import { type Peer, PeerEntry } from "./peer.ts";
 import type { Via } from "./reachability.ts";
 import { SuspicionState } from "./suspicion-state.ts";
+
+/** The events that membership reports to the other parts, and the questions that it asks them. */
+export interface PeerObserver {
+  peerUp(peer: Peer): void;
+  /** A new boot replaces one that did not leave in order. */
+  peerRestarted(peer: Peer, former: Peer): void;
+  /** The peer is down or has left. */
+  peerGone(peer: Peer): void;
+  /** The peer was not heard for a while, so either side may lack writes of the other. */
+  peerWasSilent(peer: Peer): void;
+  /** Whether a join that begins now misses no confirmed write of the peer. */
+  isEnrolled(peer: Peer): boolean;
+  /** How long to wait for an answer of the peer if it is slow, or else 0. */
+  patienceMs(peer: Peer, nowMs: number): number;
+}
 
 /**
  * All peers that this node has heard from. A peer is up, and its data is accepted, only once it has
@@ -23,11 +37,12 @@ import { SuspicionState } from "./suspicion-state.ts";
  * valid, and the operator is warned.
  */
 export class PeerTable {
+  readonly observer: PeerObserver;
   readonly #self: { readonly boot: BootId; readonly name: string };
   readonly #prng: Prng;
   readonly #outbox: Outbox;
   readonly #counters: Counters;
-  readonly #peers = new Map<BootId, Peer>();
+  readonly #peers = new Map<BootId, PeerEntry>();
   /** When a datagram of an unknown boot was last left unopened, because there were too many. */
   overlookedMs = Number.NEGATIVE_INFINITY;
   /** Nothing is due earlier. */
@@ -35,11 +50,13 @@ export class PeerTable {
 
   constructor(
     self: { readonly boot: BootId; readonly name: string },
+    observer: PeerObserver,
     prng: Prng,
     outbox: Outbox,
     counters: Counters,
   ) {
     this.#self = self;
+    this.observer = observer;
     this.#prng = prng;
     this.#outbox = outbox;
     this.#counters = counters;
@@ -100,7 +117,7 @@ export class PeerTable {
    * Updates the peer from its heartbeat. Returns false if a later one has arrived, or if it
    * predates the proof that the peer is alive.
    */
-  introduce(peer: Peer, heartbeat: Heartbeat, nowMs: number): boolean {
+  introduce(peer: PeerEntry, heartbeat: Heartbeat, nowMs: number): boolean {
     if (peer.replay.taken < peer.toldAt) return false;
     peer.toldAt = peer.replay.taken;
     const isOutdated = peer.state === "up" && peer.clock.isOutdated(heartbeat, nowMs);
@@ -123,7 +140,7 @@ export class PeerTable {
    * whether it brings the peer up. A peer that is leaving does not come up, but if it was up
    * before, what it still has to say counts.
    */
-  onAck(peer: Peer, nonce: number, nowMs: number): boolean {
+  onAck(peer: PeerEntry, nonce: number, nowMs: number): boolean {
     if (peer.state === "up") {
       this.#answered(peer, nonce, nowMs);
       return false;
@@ -143,14 +160,14 @@ export class PeerTable {
   }
 
   /** Handles the ack of a peer that is up, which needs no proof any more. */
-  #answered(peer: Peer, nonce: number, nowMs: number): void {
+  #answered(peer: PeerEntry, nonce: number, nowMs: number): void {
     const { clock, suspicion, challenge } = peer;
     if (clock.answered(nonce, nowMs)) return;
     if (!suspicion.pingOpen || nonce !== challenge) this.#counters.guard.unasked += 1;
     else suspicion.pingOpen = false;
   }
 
-  leave(peer: Peer): void {
+  leave(peer: PeerEntry): void {
     peer.phase = "leaving";
     if (peer.state === "left") return;
     const wasUp = peer.state === "up";
@@ -159,7 +176,7 @@ export class PeerTable {
   }
 
   /** Declares a peer down after a long silence. */
-  markDown(peer: Peer): void {
+  markDown(peer: PeerEntry): void {
     this.#doubt(peer, "down");
     this.#outbox.notify({ event: "peer_down", peer: peer.who });
   }
@@ -189,7 +206,7 @@ export class PeerTable {
    * ping, so nobody can use this node to amplify traffic. A peer that has sent no heartbeat is
    * neither pinged nor greeted: its address may be somebody else's.
    */
-  #wantProof(peer: Peer, nowMs: number): void {
+  #wantProof(peer: PeerEntry, nowMs: number): void {
     peer.unansweredSinceMs = Math.min(peer.unansweredSinceMs, nowMs);
     peer.proveTries = 0;
     const dueMs = Math.max(nowMs, peer.proveAskedMs + limits.proveEveryMs);
@@ -197,7 +214,7 @@ export class PeerTable {
     this.#schedule(peer);
   }
 
-  #schedule(peer: Peer): void {
+  #schedule(peer: PeerEntry): void {
     const forgetMs = peer.lastHeardMs + forgetMsOf(peer);
     this.#dueMs = Math.min(this.#dueMs, peer.proveDueMs, forgetMs);
   }
@@ -214,29 +231,21 @@ export class PeerTable {
     return this.#peers.size === 0;
   }
 
-  /** Whether a peer that is up, and worth waiting for, may hold sessions that this node lacks. */
-  get mayKnowMore(): boolean {
-    for (const peer of this.#peers.values()) {
-      if (peer.state === "up" && peer.sync.mayKnowMore && !peer.isImpaired) return true;
-    }
-    return false;
-  }
-
   *up(): Generator<Peer> {
     for (const peer of this.#peers.values()) if (peer.state === "up") yield peer;
   }
 
-  #enter(boot: BootId, address: Address, nowMs: number): Peer | undefined {
+  #enter(boot: BootId, address: Address, nowMs: number): PeerEntry | undefined {
     if (this.#peers.size >= protocolLimits.peersMax && !this.#dropAbsent()) {
       this.#counters.membership.tableFull += 1;
       return undefined;
     }
-    const peer = new Peer(boot, address, nowMs, this.#prng);
+    const peer = new PeerEntry(boot, address, nowMs, this.#prng);
     this.#peers.set(boot, peer);
     return peer;
   }
 
-  #askForProof(peer: Peer, nowMs: number): void {
+  #askForProof(peer: PeerEntry, nowMs: number): void {
     // An answer that was held back for long does not count, so the nonce is drawn anew.
     if (nowMs >= peer.challengeMs + protocolLimits.freshMs) {
       peer.challenge = this.#prng.uint53();
@@ -251,7 +260,7 @@ export class PeerTable {
     this.#outbox.unicast(peer.source, [{ tag: Tag.ping, nonce: peer.challenge }]);
   }
 
-  #admit(peer: Peer, nowMs: number): void {
+  #admit(peer: PeerEntry, nowMs: number): void {
     const restarted = this.#settleName(peer);
     peer.state = "up";
     peer.address = peer.source;
@@ -262,9 +271,8 @@ export class PeerTable {
     peer.unansweredSinceMs = Number.POSITIVE_INFINITY;
     peer.suspicion = new SuspicionState();
     peer.path = new Path();
-    peer.roundTrips = new RoundTrips();
-    peer.isCutOff = false;
     peer.listRequest = new ListRequest(nowMs);
+    this.observer.peerUp(peer);
     this.#outbox.notify({ event: restarted ? "peer_restarted" : "peer_up", peer: peer.who });
   }
 
@@ -272,7 +280,7 @@ export class PeerTable {
    * Settles who has the peer's name and address now. Returns whether the peer is a restart of a
    * known node.
    */
-  #settleName(peer: Peer): boolean {
+  #settleName(peer: PeerEntry): boolean {
     if (peer.name === this.#self.name) this.#counters.membership.namesTaken += 1;
     let restarted = false;
     for (const other of this.#peers.values()) {
@@ -287,7 +295,7 @@ export class PeerTable {
         continue;
       }
       restarted = true;
-      if (!other.replaced && other.phase !== "leaving") peer.penalty = other.penalty;
+      if (!other.replaced && other.phase !== "leaving") this.observer.peerRestarted(peer, other);
       other.replaced = true;
       this.#doubt(other, "down");
     }
@@ -296,20 +304,20 @@ export class PeerTable {
   }
 
   /** Another node answers at this peer's address, so its host is gone. */
-  #displace(peer: Peer): void {
+  #displace(peer: PeerEntry): void {
     if (peer.state === "up") this.markDown(peer);
     peer.replaced = true;
     this.#schedule(peer);
   }
 
   /** The peer has to prove anew that it lives, and old answers do not count. */
-  #doubt(peer: Peer, state: "down" | "left"): void {
+  #doubt(peer: PeerEntry, state: "down" | "left"): void {
     peer.state = state;
     peer.lingers = false;
     peer.challengeMs = Number.NEGATIVE_INFINITY;
     peer.proveAskedAt = "";
     peer.unansweredSinceMs = Number.POSITIVE_INFINITY;
-    peer.mismatchSinceMs = Number.POSITIVE_INFINITY;
+    this.observer.peerGone(peer);
     this.#schedule(peer);
   }
 
@@ -323,7 +331,7 @@ export class PeerTable {
     for (const { wasUp, firstHost } of this.#peers.values()) {
       if (!wasUp) crowds.set(firstHost, (crowds.get(firstHost) ?? 0) + 1);
     }
-    let least: { readonly peer: Peer; readonly crowd: number } | undefined;
+    let least: { readonly peer: PeerEntry; readonly crowd: number } | undefined;
     for (const peer of this.#peers.values()) {
       if (peer.state === "up") continue;
       const crowd = peer.wasUp ? 0 : (crowds.get(peer.firstHost) ?? 0);
@@ -338,7 +346,7 @@ export class PeerTable {
 }
 
 /** A peer that was up may come back; of the others nothing is worth keeping. */
-function forgetMsOf(peer: Peer): number {
+function forgetMsOf(peer: PeerEntry): number {
   if (peer.state === "unproven" || peer.replaced) return limits.peerForgetUnprovenMs;
   return peer.state === "left" ? limits.peerForgetLeftMs : limits.peerForgetMs;
 }

@@ -4,31 +4,36 @@ import { Feature } from "../../protocol/features.ts";
 import type { BootId, Phase } from "../../protocol/frames.ts";
 import type { Hash64 } from "../../session/fingerprint.ts";
 import { tagOf } from "../../session/stamp.ts";
-import { PeerProgress } from "../consistency/peer-progress.ts";
-import { Penalty } from "../latency/penalty.ts";
-import { RoundTrips } from "../latency/round-trips.ts";
-import { IncomingMessages } from "../messages/incoming-messages.ts";
 import type { Address, PeerName } from "../outbox.ts";
-import { Inquiry } from "../reads/inquiry.ts";
-import { PeerSync } from "../reads/peer-sync.ts";
-import { limits } from "../reconcile/limits.ts";
-import { VainPulls } from "../reconcile/vain-pulls.ts";
-import { Feedback } from "../stream/feedback.ts";
-import { IncomingStream } from "../stream/incoming-stream.ts";
-import { Reassembly } from "../stream/reassembly.ts";
-import { PeerClock } from "../time/peer-clock.ts";
 import { ListRequest } from "./list-request.ts";
 import { Path } from "./path.ts";
+import { PeerClock } from "./peer-clock.ts";
 import { Reachability } from "./reachability.ts";
 import { ReplayWindow } from "./replay-window.ts";
-import type { Separation } from "./separation.ts";
 import { SuspicionState } from "./suspicion-state.ts";
 
 /** `unproven`: heard, but it has not proved yet that it lives and can be reached. */
 export type PeerState = "unproven" | "up" | "down" | "left";
 
-/** One boot (one start) of another node, as this node sees it. */
-export class Peer {
+/** One boot (one start) of another node, as the other parts see it. */
+export type Peer = Readonly<PeerEntry>;
+
+let slotCount = 0;
+
+/**
+ * Declares state that a part keeps for each peer, and returns its accessor. The state is made at its
+ * first use and goes with the peer. It is in an array, since a map would slow down each datagram.
+ */
+export function perPeer<State>(make: (peer: Peer) => State): (peer: Peer) => State {
+  const slot = slotCount++;
+  return (peer) => {
+    peer.slots[slot] ??= make(peer);
+    return peer.slots[slot] as State;
+  };
+}
+
+/** The identity and liveness of a peer, and what it has announced. Only membership writes it. */
+export class PeerEntry {
   readonly boot: BootId;
   /** The tag in its stamps. */
   readonly tag: number;
@@ -66,14 +71,10 @@ export class Peer {
    * count.
    */
   lingers = false;
-  /** It has asked for a heartbeat, and gets it once it has proved that it lives. */
-  helloWaits = false;
   readonly replay = new ReplayWindow();
   /** A second process sends under its boot id. */
   hasTwin = false;
   suspicion = new SuspicionState();
-  /** `Separations` sets it once the peer has been up. */
-  separation: Separation | undefined;
   /** An older datagram than this one does not tell how the peer is now. */
   toldAt = 0;
   /** When its last heartbeat came. */
@@ -86,26 +87,6 @@ export class Peer {
   /** How long its configuration keeps tombstones. */
   tombstoneRetentionMs = 0;
   digest: Hash64 = { high: 0, low: 0 };
-  readonly sync: PeerSync;
-  /** Since when its digest has differed from ours; Infinity: they are equal. */
-  mismatchSinceMs = Number.POSITIVE_INFINITY;
-  /** When its digest was last equal to ours. */
-  equalMs = Number.NEGATIVE_INFINITY;
-  /** When the next round of anti-entropy with it may start, and the pause after that one. */
-  nextRoundMs = 0;
-  roundPauseMs: number = limits.roundEveryMs;
-  readonly vainPulls = new VainPulls();
-  /** How many leaves were listed to it record by record, and since when they are counted. */
-  leavesTold = 0;
-  leavesToldSinceMs = Number.NEGATIVE_INFINITY;
-  /** When and which slice to compare next with the peer, while this node is behind with sending. */
-  nextSliceMs = Number.NEGATIVE_INFINITY;
-  slice = 0;
-  /** How many transfers of a join it refused or failed in a row, and when it may be asked again. */
-  donorFailures = 0;
-  donorPauseUntilMs = 0;
-  /** How far its last stamps were too far in the future; 0: they were accepted. */
-  skewMs = 0;
   readonly clock = new PeerClock();
   readonly reachability = new Reachability();
   /** Replaced by a new one when the peer comes up. */
@@ -119,19 +100,10 @@ export class Peer {
   isBacked = false;
   /** Whether it has also said that it holds no stale record, and lacks no write that it knows of. */
   isSound = false;
-  /** How well it receives this node's stream. */
-  readonly feedback = new Feedback();
-  readonly progress = new PeerProgress();
-  readonly inquiry = new Inquiry();
-  /** Replaced by a new one when the peer comes up. */
-  roundTrips = new RoundTrips();
-  penalty = new Penalty();
-  /** The findings of `SlowPeers`: it is far slower than the others, or alive without replying. */
-  isSlow = false;
-  isCutOff = false;
-  readonly incoming: IncomingStream;
-  readonly reassembly = new Reassembly();
-  readonly messages = new IncomingMessages();
+  /** The random numbers of this node, for the state in `slots`. */
+  readonly prng: Prng;
+  /** Only `perPeer` uses these. */
+  readonly slots: unknown[] = new Array(slotCount).fill(undefined);
 
   constructor(boot: BootId, address: Address, nowMs: number, prng: Prng) {
     this.boot = boot;
@@ -141,8 +113,7 @@ export class Peer {
     this.firstHost = hostOf(address);
     this.enteredMs = nowMs;
     this.lastHeardMs = nowMs;
-    this.incoming = new IncomingStream(prng);
-    this.sync = new PeerSync(this.incoming);
+    this.prng = prng;
   }
 
   /**
@@ -153,9 +124,13 @@ export class Peer {
     return this.state === "up" || this.lingers;
   }
 
-  /** Whether requests go on without it where they can. */
-  get isImpaired(): boolean {
-    return this.isSlow || this.isCutOff;
+  announceFeatures(features: number): void {
+    this.features = features;
+  }
+
+  announceBacking(isBacked: boolean, isSound: boolean): void {
+    this.isBacked = isBacked;
+    this.isSound = isBacked && isSound;
   }
 
   supports(feature: number): boolean {
@@ -170,44 +145,6 @@ export class Peer {
     return this.supports(Feature.members)
       ? this.listRequest.isAnswered
       : this.features !== undefined;
-  }
-
-  /** A join that begins once this holds misses no confirmed write of the peer. */
-  get isEnrolled(): boolean {
-    return this.sync.isEnrolled || !this.supports(Feature.consistency);
-  }
-
-  /** Of its stream from this number on, nothing was given up or refused. */
-  get heldFrom(): number {
-    return Math.max(this.incoming.unspoiledFrom, this.reassembly.droppedUpTo + 1);
-  }
-
-  /** Either side may lack what the other has, so they should compare soon. */
-  doubt(): void {
-    this.sync.separated();
-    this.compareSoon();
-  }
-
-  /**
-   * Lets the next round begin soon: something has changed that may have made the last ones
-   * fruitless.
-   */
-  compareSoon(): void {
-    this.nextRoundMs = 0;
-    this.roundPauseMs = limits.roundEveryMs;
-  }
-
-  /** Like `compareSoon`, without waiting whether repair makes both equal. */
-  compareAtOnce(): void {
-    this.compareSoon();
-    if (this.mismatchSinceMs !== Number.POSITIVE_INFINITY) {
-      this.mismatchSinceMs = Number.NEGATIVE_INFINITY;
-    }
-  }
-
-  /** Whether part of its stream is missing, or was given up and has not been reported yet. */
-  get lacksData(): boolean {
-    return this.incoming.isOpen || this.reassembly.hasDropped;
   }
 
   get who(): PeerName {

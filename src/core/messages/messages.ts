@@ -1,17 +1,21 @@
 import { Feature } from "../../protocol/features.ts";
 import { type BootId, type Publish, type Published, Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import { isBackingChannel } from "../backing/notice.ts";
 import { ackOfAll, isAwaited, type WriteBarrier } from "../consistency/write-barrier.ts";
 import type { Counters } from "../counters.ts";
 import type { RetryBudget } from "../latency/retry-budget.ts";
-import type { Peer } from "../membership/peer.ts";
+import { type Peer, perPeer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
-import { encodeMessage, type MessageListener } from "./incoming-messages.ts";
+import { encodeMessage, IncomingMessages, type MessageListener } from "./incoming-messages.ts";
 import { limits } from "./limits.ts";
 import { type Message, OutgoingMessages } from "./outgoing-messages.ts";
 import { Questions, questionChannel } from "./questions.ts";
+
+/** The channel on which nodes with a backing store exchange notices; see PROTOCOL.md. */
+export const backingChannel = Uint8Array.from("\0backing", (text) => text.charCodeAt(0));
+
+const incomingOf = perPeer(() => new IncomingMessages());
 
 /** A publisher that waits until the peers have the stream up to `end`. */
 interface Waiter {
@@ -106,12 +110,12 @@ export class Messages {
       this.#outgoing.get(peer)?.onAck(frame.next, this.#released, nowMs);
     } else {
       const listener: MessageListener = (channel, text) => {
-        if (isBackingChannel(channel)) return this.#onNotice(peer, text);
-        if (isQuestionChannel(channel)) return this.questions.receive(peer, text, nowMs);
+        if (isSame(channel, backingChannel)) return this.#onNotice(peer, text);
+        if (isSame(channel, questionChannel)) return this.questions.receive(peer, text, nowMs);
         this.#counters.received += 1;
         this.#subscriber?.(channel, text);
       };
-      peer.messages.take(frame, listener, this.#counters);
+      incomingOf(peer).take(frame, listener, this.#counters);
       this.#toAcknowledge.add(peer);
     }
   }
@@ -137,8 +141,9 @@ export class Messages {
   }
 
   tick(nowMs: number): void {
-    for (const { address, boot, messages } of this.#toAcknowledge) {
-      this.#outbox.unicast(address, [{ tag: Tag.published, boot, next: messages.next }]);
+    for (const peer of this.#toAcknowledge) {
+      const { address, boot } = peer;
+      this.#outbox.unicast(address, [{ tag: Tag.published, boot, next: incomingOf(peer).next }]);
     }
     if (this.#toAcknowledge.size > 0) this.#toAcknowledge.clear();
     let isIdle = true;
@@ -180,12 +185,11 @@ export class Messages {
   }
 }
 
-function isQuestionChannel(channel: Uint8Array): boolean {
-  const { length } = questionChannel;
-  return channel.length === length && channel.every((byte, at) => byte === questionChannel[at]);
+function isSame(one: Uint8Array, other: Uint8Array): boolean {
+  return one.length === other.length && one.every((byte, at) => byte === other[at]);
 }
 
 /** Whether nodes use the channel among themselves, so that no client may. */
 export function isOfNodes(channel: Uint8Array): boolean {
-  return isBackingChannel(channel) || isQuestionChannel(channel);
+  return isSame(channel, backingChannel) || isSame(channel, questionChannel);
 }

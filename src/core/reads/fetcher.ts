@@ -6,6 +6,7 @@ import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { showsWrite } from "../../session/record.ts";
 import { type Stamp, tagOf } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
+import { latencyOf } from "../latency/peer-latency.ts";
 import type { Join } from "../lifecycle/join.ts";
 import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
@@ -15,6 +16,7 @@ import { donorsAmong } from "../reconcile/donors.ts";
 import type { IncomingTransfer } from "../reconcile/incoming-transfer.ts";
 import { leafLevel } from "../store/digest/digest-trie.ts";
 import type { Store } from "../store/store.ts";
+import { streamOf } from "../stream/peer-stream.ts";
 import { Census } from "./census.ts";
 import type { Freshness } from "./freshness.ts";
 import { limits } from "./limits.ts";
@@ -181,7 +183,8 @@ export class Fetcher {
     const hasWitness = [...without].some(({ phase }) => phase === "ready");
     // A node that has started meanwhile may have come too late for the last question.
     const isNew = (peer: Peer) => peer.phase === "joining" && peer.listRequest.upSinceMs > openedMs;
-    const isExempt = (peer: Peer) => peer.inquiry.isSilent || peer.isImpaired || isNew(peer);
+    const isExempt = (peer: Peer) =>
+      latencyOf(peer).inquiry.isSilent || latencyOf(peer).isImpaired || isNew(peer);
     return [...this.#parts.peers.up()].every(
       (peer) => without.has(peer) || (hasWitness && isExempt(peer)),
     );
@@ -227,7 +230,7 @@ export class Fetcher {
 
   tick(nowMs: number): void {
     const isJoining = this.#isJoining();
-    if (!isJoining && !this.#parts.peers.mayKnowMore) this.#negativeCache.clear();
+    if (!isJoining && !anyMayKnowMore(this.#parts.peers)) this.#negativeCache.clear();
     else this.#negativeCache.tick(nowMs);
     for (const fetch of this.#byKey.values()) {
       if (this.#isHere(fetch.id)) fetch.without.clear();
@@ -409,4 +412,13 @@ function hasAll(peer: Peer): boolean {
 
 function wrote(peer: Peer, write: Stamp): boolean {
   return tagOf(peer.boot) === write.tag;
+}
+
+/** Whether a peer that is up, and worth waiting for, may hold sessions that this node lacks. */
+export function anyMayKnowMore(peers: PeerTable): boolean {
+  for (const peer of peers.all()) {
+    if (peer.state === "up" && streamOf(peer).sync.mayKnowMore && !latencyOf(peer).isImpaired)
+      return true;
+  }
+  return false;
 }

@@ -9,12 +9,15 @@ import {
 } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
+import { limits as latencyLimits } from "../latency/limits.ts";
+import { latencyOf } from "../latency/peer-latency.ts";
 import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { SlowPeers } from "../latency/slow-peers.ts";
 import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
+import { streamOf } from "../stream/peer-stream.ts";
 import { limits } from "./limits.ts";
 
 interface FreshnessParts {
@@ -72,13 +75,13 @@ export class Freshness {
       this.#absentMs = nowMs;
       // A peer that was down or out of reach may have come back, and written without this node.
       for (const peer of this.#peers.all()) {
-        if (peer.state === "down") peer.sync.paused(pausedMs);
-        else if (takesPart(peer)) peer.inquiry.forgive();
+        if (peer.state === "down") streamOf(peer).sync.paused(pausedMs);
+        else if (takesPart(peer)) latencyOf(peer).inquiry.forgive();
       }
     }
     this.sources = undefined;
     for (const peer of this.inReach()) {
-      peer.sync.paused(pausedMs);
+      streamOf(peer).sync.paused(pausedMs);
       // An answer that has waited in the socket is from before the pause.
       this.#askAnew(peer, nowMs);
     }
@@ -94,21 +97,23 @@ export class Freshness {
 
   /** Asks the peer how this node stands, and so finds out whether it is in reach. */
   question(peer: Peer, nowMs: number): void {
-    if (peer.inquiry.nonce === 0) this.#askAnew(peer, nowMs);
+    if (latencyOf(peer).inquiry.nonce === 0) this.#askAnew(peer, nowMs);
   }
 
   inReach(): Peer[] {
     return [...this.#peers.up()].filter(
       (peer) =>
         takesPart(peer) &&
-        (peer.inquiry.unreachedMs === Number.POSITIVE_INFINITY || this.#isLateHere(peer)),
+        (latencyOf(peer).inquiry.unreachedMs === Number.POSITIVE_INFINITY ||
+          this.#isLateHere(peer)),
     );
   }
 
   onCommit(peer: Peer, commit: Commit, nowMs: number): void {
-    const { sync, inquiry, replay } = peer;
+    const { inquiry } = latencyOf(peer);
+    const { sync } = streamOf(peer);
     const isAnswer = commit.nonce !== 0 && commit.nonce === inquiry.nonce;
-    if (!sharesTime(peer) || !sync.committed(commit, replay.taken, isAnswer, nowMs)) return;
+    if (!sharesTime(peer) || !sync.committed(commit, peer.replay.taken, isAnswer, nowMs)) return;
     if (!commit.isAwaited) this.#self.slowPeers.check(peer, nowMs);
     if (!isAnswer) return;
     this.#answeredMs = nowMs;
@@ -124,19 +129,20 @@ export class Freshness {
     let needsStandIn = false;
     const anyHeardMs = this.#anyHeardMs();
     for (const peer of this.#peers.all()) {
-      const { sync, inquiry } = peer;
+      const { inquiry, isCutOff } = latencyOf(peer);
+      const { sync } = streamOf(peer);
       // Questions after each pause would keep a starved node busy, so only readers skip the budget.
       if (hasReaders && sync.isUnsure) inquiry.hurry(nowMs);
       if (takesPart(peer)) this.#talk(peer, Math.max(peer.lastHeardMs, anyHeardMs), nowMs);
       else if (this.#awaitsTimeOf(peer, nowMs)) inquiry.postpone(nowMs);
       else if (peer.state === "up" && !sharesTime(peer)) inquiry.suspend(nowMs);
       else inquiry.giveUp(nowMs);
-      if (peer.isCutOff) inquiry.giveUp(nowMs);
+      if (isCutOff) inquiry.giveUp(nowMs);
       if (inquiry.unreachedMs <= nowMs && !this.#isLateHere(peer)) {
         const isRecent = nowMs < inquiry.unreachedMs + protocolLimits.cautionMs;
         // A peer that is still heard says what it has sent, although it cannot be asked.
         const isHeard = peer.state === "up" && peer.lastHeardMs > inquiry.unreachedMs;
-        needsStandIn ||= isRecent && sync.mayHaveLeftWrites(isHeard && !peer.lacksData);
+        needsStandIn ||= isRecent && sync.mayHaveLeftWrites(isHeard && !streamOf(peer).lacksData);
       } else if (sync.isUnsure) isUnsure = true;
       else if (sync.isAhead || (isJoining && sync.isSynchronous)) ahead.push(peer);
     }
@@ -157,13 +163,13 @@ export class Freshness {
   /** The part of a tick that confirms writes. */
   sendReceipts(): void {
     for (const peer of this.#peers.all()) {
-      if (peer.sync.isReceiptOwed && takesPart(peer)) this.#sendReceipt(peer, false);
+      if (streamOf(peer).sync.isReceiptOwed && takesPart(peer)) this.#sendReceipt(peer, false);
     }
   }
 
-  #askAnew({ inquiry }: Peer, nowMs: number): void {
+  #askAnew(peer: Peer, nowMs: number): void {
     this.#nonce = (this.#nonce % 0xffff_ffff) + 1;
-    inquiry.open(this.#nonce, nowMs);
+    latencyOf(peer).inquiry.open(this.#nonce, nowMs);
     this.dueMs = nowMs;
   }
 
@@ -190,7 +196,9 @@ export class Freshness {
   }
 
   /** The time of a suspended host has stopped, and will soon follow that of its peers. */
-  #awaitsTimeOf({ state, sync }: Peer, nowMs: number): boolean {
+  #awaitsTimeOf(peer: Peer, nowMs: number): boolean {
+    const { state } = peer;
+    const { sync } = streamOf(peer);
     return (
       state === "up" && sync.isUnsure && nowMs < this.#resumedMs + protocolLimits.timeStubbornMs
     );
@@ -208,14 +216,16 @@ export class Freshness {
 
   /** A peer that finds this node slow will not await it soon, however often it is asked. */
   #againMs(peer: Peer): number {
-    if (peer.sync.isEnrolled) return Number.POSITIVE_INFINITY;
+    if (streamOf(peer).sync.isEnrolled) return Number.POSITIVE_INFINITY;
     const { slowPeers, boot } = this.#self;
-    return slowPeers.reports.says(peer, "slow", boot) ? limits.reachMs : limits.questionRetryMs;
+    const { reachMs, questionRetryMs } = latencyLimits;
+    return slowPeers.reports.says(peer, "slow", boot) ? reachMs : questionRetryMs;
   }
 
   /** Sends the peer a receipt if one is owed, or if a question is due. */
   #talk(peer: Peer, heardMs: number, nowMs: number): void {
-    const { sync, inquiry } = peer;
+    const { inquiry } = latencyOf(peer);
+    const { sync } = streamOf(peer);
     const { dueMs } = this;
     inquiry.resume(nowMs);
     const againMs = this.#againMs(peer);
@@ -233,11 +243,12 @@ export class Freshness {
   }
 
   #sendReceipt(peer: Peer, isAsking: boolean, heldUntilMs = 0): void {
-    const { sync, inquiry, boot } = peer;
+    const { boot } = peer;
+    const { sync } = streamOf(peer);
     if (sync.isReceiptOwed) this.#counters.confirmations.given += 1;
     const { last, echoMs } = sync.takeReceipt(heldUntilMs);
-    const nonce = isAsking ? inquiry.nonce : 0;
-    const receipt = { tag: Tag.receipt, boot, first: peer.heldFrom, last, nonce, echoMs };
+    const nonce = isAsking ? latencyOf(peer).inquiry.nonce : 0;
+    const receipt = { tag: Tag.receipt, boot, first: streamOf(peer).heldFrom, last, nonce, echoMs };
     const frames: Frame[] = isAsking ? [announcement(), receipt] : [receipt];
     // A peer that has taken this node for dead verifies it again only after a heartbeat.
     if (isAsking && sync.isUnsure) frames.unshift(this.#self.heartbeat());
@@ -246,19 +257,20 @@ export class Freshness {
 }
 
 /** The writes of a peer that follows another time are refused, so it is as good as cut off. */
-function sharesTime({ clock, skewMs }: Peer): boolean {
-  return !clock.isApart && skewMs === 0;
+function sharesTime(peer: Peer): boolean {
+  return !peer.clock.isApart && streamOf(peer).skewMs === 0;
 }
 
 /** Backlogs fill up on all nodes at once, so the others may have refused the same writes. */
-function holdsUnsaved({ isBacked, sync }: Peer): boolean {
-  return isBacked && sync.hasGap;
+function holdsUnsaved(peer: Peer): boolean {
+  return peer.isBacked && streamOf(peer).sync.hasGap;
 }
 
 function takesPart(peer: Peer): boolean {
   return peer.state === "up" && sharesTime(peer) && peer.supports(Feature.consistency);
 }
 
-function isUnmet({ state, replaced, sync }: Peer): boolean {
-  return state !== "left" && !replaced && (!sync.isMet || sync.isUnsure);
+function isUnmet(peer: Peer): boolean {
+  const { sync } = streamOf(peer);
+  return peer.state !== "left" && !peer.replaced && (!sync.isMet || sync.isUnsure);
 }

@@ -1,11 +1,14 @@
 import type { TrieRange } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
+import { questionPauseMs } from "../latency/inquiry.ts";
+import { limits as latencyLimits } from "../latency/limits.ts";
+import { latencyOf } from "../latency/peer-latency.ts";
 import type { Peer } from "../membership/peer.ts";
+import { limits as reconcileLimits } from "../reconcile/limits.ts";
 import type { Puller } from "../reconcile/puller.ts";
 import type { Store } from "../store/store.ts";
 import type { Freshness } from "./freshness.ts";
-import { questionPauseMs } from "./inquiry.ts";
 import { limits } from "./limits.ts";
 
 interface Read {
@@ -67,7 +70,7 @@ export class ReadRepair {
 
   /** `sources` are the peers to ask. While it is undefined, reads wait. */
   tick(sources: readonly Peer[] | undefined, nowMs: number): void {
-    this.#dueMs = nowMs + limits.questionRetryMs;
+    this.#dueMs = nowMs + latencyLimits.questionRetryMs;
     if (sources === undefined) this.#failStarved();
     while (sources !== undefined && !this.isIdle) {
       const batch = this.#batch ?? this.#begin(sources.length > 0, nowMs);
@@ -95,14 +98,14 @@ export class ReadRepair {
   }
 
   #begin(isRemote: boolean, nowMs: number): Batch {
-    const reads = this.#queue.splice(0, limits.readRepairBatchMax);
+    const reads = this.#queue.splice(0, reconcileLimits.readRepairBatchMax);
     if (isRemote) this.#counters.remoteReads += reads.length;
     this.#batch = { reads, beganMs: nowMs, retryMs: new Map(), givers: new Set() };
     return this.#batch;
   }
 
   #ask(peer: Peer, { reads, beganMs, retryMs, givers }: Batch, nowMs: number): void {
-    const quietSinceMs = Math.max(beganMs, peer.inquiry.askedMs);
+    const quietSinceMs = Math.max(beganMs, latencyOf(peer).inquiry.askedMs);
     if (nowMs >= quietSinceMs + questionPauseMs(nowMs - beganMs))
       this.#freshness.question(peer, nowMs);
     if (nowMs < (retryMs.get(peer) ?? nowMs)) return;
@@ -110,7 +113,7 @@ export class ReadRepair {
     const ranges = new Map(reads.map(({ range }) => [range.prefix, range]));
     this.#puller.read(peer, [...ranges.values()], nowMs, (isComplete) => {
       if (isComplete) givers.add(peer);
-      else retryMs.set(peer, nowMs + limits.questionRetryMs);
+      else retryMs.set(peer, nowMs + latencyLimits.questionRetryMs);
     });
   }
 }

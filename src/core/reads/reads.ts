@@ -8,7 +8,7 @@ import type { PeerTable } from "../membership/peer-table.ts";
 import type { Puller } from "../reconcile/puller.ts";
 import type { Store } from "../store/store.ts";
 import type { Doubt, Need, Resolved } from "./doubts.ts";
-import type { Fetcher } from "./fetcher.ts";
+import { anyMayKnowMore, type Fetcher } from "./fetcher.ts";
 import type { Freshness } from "./freshness.ts";
 import { ReadRepair } from "./read-repair.ts";
 
@@ -112,7 +112,7 @@ export class Reads {
     if (need === "linked" && backing === undefined && !store.has(id)) return "evicted";
     // The search comes last: this node is nearly always ready, and knows as much as its peers.
     const isJoining = join.phase !== "ready";
-    const mayBeElsewhere = isJoining || (need !== "create" && peers.mayKnowMore);
+    const mayBeElsewhere = isJoining || (need !== "create" && anyMayKnowMore(peers));
     if (mayBeElsewhere && !store.has(id) && !fetcher.isAbsent(id)) {
       return isJoining ? "joining" : "maybe_elsewhere";
     }

@@ -10,17 +10,19 @@ import {
 } from "../../protocol/frames.ts";
 import type { Counters } from "../counters.ts";
 import type { RetryBudget } from "../latency/retry-budget.ts";
-import { limits as lifecycleLimits } from "../lifecycle/limits.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
 import { leafLevel } from "../store/digest/digest-trie.ts";
 import type { Store } from "../store/store.ts";
+import { limits as streamLimits } from "../stream/limits.ts";
 import type { OutgoingStream } from "../stream/outgoing-stream.ts";
+import { streamOf } from "../stream/peer-stream.ts";
 import type { IncomingTransfer } from "./incoming-transfer.ts";
 import { digestOfLeaf, framesOfLeaves, rangesAhead } from "./leaf-digest.ts";
 import { limits } from "./limits.ts";
 import type { Puller } from "./puller.ts";
+import { roundsOf } from "./rounds.ts";
 
 interface Parts {
   readonly store: Store;
@@ -63,7 +65,7 @@ export class AntiEntropy {
   readonly #counters: Counters;
   #nextRoundMs = 0;
   #everyMs: number = limits.roundEveryMs;
-  #patienceMs: number = limits.mismatchMs;
+  #patienceMs: number = streamLimits.mismatchMs;
   #hurries = false;
 
   constructor(parts: Parts, outbox: Outbox, counters: Counters) {
@@ -81,14 +83,15 @@ export class AntiEntropy {
    * ever told.
    */
   compare(peer: Peer, nowMs: number): boolean {
+    const rounds = roundsOf(peer);
     const equal = this.#isEqual(peer);
     if (equal) {
-      peer.equalMs = nowMs;
-      peer.sync.converged();
-      peer.mismatchSinceMs = Number.POSITIVE_INFINITY;
-      peer.roundPauseMs = limits.roundEveryMs;
-      peer.vainPulls.clear();
-    } else if (peer.mismatchSinceMs === Number.POSITIVE_INFINITY) peer.mismatchSinceMs = nowMs;
+      rounds.equalMs = nowMs;
+      streamOf(peer).sync.converged();
+      rounds.mismatchSinceMs = Number.POSITIVE_INFINITY;
+      rounds.roundPauseMs = limits.roundEveryMs;
+      rounds.vainPulls.clear();
+    } else if (rounds.mismatchSinceMs === Number.POSITIVE_INFINITY) rounds.mismatchSinceMs = nowMs;
     // If one side has evicted records, equal digests say that both know the same, not that they
     // hold it.
     return equal && !this.#store.hasEvicted && peer.stubs === 0;
@@ -100,8 +103,8 @@ export class AntiEntropy {
    */
   meet(peer: Peer): void {
     const hasNothing = peer.phase === "joining" && peer.count === 0;
-    if (hasNothing || this.#isEqual(peer)) peer.sync.converged();
-    else peer.doubt();
+    if (hasNothing || this.#isEqual(peer)) streamOf(peer).sync.converged();
+    else roundsOf(peer).doubt();
   }
 
   /**
@@ -109,10 +112,11 @@ export class AntiEntropy {
    * another way.
    */
   suspect(peer: Peer, nowMs: number): void {
+    const rounds = roundsOf(peer);
     if (this.#isEqual(peer)) return;
-    peer.doubt();
-    peer.mismatchSinceMs = Math.min(peer.mismatchSinceMs, nowMs - limits.mismatchMs);
-    peer.compareSoon();
+    rounds.doubt();
+    rounds.mismatchSinceMs = Math.min(rounds.mismatchSinceMs, nowMs - streamLimits.mismatchMs);
+    rounds.compareSoon();
   }
 
   /**
@@ -120,22 +124,23 @@ export class AntiEntropy {
    * until the peer knows this node, too.
    */
   metLate(peer: Peer, nowMs: number): void {
+    const rounds = roundsOf(peer);
     if (this.#isEqual(peer)) return;
-    peer.doubt();
-    const sinceMs = nowMs + limits.lateMismatchMs - limits.mismatchMs;
-    peer.mismatchSinceMs = Math.min(peer.mismatchSinceMs, sinceMs);
+    rounds.doubt();
+    const sinceMs = nowMs + limits.lateMismatchMs - streamLimits.mismatchMs;
+    rounds.mismatchSinceMs = Math.min(rounds.mismatchSinceMs, sinceMs);
   }
 
   /**
    * This node leaves soon, and with it whatever only it has. So repair gets less time, peers that
    * lack something are served without a pause, and unsent changes travel in rounds as well.
    */
-  hurry(peers: PeerTable): void {
+  hurry(peers: PeerTable, patienceMs: number, everyMs: number): void {
     this.#hurries = true;
-    this.#patienceMs = lifecycleLimits.leaveMismatchMs;
-    this.#everyMs = lifecycleLimits.leaveHelloMs;
+    this.#patienceMs = patienceMs;
+    this.#everyMs = everyMs;
     this.#nextRoundMs = 0;
-    for (const peer of peers.all()) peer.compareSoon();
+    for (const peer of peers.all()) roundsOf(peer).compareSoon();
   }
 
   tick(peers: PeerTable, nowMs: number): void {
@@ -144,15 +149,15 @@ export class AntiEntropy {
     if (peer === undefined) return;
     const budgetMs = this.#hurries ? nowMs : this.#budget.spend(limits.roundDatagrams, nowMs);
     this.#nextRoundMs = Math.max(nowMs, budgetMs) + this.#everyMs;
-    peer.nextRoundMs = nowMs + peer.roundPauseMs;
+    roundsOf(peer).nextRoundMs = nowMs + roundsOf(peer).roundPauseMs;
     if (!this.#isBehind(nowMs)) this.#compareAll(peer, nowMs);
-    else if (nowMs >= peer.nextSliceMs) this.#compareSlice(peer, nowMs);
+    else if (nowMs >= roundsOf(peer).nextSliceMs) this.#compareSlice(peer, nowMs);
     else this.#counters.reconcile.roundsPutOff += 1;
   }
 
   #compareAll(peer: Peer, nowMs: number): void {
     this.#counters.reconcile.rounds += 1;
-    peer.sync.roundBegun();
+    streamOf(peer).sync.roundBegun();
     // Datagrams to it may have been too large for the path.
     peer.path.doubt(nowMs);
     this.#sendDigests(peer, 0, [{ prefix: 0, children: this.#store.trie.children(0, 0) }]);
@@ -163,10 +168,11 @@ export class AntiEntropy {
    * judge the leaves: only this node knows which of them have unsent changes.
    */
   #compareSlice(peer: Peer, nowMs: number): void {
+    const rounds = roundsOf(peer);
     this.#counters.reconcile.slices += 1;
-    peer.nextSliceMs = nowMs + limits.sliceEveryMs;
-    const first = peer.slice * 16;
-    peer.slice = (peer.slice + 1) % 16;
+    rounds.nextSliceMs = nowMs + limits.sliceEveryMs;
+    const first = rounds.slice * 16;
+    rounds.slice = (rounds.slice + 1) % 16;
     const nodes: DigestNode[] = [];
     for (let prefix = first; prefix < first + 16; prefix++) {
       nodes.push({ prefix, children: this.#store.trie.children(2, prefix) });
@@ -186,7 +192,7 @@ export class AntiEntropy {
 
   onDigest(peer: Peer, digest: Digest, nowMs: number): void {
     this.#counters.reconcile.digestsReceived += 1;
-    if (digest.level > 0) peer.sync.roundAnswered();
+    if (digest.level > 0) streamOf(peer).sync.roundAnswered();
     const isBehind = this.#isBehind(nowMs);
     const isLeaving = peer.phase === "leaving";
     const isPutOff = digest.level === 0 && isBehind && !isLeaving;
@@ -211,7 +217,7 @@ export class AntiEntropy {
             : undefined;
         if (told !== undefined) {
           leaves.push(told);
-          peer.leavesTold += 1;
+          roundsOf(peer).leavesTold += 1;
         }
         // A subtree that one side lacks altogether is not worth walking.
         else if (!isShared || isLeaf || range.level === digest.level) {
@@ -285,7 +291,7 @@ export class AntiEntropy {
       const ranges = offered.slice(index, index + perFrame);
       this.#outbox.unicast(peer.address, [{ tag: Tag.offer, ranges }]);
     }
-    peer.vainPulls.note(wanted, this.#store, nowMs);
+    roundsOf(peer).vainPulls.note(wanted, this.#store, nowMs);
     this.pull(peer, wanted, nowMs);
   }
 
@@ -302,9 +308,10 @@ export class AntiEntropy {
   /** A transfer has ended. As long as rounds with a peer change nothing here, they become rarer. */
   ended(transfer: IncomingTransfer, completed: boolean): void {
     const { peer, changes } = transfer;
-    if (!completed) peer.sync.tookOld();
-    peer.roundPauseMs =
-      changes > 0 ? limits.roundEveryMs : backOffMs(peer.roundPauseMs, 1, limits.roundEveryMsMax);
+    if (!completed) streamOf(peer).sync.tookOld();
+    const rounds = roundsOf(peer);
+    rounds.roundPauseMs =
+      changes > 0 ? limits.roundEveryMs : backOffMs(rounds.roundPauseMs, 1, limits.roundEveryMsMax);
   }
 
   /** The peer whose round has been due for longest. */
@@ -334,15 +341,16 @@ export class AntiEntropy {
    * leaves are pulled, in transfers that their receiver paces.
    */
   #mayTell(peer: Peer, nowMs: number): boolean {
-    if (nowMs >= peer.leavesToldSinceMs + limits.roundEveryMs) {
-      peer.leavesToldSinceMs = nowMs;
-      peer.leavesTold = 0;
+    const rounds = roundsOf(peer);
+    if (nowMs >= rounds.leavesToldSinceMs + limits.roundEveryMs) {
+      rounds.leavesToldSinceMs = nowMs;
+      rounds.leavesTold = 0;
     }
     // A node that has most of the state from its disk would find little news in whole leaves.
     const most = this.#join.isComparing
       ? limits.leavesToldRejoiningMax
       : limits.leavesToldPerRoundMax;
-    return peer.leavesTold < most;
+    return rounds.leavesTold < most;
   }
 
   #isEqual({ digest, phase, count }: Peer): boolean {
@@ -353,11 +361,13 @@ export class AntiEntropy {
   }
 
   #dueMsOf(peer: Peer): number {
-    return Math.max(peer.mismatchSinceMs + this.#patienceMs, peer.nextRoundMs);
+    const rounds = roundsOf(peer);
+    return Math.max(rounds.mismatchSinceMs + this.#patienceMs, rounds.nextRoundMs);
   }
 
   #eligible(peer: Peer): boolean {
-    const isAsked = peer.phase === "ready" || (peer.phase === "joining" && peer.sync.mayKnowMore);
+    const isAsked =
+      peer.phase === "ready" || (peer.phase === "joining" && streamOf(peer).sync.mayKnowMore);
     if (peer.state !== "up" || !isAsked || peer.clock.isApart || peer.isBacked) return false;
     return !this.#puller.isPulling(peer);
   }

@@ -10,6 +10,7 @@ import type { Peer } from "../membership/peer.ts";
 import type { Outbox } from "../outbox.ts";
 import { leafLevel } from "../store/digest/digest-trie.ts";
 import type { Store } from "../store/store.ts";
+import { streamOf } from "../stream/peer-stream.ts";
 import { endOfTransfer } from "./incoming-transfer.ts";
 import { limits } from "./limits.ts";
 import { OutgoingTransfer } from "./outgoing-transfer.ts";
@@ -121,7 +122,7 @@ export class Donor {
     const oldTime = stampTimeOf(wallMs - protocolLimits.underWayMs);
     const onRecord = ({ latestTime }: RecordReader) => {
       this.#counters.reconcile.recordsSent += 1;
-      if (latestTime < oldTime) peer.sync.gaveOld();
+      if (latestTime < oldTime) streamOf(peer).sync.gaveOld();
     };
     const onStub = () => {
       this.#counters.reconcile.stubsSent += 1;

@@ -1,7 +1,10 @@
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import type { Peer } from "../membership/peer.ts";
+import { type Peer, perPeer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import { limits } from "./limits.ts";
+
+/** How many transfers of a join the peer refused or failed in a row, and when to ask it again. */
+export const failuresOf = perPeer(() => ({ count: 0, pauseUntilMs: 0 }));
 
 /**
  * Returns the peers that can supply the whole state, those with most records first. A peer with far
@@ -11,7 +14,7 @@ import { limits } from "./limits.ts";
 export function donorsAmong(peers: PeerTable): Peer[] {
   const donors = withRecords(peers).filter(({ phase }) => phase === "ready");
   donors.sort((left, right) => right.count - left.count);
-  const fullest = donors.find(({ donorFailures }) => donorFailures === 0) ?? donors[0];
+  const fullest = donors.find((peer) => failuresOf(peer).count === 0) ?? donors[0];
   const enough = ((fullest?.count ?? 0) * limits.donorSharePercent) / 100;
   return donors.filter(({ count }) => count >= enough);
 }

@@ -21,9 +21,7 @@ export const limits = {
   rangesWaitingMax: 8_192,
   transferCreditMs: 30,
   transferCreditEveryChunks: 16,
-  /** How long root digests must differ before a round starts, so that repair comes first. */
-  mismatchMs: 1_500,
-  /** The same for a peer that this node, having joined, met after the peer's first writes. */
+  /** `mismatchMs` for a peer that this node, having joined, met after the peer's first writes. */
   lateMismatchMs: 250,
   roundEveryMs: 1_000,
   /** What a round takes from the retry budget: about the digests that find one difference. */
@@ -42,4 +40,6 @@ export const limits = {
    * How often a node that is behind with sending compares a sixteenth of the trie with each peer.
    */
   sliceEveryMs: 2_000,
+  /** How many single records are pulled in one transfer. */
+  readRepairBatchMax: 96,
 } as const;

@@ -3,13 +3,21 @@ import { rangesOf } from "../../protocol/datagram-room.ts";
 import { type Chunk, Tag, type TrieRange } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
-import type { Taken } from "../intake.ts";
+import { latencyOf } from "../latency/peer-latency.ts";
 import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { Outbox } from "../outbox.ts";
 import type { TransferBlock } from "./block-assembler.ts";
 import { endOfTransfer, IncomingTransfer } from "./incoming-transfer.ts";
 import { limits } from "./limits.ts";
+
+/** Counts what happened to the records of a transfer; see `Intake.takeTransfer`. */
+export interface Taken {
+  readonly changes: number;
+  readonly skipped: number;
+  /** Skipped records whose stamps are further in the future than this node accepts. */
+  readonly skewed: number;
+}
 
 export interface PullerHooks {
   /**
@@ -149,7 +157,7 @@ export class Puller {
       transfer.skewed += taken.skewed;
     }
     // A slow donor has clients of its own to serve, so a join gives it credit only by the timer.
-    const isSpared = this.#joins.has(transfer) && peer.inquiry.patienceMs(nowMs) > 0;
+    const isSpared = this.#joins.has(transfer) && latencyOf(peer).inquiry.patienceMs(nowMs) > 0;
     if (progress.state === "done") this.#end(transfer, true, nowMs);
     else if (transfer.creditDue && !isSpared) {
       this.#outbox.unicast(peer.address, [transfer.credit(nowMs, this.#window())]);
@@ -178,7 +186,8 @@ export class Puller {
         transfer.pauseUntil(this.#budget.spend(1, nowMs));
         if (transfer.started) this.#outbox.unicast(transfer.peer.address, [credit]);
         else {
-          if (transfer.peer.inquiry.patienceMs(nowMs) === 0) transfer.peer.path.doubt(nowMs);
+          if (latencyOf(transfer.peer).inquiry.patienceMs(nowMs) === 0)
+            transfer.peer.path.doubt(nowMs);
           this.#want(transfer);
         }
       }

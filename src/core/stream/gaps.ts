@@ -4,6 +4,7 @@ import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
+import { streamOf } from "./peer-stream.ts";
 
 /**
  * Requests the missing sequence numbers of the peers' streams, and reports those that were given
@@ -34,13 +35,13 @@ export class Gaps {
 
   /** Checks the peer's stream, after something came from it. */
   note(peer: Peer): void {
-    if (peer.lacksData) this.#open = true;
+    if (streamOf(peer).lacksData) this.#open = true;
   }
 
   /** Drops incomplete blocks that make no progress. */
   sweep(nowMs: number): void {
     for (const peer of this.#peers.all()) {
-      peer.reassembly.sweep(nowMs);
+      streamOf(peer).reassembly.sweep(nowMs);
       this.note(peer);
     }
   }
@@ -57,26 +58,27 @@ export class Gaps {
   get dueMs(): number {
     let dueMs = Number.POSITIVE_INFINITY;
     if (!this.#open) return dueMs;
-    for (const peer of this.#peers.all()) dueMs = Math.min(dueMs, peer.incoming.dueMs);
+    for (const peer of this.#peers.all()) dueMs = Math.min(dueMs, streamOf(peer).incoming.dueMs);
     return dueMs;
   }
 
   #ask(peer: Peer, nowMs: number): void {
+    const { incoming, reassembly, sync } = streamOf(peer);
     // A peer that has left meanwhile, or is unverified, is not asked.
-    const abandoned = peer.trusted ? 0 : peer.incoming.abandon();
-    const ranges = peer.incoming.takeDue(nowMs);
+    const abandoned = peer.trusted ? 0 : incoming.abandon();
+    const ranges = incoming.takeDue(nowMs);
     if (ranges.length > 0) {
-      peer.incoming.pauseUntil(this.#budget.spend(1, nowMs));
+      incoming.pauseUntil(this.#budget.spend(1, nowMs));
       this.#counters.naks.sent += 1;
       for (const range of ranges) this.#counters.naks.sequencesAsked += range.count;
       this.#outbox.unicast(peer.address, [{ tag: Tag.nak, boot: peer.boot, ranges }]);
     }
-    const lost = peer.incoming.takeLost();
-    const dropped = peer.reassembly.takeDropped();
+    const lost = incoming.takeLost();
+    const dropped = reassembly.takeDropped();
     this.#counters.naks.sequencesAbandoned += abandoned;
     this.#counters.naks.sequencesLost += lost - abandoned;
     this.#counters.stream.reassembliesDropped += dropped;
-    if (lost + dropped > 0) peer.sync.lost();
+    if (lost + dropped > 0) sync.lost();
     if (lost + dropped > 0) this.#onLost(peer);
   }
 }

@@ -60,4 +60,6 @@ export const limits = {
   laggardMs: 5_000,
   /** Evicted records leave the queue of dirty ones at this length, then each time it doubles. */
   dirtyRecordsMin: 65_536,
+  /** How long root digests must differ before a round starts, so that repair comes first. */
+  mismatchMs: 1_500,
 } as const;

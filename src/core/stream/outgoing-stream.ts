@@ -14,7 +14,6 @@ import type { Stamp } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
 import type { Path } from "../membership/path.ts";
 import type { Address, GroupOutbox } from "../outbox.ts";
-import { limits as reconcileLimits } from "../reconcile/limits.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import { DirtyQueue } from "./dirty-queue.ts";
 import type { Feedback } from "./feedback.ts";
@@ -259,7 +258,7 @@ export class OutgoingStream {
 
   /** Whether this node has written more than it may send, for longer than repair would need. */
   isBehind(nowMs: number): boolean {
-    return nowMs >= this.#behindSinceMs + reconcileLimits.mismatchMs;
+    return nowMs >= this.#behindSinceMs + limits.mismatchMs;
   }
 
   #sendNext(nowMs: number): void {

@@ -1,8 +1,13 @@
 import type { Block, DeltaCodec, DeltaPacker } from "../../protocol/delta-codec.ts";
 import type { DifferenceCodec, DifferenceTable } from "../../protocol/difference-codec.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import { type Attribute, copyOf, type SessionDelta, valueBytesOf } from "../../session/record.ts";
-import { names } from "../commands/session-size.ts";
+import {
+  type Attribute,
+  copyOf,
+  names,
+  type SessionDelta,
+  valueBytesOf,
+} from "../../session/record.ts";
 import type { Counters } from "../counters.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import { hasValue, inOrderOf, versionOf } from "./difference-base.ts";

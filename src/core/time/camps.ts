@@ -1,5 +1,5 @@
 import { limits } from "../../protocol/limits.ts";
-import type { PeerClock } from "./peer-clock.ts";
+import type { PeerClock } from "../membership/peer-clock.ts";
 
 /** A node that takes part in the choice of the cluster's time; without `clock` it is this one. */
 export interface Voter {

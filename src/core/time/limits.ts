@@ -1,7 +1,6 @@
 export const limits = {
-  /** See `TimeAgreement` and `PeerClock`. */
+  /** See `TimeAgreement`. */
   timeStrayMs: 1_500,
   timeSlackMs: 20,
   timeToldMs: 100,
-  timeDelayedMs: 10_000,
 } as const;

@@ -4,14 +4,13 @@ import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
 import { stampTimeOf } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
-import type { Join } from "../lifecycle/join.ts";
-import type { Restoration } from "../lifecycle/restoration.ts";
 import type { HeartbeatSchedule } from "../membership/heartbeat-schedule.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
-import type { Renewals } from "../renewals/renewals.ts";
+import { roundsOf } from "../reconcile/rounds.ts";
 import type { Store } from "../store/store.ts";
+import { streamOf } from "../stream/peer-stream.ts";
 import { type Camp, campsOf, middleOf, type Voter } from "./camps.ts";
 import { type ClusterTime, isPlausible } from "./cluster-time.ts";
 import { limits } from "./limits.ts";
@@ -25,13 +24,13 @@ const strideMs = 125;
 /** The parts of this node that the agreement needs. */
 interface Self {
   readonly time: ClusterTime;
-  readonly phase: Phase;
   readonly store: Store;
   readonly peers: PeerTable;
   readonly counters: Counters;
-  readonly restoration: Restoration;
-  readonly renewals: Renewals;
-  readonly join: Pick<Join, "notBefore">;
+  readonly restoration: { readonly isOpen: boolean; readonly untilMs: number };
+  readonly renewals: { flush(wallMs: number): void };
+  readonly join: { notBefore(atMs: number): void };
+  phase(): Phase;
 }
 
 /**
@@ -74,7 +73,7 @@ export class TimeAgreement {
    */
   heard(peer: Peer, now: Now): Now {
     this.#compare(peer, now);
-    return peer.clock.isApart && this.#self.phase === "joining" ? this.#settle(now) : now;
+    return peer.clock.isApart && this.#self.phase() === "joining" ? this.#settle(now) : now;
   }
 
   /**
@@ -102,11 +101,11 @@ export class TimeAgreement {
       if (clock.isApart) return;
       clock.apartSinceMs = now.monotonicMs;
       // The peer may write what this node does not take in.
-      peer.sync.separated();
+      streamOf(peer).sync.separated();
       return;
     }
     // Nobody sends again what was refused until now.
-    if (clock.isApart) peer.compareAtOnce();
+    if (clock.isApart) roundsOf(peer).compareAtOnce();
     clock.apartSinceMs = Number.POSITIVE_INFINITY;
     clock.sharedUntilMs = now.wallMs - now.monotonicMs + peer.heartbeatMs;
   }
@@ -144,7 +143,7 @@ export class TimeAgreement {
 
   #patienceMs({ joined }: Camp, isStray: boolean): number {
     if (!isStray) return protocolLimits.timeStubbornMs;
-    if (this.#self.phase !== "joining") return limits.timeStrayMs;
+    if (this.#self.phase() !== "joining") return limits.timeStrayMs;
     // Nodes that start together have heard of each other by the last hello.
     return joined > 0 ? 0 : Math.max(...protocolLimits.helloMs);
   }
@@ -153,7 +152,7 @@ export class TimeAgreement {
     const { phase, store } = this.#self;
     const records = store.recordCount + store.stubs.size;
     const voters: Voter[] = [
-      { aheadMs: 0, hasJoined: phase !== "joining", records, clock: undefined },
+      { aheadMs: 0, hasJoined: phase() !== "joining", records, clock: undefined },
     ];
     for (const { clock, heartbeatMs, phase: theirs, count, stubs } of this.#self.peers.up()) {
       const aheadMs = clock.aheadMs(now);
@@ -204,7 +203,7 @@ export class TimeAgreement {
     for (const peer of this.#self.peers.all()) {
       peer.clock.sharedUntilMs = Math.min(peer.clock.sharedUntilMs, keptMs);
       this.#compare(peer, moved);
-      peer.compareAtOnce();
+      roundsOf(peer).compareAtOnce();
     }
     this.#outbox.notify({ event: "time_followed", byMs, records });
     return moved;

@@ -1,3 +1,4 @@
+import { progressOf } from "../../core/consistency/peer-progress.ts";
 import type { Replica } from "../../core/replica.ts";
 import { Feature } from "../../protocol/features.ts";
 import { limits } from "../limits.ts";
@@ -47,9 +48,10 @@ export class ConsistencyWarnings {
 }
 
 function unconfirmedWrites({ counters, peers }: Node, nowMs: number): Warning {
-  const about = [...peers.up()].flatMap(({ name, progress: { state, timedOutMs } }) =>
-    state === "left_out" || nowMs < timedOutMs + limits.growthMs ? [name] : [],
-  );
+  const about = [...peers.up()].flatMap((peer) => {
+    const { state, timedOutMs } = progressOf(peer);
+    return state === "left_out" || nowMs < timedOutMs + limits.growthMs ? [peer.name] : [];
+  });
   const cause =
     about.length === 0
       ? "all peers had them: see whether this node writes more than it can send (pacing.lagMs)"

@@ -1,3 +1,4 @@
+import { latencyOf } from "../../core/latency/peer-latency.ts";
 import type { Peer } from "../../core/membership/peer.ts";
 import type { Replica } from "../../core/replica.ts";
 import type { Warning } from "./warnings.ts";
@@ -15,13 +16,14 @@ export function latencyWarnings(node: Pick<Replica, "boot" | "peers" | "slowPeer
     warnings.push({ code: "node_slow", text });
   }
   const slow = peers.filter(
-    (peer) => (peer.isSlow && !peer.isCutOff) || reports.isAgreed("slow", peer.boot),
+    (peer) =>
+      (latencyOf(peer).isSlow && !latencyOf(peer).isCutOff) || reports.isAgreed("slow", peer.boot),
   );
   if (slow.length > 0) {
     const text = `writes do not wait for ${slow.map(withTime).join(", ")}, far slower than the other nodes: ${remedy}`;
     warnings.push({ code: "peer_slow", text, about: namesOf(slow) });
   }
-  const about = namesOf(peers.filter(({ isCutOff }) => isCutOff));
+  const about = namesOf(peers.filter((peer) => latencyOf(peer).isCutOff));
   if (about.length > 0) {
     const isOwnFault = about.length > 1 && 2 * about.length > [...node.peers.up()].length;
     const place = isOwnFault ? "of this node" : "on the way";
@@ -35,6 +37,8 @@ function namesOf(peers: readonly Peer[]): string[] {
   return [...new Set(peers.map(({ name }) => name))];
 }
 
-function withTime({ name, roundTrips: { confirmMs } }: Peer): string {
+function withTime(peer: Peer): string {
+  const { name } = peer;
+  const { confirmMs } = latencyOf(peer).roundTrips;
   return confirmMs === undefined ? name : `${name} (confirms in ${Math.ceil(confirmMs)} ms)`;
 }

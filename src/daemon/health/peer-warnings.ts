@@ -1,5 +1,7 @@
 import type { Now } from "../../base/now.ts";
 import type { Peer } from "../../core/membership/peer.ts";
+import { roundsOf } from "../../core/reconcile/rounds.ts";
+import { streamOf } from "../../core/stream/peer-stream.ts";
 import { limits } from "../limits.ts";
 import { standingOf } from "./peer-standing.ts";
 import type { WarningCode } from "./warning-codes.ts";
@@ -30,15 +32,15 @@ const troubles: readonly Trouble[] = [
   },
   {
     code: "peer_lags",
-    has: ({ state, feedback }) => state === "up" && feedback.isLaggard,
+    has: (peer) => peer.state === "up" && streamOf(peer).feedback.isLaggard,
     text: (peers) =>
       `${peers}: loses many datagrams and is seconds behind: give it more CPU or ` +
       "receive buffer",
   },
   {
     code: "digests_differ",
-    has: ({ state, phase, vainPulls }, { monotonicMs }) =>
-      state === "up" && phase === "ready" && vainPulls.lasts(monotonicMs),
+    has: (peer, { monotonicMs }) =>
+      peer.state === "up" && peer.phase === "ready" && roundsOf(peer).vainPulls.lasts(monotonicMs),
     text: (peers) =>
       `${peers}: has different sessions than this node, and repair does not fix it: look in ` +
       "stats of both for clocks that are apart (clockOffsetMs), transfers that fail " +

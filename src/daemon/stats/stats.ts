@@ -1,8 +1,10 @@
 import type { Now } from "../../base/now.ts";
 import { isAwaited } from "../../core/consistency/write-barrier.ts";
 import type { Counters } from "../../core/counters.ts";
+import { latencyOf } from "../../core/latency/peer-latency.ts";
 import type { Peer } from "../../core/membership/peer.ts";
 import type { Store } from "../../core/store/store.ts";
+import { streamOf } from "../../core/stream/peer-stream.ts";
 import { showFingerprint } from "../../keys/key-file-text.ts";
 import type { Driver } from "../../net/driver.ts";
 import { featureNames } from "../../protocol/features.ts";
@@ -181,7 +183,7 @@ function describeSockets({ apps, stats, redis }: LocalSockets): Record<string, u
 
 function describePeer(peer: Peer, now: Now): Record<string, unknown> {
   const clockOffsetMs = peer.clock.aheadMs(now);
-  const { confirmMs } = peer.roundTrips;
+  const { confirmMs } = latencyOf(peer).roundTrips;
   return {
     node: peer.name,
     address: peer.address,
@@ -199,18 +201,18 @@ function describePeer(peer: Peer, now: Now): Record<string, unknown> {
     digest: hex(peer.digest.high) + hex(peer.digest.low),
     /** The largest that reaches it. */
     datagramBytes: peer.path.datagramBytes,
-    missingSequences: peer.incoming.missingCount,
-    skewMs: peer.skewMs,
+    missingSequences: streamOf(peer).incoming.missingCount,
+    skewMs: streamOf(peer).skewMs,
     clockOffsetMs: clockOffsetMs === undefined ? undefined : Math.round(clockOffsetMs),
     tombstoneRetentionMs: peer.tombstoneRetentionMs,
     /** Of what this node sent lately, the share that it missed. */
-    missedShare: Math.round(peer.feedback.share * 1_000) / 1_000,
+    missedShare: Math.round(streamOf(peer).feedback.share * 1_000) / 1_000,
     /** Whether it misses so much that it is left to anti-entropy. */
-    lags: peer.feedback.isLaggard,
+    lags: streamOf(peer).feedback.isLaggard,
     /** Whether the writes of this node wait for it. */
     isAwaited: isAwaited(peer),
     /** Whether it is left out for being far slower than the others. */
-    isSlow: peer.isSlow,
+    isSlow: latencyOf(peer).isSlow,
     /** The smoothed time in which it confirms writes. It is null until one has waited for it. */
     confirmMs: confirmMs === undefined ? null : Math.round(confirmMs * 100) / 100,
   };
@@ -218,12 +220,12 @@ function describePeer(peer: Peer, now: Now): Record<string, unknown> {
 
 /** Apart from writes that are on their way. */
 function hasAll(peer: Peer): boolean {
-  const { phase, stubs, sync, isBacked } = peer;
+  const { phase, stubs, isBacked } = peer;
   return (
     standingOf(peer) === "up" &&
     phase === "ready" &&
     stubs === 0 &&
-    (isBacked ? isAwaited(peer) : !sync.mayLack)
+    (isBacked ? isAwaited(peer) : !streamOf(peer).sync.mayLack)
   );
 }
 

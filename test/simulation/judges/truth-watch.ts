@@ -1,3 +1,4 @@
+import { latencyOf } from "../../../src/core/latency/peer-latency.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { stampWallMs } from "../../../src/session/stamp.ts";
 import type { Life, SimNode } from "../world/sim-node.ts";
@@ -45,5 +46,5 @@ export function checkDenied({ nodes, waits }: TruthShell, node: SimNode, id: str
 function isHeard({ replica }: Life, other: Life, nowMs: number): boolean {
   const peer = replica.peers.get(other.boot);
   // The manual says that a slow node is not asked for unknown ids.
-  return peer?.state === "up" && !peer.isImpaired && nowMs < peer.heartbeatMs + heardMs;
+  return peer?.state === "up" && !latencyOf(peer).isImpaired && nowMs < peer.heartbeatMs + heardMs;
 }

@@ -145,8 +145,8 @@ const dataModel: readonly PlantedBug[] = [
   {
     name: "stamps of all nodes bear one tag",
     file: "core/replica.js",
-    find: "[tagOf(boot), ",
-    replace: "[name.length, ",
+    find: "tagOf(this.boot)",
+    replace: "this.options.name.length",
     why: "two writes get one stamp, and each replica keeps the one it had first",
   },
   {
@@ -280,7 +280,7 @@ const stream: readonly PlantedBug[] = [
   {
     name: "the number in a heartbeat is not heeded",
     file: "core/dispatch.js",
-    find: "peer.incoming.announce(heartbeat.sequence, monotonicMs);",
+    find: "streamOf(peer).incoming.announce(heartbeat.sequence, monotonicMs);",
     replace: "",
     why: "a lost last datagram is not noticed until there is another",
   },
@@ -301,7 +301,7 @@ const stream: readonly PlantedBug[] = [
   {
     name: "numbers that are gone are asked for again",
     file: "core/dispatch.js",
-    find: "peer.incoming.forget(frame.oldest)",
+    find: "streamOf(peer).incoming.forget(frame.oldest)",
     replace: "true",
     why: "a sender is asked again and again for what it said it does not have",
   },
@@ -500,8 +500,8 @@ const restarts: readonly PlantedBug[] = [
   },
   {
     name: "a node that is ready believes to know all that its peers have",
-    file: "core/membership/peer-table.js",
-    find: 'if (peer.state === "up" && peer.sync.mayKnowMore && !peer.isImpaired)',
+    file: "core/reads/fetcher.js",
+    find: 'if (peer.state === "up" && streamOf(peer).sync.mayKnowMore && !latencyOf(peer).isImpaired)',
     replace: "if (false)",
     why: "after a partition users of the other side are told that they are not logged in",
     test: "simulation/scenarios/together-again",
@@ -511,7 +511,7 @@ const restarts: readonly PlantedBug[] = [
 const promises: readonly PlantedBug[] = [
   {
     name: "a peer confirms what has not arrived",
-    file: "core/reads/peer-sync.js",
+    file: "core/stream/peer-sync.js",
     find: "const last = this.#incoming.contiguous;",
     replace: "const last = Math.max(0, this.#incoming.highest);",
     why: "a client is told that its write is safe when it is not",
@@ -798,8 +798,8 @@ const security: readonly PlantedBug[] = [
   {
     name: "what came before the proof counts as taken",
     file: "core/dispatch.js",
-    find: "peer.incoming.note(frame.sequence);",
-    replace: "peer.incoming.accept(frame.sequence, this.#now.monotonicMs);",
+    find: "streamOf(peer).incoming.note(frame.sequence);",
+    replace: "streamOf(peer).incoming.accept(frame.sequence, this.#now.monotonicMs);",
     why: "a new node's first writes count as applied and are not",
   },
 ];
@@ -899,17 +899,17 @@ const oneStore: readonly PlantedBug[] = [
   {
     name: "one store: a write is answered when one peer has it",
     file: "core/consistency/write-barrier.js",
-    find: "confirmed = Math.min(confirmed, peer.progress.confirmed);",
+    find: "confirmed = Math.min(confirmed, progressOf(peer).confirmed);",
     replace:
-      "confirmed = confirmed === Infinity ? peer.progress.confirmed : Math.max(confirmed, peer.progress.confirmed);",
+      "confirmed = confirmed === Infinity ? progressOf(peer).confirmed : Math.max(confirmed, progressOf(peer).confirmed);",
     why: "the next request misses it on the other nodes",
     seeds: "consistency",
   },
   {
     name: "one store: a dead peer is awaited again and again",
     file: "core/consistency/write-barrier.js",
-    find: 'if (state === "up" && phase === "ready")',
-    replace: 'progress.state = "awaited"; if (state === "up" && phase === "ready")',
+    find: 'if (peer.state === "up" && peer.phase === "ready")',
+    replace: 'progress.state = "awaited"; if (peer.state === "up" && peer.phase === "ready")',
     why: "it delays every write",
     seeds: "consistency",
   },
@@ -956,14 +956,14 @@ const oneStore: readonly PlantedBug[] = [
   {
     name: "one store: a dead peer is asked for each new session",
     file: "core/reads/fetcher.js",
-    find: "peer.inquiry.isSilent",
+    find: "latencyOf(peer).inquiry.isSilent",
     replace: "false",
     why: "logins fail until it is found to be down",
     test: "simulation/scenarios/one-store",
   },
   {
     name: "one store: leases on one key are granted together",
-    file: "core/consistency/lease-table.js",
+    file: "core/leases/lease-table.js",
     find: "slots.every(isFree)",
     replace: "true",
     why: "two nodes give out the same lock",
@@ -971,7 +971,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a consent counts for ever",
-    file: "core/consistency/coordinator.js",
+    file: "core/leases/coordinator.js",
     find: "nowMs < follower.consentMs + protocolLimits.consentMs",
     replace: "follower.hasConsented",
     why: "two coordinators that do not see each other count on the same node",
@@ -979,7 +979,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a node consents to two coordinators",
-    file: "core/consistency/lease-holder.js",
+    file: "core/leases/lease-holder.js",
     find: " && !this.#isPromisedElsewhere(from, rivals, nowMs)",
     replace: "",
     why: "both give out the same lock while the node changes over",
@@ -987,7 +987,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: holders that have never met trust their memory",
-    file: "core/consistency/leases.js",
+    file: "core/leases/leases.js",
     find: "this.#parts.discovery.unmet().length === 0",
     replace: "true",
     why: "the node that does not know of the other counts from the old value",
@@ -995,7 +995,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a lease goes back before its write is confirmed",
-    file: "core/consistency/leases.js",
+    file: "core/leases/leases.js",
     find: "this.#replicate(",
     replace: "((...all) => all.at(-1)(this.#parts.nodesMin, true, nowMs))(",
     why: "the next holder counts from the old value",
@@ -1003,7 +1003,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a command is certain without a majority",
-    file: "core/consistency/leases.js",
+    file: "core/leases/leases.js",
     find: "peers + 1 >= this.#parts.nodesMin",
     replace: "true",
     why: "both sides of a partition give out the same lock",
@@ -1011,7 +1011,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a command runs without a recent answer of the majority",
-    file: "core/consistency/leases.js",
+    file: "core/leases/leases.js",
     find: "parts.nodesMin > 1 ?",
     replace: "false ?",
     why: "the write of a minority replaces a lock that the majority gave out",
@@ -1027,7 +1027,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a new coordinator grants before the members have consented",
-    file: "core/consistency/coordinator.js",
+    file: "core/leases/coordinator.js",
     find: "term.isEstablished ||= hasAll;",
     replace: "hasAll = true;",
     why: "the leases of two coordinators overlap in a rolling restart",
@@ -1035,7 +1035,7 @@ const oneStore: readonly PlantedBug[] = [
   },
   {
     name: "one store: a dead coordinator is replaced late",
-    file: "core/consistency/election.js",
+    file: "core/leases/election.js",
     find: "nowMs >= heardMs + limits.failoverMs",
     replace: "false",
     why: "conditional commands wait for longer than 3 s",
@@ -1166,7 +1166,7 @@ const slowNodes: readonly PlantedBug[] = [
   {
     name: "slow node: saves wait for a slow peer",
     file: "core/consistency/write-barrier.js",
-    find: "peer.isSlow && nowMs < progress.dismissedMs",
+    find: "latencyOf(peer).isSlow && nowMs < progress.dismissedMs",
     replace: "false",
     why: "the cluster is as slow as its worst node",
     seeds: "slow=any",
@@ -1189,7 +1189,7 @@ const slowNodes: readonly PlantedBug[] = [
   },
   {
     name: "slow node: a slow coordinator does not hand over",
-    file: "core/consistency/election.js",
+    file: "core/leases/election.js",
     find: "ready.find(isFit)",
     replace: "ready[0]",
     why: "every lock is slow",
@@ -1197,7 +1197,7 @@ const slowNodes: readonly PlantedBug[] = [
   },
   {
     name: "slow node: a deaf member has to consent",
-    file: "core/consistency/election.js",
+    file: "core/leases/election.js",
     find: 'reports.isAgreed("cutOff", peer.boot)',
     replace: "false",
     why: "the failover takes longer than the manual says",
@@ -1205,7 +1205,7 @@ const slowNodes: readonly PlantedBug[] = [
   },
   {
     name: "slow node: the coordinator is not told who has missed a write",
-    file: "core/consistency/leases.js",
+    file: "core/leases/leases.js",
     find: "isEverywhere ? [] : this.#leftOut()",
     replace: "[]",
     why: "that node counts from the old value",
@@ -1214,8 +1214,8 @@ const slowNodes: readonly PlantedBug[] = [
   {
     name: "slow node: a crash loop is forgotten at each start",
     file: "core/membership/peer-table.js",
-    find: "peer.penalty = other.penalty",
-    replace: "peer.penalty.at(0)",
+    find: "this.observer.peerRestarted(peer, other)",
+    replace: "void 0",
     why: "each crash delays the saves of all",
     seeds: "slow=any",
   },
@@ -1256,7 +1256,7 @@ const lateness: readonly PlantedBug[] = [
   },
   {
     name: "lateness: grants earn no retries",
-    file: "core/consistency/coordinator.js",
+    file: "core/leases/coordinator.js",
     find: "this.#budget.earn(3);",
     replace: "",
     why: "locks are slow on a lossy network",
@@ -1264,7 +1264,7 @@ const lateness: readonly PlantedBug[] = [
   },
   {
     name: "lateness: the wait for the budget counts as a slow answer",
-    file: "core/reads/peer-sync.js",
+    file: "core/stream/peer-sync.js",
     find: "sentMs + heldMs",
     replace: "sentMs",
     why: "a node that many peers have left out stays so, and keeps asking them",

@@ -1,6 +1,8 @@
 /** The retry budget and a node's own lateness must not weaken any promise. Time is virtual. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { latencyOf } from "../../../src/core/latency/peer-latency.ts";
+import { streamOf } from "../../../src/core/stream/peer-stream.ts";
 import { limits } from "../../support/limits.ts";
 import { commandCluster } from "../../support/replica/virtual-commands.ts";
 import type { VirtualCluster, VirtualNode } from "../../support/virtual-cluster.ts";
@@ -89,9 +91,9 @@ test("a peer whose clock was corrected is in reach before it has answered", () =
   const [peer] = nodes[1].replica.peers.up();
   assert(peer);
   const isInReachWithSkew = (skewMs: number) => {
-    peer.skewMs = skewMs;
+    streamOf(peer).skewMs = skewMs;
     nodes[1].replica.tick(nodes[1].now);
-    return peer.inquiry.unreachedMs === Number.POSITIVE_INFINITY;
+    return latencyOf(peer).inquiry.unreachedMs === Number.POSITIVE_INFINITY;
   };
   cluster.linked = () => false;
   assert.deepEqual([isInReachWithSkew(60_000), isInReachWithSkew(0)], [false, true]);

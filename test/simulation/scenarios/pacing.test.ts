@@ -1,5 +1,6 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
+import { streamOf } from "../../../src/core/stream/peer-stream.ts";
 import { VirtualCluster } from "../../support/virtual-cluster.ts";
 
 /** Whole clusters that are offered more than their senders' rate. */
@@ -33,7 +34,10 @@ function overload(cluster: VirtualCluster, ms: number): Load {
   }
   const [peer] = [...reader.replica.peers.all()].filter(({ name }) => name === "node-0");
   assert(peer);
-  return { cluster, goodput: peer.incoming.highest - peer.incoming.missingCount };
+  return {
+    cluster,
+    goodput: streamOf(peer).incoming.highest - streamOf(peer).incoming.missingCount,
+  };
 }
 
 /** One node takes in datagrams at a rate of its own, out of a small buffer. */
@@ -75,7 +79,7 @@ test("one laggard costs the others less than a tenth of their goodput", () => {
   const [writer] = cluster.nodes;
   assert(writer);
   const laggards = () =>
-    [...writer.replica.peers.all()].filter(({ feedback }) => feedback.isLaggard);
+    [...writer.replica.peers.all()].filter((peer) => streamOf(peer).feedback.isLaggard);
   assert.deepEqual([laggards().length, writer.replica.counters.pacing.laggards], [1, 1]);
   const repairs = writer.replica.counters.naks.repairsUnicast;
   cluster.linked = () => true;

@@ -1,6 +1,7 @@
 /** Who is left out as slow, for how long, and who coordinates meanwhile. */
 import { strict as assert } from "node:assert";
 import { mock, test } from "node:test";
+import { latencyOf } from "../../../src/core/latency/peer-latency.ts";
 import { limits } from "../../support/limits.ts";
 import { impair } from "../world/impair.ts";
 import type { SimNode } from "../world/sim-node.ts";
@@ -29,7 +30,7 @@ function moveAway(cluster: CalmCluster, indexes: readonly number[], ms: number) 
 function verdicts({ nodes }: CalmCluster): string[] {
   return nodes.map(({ life }) =>
     [...(life?.replica.peers.all() ?? [])]
-      .flatMap(({ isSlow, name }) => (isSlow ? name.slice(-1) : []))
+      .flatMap((peer) => (latencyOf(peer).isSlow ? peer.name.slice(-1) : []))
       .sort()
       .join(),
   );

@@ -1,5 +1,6 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
+import { roundsOf } from "../../../src/core/reconcile/rounds.ts";
 import { limits } from "../../support/limits.ts";
 import { VirtualCluster, type VirtualNode } from "../../support/virtual-cluster.ts";
 
@@ -92,8 +93,8 @@ test("a node that doubts its peers for a moment has compared soon, however busy 
   busy(2_000);
   for (const peer of replica.peers.up()) {
     // Rounds that bring nothing new get as rare as that.
-    peer.nextRoundMs = cluster.nowMs + limits.roundEveryMsMax;
-    peer.doubt();
+    roundsOf(peer).nextRoundMs = cluster.nowMs + limits.roundEveryMsMax;
+    roundsOf(peer).doubt();
   }
   assert.equal(replica.reads.check("anything"), "maybe_elsewhere");
   busy(5_000);

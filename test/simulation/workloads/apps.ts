@@ -1,4 +1,5 @@
 import type { Prng } from "../../../src/base/prng.ts";
+import { anyMayKnowMore } from "../../../src/core/reads/fetcher.ts";
 import type { BootId } from "../../../src/protocol/frames.ts";
 import type { InReach, InReachShell } from "../judges/in-reach.ts";
 import type { Tally } from "../judges/tally.ts";
@@ -140,7 +141,7 @@ export class Apps {
     // A lossy node may be slow, and so may the locks that it holds. `SlowNode` judges the others.
     if (this.#shell.network.lossy.size > 0) return false;
     const peers = nodes.filter((peer) => peer !== node && reach.answers(peer, node, sentMs));
-    if (peers.length === 0 && life.replica.peers.mayKnowMore) return false;
+    if (peers.length === 0 && anyMayKnowMore(life.replica.peers)) return false;
     return !reach.wasAnyCut(sentMs) && peers.filter(counts).length + 1 >= this.#options.nodesMin;
   }
 }

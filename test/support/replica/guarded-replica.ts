@@ -1,5 +1,6 @@
 import { Prng } from "../../../src/base/prng.ts";
 import type { Via } from "../../../src/core/membership/reachability.ts";
+import { streamOf } from "../../../src/core/stream/peer-stream.ts";
 import { Gate, type Passage } from "../../../src/net/gate.ts";
 import { type BootId, type Frame, Tag } from "../../../src/protocol/frames.ts";
 import { DatagramCodec } from "../../../src/wire/datagram-codec.ts";
@@ -60,7 +61,7 @@ export class GuardedReplica {
     const peer = this.lone.replica.peers.get(sender.boot);
     const nonce = peer?.challenge ?? 0;
     this.take(sender.seal(this.lone.peerTime, { tag: Tag.ack, nonce }), "unicast", address);
-    if (peer !== undefined) peer.path = knownPath();
+    if (peer !== undefined) Object.assign(peer, { path: knownPath() });
     this.lone.outbox.takeSent();
     this.lone.outbox.takeEvents();
   }
@@ -72,9 +73,9 @@ export class GuardedReplica {
       digest: replica.store.trie.root,
       records: replica.store.recordCount,
       clock: replica.clockTime,
-      peers: [...replica.peers.all()].map(({ name, boot, state, address, incoming }) => ({
-        who: [name, boot, state, address],
-        stream: [incoming.highest, incoming.missingCount],
+      peers: [...replica.peers.all()].map((peer) => ({
+        who: [peer.name, peer.boot, peer.state, peer.address],
+        stream: [streamOf(peer).incoming.highest, streamOf(peer).incoming.missingCount],
       })),
     };
   }

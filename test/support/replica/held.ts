@@ -1,4 +1,5 @@
 import type { Replica } from "../../../src/core/replica.ts";
+import { streamOf } from "../../../src/core/stream/peer-stream.ts";
 import type { Gate } from "../../../src/net/gate.ts";
 import { limits } from "../limits.ts";
 
@@ -17,7 +18,9 @@ export type HeldCheck = (what: string, value: number, max: number) => void;
 export function checkReplica(replica: Replica, capacity: Capacity, check: HeldCheck): void {
   const { store, buffers } = replica;
   let peers = 0;
-  for (const { incoming, reassembly, suspicion } of replica.peers.all()) {
+  for (const peer of replica.peers.all()) {
+    const { suspicion } = peer;
+    const { incoming, reassembly } = streamOf(peer);
     peers += 1;
     check("missing numbers", incoming.missingCount, limits.gapAheadMax);
     check("octets in reassembly", reassembly.bytes, limits.reassemblyBytesMax);

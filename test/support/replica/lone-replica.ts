@@ -132,8 +132,7 @@ export class LoneReplica {
     this.outbox.takeSent();
     this.outbox.sent.push(...before);
     receive([{ tag: Tag.ack, nonce: peer.challenge }]);
-    peer.path = knownPath();
-    peer.features ??= 0;
+    Object.assign(peer, { path: knownPath(), features: peer.features ?? 0 });
   }
 
   /** From somebody who is heard and never answers a ping. */
@@ -158,7 +157,7 @@ export class LoneReplica {
   #trust(boot: BootId, address: Address): void {
     const { peers } = this.replica;
     const peer = peers.get(boot) ?? peers.hear(boot, address, this.nowMs);
-    if (peer !== undefined && peer.state === "unproven") peer.lingers = true;
+    if (peer?.state === "unproven") Object.assign(peer, { lingers: true });
   }
 
   nextCounter(): number {

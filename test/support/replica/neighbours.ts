@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { Prng } from "../../../src/base/prng.ts";
 import { Counters } from "../../../src/core/counters.ts";
 import { FailureDetector } from "../../../src/core/membership/failure-detector.ts";
-import { Peer } from "../../../src/core/membership/peer.ts";
+import { type Peer, PeerEntry } from "../../../src/core/membership/peer.ts";
 import { PeerTable } from "../../../src/core/membership/peer-table.ts";
 import type { Address } from "../../../src/core/outbox.ts";
+import { peerObserver } from "../../../src/core/peer-observer.ts";
 import { type BootId, type Heartbeat, type Phase, Tag } from "../../../src/protocol/frames.ts";
 import { knownPath } from "./known-path.ts";
 import { RecordingOutbox } from "./recording-outbox.ts";
@@ -34,7 +35,7 @@ export function heartbeatOf(name: string, phase: Phase = "ready"): Heartbeat {
 
 /** A peer that has proven that it lives, without a table. */
 export function peerUp(boot: BootId, address: Address): Peer {
-  const peer = new Peer(boot, address, 0, new Prng(1));
+  const peer = new PeerEntry(boot, address, 0, new Prng(1));
   peer.state = "up";
   peer.wasUp = true;
   peer.path = knownPath();
@@ -51,7 +52,7 @@ export class Neighbours {
   constructor() {
     const self = { boot: bootAt(1), name: "self" };
     const prng = new Prng(1);
-    this.peers = new PeerTable(self, prng, this.outbox, this.counters);
+    this.peers = new PeerTable(self, peerObserver, prng, this.outbox, this.counters);
     const speaker = { ...newBudget(), boot: self.boot, heartbeat: () => heartbeatOf(self.name) };
     this.failureDetector = new FailureDetector(
       speaker,

@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import type { Ack } from "../../../src/core/commands/commands.ts";
-import type { KeyLease } from "../../../src/core/consistency/leases.ts";
+import type { KeyLease } from "../../../src/core/leases/leases.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { type ClusterOptions, VirtualCluster, type VirtualNode } from "../virtual-cluster.ts";
 

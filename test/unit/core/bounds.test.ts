@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
 import { Counters } from "../../../src/core/counters.ts";
-import { Peer } from "../../../src/core/membership/peer.ts";
+import { PeerEntry } from "../../../src/core/membership/peer.ts";
 import { Donor } from "../../../src/core/reconcile/donor.ts";
 import { measureBytes } from "../../../src/core/store/stored-record.ts";
 import { IncomingStream } from "../../../src/core/stream/incoming-stream.ts";
@@ -34,7 +34,7 @@ test("a donor sends one window at most, whatever a credit claims to have", () =>
     isEarly: () => false,
     isCatchingUp: () => false,
   });
-  const peer = new Peer("e".repeat(24), "p:1", 0, new Prng(1));
+  const peer = new PeerEntry("e".repeat(24), "p:1", 0, new Prng(1));
   const want = { tag: Tag.want, transfer: 1, ranges: [{ level: 0, prefix: 0 }] };
   donor.onWant(peer, want, { monotonicMs: 0, wallMs: 0 });
   outbox.takeSent();

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
+import { roundsOf } from "../../../src/core/reconcile/rounds.ts";
 import { leafLevel } from "../../../src/core/store/digest/digest-trie.ts";
+import { streamOf } from "../../../src/core/stream/peer-stream.ts";
 import { type Digest, type Frame, Tag } from "../../../src/protocol/frames.ts";
 import { fragmentBytesMax } from "../../../src/protocol/limits.ts";
 import { stampTimeOf, stampWallMs } from "../../../src/session/stamp.ts";
@@ -563,7 +565,7 @@ test("a peer whose clock is too far ahead is shown, and its writes are refused",
   lone.receiveDeltas(2, created("s", lone.peerTime));
   assert.equal(lone.replica.sessions.get("s", lone.now), undefined);
   assert.equal(lone.replica.counters.stream.skewedDeltas, 2);
-  assert.equal(lone.replica.peers.get(peerBoot)?.skewMs, lone.peerAheadMs);
+  assert.equal(Array.from(lone.replica.peers.all(), streamOf)[0]?.skewMs, lone.peerAheadMs);
 });
 
 test("a peer that is ahead does not drag this node's clock with it", () => {
@@ -581,7 +583,7 @@ test("a peer whose clock came right is heard again", () => {
   lone.peerAheadMs = limits.clockDriftMsMax;
   lone.receiveDeltas(2, created("s", lone.peerTime));
   assert.notEqual(lone.replica.sessions.get("s", lone.now), undefined);
-  assert.equal(lone.replica.peers.get(peerBoot)?.skewMs, 0);
+  assert.equal(Array.from(lone.replica.peers.all(), streamOf)[0]?.skewMs, 0);
 });
 
 test("a peer whose clock is behind is heard: an old stamp is merely an old write", () => {
@@ -765,16 +767,16 @@ test("a heartbeat that a later one has overtaken does not make two nodes equal",
   const counter = lone.nextCounter();
   lone.receive(peerHeartbeat({ sequence: 1, digest: { high: 1, low: 1 }, count: 2 }));
   const peer = lone.replica.peers.get(peerBoot) ?? assert.fail();
-  peer.doubt();
+  roundsOf(peer).doubt();
   const beat = {
     ...peerHeartbeat({ sequence: 1, digest: past, count: 1 }),
     wallMs: lone.now.wallMs,
   };
   const datagram = { boot: peerBoot, tail: 0, clock: lone.peerTime, frames: [beat] };
   lone.replica.receive({ ...datagram, counter }, peerAddress, lone.now);
-  assert.deepEqual([peer.count, peer.sync.mayKnowMore], [2, true]);
+  assert.deepEqual([peer.count, streamOf(peer).sync.mayKnowMore], [2, true]);
   lone.replica.receive({ ...datagram, counter: lone.nextCounter() }, peerAddress, lone.now);
-  assert.deepEqual([peer.count, peer.sync.mayKnowMore], [1, false]);
+  assert.deepEqual([peer.count, streamOf(peer).sync.mayKnowMore], [1, false]);
 });
 
 test("a heartbeat that lay unread while the process was suspended says nothing of now", () => {
@@ -786,8 +788,8 @@ test("a heartbeat that lay unread while the process was suspended says nothing o
   const unread = { ...peerHeartbeat({ sequence: 1, digest, count: 1 }), wallMs: lone.now.wallMs };
   lone.pause(10 * limits.heartbeatMs);
   lone.receive({ ...unread, wallMs: unread.wallMs + 1 });
-  assert.deepEqual([peer.count, peer.sync.mayKnowMore], [2, true]);
+  assert.deepEqual([peer.count, streamOf(peer).sync.mayKnowMore], [2, true]);
   assert.equal(lone.replica.counters.guard.oldHeartbeats, 1);
   lone.receive(peerHeartbeat({ sequence: 1, digest, count: 1 }));
-  assert.deepEqual([peer.count, peer.sync.mayKnowMore], [1, false]);
+  assert.deepEqual([peer.count, streamOf(peer).sync.mayKnowMore], [1, false]);
 });

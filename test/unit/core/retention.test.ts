@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { roundsOf } from "../../../src/core/reconcile/rounds.ts";
 import { membershipWarnings } from "../../../src/daemon/health/peer-standing.ts";
 import { limits } from "../../support/limits.ts";
 import { peerBoot, peerHeartbeat, withReadyPeer } from "../../support/replica/lone-replica.ts";
@@ -100,10 +101,16 @@ test("what peers were refused is compared again at once when it may be taken", (
   lone.receive(peerHeartbeat({ tombstoneRetentionMs: 90_000 }));
   const peer = lone.replica.peers.get(peerBoot);
   assert(peer !== undefined);
-  [peer.roundPauseMs, peer.nextRoundMs] = [limits.roundEveryMsMax, lone.nowMs + 60_000];
+  [roundsOf(peer).roundPauseMs, roundsOf(peer).nextRoundMs] = [
+    limits.roundEveryMsMax,
+    lone.nowMs + 60_000,
+  ];
   lone.pass(limits.expirySlotMs);
   assert.equal(lone.replica.store.tombstoneRetentionMs, 90_000);
-  assert.deepEqual([peer.roundPauseMs, peer.nextRoundMs], [limits.roundEveryMs, 0]);
+  assert.deepEqual(
+    [roundsOf(peer).roundPauseMs, roundsOf(peer).nextRoundMs],
+    [limits.roundEveryMs, 0],
+  );
 });
 
 test("the warnings name what is set differently, and where", () => {

@@ -11,7 +11,7 @@
 import { randomBytes } from "node:crypto";
 import type { Held } from "../../../core/commands/key-commands.ts";
 import type { Resolved } from "../../../core/reads/doubts.ts";
-import { limits as readsLimits } from "../../../core/reads/limits.ts";
+import { limits as reconcileLimits } from "../../../core/reconcile/limits.ts";
 import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { hashId } from "../../../session/fingerprint.ts";
 import type { Value } from "../../../session/record.ts";
@@ -135,7 +135,7 @@ export function fetchingPages(service: SessionService): SessionService {
       }
       if (left <= 0) return void setImmediate(descend, fetched, wanted, done);
     }
-    const batch = wanted.splice(0, readsLimits.readRepairBatchMax);
+    const batch = wanted.splice(0, reconcileLimits.readRepairBatchMax);
     if (batch.length === 0) return done();
     service.resolve(batch, "linked", (failure) =>
       failure ? done(failure) : descend(batch, wanted, done),

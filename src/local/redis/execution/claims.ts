@@ -2,7 +2,7 @@
  * Apps claim a job, a token or a first visit by the count that `ZREM`, `SADD` or `DEL` returns. So a
  * command needs a lease if that count would not be 0. It finds that out before it writes.
  */
-import type { LeaseScope } from "../../../core/consistency/lease-scope.ts";
+import type { LeaseScope } from "../../../core/leases/lease-scope.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Collection } from "../collections/collection.ts";
 import type { Arguments } from "../resp/arguments.ts";

@@ -4,7 +4,7 @@
  * already, and they run in their order when it comes. Several leases at a time could deadlock with
  * those of another node.
  */
-import type { LeaseScope } from "../../../core/consistency/lease-scope.ts";
+import type { LeaseScope } from "../../../core/leases/lease-scope.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { SharedLease } from "../server/client-state.ts";
 import { scopesOf } from "./claims.ts";

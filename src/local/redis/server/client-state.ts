@@ -1,5 +1,5 @@
-import type { LeaseScope } from "../../../core/consistency/lease-scope.ts";
 import type { Mark } from "../../../core/consistency/write-barrier.ts";
+import type { LeaseScope } from "../../../core/leases/lease-scope.ts";
 import type { Lease } from "../../service.ts";
 import type { Connection } from "../../socket/connection.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";

@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { connect } from "../../../../src/client/connect.ts";
-import { PeerSync } from "../../../../src/core/reads/peer-sync.ts";
 import { isSteady } from "../../../../src/core/routine.ts";
+import { streamOf } from "../../../../src/core/stream/peer-stream.ts";
+import { PeerSync } from "../../../../src/core/stream/peer-sync.ts";
 import { startServer } from "../../../../src/local/native/server.ts";
 import { ownerName, wholeDelta } from "../../../../src/session/record.ts";
 import { socketPathFor } from "../../../support/client/local-server.ts";
@@ -67,7 +68,7 @@ function site(t: TestContext, options: Partial<ClusterOptions> = {}) {
     untilInSync(): void {
       const isInSync = () => {
         const up = [...here.replica.peers.up()];
-        const inSync = up.filter(({ sync }) => !sync.mayKnowMore && !sync.mayLack);
+        const inSync = up.map(streamOf).filter(({ sync }) => !sync.mayKnowMore && !sync.mayLack);
         return inSync.length === cluster.live.length - 1;
       };
       assert(cluster.advanceUntil(isInSync, 20_000));

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Peer } from "../../../../src/core/membership/peer.ts";
+import { roundsOf } from "../../../../src/core/reconcile/rounds.ts";
 import { type BootId, Tag } from "../../../../src/protocol/frames.ts";
 import { limits } from "../../../support/limits.ts";
 import { bootAt, heartbeatOf, Neighbours } from "../../../support/replica/neighbours.ts";
@@ -190,9 +191,9 @@ test("a peer that was down has to prove anew that it lives", () => {
 test("a peer that went down is no longer compared by its digest", () => {
   const table = new Neighbours();
   const peer = table.beat("app-1", 100, 0);
-  peer.mismatchSinceMs = 5;
+  roundsOf(peer).mismatchSinceMs = 5;
   table.peers.markDown(peer);
-  assert.equal(peer.mismatchSinceMs, Number.POSITIVE_INFINITY);
+  assert.equal(roundsOf(peer).mismatchSinceMs, Number.POSITIVE_INFINITY);
 });
 
 test("a peer that says good-bye has left and is told once", () => {

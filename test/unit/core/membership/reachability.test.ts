@@ -5,6 +5,7 @@ import { Counters } from "../../../../src/core/counters.ts";
 import { MulticastMonitor } from "../../../../src/core/membership/multicast-monitor.ts";
 import { PeerTable } from "../../../../src/core/membership/peer-table.ts";
 import type { PathFault } from "../../../../src/core/membership/reachability.ts";
+import { peerObserver } from "../../../../src/core/peer-observer.ts";
 import { type Frame, Tag } from "../../../../src/protocol/frames.ts";
 import { limits } from "../../../support/limits.ts";
 import {
@@ -169,11 +170,11 @@ test("without a sign of life by unicast the absence of multicast says nothing", 
   const outbox = new RecordingOutbox();
   const counters = new Counters();
   const self = { boot: "0".repeat(24), name: "self" };
-  const peers = new PeerTable(self, new Prng(1), outbox, counters);
+  const peers = new PeerTable(self, peerObserver, new Prng(1), outbox, counters);
   const reception = new MulticastMonitor(outbox, counters);
   const peer = peers.hear("1".repeat(24), "peer:1", 0);
   assert(peer !== undefined);
-  peer.state = "up";
+  Object.assign(peer, { state: "up" });
   reception.heard(peer, "multicast", 0);
   assert.equal(reception.dueMs, Number.POSITIVE_INFINITY);
   reception.tick(peers, limits.deafAfterMs);

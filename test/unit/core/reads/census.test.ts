@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../../../src/base/prng.ts";
-import { Peer } from "../../../../src/core/membership/peer.ts";
+import { PeerEntry } from "../../../../src/core/membership/peer.ts";
 import { Census } from "../../../../src/core/reads/census.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
 import { limits } from "../../../support/limits.ts";
@@ -11,7 +11,7 @@ test("peers are asked until they have answered, and nothing is taken after the e
   const outbox = new RecordingOutbox();
   const census = new Census(new Prng(1), outbox);
   const [one, two] = ["a", "b"].map((digit) => {
-    return new Peer(digit.repeat(24), `${digit}:1`, 0, new Prng(1));
+    return new PeerEntry(digit.repeat(24), `${digit}:1`, 0, new Prng(1));
   });
   assert(one && two);
   const question = census.open("s-1");

@@ -1,13 +1,13 @@
 /** Which doubt a node has, whom it asks, and what it reports if they are silent. Time is virtual. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
+import { roundsOf } from "../../../../src/core/reconcile/rounds.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
 import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 import {
   created,
   LoneReplica,
-  peerBoot,
   peerHeartbeat,
   withReadyPeer,
 } from "../../../support/replica/lone-replica.ts";
@@ -26,7 +26,7 @@ test("each state of a node has its own doubt", () => {
   assert.equal(reads.check("s", { time: lone.peerTime, tag: 2 }), "write_missing");
   lone.receiveDeltas(1, created("old", lone.peerTime), created("new", lone.peerTime));
   assert.deepEqual([reads.check("old"), reads.check("new")], ["evicted", undefined]);
-  peers.get(peerBoot)?.doubt();
+  for (const peer of peers.all()) roundsOf(peer).doubt();
   assert.deepEqual([reads.check("s"), reads.check("new")], ["maybe_elsewhere", undefined]);
   lone.replica.resumed(limits.pauseMsMin, lone.now);
   assert.equal(reads.check("new"), "behind");
@@ -35,7 +35,7 @@ test("each state of a node has its own doubt", () => {
 test("a create does not ask a peer that merely may know more, and a whole save does", () => {
   const lone = withReadyPeer();
   lone.receive(peerHeartbeat({ count: 1, digest: { high: 1, low: 1 } }));
-  lone.replica.peers.get(peerBoot)?.doubt();
+  for (const peer of lone.replica.peers.all()) roundsOf(peer).doubt();
   const { reads } = lone.replica;
   assert.deepEqual(
     [reads.check("s", "create"), reads.check("s", "save")],
@@ -68,7 +68,7 @@ test("a command does not overtake one that waits for peers", () => {
 
 test("a ready node whose peer is silent tells a client of Redis to try again, and why", async (t) => {
   const { cluster, one } = virtualRedis(t);
-  for (const peer of cluster.node(0).replica.peers.all()) peer.doubt();
+  for (const peer of cluster.node(0).replica.peers.all()) roundsOf(peer).doubt();
   cluster.node(1).kill();
   const reply =
     "-TRYAGAIN nothing was done: peers that may have the session have not answered in time";

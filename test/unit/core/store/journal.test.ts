@@ -90,7 +90,7 @@ test("the journal gets the whole value of a save that is sent as a difference", 
   const { lone, values, save } = journaling();
   const peer = lone.replica.peers.get(peerBoot);
   assert(peer !== undefined);
-  peer.features = Feature.differences;
+  peer.announceFeatures(Feature.differences);
   const pages = ["1", "2"].map((page) => page + noise(1, 8_192));
   for (const page of pages) {
     save("cart", page);

@@ -1,6 +1,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { framed } from "../../../../src/core/reconcile/block-assembler.ts";
+import { roundsOf } from "../../../../src/core/reconcile/rounds.ts";
 import { packStubs, readStubs } from "../../../../src/core/reconcile/stub-block.ts";
 import { slotOf } from "../../../../src/core/store/expiry/expiry-wheel.ts";
 import { Tag } from "../../../../src/protocol/frames.ts";
@@ -166,7 +167,7 @@ test("a peer that lacked a session may have it after it arrived, though it found
 test("peers in doubt that all lack a session settle it, though one may have had to drop it", () => {
   const lone = withReadyPeer();
   lone.receive(peerHeartbeat({ digest: { high: 1, low: 1 }, count: 1 }));
-  lone.replica.peers.get(peerBoot)?.doubt();
+  for (const peer of lone.replica.peers.all()) roundsOf(peer).doubt();
   assert.notEqual(lone.replica.reads.check("nobody's"), undefined);
   lone.resolve("nobody's");
   lone.tick();

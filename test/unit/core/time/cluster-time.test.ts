@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { PeerClock } from "../../../../src/core/membership/peer-clock.ts";
 import { ClusterTime } from "../../../../src/core/time/cluster-time.ts";
-import { PeerClock } from "../../../../src/core/time/peer-clock.ts";
 import { stampEpochMs } from "../../../../src/session/stamp.ts";
 import { limits } from "../../../support/limits.ts";
 import { peerHeartbeat } from "../../../support/replica/lone-replica.ts";

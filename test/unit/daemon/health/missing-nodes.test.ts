@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../../../src/base/prng.ts";
-import { Peer, type PeerState } from "../../../../src/core/membership/peer.ts";
+import { type Peer, PeerEntry, type PeerState } from "../../../../src/core/membership/peer.ts";
 import { MissingNodes, type Surroundings } from "../../../../src/daemon/health/missing-nodes.ts";
 import type { Interfaces } from "../../../../src/net/interface-choice.ts";
 import { limits } from "../../../support/limits.ts";
 
 function peer(name: string, state: PeerState = "up"): Peer {
-  const made = new Peer("00".repeat(12), "10.0.0.1:1", 0, new Prng(1));
+  const made = new PeerEntry("00".repeat(12), "10.0.0.1:1", 0, new Prng(1));
   return Object.assign(made, { name, state, wasUp: state !== "unproven" });
 }
 
@@ -50,7 +50,7 @@ test("without a number, a node that died is missed until it or another one comes
   const text = /^nodes_missing: app-3: not responding, and no other node has replaced it/;
   assert.match(told(surroundings(0, [dead, ...others])).join(), text);
   assert.deepEqual(told(surroundings(0, [dead, ...others, peer("app-3")])), []);
-  const later = new Peer("01".repeat(12), "10.0.0.1:1", 1, new Prng(1));
+  const later = new PeerEntry("01".repeat(12), "10.0.0.1:1", 1, new Prng(1));
   const newcomer = Object.assign(later, { name: "app-5", state: "up", wasUp: true });
   assert.deepEqual(told(surroundings(0, [dead, ...others, newcomer])), []);
 });

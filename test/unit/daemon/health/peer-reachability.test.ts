@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../../../src/base/prng.ts";
-import { Peer, type PeerState } from "../../../../src/core/membership/peer.ts";
+import { type Peer, PeerEntry, type PeerState } from "../../../../src/core/membership/peer.ts";
 import type { PathFault } from "../../../../src/core/membership/reachability.ts";
 import {
   describeReachability,
@@ -17,7 +17,7 @@ const words: Readonly<Record<PathFault, string>> = {
 const faults = Object.keys(words) as PathFault[];
 
 function peer(name: string, fault?: PathFault, state: PeerState = "up"): Peer {
-  const made = new Peer("00".repeat(12), "10.0.0.1:1", 0, new Prng(1));
+  const made = new PeerEntry("00".repeat(12), "10.0.0.1:1", 0, new Prng(1));
   made.name = name;
   made.state = state;
   made.reachability.fault = fault;

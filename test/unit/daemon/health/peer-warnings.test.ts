@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { GossipMode } from "../../../../src/core/membership/group.ts";
+import { roundsOf } from "../../../../src/core/reconcile/rounds.ts";
 import { peerWarnings } from "../../../../src/daemon/health/peer-warnings.ts";
 import { limits } from "../../../support/limits.ts";
 import { WatchedNode } from "../../../support/replica/watched-node.ts";
@@ -139,7 +140,7 @@ test("a cluster under writes, with losses and a restart, has nothing to warn of"
   };
   write();
   assert.deepEqual(watched.pass(3 * minute), []);
-  for (const { mismatchSinceMs } of replica.peers.up()) {
+  for (const { mismatchSinceMs } of Array.from(replica.peers.up(), roundsOf)) {
     assert(cluster.nowMs >= mismatchSinceMs + limits.vainPullMs, "digests were never equal");
   }
   cluster.node(1).leave();
@@ -155,6 +156,6 @@ test("many greetings are no sign of a firewall while the peer joins", () => {
   assert(peer);
   peer.reachability.greetings = limits.greetingsMax;
   assert.equal(peerWarnings([peer], cluster.now)[0]?.code, "peer_unreached");
-  peer.phase = "joining";
+  Object.assign(peer, { phase: "joining" });
   assert.deepEqual(peerWarnings([peer], cluster.now), []);
 });

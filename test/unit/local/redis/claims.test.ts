@@ -1,8 +1,8 @@
 /** The count that a command returns is that of one server, so that only one client claims a job. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { slotsOf } from "../../../../src/core/consistency/lease-scope.ts";
-import { LeaseTable } from "../../../../src/core/consistency/lease-table.ts";
+import { slotsOf } from "../../../../src/core/leases/lease-scope.ts";
+import { LeaseTable } from "../../../../src/core/leases/lease-table.ts";
 import { idOf } from "../../../support/generators/session-id.ts";
 import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 

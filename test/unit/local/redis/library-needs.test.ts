@@ -26,7 +26,8 @@ test("PUBSUB NUMSUB counts the subscribers of all nodes that answer", async (t) 
 
 test("PUBSUB NUMSUB is refused while a peer cannot answer it", async (t) => {
   const { sides, one } = virtualRedis(t);
-  for (const peer of sides[0].node.replica.peers.all()) peer.features = Feature.questions - 1;
+  for (const peer of sides[0].node.replica.peers.all())
+    peer.announceFeatures(Feature.questions - 1);
   assert.match(String(await one("PUBSUB", "NUMSUB", "room")), /^-ERR .* 0\.2\.0/);
 });
 

@@ -1,11 +1,18 @@
-import { compareStamps } from "../../session/stamp.ts";
+import { compareStamps, type Stamp } from "../../session/stamp.ts";
 import type { Counters } from "../counters.ts";
-import type { BaseMiss } from "../intake.ts";
+import { limits as latencyLimits } from "../latency/limits.ts";
 import type { Peer } from "../membership/peer.ts";
-import { limits as readsLimits } from "../reads/limits.ts";
-import type { Puller } from "../reconcile/puller.ts";
 import type { Store } from "../store/store.ts";
+import { limits as streamLimits } from "../stream/limits.ts";
+import { streamOf } from "../stream/peer-stream.ts";
 import { limits } from "./limits.ts";
+import type { Puller } from "./puller.ts";
+
+/** A write of a peer that came as a difference from a version that is not here. */
+export interface BaseMiss {
+  readonly id: string;
+  readonly stamp: Stamp;
+}
 
 interface Miss extends BaseMiss {
   readonly sequence: number;
@@ -45,12 +52,12 @@ export class BaseMisses {
     this.#counters.baseMisses += 1;
     const queue = this.#queues.get(peer) ?? { misses: [], askMs: nowMs };
     this.#queues.set(peer, queue);
-    if (queue.misses.length >= limits.baseMissesMax) {
+    if (queue.misses.length >= streamLimits.baseMissesMax) {
       this.#giveUp(peer, sequence);
       return;
     }
-    queue.misses.push({ id, stamp, sequence, giveUpMs: nowMs + limits.baseMissMsMax });
-    peer.incoming.withheldFrom = Math.min(peer.incoming.withheldFrom, sequence);
+    queue.misses.push({ id, stamp, sequence, giveUpMs: nowMs + streamLimits.baseMissMsMax });
+    streamOf(peer).incoming.withheldFrom = Math.min(streamOf(peer).incoming.withheldFrom, sequence);
   }
 
   tick(nowMs: number): void {
@@ -85,14 +92,14 @@ export class BaseMisses {
     const prefixes = new Set<number>();
     let count = 0;
     for (const { id } of queue.misses) {
-      if (prefixes.size === readsLimits.readRepairBatchMax) break;
+      if (prefixes.size === limits.readRepairBatchMax) break;
       prefixes.add(this.#store.records.hashOf(id).high >>> 0);
       count += 1;
     }
     const ranges = [...prefixes].map((prefix) => ({ level: 8, prefix }));
     queue.askMs = Number.POSITIVE_INFINITY;
     this.#puller.read(peer, ranges, nowMs, (isComplete) => {
-      queue.askMs = isComplete ? nowMs : nowMs + readsLimits.questionRetryMs;
+      queue.askMs = isComplete ? nowMs : nowMs + latencyLimits.questionRetryMs;
       if (!isComplete) return;
       for (const miss of queue.misses.slice(0, count)) this.#check(peer, miss);
       this.#keep(peer, queue, queue.misses.slice(count));
@@ -103,19 +110,19 @@ export class BaseMisses {
   #check(peer: Peer, { id, stamp, sequence }: Miss): void {
     const record = this.#store.peek(id);
     if (record !== undefined && compareStamps(record.newest, stamp) >= 0) return;
-    if (this.#store.hasStub(id)) peer.incoming.spoil(sequence);
+    if (this.#store.hasStub(id)) streamOf(peer).incoming.spoil(sequence);
     else this.#giveUp(peer, sequence);
   }
 
-  #keep({ incoming }: Peer, queue: Queue, misses: Miss[]): void {
+  #keep(peer: Peer, queue: Queue, misses: Miss[]): void {
     queue.misses = misses;
-    incoming.withheldFrom = Math.min(...misses.map(({ sequence }) => sequence));
+    streamOf(peer).incoming.withheldFrom = Math.min(...misses.map(({ sequence }) => sequence));
   }
 
   #giveUp(peer: Peer, sequence: number): void {
     this.#counters.baseMissesLost += 1;
-    peer.incoming.spoil(sequence);
-    peer.sync.lost();
+    streamOf(peer).incoming.spoil(sequence);
+    streamOf(peer).sync.lost();
     this.#onLost(peer);
   }
 }

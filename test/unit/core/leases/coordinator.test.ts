@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { Coordinator } from "../../../../src/core/consistency/coordinator.ts";
 import { Counters } from "../../../../src/core/counters.ts";
+import { Coordinator } from "../../../../src/core/leases/coordinator.ts";
 import type { Peer } from "../../../../src/core/membership/peer.ts";
 import type { PeerTable } from "../../../../src/core/membership/peer-table.ts";
 import { type BootId, Tag } from "../../../../src/protocol/frames.ts";

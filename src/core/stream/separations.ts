@@ -1,8 +1,9 @@
 import type { Phase } from "../../protocol/frames.ts";
-import type { Discovery } from "./discovery.ts";
-import { limits } from "./limits.ts";
-import type { Peer } from "./peer.ts";
-import type { PeerTable } from "./peer-table.ts";
+import type { Discovery } from "../membership/discovery.ts";
+import { limits } from "../membership/limits.ts";
+import type { Peer } from "../membership/peer.ts";
+import type { PeerTable } from "../membership/peer-table.ts";
+import { streamOf } from "./peer-stream.ts";
 import { Separation } from "./separation.ts";
 
 interface Parts {
@@ -43,8 +44,9 @@ export class Separations {
     let partedMs = discovery.hasLostStrangers ? nowMs : undefined;
     for (const peer of peers.all()) {
       if (!peer.wasUp) continue;
-      peer.separation ??= this.#byTag.get(peer.tag) ?? this.#meet(peer);
-      const { separation } = peer;
+      const stream = streamOf(peer);
+      stream.separation ??= this.#byTag.get(peer.tag) ?? this.#meet(peer);
+      const { separation } = stream;
       separation.listedMs = nowMs;
       if (this.#isSilent(peer, nowMs)) {
         separation.begin(peer.lastHeardMs);
@@ -73,7 +75,8 @@ export class Separations {
   get isAnySeparated(): boolean {
     const { peers, discovery } = this.#parts;
     const isSeparated = (peer: Peer) =>
-      discovery.isMember(peer) && (peer.suspicion.suspected || peer.separation?.isOpen === true);
+      discovery.isMember(peer) &&
+      (peer.suspicion.suspected || streamOf(peer).separation?.isOpen === true);
     return [...peers.up()].some(isSeparated) || discovery.unreachable().length > 0;
   }
 
@@ -101,7 +104,8 @@ export class Separations {
   }
 }
 
-function isInSync({ state, suspicion, sync, lacksData }: Peer): boolean {
-  if (state !== "up" || suspicion.suspected || lacksData) return false;
+function isInSync(peer: Peer): boolean {
+  const { sync, lacksData } = streamOf(peer);
+  if (peer.state !== "up" || peer.suspicion.suspected || lacksData) return false;
   return !sync.mayKnowMore && !sync.mayLack;
 }

@@ -1,6 +1,6 @@
 import type { Commit, Receipt } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { IncomingStream } from "../stream/incoming-stream.ts";
+import type { IncomingStream } from "./incoming-stream.ts";
 
 /**
  * Tracks how far this node is in sync with one peer. Other parts report events to it, and ask:

@@ -9,7 +9,10 @@ import {
   withdrawalTerm,
 } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
+import { progressOf } from "../consistency/peer-progress.ts";
+import type { Replicated, WriteBarrier } from "../consistency/write-barrier.ts";
 import type { Counters } from "../counters.ts";
+import { latencyOf } from "../latency/peer-latency.ts";
 import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { SlowPeers } from "../latency/slow-peers.ts";
 import type { Discovery } from "../membership/discovery.ts";
@@ -25,7 +28,6 @@ import { Coordinator } from "./coordinator.ts";
 import { type View, viewOf } from "./election.ts";
 import { type HeldLease, LeaseHolder } from "./lease-holder.ts";
 import { idsOfScopes, type LeaseScope, slotsOf } from "./lease-scope.ts";
-import type { Replicated, WriteBarrier } from "./write-barrier.ts";
 
 /** The right to run one conditional command, which no other node has for the same keys. */
 export interface KeyLease {
@@ -158,12 +160,12 @@ export class Leases {
   #sources(): Peer[] {
     const { freshness, peers, nodesMin } = this.#parts;
     const all = freshness.inReach().filter((peer) => this.#view.peers.includes(peer));
-    const sound = all.filter(({ isSlow }) => !isSlow);
+    const sound = all.filter((peer) => !latencyOf(peer).isSlow);
     if (sound.length === all.length || sound.length + 1 < nodesMin) return all;
     const sinceMs = this.#nowMs - limits.failoverMs - limits.cautionMs;
     const isLost = (peer: Peer) =>
       !all.includes(peer) && peer.phase === "ready" && peer.lastHeardMs > sinceMs;
-    const isOther = ({ penalty }: Peer) => !penalty.isSlow(this.#nowMs);
+    const isOther = (peer: Peer) => !latencyOf(peer).penalty.isSlow(this.#nowMs);
     return [...peers.all()].some((peer) => isLost(peer) && isOther(peer)) ? all : sound;
   }
 
@@ -211,7 +213,8 @@ export class Leases {
       (count, isEverywhere, thenMs) => {
         const ack = { peers: nodesMin - 1, timeoutMs: limits.slowBarrierMsMax };
         const mayGrow =
-          count < ack.peers && [...peers.up()].some(({ penalty }) => penalty.isSlow(thenMs));
+          count < ack.peers &&
+          [...peers.up()].some((peer) => latencyOf(peer).penalty.isSlow(thenMs));
         const again: Replicated = (holders, _, atMs) => done(holders, isEverywhere, atMs);
         if (!mayGrow || !barrier.wait(ack, thenMs, again, since)) done(count, isEverywhere, thenMs);
       },
@@ -219,8 +222,8 @@ export class Leases {
   }
 
   #leftOut(): BootId[] {
-    return [...this.#parts.peers.up()].flatMap(({ boot, progress }) =>
-      progress.state === "left_out" ? boot : [],
+    return [...this.#parts.peers.up()].flatMap((peer) =>
+      progressOf(peer).state === "left_out" ? peer.boot : [],
     );
   }
 

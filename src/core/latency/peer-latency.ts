@@ -1,0 +1,26 @@
+import { perPeer } from "../membership/peer.ts";
+import { Inquiry } from "./inquiry.ts";
+import { Penalty } from "./penalty.ts";
+import { RoundTrips } from "./round-trips.ts";
+
+/** Tracks how fast one peer answers. */
+class PeerLatency {
+  readonly inquiry = new Inquiry();
+  roundTrips = new RoundTrips();
+  penalty = new Penalty();
+  /** The findings of `SlowPeers`: it is far slower than the others, or alive without replying. */
+  isSlow = false;
+  isCutOff = false;
+
+  /** Whether requests go on without the peer where they can. */
+  get isImpaired(): boolean {
+    return this.isSlow || this.isCutOff;
+  }
+
+  measureAnew(): void {
+    this.roundTrips = new RoundTrips();
+    this.isCutOff = false;
+  }
+}
+
+export const latencyOf = perPeer(() => new PeerLatency());

@@ -1,0 +1,18 @@
+import { latencyOf } from "./latency/peer-latency.ts";
+import type { PeerObserver } from "./membership/peer-table.ts";
+import { roundsOf } from "./reconcile/rounds.ts";
+import { streamOf } from "./stream/peer-stream.ts";
+
+/** Connects membership to the state that the other parts keep for each peer. */
+export const peerObserver: PeerObserver = {
+  peerUp: (peer) => latencyOf(peer).measureAnew(),
+  peerRestarted(peer, former) {
+    latencyOf(peer).penalty = latencyOf(former).penalty;
+  },
+  peerGone(peer) {
+    roundsOf(peer).mismatchSinceMs = Number.POSITIVE_INFINITY;
+  },
+  peerWasSilent: (peer) => roundsOf(peer).doubt(),
+  isEnrolled: (peer) => streamOf(peer).isEnrolled,
+  patienceMs: (peer, nowMs) => latencyOf(peer).inquiry.patienceMs(nowMs),
+};

@@ -1,0 +1,50 @@
+import { perPeer } from "../membership/peer.ts";
+import { streamOf } from "../stream/peer-stream.ts";
+import type { PeerSync } from "../stream/peer-sync.ts";
+import { limits } from "./limits.ts";
+import { VainPulls } from "./vain-pulls.ts";
+
+/** The schedule of anti-entropy with one peer. */
+class Rounds {
+  readonly #sync: PeerSync;
+  /** Since when its digest has differed from ours; Infinity: they are equal. */
+  mismatchSinceMs = Number.POSITIVE_INFINITY;
+  /** When its digest was last equal to ours. */
+  equalMs = Number.NEGATIVE_INFINITY;
+  /** When the next round may start, and the pause after that one. */
+  nextRoundMs = 0;
+  roundPauseMs: number = limits.roundEveryMs;
+  readonly vainPulls = new VainPulls();
+  /** How many leaves were listed to it record by record, and since when they are counted. */
+  leavesTold = 0;
+  leavesToldSinceMs = Number.NEGATIVE_INFINITY;
+  /** When and which slice to compare next, while this node is behind with sending. */
+  nextSliceMs = Number.NEGATIVE_INFINITY;
+  slice = 0;
+
+  constructor(sync: PeerSync) {
+    this.#sync = sync;
+  }
+
+  /** Either side may lack what the other has, so they should compare soon. */
+  doubt(): void {
+    this.#sync.separated();
+    this.compareSoon();
+  }
+
+  /** Ends the pause between rounds, since the cause of fruitless rounds may be gone. */
+  compareSoon(): void {
+    this.nextRoundMs = 0;
+    this.roundPauseMs = limits.roundEveryMs;
+  }
+
+  /** Like `compareSoon`, without waiting whether repair makes both equal. */
+  compareAtOnce(): void {
+    this.compareSoon();
+    if (this.mismatchSinceMs !== Number.POSITIVE_INFINITY) {
+      this.mismatchSinceMs = Number.NEGATIVE_INFINITY;
+    }
+  }
+}
+
+export const roundsOf = perPeer((peer) => new Rounds(streamOf(peer).sync));
