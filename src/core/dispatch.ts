@@ -1,6 +1,6 @@
 import { unreachable } from "../base/assert.ts";
 import type { Now } from "../base/now.ts";
-import { announcement, Feature } from "../protocol/features.ts";
+import { announcement } from "../protocol/features.ts";
 import {
   type Absent,
   type BootId,
@@ -317,7 +317,7 @@ export class Dispatch {
 
   /** A peer gets receipts only once it has announced that it knows them. */
   #onConfirm(peer: Peer, confirm: Confirm): void {
-    if (peer.supports(Feature.consistency)) {
+    if (peer.hasAnnounced) {
       streamOf(peer).sync.confirmAsked(confirm.last, this.#now.monotonicMs);
       return;
     }

@@ -85,12 +85,7 @@ export function sessionService(
     subscribe: (listener) => replica.messages.subscribe(listener),
     ask: (question, done) => {
       driver.wake();
-      return replica.messages.questions.ask(
-        Topic.subscribers,
-        question,
-        clock.now().monotonicMs,
-        done,
-      );
+      replica.messages.questions.ask(Topic.subscribers, question, clock.now().monotonicMs, done);
     },
     answerWith: (answer) => replica.messages.questions.answerWith(Topic.subscribers, answer),
     usage: () => {

@@ -102,8 +102,8 @@ export interface SessionService {
   publish(channel: Uint8Array, text: Uint8Array, done?: () => void): void;
   /** Passes the messages of peers to this listener, in place of an earlier one. */
   subscribe(listener: MessageListener): void;
-  /** Asks all peers, and calls back at once or later. False: some are of a release that cannot answer. */
-  ask(question: Uint8Array, done: (answers: readonly Uint8Array[]) => void): boolean;
+  /** Asks all peers, and calls back at once or later. */
+  ask(question: Uint8Array, done: (answers: readonly Uint8Array[]) => void): void;
   /** Answers the questions of peers, in place of an earlier function. */
   answerWith(answer: (question: Uint8Array) => Uint8Array): void;
   list(query: ListQuery): ListPage;

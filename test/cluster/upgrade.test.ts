@@ -27,7 +27,7 @@ import { withoutRedis } from "../support/redis/redis-process.ts";
 import type { RedisReply } from "../support/redis/redis-replies.ts";
 import { RedisSite } from "../support/redis/redis-site.ts";
 
-const previous = { commit: "c0074d3", version: "0.2.0" };
+const previous = { commit: "533158f", version: "0.3.0" };
 /** Its nodes do not share a cluster with these, but its clients and directories have to work. */
 const oldest = { commit: "7bb69f0" };
 const skip = withoutCommit(previous.commit) || withoutCommit(oldest.commit);

@@ -4,7 +4,10 @@ export interface Notice {
   readonly storeId: number;
   /** All that the sender's stream has carried up to this number is in that store. */
   readonly stored: number;
-  /** While some saves fail, it has let go of the others up to this number. Nodes of 0.2.0 do not say. */
+  /**
+   * While some saves fail, it has let go of the others up to this number. The receiver discards
+   * the number unless both have reached the same store.
+   */
   readonly released: number | undefined;
   /** All that it held at this stamp time is there as well, whoever had written it. */
   readonly savedTime: number;
@@ -22,7 +25,6 @@ export interface Copies {
 }
 
 const Kind = { notice: 1, copies: 2 } as const;
-const noticeBytesMin = 30;
 const noticeBytes = 38;
 const copiesHeadBytes = 9;
 
@@ -51,11 +53,11 @@ export function decodeNotice(bytes: Uint8Array): Notice | Copies | undefined {
   if (bytes[0] === Kind.copies) {
     return { kind: "copies", time: number, block: bytes.subarray(copiesHeadBytes) };
   }
-  if (bytes[0] !== Kind.notice || bytes.length < noticeBytesMin) return undefined;
+  if (bytes[0] !== Kind.notice || bytes.length < noticeBytes) return undefined;
   const [storeId, isSound] = [view.getUint32(9), bytes[13] === 1];
   const [savedTime, unsentTime] = [view.getFloat64(14), view.getFloat64(22)];
-  const released = bytes.length < noticeBytes ? undefined : view.getFloat64(30);
-  if (![savedTime, unsentTime, released ?? 0].every(isWhole)) return undefined;
+  const released = view.getFloat64(30);
+  if (![savedTime, unsentTime, released].every(isWhole)) return undefined;
   return { kind: "notice", storeId, stored: number, released, savedTime, unsentTime, isSound };
 }
 

@@ -21,7 +21,7 @@ export interface WriteBehindParts {
   readonly validity: Validity;
   readonly audit: Audit;
   fullness(): number;
-  /** Whether all peers know `released`. */
+  /** Whether all peers have reached the same backing store, and so heed `released`. */
   mayRelease(): boolean;
 }
 

@@ -1,5 +1,4 @@
 import { backOffMs } from "../../base/back-off.ts";
-import { Feature } from "../../protocol/features.ts";
 import { type Commit, type Confirmed, type Receipt, Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
@@ -218,7 +217,7 @@ export class WriteBarrier {
       if (isAwaited(peer)) this.#dismissIfSlow(peer, nowMs);
       if (isAwaited(peer)) this.#chase(peer, nowMs);
       if (isAwaited(peer)) confirmed = Math.min(confirmed, progressOf(peer).confirmed);
-      else if (peer.state === "up" && peer.supports(Feature.consistency)) this.#remind(peer, nowMs);
+      else if (peer.state === "up" && peer.hasAnnounced) this.#remind(peer, nowMs);
     }
     for (let next = this.#sent[0]; next && next.last <= confirmed; next = this.#sent[0]) {
       this.#sent.shift();
@@ -445,11 +444,7 @@ export class WriteBarrier {
 
 /** A peer that has not announced its features may not have verified this node, and cannot confirm. */
 export function isAwaited(peer: Peer): boolean {
-  return (
-    peer.state === "up" &&
-    peer.supports(Feature.consistency) &&
-    progressOf(peer).state !== "left_out"
-  );
+  return peer.state === "up" && peer.hasAnnounced && progressOf(peer).state !== "left_out";
 }
 
 /** The slow node may be seconds behind its socket, so it keeps waiting for a peer that it hears. */

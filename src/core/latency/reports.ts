@@ -1,4 +1,3 @@
-import { Feature } from "../../protocol/features.ts";
 import { type BootId, type Report, Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Peer } from "../membership/peer.ts";
@@ -78,10 +77,7 @@ export class Reports {
   take(nowMs: number): Report[] {
     const { slow, cutOff } = this.#own;
     if (slow.length + cutOff.length > 0) this.#toldUntilMs = nowMs + protocolLimits.reportMs;
-    if (nowMs >= this.#toldUntilMs) return [];
-    const isUnknown = (peer: Peer) =>
-      peer.features !== undefined && !peer.supports(Feature.latency);
-    return [...this.#peers.up()].some(isUnknown) ? [] : [this.#own];
+    return nowMs < this.#toldUntilMs ? [this.#own] : [];
   }
 
   /** Returns the boots that most others report. A joining node has had no time to find out. */

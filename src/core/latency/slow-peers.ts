@@ -1,4 +1,3 @@
-import { Feature } from "../../protocol/features.ts";
 import { type BootId, type Echo, type Report, Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
@@ -220,7 +219,7 @@ function cutOffMs(peer: Peer, nowMs: number): number {
 }
 
 function isMeasured(peer: Peer): boolean {
-  return peer.state === "up" && peer.supports(Feature.latency);
+  return peer.state === "up" && peer.hasAnnounced;
 }
 
 /** Late replies alone do not prolong a watch, or a network with jitter would never be idle. */

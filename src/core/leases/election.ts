@@ -1,4 +1,3 @@
-import { Feature } from "../../protocol/features.ts";
 import type { BootId, Phase } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { SlowPeers } from "../latency/slow-peers.ts";
@@ -24,8 +23,7 @@ interface Elector {
 /**
  * Elects the coordinator: the oldest ready member, which boot ids show since they begin with the
  * start time. A member that most others report as slow or cut off is skipped, as with CheckQuorum
- * in etcd, unless that applies to all. Nodes that do not support reports would not follow that
- * choice.
+ * in etcd, unless that applies to all.
  *
  * A peer leaves the view shortly before the failure detector declares it down, and also when this
  * node hears nobody, so that failover takes a bounded time. A peer that others vouch for stays in
@@ -36,19 +34,17 @@ export function viewOf(self: Elector, nowMs: number): View {
   const peers: Peer[] = [];
   const ready = self.phase() === "ready" ? [self.boot] : [];
   let untilMs = Number.POSITIVE_INFINITY;
-  let areAllReporting = true;
   for (const peer of self.peers.all()) {
-    if (peer.state !== "up" || !peer.supports(Feature.consistency)) continue;
+    if (peer.state !== "up" || !peer.hasAnnounced) continue;
     const heardMs = Math.max(peer.lastHeardMs, peer.suspicion.vouchedMs - limits.pingAfterMs);
     if (nowMs >= heardMs + limits.failoverMs || reports.isAgreed("cutOff", peer.boot)) continue;
     peers.push(peer);
     untilMs = Math.min(untilMs, heardMs + limits.failoverMs);
-    areAllReporting &&= peer.supports(Feature.latency);
     if (peer.phase === "ready") ready.push(peer.boot);
   }
   const isFit = (boot: BootId) =>
     !reports.isAgreed("slow", boot) && !reports.isAgreed("cutOff", boot);
   ready.sort();
-  const coordinator = (areAllReporting ? ready.find(isFit) : undefined) ?? ready[0];
+  const coordinator = ready.find(isFit) ?? ready[0];
   return { coordinator, peers, untilMs };
 }

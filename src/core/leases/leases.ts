@@ -1,5 +1,5 @@
 import { unreachable } from "../../base/assert.ts";
-import { announcement, Feature } from "../../protocol/features.ts";
+import { announcement } from "../../protocol/features.ts";
 import {
   type BootId,
   type Heartbeat,
@@ -231,13 +231,8 @@ export class Leases {
   #send(to: BootId, frame: LeaseFrame, missed: readonly BootId[] = []): void {
     const { boot, peers, heartbeat } = this.#parts;
     const peer = peers.get(to);
-    let frames: LeaseFrame[] = [frame];
-    if (frame.tag === Tag.acquire && missed.length > 0) {
-      const isUnderstood = peer === undefined || peer.supports(Feature.latency);
-      frames = isUnderstood
-        ? [{ tag: Tag.missed, boots: missed }, frame]
-        : [{ ...frame, isPartial: true }];
-    }
+    const hasMissed = frame.tag === Tag.acquire && missed.length > 0;
+    const frames: LeaseFrame[] = hasMissed ? [{ tag: Tag.missed, boots: missed }, frame] : [frame];
     if (to === boot) for (const each of frames) this.#take(to, each);
     if (peer?.state !== "up") return;
     // A member consents only once it knows that this node is ready.

@@ -1,4 +1,3 @@
-import { Feature } from "../../protocol/features.ts";
 import type { BootId, Member } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
@@ -78,7 +77,7 @@ export class Discovery {
   /** Whether new members would be learned by gossip, so that names need no frequent lookups. */
   get isGossiped(): boolean {
     const reached = [...this.#peers.all()].filter((peer) => this.#isReached(peer));
-    return reached.length > 0 && reached.every((peer) => peer.supports(Feature.members));
+    return reached.length > 0 && reached.every((peer) => peer.hasAnnounced);
   }
 
   /** Takes members that a peer has listed. */

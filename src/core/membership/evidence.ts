@@ -68,7 +68,8 @@ export class Evidence {
   tick(nowMs: number): void {
     if (this.#state === "searching") {
       const up = [...this.#peers.up()];
-      if (up.some((peer) => peer.phase === "ready" && peer.isIntroduced)) this.#state = "found";
+      if (up.some((peer) => peer.phase === "ready" && peer.listRequest.isAnswered))
+        this.#state = "found";
     } else if (this.#state === "timed_out" && nowMs >= this.#reviewMs) {
       this.#reviewMs = nowMs + limits.seedSearchMs;
       const isOld = nowMs >= this.#timeoutMs() + limits.peerForgetMs;
@@ -104,7 +105,7 @@ export class Evidence {
     const unmet = this.#discovery.unmet().map(({ firstMs }) => firstMs);
     const { observer } = this.#peers;
     const open = [...this.#peers.up()].filter(
-      (peer) => !peer.isIntroduced || !observer.isEnrolled(peer),
+      (peer) => !peer.listRequest.isAnswered || !observer.isEnrolled(peer),
     );
     const sinceMs = Math.max(...unmet, ...open.map(({ listRequest }) => listRequest.upSinceMs));
     return sinceMs + patienceMs;

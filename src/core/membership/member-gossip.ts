@@ -1,7 +1,6 @@
 import { backOffMs } from "../../base/back-off.ts";
 import type { Prng } from "../../base/prng.ts";
 import { membersThatFit } from "../../protocol/datagram-room.ts";
-import { Feature } from "../../protocol/features.ts";
 import { type AskMembers, type Member, type Members, Tag } from "../../protocol/frames.ts";
 import type { Counters } from "../counters.ts";
 import type { Budget, Outbox } from "../outbox.ts";
@@ -50,13 +49,13 @@ export class MemberGossip {
   tick(nowMs: number): void {
     this.#dueMs = Number.POSITIVE_INFINITY;
     for (const peer of this.#peers.all()) {
-      if (peer.state !== "up" || !peer.supports(Feature.members)) continue;
+      if (peer.state !== "up" || !peer.hasAnnounced) continue;
       if (nowMs >= peer.listRequest.dueMs) this.#ask(peer, nowMs);
       this.#dueMs = Math.min(this.#dueMs, peer.listRequest.dueMs);
     }
   }
 
-  /** Answers with one page of the list. Any peer that asks supports the answer's frame. */
+  /** Answers with one page of the list. */
   onAsk(peer: Peer, { nonce, after }: AskMembers, isSearching: boolean): void {
     const rest = this.#discovery.list().filter(({ boot }) => boot > after && boot !== peer.boot);
     rest.sort((left, right) => (left.boot < right.boot ? -1 : 1));

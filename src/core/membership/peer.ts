@@ -138,13 +138,11 @@ export class PeerEntry {
   }
 
   /**
-   * Whether it has verified this node, and has listed its members if it can. A node announces its
-   * features only to peers that it has verified.
+   * Whether it has announced its features, and so has verified this node. A node of 0.1.0 never
+   * counts as announced, since it would drop most frames.
    */
-  get isIntroduced(): boolean {
-    return this.supports(Feature.members)
-      ? this.listRequest.isAnswered
-      : this.features !== undefined;
+  get hasAnnounced(): boolean {
+    return this.supports(Feature.consistency);
   }
 
   get who(): PeerName {

@@ -1,4 +1,3 @@
-import { Feature } from "../../protocol/features.ts";
 import { type BootId, type Publish, type Published, Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { ackOfAll, isAwaited, type WriteBarrier } from "../consistency/write-barrier.ts";
@@ -151,7 +150,7 @@ export class Messages {
       const isGone = peer.state !== "up";
       outgoing.giveUp(({ publishedMs }) => isGone || nowMs >= publishedMs + limits.messageMsMax);
       if (isGone) this.#outgoing.delete(peer);
-      else if (peer.supports(Feature.messages)) outgoing.send(this.#released, this.#outbox, nowMs);
+      else if (peer.hasAnnounced) outgoing.send(this.#released, this.#outbox, nowMs);
       isIdle &&= outgoing.isIdle;
     }
     if (isIdle) this.#newest = undefined;

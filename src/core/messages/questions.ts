@@ -1,4 +1,3 @@
-import { Feature } from "../../protocol/features.ts";
 import type { BootId } from "../../protocol/frames.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
@@ -45,16 +44,10 @@ export class Questions {
     this.#answerers.set(topic, answer);
   }
 
-  /**
-   * Calls back, at once or within a tick, when each peer has answered, is down, or has had its time.
-   * Returns false, and never calls back, if a peer lacks the feature.
-   */
-  ask(topic: Topic, question: Uint8Array, nowMs: number, done: Open["done"]): boolean {
+  /** Calls back, at once or within a tick, when each peer has answered, is down, or has had its time. */
+  ask(topic: Topic, question: Uint8Array, nowMs: number, done: Open["done"]): void {
     const { boot, peers } = this.#parts;
     const awaited = new Set(peers.up());
-    const isUnable = ({ features = Feature.questions }: Peer) =>
-      (features & Feature.questions) === 0;
-    if ([...awaited].some(isUnable)) return false;
     if (awaited.size === 0) done([]);
     else {
       this.#last = (this.#last + 1) >>> 0;
@@ -62,7 +55,6 @@ export class Questions {
       this.#open.set(this.#last, { awaited, answers: [], untilMs, done });
       this.#send(topic, this.#last, boot, question, nowMs);
     }
-    return true;
   }
 
   receive(peer: Peer, text: Uint8Array, nowMs: number): void {

@@ -1,4 +1,4 @@
-import { announcement, Feature } from "../../protocol/features.ts";
+import { announcement } from "../../protocol/features.ts";
 import {
   type BootId,
   type Commit,
@@ -267,7 +267,7 @@ function holdsUnsaved(peer: Peer): boolean {
 }
 
 function takesPart(peer: Peer): boolean {
-  return peer.state === "up" && sharesTime(peer) && peer.supports(Feature.consistency);
+  return peer.state === "up" && sharesTime(peer) && peer.hasAnnounced;
 }
 
 function isUnmet(peer: Peer): boolean {

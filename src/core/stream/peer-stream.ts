@@ -1,4 +1,3 @@
-import { Feature } from "../../protocol/features.ts";
 import type { Path } from "../membership/path.ts";
 import { type Peer, perPeer } from "../membership/peer.ts";
 import type { Address } from "../outbox.ts";
@@ -37,7 +36,7 @@ class PeerStream {
 
   /** A join that begins once this holds misses no confirmed write of the peer. */
   get isEnrolled(): boolean {
-    return this.sync.isEnrolled || !this.#peer.supports(Feature.consistency);
+    return this.sync.isEnrolled || !this.#peer.hasAnnounced;
   }
 
   /** Of the peer's stream from this number on, nothing was given up or refused. */

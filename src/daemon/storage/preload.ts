@@ -72,11 +72,12 @@ export class Preload {
     const name = `${replica.boot} ${job}`;
     this.#goOn(name, mayLoad);
     const peers = [...replica.peers.up()].length;
-    const report = (answers: readonly Uint8Array[], isUnderstood = true) =>
-      done({ own: this.#state(), peers, answers: answers.flatMap(parsed), isUnderstood });
+    // The command line of 0.3.0 gives up without `isUnderstood`.
+    const report = (answers: readonly Uint8Array[]) =>
+      done({ own: this.#state(), peers, answers: answers.flatMap(parsed), isUnderstood: true });
     const question = Buffer.from(mayLoad ? name : "", "latin1");
     const nowMs = this.#driver.now().monotonicMs;
-    if (!replica.messages.questions.ask(Topic.preload, question, nowMs, report)) report([], false);
+    replica.messages.questions.ask(Topic.preload, question, nowMs, report);
     this.#driver.wake();
   };
 

@@ -806,9 +806,9 @@ const security: readonly PlantedBug[] = [
 
 const discovery: readonly PlantedBug[] = [
   {
-    name: "discovery: members are asked of peers without the feature",
+    name: "discovery: members are asked of peers that have not announced their features",
     file: "core/membership/member-gossip.js",
-    find: " || !peer.supports(Feature.members)",
+    find: " || !peer.hasAnnounced",
     replace: "",
     why: "nodes of the former release refuse the datagram",
     test: "simulation/scenarios/discovery",

@@ -52,12 +52,11 @@ function warnings({ replica, now }: VirtualNode): string {
   return all.map(({ code, text }) => `${code}: ${text}`).join("\n");
 }
 
-test("a peer is asked for members only once it has announced the feature", () => {
+test("a peer is asked for members only once it has announced its features", () => {
   const lone = withReadyPeer();
-  lone.receive({ ...announcement(), index: 0b110 });
   lone.pass(500);
   assert.deepEqual(lone.outbox.framesOf(Tag.askMembers), []);
-  lone.receive({ ...announcement(), index: 0b111 });
+  lone.receive(announcement());
   lone.tick();
   assert.equal(lone.outbox.framesOf(Tag.askMembers).length, 1);
 });

@@ -201,9 +201,8 @@ export class FakeService implements SessionService {
 
   subscribe(): void {}
 
-  ask(_question: Uint8Array, done: (answers: readonly Uint8Array[]) => void): boolean {
+  ask(_question: Uint8Array, done: (answers: readonly Uint8Array[]) => void): void {
     done([]);
-    return true;
   }
 
   answerWith(): void {}

@@ -133,6 +133,8 @@ export class LoneReplica {
     this.outbox.sent.push(...before);
     receive([{ tag: Tag.ack, nonce: peer.challenge }]);
     Object.assign(peer, { path: knownPath(), features: peer.features ?? 0 });
+    // Unless a test announces features, the peer is not asked for members, and knows of none.
+    if (!peer.hasAnnounced) peer.listRequest.isAnswered = true;
   }
 
   /** From somebody who is heard and never answers a ping. */

@@ -12,7 +12,6 @@ interface Report {
   readonly own: PreloadState;
   readonly answers: readonly PreloadState[];
   readonly peers: number;
-  readonly isUnderstood: boolean;
 }
 
 const lookEveryMs = 200;
@@ -70,11 +69,10 @@ async function follow(ask: () => Promise<unknown>, isLoading: boolean, timeoutMs
   }
 }
 
-function nodesIn({ own, answers, isUnderstood }: Report, isLoading: boolean): Nodes {
+function nodesIn({ own, answers }: Report, isLoading: boolean): Nodes {
   if (own.state === "none") {
     throw failure(`${own.node} has no backing store`, "Run the command on a node that has it");
   }
-  if (!isUnderstood) throw failure("some nodes run an earlier release", "Update all nodes first");
   const full = [own, ...answers].find(({ state }) => isLoading && state === "full");
   if (full === undefined) return [own, ...answers];
   throw failure(

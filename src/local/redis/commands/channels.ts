@@ -48,26 +48,17 @@ const pubsub: Run = (call) => {
     return reply.refuse("notSupported", "ERR NUMSUB is not allowed in MULTI or a script");
   if (args.bytes > redisLimits.redisCountedChannelsBytesMax) return reply.refuse("channelsTooMany");
   const named = argumentsFrom(call, 2);
-  const answer = (write: () => void) =>
-    client.connection.reply(() => {
-      client.isBlocked = false;
-      write();
-    });
-  const show = (counts: readonly number[]) => {
-    reply.array(2 * named.length);
-    for (const [at, channel] of named.entries()) {
-      reply.bulk(channel);
-      reply.integer(counts[at] as number);
-    }
-  };
   client.isBlocked = true;
   client.connection.defer();
-  if (channels.count(named, (counts) => answer(() => show(counts)))) return;
-  answer(() =>
-    reply.refuse(
-      "notSupported",
-      "ERR subscribers cannot be counted while a node runs version 0.2.0",
-    ),
+  channels.count(named, (counts) =>
+    client.connection.reply(() => {
+      client.isBlocked = false;
+      reply.array(2 * named.length);
+      for (const [at, channel] of named.entries()) {
+        reply.bulk(channel);
+        reply.integer(counts[at] as number);
+      }
+    }),
   );
 };
 

@@ -25,9 +25,9 @@ export class Channels {
     service.answerWith((question) => packed(listIn(question).map(this.#countHere)));
   }
 
-  /** Counts the subscribers of each channel on all nodes. False: they cannot be asked. */
-  count(channels: readonly string[], done: (counts: readonly number[]) => void): boolean {
-    return this.#service.ask(packed(channels), (answers) => {
+  /** Counts the subscribers of each channel on all nodes. */
+  count(channels: readonly string[], done: (counts: readonly number[]) => void): void {
+    this.#service.ask(packed(channels), (answers) => {
       const ofPeers = answers.map(listIn);
       const sum = (at: number) => ofPeers.reduce((all, counts) => all + countIn(counts[at]), 0);
       done(channels.map((channel, at) => this.#countHere(channel) + sum(at)));

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ScanCursors } from "../../../../src/local/redis/keyspace/scan-cursors.ts";
-import { Feature } from "../../../../src/protocol/features.ts";
 import { limits } from "../../../support/limits.ts";
 import { RedisClient } from "../../../support/redis/redis-client.ts";
 import type { RedisReply } from "../../../support/redis/redis-replies.ts";
@@ -22,13 +21,6 @@ test("PUBSUB NUMSUB counts the subscribers of all nodes that answer", async (t) 
   assert.deepEqual(await everything(), list("pmessage", "*", "first", ""));
   cluster.node(1).kill();
   assert.deepEqual(await count(), list("r\xffoom", ":1", "none", ":0"));
-});
-
-test("PUBSUB NUMSUB is refused while a peer cannot answer it", async (t) => {
-  const { sides, one } = virtualRedis(t);
-  for (const peer of sides[0].node.replica.peers.all())
-    peer.announceFeatures(Feature.questions - 1);
-  assert.match(String(await one("PUBSUB", "NUMSUB", "room")), /^-ERR .* 0\.2\.0/);
 });
 
 test("INFO counts clients, commands and bytes", async (t) => {
