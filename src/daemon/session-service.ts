@@ -1,5 +1,5 @@
 import type { Now } from "../base/now.ts";
-import type { KeyLease } from "../core/consistency/leases.ts";
+import type { KeyLease } from "../core/leases/leases.ts";
 import { isOfNodes } from "../core/messages/messages.ts";
 import { Topic } from "../core/messages/questions.ts";
 import type { KeyService, Lease, SessionService } from "../local/service.ts";
@@ -85,12 +85,7 @@ export function sessionService(
     subscribe: (listener) => replica.messages.subscribe(listener),
     ask: (question, done) => {
       driver.wake();
-      return replica.messages.questions.ask(
-        Topic.subscribers,
-        question,
-        clock.now().monotonicMs,
-        done,
-      );
+      replica.messages.questions.ask(Topic.subscribers, question, clock.now().monotonicMs, done);
     },
     answerWith: (answer) => replica.messages.questions.answerWith(Topic.subscribers, answer),
     usage: () => {

@@ -1,4 +1,3 @@
-import { Feature } from "../../protocol/features.ts";
 import type { BootId, Member } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
@@ -6,7 +5,7 @@ import type { Address } from "../outbox.ts";
 import type { FailureDetector } from "./failure-detector.ts";
 import type { Greeter } from "./greeter.ts";
 import { limits } from "./limits.ts";
-import type { Peer } from "./peer.ts";
+import type { Peer, PeerEntry } from "./peer.ts";
 import type { PeerTable } from "./peer-table.ts";
 import type { Seeds } from "./seeds.ts";
 
@@ -64,7 +63,8 @@ export class Discovery {
   resolved(name: string, addresses: readonly Address[] | undefined, nowMs: number): void {
     const before = this.seeds.listed;
     if (!this.seeds.answer(name, addresses, nowMs)) return;
-    for (const peer of this.#peers.all()) {
+    const all: Iterable<PeerEntry> = this.#peers.all();
+    for (const peer of all) {
       if (before.has(peer.address)) peer.listedAddress = peer.address;
     }
     for (const [boot, { member }] of this.#rumours) {
@@ -77,7 +77,7 @@ export class Discovery {
   /** Whether new members would be learned by gossip, so that names need no frequent lookups. */
   get isGossiped(): boolean {
     const reached = [...this.#peers.all()].filter((peer) => this.#isReached(peer));
-    return reached.length > 0 && reached.every((peer) => peer.supports(Feature.members));
+    return reached.length > 0 && reached.every((peer) => peer.hasAnnounced);
   }
 
   /** Takes members that a peer has listed. */

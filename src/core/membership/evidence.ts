@@ -68,7 +68,8 @@ export class Evidence {
   tick(nowMs: number): void {
     if (this.#state === "searching") {
       const up = [...this.#peers.up()];
-      if (up.some((peer) => peer.phase === "ready" && peer.isIntroduced)) this.#state = "found";
+      if (up.some((peer) => peer.phase === "ready" && peer.listRequest.isAnswered))
+        this.#state = "found";
     } else if (this.#state === "timed_out" && nowMs >= this.#reviewMs) {
       this.#reviewMs = nowMs + limits.seedSearchMs;
       const isOld = nowMs >= this.#timeoutMs() + limits.peerForgetMs;
@@ -102,7 +103,10 @@ export class Evidence {
   /** The time until which to wait for all members to know this node, and for it to know them. */
   introducedMs(patienceMs: number = limits.introductionMs): number {
     const unmet = this.#discovery.unmet().map(({ firstMs }) => firstMs);
-    const open = [...this.#peers.up()].filter((peer) => !peer.isIntroduced || !peer.isEnrolled);
+    const { observer } = this.#peers;
+    const open = [...this.#peers.up()].filter(
+      (peer) => !peer.listRequest.isAnswered || !observer.isEnrolled(peer),
+    );
     const sinceMs = Math.max(...unmet, ...open.map(({ listRequest }) => listRequest.upSinceMs));
     return sinceMs + patienceMs;
   }

@@ -1,11 +1,9 @@
 import { backOffMs } from "../../base/back-off.ts";
 import type { Prng } from "../../base/prng.ts";
 import { membersThatFit } from "../../protocol/datagram-room.ts";
-import { Feature } from "../../protocol/features.ts";
 import { type AskMembers, type Member, type Members, Tag } from "../../protocol/frames.ts";
 import type { Counters } from "../counters.ts";
-import type { RetryBudget } from "../latency/retry-budget.ts";
-import type { Outbox } from "../outbox.ts";
+import type { Budget, Outbox } from "../outbox.ts";
 import type { Discovery } from "./discovery.ts";
 import { limits } from "./limits.ts";
 import { listStart } from "./list-request.ts";
@@ -23,14 +21,14 @@ import type { PeerTable } from "./peer-table.ts";
 export class MemberGossip {
   readonly #peers: PeerTable;
   readonly #discovery: Discovery;
-  readonly #budget: RetryBudget;
+  readonly #budget: Budget;
   readonly #prng: Prng;
   readonly #outbox: Outbox;
   readonly #counters: Counters;
   #dueMs = Number.POSITIVE_INFINITY;
 
   constructor(
-    { peers, budget }: { peers: PeerTable; budget: RetryBudget },
+    { peers, budget }: { peers: PeerTable; budget: Budget },
     discovery: Discovery,
     prng: Prng,
     outbox: Outbox,
@@ -51,13 +49,13 @@ export class MemberGossip {
   tick(nowMs: number): void {
     this.#dueMs = Number.POSITIVE_INFINITY;
     for (const peer of this.#peers.all()) {
-      if (peer.state !== "up" || !peer.supports(Feature.members)) continue;
+      if (peer.state !== "up" || !peer.hasAnnounced) continue;
       if (nowMs >= peer.listRequest.dueMs) this.#ask(peer, nowMs);
       this.#dueMs = Math.min(this.#dueMs, peer.listRequest.dueMs);
     }
   }
 
-  /** Answers with one page of the list. Any peer that asks supports the answer's frame. */
+  /** Answers with one page of the list. */
   onAsk(peer: Peer, { nonce, after }: AskMembers, isSearching: boolean): void {
     const rest = this.#discovery.list().filter(({ boot }) => boot > after && boot !== peer.boot);
     rest.sort((left, right) => (left.boot < right.boot ? -1 : 1));

@@ -64,11 +64,7 @@ const pubsub: Run = (call) => {
       reply.integer(counts[at] as number);
     }
   };
-  call.runner.suspend(call, (finish) => {
-    if (channels.count(named, (counts) => finish(() => show(counts)))) return;
-    const text = "ERR subscribers cannot be counted while a node runs version 0.2.0";
-    finish(() => reply.refuse("notSupported", text));
-  });
+  call.runner.suspend(call, (finish) => channels.count(named, (counts) => finish(() => show(counts))));
 };
 
 export const channelCommands: readonly Command[] = [

@@ -3,7 +3,7 @@
  * command waited for its own lease, each would cost a round trip. So one lease covers those that
  * have arrived, and they run in order. Holding several leases could deadlock with another node.
  */
-import type { LeaseScope } from "../../../core/consistency/lease-scope.ts";
+import type { LeaseScope } from "../../../core/leases/lease-scope.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { SharedLease } from "../server/client-state.ts";
 import { scopesOf } from "./claims.ts";

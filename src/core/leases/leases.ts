@@ -1,5 +1,5 @@
 import { unreachable } from "../../base/assert.ts";
-import { announcement, Feature } from "../../protocol/features.ts";
+import { announcement } from "../../protocol/features.ts";
 import {
   type BootId,
   type Heartbeat,
@@ -9,7 +9,10 @@ import {
   withdrawalTerm,
 } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
+import { progressOf } from "../consistency/peer-progress.ts";
+import type { Replicated, WriteBarrier } from "../consistency/write-barrier.ts";
 import type { Counters } from "../counters.ts";
+import { latencyOf } from "../latency/peer-latency.ts";
 import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { SlowPeers } from "../latency/slow-peers.ts";
 import type { Discovery } from "../membership/discovery.ts";
@@ -25,7 +28,6 @@ import { Coordinator } from "./coordinator.ts";
 import { type View, viewOf } from "./election.ts";
 import { type HeldLease, LeaseHolder } from "./lease-holder.ts";
 import { idsOfScopes, type LeaseScope, slotsOf } from "./lease-scope.ts";
-import type { Replicated, WriteBarrier } from "./write-barrier.ts";
 
 /** The right to run one conditional command, which no other node has for the same keys. */
 export interface KeyLease {
@@ -158,12 +160,12 @@ export class Leases {
   #sources(): Peer[] {
     const { freshness, peers, nodesMin } = this.#parts;
     const all = freshness.inReach().filter((peer) => this.#view.peers.includes(peer));
-    const sound = all.filter(({ isSlow }) => !isSlow);
+    const sound = all.filter((peer) => !latencyOf(peer).isSlow);
     if (sound.length === all.length || sound.length + 1 < nodesMin) return all;
     const sinceMs = this.#nowMs - limits.failoverMs - limits.cautionMs;
     const isLost = (peer: Peer) =>
       !all.includes(peer) && peer.phase === "ready" && peer.lastHeardMs > sinceMs;
-    const isOther = ({ penalty }: Peer) => !penalty.isSlow(this.#nowMs);
+    const isOther = (peer: Peer) => !latencyOf(peer).penalty.isSlow(this.#nowMs);
     return [...peers.all()].some((peer) => isLost(peer) && isOther(peer)) ? all : sound;
   }
 
@@ -211,7 +213,8 @@ export class Leases {
       (count, isEverywhere, thenMs) => {
         const ack = { peers: nodesMin - 1, timeoutMs: limits.slowBarrierMsMax };
         const mayGrow =
-          count < ack.peers && [...peers.up()].some(({ penalty }) => penalty.isSlow(thenMs));
+          count < ack.peers &&
+          [...peers.up()].some((peer) => latencyOf(peer).penalty.isSlow(thenMs));
         const again: Replicated = (holders, _, atMs) => done(holders, isEverywhere, atMs);
         if (!mayGrow || !barrier.wait(ack, thenMs, again, since)) done(count, isEverywhere, thenMs);
       },
@@ -219,8 +222,8 @@ export class Leases {
   }
 
   #leftOut(): BootId[] {
-    return [...this.#parts.peers.up()].flatMap(({ boot, progress }) =>
-      progress.state === "left_out" ? boot : [],
+    return [...this.#parts.peers.up()].flatMap((peer) =>
+      progressOf(peer).state === "left_out" ? peer.boot : [],
     );
   }
 
@@ -228,13 +231,8 @@ export class Leases {
   #send(to: BootId, frame: LeaseFrame, missed: readonly BootId[] = []): void {
     const { boot, peers, heartbeat } = this.#parts;
     const peer = peers.get(to);
-    let frames: LeaseFrame[] = [frame];
-    if (frame.tag === Tag.acquire && missed.length > 0) {
-      const isUnderstood = peer === undefined || peer.supports(Feature.latency);
-      frames = isUnderstood
-        ? [{ tag: Tag.missed, boots: missed }, frame]
-        : [{ ...frame, isPartial: true }];
-    }
+    const hasMissed = frame.tag === Tag.acquire && missed.length > 0;
+    const frames: LeaseFrame[] = hasMissed ? [{ tag: Tag.missed, boots: missed }, frame] : [frame];
     if (to === boot) for (const each of frames) this.#take(to, each);
     if (peer?.state !== "up") return;
     // A member consents only once it knows that this node is ready.
