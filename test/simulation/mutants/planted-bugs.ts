@@ -1077,7 +1077,7 @@ const differences: readonly PlantedBug[] = [
 ];
 
 /** The simulator has no bridge, so marks are tried on a real Redis. */
-const rollbackOfOneSave = { test: "cluster/bridge", named: "a rollback of one save" };
+const rollbackOfOneSave = { test: "cluster/storage/bridge", named: "a rollback of one save" };
 
 const backing: readonly PlantedBug[] = [
   {

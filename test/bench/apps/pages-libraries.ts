@@ -1,0 +1,128 @@
+import { promisify } from "node:util";
+import type { Redis } from "ioredis";
+import type { SessioncastStore } from "../../../src/adapters/express.ts";
+import {
+  type Content,
+  encrypted,
+  javaLong,
+  javaString,
+  php,
+  pickle,
+  type Serialiser,
+  type Visitor,
+} from "./pages-sessions.ts";
+
+/** The commands that a session library gives for the sessions with one content. */
+export interface Library {
+  login(id: string, visitor: Visitor): Promise<unknown>;
+  /** Reads the session, and saves it if the page has made a `change`. */
+  page(id: string, change: Visitor | undefined): Promise<unknown>;
+}
+
+/** Only Express has a store of its own, and only with sessioncast. */
+type Maker = (content: Content, redis: Redis, store: SessioncastStore | undefined) => Library;
+
+const ttlSeconds = 1_800;
+const cookie = { originalMaxAge: 1_000 * ttlSeconds, httpOnly: true, path: "/" };
+
+export const libraries: Readonly<Record<string, Maker>> = {
+  /** phpredis renews the time to live of a session that has not changed. */
+  php: (content, redis) => {
+    const serialise = php(content);
+    const save = (id: string, visitor: Visitor) => redis.setex(id, ttlSeconds, serialise(visitor));
+    return {
+      login: save,
+      page: async (id, change) => {
+        found(await redis.getBuffer(id));
+        return change === undefined ? redis.expire(id, ttlSeconds) : save(id, change);
+      },
+    };
+  },
+
+  django: cacheOf(pickle),
+  encrypted: cacheOf(encrypted),
+
+  /** Spring Session saves the fields that have changed, and each page changes the time of access. */
+  spring: (content, redis) => {
+    const fields = content.flatMap(([name, text]) => [`sessionAttr:${name}`, javaString(text)]);
+    const save = async (id: string, changed: readonly (string | Buffer)[]) => {
+      const nowMs = Date.now();
+      await redis.hmset(id, "lastAccessedTime", javaLong(nowMs), ...changed);
+      return redis.pexpireat(id, nowMs + 1_000 * ttlSeconds);
+    };
+    const viewsOf = ({ views }: Visitor) => ["sessionAttr:views", javaLong(views)];
+    return {
+      login: (id, visitor) => save(id, [...viewsOf(visitor), ...fields]),
+      page: async (id, change) => {
+        found((await redis.hgetallBuffer(id)).lastAccessedTime);
+        return save(id, change === undefined ? [] : viewsOf(change));
+      },
+    };
+  },
+
+  express: (content, redis, store) => {
+    const { get, set, touch } = store === undefined ? jsonStore(redis) : nativeStore(store);
+    const expires = () => new Date(Date.now() + 1_000 * ttlSeconds);
+    return {
+      login: (id, visitor) =>
+        set(id, {
+          cookie: { ...cookie, expires: expires() },
+          ...Object.fromEntries(content),
+          ...visitor,
+        }),
+      page: async (id, change) => {
+        const session = found(await get(id));
+        session.cookie.expires = expires();
+        return change === undefined ? touch(id, session) : set(id, Object.assign(session, change));
+      },
+    };
+  },
+};
+
+/** A library that keeps sessions in its framework's cache, and writes only those that have changed. */
+function cacheOf(serialiser: Serialiser): Maker {
+  return (content, redis) => {
+    const serialise = serialiser(content);
+    const save = (id: string, visitor: Visitor) =>
+      redis.set(id, serialise(visitor), "EX", ttlSeconds);
+    return {
+      login: save,
+      page: async (id, change) => {
+        found(await redis.getBuffer(id));
+        return change && save(id, change);
+      },
+    };
+  };
+}
+
+interface Session {
+  readonly cookie: { expires: Date };
+}
+
+interface ExpressStore {
+  get(id: string): Promise<Session | null | undefined>;
+  set(id: string, session: Session): Promise<unknown>;
+  touch(id: string, session: Session): Promise<unknown>;
+}
+
+/** The commands of connect-redis, through a faster client than the one that it takes. */
+function jsonStore(redis: Redis): ExpressStore {
+  return {
+    get: async (id) => JSON.parse((await redis.get(id)) ?? "null"),
+    set: (id, session) => redis.set(id, JSON.stringify(session), "EX", ttlSeconds),
+    touch: (id) => redis.expire(id, ttlSeconds),
+  };
+}
+
+function nativeStore(store: SessioncastStore): ExpressStore {
+  return {
+    get: promisify((store.get<Session>).bind(store)),
+    set: promisify(store.set.bind(store)),
+    touch: promisify(store.touch.bind(store)),
+  };
+}
+
+function found<T>(session: T | null | undefined): T {
+  if (session === null || session === undefined) throw new Error("a page has found no session");
+  return session;
+}

@@ -1,0 +1,64 @@
+/** The examples of the manual, run as a reader would, with the sidecar found by its variable. */
+import assert from "node:assert/strict";
+import { type ChildProcess, spawn } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { serveFake } from "../../support/client/local-server.ts";
+import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
+import { freeTcpPort } from "../../support/processes/free-port.ts";
+
+const root = fileURLToPath(new URL("../../../../", import.meta.url));
+const cases = [
+  ["README.md", "express"],
+  ["config/manual/node-frameworks.md", "express"],
+  ["config/manual/node-frameworks.md", "fastify"],
+  ["config/manual/node-frameworks.md", "koa"],
+] as const;
+
+function examplesIn(page: string): string[] {
+  const text = readFileSync(join(root, page), "utf8");
+  return [...text.matchAll(/```js\n(.*?)```/gs)].map(([, code = ""]) => code);
+}
+
+/** Beside the compiled package, where its own name leads to it. */
+function writeExample(t: TestContext, code: string): string {
+  const directory = mkdtempSync(join(root, "dist/example-"));
+  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  const path = join(directory, "app.mjs");
+  writeFileSync(path, code);
+  return path;
+}
+
+/** Until the app listens there is nobody to answer; if it has ended there will not be. */
+async function visit(url: string, jar: CookieJar, app: ChildProcess): Promise<string> {
+  for (;;) {
+    assert.equal(app.exitCode, null, "the example has ended");
+    try {
+      return (await jar.visitText(url)).text;
+    } catch (error) {
+      if (!(error instanceof TypeError)) throw error;
+    }
+  }
+}
+
+for (const [page, framework] of cases) {
+  test(`the first example for ${framework} in ${page} counts visits, over plain http`, async (t) => {
+    const name = `sessioncast/${framework}"`;
+    const example = examplesIn(page).find((code) => code.includes(name));
+    assert(example !== undefined);
+    const { path } = await serveFake(t);
+    const port = await freeTcpPort();
+    const environment = { SESSION_SECRET: "s".repeat(32), SESSIONCAST_SOCKET: path };
+    const app = spawn(process.execPath, [writeExample(t, example.replace("3000", String(port)))], {
+      env: { ...process.env, ...environment },
+      stdio: ["ignore", "ignore", "inherit"],
+    });
+    t.after(() => app.kill("SIGKILL"));
+    const jar = new CookieJar();
+    for (const expected of ["visit 1", "visit 2", "visit 3"]) {
+      assert.equal(await visit(`http://127.0.0.1:${port}/`, jar, app), expected);
+    }
+  });
+}

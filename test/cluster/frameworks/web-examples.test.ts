@@ -1,0 +1,274 @@
+/**
+ * The examples of web-frameworks.md, saved under the names in their first lines. Hono, React Router, unstorage and
+ * Better Auth are the real ones. The others need a bundler, so the tests call the examples as they do.
+ */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { after, before, test } from "node:test";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import express from "express";
+import fastify from "fastify";
+import { Hono } from "hono";
+import Koa from "koa";
+import { createStaticHandler } from "react-router";
+import { createStorage, type Driver } from "unstorage";
+import { sharedClient } from "../../../src/adapters/engine/shared-client.ts";
+import { SessioncastStore } from "../../../src/adapters/web.ts";
+import { CookieJar } from "../../support/frameworks/cookie-jar.ts";
+import { listen } from "../../support/frameworks/framework-sites.ts";
+import { examplesOf } from "../../support/manual-examples.ts";
+import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+
+const root = fileURLToPath(new URL("../../../../", import.meta.url));
+const recipes = examplesOf("node-recipes.md");
+const recipeNames = ["outages.js", "login.node.test.js", "passport-app.js", "devices.js"];
+// Node cannot import JSX. The test in web-apps/ builds and fetches that page with Next.js.
+const { "app/account/page.js": _, ...ofFrameworks } = examplesOf("web-frameworks.md");
+const examples = {
+  ...ofFrameworks,
+  ...Object.fromEntries(recipeNames.map((name) => [name, recipes[name]])),
+};
+const standIns = {
+  "node_modules/next/headers.js": "exports.cookies = async () => globalThis.nextCookies;",
+  "node_modules/next/package.json": '{ "exports": { "./headers": "./headers.js" } }',
+  "node_modules/astro/config.js": "exports.defineConfig = (config) => config;",
+  "node_modules/astro/package.json": '{ "exports": { "./config": "./config.js" } }',
+  "node_modules/@astrojs/node/index.js": "module.exports = () => ({});",
+  "database.js": `import { memoryAdapter } from "better-auth/adapters/memory";
+    export const database = memoryAdapter({ user: [], account: [], verification: [] });`,
+};
+
+let directory: string;
+let cluster: ProcessCluster;
+let sidecar: SidecarProcess;
+
+before(async () => {
+  // Beside the compiled package, where its own name leads to it.
+  directory = mkdtempSync(join(root, "dist/example-"));
+  for (const [path, code = ""] of Object.entries({ ...examples, ...standIns })) {
+    mkdirSync(dirname(join(directory, path)), { recursive: true });
+    writeFileSync(join(directory, path), code);
+  }
+  cluster = await ProcessCluster.open();
+  sidecar = await cluster.add("one").start();
+  process.env.SESSIONCAST_SOCKET = sidecar.socket;
+  process.env.BETTER_AUTH_URL = "http://localhost";
+});
+
+after(async () => {
+  await sharedClient({}).close();
+  await cluster.close();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+const loaded = new Set<string>();
+
+function load(path: string) {
+  loaded.add(path);
+  return import(pathToFileURL(join(directory, path)).href);
+}
+
+/** One browser, as each framework sees it. */
+interface Pages {
+  user(): Promise<unknown>;
+  login(user: string): Promise<unknown>;
+  logout(): Promise<unknown>;
+}
+
+async function logInAndOut(pages: Pages): Promise<void> {
+  assert.equal(await pages.user(), undefined);
+  for (const user of ["ada", "bob"]) {
+    await pages.login(user);
+    assert.equal(await pages.user(), user);
+    await pages.logout();
+    assert.equal(await pages.user(), undefined);
+  }
+}
+
+function post(path: string, cookie: string, user = ""): Request {
+  const init = { method: "POST", headers: { cookie }, body: new URLSearchParams({ user }) };
+  return new Request(`http://localhost${path}`, init);
+}
+
+function cookieOf({ headers }: Response): string {
+  return headers.getSetCookie()[0]?.split(";")[0] ?? "";
+}
+
+test("Next.js logs in and out by Server Actions", async () => {
+  const jar = new Map<string, { value: string }>();
+  const set = (name: string, value: string) => jar.set(name, { value });
+  Object.assign(globalThis, { nextCookies: { get: (name: string) => jar.get(name), set } });
+  const { getSession } = await load("app/sessions.js");
+  const { login, logout } = await load("app/actions.js");
+  await logInAndOut({
+    user: async () => (await getSession()).data.user,
+    login: async (user) => login(await post("/", "", user).formData()),
+    logout,
+  });
+});
+
+test("SvelteKit logs in and out by form actions", async () => {
+  const { handle } = await load("src/hooks.server.js");
+  const { load: loadPage, actions } = await load("src/routes/+page.server.js");
+  const cookies = new Map<string, string>();
+  const withCookies = (request = new Request("http://localhost/")) => {
+    request.headers.set("cookie", Array.from(cookies, (pair) => pair.join("=")).join("; "));
+    return request;
+  };
+  const run = (resolve: unknown, request?: Request) =>
+    handle({ event: { cookies, locals: {}, request: withCookies(request) }, resolve });
+  await logInAndOut({
+    user: async () => (await run(loadPage)).user,
+    login: (user) => run(actions.login, post("/", "", user)),
+    logout: () => run(actions.logout),
+  });
+});
+
+test("Hono logs in and out", async () => {
+  const { default: app } = await load("hono-app.js");
+  let cookie = "";
+  const send = async (path: string, user?: string) => {
+    cookie = cookieOf(await app.fetch(post(path, cookie, user)));
+  };
+  await logInAndOut({
+    async user() {
+      const text = await (await app.request("/", { headers: { cookie } })).text();
+      return text === "nobody" ? undefined : text;
+    },
+    login: (user) => send("/login", user),
+    logout: () => send("/logout"),
+  });
+});
+
+test("React Router logs in and out", async () => {
+  await load("app/sessions.server.js");
+  const { queryRoute } = createStaticHandler([
+    { path: "/", ...(await load("app/routes/account.js")) },
+  ]);
+  let cookie = "";
+  const send = async (user?: string) => {
+    cookie = cookieOf(await queryRoute(post("/", cookie, user)));
+  };
+  await logInAndOut({
+    user: async () =>
+      (await queryRoute(new Request("http://localhost/", { headers: { cookie } }))).user,
+    login: send,
+    logout: () => send(),
+  });
+});
+
+test("the configurations of Astro and Nuxt name a driver that keeps items for a week", async () => {
+  Object.assign(globalThis, { defineNuxtConfig: (config: unknown) => config });
+  const astro = (await load("astro.config.js")).default.session.driver;
+  const { driver, ...options } = (await load("nuxt.config.js")).default.nitro.storage.sessions;
+  for (const [key, name, config] of [
+    ["astro", astro.entrypoint, astro.config],
+    ["nuxt", driver, options],
+  ]) {
+    const open: (config: object) => Driver = (await import(name)).default;
+    await createStorage({ driver: { ...open(config) } }).setItem(key, { user: "ada" });
+    const stored = await (await sidecar.client()).get(`unstorage:${key}`);
+    assert.equal(stored?.attributes.value, '{"user":"ada"}');
+    assert.equal(Math.round(((stored?.expiresAt ?? 0) - Date.now()) / 86_400_000), 7);
+  }
+});
+
+test("unstorage writes a removed key again only in the cache", async () => {
+  const { sessions, cache } = await load("storage.js");
+  for (const storage of [sessions, cache]) {
+    await storage.setItem("key", "first");
+    await storage.removeItem("key");
+    await storage.setItem("key", "second");
+  }
+  assert.deepEqual([await sessions.getItem("key"), await cache.getItem("key")], [null, "second"]);
+});
+
+test("Better Auth logs in and out", async () => {
+  const { api } = (await load("auth.js")).auth;
+  const headers = { cookie: "" };
+  await logInAndOut({
+    user: async () => (await api.getSession({ headers }))?.user.name,
+    async login(name) {
+      const body = { name, email: `${name}@example.test`, password: "long enough" };
+      headers.cookie = cookieOf(await api.signUpEmail({ body, asResponse: true }));
+    },
+    logout: () => api.signOut({ headers }),
+  });
+});
+
+test("Passport logs in and out, and logs other devices out", async (t) => {
+  const check = async (name: string, password: string) => password === "right" && name;
+  const origin = await listen(t, (await load("passport-app.js")).createApp("of the test", check));
+  const [phone, laptop] = [new CookieJar(), new CookieJar()];
+  const send = async (jar: CookieJar, path: string, form = {}) =>
+    (await jar.visitText(origin + path, { method: "POST", body: new URLSearchParams(form) }))
+      .status;
+  const userOf = async (jar: CookieJar) => (await jar.visitText(origin)).text;
+  assert.equal(await send(phone, "/login", { username: "ada", password: "wrong" }), 401);
+  for (const jar of [phone, laptop])
+    await send(jar, "/login", { username: "ada", password: "right" });
+  assert.equal(await userOf(laptop), "ada");
+  assert.equal(await send(phone, "/logout-others"), 204);
+  assert.deepEqual([await userOf(phone), await userOf(laptop)], ["ada", "nobody"]);
+  await send(phone, "/logout");
+  assert.equal(await userOf(phone), "nobody");
+});
+
+test("devices are listed without their ids, logged out, and limited", async () => {
+  const { listDevices, logOutDevice, limitLogins } = await load("devices.js");
+  for (const prefix of ["", "shop"]) {
+    const store = new SessioncastStore({ prefix, owner: (data) => data.user });
+    const ids: string[] = [];
+    for (const device of ["old", "laptop", "phone"]) {
+      const session = await store.open(new Map<string, string>());
+      await session.login({ user: "grace", device, loginAt: ids.length + 1 });
+      ids.push(session.id ?? "");
+      await limitLogins(store, "grace", 2);
+    }
+    const list = (): Promise<Record<string, unknown>[]> => listDevices(store, "grace", ids[2]);
+    const devices = await list();
+    const shown = devices.map(({ device, isOwn }) => `${device} ${isOwn}`);
+    assert.deepEqual(shown, ["phone true", "laptop false"]);
+    assert(ids.every((id) => !JSON.stringify(devices).includes(id)));
+    await logOutDevice(store, "eve", devices[0]?.handle);
+    await logOutDevice(store, "grace", devices[1]?.handle);
+    assert.deepEqual(await list(), devices.slice(0, 1));
+  }
+});
+
+test("each framework answers 503 without a sidecar", async (t) => {
+  const { onExpress, onFastify, onKoa, onHono, as503 } = await load("outages.js");
+  const absent = sharedClient({ socket: join(directory, "none") });
+  t.after(() => absent.close());
+  const ask = () => absent.get("id").then(() => new Response());
+  const [hono, quick] = [onHono(new Hono().get("/", ask)), onFastify(fastify()).get("/", ask)];
+  const koa = onKoa(Object.assign(new Koa(), { silent: true })).use(ask);
+  const origins = [await listen(t, onExpress(express().use(ask))), await listen(t, koa.callback())];
+  const { queryRoute } = createStaticHandler([{ path: "/", loader: () => ask().catch(as503) }]);
+  const responses = await Promise.all([
+    ...origins.map((origin) => fetch(origin)),
+    hono.request("/"),
+    quick.inject("/").then(({ statusCode }: { statusCode: number }) => ({ status: statusCode })),
+    queryRoute(new Request("http://localhost/")).catch((thrown) => thrown),
+  ]);
+  assert.deepEqual(
+    responses.map(({ status }) => status),
+    [503, 503, 503, 503, 503],
+  );
+});
+
+test("a test has a sidecar of its own, though the environment names another", async () => {
+  loaded.add("login.node.test.js");
+  const count = async () => (await sidecar.client()).count();
+  const before = await count();
+  const env = { SESSIONCAST_SOCKET: sidecar.socket };
+  const output = execFileSync(process.execPath, ["login.node.test.js"], { cwd: directory, env });
+  assert.match(String(output), /pass 1/);
+  assert.equal(await count(), before);
+});
+
+test("the tests above have run every example", () => {
+  assert.deepEqual([...loaded].sort(), Object.keys(examples).sort());
+});

@@ -1,0 +1,502 @@
+import { strict as assert } from "node:assert";
+import { test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
+import { pathFaultWords } from "../../../src/daemon/health/peer-reachability.ts";
+import { withoutLongTests } from "../../support/long-tests.ts";
+import { LoadWriter } from "../../support/processes/load-writer.ts";
+import { NetworkLab, withoutLab, withoutThrottle } from "../../support/processes/network-lab.ts";
+import {
+  eventually,
+  ProcessCluster,
+  type SidecarProcess,
+  type Stats,
+} from "../../support/processes/sidecar-process.ts";
+
+const skip = withoutLab();
+const sessions = 200;
+const inFlight = 200;
+
+interface Site {
+  readonly lab: NetworkLab;
+  readonly cluster: ProcessCluster;
+  readonly nodes: readonly SidecarProcess[];
+}
+
+/** So many hosts, each with a sidecar that is not started yet. */
+async function site(
+  t: { after(run: () => Promise<void>): void },
+  hosts: number,
+  environment: Record<string, string> = {},
+): Promise<Site> {
+  const lab = new NetworkLab(hosts);
+  const cluster = await ProcessCluster.open();
+  t.after(async () => {
+    await cluster.close();
+    lab.remove();
+  });
+  const nodes = lab.hosts.map(({ address, prefix }, index) =>
+    cluster.add(
+      `host-${index}`,
+      {
+        SESSIONCAST_GOSSIP_INTERFACE: address,
+        SESSIONCAST_GOSSIP_INSECURE_PLAINTEXT: "true",
+        ...environment,
+      },
+      prefix,
+    ),
+  );
+  return { lab, cluster, nodes };
+}
+
+async function startAll({ nodes }: Site): Promise<void> {
+  await Promise.all(nodes.map((node) => node.start()));
+  for (const node of nodes) {
+    await eventually(
+      async () => standings(await node.stats(), "up") === nodes.length - 1,
+      `${node.node} knows all others`,
+    );
+  }
+}
+
+/** How many peers are in this state, as a node sees them. */
+function standings({ peers }: Stats, state: string): number {
+  return peers.filter((peer) => peer.state === state).length;
+}
+
+async function createSessions(node: SidecarProcess, count = sessions): Promise<void> {
+  const client = await node.client();
+  for (let from = 0; from < count; from += inFlight) {
+    const ids = Array.from({ length: Math.min(inFlight, count - from) }, (_, at) => from + at);
+    await Promise.all(ids.map((id) => client.create(`load-${id}`, { text: "x".repeat(100) })));
+  }
+}
+
+/** One writer on each of these nodes, all writing to the same sessions. */
+async function load(nodes: readonly SidecarProcess[]): Promise<LoadWriter[]> {
+  const clients = await Promise.all(nodes.map((node) => node.client()));
+  return clients.map((client, index) => new LoadWriter(client, `by-${index}`, sessions));
+}
+
+async function untilWritten(writers: readonly LoadWriter[], writes: number): Promise<void> {
+  await eventually(() => writers.every((writer) => writer.writes >= writes), "much is written");
+}
+
+/** Equal digests, and every acknowledged write on every node. */
+async function demandWhole(
+  { cluster, nodes }: Site,
+  writers: readonly LoadWriter[],
+): Promise<void> {
+  for (const writer of writers) await writer.stop();
+  await cluster.converged();
+  for (const node of nodes) {
+    for (const writer of writers) assert.deepEqual(await writer.lackedBy(await node.client()), []);
+  }
+}
+
+for (const percent of [10, 30]) {
+  test(`nothing is lost when ${percent} % of all datagrams are`, { skip }, async (t) => {
+    const place = await site(t, 3);
+    await startAll(place);
+    await createSessions(place.nodes[0] as SidecarProcess);
+    await place.cluster.converged(sessions);
+    place.lab.lose(percent);
+    const writers = await load(place.nodes);
+    await untilWritten(writers, 3_000);
+    await demandWhole(place, writers);
+    const asked = await place.nodes[1]?.stats();
+    assert((asked?.naks.sequencesAsked ?? 0) > 0, "there was something to repair");
+  });
+}
+
+test("a cluster cut in two is one again, with the writes of both", { skip }, async (t) => {
+  const place = await site(t, 4);
+  await startAll(place);
+  const [first, ...others] = place.nodes;
+  assert(first);
+  await createSessions(first);
+  await place.cluster.converged(sessions);
+  const writers = await load(place.nodes);
+  place.lab.part(place.lab.hosts.slice(0, 2), place.lab.hosts.slice(2));
+  for (const node of place.nodes) {
+    const down = async () => (await node.stats()).peers.filter(({ state }) => state === "down");
+    await eventually(async () => (await down()).length === 2, "the other side is down");
+  }
+  await untilWritten(writers, Math.max(...writers.map(({ writes }) => writes)) + 1_000);
+  place.lab.heal();
+  await demandWhole(place, writers);
+  assert.equal(others.length, 3);
+});
+
+test("a write that is out of reach is told, and had once it is not", { skip }, async (t) => {
+  const place = await site(t, 2);
+  await startAll(place);
+  const [one, two] = place.nodes;
+  assert(one && two);
+  const [writer, reader] = [await one.client(), await two.client()];
+  place.lab.part(place.lab.hosts.slice(0, 1), place.lab.hosts.slice(1));
+  const { stamp, confirmations } = await writer.create("s", { a: 1 }, { ack: 1 });
+  assert.equal(confirmations, 0);
+  await assert.rejects(reader.get("s", { atLeast: stamp }), { code: "SESSIONCAST_BEHIND" });
+  assert.equal(await reader.get("s"), undefined);
+  place.lab.heal();
+  await place.cluster.converged(1);
+  assert.deepEqual((await reader.get("s", { atLeast: stamp }))?.attributes, { a: 1 });
+});
+
+test("a peer that only others hear is vouched for, and not down", { skip }, async (t) => {
+  const place = await site(t, 3);
+  await startAll(place);
+  const [one, two] = place.nodes;
+  assert(one && two);
+  place.lab.part(place.lab.hosts.slice(0, 1), place.lab.hosts.slice(1, 2));
+  for (const node of [one, two]) {
+    await eventually(
+      async () => standings(await node.stats(), "vouched") === 1,
+      `${node.node} hears that the other lives`,
+    );
+  }
+  await (await one.client()).set("s", { a: 1 });
+  await place.cluster.converged(1);
+  place.lab.heal();
+  for (const node of [one, two]) {
+    await eventually(async () => standings(await node.stats(), "up") === 2, "both are heard again");
+    assert.doesNotMatch(node.log, /peer_down/);
+  }
+});
+
+test("a host that is cut off from several knows that it is", { skip }, async (t) => {
+  const place = await site(t, 3);
+  await startAll(place);
+  const [alone, other] = place.nodes;
+  assert(alone && other);
+  place.lab.part(place.lab.hosts.slice(0, 1), place.lab.hosts.slice(1));
+  await eventually(async () => standings(await other.stats(), "down") === 1, "others miss it");
+  const { peers, warnings } = await alone.stats();
+  assert.deepEqual(
+    peers.map(({ state }) => state),
+    ["suspected", "suspected"],
+  );
+  assert.match(warnings.join(), /no peer is reachable/);
+  place.lab.heal();
+  await eventually(async () => standings(await alone.stats(), "up") === 2, "it hears them again");
+  assert.doesNotMatch((await alone.stats()).warnings.join(), /no peer is reachable/);
+  assert.doesNotMatch(alone.log, /peer_down/);
+});
+
+test("a node killed under load comes back with everything", { skip }, async (t) => {
+  const place = await site(t, 3);
+  await startAll(place);
+  const [one, two, three] = place.nodes;
+  assert(one && two && three);
+  await createSessions(one);
+  const writers = await load([one, two]);
+  await untilWritten(writers, 500);
+  await three.kill("SIGKILL");
+  await untilWritten(writers, 1_000);
+  await three.start();
+  await untilWritten(writers, 2_000);
+  await demandWhole(place, writers);
+});
+
+test("what a peer confirmed outlives a writer that is cut off under load", { skip }, async (t) => {
+  const place = await site(t, 3);
+  await startAll(place);
+  const [writer, ...survivors] = place.nodes;
+  const [host, ...others] = place.lab.hosts;
+  assert(writer && host);
+  const client = await writer.client();
+  const confirmed: string[] = [];
+  const write = async (id: string) => {
+    const { confirmations = 0 } = await client.create(id, {}, { ack: 1, ackTimeoutMs: 10_000 });
+    if (confirmations > 0) confirmed.push(id);
+  };
+  const load = (name: string) =>
+    Array.from({ length: inFlight }, (_, at) => write(`${name}-${at}`));
+  for (let burst = 0; burst < 10; burst++) await Promise.all(load(`heard-${burst}`));
+  const last = [...load("last")];
+  place.lab.part([host], others);
+  last.push(...load("unheard"));
+  const outcomes = Promise.allSettled(last);
+  await eventually(
+    async () => ((await writer.stats()).confirmations.asked ?? 0) === 12 * inFlight,
+    "all is written there",
+  );
+  await writer.kill("SIGKILL");
+  await outcomes;
+  assert(confirmed.length >= 10 * inFlight, "those before were confirmed");
+  assert(!confirmed.some((id) => id.startsWith("unheard")), "nobody heard those");
+  for (const survivor of survivors) {
+    const reader = await survivor.client();
+    for (const id of confirmed) assert(await reader.get(id), `${id} is on ${survivor.node}`);
+  }
+});
+
+test("a node frozen under load catches up when it thaws", { skip }, async (t) => {
+  const place = await site(t, 3);
+  await startAll(place);
+  const [one, two, three] = place.nodes;
+  assert(one && two && three);
+  await createSessions(one);
+  await place.cluster.converged(sessions);
+  const writers = await load([one, two]);
+  three.signal("SIGSTOP");
+  await pause(5_000);
+  three.signal("SIGCONT");
+  await demandWhole(place, writers);
+});
+
+test("a node joins 100 000 sessions under load", { skip: skip || withoutLongTests }, async (t) => {
+  const place = await site(t, 2);
+  const [one, two] = place.nodes;
+  assert(one && two);
+  await one.start();
+  await createSessions(one, 100_000);
+  const writers = await load([one]);
+  await two.start();
+  await demandWhole(place, writers);
+  assert.equal((await two.stats()).sessions.count, 100_000);
+});
+
+test("a host that multicast does not reach gets copies, and says why", { skip }, async (t) => {
+  const place = await site(t, 3);
+  await startAll(place);
+  const [one, two, three] = place.nodes;
+  const [, , host] = place.lab.hosts;
+  assert(one && two && three && host);
+  await createSessions(one);
+  place.lab.deafen(host);
+  // Of the first peer that is missed it thinks for a moment that it is that one's fault.
+  await eventually(async () => {
+    const { peers } = await three.stats();
+    const stopped = peers.filter(
+      ({ multicast, multicastFault }) =>
+        multicast === false && multicastFault === pathFaultWords.stopped,
+    );
+    return stopped.length === 2;
+  }, "it knows that it is deaf, and that it was not before");
+  assert((await three.stats()).warnings.join().includes(pathFaultWords.stopped));
+  const { copiesSent = 0 } = (await one.stats()).paths;
+  const writers = await load(place.nodes);
+  await untilWritten(writers, 1_000);
+  await demandWhole(place, writers);
+  const stats = await one.stats();
+  assert((stats.paths.copiesSent ?? 0) > copiesSent, "copies went out");
+});
+
+test("a firewall has to let in one port", { skip: skip || withoutLongTests }, async (t) => {
+  const place = await site(t, 3);
+  const [first, walled] = place.nodes;
+  assert(first && walled);
+  for (const host of place.lab.hosts) place.lab.admitOnly(place.cluster.port, host);
+  await startAll(place);
+  await createSessions(first);
+  await place.cluster.converged(sessions);
+  for (const { warnings } of await Promise.all(place.nodes.map((node) => node.stats()))) {
+    assert.doesNotMatch(warnings.join(), /UDP port/);
+  }
+  // It has the address of the start before, which peers still take for up.
+  for (let count = 0; count < 5; count++) {
+    await walled.kill("SIGKILL");
+    await walled.start();
+    assert.equal((await walled.stats()).sessions.count, sessions);
+  }
+  await place.cluster.converged(sessions);
+});
+
+test("a second node of a host names the port that it needs", { skip }, async (t) => {
+  const place = await site(t, 1);
+  const [host] = place.lab.hosts;
+  assert(host);
+  const environment = {
+    SESSIONCAST_GOSSIP_INTERFACE: host.interface,
+    SESSIONCAST_GOSSIP_INSECURE_PLAINTEXT: "true",
+  };
+  place.cluster.add("second", environment, host.prefix);
+  for (const node of place.cluster.nodes) await node.start();
+  await place.cluster.converged();
+  const [first, second] = await Promise.all(place.cluster.nodes.map((node) => node.stats()));
+  assert.equal(first?.datagrams.address, `${host.address}:${place.cluster.port}`);
+  assert.equal(second?.datagrams.address, `${host.address}:${place.cluster.port + 1}`);
+  assert.doesNotMatch(first.warnings.join(), /UDP port/);
+  assert.match(second.warnings.join(), new RegExp(`this node has ${place.cluster.port + 1}`));
+});
+
+const byName = { SESSIONCAST_GOSSIP_INTERFACE: "eth0" };
+const byIpv6 = { ...byName, SESSIONCAST_GOSSIP_GROUP: "ff15::5343" };
+const families = [
+  { family: "IPv4", environment: byName, at: (host: number) => `198.18.83.${host}`, bits: 24 },
+  { family: "IPv6", environment: byIpv6, at: (host: number) => `fd00:5343::${host}`, bits: 64 },
+];
+
+/** Resolves when each node sees all others up, and these at these addresses. */
+async function untilMet({ nodes }: Site, moved: ReadonlyMap<SidecarProcess, string>) {
+  for (const node of nodes) {
+    await eventually(async () => {
+      const { peers } = await node.stats();
+      const up = peers.filter(({ state }) => state === "up");
+      return (
+        up.length === nodes.length - 1 &&
+        up.every(({ node: name, address }) => {
+          const wanted = [...moved].find(([one]) => one.node === name)?.[1];
+          return wanted === undefined || address.includes(wanted);
+        })
+      );
+    }, `${node.node} sees all others up:\n${node.log}`);
+  }
+}
+
+for (const { family, environment, at, bits } of families) {
+  test(`nodes whose addresses change are heard again, over ${family}`, { skip }, async (t) => {
+    const place = await site(t, 3, environment);
+    // An address that changes behind a firewall is no other case.
+    for (const host of place.lab.hosts) place.lab.admitOnly(place.cluster.port, host);
+    await startAll(place);
+    await createSessions(place.nodes[0] as SidecarProcess);
+    await place.cluster.converged(sessions);
+    const writers = await load(place.nodes);
+    const moved = new Map<SidecarProcess, string>();
+    for (const together of [[0], [1, 2]]) {
+      for (const index of together) {
+        const [node, host] = [place.nodes[index], place.lab.hosts[index]];
+        assert(node && host);
+        moved.set(node, at(51 + index));
+        place.lab.renumber(host, `${at(51 + index)}/${bits}`);
+      }
+      await untilMet(place, moved);
+    }
+    await demandWhole(place, writers);
+    for (const { log } of place.nodes) {
+      assert.equal(log.match(/ network_changed /g)?.length, 1, log);
+      assert.doesNotMatch(log, /peer_restarted|network_lost/);
+    }
+  });
+
+  test(`a node takes up an address that comes late, over ${family}`, { skip }, async (t) => {
+    const place = await site(t, 2, environment);
+    await startAll(place);
+    const [node] = place.nodes;
+    const [host] = place.lab.hosts;
+    assert(node && host);
+    place.lab.unnumber(host);
+    const sign = family === "IPv4" ? " network_lost " : " network_changed address=[fe80:";
+    await eventually(() => node.log.includes(sign), "the node sees that its address is gone");
+    await (await node.client()).create("meanwhile", { a: 1 });
+    place.lab.renumber(host, `${at(51)}/${bits}`);
+    await untilMet(place, new Map([[node, at(51)]]));
+    await place.cluster.converged(1);
+  });
+}
+
+test("an interface that is made anew under its name is used again", { skip }, async (t) => {
+  const place = await site(t, 3, byName);
+  await startAll(place);
+  const [node, other] = place.nodes;
+  const [host] = place.lab.hosts;
+  assert(node && other && host);
+  // Mostly too fast to be missed: then only its number tells.
+  place.lab.unplug(host);
+  place.lab.plug(host);
+  await eventually(() => node.log.includes("network_changed"), "the node sees it");
+  await untilMet(place, new Map());
+  await (await other.client()).create("after", { a: 1 });
+  await place.cluster.converged(1);
+  for (const { multicast } of (await node.stats()).peers) assert.equal(multicast, true);
+});
+
+test("a node without its interface serves, says so once, and comes back", { skip }, async (t) => {
+  const place = await site(t, 3, byName);
+  await startAll(place);
+  const [node, other] = place.nodes;
+  const [host] = place.lab.hosts;
+  assert(node && other && host);
+  place.lab.unplug(host);
+  await eventually(
+    async () => (await node.stats()).warnings.some((text) => text.includes('"eth0"')),
+    "it warns",
+  );
+  const before = (await node.stats()).datagrams.sendErrors;
+  await (await node.client()).create("here", { a: 1 });
+  await (await other.client()).create("there", { a: 1 });
+  await eventually(async () => standings(await other.stats(), "down") === 1, "others miss it");
+  assert.equal((await node.stats()).datagrams.sendErrors, before, "it sends nothing meanwhile");
+  place.lab.plug(host);
+  await untilMet(place, new Map());
+  await place.cluster.converged(2);
+  assert.deepEqual(
+    (await node.stats()).warnings.filter((text) => text.includes('"eth0"')),
+    [],
+  );
+  assert.equal(node.log.match(/warn network_lost /g)?.length, 1, node.log);
+});
+
+test("a cluster goes over to unicast and back, node by node", {
+  skip: skip || withoutLongTests,
+}, async (t) => {
+  const place = await site(t, 3);
+  const { cluster, lab } = place;
+  const running = lab.hosts.map(() => cluster.add("not-yet"));
+  const peers = lab.hosts.map(({ address }) => address).join();
+  let written = 0;
+  for (const mode of ["multicast", "unicast", "multicast"]) {
+    for (const [index, host] of lab.hosts.entries()) {
+      await running[index]?.kill();
+      const environment = {
+        SESSIONCAST_GOSSIP_MODE: mode,
+        SESSIONCAST_GOSSIP_PEERS: peers,
+        // The first node starts while the listed others are not there yet.
+        ...(written === 0 && { SESSIONCAST_GOSSIP_DISCOVERY_MS: "0" }),
+        SESSIONCAST_GOSSIP_INTERFACE: host.address,
+        SESSIONCAST_GOSSIP_INSECURE_PLAINTEXT: "true",
+      };
+      const node = await cluster.add(`mode-${index}`, environment, host.prefix).start();
+      running[index] = node;
+      await (await node.client()).create(`session-${written}`, { mode });
+      written += 1;
+      await cluster.converged(written);
+    }
+  }
+  // Each write arrives by itself, whoever has which mode.
+  const [first, ...others] = running;
+  assert(first);
+  const ack = { ack: others.length, ackTimeoutMs: 10_000 };
+  const { confirmations } = await (await first.client()).create("last", {}, ack);
+  assert.equal(confirmations, others.length);
+});
+
+test("a receive buffer of 8 KiB loses bursts and no session", { skip }, async (t) => {
+  const small = { SESSIONCAST_GOSSIP_RECEIVE_BUFFER_BYTES: "8192" };
+  const place = await site(t, 3, small);
+  await startAll(place);
+  await createSessions(place.nodes[0] as SidecarProcess, 5_000);
+  const writers = await load(place.nodes);
+  await untilWritten(writers, 3_000);
+  await demandWhole(place, writers);
+  const stats = await Promise.all(place.nodes.map((node) => node.stats()));
+  const asked = stats.reduce((sum, { naks }) => sum + (naks.sequencesAsked ?? 0), 0);
+  assert(asked > 0, "bursts were lost");
+});
+
+const skipSlow = withoutThrottle();
+
+const skipLong = skipSlow || withoutLongTests;
+
+test("what the kernel takes late leaves as it was sent", { skip: skipLong }, async (t) => {
+  const place = await site(t, 2);
+  await startAll(place);
+  const [writer, reader] = place.nodes;
+  const [host] = place.lab.hosts;
+  assert(writer && reader && host);
+  place.lab.throttle(host, "2mbit");
+  const client = await writer.client();
+  // Sessions are large, so that even a slow machine writes faster than the link sends.
+  const text = "x".repeat(1_000);
+  let written = 0;
+  await eventually(async () => {
+    const ids = Array.from({ length: 1_000 }, () => `load-${written++}`);
+    await Promise.all(ids.map((id) => client.create(id, { text })));
+    return written >= 2_000 && ((await writer.stats()).pacing.backlogPauses ?? 0) > 0;
+  }, "the kernel was not always ready");
+  await place.cluster.converged(written);
+  const { rejected } = (await reader.stats()).datagrams;
+  assert.deepEqual(rejected, {});
+});

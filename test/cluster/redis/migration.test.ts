@@ -1,0 +1,249 @@
+/** `import` and `export` with the URL of a real Redis. */
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { type AddressInfo, connect } from "node:net";
+import { join } from "node:path";
+import { test } from "node:test";
+import { createSecureContext, createServer } from "node:tls";
+import { freeTcpPort } from "../../support/processes/free-port.ts";
+import { binPath, eventually } from "../../support/processes/sidecar-process.ts";
+import { each, startRedis, startSidecar } from "../../support/redis/migration-site.ts";
+import { withoutRedis } from "../../support/redis/redis-process.ts";
+import { sortedItems } from "../../support/redis/virtual-redis.ts";
+
+const skip = withoutRedis();
+
+test("keys move in, follow changes and logouts, and move back", { skip }, async (t) => {
+  const [{ redis, url }, sidecar] = await Promise.all([startRedis(t), startSidecar(t)]);
+  const { ours, directory } = sidecar;
+  const password = join(directory, "password");
+  writeFileSync(password, "p@ss word\r\n");
+  const run = (...words: string[]) => sidecar.run(...words, "--password-file", password);
+  const spring = "spring:session:sessions:1";
+  await redis.ask("CONFIG", "SET", "requirepass", "other");
+  assert.match(await run("import", url), /^[12] .*127.0.0.1:\d+ has failed \(WRONGPASS/);
+  await redis.ask("CONFIG", "SET", "requirepass", "p@ss word");
+  await each(
+    redis,
+    "SET sess:gone 1 EX 600",
+    "SET sess:both 1",
+    "SET sess:out 1",
+    "SET \xac\xed \xff",
+  );
+  await each(redis, `HSET ${spring} creationTime 1 old 1`, `EXPIRE ${spring} 600`, "RPUSH jobs 1");
+  await each(
+    redis,
+    "SADD index a b",
+    "ZADD ends 0.1 a inf b",
+    "SELECT 2",
+    "SET cache 1",
+    "SELECT 0",
+  );
+
+  assert.equal(
+    await run("import", url),
+    "1 copied 8 keys, removed 0, prolonged 0; 0 unchanged, 0 newer in the target\n" +
+      "sessioncast: left out 1 key of type list\n",
+  );
+  assert.deepEqual(
+    [await ours.ask("GET", "\xac\xed"), await ours.ask("GET", "cache")],
+    ["\xff", null],
+  );
+  assert.match(String(await ours.ask("TTL", spring)), /^:[1-6]\d\d$/);
+
+  await each(redis, "DEL sess:gone jobs", "SET sess:both 2", "SET sess:out 2", "SREM index a");
+  await each(
+    redis,
+    `HDEL ${spring} old`,
+    `HSET ${spring} new 2`,
+    "SELECT 2",
+    "FLUSHDB",
+    "SELECT 0",
+  );
+  await each(ours, "SET sess:both 3", "DEL sess:out");
+  assert.equal(
+    await run("import", url),
+    "0 copied 2 keys, removed 2, prolonged 0; 2 unchanged, 2 newer in the target\n",
+  );
+  assert.deepEqual(await ours.ask("MGET", "sess:gone", "sess:both", "sess:out"), {
+    type: "*",
+    items: [null, "3", null],
+  });
+  assert.deepEqual(sortedItems(await ours.ask("HKEYS", spring)), ["creationTime", "new"]);
+  assert.deepEqual(sortedItems(await ours.ask("SMEMBERS", "index")), ["b"]);
+
+  await each(ours, "SET sess:new 1", `DEL ${spring}`, "SET other 1");
+  assert.match(await run("export", url), /name the database in the URL/);
+  assert.match(await run("export", `${url}/0`, "--match", "s*"), /^0 copied 1 key, removed 1,/);
+  assert.deepEqual(sortedItems(await redis.ask("KEYS", "[os]*")), [
+    "sess:both",
+    "sess:new",
+    "sess:out",
+  ]);
+});
+
+const keysOf = (count: number) => Array.from({ length: count }, (_, at) => `sess:${at}`);
+
+test("a key that is refused holds up no other of its batch", { skip }, async (t) => {
+  const [{ redis, url }, { ours, run }] = await Promise.all([startRedis(t), startSidecar(t)]);
+  await each(redis, ...keysOf(300).map((key) => `SET ${key} ${key} EX 600`));
+  await each(redis, `SET large ${"x".repeat(1_100_000)}`, `SET ${"k".repeat(17_000)} 1`);
+  const [summary, ...reasons] = (await run("import", url)).trim().split("\n");
+  assert.match(summary ?? "", /^1 copied 300 keys, removed 0, prolonged 0; 0 unchanged/);
+  assert.match(reasons.sort().join(), /^.* 1 key refused: ERR .*,.* 1 key too long$/);
+  assert.deepEqual(await ours.ask("MGET", ...keysOf(300)), { type: "*", items: keysOf(300) });
+});
+
+test("an export leaves out the sessions that a copy would garble", { skip }, async (t) => {
+  const [{ redis, url }, { ours, native, run }] = await Promise.all([
+    startRedis(t),
+    startSidecar(t),
+  ]);
+  await native.create("typed", { cookie: { path: "/" } });
+  await native.create("owned", { name: "ada" }, { owner: "ada" });
+  await each(ours, "HSET plain text a bytes \xff");
+  const said = await run("export", `${url}/0`);
+  assert.match(said, /^1 copied 1 key,.*left out 2 keys of the native socket; export those/s);
+  assert.deepEqual(sortedItems(await redis.ask("KEYS", "*")), ["plain"]);
+});
+
+test("the way back into a Redis that was emptied is no logout of all", { skip }, async (t) => {
+  const [{ redis, url }, { run }] = await Promise.all([startRedis(t), startSidecar(t)]);
+  await each(redis, "SET sess:a 1 EX 600", "SADD index a");
+  await run("import", url);
+  await redis.ask("FLUSHALL");
+  assert.match(await run("export", `${url}/0`), /did not copy 2 keys .* again with --fresh\n$/);
+  assert.match(await run("export", `${url}/0`, "--fresh"), /^0 copied 2 keys, [^\n]*\n$/);
+  assert.equal(await redis.ask("GET", "sess:a"), "1");
+});
+
+test("keys move from and to all nodes of a Redis Cluster", { skip }, async (t) => {
+  const start = async (...slots: string[]) => {
+    const bus = String(await freeTcpPort());
+    const node = await startRedis(t, "--cluster-enabled", "yes", "--cluster-port", bus);
+    await node.redis.ask("CLUSTER", "ADDSLOTSRANGE", ...slots);
+    return { ...node, bus };
+  };
+  const [a, b] = [await start("0", "8191"), await start("8192", "16383")];
+  await a.redis.ask("CLUSTER", "MEET", "127.0.0.1", String(b.port), b.bus);
+  const { ours, run } = await startSidecar(t);
+  for (const { redis } of [a, b]) {
+    const isUp = async () => /cluster_state:ok/.test(String(await redis.ask("CLUSTER", "INFO")));
+    await eventually(isUp, "Redis Cluster is up");
+  }
+  await each(ours, ...keysOf(300).map((key) => `SET ${key} old`));
+  assert.match(await run("export", `${a.url}/0`), /^0 copied 300 keys/);
+  // Each node refuses the keys of the other.
+  for (const { redis } of [a, b]) {
+    await each(redis, ...keysOf(300).map((key) => `SET ${key} ${key} XX`), "DEL sess:299");
+  }
+  assert.match(await run("import", a.url), /^0 copied 299 keys, removed 1,/);
+  assert.deepEqual(await ours.ask("MGET", ...keysOf(299)), { type: "*", items: keysOf(299) });
+});
+
+test("rediss:// checks the certificate, and names the host that it wants", {
+  skip: skip || (spawnSync("openssl", ["version"]).status !== 0 && "openssl is not installed"),
+}, async (t) => {
+  const { ours, directory, env, run } = await startSidecar(t);
+  const [key, cert] = [join(directory, "tls.key"), join(directory, "tls.crt")];
+  const request = "req -x509 -nodes -newkey rsa:2048 -subj /CN=localhost".split(" ");
+  spawnSync("openssl", [...request, "-keyout", key, "-out", cert]);
+  const port = await freeTcpPort();
+  const files = ["--tls-key-file", key, "--tls-cert-file", cert, "--tls-auth-clients", "no"];
+  const { redis, socket } = await startRedis(t, "--tls-port", String(port), ...files);
+  await redis.ask("SET", "sess:a", "1");
+  assert.match(await run("import", `rediss://localhost:${port}`), /^1 .*--ca-file/);
+  assert.match(
+    await run("import", `rediss://localhost:${port}`, "--ca-file", cert, "--check"),
+    /^0 /,
+  );
+  env.NODE_EXTRA_CA_CERTS = cert;
+  assert.match(await run("import", `rediss://127.0.0.1:${port}`), /^1 .*does not match/);
+  assert.match(await run("import", `rediss://localhost:${port}`), /^0 copied 1 key/);
+  assert.equal(await ours.ask("GET", "sess:a"), "1");
+
+  // Hosted services pick the certificate, and the customer, by the name that the client sends.
+  const context = createSecureContext({ key: readFileSync(key), cert: readFileSync(cert) });
+  const proxy = createServer({ SNICallback: (_, use) => use(null, context) }, (client) => {
+    client
+      .on("error", () => {})
+      .pipe(connect(socket).on("error", () => {}))
+      .pipe(client);
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  t.after(() => proxy.close());
+  await ours.ask("SET", "sess:b", "2");
+  const url = `rediss://localhost:${(proxy.address() as AddressInfo).port}/0`;
+  assert.match(await run("export", url), /^0 copied 1 key/);
+  assert.equal(await redis.ask("GET", "sess:b"), "2");
+});
+
+test("a check says what would move and what must stay, and changes nothing", {
+  skip,
+}, async (t) => {
+  const { redis, url } = await startRedis(t);
+  const check = (...words: string[]) => {
+    const { status, stdout } = spawnSync(process.execPath, [
+      binPath,
+      "import",
+      "--check",
+      url,
+      ...words,
+    ]);
+    return `${status} ${stdout}`;
+  };
+  const id = (at: number) => `sess:q7ZKx-4Tm_9BwE${at}`;
+  for (let at = 0; at < 500; at++) await redis.ask("SET", id(at), "v".repeat(2_000));
+  assert.match(check(), /^0 .*sess:\* +0 +string +500 +1\.\d MiB.*stay on Redis: none.*: none/s);
+  await each(redis, "RPUSH bull:mail:wait 1", "HSET bull:mail:1 a b", "SETBIT seen 1 1", "SAVE");
+  const report = check();
+  assert.match(report, /^1 .*stay on Redis\n.*bull:mail:\* +0 +hash, list +2 +a list/s);
+  assert.match(report, /RPUSH +1 +lists, as in job queues/);
+  assert.match(report, /SETBIT +1 +bitmaps/);
+  assert.doesNotMatch(report, /SAVE|q7Z/);
+  assert.match(String(await redis.ask("INFO", "persistence")), /rdb_changes_since_last_save:0\r/);
+  assert.doesNotMatch(check("--match", "sess:*"), /bull|evictLast/);
+  await each(redis, "SET shop.login.q7ZKx4Tm9BwE2hd81LsPa0 v", "SADD user:1:sessions a");
+  await each(redis, "SET page:1 v", "SET page:2 v");
+  const unknown = /not known as sessions\n(.*)sessions\.evictLast/s.exec(check())?.[1] ?? "";
+  assert.match(unknown, /\n *shop\.login\.\* +1 +random ids.*\n *page:\* +2/);
+  assert.doesNotMatch(unknown, /q7Z|sess:|user:/);
+});
+
+test("an app's user moves keys, with a password file and a pasted URL", { skip }, async (t) => {
+  const [{ redis, port }, { ours, run, directory }] = await Promise.all([
+    startRedis(t),
+    startSidecar(t),
+  ]);
+  const password = ["--password-file", join(directory, "password")];
+  writeFileSync(join(directory, "password"), "\ufeffhunter2\r\n", "utf16le");
+  await each(redis, "ACL SETUSER app on >hunter2 ~* +@all -@dangerous", "ACL SETUSER default off");
+  await each(redis, "SET zero 0", "SELECT 1", "SET one 1", "SELECT 3", "SET three 3");
+  assert.match(
+    await run("import", `valkey://app@127.0.0.1:${port}?db=1`, ...password),
+    /^0 copied 1 /,
+  );
+  assert.match(
+    await run("import", `redis://app:hunter2@127.0.0.1:${port}`),
+    /^0 copied 2 .* 1 unchanged/,
+  );
+  await ours.ask("SELECT", "1");
+  assert.deepEqual(sortedItems(await ours.ask("KEYS", "*")), ["one"]);
+  await each(redis, "ACL SETUSER app -scan");
+  assert.match(
+    await run("import", `redis://app:hunter2@127.0.0.1:${port}`),
+    /^1 .*NOPERM.*E_MIGRATION/,
+  );
+  assert.match(await run("import", "https://app:hunter2@a"), /^2 (?!.*hunter2).*not like redis/);
+});
+
+test("a hash with a field that expires is reported", { skip }, async (t) => {
+  const { redis, url } = await startRedis(t);
+  await each(redis, "HSET tokens phone 1 laptop 2", "HSET plain a 1");
+  const reply = await redis.ask(..."HEXPIRE tokens 600 FIELDS 1 phone".split(" "));
+  if (String(reply).startsWith("-ERR")) return t.skip("this server has no TTLs of fields");
+  const { run } = await startSidecar(t);
+  assert.match(await run("import", url), /^1 copied 1 .*left out 1 key with fields that expire/s);
+});

@@ -1,0 +1,22 @@
+/** A logout counts on whatever node it is made, also before the login has arrived there. */
+import { strict as assert } from "node:assert";
+import { test } from "node:test";
+import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
+
+const tries = 200;
+
+test("what is destroyed on a node before it has arrived there ends on all", async (t) => {
+  const cluster = await ProcessCluster.open();
+  t.after(() => cluster.close());
+  const nodes = [cluster.add("one"), cluster.add("two"), cluster.add("three")];
+  await Promise.all(nodes.map((node) => node.start()));
+  const clients = await Promise.all(nodes.map((node) => node.client()));
+  for (let run = 0; run < tries; run++) {
+    const [login, logout] = [clients[run % 3], clients[(run + 1) % 3]];
+    await login?.create(`s${run}`, { user: "ada" });
+    await logout?.destroy(`s${run}`);
+  }
+  await cluster.converged(0);
+  const left = await Promise.all(clients.map((client) => client.count()));
+  assert.deepEqual(left, [0, 0, 0]);
+});

@@ -1,0 +1,345 @@
+/** A rolling upgrade from the previous release to this checkout, and the rollback, under load. */
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
+import { type Client, createClient } from "../../../src/client/connect.ts";
+import { readVersion } from "../../../src/daemon/version.ts";
+import { withoutLongTests } from "../../support/long-tests.ts";
+import { backedSite, patiently } from "../../support/processes/backed-site.ts";
+import { runCommand } from "../../support/processes/command-line.ts";
+import { DiskSite } from "../../support/processes/disk-site.ts";
+import { freeUdpPort } from "../../support/processes/free-port.ts";
+import {
+  expectInReach,
+  isRefusal,
+  judgeRounds,
+  refusedOr,
+} from "../../support/processes/judged-rounds.ts";
+import { buildRelease, withoutCommit } from "../../support/processes/old-release.ts";
+import { binPath, eventually, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import { StallWatch } from "../../support/processes/stall-watch.ts";
+import { startRedis } from "../../support/redis/engine-server.ts";
+import { RedisClient } from "../../support/redis/redis-client.ts";
+import { withoutRedis } from "../../support/redis/redis-process.ts";
+import type { RedisReply } from "../../support/redis/redis-replies.ts";
+import { RedisSite } from "../../support/redis/redis-site.ts";
+
+const previous = { commit: "c0074d3", version: "0.2.0" };
+/** Its nodes do not share a cluster with these, but its clients and directories have to work. */
+const oldest = { commit: "7bb69f0" };
+const skip = withoutCommit(previous.commit) || withoutCommit(oldest.commit);
+/** A slow or small host raises these with any release. A join that never ends still fails. */
+const hostWarnings = new Set([
+  "cpu_short",
+  "join_stalled",
+  "memory_short",
+  "node_slow",
+  "peer_slow",
+  "receive_buffer_small",
+]);
+const previousDirectory = mkdtempSync(join(tmpdir(), "sessioncast-release-"));
+const oldestDirectory = mkdtempSync(join(tmpdir(), "sessioncast-release-"));
+let previousBin = "";
+let oldestBin = "";
+
+before(() => {
+  if (skip) return;
+  previousBin = buildRelease(previous.commit, previousDirectory);
+  oldestBin = buildRelease(oldest.commit, oldestDirectory);
+});
+after(() => {
+  for (const directory of [previousDirectory, oldestDirectory])
+    rmSync(directory, { recursive: true });
+});
+
+/** Users behind a load balancer. Each logs in and updates a cart, and some log out. */
+class Users {
+  /** The acknowledged attributes of each session, or undefined after its logout. */
+  readonly expected = new Map<string, object | undefined>();
+  #turn = 0;
+
+  /** Sends requests to these nodes until `work` is done. */
+  async during(nodes: readonly SidecarProcess[], work: () => Promise<unknown>): Promise<void> {
+    const clients = await Promise.all(nodes.map((node) => node.client()));
+    let isDone = false;
+    const load = async () => {
+      while (!isDone) {
+        await this.#visit(() => clients[this.#turn++ % clients.length] as Client);
+        // This limits the rate, so that a starting sidecar gets its share of the processor.
+        await pause(10);
+      }
+    };
+    const worked = work().finally(() => {
+      isDone = true;
+    });
+    // Both must have ended before a failed test cleans up, or `work` could start a sidecar later.
+    for (const result of await Promise.allSettled([worked, load()])) {
+      if (result.status === "rejected") throw result.reason;
+    }
+  }
+
+  visited(count: number): Promise<void> {
+    const total = this.expected.size + count;
+    return eventually(() => this.expected.size >= total, `${count} more users have visited`);
+  }
+
+  async #visit(nextClient: () => Client): Promise<void> {
+    const user = this.expected.size;
+    const id = `user-${user}`;
+    const { stamp } = await nextClient().create(id, { user });
+    const client = nextClient();
+    assert(await client.get(id, { atLeast: stamp }), `${id} is logged in on the next node`);
+    // Some carts are larger than a datagram.
+    const cart = id.padEnd(user % 10 === 0 ? 10_000 : 1_000, "x");
+    await client.patch(id, { set: { cart } });
+    this.expected.set(id, { user, cart });
+    if (user % 4 !== 3) return;
+    // An old session, which the disk of a stopped node still has.
+    const oldId = `user-${user >> 1}`;
+    await nextClient().destroy(oldId);
+    this.expected.set(oldId, undefined);
+  }
+
+  async assertHeldBy(node: SidecarProcess): Promise<void> {
+    const client = await node.client();
+    for (const [id, attributes] of this.expected) {
+      assert.deepEqual((await client.get(id))?.attributes, attributes, `${id} on ${node.node}`);
+    }
+  }
+}
+
+async function addNodes(site: DiskSite, mode: string): Promise<SidecarProcess[]> {
+  // Without directories, sessions survive only if the releases hand them to each other.
+  if (mode === "multicast") {
+    return ["a", "b", "c"].map((name) => site.cluster.add(name, site.keys.environment(name)));
+  }
+  const ports = new Set<number>();
+  while (ports.size < 3) ports.add(await freeUdpPort());
+  return [...ports].map((port, index) =>
+    site.add(`node-${index}`, {
+      SESSIONCAST_GOSSIP_MODE: mode,
+      SESSIONCAST_GOSSIP_PORT: String(port),
+      SESSIONCAST_GOSSIP_PEERS: [...ports].map((each) => `127.0.0.1:${each}`).join(),
+    }),
+  );
+}
+
+async function assertHealthy(node: SidecarProcess): Promise<void> {
+  const { version, datagrams, warningCodes } = await node.stats();
+  assert.equal(version, node.bin === binPath ? readVersion() : previous.version);
+  assert.equal(datagrams.rejected.bad_frame ?? 0, 0, `${node.node} (${version}) counts bad_frame`);
+  const logged = node.log.match(/(?<=^\S+ (?:warn|error) )\w+/gm) ?? [];
+  const raised = [...warningCodes, ...logged].filter((code) => !hostWarnings.has(code));
+  assert.deepEqual(raised, [], node.log);
+}
+
+async function allHaveMet(nodes: readonly SidecarProcess[]): Promise<void> {
+  await eventually(async () => {
+    for (const node of nodes) await assertHealthy(node);
+    const all = await Promise.all(nodes.map((node) => node.stats()));
+    return all.every(({ peers }) => peers.filter(({ state }) => state === "up").length === 2);
+  }, "each node sees the other two");
+}
+
+async function allGossip(nodes: readonly SidecarProcess[]): Promise<void> {
+  for (const node of nodes) {
+    const hasLists = async () => ((await node.stats()).membership.listsReceived ?? 0) >= 2;
+    await eventually(hasLists, `${node.node} has the member lists of the other two`);
+  }
+}
+
+test("clients and sidecars of 0.1.0 work with those of this release", { skip }, async (context) => {
+  const site = await DiskSite.open();
+  context.after(() => site.close());
+  const [older, newer] = (await addNodes(site, "multicast")) as [SidecarProcess, SidecarProcess];
+  older.bin = oldestBin;
+  await older.start();
+  const warnings = context.mock.method(process, "emitWarning", () => {});
+  const client = createClient({ socket: older.socket, timeoutMs: 60_000 });
+  context.after(() => client.close());
+  // These are made before the client knows which sidecar it has, and keep their order.
+  const [created, read, ended] = await Promise.all([
+    client.create("s", { a: 1 }, { owner: "ada", ack: "all" }),
+    client.get("s"),
+    client.destroyAll({ owner: "ada", ack: "all" }),
+  ]);
+  assert.deepEqual(
+    [created.confirmations, read?.attributes, ended.count],
+    [undefined, { a: 1 }, 1],
+  );
+  assert(await client.verify(await client.issue({}, "1h")));
+  assert.equal(warnings.mock.callCount(), 1);
+  const refusal = { code: "SESSIONCAST_PROTOCOL", message: /upgrade the sidecar/ };
+  await assert.rejects(client.increment("c", "n"), refusal);
+  await assert.rejects(client.create("c", {}, { atomic: true }), refusal);
+
+  await client.create("u", {}, { owner: "eve" });
+  const logout = await runCommand(["logout", "eve", "--socket", older.socket]);
+  assert.deepEqual([logout.code, logout.stdout], [0, "destroyed 1 session\n"]);
+  assert.doesNotMatch(logout.stderr, /not logged/);
+
+  await older.kill("SIGKILL");
+  await newer.start();
+  const library = await import(join(oldestDirectory, "dist/src/client/connect.js"));
+  const oldClient: Client = await library.connect({ socket: newer.socket, timeoutMs: 60_000 });
+  context.after(() => oldClient.close());
+  const { stamp } = await oldClient.create("t", { a: 1 }, { owner: "bob" });
+  assert((await oldClient.patch("t", { set: { a: 2 }, ifStamp: stamp, ack: 1 })).applied);
+  assert.equal((await oldClient.destroyAll({ owner: "bob" })).count, 1);
+});
+
+for (const mode of ["unicast", "multicast"]) {
+  const options = { skip: skip || (mode === "unicast" && withoutLongTests) };
+  test(`a rolling upgrade and its rollback lose nothing: ${mode}`, options, async (context) => {
+    assert.notEqual(readVersion(), previous.version);
+    const site = await DiskSite.open();
+    context.after(() => site.close());
+    const nodes = await addNodes(site, mode);
+    for (const node of nodes) node.bin = previousBin;
+    await Promise.all(nodes.map((node) => node.start()));
+    await allHaveMet(nodes);
+    const users = new Users();
+
+    for (const bin of [binPath, previousBin]) {
+      for (const node of nodes) {
+        const others = nodes.filter((other) => other !== node);
+        await users.during(others, async () => {
+          assert.equal(await node.kill(), 0, node.log);
+          node.bin = bin;
+          node.log = "";
+          await node.launch();
+          await users.visited(20);
+        });
+        // Under endless load, a join from disk can compare digests for ten seconds.
+        await site.cluster.converged();
+        await allHaveMet(nodes);
+        await allGossip(nodes);
+        await users.during(nodes, () => users.visited(20));
+        await site.cluster.converged();
+        for (const each of nodes) await assertHealthy(each);
+      }
+      await Promise.all(nodes.map((node) => users.assertHeldBy(node)));
+    }
+    context.diagnostic(`${users.expected.size} users`);
+  });
+}
+
+for (const olderCount of [1, 2]) {
+  test(`saves, WAIT and counters hold with ${olderCount} of 3 nodes of the previous release`, {
+    skip,
+  }, async (context) => {
+    const bins = new Array<string>(olderCount).fill(previousBin);
+    const settings = { SESSIONCAST_GOSSIP_NODES_MIN: "2" };
+    const site = await RedisSite.sealed(3, { loss: 0.05, bins, settings });
+    const stalls = new StallWatch(site);
+    context.after(() => {
+      stalls.close();
+      return site.close();
+    });
+    const clients = await Promise.all([site.connect(0), site.connect(1), site.connect(2)]);
+    const pageOf = (round: number) => `${round};`.padEnd(4_096, "abcdefghijklmnopqrstuvwxyz");
+    await judgeRounds(context, 45, async (round) => {
+      const writer = clients[round % 3] as RedisClient;
+      const value = pageOf(round);
+      await expectInReach(stalls, () => writer.ask("SET", "sess:ada", value), "+OK", isRefusal);
+      const isStale = refusedOr(null, ...Array.from({ length: round }, (_, was) => pageOf(was)));
+      for (const reader of clients) {
+        await expectInReach(stalls, () => reader.ask("GET", "sess:ada"), value, isStale);
+      }
+      await expectInReach(stalls, () => writer.ask("WAIT", "2", "0"), ":2", isRefusal);
+      const count = async () =>
+        (await Promise.all(clients.map((each) => each.ask("INCR", `count:${round}`)))).sort();
+      const isApart = (all: RedisReply[]) => all.every(refusedOr(":1", ":2"));
+      await expectInReach(stalls, count, [":1", ":2", ":3"], isApart);
+    });
+    for (const node of site.nodes) {
+      const { stream, datagrams } = await node.stats();
+      assert((stream.differencesSent ?? 0) > 0, `${node.node} sends differences`);
+      assert.deepEqual([stream.badBlocks, datagrams.rejected.bad_frame ?? 0], [0, 0]);
+    }
+  });
+}
+
+test("keys of Redis in the directories of 0.1.0 are found through their database", {
+  skip,
+}, async (context) => {
+  const site = await DiskSite.open();
+  context.after(() => site.close());
+  const socketOf = (name: string) => join(site.cluster.directory, `${name}.redis`);
+  const nodes = ["a", "b"].map((name) =>
+    site.add(name, { SESSIONCAST_LOCAL_REDIS_SOCKET: socketOf(name) }),
+  );
+  const [a, b] = nodes as [SidecarProcess, SidecarProcess];
+  const ask = async ({ node }: SidecarProcess, database: number, ...command: string[]) => {
+    await site.cluster.converged();
+    const client = await RedisClient.connect(socketOf(node));
+    await client.ask("SELECT", String(database));
+    return await client.ask(...command).finally(() => client.close());
+  };
+  const members = (prefix: string) => Array.from({ length: 400 }, (_, index) => prefix + index);
+  const store = async (node: SidecarProcess, name: string) => {
+    await ask(node, 2, "SET", `sess:${name}`, name, "EX", "600");
+    await ask(node, 2, "HSET", `hash:${name}`, "user", name);
+    await ask(node, 2, "SADD", "index", ...members(name));
+  };
+  const assertStored = async (node: SidecarProcess, ...names: string[]) => {
+    for (const name of names) {
+      assert.equal(await ask(node, 2, "GET", `sess:${name}`), name);
+      assert.deepEqual(await ask(node, 2, "HGETALL", `hash:${name}`), {
+        type: "*",
+        items: ["user", name],
+      });
+    }
+    assert.equal(await ask(node, 2, "SCARD", "index"), `:${400 * names.length}`);
+  };
+  const restart = async (bin: string) => {
+    await site.cluster.converged();
+    for (const node of nodes) await node.kill();
+    for (const node of nodes) node.bin = bin;
+    await Promise.all(nodes.map((node) => node.start()));
+  };
+  for (const node of nodes) node.bin = oldestBin;
+  await Promise.all(nodes.map((node) => node.start()));
+  await store(a, "old");
+  await restart(binPath);
+  await store(a, "new");
+  assert.equal(await ask(b, 1, "GET", "sess:new"), null);
+  assert.equal(await ask(b, 1, "FLUSHDB"), "+OK");
+  await restart(binPath);
+  await assertStored(b, "old", "new");
+  assert.equal(await ask(b, 1, "DBSIZE"), ":0");
+});
+
+test("a backing store opens whole after an upgrade, and after its rollback", {
+  skip: skip || withoutRedis() || withoutLongTests,
+}, async (context) => {
+  const site = await backedSite(context, (await startRedis(context)).url);
+  const expected = new Map<string, object | undefined>();
+  for (const [turn, bin] of [previousBin, binPath, previousBin, binPath].entries()) {
+    const client = await (await Object.assign(site.add(), { bin }).start()).client();
+    for (const [id, attributes] of expected) {
+      assert.deepEqual((await patiently(() => client.get(id)))?.attributes, attributes, id);
+    }
+    for (let user = 0; user < 50; user++) {
+      const id = `${turn}-${user}`;
+      await patiently(() => client.create(id, { user }));
+      if (user % 5 === 0) await client.destroy(id);
+      expected.set(id, user % 5 === 0 ? undefined : { user });
+    }
+    await site.stored();
+    await site.killAll();
+  }
+});
+
+test("a node says that a peer of 0.1.0 has to be updated", { skip }, async (context) => {
+  const site = await DiskSite.open();
+  context.after(() => site.close());
+  const [older, newer] = (await addNodes(site, "multicast")) as [SidecarProcess, SidecarProcess];
+  older.bin = oldestBin;
+  await Promise.all([older.start(), newer.start()]);
+  const isWarned = async () => (await newer.stats()).warningCodes.includes("peer_without_leases");
+  await eventually(isWarned, "the newer node warns");
+});

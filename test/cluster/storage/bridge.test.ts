@@ -1,0 +1,200 @@
+/** The bridge on real engines that have bad days, or are set up as managed services do it. */
+import { strict as assert } from "node:assert";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { Bridge } from "../../../src/backing/bridge.ts";
+import type { BridgeSettings, BridgeStatus } from "../../../src/backing/bridge-messages.ts";
+import type { BackingReply, BackingRequest } from "../../../src/core/backing/backing-store.ts";
+import { type EngineAddress, readEngineUrl } from "../../../src/redis-connector/engine-url.ts";
+import { slotOf } from "../../../src/redis-connector/hash-slot.ts";
+import { stampTimeOf } from "../../../src/session/stamp.ts";
+import { deltaCodec } from "../../../src/wire/delta-codec.ts";
+import { freeTcpPort } from "../../support/processes/free-port.ts";
+import { eventually } from "../../support/processes/sidecar-process.ts";
+import { certificateFor, startRedis } from "../../support/redis/engine-server.ts";
+import { RedisCluster } from "../../support/redis/redis-cluster.ts";
+import { withoutRedis } from "../../support/redis/redis-process.ts";
+
+const skip = withoutRedis();
+const keyOf = (seed: number) => Buffer.alloc(32, seed);
+const meta = "sc:shop:meta";
+const longAgo = Date.now() - 60_000;
+
+function bridgeTo(t: TestContext, url: string, more: Partial<BridgeSettings> = {}, ca?: string) {
+  const engine = { ...(readEngineUrl(url) as EngineAddress), ca };
+  const keys = { use: keyOf(1), open: [], olderCount: 0 };
+  const settings = { engine, cluster: "shop", identity: keyOf(0), keys, writer: "0a one" };
+  const bridge = new Bridge({ ...settings, idleMsMax: 3_600_000, ...more });
+  t.after(() => bridge.close());
+  const run = (request: BackingRequest) => bridge.run(request) as Promise<BackingReply>;
+  return {
+    bridge,
+    until: (what: string, holds: (status: BridgeStatus) => unknown) =>
+      eventually(async () => {
+        await bridge.look();
+        return Boolean(holds(bridge.status));
+      }, what),
+    /** Returns the ids that have failed. */
+    async save(...ids: string[]) {
+      const packer = deltaCodec.packer();
+      const stamp = { time: stampTimeOf(longAgo), tag: 1 };
+      const login = {
+        life: { alive: true, stamp, absoluteDeadlineMs: 0 },
+        floor: stamp,
+        expiry: undefined,
+      };
+      for (const id of ids) packer.add({ id, ...login, attributes: [] }, Number.POSITIVE_INFINITY);
+      const times = { wallMs: Date.now(), tombstoneRetentionMs: 60_000 };
+      return (await run({ kind: "save", ticket: 1, block: packer.take(), ...times })).failed;
+    },
+    async load(...ids: string[]) {
+      const { block, failed } = await run({ kind: "load", ticket: 1, ids });
+      return { found: (block.length > 0 && deltaCodec.decode(block)?.length) || 0, failed };
+    },
+    scan: () => run({ kind: "scan", ticket: 1, owner: undefined, cursor: "", count: 100 }),
+  };
+}
+
+async function connected(...args: Parameters<typeof bridgeTo>) {
+  const site = bridgeTo(...args);
+  await site.until("it reaches the engine", ({ storeId }) => storeId);
+  return site;
+}
+
+function scratch(t: TestContext): string {
+  const directory = mkdtempSync(join(tmpdir(), "sessioncast-bridge-"));
+  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  return directory;
+}
+
+test("a user without INFO saves, and all notice a rollback of one save", { skip }, async (t) => {
+  const { redis, port } = await startRedis(t, { settings: ["--enable-debug-command", "yes"] });
+  await redis.ask(..."ACL SETUSER app on >pw ~* +@all -@dangerous".split(" "));
+  const url = `redis://app:pw@127.0.0.1:${port}/1`;
+  const [one, two] = [await connected(t, url), await connected(t, url, { writer: "0b two" })];
+  assert.deepEqual(await one.save("kept"), []);
+  await redis.ask("SAVE");
+  const savedMs = Date.now();
+  assert.deepEqual(await one.save("lost"), []);
+  await redis.ask("DEBUG", "RELOAD", "NOSAVE");
+  assert.deepEqual(await one.save("next"), ["next"], "no save covers the loss");
+  await one.bridge.look();
+  assert.equal(one.bridge.status.losses, 1, "the next look finds it");
+  for (const { until } of [one, two]) await until("it is noticed", ({ losses }) => losses === 1);
+  const { loss } = two.bridge.status;
+  assert(
+    loss !== undefined && loss.fromMs > 0 && loss.fromMs <= savedMs && loss.untilMs >= savedMs,
+  );
+  assert.deepEqual([await one.save("lost"), (await one.scan()).failed], [[], []]);
+  await one.bridge.look();
+  assert.equal(one.bridge.status.losses, 1);
+});
+
+test("old content waits for a verdict, and can be voided and taken back", { skip }, async (t) => {
+  const { redis, url } = await startRedis(t);
+  await (await connected(t, url)).save("revoked", "alive");
+  await redis.ask("HSET", "sc:shop:marks:{3560}", "w:0a one", "1");
+  const { bridge, until, save, load } = bridgeTo(t, url, { writer: "0b two" });
+  await until("it is old", ({ old }) => old);
+  assert.equal((await load("revoked")).failed, "all");
+  bridge.verdict = { kind: "verdict", voidMs: Date.now() };
+  await until("it is used", ({ storeId }) => storeId);
+  await save("alive");
+  assert.deepEqual([(await load("revoked")).found, (await load("alive")).found], [0, 1]);
+  await redis.ask("HDEL", meta, "void");
+  await until("it is taken back", ({ voidMs }) => voidMs === 0);
+  assert.equal((await load("revoked", "alive")).found, 2);
+});
+
+test("content whose marks were evicted is not old", { skip }, async (t) => {
+  const { redis, url } = await startRedis(t);
+  const running = await connected(t, url);
+  await running.save("alive");
+  const starting = bridgeTo(t, url, { writer: "0b two" });
+  for (const { bridge, until, load } of [running, starting]) {
+    await redis.ask("DEL", "sc:shop:marks:{3560}");
+    await until("it has looked", ({ storeId, old }) => storeId || old);
+    assert.equal(bridge.status.old, undefined);
+    assert.equal((await load("alive")).found, 1);
+  }
+});
+
+for (const [what, ...change] of [
+  ["its last use was long ago", "HSET", meta, "used", "1"],
+  ["only 0.2.0 has used it", "HDEL", meta, "used"],
+] as const) {
+  test(`restored content without marks is old if ${what}`, { skip }, async (t) => {
+    const { redis, url } = await startRedis(t);
+    const { bridge, until } = await connected(t, url);
+    await redis.ask("DEL", "sc:shop:marks:{3560}");
+    await redis.ask(...change);
+    await until("it is old", ({ old }) => old?.isRolledBack);
+    await bridge.look();
+    assert(bridge.status.old?.isRolledBack, "a look does not make it young");
+  });
+}
+
+test("a value under a lost key is replaced, but none under a newer key", { skip }, async (t) => {
+  const { url } = await startRedis(t);
+  const keys = (use: number, ...open: number[]) => ({
+    keys: { use: keyOf(use), open: open.map(keyOf), olderCount: open.length },
+  });
+  await (await connected(t, url, keys(9))).save("early");
+  const behind = await connected(t, url, { ...keys(1), writer: "0b two" });
+  assert.deepEqual((await behind.load("early")).failed, ["early"]);
+  assert.deepEqual([(await behind.scan()).unreadable, await behind.save("early")], [1, []]);
+  assert.equal((await behind.load("early")).found, 1);
+  await (await connected(t, url, { ...keys(2, 1), writer: "0c three" })).save("late");
+  assert.deepEqual(await behind.save("late", "other"), ["late"]);
+});
+
+test("a silent primary fails its own keys only, though it has the hash meta", {
+  skip,
+}, async (t) => {
+  const engine = await RedisCluster.start();
+  t.after(() => engine.close());
+  for (const { client } of engine.members) {
+    await client.ask("CONFIG", "SET", "cluster-node-timeout", "600000");
+    await client.ask("CONFIG", "SET", "cluster-preferred-endpoint-type", "unknown-endpoint");
+  }
+  const silent = Math.floor((3 * slotOf(meta)) / 16_384);
+  const url = `redis://127.0.0.1:${engine.member((silent + 1) % 3).port}`;
+  const ids = Array.from({ length: 60 }, (_, at) => `user-${at}`);
+  const first = await connected(t, url);
+  await first.until("all are saved", ({ shardsDown }) => shardsDown.length === 0);
+  assert.deepEqual(await first.save(...ids), []);
+  const there = Number(String(await engine.member(silent).client.ask("DBSIZE")).slice(1)) - 2;
+  process.kill(engine.member(silent).server.pid, "SIGSTOP");
+  const fresh = await connected(t, url, { writer: "0b two" });
+  await fresh.until("it is named", ({ shardsDown }) => shardsDown.length === 1);
+  assert.equal(fresh.bridge.status.shardsDown[0]?.name, `127.0.0.1:${engine.member(silent).port}`);
+  await eventually(
+    async () => (await fresh.load(...ids)).found === 60 - there,
+    "the others answer",
+  );
+  assert.equal((await fresh.save(...ids)).length, there);
+});
+
+test("a certificate may be for the announced host, or for the name in the URL", {
+  skip,
+}, async (t) => {
+  const directory = scratch(t);
+  const named = certificateFor(directory, "named", "DNS:localhost");
+  const others = ["IP:127.0.0.1", "DNS:localhost", "DNS:elsewhere.invalid"].map((name, at) =>
+    certificateFor(directory, `host-${at}`, name),
+  );
+  const ca = [named, ...others].map(({ file }) => readFileSync(file, "utf8")).join("");
+  const tlsPort = async () => ["--tls-port", `${await freeTcpPort()}`];
+  const own = await tlsPort();
+  const sentinel = await startRedis(t, { isSentinel: true, settings: [...own, ...named.settings] });
+  for (const [at, { settings }] of others.entries()) {
+    const master = await tlsPort();
+    await startRedis(t, { settings: [...master, ...settings] });
+    await sentinel.redis.ask("SENTINEL", "MONITOR", `main${at}`, "127.0.0.1", `${master[1]}`, "1");
+    const { until } = bridgeTo(t, `rediss+sentinel://localhost:${own[1]}/main${at}`, {}, ca);
+    if (at < 2) await until("it connects", ({ storeId }) => storeId);
+    else await until("it refuses", ({ error }) => /certificate's altnames/.test(String(error)));
+  }
+});
