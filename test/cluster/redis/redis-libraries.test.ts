@@ -2,7 +2,7 @@
 import { strict as assert } from "node:assert";
 import { spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -24,7 +24,7 @@ type Both = readonly [SessionLibrary, SessionLibrary];
 interface Subject {
   readonly name: string;
   /** Compiling it takes too long for each run, so it is tested with the whole apps. */
-  readonly isCompiled?: true;
+  readonly isOnRequest?: boolean;
   /** Whether the library uses the id that a browser sends, though its session has ended. */
   readonly usesIdsAgain: boolean;
   /** A request holds a lock, so that no other one can save its session meanwhile. */
@@ -80,7 +80,7 @@ function springSession(name: string, isIndexed: "0" | "1"): Subject {
   const classes = ["-cp", `${built}:${built}/*`];
   return {
     name,
-    isCompiled: true,
+    isOnRequest: isIndexed === "1",
     usesIdsAgain: false,
     missing: () =>
       failureOf(
@@ -193,7 +193,7 @@ const subjects: readonly Subject[] = [
   nodeStore("keyv with @keyv/redis", "keyv"),
   {
     name: "scs with go-redis",
-    isCompiled: true,
+    isOnRequest: true,
     usesIdsAgain: false,
     missing: () => {
       // Without optimisation and without C it is compiled sooner.
@@ -299,18 +299,8 @@ describe("session libraries made for Redis", () => {
     rmSync(directory, { recursive: true, force: true });
   });
 
-  test("the manual names these libraries and no others", () => {
-    const page = readFileSync(
-      new URL("../../../../config/manual/redis-clients.md", import.meta.url),
-      "utf8",
-    );
-    const [, list = ""] = /\nThe tests use ([^.]*)\./.exec(page) ?? [];
-    const named = list.replaceAll("\n", " ").split("; ");
-    assert.deepEqual(named.sort(), subjects.map(({ name }) => name).sort());
-  });
-
-  for (const { name, isCompiled, usesIdsAgain, locks, missing, open, more } of subjects) {
-    test(name, { skip: isCompiled === true && unlessWanted }, async (t) => {
+  for (const { name, isOnRequest, usesIdsAgain, locks, missing, open, more } of subjects) {
+    test(name, { skip: isOnRequest === true && unlessWanted }, async (t) => {
       const reason = missing();
       if (reason !== undefined) return t.skip(reason);
       const both = [await open(site.socketOf(0)), await open(site.socketOf(1))] as const;

@@ -27,7 +27,7 @@ import { withoutRedis } from "../../support/redis/redis-process.ts";
 import type { RedisReply } from "../../support/redis/redis-replies.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
 
-const previous = { commit: "c0074d3", version: "0.2.0" };
+const previous = { commit: "533158f", version: "0.3.0+533158f" };
 /** Its nodes do not share a cluster with these, but its clients and directories have to work. */
 const oldest = { commit: "7bb69f0" };
 const skip = withoutCommit(previous.commit) || withoutCommit(oldest.commit);
@@ -192,7 +192,7 @@ test("clients and sidecars of 0.1.0 work with those of this release", { skip }, 
 });
 
 for (const mode of ["unicast", "multicast"]) {
-  const options = { skip: skip || (mode === "unicast" && withoutLongTests) };
+  const options = { skip };
   test(`a rolling upgrade and its rollback lose nothing: ${mode}`, options, async (context) => {
     assert.notEqual(readVersion(), previous.version);
     const site = await DiskSite.open();

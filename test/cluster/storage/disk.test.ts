@@ -56,12 +56,11 @@ test("three nodes killed at once have everything again, in whatever order they s
   }
 });
 
-test("after power cuts under load, all that clients were told is there, on all nodes", {
-  skip: withoutLongTests,
-}, async () => {
+test("after power cuts under load, all that clients were told is there, on all nodes", async () => {
+  const rounds = withoutLongTests ? 1 : 4;
   const cuts = await PowerCuts.open(new Prng(25));
   try {
-    for (let round = 1; round <= 4; round++) {
+    for (let round = 1; round <= rounds; round++) {
       assert.deepEqual(await cuts.cut(), [], `cut ${round}`);
     }
   } finally {

@@ -1,5 +1,5 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { symlinkSync } from "node:fs";
+import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -17,6 +17,11 @@ export function buildRelease(commit: string, directory: string): string {
   const paths = ["bin", "src", "package.json", "tsconfig.json"];
   execFileSync("git", ["archive", "--output", archive, commit, ...paths], { cwd: root });
   execFileSync("tar", ["-xf", archive], { cwd: directory });
+  // A checkout keeps the last release's number until the next one, and tests must tell them apart.
+  const manifestPath = join(directory, "package.json");
+  const manifest = JSON.parse(readFileSync(manifestPath, "utf8"));
+  manifest.version += `+${commit}`;
+  writeFileSync(manifestPath, JSON.stringify(manifest));
   symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
   execFileSync("npm", ["run", "build"], { cwd: directory });
   return join(directory, "bin/sessioncast.js");
