@@ -1,9 +1,14 @@
 import { setImmediate } from "node:timers/promises";
 
-/**
- * Resolves when the condition holds, looking once a turn of the event loop. A condition that never
- * holds runs into the time limit of the test file; no length of waiting is assumed here.
- */
+/** The deadline only ends a test that hangs. It says nothing about how long anything should take. */
+const patienceMs = 60_000;
+
+/** Resolves when the condition holds, checking once per turn of the event loop. */
 export async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await setImmediate();
+  // Tests mock `Date` and `performance`, but not the uptime.
+  const deadline = process.uptime() + patienceMs / 1_000;
+  while (!condition()) {
+    if (process.uptime() > deadline) throw new Error(`never: ${condition}`);
+    await setImmediate();
+  }
 }

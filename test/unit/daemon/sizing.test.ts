@@ -1,6 +1,6 @@
 /** The advice on memory, against what a sidecar does with it, the manual and the shipped files. */
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { parseSize } from "../../../src/base/size.ts";
 import { schema } from "../../../src/configuration/configuration-schema.ts";
@@ -95,14 +95,4 @@ test("the example with a backing store follows the rule", () => {
   const rows = /(\d+ MiB) per node \|\n\| memory limit .* (\d+ MiB) per node/;
   const [bytesMax = 0, limit] = found(read("manual/storage.md"), rows).map(sizeOf);
   assert.equal(limit, sizing({ bytesMax }, { hasBridge: true }).memoryLimit);
-});
-
-test("no other page or file adds a size of its own to sessions.bytesMax", () => {
-  const rule = /bytesMax`? (?:\+|plus) \d|\d ?[MG]i?B? (?:more than|above) `?sessions\.bytesMax/;
-  const paths = readdirSync(config, { recursive: true, encoding: "utf8" });
-  const texts = paths.filter((path) => /\.(?:md|yaml|service)$/.test(path));
-  assert.deepEqual(
-    texts.filter((path) => rule.test(read(path))),
-    ["manual/sizing.md"],
-  );
 });

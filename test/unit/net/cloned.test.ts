@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { createSocket } from "node:dgram";
-import { once } from "node:events";
+import { freeUdpPort } from "../../support/processes/free-port.ts";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -75,22 +74,13 @@ async function startDriver(t: TestContext, boot: BootId, greets: Address[]): Pro
   return { driver, address: driver.transport?.address ?? "", wasCloned: () => cloned };
 }
 
-async function freePort(): Promise<number> {
-  const socket = createSocket("udp4").bind(0, host);
-  await once(socket, "listening");
-  const { port } = socket.address();
-  socket.close();
-  await once(socket, "close");
-  return port;
-}
-
 /** A whole sidecar that knows this node, and is known to it. */
 async function startCopy(t: TestContext, witness: Running) {
   const directory = mkdtempSync(join(tmpdir(), "cloned-"));
   t.after(() => rmSync(directory, { recursive: true }));
   const keyFile = join(directory, "key");
   writeKeys(keyFile, ["identity", 1], ["use", 2]);
-  const port = await freePort();
+  const port = await freeUdpPort();
   const environment = {
     SESSIONCAST_NODE: "copy",
     SESSIONCAST_LOCAL_SOCKET: join(directory, "s"),

@@ -3,6 +3,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { test } from "node:test";
 import { openTransport, type TransportOptions } from "../../../src/net/udp-transport.ts";
+import { freeUdpPort } from "../../support/processes/free-port.ts";
 
 const onLoopback: TransportOptions = {
   mode: "unicast",
@@ -30,7 +31,7 @@ test("an address that no datagram can go to is counted, and stops nothing", asyn
 });
 
 test("the first node of a host has the group's port, and others the next", async (t) => {
-  const options = { ...onLoopback, mode: "multicast", port: freePort() } as const;
+  const options = { ...onLoopback, mode: "multicast", port: await freeUdpPort() } as const;
   const ports: string[] = [];
   for (let count = 0; count < 3; count++) {
     const transport = await openTransport(options, () => {});
@@ -48,7 +49,7 @@ test("the first node of a host has the group's port, and others the next", async
 
 test("of a narrow group only some hosts are heard, of a wide one all", async (t) => {
   const waiting: ((text: string) => void)[] = [];
-  const options = { ...onLoopback, mode: "multicast", port: freePort() } as const;
+  const options = { ...onLoopback, mode: "multicast", port: await freeUdpPort() } as const;
   const transport = await openTransport(options, (bytes) => waiting.shift()?.(String(bytes)));
   t.after(() => transport.close());
   const heardOf = (...texts: string[]): Promise<string> => {
@@ -70,7 +71,7 @@ test("of a narrow group only some hosts are heard, of a wide one all", async (t)
 
 test("when the system takes no such list everybody is heard", async (t) => {
   const waiting: ((text: string) => void)[] = [];
-  const options = { ...onLoopback, mode: "multicast", port: freePort() } as const;
+  const options = { ...onLoopback, mode: "multicast", port: await freeUdpPort() } as const;
   const transport = await openTransport(options, (bytes) => waiting.shift()?.(String(bytes)));
   t.after(() => transport.close());
   assert(transport.narrow(new Set(["127.0.0.9"])));
@@ -83,8 +84,3 @@ test("when the system takes no such list everybody is heard", async (t) => {
   transport.multicast(Buffer.from("this host is"));
   assert.equal(await heard, "this host is");
 });
-
-/** Test files run at the same time, each in a process of its own. */
-function freePort(): number {
-  return 20_000 + (process.pid % 10_000);
-}
