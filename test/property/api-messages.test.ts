@@ -54,7 +54,7 @@ import {
 import { commonVersion, type Versions } from "../../src/local/protocol/versions.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { ownerName } from "../../src/session/record.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 import { packedView } from "../support/replica/packed-view.ts";
 
 const requestIds = fc.integer({ min: 1, max: 4_294_967_295 });
@@ -421,7 +421,7 @@ test("no bytes make a decoder throw, and none that are left over pass", () => {
         for (const again of decoders) again(reader);
       }
     }),
-    { numRuns: 5_000 },
+    tries(5_000),
   );
 });
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { pack } from "msgpackr";
 import { serveFake } from "../support/client/local-server.ts";
 import { frameOf, frameOfBytes, helloFrame, RawClient } from "../support/client/raw-client.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 
 const chunk = fc.oneof(
   fc.uint8Array({ maxLength: 100 }).map((bytes) => Buffer.from(bytes)),
@@ -36,7 +36,7 @@ test("whatever a client sends, the server lives on and serves the others", async
       await client.closed;
       assert.deepEqual(await neighbour.ask([2, 11]), [2, 0, null]);
     }),
-    { numRuns: 150 },
+    tries(150),
   );
   assert.ok(server.counters.refusals.malformedFrame > 0);
 });

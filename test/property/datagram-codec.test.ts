@@ -13,7 +13,7 @@ import {
   frameLists,
   plain,
 } from "../support/generators/frame-arbitraries.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 
 const boot = "0123456789ab0123456789ab";
 const identity = clusterIdentity("property");
@@ -44,7 +44,7 @@ test("law 11: a datagram gives back boot, clock and frames", () => {
     assert.deepEqual([datagram.boot, datagram.clock], [sender, clock]);
     assert.deepEqual(datagram.frames.map(plain), list.map(plain));
   });
-  fc.assert(law, { numRuns: 500 });
+  fc.assert(law, tries(500));
 });
 
 test("law 12: arbitrary octets are refused with a reason, and never throw", () => {
@@ -53,7 +53,7 @@ test("law 12: arbitrary octets are refused with a reason, and never throw", () =
     const opened = codec.decode(Buffer.from(bytes), 0);
     assert.equal(opened.ok, false);
   });
-  fc.assert(law, { numRuns: 500 });
+  fc.assert(law, tries(500));
 });
 
 test("law 12: arbitrary octets behind a valid header never throw", () => {
@@ -64,7 +64,7 @@ test("law 12: arbitrary octets behind a valid header never throw", () => {
     const reasons = ["too_short", "bad_frame"];
     assert(opened.ok ? opened.datagram.frames.length > 0 : reasons.includes(opened.reject));
   });
-  fc.assert(law, { numRuns: 1_000 });
+  fc.assert(law, tries(1_000));
 });
 
 test("law 12: damaged datagrams never throw", () => {
@@ -74,7 +74,7 @@ test("law 12: damaged datagrams never throw", () => {
     const opened = codec.decode(damaged(codec.encode(list, clock), sequence), 0);
     if (opened.ok) assert(opened.datagram.frames.length > 0);
   });
-  fc.assert(law, { numRuns: 1_000 });
+  fc.assert(law, tries(1_000));
 });
 
 test("law 11: a datagram cut short is never read as the whole", () => {
@@ -85,7 +85,7 @@ test("law 11: a datagram cut short is never read as the whole", () => {
     const opened = codec.decode(bytes.subarray(0, cut % bytes.length), 0);
     if (opened.ok) assert(opened.datagram.frames.length < list.length);
   });
-  fc.assert(law, { numRuns: 300 });
+  fc.assert(law, tries(300));
 });
 
 const valid = new DatagramCodec(boot, identity).encode([{ tag: Tag.ping, nonce: 1 }], 4096);
@@ -142,7 +142,7 @@ test("a node knows what it has sent, and takes nothing else for that", () => {
     const isSame = bytes.subarray(-4).equals(elsewhere.subarray(-4));
     assert.equal(told(elsewhere), own !== other ? "of another boot" : isSame ? "again" : "other");
   });
-  fc.assert(law, { numRuns: 300 });
+  fc.assert(law, tries(300));
 });
 
 test("what the kernel still reads stays as it is, and what is written anew is the same", () => {
@@ -156,7 +156,7 @@ test("what the kernel still reads stays as it is, and what is written anew is th
     assert(codec.encodeInPlace(second, clock).equals(expected.encode(second, clock)));
     assert(held.equals(before));
   });
-  fc.assert(law, { numRuns: 100 });
+  fc.assert(law, tries(100));
 });
 
 test("clusters of different names do not hear each other", () => {

@@ -4,7 +4,7 @@ import { limits } from "../../src/protocol/limits.ts";
 import type { SessionDelta } from "../../src/session/record.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { damaged, damages } from "../support/generators/frame-arbitraries.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 import { deltas, everything } from "../support/generators/session-arbitraries.ts";
 
 const delta = deltas(everything);
@@ -20,7 +20,7 @@ test("law 11: a block gives back the deltas that were packed", () => {
   const law = fc.property(lists, (list) => {
     assert.deepEqual(deltaCodec.decode(encoded(list)), list);
   });
-  fc.assert(law, { numRuns: 1_000 });
+  fc.assert(law, tries(1_000));
 });
 
 test("law 11: deltas whose parts share one stamp, as of one request, come back too", () => {
@@ -34,7 +34,7 @@ test("law 11: deltas whose parts share one stamp, as of one request, come back t
     }));
     assert.deepEqual(deltaCodec.decode(encoded(same)), same);
   });
-  fc.assert(law, { numRuns: 300 });
+  fc.assert(law, tries(300));
 });
 
 test("a packer keeps its limit, and a refused delta leaves the block as it was", () => {
@@ -65,7 +65,7 @@ test("a packer keeps its limit, and a refused delta leaves the block as it was",
       assert.deepEqual(deltaCodec.decode(block), kept);
     },
   );
-  fc.assert(law, { numRuns: 400 });
+  fc.assert(law, tries(400));
 });
 
 test("a refused delta does not change how the next one is packed", () => {
@@ -76,7 +76,7 @@ test("a refused delta does not change how the next one is packed", () => {
     packer.add(next, Number.POSITIVE_INFINITY);
     assert.deepEqual(packer.take(), encoded([first, next]));
   });
-  fc.assert(law, { numRuns: 300 });
+  fc.assert(law, tries(300));
 });
 
 test("law 11: a prefix of a block is never read as the whole block", () => {
@@ -87,7 +87,7 @@ test("law 11: a prefix of a block is never read as the whole block", () => {
     assert(read.length < list.length);
     assert.deepEqual(read, list.slice(0, read.length));
   });
-  fc.assert(law, { numRuns: 500 });
+  fc.assert(law, tries(500));
 });
 
 test("law 12: arbitrary octets are refused or read, and never throw", () => {
@@ -95,7 +95,7 @@ test("law 12: arbitrary octets are refused or read, and never throw", () => {
     const read = deltaCodec.decode(bytes);
     assert(read === undefined || read.length > 0);
   });
-  fc.assert(law, { numRuns: 2_000 });
+  fc.assert(law, tries(2_000));
 });
 
 test("law 12: damaged blocks never throw, and what is read of them can be packed again", () => {
@@ -111,7 +111,7 @@ test("law 12: damaged blocks never throw, and what is read of them can be packed
     }
     assert.deepEqual(deltaCodec.decode(encoded(read)), read);
   });
-  fc.assert(law, { numRuns: 2_000 });
+  fc.assert(law, tries(2_000));
 });
 
 test("law 12: an id or a name that is not UTF-8 makes a block invalid", () => {

@@ -5,7 +5,7 @@ import { ByteWriter } from "../../src/wire/byte-writer.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { runScript, writeScript } from "../../src/wire/edit-script.ts";
 import { edited, edits, noise } from "../support/generators/edited-values.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 import {
   attributeLists,
   canonical,
@@ -44,7 +44,7 @@ test("a script makes its target of its base, whatever the two have in common", (
         assert(result.written().equals(bytesOf(target)));
       }
     }),
-    { numRuns: 1_000 },
+    tries(1_000),
   );
 });
 
@@ -61,7 +61,7 @@ test("a script is in proportion to the edits, and not to the value", () => {
         assert(script !== false && script.length <= 8 + 6 * touched);
       },
     ),
-    { numRuns: 300 },
+    tries(300),
   );
 });
 
@@ -171,7 +171,7 @@ test("each node comes to hold what whole values would have given it", () => {
         seen.baseMisses += stream.baseMisses;
       }
     }),
-    { numRuns: 60 },
+    tries(60),
   );
   assert(seen.baseMisses > 10 && seen.differencesReceived > seen.baseMisses + 10);
 });

@@ -6,7 +6,7 @@ import {
   leafLevel,
   leavesOf,
 } from "../../src/core/store/digest/digest-trie.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 
 const toggles = fc.array(
   fc.record({
@@ -56,7 +56,7 @@ test("law 9: every node is the XOR of the fingerprints below it, as computed fro
       }
     }
   });
-  fc.assert(law, { numRuns: 300 });
+  fc.assert(law, tries(300));
 });
 
 test("law 9: the children of any node XOR to the node", () => {
@@ -75,7 +75,7 @@ test("law 9: the children of any node XOR to the node", () => {
       assert.deepEqual(sum, node);
     }
   });
-  fc.assert(law, { numRuns: 300 });
+  fc.assert(law, tries(300));
 });
 
 test("toggling everything again, in another order, leaves an empty trie", () => {
@@ -86,7 +86,7 @@ test("toggling everything again, in another order, leaves an empty trie", () => 
       assert.deepEqual(childOf(trie, leafLevel - 1, leaf >>> 4, leaf & 15), { high: 0, low: 0 });
     }
   });
-  fc.assert(law, { numRuns: 300 });
+  fc.assert(law, tries(300));
 });
 
 test("the ranges of one level divide all leaves among them", () => {

@@ -6,7 +6,7 @@ import { walkState } from "../../src/disk/state-walk.ts";
 import { ownerName } from "../../src/session/record.ts";
 import { stampTimeOf } from "../../src/session/stamp.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 import { type DeltaRanges, deltas } from "../support/generators/session-arbitraries.ts";
 import { deltasIn, scan, scannerOf, sealerOf } from "../support/replica/disk-blocks.ts";
 import { assertSound, storeWith } from "../support/replica/store-model.ts";
@@ -46,7 +46,7 @@ test("a state that is written and read back has the same digest", () => {
       assert.equal(again.recordCount, store.recordCount);
       assertSound(again);
     }),
-    { numRuns: 150 },
+    tries(150),
   );
 });
 
@@ -95,6 +95,6 @@ test("whatever is cut off, changed or put between, the other blocks are read", (
         if (content.length > 0) assert.equal(content.length, lengthOf.get(content[0] as number));
       }
     }),
-    { numRuns: 400 },
+    tries(400),
   );
 });

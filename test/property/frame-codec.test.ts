@@ -6,10 +6,10 @@ import { ByteReader } from "../../src/wire/byte-reader.ts";
 import { ByteWriter } from "../../src/wire/byte-writer.ts";
 import { readFrames, writeFrame } from "../../src/wire/frame-codec.ts";
 import { damaged, damages, frameLists, plain } from "../support/generators/frame-arbitraries.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 import { heartbeatOf } from "../support/replica/neighbours.ts";
 
-const runs = { numRuns: 300 };
+const runs = tries(300);
 const lists = frameLists(3);
 
 function encoded(list: readonly Frame[]): Buffer {
@@ -26,7 +26,7 @@ test("law 11: frames come back as they were sent", () => {
   const law = fc.property(lists, (list) => {
     assert.deepEqual(decoded(encoded(list)), list.map(plain));
   });
-  fc.assert(law, { numRuns: 1_000 });
+  fc.assert(law, tries(1_000));
 });
 
 test("law 11: the frames read from a prefix are never all the frames", () => {
@@ -45,7 +45,7 @@ test("law 12: arbitrary octets are refused or read, and never throw", () => {
     const read = decoded(bytes);
     assert(read === undefined || read.length > 0);
   });
-  fc.assert(law, { numRuns: 2_000 });
+  fc.assert(law, tries(2_000));
 });
 
 test("law 12: damaged frames never throw, and what is read of them can be written again", () => {
@@ -54,7 +54,7 @@ test("law 12: damaged frames never throw, and what is read of them can be writte
     if (read === undefined) return;
     assert.deepEqual(decoded(encoded(read)), read);
   });
-  fc.assert(law, { numRuns: 2_000 });
+  fc.assert(law, tries(2_000));
 });
 
 const octets = (length: number) => new Uint8Array(length).fill(255);

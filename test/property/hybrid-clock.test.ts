@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { HybridClock } from "../../src/session/hybrid-clock.ts";
 import { stampEpochMs, stampsPerMs, stampTimeOf, stampWallMs } from "../../src/session/stamp.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 
 const driftMaxMs = 500;
 const nowMs = 1_800_000_000_000;
@@ -21,7 +21,7 @@ const steps = fc.array(
   fc.record({ wallMs: walls, observed: fc.option(times, { nil: undefined }) }),
   { maxLength: 40 },
 );
-const runs = { numRuns: 500 };
+const runs = tries(500);
 
 test("law 7: stamps only grow, whatever the wall clock and the peers say", () => {
   const law = fc.property(steps, (sequence) => {

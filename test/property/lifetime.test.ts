@@ -12,7 +12,7 @@ import {
 import { RecordRows } from "../../src/core/store/packed/record-rows.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { stampTimeOf, stampWallMs } from "../../src/session/stamp.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 import {
   crowded,
   type DeltaRanges,
@@ -21,7 +21,7 @@ import {
 } from "../support/generators/session-arbitraries.ts";
 
 const startMs = 1_800_000_000_000;
-const runs = { numRuns: 500 };
+const runs = tries(500);
 const retentionMs = 60_000;
 const all = Number.POSITIVE_INFINITY;
 const times = fc.integer({ min: startMs - 100_000, max: startMs + 100_000 });
@@ -152,7 +152,7 @@ test("the wheel brings each record up once, in the slot of the earliest end it w
       earliest.set(row, Math.min(atMs, earliest.get(row) ?? atMs));
     }
   });
-  fc.assert(law, { numRuns: 400 });
+  fc.assert(law, tries(400));
 });
 
 const partSteps = fc.array(
@@ -196,7 +196,7 @@ test("what comes up in parts comes up once, and only what still waits", () => {
     take(all);
     assert.equal(waiting.size, 0);
   });
-  fc.assert(law, { numRuns: 1_000 });
+  fc.assert(law, tries(1_000));
 });
 
 test("a slot that comes again before all of it was taken out loses nothing", () => {
@@ -224,7 +224,7 @@ test("a wall clock that was set back and forth loses nothing that waits in the w
     for (const row of wheel.due(startMs + 10 ** 9, all)) assert(waiting.delete(row));
     assert.equal(waiting.size, 0);
   });
-  fc.assert(law, { numRuns: 300 });
+  fc.assert(law, tries(300));
 });
 
 test("after the wall clock was set back, ends come up at their time and not an hour later", () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OrderedRows } from "../../src/core/store/packed/ordered-rows.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 
 const numbers = fc.array(fc.nat(3_000), { size: "max", maxLength: 4_000 });
 
@@ -39,7 +39,7 @@ test("whatever comes and goes, the rows are in order from any place on", () => {
       expected.filter((row) => compare(row, start) >= 0),
     );
   });
-  fc.assert(law, { numRuns: 100 });
+  fc.assert(law, tries(100));
 });
 
 test("a hundred thousand rows come out sorted, and none is left in the end", () => {

@@ -7,7 +7,7 @@ import { hashId } from "../../src/session/fingerprint.ts";
 import { merge } from "../../src/session/merge.ts";
 import { ownerName, type SessionDelta, wholeDelta } from "../../src/session/record.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 import { canonical, deltas, everything } from "../support/generators/session-arbitraries.ts";
 import { hashKey } from "../support/replica/hash-key.ts";
 import { asContent, packedBytes } from "../support/replica/packed-view.ts";
@@ -62,7 +62,7 @@ test("what is packed comes back as it was, whatever a peer has sent", () => {
       assert.deepEqual([packed.find(id, record.idHash), packed.parts, packed.rows.size], [0, 0, 0]);
     },
   );
-  fc.assert(law, { numRuns: 1_000 });
+  fc.assert(law, tries(1_000));
 });
 
 test("the reader in place finds what a copy has", () => {
@@ -95,7 +95,7 @@ test("the reader in place finds what a copy has", () => {
     const owner = attributes.find(({ name }) => name === ownerName)?.value;
     assert.equal(packed.ownerOf(record.row), owner);
   });
-  fc.assert(law, { numRuns: 1_000 });
+  fc.assert(law, tries(1_000));
 });
 
 test("whatever comes, changes and goes, sessions are found by id, hash and leaf", () => {
@@ -131,7 +131,7 @@ test("whatever comes, changes and goes, sessions are found by id, hash and leaf"
       assert(packed.ofLeaf(record.leaf).includes(row));
     }
   });
-  fc.assert(law, { numRuns: 40 });
+  fc.assert(law, tries(40));
 });
 
 test("what is copied from the store into a block is what its deltas would be", () => {
@@ -156,5 +156,5 @@ test("what is copied from the store into a block is what its deltas would be", (
     assert.equal(copied.count, count);
     assert.deepEqual(copied.take(), added.take());
   });
-  fc.assert(law, { numRuns: 1_000 });
+  fc.assert(law, tries(1_000));
 });

@@ -8,7 +8,7 @@ import { merge } from "../../src/session/merge.ts";
 import type { SessionDelta } from "../../src/session/record.ts";
 import { stampsPerMs, stampTimeOf } from "../../src/session/stamp.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 import { canonical, deltas, everything } from "../support/generators/session-arbitraries.ts";
 import { hashKey } from "../support/replica/hash-key.ts";
 import { asContent, packedBytes } from "../support/replica/packed-view.ts";
@@ -52,7 +52,7 @@ test("what is packed comes back as it was, whatever a peer has sent", () => {
     assert.equal(packed.find(id, record.idHash)?.place, "tombstones");
     assert.equal(packed.find(`${id}-`, record.idHash), undefined);
   });
-  fc.assert(law, { numRuns: 1_000 });
+  fc.assert(law, tries(1_000));
 });
 
 /** A stamp time and an id. */
@@ -120,7 +120,7 @@ test("whatever comes and goes, tombstones are found by id, hash, leaf and end", 
     for (const record of packed.all()) packed.remove(record);
     assert.deepEqual([packed.size, packed.bytes, packed.pageBytes], [0, 0, 0]);
   });
-  fc.assert(law, { numRuns: 40 });
+  fc.assert(law, tries(40));
 });
 
 const startTime = stampTimeOf(1_800_000_000_000);

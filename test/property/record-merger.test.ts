@@ -7,7 +7,7 @@ import { emptyState, type SessionDelta } from "../../src/session/record.ts";
 import type { Stamp } from "../../src/session/stamp.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { Apart } from "../../src/wire/delta-layout.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 import {
   crowded,
   type DeltaRanges,
@@ -90,7 +90,7 @@ function assertSameAsMerge(delta: fc.Arbitrary<SessionDelta>, numRuns: number): 
       assert.deepEqual(isApart ? packer.take() : memory.subarray(at, end), packed);
     }
   });
-  fc.assert(law, { numRuns });
+  fc.assert(law, tries(numRuns));
 }
 
 test("with ties of stamps and names, the bytes are those of the merged state", () => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { contentAt, entriesOf, RecordPages } from "../../src/core/store/packed/record-pages.ts";
 import { deltaCodec } from "../../src/wire/delta-codec.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 import { asContent } from "../support/replica/packed-view.ts";
 
 /** Entries by the number of their owner, as whoever uses the pages keeps them. */
@@ -77,7 +77,7 @@ test("whatever comes, grows, shrinks and goes, each entry is where it is said to
     for (const owner of [...owners.held.keys()]) owners.remove(owner);
     assert.deepEqual([owners.pages.held, owners.pages.bytes], [0, 0]);
   });
-  fc.assert(law, { numRuns: 60 });
+  fc.assert(law, tries(60));
 });
 
 test("after much churn of sizes from 100 to 100 000, pages take a quarter more at most", () => {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Field, RecordRows, rowBytes } from "../../src/core/store/packed/record-rows.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 
 /** So many rows are taken, and then a stretch of all is given back. */
 const waves = fc.array(fc.tuple(fc.nat(15_000), fc.nat(15_000), fc.nat(20_000)), { maxLength: 6 });
@@ -25,5 +25,5 @@ test("rows are blank and distinct, keep their numbers, and leave no memory behin
     for (const row of held) rows.give(row);
     assert(rows.bytes <= 2 * 4_096 * rowBytes, "the first chunk and a spare one stay");
   });
-  fc.assert(law, { numRuns: 40 });
+  fc.assert(law, tries(40));
 });

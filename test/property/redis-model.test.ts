@@ -1,7 +1,7 @@
 /** A real Redis is the model: the same commands in the same order get the same replies. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 import { useLimits } from "../support/limits.ts";
 import { RedisClient } from "../support/redis/redis-client.ts";
 import { RedisProcess, withoutRedis } from "../support/redis/redis-process.ts";
@@ -182,7 +182,7 @@ test("with pages, indexes and slices, replies are those of Redis", {
         assert.deepEqual(actual, expected, one.join(" "));
       }
     }),
-    { numRuns: 12 },
+    tries(12),
   );
 });
 
@@ -202,7 +202,7 @@ for (const version of ["2", "3"]) {
           }
         },
       ),
-      { numRuns: 300 },
+      tries(300),
     );
   });
 }

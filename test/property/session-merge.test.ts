@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { isVisible } from "../../src/core/store/expiry/lifetime.ts";
 import { deltaSince, type SessionDelta, wholeDelta } from "../../src/session/record.ts";
 import { compareStamps } from "../../src/session/stamp.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 import {
   canonical,
   crowded,
@@ -17,7 +17,7 @@ import {
 
 const delta = deltas(crowded);
 const histories = fc.array(delta, { maxLength: 8 });
-const runs = { numRuns: 600 };
+const runs = tries(600);
 
 /** A copy, because merge changes a state in place and `wholeDelta` shares its attributes. */
 function wholeOf(history: readonly SessionDelta[]): SessionDelta {

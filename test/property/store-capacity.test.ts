@@ -10,7 +10,7 @@ import {
   tombstoneBytesMax,
 } from "../../src/core/store/stored-record.ts";
 import { hashId } from "../../src/session/fingerprint.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 import { hashKey } from "../support/replica/hash-key.ts";
 
 const stamp = { time: 1, tag: 1 };
@@ -184,7 +184,7 @@ test("who stays, and who leaves in which order, is as with lru-cache and a Map",
       assert.deepEqual(subject.idsIn("tombstones"), [...oracle.tombstones.keys()].sort());
     }
   });
-  fc.assert(law, { numRuns: 1_000 });
+  fc.assert(law, tries(1_000));
 });
 
 const memory = fc.record({ memoryMax: fc.integer({ min: 1_400, max: 20_000 }) });
@@ -211,7 +211,7 @@ test("sessions and tombstones together take no more than the memory that there i
       assert.equal(isFull, places.tombstones === 10 || dead + tombstoneBytesMax > deadMax);
     }
   });
-  fc.assert(law, { numRuns: 1_000 });
+  fc.assert(law, tries(1_000));
 });
 
 test("when there are no more pages, the least recently used sessions make room", () => {

@@ -7,7 +7,7 @@ import type { StoredRecord } from "../../src/core/store/stored-record.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { ownerName, type SessionDelta } from "../../src/session/record.ts";
 import { stampTimeOf } from "../../src/session/stamp.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 import { type DeltaRanges, deltas } from "../support/generators/session-arbitraries.ts";
 import { assertSound, recordsOf, StoreModel, storeWith } from "../support/replica/store-model.ts";
 
@@ -79,7 +79,7 @@ test("law 10: within its bounds the store is a map of merged and swept sessions"
     assert.deepEqual(visibleAt(store, wallMs), model.visibleAt(wallMs));
     assertSound(store);
   });
-  fc.assert(law, { numRuns: 400 });
+  fc.assert(law, tries(400));
 });
 
 test("law 10: everything is forgotten once its end is long past, and the digest is empty", () => {
@@ -93,7 +93,7 @@ test("law 10: everything is forgotten once its end is long past, and the digest 
     assert(endless, "only sessions without a deadline are left");
     assertSound(store);
   });
-  fc.assert(law, { numRuns: 300 });
+  fc.assert(law, tries(300));
 });
 
 test("whatever comes, count, octets and tombstones keep their bounds, the digest is right", () => {
@@ -132,7 +132,7 @@ test("whatever comes, count, octets and tombstones keep their bounds, the digest
       assertSound(store);
     }
   });
-  fc.assert(law, { numRuns: 300 });
+  fc.assert(law, tries(300));
 });
 
 test("the least recently used session is evicted first, and a read counts as a use", () => {
@@ -158,7 +158,7 @@ test("the least recently used session is evicted first, and a read counts as a u
     }
     assertSound(store);
   });
-  fc.assert(law, { numRuns: 300 });
+  fc.assert(law, tries(300));
 });
 
 test("no number of live sessions evicts a tombstone", () => {
@@ -177,7 +177,7 @@ test("no number of live sessions evicts a tombstone", () => {
     }
     assertSound(store);
   });
-  fc.assert(law, { numRuns: 300 });
+  fc.assert(law, tries(300));
 });
 
 test("a session larger than the whole store is not kept, and leaves nothing behind", () => {

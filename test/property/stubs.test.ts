@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Counters } from "../../src/core/counters.ts";
 import { DigestTrie } from "../../src/core/store/digest/digest-trie.ts";
 import { isDead, type Stub, Stubs } from "../../src/core/store/digest/stubs.ts";
-import { fc } from "../support/generators/seeded-fast-check.ts";
+import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 
 // Few ids, and fewer leaves: rows of one leaf are linked.
 const idHashes = fc.nat(39).map((number) => ({
@@ -74,7 +74,7 @@ test("what was put is found with its leaf, counts in the digest, and goes in its
     checkSame(found, trie, expected);
     assert.equal(found.isIncomplete, false);
   });
-  fc.assert(law, { numRuns: 500 });
+  fc.assert(law, tries(500));
 });
 
 test("one of a transfer that finds no room is missed until it would have ended", () => {
@@ -119,5 +119,5 @@ test("beyond their bound the oldest goes, and is missed until it would have ende
     found.sweep(100 + beyond);
     assert.equal(found.isIncomplete, false);
   });
-  fc.assert(law, { numRuns: 200 });
+  fc.assert(law, tries(200));
 });

@@ -12,7 +12,7 @@ function isScript(path: string): boolean {
 
 export const filesAreNamedAfterTheirContent: SourceRule = (path) => {
   if (!isScript(path)) return [];
-  const stem = basename(path).replace(/(?:\.test|\.d)?\.[cm]?[jt]s$/, "");
+  const stem = basename(path).replace(/(?:(?:\.slow)?\.test|\.d)?\.[cm]?[jt]s$/, "");
   const fact = kebabCase.test(stem)
     ? `a name such as "${stem}" says nothing about the content`
     : `the name "${stem}" is not in kebab-case`;

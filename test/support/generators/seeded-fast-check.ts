@@ -10,3 +10,11 @@ assert(Number.isSafeInteger(seed), "PROPERTY_SEED must be a whole number");
 fc.configureGlobal({ seed });
 
 export { fc };
+
+const percent = Number(process.env.PROPERTY_PERCENT || 100);
+assert(percent > 0, "PROPERTY_PERCENT must be a positive number");
+
+/** Returns the options for this many inputs. `npm test` lowers them with PROPERTY_PERCENT. */
+export function tries(count: number): { numRuns: number } {
+  return { numRuns: Math.ceil((count * percent) / 100) };
+}

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { runCommand } from "../../support/processes/command-line.ts";
+import { createParser } from "../../../src/cli/main.ts";
 
 const root = fileURLToPath(new URL("../../../../", import.meta.url));
 const manual = readdirSync(join(root, "config"), { recursive: true, encoding: "utf8" }).filter(
@@ -33,14 +33,21 @@ function commandsOf(page: string): string[][] {
   });
 }
 
+function helpOf(name: string): Promise<string> {
+  return new Promise((resolve, reject) => {
+    createParser([]).parse([name, "--help"], {}, (error, _, output) =>
+      error ? reject(error) : resolve(output),
+    );
+  });
+}
+
 test("every command and option on the pages exists", async () => {
   const commands = pages.flatMap(commandsOf);
   assert.ok(commands.length > 20, `${commands.length} commands`);
   const names = [...new Set(commands.map(([name = ""]) => name))];
   const helps = new Map<string, string>();
   for (const name of names) {
-    const { stdout, code } = await runCommand([name, "--help"]);
-    assert.equal(code, 0, name);
+    const stdout = await helpOf(name);
     assert.match(stdout, new RegExp(`^sessioncast ${name}\\b`), `there is a command ${name}`);
     helps.set(name, stdout);
   }

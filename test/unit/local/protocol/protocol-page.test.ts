@@ -55,8 +55,8 @@ test("what is done as the page on tokens says is a token to this client", async 
   assert.ok(tokensPage.includes(`once more after ${limits.tokenArrivalMs} ms`));
 });
 
-const isLinux = process.platform === "linux";
-test("the command on the page on tokens gives the id", { skip: !isLinux }, () => {
+const skip = process.platform !== "linux" && "sha256sum is a thing of Linux";
+test("the command on the page on tokens gives the id", { skip }, () => {
   const [, command = ""] = /```sh\n([^`]+)```/.exec(tokensPage) ?? [];
   for (const [, token, id = ""] of examples) {
     const printed = execFileSync("sh", ["-c", command], { env: { ...process.env, token } });

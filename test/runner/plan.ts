@@ -1,0 +1,59 @@
+/** Decides which test files run, and which of them share a process. */
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join, sep } from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
+
+const compiledFolder = fileURLToPath(new URL("../", import.meta.url));
+const sourceFolder = fileURLToPath(new URL("../../../test/", import.meta.url));
+
+const quickLayers = ["tidy", "unit", "property", "conformance", "smoke"];
+export const allLayers = [...quickLayers, "fuzz", "simulation", "cluster", "load"];
+
+/** A test that uses one of these would affect other files in its process, or be affected by them. */
+const processState = /\bprocess\b[.,]|\b(?:warningsOf|catchThrown)\b|^(?:before|after)(?:Each)?\(/m;
+
+/** The test files that run in one process. Names are relative to `test/`, without `.test.ts`. */
+export interface Job {
+  readonly name: string;
+  readonly files: readonly string[];
+}
+
+export const layerOf = (name: string): string => name.split("/")[0] ?? "";
+
+/** Returns whether `npm test` runs the file. */
+export function isQuick(file: string): boolean {
+  return quickLayers.includes(layerOf(file)) && !file.endsWith(".slow");
+}
+
+/** Lists the sources, because a compiled test may be left over from an earlier build. */
+export function testFilesIn(folder: string): string[] {
+  if (!existsSync(join(sourceFolder, folder))) throw new Error(`there is no test/${folder}`);
+  return readdirSync(join(sourceFolder, folder), { recursive: true, encoding: "utf8" })
+    .filter((name) => name.endsWith(".test.ts"))
+    .map((name) => join(folder, name.slice(0, -".test.ts".length)).replaceAll(sep, "/"))
+    .sort();
+}
+
+/** Loading modules takes longer than most tests, so the quick files of a folder share a process. */
+export function jobsOf(files: readonly string[]): Job[] {
+  const jobs = new Map<string, string[]>();
+  for (const file of files) {
+    const source = readFileSync(join(sourceFolder, `${file}.test.ts`), "utf8");
+    const name = isQuick(file) && !processState.test(source) ? `${dirname(file)}/` : file;
+    jobs.set(name, [...(jobs.get(name) ?? []), file]);
+  }
+  // Large jobs start first, so that the cores finish together.
+  return [...jobs]
+    .map(([name, files]) => ({ name, files }))
+    .sort((one, other) => other.files.length - one.files.length);
+}
+
+/** Returns the script that runs the job. For several files, it writes one into `scratch`. */
+export function scriptOf({ name, files }: Job, scratch: string): string {
+  const paths = files.map((file) => join(compiledFolder, `${file}.test.js`));
+  if (paths.length === 1) return paths[0] as string;
+  const script = join(scratch, `${name.replaceAll("/", "-")}tests.mjs`);
+  const imports = paths.map((path) => `import ${JSON.stringify(pathToFileURL(path).href)};\n`);
+  writeFileSync(script, imports.join(""));
+  return script;
+}
