@@ -5,12 +5,21 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { checkPackage, Package } from "@arethetypeswrong/core";
 import { publint } from "publint";
-import { parseManifest } from "./repository-rules.ts";
+import { linksLead } from "./link-rules.ts";
+import { packageIsComplete, parseManifest } from "./repository-rules.ts";
 import { packedFiles, readText, repositoryRoot } from "./tree.ts";
 
 const packed = packedFiles();
 const options = "reason" in packed ? { skip: packed.reason } : {};
 const files = "reason" in packed ? [] : packed;
+
+test("the published package has what it needs, the whole manual, and no tests", options, () => {
+  deepEqual(packageIsComplete(files, parseManifest(readText("package.json"))), []);
+  const pages = files
+    .filter((path) => path.endsWith(".md"))
+    .map((path) => ({ path, text: readText(path) }));
+  deepEqual(linksLead(pages, files), []);
+});
 
 test("types are right for every setting of TypeScript", options, async () => {
   const { version } = parseManifest(readText("package.json"));

@@ -11,7 +11,6 @@ import {
   dependenciesAreThree,
   lockNamesNoRegistry,
   noMachinePaths,
-  packageIsComplete,
   parseManifest,
   scriptsNeedNoShell,
   topLevelIsAgreed,
@@ -21,7 +20,7 @@ import { report, type SourceRule, type Violation } from "./rule.ts";
 import { assertionsTellNoState } from "./secret-rules.ts";
 import { propertiesAreSeeded } from "./seed-rules.ts";
 import { filesAreNamedAfterTheirContent, noBarrels, nothingLeftBehind } from "./shape-rules.ts";
-import { exists, packedFiles, readText, repositoryFiles, sourceFiles } from "./tree.ts";
+import { readText, repositoryFiles, sourceFiles } from "./tree.ts";
 
 const sourceRules: readonly (readonly [string, SourceRule])[] = [
   ["a folder imports only what the table allows", importsAreAllowed],
@@ -93,14 +92,6 @@ test("no file names a path of one machine", () => {
 test("the changelog has a heading for this version", () => {
   const { version } = parseManifest(readText("package.json"));
   none(changelogNamesVersion(readText("CHANGELOG.md"), version));
-});
-
-test("the published package has what it needs, the whole manual, and no tests", (context) => {
-  if (!exists("dist/src/client/connect.js")) return context.skip("the client is not built");
-  const packed = packedFiles();
-  if ("reason" in packed) return context.skip(packed.reason);
-  none(packageIsComplete(packed, parseManifest(readText("package.json"))));
-  none(linksLead(pagesOf(packed), packed));
 });
 
 test("the tree that was looked at is the one of this product", () => {
