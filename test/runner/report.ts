@@ -71,7 +71,8 @@ export class Report {
     for (const event of events) {
       const sign = this.#count(job, script, event);
       const { name, details } = event.data;
-      if (sign !== undefined) lines += `  ${sign} ${name} (${details?.duration_ms?.toFixed()} ms)\n`;
+      if (sign !== undefined)
+        lines += `  ${sign} ${name} (${details?.duration_ms?.toFixed()} ms)\n`;
     }
     const output = outputOf(events);
     if (output === "") return lines;

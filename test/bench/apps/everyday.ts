@@ -10,8 +10,8 @@ import { freeTcpPort, freeUdpPort } from "../../support/processes/free-port.ts";
 import { type LabHost, NetworkLab, withoutDelay } from "../../support/processes/network-lab.ts";
 import { RedisProcess } from "../../support/redis/redis-process.ts";
 import { RedisSite, type SealedOptions } from "../../support/redis/redis-site.ts";
-import { type Page, pages, type Timing, warmUp } from "./everyday-pages.ts";
 import { childrenOf, cpuMicrosOf, median, pipelined, withSpread } from "../measure.ts";
+import { type Page, pages, type Timing, warmUp } from "./everyday-pages.ts";
 
 export interface EverydayOptions {
   readonly nodes: readonly number[];

@@ -5,8 +5,8 @@ import { Browser } from "../../support/frameworks/shop-process.ts";
 import { NodeProcess } from "../../support/processes/node-process.ts";
 import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { RedisProcess, withoutRedis } from "../../support/redis/redis-process.ts";
-import { expressSubjects } from "./express-subjects.ts";
 import { median, round, withSpread } from "../measure.ts";
+import { expressSubjects } from "./express-subjects.ts";
 
 const appPath = fileURLToPath(new URL("./express-app.js", import.meta.url));
 const connections = 32;

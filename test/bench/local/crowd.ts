@@ -3,8 +3,8 @@ import { fileURLToPath } from "node:url";
 import { connect } from "../../../src/client/connect.ts";
 import { NodeProcess } from "../../support/processes/node-process.ts";
 import { ProcessCluster, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
-import type { CrowdKind } from "./crowd-load.ts";
 import { percentile, pipelined, round } from "../measure.ts";
+import type { CrowdKind } from "./crowd-load.ts";
 
 const loadPath = fileURLToPath(new URL("./crowd-load.js", import.meta.url));
 const kinds: readonly CrowdKind[] = [

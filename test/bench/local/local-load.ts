@@ -1,7 +1,7 @@
 import { performance } from "node:perf_hooks";
+import { percentile, pipelined } from "../measure.ts";
 import type { LoadRun, LoadTask } from "./local.ts";
 import { localSubjects } from "./local-subjects.ts";
-import { percentile, pipelined } from "../measure.ts";
 
 /**
  * The load on one subject, in a process of its own, so that no subject's code or garbage is another

@@ -3,9 +3,9 @@ import { fileURLToPath } from "node:url";
 import { NodeProcess } from "../../support/processes/node-process.ts";
 import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { RedisProcess, withoutRedis } from "../../support/redis/redis-process.ts";
+import { median, round, withSpread } from "../measure.ts";
 import { benchInvalidation } from "./invalidation.ts";
 import { localSubjects, type ServerName } from "./local-subjects.ts";
-import { median, round, withSpread } from "../measure.ts";
 
 const loadPath = fileURLToPath(new URL("./local-load.js", import.meta.url));
 const echoPath = fileURLToPath(new URL("./echo-server.js", import.meta.url));

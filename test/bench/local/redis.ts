@@ -4,8 +4,8 @@ import { fileURLToPath } from "node:url";
 import { NodeProcess } from "../../support/processes/node-process.ts";
 import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { RedisProcess, withoutRedis } from "../../support/redis/redis-process.ts";
-import type { LoadRun, LoadTask } from "./local.ts";
 import { median, round, withSpread } from "../measure.ts";
+import type { LoadRun, LoadTask } from "./local.ts";
 
 const loadPath = fileURLToPath(new URL("./local-load.js", import.meta.url));
 const clients = ["node-redis", "ioredis"];

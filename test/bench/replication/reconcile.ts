@@ -4,8 +4,8 @@ import {
   type SidecarProcess,
   type Stats,
 } from "../../support/processes/sidecar-process.ts";
-import { repairDifferences } from "./difference.ts";
 import { median, pipelined, round, withSpread } from "../measure.ts";
+import { repairDifferences } from "./difference.ts";
 
 export interface ReconcileOptions {
   readonly repeats: number;

@@ -6,8 +6,8 @@ import {
   type SidecarProcess,
   type Stats,
 } from "../../support/processes/sidecar-process.ts";
-import { BarePipeline, type BareRun } from "./bare-pipeline.ts";
 import { median, percentile, pipelined, round, withSpread } from "../measure.ts";
+import { BarePipeline, type BareRun } from "./bare-pipeline.ts";
 import { ids, inFlight, PatchLoad, value } from "./patch-load.ts";
 
 export interface ReplicationOptions {

@@ -3,9 +3,9 @@ import type { Client } from "../../../src/client/connect.ts";
 import { addKey, useKey } from "../../../src/keys/key-file-edit.ts";
 import { DiskSite, diskOf } from "../../support/processes/disk-site.ts";
 import { eventually, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import { median, percentile, pipelined, round, withSpread } from "../measure.ts";
 import { benchDiskRoom } from "./disk-room.ts";
 import { benchDiskUpdates, type DiskUpdatesResult } from "./disk-updates.ts";
-import { median, percentile, pipelined, round, withSpread } from "../measure.ts";
 
 export interface DiskOptions {
   readonly sessions: number;

@@ -9,7 +9,10 @@ import { fileURLToPath } from "node:url";
 import { manifestText, resources } from "../../support/pods/kubernetes-manifest.ts";
 
 const requirements = fileURLToPath(
-  new URL("../../../../test/cluster/deployment/kubernetes-schema/requirements.txt", import.meta.url),
+  new URL(
+    "../../../../test/cluster/deployment/kubernetes-schema/requirements.txt",
+    import.meta.url,
+  ),
 );
 /** The oldest version that the manifest supports, and the newest that the validator knows. */
 const versions = ["1.30", "1.37"];

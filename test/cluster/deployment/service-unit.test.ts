@@ -12,9 +12,17 @@ import { environmentName } from "../../../src/configuration/configuration-source
 import { memoryBudget } from "../../../src/daemon/memory/memory-budget.ts";
 import { freeUdpPort } from "../../support/processes/free-port.ts";
 import { binPath, eventually } from "../../support/processes/sidecar-process.ts";
-import { bytesOf, environmentOf, settingOf, settingsOf } from "../../support/processes/unit-file.ts";
+import {
+  bytesOf,
+  environmentOf,
+  settingOf,
+  settingsOf,
+} from "../../support/processes/unit-file.ts";
 
-const unit = readFileSync(new URL("../../../../config/sessioncast.service", import.meta.url), "utf8");
+const unit = readFileSync(
+  new URL("../../../../config/sessioncast.service", import.meta.url),
+  "utf8",
+);
 const service = settingsOf(unit, "Service");
 const execStart = settingOf(service, "ExecStart");
 const runtimeDirectory = `/run/${settingOf(service, "RuntimeDirectory")}`;

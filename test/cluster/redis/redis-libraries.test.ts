@@ -36,7 +36,9 @@ interface Subject {
   readonly more?: (site: RedisSite, both: Both) => Promise<void>;
 }
 
-const scripts = fileURLToPath(new URL("../../../../test/cluster/redis/redis-libraries/", import.meta.url));
+const scripts = fileURLToPath(
+  new URL("../../../../test/cluster/redis/redis-libraries/", import.meta.url),
+);
 const directory = mkdtempSync(join(tmpdir(), "sessioncast-libraries-"));
 const python = join(directory, "bin", "python");
 const scs = join(directory, "scs");

@@ -19,7 +19,11 @@ import {
   refusedOr,
 } from "../../support/processes/judged-rounds.ts";
 import { buildRelease, withoutCommit } from "../../support/processes/old-release.ts";
-import { binPath, eventually, type SidecarProcess } from "../../support/processes/sidecar-process.ts";
+import {
+  binPath,
+  eventually,
+  type SidecarProcess,
+} from "../../support/processes/sidecar-process.ts";
 import { StallWatch } from "../../support/processes/stall-watch.ts";
 import { startRedis } from "../../support/redis/engine-server.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";

@@ -14,7 +14,9 @@ import { withoutRedis } from "../../support/redis/redis-process.ts";
 
 const skip = withoutRedis() || withoutLongTests;
 
-test("a rollback is named with its span, and undoes no logout", { skip: withoutRedis() }, async (t) => {
+test("a rollback is named with its span, and undoes no logout", {
+  skip: withoutRedis(),
+}, async (t) => {
   const { url, redis } = await startRedis(t, { settings: ["--enable-debug-command", "yes"] });
   const site = await backedSite(t, url);
   const node = await site.start();

@@ -588,7 +588,7 @@ const paths: readonly PlantedBug[] = [
     find: "if (!isUnsure(peer)) {",
     replace: "if (true) {",
     why: "a node without multicast does not learn of peers that start after it",
-    test: "unit/core/membership/reachability",
+    test: "unit/core/membership/reachability.slow",
   },
   {
     name: "a boot is where it was",
@@ -611,7 +611,7 @@ const paths: readonly PlantedBug[] = [
     find: "new Set([peer.address, peer.source])",
     replace: "[peer.address]",
     why: "a node that hears no multicast never meets one that has moved again",
-    test: "unit/core/membership/reachability",
+    test: "unit/core/membership/reachability.slow",
   },
   {
     name: "configured peers are greeted once",
@@ -1142,7 +1142,7 @@ const backing: readonly PlantedBug[] = [
     find: "backing && call.ids.length > 1",
     replace: "false",
     why: "a transaction takes a stored counter for missing, and overwrites it",
-    test: "unit/core/backing/backing",
+    test: "unit/core/backing/backing.slow",
   },
 ];
 
@@ -1376,7 +1376,7 @@ const logins: readonly PlantedBug[] = [
     find: 'return typeof grace === "string" ? grace : "replaced";',
     replace: 'return typeof grace === "string" ? grace : grace.heirs[0] ?? "replaced";',
     why: "a replaced id reads a session",
-    test: "conformance/passport",
+    test: "conformance/passport.slow",
   },
   {
     name: "the grace of a login outlasts its logout",

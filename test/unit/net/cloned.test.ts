@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { freeUdpPort } from "../../support/processes/free-port.ts";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,6 +11,7 @@ import { Driver, type DriverOptions } from "../../../src/net/driver.ts";
 import type { BootId } from "../../../src/protocol/frames.ts";
 import { clusterIdentity, Keyring } from "../../../src/wire/keyring.ts";
 import { testKey } from "../../support/generators/test-keys.ts";
+import { freeUdpPort } from "../../support/processes/free-port.ts";
 import { writeKeys } from "../../support/processes/key-files.ts";
 import { until } from "../../support/until.ts";
 

@@ -1,5 +1,10 @@
 import { Redis, ReplyError } from "ioredis";
-import { type Client, connect, type Lock, SessioncastError } from "../../../../src/client/connect.ts";
+import {
+  type Client,
+  connect,
+  type Lock,
+  SessioncastError,
+} from "../../../../src/client/connect.ts";
 import type { Claim, Operation } from "./history.ts";
 
 export type Request = Pick<Operation, "key" | "kind" | "value">;
