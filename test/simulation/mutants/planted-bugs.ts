@@ -197,7 +197,7 @@ const clocks: readonly PlantedBug[] = [
         this.trie.toggle(record.leaf, record.fingerprint);`,
     replace: "record.detach(); restamp(record, correction);",
     why: "the digest says that nothing has changed, or something that nobody can repair",
-    test: "unit/core/time/time-agreement",
+    test: "unit/core/time/time-agreement.slow",
   },
 ];
 
