@@ -10,7 +10,11 @@ const quickLayers = ["tidy", "unit", "property", "conformance", "smoke"];
 export const allLayers = [...quickLayers, "fuzz", "simulation", "cluster", "load"];
 
 /** A test that uses one of these would affect other files in its process, or be affected by them. */
-const processState = /\bprocess\b[.,]|\b(?:warningsOf|catchThrown)\b|^(?:before|after)(?:Each)?\(/m;
+const processState = [
+  /\bprocess\.(?:on|once|env|chdir|umask|seteuid|memoryUsage|stdout|stderr)\b/,
+  /\(process,|\b(?:warningsOf|catchThrown)\b/,
+  /^(?:before|after)(?:Each)?\(/m,
+];
 
 /** The test files that run in one process. Names are relative to `test/`, without `.test.ts`. */
 export interface Job {
@@ -39,7 +43,8 @@ export function jobsOf(files: readonly string[]): Job[] {
   const jobs = new Map<string, string[]>();
   for (const file of files) {
     const source = readFileSync(join(sourceFolder, `${file}.test.ts`), "utf8");
-    const name = isQuick(file) && !processState.test(source) ? `${dirname(file)}/` : file;
+    const isShared = isQuick(file) && !processState.some((pattern) => pattern.test(source));
+    const name = isShared ? `${dirname(file)}/` : file;
     jobs.set(name, [...(jobs.get(name) ?? []), file]);
   }
   // Large jobs start first, so that the cores finish together.

@@ -171,7 +171,7 @@ test("each node comes to hold what whole values would have given it", () => {
         seen.baseMisses += stream.baseMisses;
       }
     }),
-    tries(60),
+    { numRuns: 60 },
   );
   assert(seen.baseMisses > 10 && seen.differencesReceived > seen.baseMisses + 10);
 });
