@@ -3,6 +3,7 @@ import type { TestContext } from "node:test";
 import { type LocalServer, startServer } from "../../../src/local/native/server.ts";
 import { FakeService } from "../client/fake-service.ts";
 import { socketPathFor } from "../client/local-server.ts";
+import { eventually } from "../processes/sidecar-process.ts";
 import { CookieJar } from "./cookie-jar.ts";
 import type { Framework, FrameworkStore, Site, SiteOptions } from "./framework-sites.ts";
 
@@ -55,7 +56,8 @@ export async function openShop(
     sidecarLeaves: () => server.close(),
     async sidecarReturns() {
       server = await startServer({ service, path });
-      await store.client.ready();
+      // `ready` rejects if it joins an attempt to connect that began before the server listened.
+      await eventually(() => store.client.ready().then(() => true), "the store has reconnected");
     },
   };
 }
