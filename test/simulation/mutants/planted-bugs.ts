@@ -197,7 +197,7 @@ const clocks: readonly PlantedBug[] = [
         this.trie.toggle(record.leaf, record.fingerprint);`,
     replace: "record.detach(); restamp(record, correction);",
     why: "the digest says that nothing has changed, or something that nobody can repair",
-    test: "unit/core/time/time-agreement",
+    test: "unit/core/time/time-agreement.slow",
   },
 ];
 
@@ -588,7 +588,7 @@ const paths: readonly PlantedBug[] = [
     find: "if (!isUnsure(peer)) {",
     replace: "if (true) {",
     why: "a node without multicast does not learn of peers that start after it",
-    test: "unit/core/membership/reachability",
+    test: "unit/core/membership/reachability.slow",
   },
   {
     name: "a boot is where it was",
@@ -611,7 +611,7 @@ const paths: readonly PlantedBug[] = [
     find: "new Set([peer.address, peer.source])",
     replace: "[peer.address]",
     why: "a node that hears no multicast never meets one that has moved again",
-    test: "unit/core/membership/reachability",
+    test: "unit/core/membership/reachability.slow",
   },
   {
     name: "configured peers are greeted once",
@@ -1077,7 +1077,7 @@ const differences: readonly PlantedBug[] = [
 ];
 
 /** The simulator has no bridge, so marks are tried on a real Redis. */
-const rollbackOfOneSave = { test: "cluster/bridge", named: "a rollback of one save" };
+const rollbackOfOneSave = { test: "cluster/storage/bridge", named: "a rollback of one save" };
 
 const backing: readonly PlantedBug[] = [
   {
@@ -1142,7 +1142,7 @@ const backing: readonly PlantedBug[] = [
     find: "backing && call.ids.length > 1",
     replace: "false",
     why: "a transaction takes a stored counter for missing, and overwrites it",
-    test: "unit/core/backing/backing",
+    test: "unit/core/backing/backing.slow",
   },
 ];
 
@@ -1376,7 +1376,7 @@ const logins: readonly PlantedBug[] = [
     find: 'return typeof grace === "string" ? grace : "replaced";',
     replace: 'return typeof grace === "string" ? grace : grace.heirs[0] ?? "replaced";',
     why: "a replaced id reads a session",
-    test: "conformance/passport",
+    test: "conformance/passport.slow",
   },
   {
     name: "the grace of a login outlasts its logout",

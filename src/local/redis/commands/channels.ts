@@ -64,7 +64,9 @@ const pubsub: Run = (call) => {
       reply.integer(counts[at] as number);
     }
   };
-  call.runner.suspend(call, (finish) => channels.count(named, (counts) => finish(() => show(counts))));
+  call.runner.suspend(call, (finish) =>
+    channels.count(named, (counts) => finish(() => show(counts))),
+  );
 };
 
 export const channelCommands: readonly Command[] = [

@@ -1,5 +1,5 @@
 import type { Need, Resolved } from "../../../core/reads/doubts.ts";
-import { limits as readsLimits } from "../../../core/reads/limits.ts";
+import { limits as readsLimits } from "../../../core/reconcile/limits.ts";
 import type { SessionService } from "../../service.ts";
 import { chainOf, childrenOf } from "../collections/pages.ts";
 import type { Flushes } from "../keyspace/flushes.ts";
