@@ -54,7 +54,7 @@ const frameworks: Readonly<Record<string, Serve>> = {
 };
 
 for (const [name, serve] of Object.entries(frameworks)) {
-  test(`${name}: who has a token passes, and others are told what to do`, async (t) => {
+  test(`${name}: a request with a token passes, and others get instructions`, async (t) => {
     const { path, server } = await serveFake(t);
     const client = await connect({ socket: path, timeoutMs: 60_000 });
     t.after(() => client.close());
@@ -91,7 +91,7 @@ for (const [name, serve] of Object.entries(frameworks)) {
   });
 }
 
-test("a middleware that cannot work is refused when it is made", async (t) => {
+test("a misconfigured middleware is refused at creation", async (t) => {
   const { path } = await serveFake(t);
   const client = await connect({ socket: path, timeoutMs: 60_000 });
   t.after(() => client.close());

@@ -199,7 +199,7 @@ for (const isWrapped of [true, false]) {
   });
 }
 
-test("with the wrapper, no page reaches the browser whose save has failed", async (t) => {
+test("with the wrapper, a page whose save failed does not reach the browser", async (t) => {
   const { visit, errors } = await serveApp(t, true);
   const site = await visit();
   const refusal = { applied: false, stamp: undefined, refusal: "too_large" } as const;
@@ -210,7 +210,7 @@ test("with the wrapper, no page reaches the browser whose save has failed", asyn
   assert.deepEqual(errors, Array(4).fill("SESSIONCAST_TOO_LARGE"));
 });
 
-test("without the wrapper, such a page is cut off", async (t) => {
+test("without the wrapper, a page whose save failed is cut off", async (t) => {
   const { visit, errors } = await serveApp(t, false);
   const site = await visit();
   const refusal = { applied: false, stamp: undefined, refusal: "too_large" } as const;
@@ -241,7 +241,7 @@ test("Fastify with the wrapper waits for a logout that the app does not await", 
   assert.match(await heldResponse(t, site, "/logout"), /302 /);
 });
 
-test("the commands that write wait for all nodes", async (t) => {
+test("write commands wait for all nodes", async (t) => {
   const { path, service } = await serveFake(t);
   const { mock } = t.mock.method(service, "replicate");
   for (const command of ["set s-1 a=1", "rotate s-1 s-2", "destroy s-2", "logout ada"]) {

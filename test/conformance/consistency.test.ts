@@ -61,7 +61,7 @@ function companionsOf({ cookies }: Visited): string[] {
 for (const framework of frameworks) {
   const { name } = framework;
 
-  test(`${name}: a write is named by the next request, and by no other session's`, async (t) => {
+  test(`${name}: a write's stamp is sent with the next request of the same session only`, async (t) => {
     const shop = await open(t, framework);
     await shop.show();
     assert.deepEqual([shop.jar.value(companion), shop.named()], [undefined, []]);
@@ -82,7 +82,7 @@ for (const framework of frameworks) {
     assert.deepEqual([shop.named(), companionsOf(visited)], [[], []]);
   });
 
-  test(`${name}: the companion cookie goes where the session's goes, for a visit`, async (t) => {
+  test(`${name}: the companion cookie has the session cookie's scope, and lasts one visit`, async (t) => {
     const everywhere = { domain: "example.org", path: "/put", sameSite: "none", secure: true };
     const cookies = [{}, { sameSite: "strict" }, { ...everywhere, partitioned: true }];
     for (const cookie of cookies) {
@@ -102,7 +102,7 @@ for (const framework of frameworks) {
     }
   });
 
-  test(`${name}: what only reads or touches sets no companion cookie`, async (t) => {
+  test(`${name}: a read or a touch sets no companion cookie`, async (t) => {
     const shop = await open(t, framework);
     const pass = clockOf(t, shop);
     await shop.visit("/login/ada");
@@ -110,7 +110,7 @@ for (const framework of frameworks) {
     assert.deepEqual(companionsOf(await shop.jar.visit(`${shop.site.origin}/show`)), []);
   });
 
-  test(`${name}: a companion cookie that is not ours, or old, is taken no notice of`, async (t) => {
+  test(`${name}: a foreign or old companion cookie is ignored`, async (t) => {
     const shop = await open(t, framework);
     const pass = clockOf(t, shop);
     await shop.visit("/login/ada");
@@ -145,7 +145,7 @@ for (const framework of frameworks) {
     assert.deepEqual(shop.named(), []);
   });
 
-  test(`${name}: a write that cannot be had is waited for once`, async (t) => {
+  test(`${name}: an unavailable write is awaited only once`, async (t) => {
     const shop = await open(t, framework);
     let behind = 0;
     shop.store.on("behind", () => {
@@ -178,7 +178,7 @@ test("express-session: a save that fails is an error before anything is written"
   assert.equal(site.errors.length, 1);
 });
 
-test("express-session: an error says nothing of the page that could not be saved", async (t) => {
+test("express-session: an error response reveals nothing of the page whose save failed", async (t) => {
   const { path } = await serveFake(t);
   const store = new SessioncastStore({ socket: path, timeoutMs: 60_000, ...options });
   t.after(() => store.close());
@@ -208,7 +208,7 @@ test("express-session: an error says nothing of the page that could not be saved
 });
 
 for (const unset of ["destroy", "keep"] as const) {
-  test(`express-session: with unset "${unset}" the cookie tells what became of it`, async (t) => {
+  test(`express-session: with unset "${unset}" the cookie reflects the session's fate`, async (t) => {
     const { path, service } = await serveFake(t);
     const store = new SessioncastStore({ socket: path, timeoutMs: 60_000, ...options });
     const app = express();
@@ -256,7 +256,7 @@ for (const unset of ["destroy", "keep"] as const) {
   });
 }
 
-test("express-session: a store that is not put around session() says so", async (t) => {
+test("express-session: consistency fails clearly without the wrapper or a secret", async (t) => {
   const store = new SessioncastStore(options);
   t.after(() => store.close());
   const middleware = expressSession({

@@ -20,7 +20,7 @@ const ring = new Keyring({ identity, use: Buffer.alloc(32, 2), open: [] });
 const salt = Buffer.alloc(16, 3);
 const wallMs = 1_800_000_000_000;
 
-test("the file of version 1 is opened whole", () => {
+test("the version 1 fixture is read completely", () => {
   const scanner = scannerOf(ring, cluster);
   const blocks = scan(readFileSync(join(folder, "disk-1.sessions")), scanner);
   assert.equal(scanner.isWhole, true);
@@ -29,7 +29,7 @@ test("the file of version 1 is opened whole", () => {
   assert(blocks.every((block) => block.wallMs === wallMs && block.machineMs === wallMs + 1_000));
 });
 
-test("version 1 is written as its file", () => {
+test("version 1 output matches its fixture", () => {
   const sealer = new BlockSealer(ring.use, cluster, salt, { machineAheadMs: 1_000 });
   const blocks = readVectors().blocks.map(({ deltas }) => {
     const packer = deltaCodec.packer();

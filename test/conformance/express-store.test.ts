@@ -178,7 +178,7 @@ function storeOf(t: TestContext, options: SessioncastStoreOptions) {
   };
 }
 
-test("a login is remembered, changed and read back", async (t) => {
+test("a login is stored, changed and read back", async (t) => {
   const site = await serveSite(t);
   assert.equal((await site.visit("/read")).body, "{}");
   assert.equal(site.service.count(), 0);
@@ -193,7 +193,7 @@ test("a login is remembered, changed and read back", async (t) => {
   assert.equal((await site.visit("/read")).body, "{}");
 });
 
-test("reading touches and does not write; the session then lives longer", async (t) => {
+test("a read touches the session without writing, and extends its life", async (t) => {
   const site = await serveSite(t);
   const pass = clockOf(t, site);
   await site.visit("/login");
@@ -205,7 +205,7 @@ test("reading touches and does not write; the session then lives longer", async 
   assert.equal((await site.visit("/read")).body, '{"user":"ada","visits":0}');
 });
 
-test("a session that was not used is over, to the millisecond", async (t) => {
+test("an unused session expires at the exact millisecond", async (t) => {
   const site = await serveSite(t, { cookie: { maxAge: 1_234 } });
   const pass = clockOf(t, site);
   await site.visit("/login");
@@ -253,7 +253,7 @@ test("a slow request that saves after the logout does not bring the session back
   assert.equal((await site.visit("/read")).body, "{}");
 });
 
-test("a session whose cookie ends with the browser lives a day unused", async (t) => {
+test("a session with a browser-session cookie expires after an idle day", async (t) => {
   const site = await serveSite(t, { cookie: {} });
   const pass = clockOf(t, site);
   await site.visit("/login");
@@ -279,7 +279,7 @@ test("with resave a request that changed nothing writes nothing, and unset destr
   assert.equal(site.service.count(), 0);
 });
 
-test("a session that is to live longer does, from its next use on", async (t) => {
+test("a longer lifetime applies from the session's next use", async (t) => {
   const site = await serveSite(t);
   const pass = clockOf(t, site);
   await site.visit("/login");
@@ -292,7 +292,7 @@ test("a session that is to live longer does, from its next use on", async (t) =>
   assert.equal((await site.visit("/read")).body, "{}");
 });
 
-test("an id that the app draws again holds a new session, not the old one", async (t) => {
+test("an id that the app generates again holds a new session, not the old one", async (t) => {
   const site = await serveSite(t, { session: { genid: () => "of-the-app" } });
   await site.visit("/login");
   await site.visit("/logout");
@@ -307,7 +307,7 @@ test("an id that the app draws again holds a new session, not the old one", asyn
   assert.equal(stored?.attributes.visits, 0);
 });
 
-test("several session() on one app keep apart, over one client", async (t) => {
+test("several session() middlewares stay separate while sharing one client", async (t) => {
   const { path, service } = await serveFake(t);
   const client = createClient({ socket: path, timeoutMs });
   t.after(() => client.close());
@@ -335,7 +335,7 @@ test("several session() on one app keep apart, over one client", async (t) => {
   assert.deepEqual(sessions.map(({ id }) => id.split(":")[0]).sort(), ["admin", "shop"]);
 });
 
-test("what another program stored under a name of the session's own stays", async (t) => {
+test("another program's attribute with a reserved session name is kept", async (t) => {
   const site = await serveSite(t);
   const { client } = site.store;
   await client.create("s-1", { save: "a file", user: "ada", cookie: {} });
@@ -347,7 +347,7 @@ test("what another program stored under a name of the session's own stays", asyn
   assert.deepEqual(stored, { save: "a file", user: "grace" });
 });
 
-test("set takes the names of a session's methods, as express-session's own store does", async (t) => {
+test("set accepts the names of session methods, like express-session's own store", async (t) => {
   const { path } = await serveFake(t);
   const { get, set } = storeOf(t, { socket: path });
   const data = { cookie: {}, id: "s-1", user: "ada", reload: "a page", toString: 1 };
@@ -357,7 +357,7 @@ test("set takes the names of a session's methods, as express-session's own store
   assert.deepEqual(await get("s-2"), { cookie: {}, save: "a file" });
 });
 
-test("a session that a tool got and sets again is changed; any other is replaced", async (t) => {
+test("set patches if the session object came from get, and replaces otherwise", async (t) => {
   const { path, service } = await serveFake(t);
   const { get, set } = storeOf(t, { socket: path });
   await set("s-1", { cookie: {}, user: "ada" });
@@ -368,7 +368,7 @@ test("a session that a tool got and sets again is changed; any other is replaced
   assert.deepEqual(service.calls, ["create", "get", "create", "set", "patch", "get"]);
 });
 
-test("what could not be saved is sent again by the next save of the request", async (t) => {
+test("the request's next save resends the changes of a failed save", async (t) => {
   const path = socketPathFor(t);
   const service = new FakeService();
   const first = await startServer({ path, service });
@@ -405,7 +405,7 @@ test("sessions are JSON, as in other stores", async (t) => {
   await assert.rejects(set("s-3", { ...data, big: 10n }), isNamed);
 });
 
-test("a session that is already over is not stored, and one that is stored goes", async (t) => {
+test("saving an expired session stores nothing, and removes the stored one", async (t) => {
   const { path, service } = await serveFake(t);
   const { set, touch } = storeOf(t, { socket: path });
   const ending = (inMs: number) => ({ cookie: { expires: new Date(Date.now() + inMs) } });
@@ -418,7 +418,7 @@ test("a session that is already over is not stored, and one that is stored goes"
   assert.equal(service.count(), 0);
 });
 
-test("an id that was destroyed, cleared or is over begins a new session", async (t) => {
+test("a destroyed, cleared or expired id starts a new session", async (t) => {
   const { path } = await serveFake(t);
   const { store, get, set, clear } = storeOf(t, { socket: path });
   const ends = {
@@ -438,7 +438,7 @@ test("an id that was destroyed, cleared or is over begins a new session", async 
   }
 });
 
-test("a touch that nobody needs is answered, and never before it has returned", async (t) => {
+test("a skipped touch still calls back, and always asynchronously", async (t) => {
   const { path, service } = await serveFake(t);
   const { store, set, touch } = storeOf(t, { socket: path });
   const session = { cookie: { originalMaxAge: maxAge, expires: new Date(Date.now() + maxAge) } };
@@ -495,7 +495,7 @@ test("all, length and clear keep to the prefix", async (t) => {
   assert.equal(service.count(), 0);
 });
 
-test("a store takes nothing of one whose prefix begins like its own", async (t) => {
+test("a store ignores the sessions of a store with an overlapping prefix", async (t) => {
   const { path } = await serveFake(t);
   const [shop, other] = ["shop", "shop2"].map((prefix) => storeOf(t, { socket: path, prefix }));
   assert(shop && other);
@@ -515,7 +515,7 @@ test("a store takes nothing of one whose prefix begins like its own", async (t) 
   assert.deepEqual(await other.get("b"), { cookie: {}, user: "bob" });
 });
 
-test("a session without a mark gets one as it is changed, and none costs a write", async (t) => {
+test("an unmarked session gets its prefix mark with its next change, without an extra write", async (t) => {
   const { path, service } = await serveFake(t);
   const { store, get, set } = storeOf(t, { socket: path, prefix: "shop" });
   await store.client.create("shopold", { cookie: {}, user: "old" });
@@ -525,7 +525,7 @@ test("a session without a mark gets one as it is changed, and none costs a write
   assert.deepEqual(service.calls.slice(1, -1), ["get", "patch", "get"]);
 });
 
-test("what no client can read is counted and cleared all the same", async (t) => {
+test("undecodable sessions are still counted and cleared", async (t) => {
   const { path, service } = await serveFake(t);
   const { length, clear } = storeOf(t, { socket: path, prefix: "shop" });
   const lifetime = { idleMs: undefined, absoluteMs: undefined };
@@ -546,7 +546,7 @@ test("clear and length go through all pages", async (t) => {
   assert.equal(service.count(), 0);
 });
 
-test("a session that something else stored can be loaded without its cookie", async (t) => {
+test("a session stored by another program loads without a cookie", async (t) => {
   const site = await serveSite(t);
   const client = site.store.client;
   await client.create("s-1", { user: "ada" });
@@ -573,7 +573,7 @@ test("without a sidecar requests get an error or no session, never a hang", asyn
   assert.deepEqual(events, ["disconnect", "connect"]);
 });
 
-test("an app hears of disconnect and connect; express-session does not", async (t) => {
+test("disconnect and connect events reach the app, but not express-session", async (t) => {
   const site = await serveSite(t);
   await site.visit("/login");
   let heard = 0;
@@ -586,7 +586,7 @@ test("an app hears of disconnect and connect; express-session does not", async (
   assert.equal((await site.visit("/has-session")).body, '{"has":true}');
 });
 
-test("callbacks come later and once, may be left out, and may throw", async (t) => {
+test("callbacks are asynchronous, run once, are optional, and may throw", async (t) => {
   const { path } = await serveFake(t);
   const { store, get } = storeOf(t, { socket: path });
   let calls = 0;
@@ -624,7 +624,7 @@ test("a client may be shared, and the store does not close it", async (t) => {
   assert.equal(client.listenerCount("connect"), 0);
 });
 
-test("with a near cache a session may be changed like any other, and is read once", async (t) => {
+test("with a near cache a session is mutable as usual, and is read once", async (t) => {
   const nearCache = { maxCount: 100, maxBytes: 1_000_000 };
   const site = await serveSite(t, { store: { nearCache } });
   await site.visit("/login");
@@ -638,7 +638,7 @@ test("with a near cache a session may be changed like any other, and is read onc
   }
 });
 
-test("get shows the end of the last use, although its touch was left out", async (t) => {
+test("get shows the expiry from the last use, even if its touch was skipped", async (t) => {
   const { path, service } = await serveFake(t);
   const { store, get, set } = storeOf(t, { socket: path });
   t.mock.timers.enable({ apis: ["Date"], now: service.nowMs });
@@ -654,7 +654,7 @@ test("get shows the end of the last use, although its touch was left out", async
   assert.deepEqual(await get("s-1"), { cookie: cookieOfNow() });
 });
 
-test("a request whose sessionID is no text saves nothing, as express-session has it", async (t) => {
+test("a request with a non-string sessionID saves nothing, as in express-session", async (t) => {
   const { path, service } = await serveFake(t);
   for (const isWrapped of [true, false]) {
     const { store } = storeOf(t, { socket: path });

@@ -32,7 +32,7 @@ test("express-session with its own store loses one of two parallel changes", asy
 for (const framework of [...frameworks, ...webFrameworks]) {
   const { name } = framework;
 
-  test(`${name}: a login is remembered, changed, read back and over after logout`, async (t) => {
+  test(`${name}: a login is stored, changed, read back and gone after logout`, async (t) => {
     const { jar, show, visit, service } = await openShop(t, framework);
     assert.deepEqual(await show(), {});
     assert.equal(service.count(), 0);
@@ -48,13 +48,13 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.deepEqual(await visit("/show", thief), {});
   });
 
-  test(`${name}: parallel requests that change different attributes both count`, async (t) => {
+  test(`${name}: parallel changes to different attributes are both kept`, async (t) => {
     const shop = await openShop(t, framework);
     await changeTwice(shop);
     assert.deepEqual(await shop.show(), { user: "ada", slow: "1", fast: "2" });
   });
 
-  test(`${name}: what a parallel request removed stays removed`, async (t) => {
+  test(`${name}: an attribute removed by a parallel request stays removed`, async (t) => {
     const { site, jar, show, visit } = await openShop(t, framework);
     await visit("/login/ada");
     await visit("/put/coupon/half");
@@ -67,7 +67,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.deepEqual(await show(), { user: "ada", slow: "1" });
   });
 
-  test(`${name}: a change inside a value is a change`, async (t) => {
+  test(`${name}: a nested change is saved`, async (t) => {
     const { show, visit } = await openShop(t, framework);
     await visit("/login/ada");
     await visit("/list/cart");
@@ -91,7 +91,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.deepEqual(await show(), {});
   });
 
-  test(`${name}: a login gives a new id, and the old one is worth nothing`, async (t) => {
+  test(`${name}: a login gives a new id, and invalidates the old one`, async (t) => {
     const { jar, show, visit, service } = await openShop(t, framework);
     await visit("/put/cart/book");
     const planted = jar.copy();
@@ -128,7 +128,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.equal((await store.client.get("other"))?.owner, "bob");
   });
 
-  test(`${name}: a session that is used gets the owner that it lacks`, async (t) => {
+  test(`${name}: a session without an owner gets one when it is used`, async (t) => {
     const { visit, store, jar, service } = await openShop(t, framework);
     await visit("/login/7");
     const owner = ({ user }: { user?: string }) => Number(user);
@@ -164,7 +164,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.deepEqual(await show(), { user: "ada", cart: "lamp" });
   });
 
-  test(`${name}: what any program has stored can be loaded, and harms no session`, async (t) => {
+  test(`${name}: data stored by any program loads without harming a session`, async (t) => {
     const { store, show, visit, service } = await openShop(t, framework);
     await visit("/login/ada");
     const all = { prefix: "", owner: undefined, limit: 9, cursor: "" };
@@ -246,7 +246,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.deepEqual(site.errors, []);
   });
 
-  test(`${name}: a lost session is not saved over the one that is back`, async (t) => {
+  test(`${name}: a session that was unavailable is not overwritten when it is back`, async (t) => {
     const options = { onUnavailable: "no-session" } as const;
     const { site, jar, show, visit, ...shop } = await openShop(t, framework, options);
     await visit("/login/ada");
@@ -285,7 +285,7 @@ for (const framework of frameworks) {
     }
   });
 
-  test(`${name}: saving without a change costs a touch now and then`, async (t) => {
+  test(`${name}: an unchanged save costs only an occasional touch`, async (t) => {
     const site = { rolling: true, resave: true };
     const shop = await openShop(t, framework, { site });
     const pass = clockOf(t, shop);

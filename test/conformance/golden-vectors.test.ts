@@ -41,19 +41,19 @@ for (const { key, id, idHash, component, name, time, tag, hash } of vectors.hash
 }
 
 for (const { name, deltas, hex } of vectors.blocks) {
-  test(`block "${name}" is written as its octets`, () => {
+  test(`block "${name}" encodes to its golden bytes`, () => {
     const packer = deltaCodec.packer();
     for (const delta of deltas) packer.add(deltaFromJson(delta), Number.POSITIVE_INFINITY);
     assert.equal(Buffer.from(packer.take()).toString("hex"), hex);
   });
 
-  test(`the octets of block "${name}" are read as its deltas`, () => {
+  test(`the golden bytes of block "${name}" decode to its deltas`, () => {
     const read = deltaCodec.decode(Buffer.from(hex, "hex"));
     assert.deepEqual(read?.map(deltaToJson), deltas);
   });
 }
 
-test("a difference is written as its octets, and read from them", () => {
+test("a difference encodes to its golden bytes, and decodes from them", () => {
   const stamp = { time: 1_000, tag: 7 };
   const valued = (middle: string) => [
     { name: "v", stamp, value: "a".repeat(40) + middle + "b".repeat(58) },
@@ -74,14 +74,14 @@ test("a difference is written as its octets, and read from them", () => {
 });
 
 for (const { name, cluster, boot, counter, clock, frames, hex } of vectors.datagrams) {
-  test(`datagram "${name}" is written as its octets`, () => {
+  test(`datagram "${name}" encodes to its golden bytes`, () => {
     const codec = new DatagramCodec(boot, clusterIdentity(cluster));
     const written = frames.map(frameFromJson);
     for (let before = 1; before < counter; before++) codec.encode(written, clock);
     assert.equal(codec.encode(written, clock).toString("hex"), hex);
   });
 
-  test(`the octets of datagram "${name}" are read as its frames`, () => {
+  test(`the golden bytes of datagram "${name}" decode to its frames`, () => {
     const codec = new DatagramCodec("f".repeat(24), clusterIdentity(cluster));
     const bytes = Buffer.from(hex, "hex");
     const opened = codec.decode(bytes, 0);
@@ -99,12 +99,12 @@ for (const { name, cluster, secret, key, fingerprint, boot, clock, frames, hex }
   const codecOf = (sender: string) =>
     new DatagramCodec(sender, clusterIdentity(cluster, identity), ring);
 
-  test(`${name} is sealed as its octets`, () => {
+  test(`${name} encrypts to its golden bytes`, () => {
     assert.deepEqual(ring.fingerprints, [fingerprint]);
     assert.equal(codecOf(boot).encode(frames.map(frameFromJson), clock).toString("hex"), hex);
   });
 
-  test(`the octets of ${name} are opened as its frames`, () => {
+  test(`the golden bytes of ${name} decrypt to its frames`, () => {
     const opened = codecOf("f".repeat(24)).decode(Buffer.from(hex, "hex"), 0);
     assert(opened.ok);
     const { datagram } = opened;
@@ -132,7 +132,7 @@ test("every kind of frame has a vector", () => {
   for (const [name, tag] of Object.entries(Tag)) assert(covered.has(tag), `no vector of ${name}`);
 });
 
-test("the numbers of frames never change", () => {
+test("frame tags never change", () => {
   assert.deepEqual(Object.entries(Tag), [
     ["heartbeat", 1],
     ["leave", 2],

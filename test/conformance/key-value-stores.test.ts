@@ -34,7 +34,7 @@ test("unstorage: keys of any length are listed and cleared by their base, and no
   assert.notEqual(await client.get("a:of-another-app"), undefined);
 });
 
-test("unstorage: a key is its own id for as long as the client takes that", async (t) => {
+test("unstorage: a key is used directly as the id, up to the id length limit", async (t) => {
   const { storage, client } = await openStorage(t, { prefix: "p" });
   const longest = "k".repeat(limits.sessionIdBytesMax - 1);
   for (const key of [longest, `${longest}k`]) await storage.setItem(key, key);
@@ -82,7 +82,7 @@ test("Better Auth: a value without a ttl stays, and one with a ttl ends on time"
   assert.equal(await get("key"), "stays");
 });
 
-test("Better Auth: a list of sessions is completed, and is as stored while the sidecar cannot list", async (t) => {
+test("Better Auth: a session list is completed, or returned as stored if the sidecar cannot list", async (t) => {
   const { client } = await openFakeClient(t);
   const { get, set } = sessioncastStorage({ client });
   const logIn = (token: string, userId: string) =>

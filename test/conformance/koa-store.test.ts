@@ -8,7 +8,7 @@ import { serveFake } from "../support/client/local-server.ts";
 import { CookieJar } from "../support/frameworks/cookie-jar.ts";
 import { listen } from "../support/frameworks/framework-sites.ts";
 
-test("the end that koa-session judges by is the sidecar's, and a touch moves it", async (t) => {
+test("koa-session sees the sidecar's expiry, and a touch extends it", async (t) => {
   const { path, service } = await serveFake(t);
   const store = new SessioncastStore({ socket: path, timeoutMs: 60_000 });
   t.after(() => store.close());
@@ -23,7 +23,7 @@ test("the end that koa-session judges by is the sidecar's, and a touch moves it"
   assert.equal((await store.get("k"))?._expire, Date.now() + 1_000);
 });
 
-test("a session that ends with the browser lives as long unused as the store says", async (t) => {
+test("a session with a browser-session cookie uses the store's idle time", async (t) => {
   const { path, service } = await serveFake(t);
   const store = new SessioncastStore({ socket: path, timeoutMs: 60_000, idleMs: 5_000 });
   t.after(() => store.close());
@@ -33,7 +33,7 @@ test("a session that ends with the browser lives as long unused as the store say
   assert.equal(await store.get("k"), undefined);
 });
 
-test("what another program stored under a name that koa-session cannot hold stays", async (t) => {
+test("another program's attribute with a name that koa-session cannot hold is kept", async (t) => {
   const { path } = await serveFake(t);
   const store = new SessioncastStore({ socket: path, timeoutMs: 60_000 });
   t.after(() => store.close());
@@ -49,7 +49,7 @@ test("what another program stored under a name that koa-session cannot hold stay
   });
 });
 
-test("a session ends when its cookie does, and not when koa-session asks for", async (t) => {
+test("a session expires with its cookie, not at the later time that koa-session passes", async (t) => {
   const { path, service } = await serveFake(t);
   const store = new SessioncastStore({ socket: path, timeoutMs: 60_000 });
   t.after(() => store.close());
@@ -58,7 +58,7 @@ test("a session ends when its cookie does, and not when koa-session asks for", a
   assert.equal(await store.get("k"), undefined);
 });
 
-test("a key that was destroyed can be begun anew, but not by who had loaded it", async (t) => {
+test("a destroyed key can be recreated, but not by a request that had loaded it", async (t) => {
   const { path } = await serveFake(t);
   const store = new SessioncastStore({ socket: path, timeoutMs: 60_000 });
   t.after(() => store.close());

@@ -38,7 +38,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
   const { name } = framework;
   const loggedIn = { cart: "book", user: "ada" };
 
-  test(`${name}: a request with the old id leaves the cookie alone, and the session, too`, async (t) => {
+  test(`${name}: a request with the old id changes neither the cookie nor the session`, async (t) => {
     const shop = await withCart(t, framework);
     const { visit, show, old, cookiesOf } = shop;
     const pass = clockOf(t, shop);
@@ -51,7 +51,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.deepEqual(await visit("/show", old), { seen: "2" });
   });
 
-  test(`${name}: so does one that has loaded the session before the login`, async (t) => {
+  test(`${name}: a request that loaded the session before the login changes neither cookie nor session`, async (t) => {
     for (const path of ["/hold/seen/1", "/wait"]) {
       const { visit, show, hold } = await withCart(t, framework);
       const finish = await hold(path);
@@ -78,7 +78,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     else assert.deepEqual(await visit("/show", old), loggedIn);
   });
 
-  test(`${name}: a regeneration that leaves nothing is a logout of both clicks`, async (t) => {
+  test(`${name}: regenerating to an empty session logs out both clicks`, async (t) => {
     const { visit, jar, old, store } = await withCart(t, framework);
     const second = old.copy();
     for (const browser of [jar, second]) await visit("/login/ada/now", browser);
@@ -88,7 +88,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.equal(left, webFrameworks.includes(framework) ? 2 : 0);
   });
 
-  test(`${name}: a logout with either id ends both`, async (t) => {
+  test(`${name}: a logout with either id ends both sessions`, async (t) => {
     for (const side of ["jar", "old"] as const) {
       const shop = await withCart(t, framework);
       await shop.visit("/login/ada/now");
@@ -98,7 +98,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     }
   });
 
-  test(`${name}: another user gets nothing of the first, with either id`, async (t) => {
+  test(`${name}: a second user gets none of the first user's data, with either id`, async (t) => {
     const { visit, show, jar } = await withCart(t, framework);
     await visit("/login/ada/admin");
     await visit("/put/token/of-ada");
@@ -109,7 +109,7 @@ for (const framework of [...frameworks, ...webFrameworks]) {
     assert.deepEqual(await visit("/show", stolen), { user: "eve" });
   });
 
-  test(`${name}: a value that the second user is given stays, though the first had it`, async (t) => {
+  test(`${name}: a value set for the second user is kept, even if the first user had it too`, async (t) => {
     const { visit, show } = await openShop(t, framework, { owner });
     for (const user of ["ada", "bob"]) await visit(`/login/${user}/admin`);
     assert.deepEqual(await show(), { role: "admin", user: "bob" });

@@ -117,7 +117,7 @@ async function connectBoth(t: TestContext): Promise<[ours: RedisClient, model: R
 const linesOf = (text: string): string[] => text.trim().split(/\n\s*/);
 
 for (const protocol of ["2", "3"]) {
-  test(`scripts get the replies of Redis in RESP${protocol}`, {
+  test(`scripts get the same replies as in Redis, in RESP${protocol}`, {
     skip: withoutRedis(),
   }, async (t) => {
     const [ours, model] = await connectBoth(t);
@@ -138,7 +138,9 @@ for (const protocol of ["2", "3"]) {
   });
 }
 
-test("the commands for scripts get the replies of Redis", { skip: withoutRedis() }, async (t) => {
+test("the script commands get the same replies as in Redis", {
+  skip: withoutRedis(),
+}, async (t) => {
   const [ours, model] = await connectBoth(t);
   const read = "return redis.call('get', KEYS[1])";
   const write = "return redis.call('set', KEYS[1], 'v')";

@@ -170,7 +170,7 @@ async function octetByOctet(commands: readonly (readonly string[])[]): Promise<R
 }
 
 for (const [name, transcript] of Object.entries(transcripts)) {
-  test(`${name} gets the replies of Redis`, { skip: withoutRedis() }, async (t) => {
+  test(`${name} gets the same replies as in Redis`, { skip: withoutRedis() }, async (t) => {
     const redis = await RedisProcess.start();
     t.after(() => redis.close());
     const model = await RedisClient.connect(redis.socket);

@@ -52,7 +52,7 @@ async function openSite(t: TestContext, options: SessioncastStoreOptions = {}, r
   };
 }
 
-test("a second click gets the cart only as the same user, and no code that was used", async (t) => {
+test("a second click gets the cart only as the same user, and never a used code", async (t) => {
   for (const [user, kept] of [
     ["ada", { cart: "book" }],
     ["eve", {}],
@@ -71,7 +71,7 @@ test("a second click gets the cart only as the same user, and no code that was u
   }
 });
 
-test("without owner, or without a grace, a second click gets nothing", async (t) => {
+test("a second click inherits nothing without the owner option or a grace period", async (t) => {
   for (const options of [{ owner: undefined }, { loginGraceMs: 0 }]) {
     await t.test(Object.keys(options).join(), async (t) => {
       const { browser, put, login, read } = await openSite(t, options);
@@ -83,7 +83,7 @@ test("without owner, or without a grace, a second click gets nothing", async (t)
   }
 });
 
-test("of two renewals in flight, the one that is too late leaves the cookie alone", async (t) => {
+test("the later of two concurrent renewals leaves the cookie alone", async (t) => {
   const { open, login, read } = await openSite(t);
   await login({ user: "ada" });
   for (const session of [await open(), await open()]) await session.login({ renewed: true });
@@ -106,7 +106,7 @@ function before(
   });
 }
 
-test("a login takes along what another server saves while the session moves", async (t) => {
+test("a login keeps data that another server saves during the id rotation", async (t) => {
   const { store, browser, put, login, read, other } = await openSite(t);
   await put({ cart: "book" });
   const parallel = await other.open(browser.copy());
@@ -116,7 +116,7 @@ test("a login takes along what another server saves while the session moves", as
   assert.deepEqual(await read(), { cart: "book", coupon: "ten", user: "ada" });
 });
 
-test("a logout on another server ends a second step that is under way", async (t) => {
+test("a logout on another server ends a second login step in progress", async (t) => {
   for (const method of ["patch", "destroy"] as const) {
     await t.test(method, async (t) => {
       const { store, browser, login, read, other } = await openSite(t);
@@ -153,7 +153,7 @@ test("in Next.js the data has no symbol, which React would refuse as a prop", as
   assert.deepEqual([data, Object.getOwnPropertySymbols(data)], [{ user: "ada" }, []]);
 });
 
-test("a user inherits nothing through a guest's step, or without a new id", async (t) => {
+test("a user inherits nothing through a guest's login step, or without a new id", async (t) => {
   const { put, login, read } = await openSite(t);
   await login({ user: "ada", isAdmin: true });
   await put({ user: undefined });
@@ -181,7 +181,7 @@ test("the data can be printed and cloned like a plain object", async (t) => {
   assert.deepEqual(structuredClone(await read()), { user: "ada" });
 });
 
-test("a further step keeps the lifetime that the user chose, and another user does not", async (t) => {
+test("a further login step keeps the chosen lifetime, but another user's login does not", async (t) => {
   const { browser, login } = await openSite(t, { cookie: { maxAge: hour } });
   const steps: readonly [object, LoginOptions, number | undefined][] = [
     [{ pending: "ada" }, { maxAge: month }, month],
@@ -199,7 +199,7 @@ test("a further step keeps the lifetime that the user chose, and another user do
   }
 });
 
-test("an idle timeout holds beside a longer maxAge, or the store says that it does not", async (t) => {
+test("an idle timeout applies despite a longer maxAge, or the store warns", async (t) => {
   const warn = t.mock.method(process, "emitWarning", () => {});
   const ways = [
     [{ maxAge: hour }, {}, undefined],

@@ -46,7 +46,7 @@ test("the cookie is secure unless the app is in development, and takes its optio
   assert.equal(await loginLine({ client }), plain);
 });
 
-test("options and arguments that cannot work are named, with a remedy", async (t) => {
+test("invalid options and arguments are reported by name, with a remedy", async (t) => {
   const { client, service } = await openFakeClient(t);
   const wrong: readonly [object, RegExp][] = [
     [{ cookie: { name: "a b" } }, /cookie.name is "a b"/],
@@ -72,7 +72,7 @@ test("options and arguments that cannot work are named, with a remedy", async (t
   assert.equal(service.count(), 0);
 });
 
-test("an id that a browser makes up is not taken, and opens nothing else in the cluster", async (t) => {
+test("an id invented by a browser is rejected, and gives access to nothing else in the cluster", async (t) => {
   const { client } = await openFakeClient(t);
   const store = new SessioncastStore({ client });
   await client.create("of-another-app", { user: "root" });
@@ -97,7 +97,7 @@ async function openBrowser(t: TestContext, options: SessioncastStoreOptions = {}
   return { ...sidecar, open };
 }
 
-test("a login keeps what a parallel request has saved, and nothing of a session that has ended", async (t) => {
+test("a login keeps a parallel request's changes, but nothing from an ended session", async (t) => {
   const { open } = await openBrowser(t);
   const [slow, fast] = [await open(), await open()];
   fast.data.cart = "book";
@@ -111,7 +111,7 @@ test("a login keeps what a parallel request has saved, and nothing of a session 
   assert.deepEqual((await open()).data, { own: true, level: 2 });
 });
 
-test("a login that cannot be stored leaves the visitor the session", async (t) => {
+test("a login that cannot be stored keeps the visitor's session", async (t) => {
   const { open } = await openBrowser(t);
   await assert.rejects((await open()).login({ count: 1n }), { code: "SESSIONCAST_INVALID" });
   assert.deepEqual((await open()).data, { user: "ada" });
@@ -143,7 +143,7 @@ test("without idleMs, a session may be unused for as long as its cookie lives", 
   assert.equal((await open()).data.user, "ada");
 });
 
-test("Hono: the cookie joins those of any response, and a failed save is an error", async (t) => {
+test("Hono: the cookie is added to any response's cookies, and a failed save is an error", async (t) => {
   const { client } = await openFakeClient(t);
   const app = new Hono<SessionEnv<{ user: string; count: bigint }>>();
   app.use(new HonoStore({ client }).middleware);
@@ -242,7 +242,7 @@ test("a login that cannot set its cookie leaves the session as it was", async (t
   }
 });
 
-test("of several cookies with the name the live one counts, and a host's own is removed", async (t) => {
+test("among cookies of the same name the live one is used, and a host-only one is removed", async (t) => {
   const { client } = await openFakeClient(t);
   const store = new SessioncastStore({ client, cookie: { domain: "shop.test" } });
   const dead = `sessioncast.id=${"a".repeat(48)}`;
@@ -289,7 +289,7 @@ test("a rolling session ends maxAge after its last request", async (t) => {
   assert.match(await loginLine({ client, cookie }), /Max-Age=34560000/);
 });
 
-test("one login is remembered for longer than the others", async (t) => {
+test("a single login can have a longer lifetime than the others", async (t) => {
   const { open, pass } = await openBrowser(t, { idleMs: "30m" });
   await (await open()).login({ user: "ada" }, { maxAge: 30 * 86_400 });
   pass(29 * dayMs);
@@ -299,7 +299,7 @@ test("one login is remembered for longer than the others", async (t) => {
   assert.deepEqual((await open()).data, {});
 });
 
-test("owner has the type of the data", async (t) => {
+test("the owner callback is typed by the session data", async (t) => {
   const { client } = await openFakeClient(t);
   // @ts-expect-error: the data has no such key
   assert(new SessioncastStore<{ user: string }>({ client, owner: (data) => data.usr }));
@@ -307,7 +307,7 @@ test("owner has the type of the data", async (t) => {
   assert(new SessioncastStore({ client, owner: (data) => data.passport?.user }));
 });
 
-test("the request and response of Node have a session, also within an event of h3", async (t) => {
+test("Node's request and response get a session, also inside an h3 event", async (t) => {
   const { client } = await openFakeClient(t);
   const store = new SessioncastStore({ client });
   const origin = await listen(t, async (req, res) => {

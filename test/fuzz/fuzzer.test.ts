@@ -32,7 +32,7 @@ const stepsOf = (input: Buffer) => {
   return wrong < 0 ? door.length : wrong;
 };
 
-test("a length beyond the octets that are there is found soon", async () => {
+test("the fuzzer soon finds a length that exceeds the input", async () => {
   const overrun = toy(
     (input) => input.length > 2 && (input[1] ?? 0) > 0x7f,
     () => [],
@@ -42,7 +42,7 @@ test("a length beyond the octets that are there is found soon", async () => {
   assert.throws(() => overrun.run(find.input), /found/);
 });
 
-test("what lies behind several steps is found since each step is kept", async () => {
+test("the fuzzer finds a bug behind several steps by keeping each step", async () => {
   const isOpen = (input: Buffer) => stepsOf(input) === door.length;
   const guided = toy(isOpen, (input) => [`step ${stepsOf(input)}`]);
   const { find, corpusSize, features } = await fuzz(guided, { seed: 1, isOver });
@@ -55,7 +55,7 @@ test("what lies behind several steps is found since each step is kept", async ()
   assert.equal(blind.find, undefined, "without such hints it is not");
 });
 
-test("one seed gives one campaign, and another another", async () => {
+test("a campaign is determined by its seed", async () => {
   const tried = async (seed: number) => {
     const inputs: string[] = [];
     const open = toy(
@@ -73,7 +73,7 @@ test("one seed gives one campaign, and another another", async () => {
   assert.notEqual(await tried(5), await tried(6));
 });
 
-test("a find is also what is thrown later, and what is in the corpus itself", async () => {
+test("asynchronous errors and failing corpus entries count as finds", async () => {
   const later: FuzzTarget = {
     ...toy(
       () => false,
@@ -86,7 +86,7 @@ test("a find is also what is thrown later, and what is in the corpus itself", as
   assert.deepEqual(find?.input, Buffer.from([1, 3, 10, 20, 30]));
 });
 
-test("inputs stay within their size and all changes come up", () => {
+test("inputs stay within the size limit, and every mutation is used", () => {
   const mutator = new Mutator(new Prng(3), 40);
   const [input, other] = [Buffer.alloc(30, 1), Buffer.alloc(40, 2)];
   const lengths = new Set<number>();
@@ -102,7 +102,7 @@ test("inputs stay within their size and all changes come up", () => {
   assert.deepEqual(input, Buffer.alloc(30, 1), "the parent is as it was");
 });
 
-test("sections are bred so that their lengths are right", () => {
+test("generated sections have correct lengths", () => {
   const sections = [
     { kind: 5, body: Buffer.from("abc") },
     { kind: 7, body: Buffer.alloc(0) },

@@ -139,7 +139,9 @@ for (const [mode, reason] of reasons) {
   });
 }
 
-test("a node joins members that a flood has narrowed, and they open again", { skip }, async (t) => {
+test("a node can join members that are filtering a flood, and the filter is lifted afterwards", {
+  skip,
+}, async (t) => {
   const { cluster, members, stranger, late } = await site(t);
   const isNarrow = async () =>
     (await members[0].stats()).warnings.some((text) => /flood/.test(text));
@@ -157,7 +159,7 @@ test("a node joins members that a flood has narrowed, and they open again", { sk
   await eventually(async () => !(await isNarrow()), "everybody is heard again");
 });
 
-test("datagrams from port 0, where nobody can be answered, stop no node", { skip }, async (t) => {
+test("datagrams from source port 0 stop no node", { skip }, async (t) => {
   const { lab, cluster, members, stranger } = await site(t);
   const attack = await Attack.prepare(stranger, cluster, "recorded", { rate: 5_000, seconds: 2 });
   t.after(async () => attack.kill());
@@ -174,7 +176,9 @@ test("datagrams from port 0, where nobody can be answered, stop no node", { skip
   }
 });
 
-test("recorded traffic cannot bring back what died with the cluster", { skip }, async (t) => {
+test("replayed traffic cannot restore sessions that were lost with the cluster", {
+  skip,
+}, async (t) => {
   const { cluster, members, stranger } = await site(t);
   const attack = await Attack.prepare(stranger, cluster, "recorded", { rate: 5_000, seconds: 3 });
   t.after(async () => attack.kill());

@@ -35,7 +35,7 @@ async function greetedUnread(t: TestContext, path: string, count: number): Promi
   return sockets;
 }
 
-test("a hundred clients that read nothing take no more than all may have", async (t) => {
+test("a hundred clients that read nothing stay within the shared buffer limit", async (t) => {
   const { sidecar, client } = await shared(t);
   await client.create("large", { text: "x".repeat(1_000_000) });
   const gets = Array.from({ length: 15 }, (_, index) => frameOf([index + 2, Verb.get, "large"]));
@@ -51,7 +51,7 @@ test("a hundred clients that read nothing take no more than all may have", async
   assert.match(sidecar.log, /client_dropped .*"?lastAsked"?[=:]"?get/);
 });
 
-test("watches that nobody reads take no more than all may have", async (t) => {
+test("unread watches stay within the shared buffer limit", async (t) => {
   const { sidecar, client } = await shared(t);
   const watches = Array.from({ length: 16 }, (_, index) => frameOf([index + 2, Verb.watch, ""]));
   for (const socket of await greetedUnread(t, sidecar.socket, 30)) {
@@ -68,7 +68,7 @@ test("watches that nobody reads take no more than all may have", async (t) => {
   }
 });
 
-test("who connects to the stats socket and says nothing makes room for others", async (t) => {
+test("a silent client of the stats socket is disconnected to make room for others", async (t) => {
   const { sidecar, statsSocket } = await shared(t);
   const silent = Array.from({ length: limits.localStatsClientsMax }, () =>
     connectSocket(statsSocket).on("error", () => {}),

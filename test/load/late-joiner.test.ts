@@ -5,7 +5,7 @@ import { ProcessCluster } from "../support/processes/sidecar-process.ts";
 const sessionCount = 10_000;
 
 for (const dropRate of ["0", "0.1"]) {
-  test(`a node joining under load of 10000 sessions gets all, ${dropRate} of datagrams lost`, () =>
+  test(`a node that joins under load gets all 10000 sessions, ${dropRate} of datagrams lost`, () =>
     joinLate(dropRate));
 }
 
@@ -36,7 +36,7 @@ async function joinLate(dropRate: string): Promise<void> {
   }
 }
 
-test("a session far larger than a datagram arrives with every tenth one lost", async () => {
+test("a session far larger than a datagram arrives despite 10 % loss", async () => {
   const cluster = await ProcessCluster.open();
   try {
     const faults = { SESSIONCAST_GOSSIP_FAULT_DROP_RATE: "0.1" };
@@ -56,7 +56,7 @@ test("a session far larger than a datagram arrives with every tenth one lost", a
   }
 });
 
-test("a node that is still joining knows every session, and says truly what is none", async () => {
+test("a joining node finds every session, and correctly reports missing ones", async () => {
   const cluster = await ProcessCluster.open();
   try {
     const [one, two] = [cluster.add("one"), cluster.add("two")];

@@ -67,7 +67,7 @@ async function sizeTo(node: SidecarProcess, other: SidecarProcess): Promise<numb
 
 for (const { mtu, datagramBytes } of paths) {
   for (const mode of modes) {
-    test(`a node behind an MTU of ${mtu} has all, by ${mode}`, { skip }, async (t) => {
+    test(`a node behind an MTU of ${mtu} gets all sessions, by ${mode}`, { skip }, async (t) => {
       const { lab, cluster, near, far, late, behind } = await site(t, mode);
       lab.narrow(behind, mtu);
       await Promise.all([near.start(), far.start()]);
@@ -113,7 +113,7 @@ for (const { mtu, datagramBytes } of paths) {
   });
 }
 
-test("jumbo frames are used between the hosts between which they pass", { skip }, async (t) => {
+test("jumbo frames are used between hosts whose path supports them", { skip }, async (t) => {
   const { lab, cluster, near, far, late, behind } = await site(t, "multicast");
   for (const host of lab.hosts) lab.widen(host);
   await Promise.all([near.start(), far.start()]);

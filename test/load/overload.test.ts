@@ -8,7 +8,7 @@ const sessions = 1_000;
 const ballastBytes = 1_000;
 const slow = { SESSIONCAST_GOSSIP_RATE_BYTES_PER_SECOND_MAX: "131072" };
 
-test("more writes than may be sent: throttled, merged, and nothing is lost", async (t) => {
+test("writes above the send rate are throttled and merged, and none is lost", async (t) => {
   const cluster = await ProcessCluster.open();
   t.after(() => cluster.close());
   const [one, two, three] = [

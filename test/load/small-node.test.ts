@@ -32,7 +32,7 @@ function heartbeats({ membership }: { readonly membership: Record<string, number
   return membership.heartbeatsReceived ?? 0;
 }
 
-test("a node with room for a tenth finds every session, and all come to rest", async () => {
+test("a node with room for a tenth of the sessions finds them all, and the cluster settles", async () => {
   const cluster = await ProcessCluster.open();
   try {
     const [one, two] = [cluster.add("one"), cluster.add("two")];

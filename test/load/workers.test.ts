@@ -31,7 +31,7 @@ async function alone(t: TestContext, environment: Record<string, string> = {}) {
   return { sidecar, client: await sidecar.client() };
 }
 
-test("clients work in worker threads, and let them end", async (t) => {
+test("clients work in worker threads, and let them exit", async (t) => {
   const { sidecar, client } = await alone(t);
   const workerData = { socket: sidecar.socket, times };
   const workers = Array.from({ length: 4 }, () => new Worker(workerPath, { workerData }));
@@ -40,7 +40,7 @@ test("clients work in worker threads, and let them end", async (t) => {
   assert.equal(await client.count(), 4);
 });
 
-test("clients work in the workers of a cluster, and let them end", async (t) => {
+test("clients work in cluster workers, and let them exit", async (t) => {
   const { sidecar, client } = await alone(t);
   cluster.setupPrimary({ exec: workerPath, execArgv: [] });
   const data = JSON.stringify({ socket: sidecar.socket, times });
@@ -91,7 +91,7 @@ test("thousands of connections, and one that does not read, disturb nobody", asy
   assert.deepEqual([local.clientsPaused, local.clients, local.backlogBytes], [1, count, 0]);
 });
 
-test("a watcher that reads nothing is dropped, and another hears of everything", async (t) => {
+test("a watcher that reads nothing is dropped, and another gets every event", async (t) => {
   const { sidecar, client } = await alone(t);
   const slow = connectSocket(sidecar.socket);
   t.after(() => slow.destroy());
@@ -121,7 +121,7 @@ test("a watcher that reads nothing is dropped, and another hears of everything",
   assert.deepEqual([watching, backlogBytes], [1, 0]);
 });
 
-test("a sidecar stays awake for who asks without a pause, for as long as it is told", async (t) => {
+test("a sidecar busy-polls for a client that sends back to back, for the configured time", async (t) => {
   const { sidecar, client } = await alone(t, { SESSIONCAST_LOCAL_BUSY_POLL_MICROS: "10000" });
   const local = async () => (await sidecar.stats()).local as Record<string, number>;
   const { busyPollMicros = 0 } = await local();

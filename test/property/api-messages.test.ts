@@ -104,7 +104,7 @@ function asValues(attributes: readonly { name: string; bytes: Uint8Array }[]) {
   }));
 }
 
-test("requests that store come out as they went in", () => {
+test("write requests round-trip", () => {
   const verbs = fc.constantFrom(Verb.create, Verb.set);
   fc.assert(
     fc.property(requestIds, verbs, names, packed, times, times, acks, (...drawn) => {
@@ -119,7 +119,7 @@ test("requests that store come out as they went in", () => {
   );
 });
 
-test("all other requests come out as they went in", () => {
+test("all other requests round-trip", () => {
   const both = (write: (writer: MsgpackWriter) => void, expected: unknown) => {
     assert.deepEqual(decodeRequest(readerOf(write)), expected);
   };
@@ -186,7 +186,7 @@ test("all other requests come out as they went in", () => {
   );
 });
 
-test("versions come out as they went in, and the highest of both is chosen", () => {
+test("versions round-trip, and the highest common one is chosen", () => {
   const versions = fc
     .tuple(fc.integer({ min: 1, max: 9 }), fc.nat({ max: 4 }))
     .map(([lowest, more]) => ({ lowest, highest: lowest + more }));
@@ -206,7 +206,7 @@ test("versions come out as they went in, and the highest of both is chosen", () 
   );
 });
 
-test("lists, options, watches and what else there is come out as they went in", () => {
+test("lists, options, watches and the remaining messages round-trip", () => {
   const both = (write: (writer: MsgpackWriter) => void, expected: unknown) => {
     assert.deepEqual(decodeRequest(readerOf(write)), expected);
   };
@@ -258,7 +258,7 @@ test("lists, options, watches and what else there is come out as they went in", 
   );
 });
 
-test("atomic requests come out as they went in", () => {
+test("atomic requests round-trip", () => {
   const both = (write: (writer: MsgpackWriter) => void, expected: unknown) => {
     assert.deepEqual(decodeRequest(readerOf(write)), expected);
   };
@@ -287,7 +287,7 @@ test("atomic requests come out as they went in", () => {
   );
 });
 
-test("events come out as they went in", () => {
+test("events round-trip", () => {
   const kinds = fc.constantFrom(...Object.values(EventKind));
   const events = fc.array(fc.record({ kind: kinds, id: names }, { noNullPrototype: true }));
   const invalid = fc.option(fc.array(names), { nil: undefined });
@@ -308,7 +308,7 @@ test("events come out as they went in", () => {
   );
 });
 
-test("a session comes out of a reply as it went in, without what was removed", () => {
+test("a session round-trips through a reply, without its removed attributes", () => {
   const removals = fc.array(names, { maxLength: 3 });
   const owners = fc.option(names, { nil: undefined });
   fc.assert(
@@ -337,7 +337,7 @@ test("a session comes out of a reply as it went in, without what was removed", (
   );
 });
 
-test("all other replies come out as they went in", () => {
+test("all other replies round-trip", () => {
   const sessions = fc.array(
     fc.record({ id: names, expiresAtMs: fc.maxSafeNat() }, { noNullPrototype: true }),
   );
@@ -399,7 +399,7 @@ const nearlyMessages = fc
   });
 const foreignBytes = fc.oneof(fc.uint8Array({ maxLength: 200 }), nearlyMessages);
 
-test("no bytes make a decoder throw, and none that are left over pass", () => {
+test("no input makes a decoder throw, and trailing bytes are rejected", () => {
   const decoders: ((reader: MsgpackReader) => unknown)[] = [
     decodeRequest,
     decodeReplyHead,
@@ -425,7 +425,7 @@ test("no bytes make a decoder throw, and none that are left over pass", () => {
   );
 });
 
-test("frames survive any cutting of the stream", () => {
+test("frames survive any splitting of the stream", () => {
   const frames = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 10 });
   fc.assert(
     fc.property(frames, fc.array(fc.integer({ min: 1, max: 50 })), (bodies, sizes) => {
@@ -457,7 +457,7 @@ test("frames survive any cutting of the stream", () => {
   );
 });
 
-test("a time beyond ten years is refused: a deadline made of it would not be exact", () => {
+test("a duration over ten years is refused, since its deadline would be inexact", () => {
   const tooLong = fc.integer({ min: limits.durationMsMax + 1, max: Number.MAX_SAFE_INTEGER });
   fc.assert(
     fc.property(requestIds, names, tooLong, (requestId, id, idleMs) => {

@@ -24,7 +24,7 @@ const chunk = fc.oneof(
     .map(([verb, rest]) => frameOfBytes(pack([7, verb, ...rest]))),
 );
 
-test("whatever a client sends, the server lives on and serves the others", async (t) => {
+test("the server survives any client input and keeps serving other clients", async (t) => {
   const { path, server } = await serveFake(t);
   const neighbour = await RawClient.greet(t, path);
   await fc.assert(

@@ -33,7 +33,7 @@ function thatFit(list: readonly Frame[]): Frame[] {
 
 const lists = frameLists(4).map(thatFit);
 
-test("law 11: a datagram gives back boot, clock and frames", () => {
+test("law 11: a datagram's boot, clock and frames round-trip", () => {
   const law = fc.property(lists, clocks, bootIds, (list, clock, sender) => {
     fc.pre(list.length > 0);
     const bytes = new DatagramCodec(sender, identity).encode(list, clock);
@@ -47,7 +47,7 @@ test("law 11: a datagram gives back boot, clock and frames", () => {
   fc.assert(law, tries(500));
 });
 
-test("law 12: arbitrary octets are refused with a reason, and never throw", () => {
+test("law 12: arbitrary bytes are refused with a reason, and never throw", () => {
   const codec = new DatagramCodec(boot, identity);
   const law = fc.property(fc.uint8Array({ maxLength: 1_500, size: "max" }), (bytes) => {
     const opened = codec.decode(Buffer.from(bytes), 0);
@@ -56,7 +56,7 @@ test("law 12: arbitrary octets are refused with a reason, and never throw", () =
   fc.assert(law, tries(500));
 });
 
-test("law 12: arbitrary octets behind a valid header never throw", () => {
+test("law 12: arbitrary bytes after a valid header never throw", () => {
   const codec = new DatagramCodec(boot, identity);
   const valid = codec.encode([{ tag: Tag.leave }], 1).subarray(0, limits.headerBytes);
   const law = fc.property(fc.uint8Array({ maxLength: 1_300 }), (bytes) => {
@@ -77,7 +77,7 @@ test("law 12: damaged datagrams never throw", () => {
   fc.assert(law, tries(1_000));
 });
 
-test("law 11: a datagram cut short is never read as the whole", () => {
+test("law 11: a truncated datagram is never read as complete", () => {
   const codec = new DatagramCodec(boot, identity);
   const law = fc.property(lists, fc.nat(), (list, cut) => {
     fc.pre(list.length > 0);
@@ -112,7 +112,7 @@ const refusals: readonly (readonly [string, Buffer])[] = [
 ];
 
 for (const [reason, bytes] of refusals) {
-  test(`${bytes.length} octets that begin ${bytes.toString("hex", 0, 8)}: ${reason}`, () => {
+  test(`${bytes.length} bytes that begin ${bytes.toString("hex", 0, 8)}: ${reason}`, () => {
     const opened = new DatagramCodec(boot, identity).decode(bytes, 0);
     assert.deepEqual(opened, { ok: false, reject: reason });
   });
@@ -126,7 +126,7 @@ test("each datagram of a boot has the next counter", () => {
   }
 });
 
-test("a node knows what it has sent, and takes nothing else for that", () => {
+test("a node recognizes exactly its own datagrams as echoes", () => {
   const law = fc.property(bootIds, bootIds, lists, lists, (own, other, sent, foreign) => {
     fc.pre(sent.length > 0 && foreign.length > 0);
     const codec = new DatagramCodec(own, identity);
@@ -145,7 +145,7 @@ test("a node knows what it has sent, and takes nothing else for that", () => {
   fc.assert(law, tries(300));
 });
 
-test("what the kernel still reads stays as it is, and what is written anew is the same", () => {
+test("a buffer that the kernel still holds is not overwritten by the next datagram", () => {
   const law = fc.property(lists, lists, clocks, (first, second, clock) => {
     fc.pre(first.length > 0 && second.length > 0);
     const codec = new DatagramCodec(boot, identity);

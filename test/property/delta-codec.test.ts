@@ -16,14 +16,14 @@ function encoded(list: readonly SessionDelta[]): Uint8Array {
   return packer.take();
 }
 
-test("law 11: a block gives back the deltas that were packed", () => {
+test("law 11: deltas round-trip through a block", () => {
   const law = fc.property(lists, (list) => {
     assert.deepEqual(deltaCodec.decode(encoded(list)), list);
   });
   fc.assert(law, tries(1_000));
 });
 
-test("law 11: deltas whose parts share one stamp, as of one request, come back too", () => {
+test("law 11: deltas whose fields share one stamp round-trip too", () => {
   const law = fc.property(lists, everything.stamp, (list, stamp) => {
     const same = list.map((each) => ({
       ...each,
@@ -90,7 +90,7 @@ test("law 11: a prefix of a block is never read as the whole block", () => {
   fc.assert(law, tries(500));
 });
 
-test("law 12: arbitrary octets are refused or read, and never throw", () => {
+test("law 12: arbitrary bytes are refused or read, and never throw", () => {
   const law = fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
     const read = deltaCodec.decode(bytes);
     assert(read === undefined || read.length > 0);
@@ -98,7 +98,7 @@ test("law 12: arbitrary octets are refused or read, and never throw", () => {
   fc.assert(law, tries(2_000));
 });
 
-test("law 12: damaged blocks never throw, and what is read of them can be packed again", () => {
+test("law 12: damaged blocks never throw, and any decoded deltas can be packed again", () => {
   const law = fc.property(lists, damages, (list, sequence) => {
     const read = deltaCodec.decode(damaged(encoded(list), sequence));
     if (read === undefined) return;
@@ -130,7 +130,7 @@ test("law 12: an id or a name that is not UTF-8 makes a block invalid", () => {
   }
 });
 
-test("a record that grew on both sides of a partition beyond what one write may is read", () => {
+test("a record that grew beyond the write limit on both sides of a partition can be decoded", () => {
   const stamp = { time: 4096, tag: 7 };
   const value = "v".repeat(limits.sessionBytesMax / 512);
   const attributes = Array.from({ length: 2 * limits.attributesPerSessionMax }, (_, index) => ({
@@ -142,14 +142,14 @@ test("a record that grew on both sides of a partition beyond what one write may 
   assert.deepEqual(deltaCodec.decode(encoded([record])), [record]);
 });
 
-test("a count or a size far beyond the octets that follow is refused at once", () => {
+test("a count or size far beyond the remaining bytes is refused at once", () => {
   const most = "ffffffffffffff0f";
   for (const hex of [`0100000000000173${most}`, `010000000000017301016100${most}`, most]) {
     assert.equal(deltaCodec.decode(Buffer.from(hex, "hex")), undefined);
   }
 });
 
-test("an update of one 100-octet attribute costs about 145 octets", () => {
+test("an update of one 100-byte attribute costs about 145 bytes", () => {
   const stamp = { time: 912_000_000_000_000, tag: 0x1234_5678 };
   const update: SessionDelta = {
     id: "0123456789abcdef0123456789abcdef",

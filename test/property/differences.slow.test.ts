@@ -28,7 +28,7 @@ const texts = fc
   .tuple(fc.nat(), fc.oneof(fc.nat(40), fc.nat(20_000)), fc.constantFrom(1, 2, 16, 256))
   .map(([seed, bytes, letters]) => noise(seed, bytes, letters));
 
-test("a script makes its target of its base, whatever the two have in common", () => {
+test("an edit script turns any base into its target", () => {
   const pairs = fc.oneof(
     fc.tuple(texts, texts),
     fc.tuple(texts, edits(12)).map(([base, changes]) => [base, edited(base, changes)] as const),
@@ -48,7 +48,7 @@ test("a script makes its target of its base, whatever the two have in common", (
   );
 });
 
-test("a script is in proportion to the edits, and not to the value", () => {
+test("an edit script's size follows the edits, not the value", () => {
   fc.assert(
     fc.property(
       fc.nat(),
@@ -73,7 +73,7 @@ test("a list of similar entries that move by one has a short script", () => {
   assert.notEqual(scriptOf(list(1), list(0), 2 * entry(0).length), false);
 });
 
-test("the attributes of a difference come back as they were, in their order", () => {
+test("the attributes of a difference round-trip in order", () => {
   const base = [{ name: "kept", stamp: { time: 1, tag: 1 }, value: noise(1, 20_000) }];
   const name = { names: ["kept", "é"], version: { high: -1, low: 5 } };
   fc.assert(
@@ -116,7 +116,7 @@ const steps = fields({
 });
 
 /** The oracle is the merge of all writes with their whole values. */
-test("each node comes to hold what whole values would have given it", () => {
+test("differences give each node the same state as full values would", () => {
   const seen = { differencesReceived: 0, baseMisses: 0 };
   const run = fc.tuple(
     fc.nat(),

@@ -24,7 +24,7 @@ const ranges: DeltaRanges = {
   attributesMax: 3,
 };
 
-test("a state that is written and read back has the same digest", () => {
+test("a state keeps its digest when written and read back", () => {
   const written = fc.array(deltas(ranges), { minLength: 1, maxLength: 120, size: "max" });
   fc.assert(
     fc.property(written, fc.integer({ min: 1, max: 9_000 }), (changes, pieceBytes) => {
@@ -50,7 +50,7 @@ test("a state that is written and read back has the same digest", () => {
   );
 });
 
-test("whatever is cut off, changed or put between, the other blocks are read", () => {
+test("truncated, changed or inserted bytes leave the other blocks readable", () => {
   const damage = fc.record({
     lengths: fc.array(fc.nat(2_000), { minLength: 1, maxLength: 8 }),
     // A flipped length is the worst, as it hides what follows.

@@ -22,7 +22,7 @@ function decoded(bytes: Uint8Array): Frame[] | undefined {
   return readFrames(new ByteReader(bytes))?.map(plain);
 }
 
-test("law 11: frames come back as they were sent", () => {
+test("law 11: frames round-trip", () => {
   const law = fc.property(lists, (list) => {
     assert.deepEqual(decoded(encoded(list)), list.map(plain));
   });
@@ -40,7 +40,7 @@ test("law 11: the frames read from a prefix are never all the frames", () => {
   fc.assert(law, runs);
 });
 
-test("law 12: arbitrary octets are refused or read, and never throw", () => {
+test("law 12: arbitrary bytes are refused or read, and never throw", () => {
   const law = fc.property(fc.uint8Array({ maxLength: 1_400 }), (bytes) => {
     const read = decoded(bytes);
     assert(read === undefined || read.length > 0);
@@ -48,7 +48,7 @@ test("law 12: arbitrary octets are refused or read, and never throw", () => {
   fc.assert(law, tries(2_000));
 });
 
-test("law 12: damaged frames never throw, and what is read of them can be written again", () => {
+test("law 12: damaged frames never throw, and any decoded frames can be encoded again", () => {
   const law = fc.property(lists, damages, (list, sequence) => {
     const read = decoded(damaged(encoded(list), sequence));
     if (read === undefined) return;
@@ -122,7 +122,7 @@ const largest: readonly Frame[] = [
 
 for (const frame of largest) {
   const name = Object.entries(Tag).find(([, tag]) => tag === frame.tag)?.[0];
-  test(`the largest ${name} fits a datagram and comes back as it was sent`, () => {
+  test(`the largest ${name} fits a datagram and round-trips`, () => {
     const bytes = encoded([frame]);
     assert(bytes.length <= framesBytesMax, `${bytes.length} octets`);
     assert.deepEqual(decoded(bytes), [plain(frame)]);

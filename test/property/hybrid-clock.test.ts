@@ -23,7 +23,7 @@ const steps = fc.array(
 );
 const runs = tries(500);
 
-test("law 7: stamps only grow, whatever the wall clock and the peers say", () => {
+test("law 7: stamps increase with any wall clock and any peer stamps", () => {
   const law = fc.property(steps, (sequence) => {
     const clock = new HybridClock(driftMaxMs);
     let latest = 0;
@@ -66,7 +66,7 @@ test("law 8: observing never takes a clock further ahead than the limit", () => 
   fc.assert(law, runs);
 });
 
-test("law 8: only the future is refused, and a refusal leaves the clock as it was", () => {
+test("law 8: only future stamps are refused, and a refusal leaves the clock unchanged", () => {
   const law = fc.property(steps, times, walls, (sequence, time, wallMs) => {
     const clock = new HybridClock(driftMaxMs);
     for (const step of sequence) clock.observe(step.observed ?? 1, step.wallMs);
@@ -87,7 +87,7 @@ test("4096 stamps fit one millisecond, and the next one borrows from the future"
   assert.equal(stampWallMs(clock.issue(nowMs)), nowMs + 1);
 });
 
-test("the physical part of a stamp is what the clock showed", () => {
+test("the physical part of a stamp is the wall clock time", () => {
   const law = fc.property(fc.integer({ min: stampEpochMs, max: 2 * nowMs }), (wallMs) => {
     assert.equal(stampWallMs(stampTimeOf(wallMs)), wallMs);
     assert.equal(stampWallMs(stampTimeOf(wallMs) + stampsPerMs - 1), wallMs);

@@ -78,7 +78,7 @@ test("a session ends at the earlier of its two deadlines, and a dead one is neve
   fc.assert(law, runs);
 });
 
-test("what clients are told as the end is never later than the end", () => {
+test("the expiry reported to clients is never later than the real one", () => {
   const law = fc.property(states, fc.nat(1_000), (state, share) => {
     const { idleMs, idleDeadlineMs } = state.expiry;
     // A use that is not replicated moves the deadline by a window at most.
@@ -107,7 +107,7 @@ test("the touch window is a twentieth of the idle time, at least 5 s, at most a 
   );
 });
 
-test("an end is past in the slot that begins at it or next after it", () => {
+test("a deadline counts as past from the first slot that begins at or after it", () => {
   const law = fc.property(times, fc.nat(5_000), (atMs, laterMs) => {
     assert.equal(isPast(atMs, atMs - 1), false);
     assert.equal(isPast(atMs, atMs + limits.expirySlotMs), true);
@@ -126,7 +126,7 @@ const wheelSteps = fc.array(
   { maxLength: 40 },
 );
 
-test("the wheel brings each record up once, in the slot of the earliest end it was given", () => {
+test("the timer wheel yields each record once, in the slot of its earliest deadline", () => {
   const law = fc.property(wheelSteps, (steps) => {
     const { wheel, rows } = wheelOf(5);
     const earliest = new Map<number, number>();
@@ -164,7 +164,7 @@ const partSteps = fc.array(
   { maxLength: 60 },
 );
 
-test("what comes up in parts comes up once, and only what still waits", () => {
+test("the timer wheel's batches yield each pending record once, and no removed one", () => {
   const law = fc.property(partSteps, (steps) => {
     const { wheel, rows } = wheelOf(10);
     const waiting = new Map<number, number>();
@@ -199,7 +199,7 @@ test("what comes up in parts comes up once, and only what still waits", () => {
   fc.assert(law, tries(1_000));
 });
 
-test("a slot that comes again before all of it was taken out loses nothing", () => {
+test("the timer wheel loses nothing if it wraps around before a slot is drained", () => {
   const { wheel, rows } = wheelOf(4);
   const [early, late] = [startMs + 4_000, startMs + 4_000 + limits.expirySlotMs];
   for (const row of rows.slice(0, 3)) wheel.schedule(row, early, startMs);
@@ -210,7 +210,7 @@ test("a slot that comes again before all of it was taken out loses nothing", () 
   assert.deepEqual(taken.sort(), rows);
 });
 
-test("a wall clock that was set back and forth loses nothing that waits in the wheel", () => {
+test("the timer wheel loses nothing when the wall clock is set back and forth", () => {
   const jumps = fc.array(fc.integer({ min: -10_000_000, max: 10_000_000 }), { maxLength: 10 });
   const law = fc.property(jumps, (sequence) => {
     const { wheel, rows } = wheelOf(sequence.length);
@@ -227,7 +227,7 @@ test("a wall clock that was set back and forth loses nothing that waits in the w
   fc.assert(law, tries(300));
 });
 
-test("after the wall clock was set back, ends come up at their time and not an hour later", () => {
+test("after the wall clock is set back, deadlines fire on time and not an hour later", () => {
   const { wheel, rows } = wheelOf(1);
   wheel.due(startMs + 3_600_000, all);
   wheel.schedule(rows[0] as number, startMs + 5_000, startMs);

@@ -19,7 +19,7 @@ function orderedBy(textOf: (row: number) => string) {
   return { ordered: new OrderedRows(bytesOf), bytesOf };
 }
 
-test("whatever comes and goes, the rows are in order from any place on", () => {
+test("after any inserts and removals, rows iterate in order from any position", () => {
   const law = fc.property(form, numbers, fc.nat(3_001), (textOf, toggled, start) => {
     const { ordered, bytesOf } = orderedBy(textOf);
     const model = new Set<number>();

@@ -33,7 +33,7 @@ function contentOf(record: StoredRecord) {
   return { id, idHash, fingerprint, gaveUp, ownDeadlineMs, sums, sought, state: canonical(record) };
 }
 
-test("what is packed comes back as it was, whatever a peer has sent", () => {
+test("any session from a peer round-trips through packing", () => {
   const sequences = fc.array(deltas(everything), { minLength: 1, maxLength: 4 });
   const distances = fc.option(fc.integer({ min: 1, max: 1_000_000_000 }), { nil: undefined });
   const law = fc.property(
@@ -65,7 +65,7 @@ test("what is packed comes back as it was, whatever a peer has sent", () => {
   fc.assert(law, tries(1_000));
 });
 
-test("the reader in place finds what a copy has", () => {
+test("the in-place reader agrees with an unpacked copy", () => {
   const sequences = fc.array(deltas(everything), { minLength: 1, maxLength: 4 });
   const law = fc.property(everything.id, sequences, (id, sequence) => {
     const packed = new PackedSessions(deltaCodec, hashKey);
@@ -98,7 +98,7 @@ test("the reader in place finds what a copy has", () => {
   fc.assert(law, tries(1_000));
 });
 
-test("whatever comes, changes and goes, sessions are found by id, hash and leaf", () => {
+test("after any inserts, changes and removals, sessions are found by id, hash and leaf", () => {
   const steps = fc.array(
     fc.record({
       number: fc.nat(400),
@@ -134,7 +134,7 @@ test("whatever comes, changes and goes, sessions are found by id, hash and leaf"
   fc.assert(law, tries(40));
 });
 
-test("what is copied from the store into a block is what its deltas would be", () => {
+test("a block copied from the store equals one packed from its deltas", () => {
   const sequences = fc.array(
     fc.tuple(everything.id, fc.array(deltas(everything), { minLength: 1, maxLength: 3 })),
     { minLength: 1, maxLength: 5 },

@@ -41,7 +41,7 @@ function contentOf(record: StoredRecord | undefined) {
   return { id, idHash, fingerprint, gaveUp, newest: { ...newest }, state: canonical(record) };
 }
 
-test("what is packed comes back as it was, whatever a peer has sent", () => {
+test("any tombstone from a peer round-trips through packing", () => {
   const sequences = fc.array(deltas(everything), { minLength: 1, maxLength: 4 });
   const law = fc.property(everything.id, sequences, fc.boolean(), (id, sequence, gaveUp) => {
     const packed = noTombstones();
@@ -91,7 +91,7 @@ function assertSame(packed: PackedTombstones, held: ReadonlyMap<string, StoredRe
     assert(packed.has(id, idHash) && packed.holds(idHash));
 }
 
-test("whatever comes and goes, tombstones are found by id, hash, leaf and end", () => {
+test("after any inserts and removals, tombstones are found by id, hash, leaf and expiry", () => {
   const law = fc.property(toggles, fc.integer({ min: 1, max: 1_000 }), (sequence, endTime) => {
     const packed = noTombstones();
     const held = new Map<string, StoredRecord>();
@@ -150,7 +150,7 @@ test("a tombstone takes at most a hundred bytes, also where ids are used again",
   assert.equal([...packed.all()].length, count);
 });
 
-test("the oldest is the one that came first", () => {
+test("the oldest tombstone is the one inserted first", () => {
   const packed = noTombstones();
   for (let number = 0; number < 2_000; number++) add(packed, tombstoneOf(number, 1));
   for (let number = 0; number < 2_000; number++) {

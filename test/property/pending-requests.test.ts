@@ -20,7 +20,7 @@ const steps = fc.array(fc.oneof(stepOf("add", 300), stepOf("pass", 2_000), stepO
   maxLength: 20,
 });
 
-test("whatever the order of answers, each request is found once; the rest ends by age", () => {
+test("each request is matched once in any reply order, and unanswered ones time out by age", () => {
   fc.assert(
     fc.property(steps, (all) => {
       let emptied = 0;

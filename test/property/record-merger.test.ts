@@ -93,15 +93,15 @@ function assertSameAsMerge(delta: fc.Arbitrary<SessionDelta>, numRuns: number): 
   fc.assert(law, tries(numRuns));
 }
 
-test("with ties of stamps and names, the bytes are those of the merged state", () => {
+test("an in-place merge gives the bytes of the merged state, with tied stamps and names", () => {
   assertSameAsMerge(deltas(crowded), 1_500);
 });
 
-test("the same with any stamps, names and values that a peer may send", () => {
+test("an in-place merge is correct for any stamps, names and values from a peer", () => {
   assertSameAsMerge(deltas(everything), 300);
 });
 
-test("the same with many attributes, of which some grow and some shrink", () => {
+test("an in-place merge is correct for many attributes that grow and shrink", () => {
   const stamp: DeltaRanges["stamp"] = fc.record({
     time: fc.oneof(fc.integer({ min: 1, max: 40 }), fc.integer({ min: 1, max: 2 ** 40 })),
     tag: fc.constantFrom(1, 2, 0xffff_ffff),

@@ -65,7 +65,7 @@ const steps = fc.array(
   { maxLength: 300, size: "max" },
 );
 
-test("whatever comes, grows, shrinks and goes, each entry is where it is said to be", () => {
+test("after any inserts, resizes and removals, each entry is at its recorded position", () => {
   const law = fc.property(steps, (sequence) => {
     const owners = new Owners();
     for (const [index, { owner, size, flag }] of sequence.entries()) {
@@ -80,7 +80,7 @@ test("whatever comes, grows, shrinks and goes, each entry is where it is said to
   fc.assert(law, tries(60));
 });
 
-test("after much churn of sizes from 100 to 100 000, pages take a quarter more at most", () => {
+test("after heavy churn of sizes from 100 to 100 000, page overhead is at most a quarter", () => {
   const owners = new Owners();
   const content = new Uint8Array(100_000);
   let random = 1;

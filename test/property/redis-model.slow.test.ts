@@ -153,7 +153,7 @@ const longCommands: readonly fc.Arbitrary<Command>[] = [
   command("DBSIZE"),
 ];
 
-test("with pages, indexes and slices, replies are those of Redis", {
+test("replies match Redis with pages, indexes and slices", {
   skip: withoutRedis(),
 }, async (t) => {
   useLimits({
@@ -187,7 +187,7 @@ test("with pages, indexes and slices, replies are those of Redis", {
 });
 
 for (const version of ["2", "3"]) {
-  test(`RESP${version}: replies are those of Redis`, { skip: withoutRedis() }, async (t) => {
+  test(`RESP${version}: replies match Redis`, { skip: withoutRedis() }, async (t) => {
     const [model, ours] = await openBoth(t);
     await Promise.all([model.ask("HELLO", version), ours.ask("HELLO", version)]);
     await fc.assert(

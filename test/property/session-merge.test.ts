@@ -54,7 +54,7 @@ test("law 1: merge is idempotent, and says that nothing changed", () => {
   fc.assert(law, runs);
 });
 
-test("merge says that something changed exactly when the state did", () => {
+test("merge reports a change exactly when the state changed", () => {
   const law = fc.property(histories, delta, (history, last) => {
     const joined = joinOf(history);
     const before = canonical(joined.state);
@@ -64,7 +64,7 @@ test("merge says that something changed exactly when the state did", () => {
   fc.assert(law, runs);
 });
 
-test("law 2: a tie of stamps with different contents ends alike in both orders", () => {
+test("law 2: equal stamps with different contents merge alike in both orders", () => {
   const stamp = fc.constant({ time: 3, tag: 1 });
   const tied = deltas({ ...crowded, stamp });
   const law = fc.property(tied, tied, tied, (first, second, third) => {
@@ -74,7 +74,7 @@ test("law 2: a tie of stamps with different contents ends alike in both orders",
   fc.assert(law, runs);
 });
 
-test("law 3: the fingerprint kept up by merge is the one computed from scratch", () => {
+test("law 3: the incrementally updated fingerprint equals one computed from scratch", () => {
   const law = fc.property(histories, (history) => {
     const { kept, fromScratch } = snapshot(joinOf(history));
     assert.deepEqual(kept, fromScratch);
@@ -133,7 +133,7 @@ test("law 5: no update brings a destroyed session back, however late its stamp",
   fc.assert(law, runs);
 });
 
-test("law 6: what each writer sends of its own is together the whole record", () => {
+test("law 6: the deltas of all writers add up to the whole record", () => {
   const law = fc.property(histories, (history) => {
     const { state } = joinOf(history);
     const parts = [3, 1, 2].map((tag) => structuredClone(deltaSince(state, { time: 0, tag })));
@@ -142,7 +142,7 @@ test("law 6: what each writer sends of its own is together the whole record", ()
   fc.assert(law, runs);
 });
 
-test("law 6: a writer sends what it stamped from a time on, and nothing else", () => {
+test("law 6: a writer sends exactly its own writes since a given time", () => {
   const law = fc.property(histories, crowded.stamp, (history, since) => {
     const { state } = joinOf(history);
     const sent = deltaSince(state, since);

@@ -158,7 +158,7 @@ const bounds = fc.record({
   tombstonesMax: fc.integer({ min: 1, max: 3 }),
 });
 
-test("who stays, and who leaves in which order, is as with lru-cache and a Map", () => {
+test("eviction matches a model built from lru-cache and a Map", () => {
   const law = fc.property(bounds, steps, (limits, sequence) => {
     const oracle = new Oracle(limits);
     const subject = new Subject(limits);
@@ -194,7 +194,7 @@ const stepsWithMemory = fc.array(fc.oneof({ weight: 8, arbitrary: puts }, memory
   size: "max",
 });
 
-test("sessions and tombstones together take no more than the memory that there is", () => {
+test("sessions and tombstones together stay within the available memory", () => {
   const roomy = { bytesMax: 9_000, countMax: 10, tombstonesMax: 10 };
   const law = fc.property(stepsWithMemory, (sequence) => {
     const subject = new Subject(roomy);

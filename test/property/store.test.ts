@@ -82,7 +82,7 @@ test("law 10: within its bounds the store is a map of merged and swept sessions"
   fc.assert(law, tries(400));
 });
 
-test("law 10: everything is forgotten once its end is long past, and the digest is empty", () => {
+test("law 10: long after all deadlines, the store and the digest are empty", () => {
   const law = fc.property(fc.array(delta, { maxLength: 30 }), (sequence) => {
     const store = storeWith({ tombstoneRetentionMs: retentionMs });
     for (const each of sequence) store.apply(copyOf(each), startMs);
@@ -96,7 +96,7 @@ test("law 10: everything is forgotten once its end is long past, and the digest 
   fc.assert(law, tries(300));
 });
 
-test("whatever comes, count, octets and tombstones keep their bounds, the digest is right", () => {
+test("any input keeps count, bytes and tombstones within bounds, and the digest correct", () => {
   const bounds = fc.record({
     countMax: fc.integer({ min: 1, max: 8 }),
     bytesMax: fc.integer({ min: 2_000, max: 6_000 }),
@@ -193,7 +193,7 @@ test("a session larger than the whole store is not kept, and leaves nothing behi
   assert.notEqual(store.find("small"), undefined);
 });
 
-test("beyond their bound the oldest tombstone goes first, and is counted", () => {
+test("above the tombstone limit the oldest is dropped first, and counted", () => {
   const store = storeWith({ tombstonesMax: 3 });
   for (let number = 0; number < 5; number++) {
     const life = { stamp: stampAt(number), alive: false, absoluteDeadlineMs: 0 };

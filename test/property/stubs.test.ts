@@ -49,7 +49,7 @@ function checkSame(found: Stubs, trie: DigestTrie, expected: ReadonlyMap<string,
   assert.equal(rows.filter((stub) => stub !== undefined).length, expected.size);
 }
 
-test("what was put is found with its leaf, counts in the digest, and goes in its slot", () => {
+test("a stub is found by its leaf, counts in the digest, and expires in its slot", () => {
   const law = fc.property(steps, (sequence) => {
     const trie = new DigestTrie();
     const found = new Stubs(trie, 1_000, new Counters().store);
@@ -77,7 +77,7 @@ test("what was put is found with its leaf, counts in the digest, and goes in its
   fc.assert(law, tries(500));
 });
 
-test("one of a transfer that finds no room is missed until it would have ended", () => {
+test("a transferred stub that does not fit marks the set incomplete until it would have expired", () => {
   const found = new Stubs(new DigestTrie(), 1, new Counters().store);
   const stubOf = (low: number): Stub => ({
     idHash: { high: low, low },
@@ -96,7 +96,7 @@ test("one of a transfer that finds no room is missed until it would have ended",
   assert.equal(found.isIncomplete, false);
 });
 
-test("beyond their bound the oldest goes, and is missed until it would have ended", () => {
+test("above the limit the oldest stub is dropped, and the set is incomplete until it would have expired", () => {
   const law = fc.property(fc.integer({ min: 1, max: 20 }), fc.nat(30), (max, beyond) => {
     const counters = new Counters().store;
     const found = new Stubs(new DigestTrie(), max, counters);

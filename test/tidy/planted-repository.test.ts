@@ -44,7 +44,7 @@ test("a script that needs a POSIX shell is noticed", () => {
   }
 });
 
-test("a stranger at the top level is noticed", () => {
+test("an unexpected top-level entry is noticed", () => {
   const fine = [
     "README.md",
     "src/base/prng.ts",
@@ -56,7 +56,7 @@ test("a stranger at the top level is noticed", () => {
   equal(topLevelIsAgreed([...fine, "notes.txt", "docs/design.md", "bench/main.ts"]).length, 3);
 });
 
-test("a limit that nothing obeys is noticed", () => {
+test("an unused limit is noticed", () => {
   const limitsPath = "src/protocol/limits.ts";
   const limitsText = [
     "export const limits = { used: 1, derived: 2, taken: 3, asserted: 4, tested: 5, told: 6 };",
@@ -82,7 +82,7 @@ test("a warning that the manual does not have is noticed", () => {
   equal(judge("test/unit/a.test.ts"), "");
 });
 
-test("a registry in the lock and a package without a hash are noticed", () => {
+test("a registry URL in the lockfile and a package without a hash are noticed", () => {
   const judge = (entry: object) => {
     const text = JSON.stringify({ packages: { "": {}, "node_modules/a": entry } });
     return report(lockNamesNoRegistry({ path: "package-lock.json", text }));
@@ -95,7 +95,7 @@ test("a registry in the lock and a package without a hash are noticed", () => {
   match(judge({ version: "1.0.0" }), /no integrity/);
 });
 
-test("a path of one machine is noticed", () => {
+test("a machine-specific path is noticed", () => {
   const judge = (text: string) => noMachinePaths({ path: "config/README.md", text }).length;
   const places = ["work", "root"];
   for (const place of places) equal(judge(`line\nsee "/${place}/main/notes"`), 1);
@@ -119,7 +119,7 @@ test("an incomplete package and a packed test are noticed", () => {
   equal(packageIsComplete([...whole, "dist/test/run.js", "src/a.test.ts"], manifest).length, 2);
 });
 
-test("links that lead nowhere are noticed, and those to headings are followed", () => {
+test("broken links are noticed, including links to headings", () => {
   const page = (path: string, text: string) => ({ path, text });
   const pages = [
     page("README.md", "# A\n[b](config/B.md#who-may-use-it) [c](config) [d](https://example.test)"),
@@ -132,7 +132,7 @@ test("links that lead nowhere are noticed, and those to headings are followed", 
   equal(found.map(({ line }) => line).join(), "1,2,3");
 });
 
-test("a version that the changelog does not know is noticed", () => {
+test("a version missing from the changelog is noticed", () => {
   const changelog = "# Changelog\n\n## 0.2.0 — unreleased\n\nSince 0.1.0: ...\n";
   equal(changelogNamesVersion(changelog, "0.2.0").length, 0);
   equal(changelogNamesVersion(changelog, "0.1.0").length, 1);

@@ -216,7 +216,7 @@ test("a folder of the core imports only from those before it, also for types", (
   equal(count("replica.ts", "./leases/leases.ts"), 0);
 });
 
-test("a circle of imports is noticed, also one of types", () => {
+test("an import cycle is noticed, even a type-only one", () => {
   const one = { path: "src/a/one.ts", text: 'import "../two.ts"; import "../three.ts";' };
   const two = { path: "src/two.ts", text: 'import { three } from "./three.ts";' };
   const three = { path: "src/three.ts", text: 'import type { One } from "./a/one.ts";' };

@@ -21,14 +21,14 @@ test("the published package has what it needs, the whole manual, and no tests", 
   deepEqual(linksLead(pages, files), []);
 });
 
-test("types are right for every setting of TypeScript", options, async () => {
+test("the types resolve under every TypeScript module setting", options, async () => {
   const { version } = parseManifest(readText("package.json"));
   const texts = files.map((path) => [`/node_modules/sessioncast/${path}`, readText(path)] as const);
   const found = await checkPackage(new Package(Object.fromEntries(texts), "sessioncast", version));
   deepEqual("problems" in found ? found.problems : found, []);
 });
 
-test("what package.json says of its files is true", options, async () => {
+test("package.json describes the package's files correctly", options, async () => {
   const contents = files.map((name) => ({
     name: `package/${name}`,
     data: readFileSync(join(repositoryRoot, name)),

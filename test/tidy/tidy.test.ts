@@ -49,11 +49,11 @@ for (const [name, rule] of sourceRules) {
   test(name, () => none(sources.flatMap(({ path, text }) => rule(path, text))));
 }
 
-test("the source has no circle of imports", () => {
+test("the source has no import cycle", () => {
   none(importCircles(sources.filter(({ path }) => path.startsWith("src/"))));
 });
 
-test("every limit is obeyed somewhere", () => {
+test("every limit is used somewhere", () => {
   none(deadLimits(Object.keys(limits), "src/protocol/limits.ts", sources));
 });
 
@@ -62,7 +62,7 @@ test("every warning has a line in the manual", () => {
   none(warningsAreExplained({ path, text: readText(path) }, sources));
 });
 
-test("links between the pages lead somewhere", () => {
+test("no link between the pages is broken", () => {
   const files = repositoryFiles();
   none(linksLead(pagesOf(files), files));
 });
@@ -79,12 +79,12 @@ test("the top level holds only what was agreed", () => {
   none(topLevelIsAgreed(repositoryFiles()));
 });
 
-test("the locks name no registry and have a hash for each package", () => {
+test("the lockfiles name no registry and have a hash for each package", () => {
   const locks = repositoryFiles().filter((path) => path.endsWith("package-lock.json"));
   none(locks.flatMap((path) => lockNamesNoRegistry({ path, text: readText(path) })));
 });
 
-test("no file names a path of one machine", () => {
+test("no file contains a machine-specific path", () => {
   const files = repositoryFiles().map((path) => ({ path, text: readText(path) }));
   none(files.flatMap(noMachinePaths));
 });
@@ -94,7 +94,7 @@ test("the changelog has a heading for this version", () => {
   none(changelogNamesVersion(readText("CHANGELOG.md"), version));
 });
 
-test("the tree that was looked at is the one of this product", () => {
+test("the checks ran on this product's source tree", () => {
   const expected = ["src/protocol/limits.ts", "test/tidy/tidy.test.ts"];
   const seen = sources.map(({ path }) => path).filter((path) => expected.includes(path));
   deepEqual(seen, expected, "an empty list of files would satisfy every rule");

@@ -25,7 +25,7 @@ function ownCodeOf(page: string, originals: readonly string[]): string[] {
   return codeOf(page).filter((line) => !known.has(line));
 }
 
-test("every command and setting of the Chinese page stands in an English one", () => {
+test("every command and setting on the Chinese page appears on an English page", () => {
   const english = repositoryFiles().filter((path) => path.endsWith(".md") && path !== translation);
   const page = readText(translation);
   ok(codeOf(page).length > 30, "its code was found");

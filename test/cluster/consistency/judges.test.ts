@@ -13,7 +13,7 @@ import {
   withoutPorcupine,
 } from "./linearizability/history.ts";
 
-test("a silence is an excuse only if it is a stall, and would be none without the machine", () => {
+test("a silence is excused only if it is a stall that the machine caused", () => {
   assert.deepEqual(starvedSpan({ fromMs: 0, toMs: 400 }, 300), { fromMs: 0, toMs: 1_400 });
   assert.equal(starvedSpan({ fromMs: 0, toMs: 400 }, 0), undefined);
   assert.equal(starvedSpan({ fromMs: 0, toMs: 400 }, 250), undefined);
@@ -32,7 +32,7 @@ async function roundsOf(starved: Span[], ...replies: readonly RedisReply[]): Pro
   return rounds;
 }
 
-test("rounds excuse few wrong answers, of the allowed kind and beside a stall", async () => {
+test("rounds excuse only a few wrong answers, of the allowed kind and near a stall", async () => {
   const always = [{ fromMs: 0, toMs: Number.POSITIVE_INFINITY }];
   assert.equal(await roundsOf([], "new"), 3);
   assert.equal(await roundsOf(always, "old", "-TRYAGAIN later", "new"), 22);

@@ -69,7 +69,7 @@ test("increments on all nodes at once give each number once", async () => {
   );
 });
 
-test("of all nodes at once, one creates a session, one changes it, and one takes it", async () => {
+test("concurrent creates, conditional changes and takes each succeed on exactly one node", async () => {
   for (let turn = 0; turn < 15; turn++) {
     const id = `code-${turn}`;
     const created = await everywhere((each) => isApplied(each.create(id, {}, { atomic: true })));

@@ -58,7 +58,7 @@ test("three nodes that lose datagrams", async (context) => {
     return expectInReach(stalls, ask, [...right], (all) => all.every(refusedOr(...right)));
   };
 
-  await context.test("show each request what the one before it saved", (inner) =>
+  await context.test("show each request the previous request's save", (inner) =>
     judgeRounds(inner, 50, async (visitor) => {
       const id = `sess:${visitor}`;
       const carts = ["empty", "full".repeat(3_000)];
@@ -71,7 +71,7 @@ test("three nodes that lose datagrams", async (context) => {
     }),
   );
 
-  await context.test("give a lock and a code once, and count everything", (inner) =>
+  await context.test("grant a lock and a one-time code once, and lose no increment", (inner) =>
     judgeRounds(inner, 30, async (round) => {
       await onAll(["SET", `lock:${round}`, "1", "NX"], ["+OK", null, null]);
       await onNext(["SET", `code:${round}`, "ada"], "+OK");
@@ -104,7 +104,7 @@ async function thaw(site: RedisSite, stalls: StallWatch): Promise<void> {
 }
 
 for (const mode of ["multicast", "unicast"] as const) {
-  test(`a thawed node does not answer from what it knew before: ${mode}`, (context) =>
+  test(`a thawed node does not answer with stale data: ${mode}`, (context) =>
     judgeRounds(context, 1, () => onPair(mode, thaw)));
 }
 

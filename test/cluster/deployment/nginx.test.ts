@@ -25,7 +25,9 @@ test("behind nginx with round robin no user notices that a node dies", { skip },
   assert.equal(new Set(users.flatMap(({ nodes }) => [...nodes])).size, 3, "all nodes had users");
 });
 
-test("behind nginx with ip_hash its users go on on other nodes", { skip }, async (t) => {
+test("behind nginx with ip_hash, a dead node's users continue on other nodes", {
+  skip,
+}, async (t) => {
   const { users, killed } = await shopping(t, ipHash, appFirst);
   const homes = users.map(({ nodes }) => [...nodes][0]);
   assert.equal(new Set(homes).size, 3, "all nodes had users");

@@ -65,7 +65,7 @@ test("the app finds a ready sidecar, and its sessions outlive both", async (cont
   assert.equal((await other.stats()).sessions.count, 1);
 });
 
-test("a signal is the app's, which still has its sidecar then", async (context) => {
+test("a signal goes to the app, whose sidecar stays up meanwhile", async (context) => {
   const cluster = await openCluster(context);
   const script = `
     process.once("SIGTERM", async () => {
@@ -98,7 +98,7 @@ test("a sidecar that dies is replaced, and the app goes on", async (context) => 
   assert.match(said.stderr, /the sidecar was killed by SIGKILL/);
 });
 
-test("a sidecar does not outlive who started it", async (context) => {
+test("a sidecar does not outlive its parent", async (context) => {
   const cluster = await openCluster(context);
   const script = `console.log((await client.stats()).pid, process.pid);`;
   const { command, said } = run(
@@ -113,7 +113,7 @@ test("a sidecar does not outlive who started it", async (context) => {
   await eventually(() => !isRunning(sidecar), "the sidecar has ended");
 });
 
-test("what cannot be started says so, and no app runs without a sidecar", async (context) => {
+test("a failed start is reported, and no app runs without a sidecar", async (context) => {
   const cluster = await openCluster(context);
   const missing = run(context, cluster, ["no-such-program"]);
   assert.equal(await missing.code, 127);
@@ -148,7 +148,7 @@ test("after SIGTERM the sidecar of the last app looks for a successor", async (c
   assert.equal((await successor.stats()).sessions.count, 1);
 });
 
-test("without a cluster in its settings it is apart from a sidecar that runs", async (context) => {
+test("without a configured cluster, run stays separate from a running sidecar", async (context) => {
   const cluster = await ProcessCluster.open();
   context.after(() => cluster.close());
   const developer = await cluster.add("dev", { SESSIONCAST_CLUSTER: "default" }).start();

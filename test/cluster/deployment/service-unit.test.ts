@@ -49,7 +49,7 @@ test("systemd finds nothing wrong with the unit", { skip: withoutAnalyze }, () =
   });
 });
 
-test("systemd finds the unit little exposed", { skip: withoutAnalyze }, (t) => {
+test("systemd rates the unit's exposure as low", { skip: withoutAnalyze }, (t) => {
   withUnit((path) => {
     const options = ["--offline=true", "--no-pager"];
     const { stdout, stderr } = run("systemd-analyze", "security", ...options, path);
@@ -63,7 +63,7 @@ test("systemd finds the unit little exposed", { skip: withoutAnalyze }, (t) => {
   });
 });
 
-test("the unit sets only variables that there are", () => {
+test("the unit sets only known variables", () => {
   const known = [...configurationKeys.map(environmentName), "SESSIONCAST_SOCKET", "NODE_OPTIONS"];
   for (const variable of Object.keys(environmentOf(service))) {
     assert(known.includes(variable), variable);
@@ -89,12 +89,12 @@ test("a restart does not wait for apps to disconnect", () => {
   assert.equal(settingOf(service, "RestartKillSignal"), "SIGINT");
 });
 
-test("a node that stops has the time that it may wait for its peers", () => {
+test("the unit's stop timeout covers the node's wait for its peers", () => {
   const [, seconds] = /^(\d+)s$/.exec(settingOf(service, "TimeoutStopSec")) ?? [];
   assert(Number(seconds) * 1_000 > schema["gossip.handoverMs"].default);
 });
 
-test("the sidecar runs as the unit has it", { skip: withoutSetpriv }, async () => {
+test("the sidecar runs with the unit's settings", { skip: withoutSetpriv }, async () => {
   const directory = mkdtempSync(join(tmpdir(), "sessioncast-unit-"));
   let child: ChildProcess | undefined;
   let client: Client | undefined;

@@ -61,7 +61,7 @@ async function visit(node: Node, path: string, jar: CookieJar): Promise<unknown>
 for (const framework of frameworks) {
   const { name } = framework;
 
-  test(`${name}: changes that two nodes make at the same time both count`, async (t) => {
+  test(`${name}: concurrent changes on two nodes are both kept`, async (t) => {
     const { cluster, nodes } = await openNodes(t, framework, [{}, {}]);
     const [one, two] = nodes;
     assert(one && two);
@@ -182,7 +182,7 @@ class Load {
 }
 
 for (const framework of frameworks) {
-  test(`${framework.name}: a storm of uses is few touches, and fewer to the peers`, async (t) => {
+  test(`${framework.name}: a burst of requests causes few touches, and fewer are replicated`, async (t) => {
     const options = { rolling: true } as const;
     const { nodes } = await openNodes(t, framework, [{}, {}], options);
     const [one] = nodes;

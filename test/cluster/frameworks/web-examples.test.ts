@@ -259,7 +259,7 @@ test("each framework answers 503 without a sidecar", async (t) => {
   );
 });
 
-test("a test has a sidecar of its own, though the environment names another", async () => {
+test("a test gets its own sidecar, even if the environment names another", async () => {
   loaded.add("login.node.test.js");
   const count = async () => (await sidecar.client()).count();
   const before = await count();

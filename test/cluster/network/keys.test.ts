@@ -58,7 +58,7 @@ function assertSilent({ secrets }: KeyFiles, words: string): void {
   for (const secret of secrets) assert.ok(!words.includes(secret.slice(0, 12)), words);
 }
 
-test("keys are changed under load: nothing is lost, and nothing shows a key", async (t) => {
+test("keys are rotated under load without losing data or revealing a key", async (t) => {
   const cluster = await ProcessCluster.open();
   t.after(() => cluster.close());
   const files = new KeyFiles(cluster.directory);
@@ -116,7 +116,7 @@ test("keys are changed under load: nothing is lost, and nothing shows a key", as
   }
 });
 
-test("nodes of other keys, of another identity and without any never meet", async (t) => {
+test("nodes with other keys, another identity or no key never meet", async (t) => {
   const cluster = await ProcessCluster.open();
   t.after(() => cluster.close());
   // The same tags in every run: by chance two clusters may have the same.
@@ -161,7 +161,7 @@ test("nodes of other keys, of another identity and without any never meet", asyn
   }
 });
 
-test("on a network nodes have a key, or ask for none, loudly; they never mix", {
+test("on a network, nodes need a key or explicit plaintext with a warning, and the two never mix", {
   skip,
 }, async (t) => {
   const lab = new NetworkLab(4);
@@ -233,7 +233,7 @@ test("a reload of a broken file keeps the old keys and says so", async (t) => {
   assert.equal(done.stdout, `uses ${files.fingerprint}, opens no other\n`);
 });
 
-test("a key file that is open to others, or is contradicted, stops the start", async (t) => {
+test("a key file that others can read, or that conflicts with a setting, stops the start", async (t) => {
   const cluster = await ProcessCluster.open();
   t.after(() => cluster.close());
   const files = new KeyFiles(cluster.directory);

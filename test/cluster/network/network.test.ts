@@ -94,7 +94,7 @@ async function demandWhole(
 }
 
 for (const percent of [10, 30]) {
-  test(`nothing is lost when ${percent} % of all datagrams are`, { skip }, async (t) => {
+  test(`no data is lost at ${percent} % datagram loss`, { skip }, async (t) => {
     const place = await site(t, 3);
     await startAll(place);
     await createSessions(place.nodes[0] as SidecarProcess);
@@ -108,7 +108,7 @@ for (const percent of [10, 30]) {
   });
 }
 
-test("a cluster cut in two is one again, with the writes of both", { skip }, async (t) => {
+test("a partitioned cluster heals with the writes of both sides", { skip }, async (t) => {
   const place = await site(t, 4);
   await startAll(place);
   const [first, ...others] = place.nodes;
@@ -127,7 +127,9 @@ test("a cluster cut in two is one again, with the writes of both", { skip }, asy
   assert.equal(others.length, 3);
 });
 
-test("a write that is out of reach is told, and had once it is not", { skip }, async (t) => {
+test("a read of an unreachable write fails, and succeeds after the partition heals", {
+  skip,
+}, async (t) => {
   const place = await site(t, 2);
   await startAll(place);
   const [one, two] = place.nodes;
@@ -164,7 +166,7 @@ test("a peer that only others hear is vouched for, and not down", { skip }, asyn
   }
 });
 
-test("a host that is cut off from several knows that it is", { skip }, async (t) => {
+test("a host that is cut off from several peers detects its isolation", { skip }, async (t) => {
   const place = await site(t, 3);
   await startAll(place);
   const [alone, other] = place.nodes;
@@ -198,7 +200,7 @@ test("a node killed under load comes back with everything", { skip }, async (t) 
   await demandWhole(place, writers);
 });
 
-test("what a peer confirmed outlives a writer that is cut off under load", { skip }, async (t) => {
+test("confirmed writes survive a writer that is cut off under load", { skip }, async (t) => {
   const place = await site(t, 3);
   await startAll(place);
   const [writer, ...survivors] = place.nodes;
@@ -283,7 +285,7 @@ test("a host that multicast does not reach gets copies, and says why", { skip },
   assert((stats.paths.copiesSent ?? 0) > copiesSent, "copies went out");
 });
 
-test("a firewall has to let in one port", { skip: skip || withoutLongTests }, async (t) => {
+test("a firewall needs only one open port", { skip: skip || withoutLongTests }, async (t) => {
   const place = await site(t, 3);
   const [first, walled] = place.nodes;
   assert(first && walled);
@@ -387,7 +389,7 @@ for (const { family, environment, at, bits } of families) {
   });
 }
 
-test("an interface that is made anew under its name is used again", { skip }, async (t) => {
+test("a recreated interface with the same name is used again", { skip }, async (t) => {
   const place = await site(t, 3, byName);
   await startAll(place);
   const [node, other] = place.nodes;
@@ -429,7 +431,7 @@ test("a node without its interface serves, says so once, and comes back", { skip
   assert.equal(node.log.match(/warn network_lost /g)?.length, 1, node.log);
 });
 
-test("a cluster goes over to unicast and back, node by node", {
+test("a cluster switches to unicast and back, node by node", {
   skip: skip || withoutLongTests,
 }, async (t) => {
   const place = await site(t, 3);
@@ -480,7 +482,7 @@ const skipSlow = withoutThrottle();
 
 const skipLong = skipSlow || withoutLongTests;
 
-test("what the kernel takes late leaves as it was sent", { skip: skipLong }, async (t) => {
+test("a datagram that the kernel sends late is not corrupted", { skip: skipLong }, async (t) => {
   const place = await site(t, 2);
   await startAll(place);
   const [writer, reader] = place.nodes;

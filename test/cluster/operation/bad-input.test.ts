@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { noiseBytes } from "../../support/generators/noise.ts";
 import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
 
-test("clients that send rubbish harm nobody and are counted", async () => {
+test("clients that send garbage do no harm and are counted", async () => {
   const cluster = await ProcessCluster.open();
   try {
     const node = await cluster.add("one").start();

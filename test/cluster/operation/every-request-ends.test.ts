@@ -139,7 +139,7 @@ async function loads(t: TestContext, sidecar: SidecarProcess): Promise<Load[]> {
 }
 
 for (const { what, begin, end } of outages) {
-  test(`of a sidecar that is ${what} under load each request ends, with a code`, async (t) => {
+  test(`each request ends with a code when a sidecar is ${what} under load`, async (t) => {
     const cluster = await ProcessCluster.open();
     t.after(() => cluster.close());
     const sidecar = await cluster.add("one").start();

@@ -17,7 +17,7 @@ async function assertServes(node: SidecarProcess): Promise<void> {
   assert.deepEqual((await client.get("session"))?.attributes, { user: "ada" });
 }
 
-test("a log that may not grow any more costs lines, and the log says how many", async () => {
+test("a log at its size limit drops lines, and reports how many", async () => {
   const cluster = await ProcessCluster.open();
   try {
     const log = join(cluster.directory, "log");
@@ -36,7 +36,9 @@ test("a log that may not grow any more costs lines, and the log says how many", 
 
 const withoutFull = process.platform !== "linux" && "/dev/full is a thing of Linux";
 
-test("neither output need take anything", { skip: withoutFull }, async () => {
+test("the sidecar runs even if stdout and stderr are unwritable", {
+  skip: withoutFull,
+}, async () => {
   const cluster = await ProcessCluster.open();
   try {
     const full = ["sh", "-c", 'exec "$@" >/dev/full 2>&1', "sh"];
@@ -67,7 +69,7 @@ test("apps find the sidecar again after its socket was removed", async () => {
   }
 });
 
-test("a heap that is smaller than all sessions is enough, since they lie outside", {
+test("the heap may be smaller than the sessions, which are stored off-heap", {
   skip: withoutLongTests,
 }, async () => {
   const cluster = await ProcessCluster.open();
@@ -86,7 +88,7 @@ test("a heap that is smaller than all sessions is enough, since they lie outside
   }
 });
 
-test("a sidecar that may open few files serves whom it can, and says so", async () => {
+test("a sidecar with a low open-file limit serves as many clients as it can, and warns", async () => {
   const cluster = await ProcessCluster.open();
   const clients: Client[] = [];
   try {

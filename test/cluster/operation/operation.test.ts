@@ -80,7 +80,7 @@ test("logout and destroy each leave a line in the log, and the calls of apps lea
   assert.doesNotMatch(one.log, /secret-|user-/);
 });
 
-test("stats tell who is there and what is held", async () => {
+test("stats report the peers and the contents", async () => {
   const cluster = await ProcessCluster.open();
   try {
     const [one, two] = [cluster.add("one"), cluster.add("two")];
@@ -108,7 +108,7 @@ test("stats tell who is there and what is held", async () => {
   }
 });
 
-test("a node that stops says so and removes its socket; a killed one is found out", async () => {
+test("a stopping node announces it and removes its socket, and a killed one is detected", async () => {
   const cluster = await ProcessCluster.open();
   try {
     const nodes = ["one", "two", "three"].map((name) => cluster.add(name));
@@ -130,7 +130,7 @@ test("a node that stops says so and removes its socket; a killed one is found ou
   }
 });
 
-test("SIGHUP without keys ends nothing", async () => {
+test("SIGHUP without keys does not stop the sidecar", async () => {
   const cluster = await ProcessCluster.open();
   try {
     const node = await cluster.add("alone").start();
@@ -145,7 +145,7 @@ test("SIGHUP without keys ends nothing", async () => {
 
 const withoutTerminal = spawnSync("script", ["--version"]).status !== 0 && "script is missing";
 
-test("a sidecar without keys leaves when its terminal goes", {
+test("a sidecar without keys exits when its terminal closes", {
   skip: withoutTerminal,
 }, async () => {
   const cluster = await ProcessCluster.open();
@@ -161,7 +161,7 @@ test("a sidecar without keys leaves when its terminal goes", {
   }
 });
 
-test("a socket that is in use is refused and says by whom; a stale one is replaced", async () => {
+test("a socket in use is refused with its owner's name, and a stale one is replaced", async () => {
   const cluster = await ProcessCluster.open();
   try {
     const one = await cluster.add("one").start();
@@ -183,7 +183,7 @@ test("a socket that is in use is refused and says by whom; a stale one is replac
   }
 });
 
-test("datagrams that are not sealed do not leave the machine unless told to", async () => {
+test("plaintext datagrams stay on the host unless explicitly allowed", async () => {
   const network = await command("start", "--interface", "auto");
   assert.equal(network.code, 1);
   // A host without any network has none to choose from, which is an error of its own.

@@ -94,7 +94,7 @@ const troubles: readonly Trouble[] = [
 
 for (const { code, name, make, mend } of troubles) {
   const options = { skip: skip || (/^(?:multicast|name_taken)/.test(code) && withoutLongTests) };
-  test(`${name}: all tell of ${code} until it is mended`, options, async (t) => {
+  test(`${name}: all outputs report ${code} until it is fixed`, options, async (t) => {
     const site = await siteOf(t);
     const { one } = site;
     assert.deepEqual(await codesOf(one), []);
@@ -110,7 +110,7 @@ for (const { code, name, make, mend } of troubles) {
   });
 }
 
-test("without its sidecar a host is told so, with one name for it", async (t) => {
+test("a missing sidecar is reported with the same code everywhere", async (t) => {
   const cluster = await ProcessCluster.open();
   t.after(() => cluster.close());
   const node = await cluster.add("one").start();

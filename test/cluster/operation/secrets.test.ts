@@ -56,7 +56,7 @@ const environment = {
   NODE_OPTIONS: `--import data:text/javascript,${encodeURIComponent(bug)}`,
 };
 
-test("no session id and no value is in what sidecars write, count and refuse", async () => {
+test("no session id or value appears in logs, stats or errors", async () => {
   const cluster = await ProcessCluster.open();
   try {
     const [one, two] = [cluster.add("one", environment), cluster.add("two", environment)];
@@ -155,7 +155,7 @@ async function sendRubbish(node: SidecarProcess): Promise<void> {
   sender.close();
 }
 
-test("commands show no session id in full, and values only to who asks for a session", async () => {
+test("commands show no full session id, and show values only when a session is requested", async () => {
   const cluster = await ProcessCluster.open();
   let watches: readonly Watching[] = [];
   try {

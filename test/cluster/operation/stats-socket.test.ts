@@ -80,7 +80,7 @@ test("monitoring sees stats and peers, and no session", async () => {
   }
 });
 
-test("a directory in which anybody could replace the socket stops the start", async () => {
+test("a directory in which any user could replace the socket stops the start", async () => {
   const cluster = await ProcessCluster.open();
   try {
     chmodSync(cluster.directory, 0o777);

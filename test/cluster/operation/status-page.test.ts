@@ -52,7 +52,7 @@ test("the page shows lag, backlog and hit rate of a backing store", { skip }, as
 
 const markup = '<img src=x onerror="document.title=1"><b>';
 
-test("foreign texts stay texts, and 50 nodes fit a phone", { skip }, async (t) => {
+test("untrusted strings are escaped, and 50 nodes fit a phone screen", { skip }, async (t) => {
   const peers = Array.from({ length: 49 }, (_, at) => {
     return { node: `${markup}${at}`, state: "up", phase: "ready", address: "10.0.0.1:1" };
   });
@@ -68,7 +68,7 @@ test("foreign texts stay texts, and 50 nodes fit a phone", { skip }, async (t) =
   assert.ok(scrollWidth <= 360, `${scrollWidth} px wide`);
 });
 
-test("pods have whole names and plain states, and only unreachable ones alarm", {
+test("pods are shown with full names and plain states, and only unreachable ones raise an alarm", {
   skip,
 }, async (t) => {
   const pod = (end: string, state: string) => {

@@ -55,7 +55,7 @@ async function isTold(node: SidecarProcess, words: RegExp): Promise<void> {
 
 for (const [at, { name, settings, told }] of mistakes.entries()) {
   const skip = at > 0 && withoutLongTests;
-  test(`${name}: both nodes say so until it is mended`, { skip }, async (t) => {
+  test(`${name}: both nodes warn until it is fixed`, { skip }, async (t) => {
     const cluster = await ProcessCluster.open();
     t.after(() => cluster.close());
     const [rightKey, ownKey] = await keygenOnEach(cluster);

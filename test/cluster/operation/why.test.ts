@@ -6,7 +6,7 @@ import { runCommand } from "../../support/processes/command-line.ts";
 import { eventually, ProcessCluster } from "../../support/processes/sidecar-process.ts";
 import { RedisClient } from "../../support/redis/redis-client.ts";
 
-test("any node tells what became of a session, and which nodes hold it", async (t) => {
+test("any node reports what happened to a session, and which nodes hold it", async (t) => {
   const cluster = await ProcessCluster.open();
   t.after(() => cluster.close());
   const [one, two] = [await cluster.add("one").start(), await cluster.add("two").start()];

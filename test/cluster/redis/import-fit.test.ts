@@ -45,7 +45,9 @@ for (const [what, count, command] of [
   });
 }
 
-test("an import that does not fit fails, evicts nothing, and can go on", { skip }, async (t) => {
+test("an import that does not fit fails, evicts nothing, and can be resumed", {
+  skip,
+}, async (t) => {
   const small = { SESSIONCAST_SESSIONS_BYTES_MAX: "2MiB" };
   const [{ redis, url }, { ours, run }] = await Promise.all([
     startRedis(t),
@@ -109,7 +111,7 @@ test("check and import agree on both sides of each limit", { skip }, async (t) =
   assert.match(await run("import", url, "--match", "over:*"), /^1 copied 0 keys/);
 });
 
-test("a key far above the limits holds up no other", { skip }, async (t) => {
+test("a key far above the limits does not block other keys", { skip }, async (t) => {
   const [{ redis, url }, { run }] = await Promise.all([startRedis(t), startSidecar(t)]);
   await fill(redis, 10, sessions(10));
   await fill(redis, 1, `'SET', 'huge', ${text(limits.redisCommandBytesMax)}`);

@@ -86,7 +86,7 @@ test("keys move in, follow changes and logouts, and move back", { skip }, async 
 
 const keysOf = (count: number) => Array.from({ length: count }, (_, at) => `sess:${at}`);
 
-test("a key that is refused holds up no other of its batch", { skip }, async (t) => {
+test("a refused key does not block the rest of its batch", { skip }, async (t) => {
   const [{ redis, url }, { ours, run }] = await Promise.all([startRedis(t), startSidecar(t)]);
   await each(redis, ...keysOf(300).map((key) => `SET ${key} ${key} EX 600`));
   await each(redis, `SET large ${"x".repeat(1_100_000)}`, `SET ${"k".repeat(17_000)} 1`);
@@ -109,7 +109,9 @@ test("an export leaves out the sessions that a copy would garble", { skip }, asy
   assert.deepEqual(sortedItems(await redis.ask("KEYS", "*")), ["plain"]);
 });
 
-test("the way back into a Redis that was emptied is no logout of all", { skip }, async (t) => {
+test("an export to an emptied Redis skips the keys and suggests --fresh, which copies them", {
+  skip,
+}, async (t) => {
   const [{ redis, url }, { run }] = await Promise.all([startRedis(t), startSidecar(t)]);
   await each(redis, "SET sess:a 1 EX 600", "SADD index a");
   await run("import", url);
@@ -143,7 +145,7 @@ test("keys move from and to all nodes of a Redis Cluster", { skip }, async (t) =
   assert.deepEqual(await ours.ask("MGET", ...keysOf(299)), { type: "*", items: keysOf(299) });
 });
 
-test("rediss:// checks the certificate, and names the host that it wants", {
+test("rediss:// checks the certificate, and names the expected host", {
   skip: skip || (spawnSync("openssl", ["version"]).status !== 0 && "openssl is not installed"),
 }, async (t) => {
   const { ours, directory, env, run } = await startSidecar(t);

@@ -7,7 +7,7 @@ import { eventually } from "../../support/processes/sidecar-process.ts";
 import { encodeCommand } from "../../support/redis/redis-replies.ts";
 import { RedisSite } from "../../support/redis/redis-site.ts";
 
-test("an app goes on when either sidecar dies, and has its sessions back by itself", async (t) => {
+test("an app survives the death of either sidecar, and regains its sessions automatically", async (t) => {
   const site = await RedisSite.start(2);
   t.after(() => site.close());
   const [own, other] = site.nodes;
@@ -42,7 +42,7 @@ test("a session ends at its absolute time, though each request extends it", asyn
   assert.deepEqual(await site.settled("GET", "sess:1"), [null, null]);
 });
 
-test("a crowd of bots does not push out a session in use, and somebody is told", async (t) => {
+test("a crowd of bots does not evict a session in use, and the evictions are reported", async (t) => {
   const site = await RedisSite.start(1, { SESSIONCAST_SESSIONS_BYTES_MAX: "2097152" });
   t.after(() => site.close());
   const [node] = site.nodes;
@@ -61,7 +61,7 @@ test("a crowd of bots does not push out a session in use, and somebody is told",
   assert.match(String(stats?.warnings), /were evicted here/);
 });
 
-test("a lone client that asks for more than may wait is paused, and gets all of it", async (t) => {
+test("a single client that requests more than the buffer holds is paused, and gets every reply", async (t) => {
   const site = await RedisSite.start(1);
   t.after(() => site.close());
   await (await site.connect(0)).ask("SET", "large", "x".repeat(100_000));

@@ -42,7 +42,7 @@ const site = await RedisSite.start(2);
 after(() => site.close());
 const [one, two] = [await site.connect(0), await site.connect(1)];
 
-test("what parallel requests on two nodes put into one session is all kept", async () => {
+test("parallel writes to one session on two nodes are all kept", async () => {
   await springLogin(one, "parallel", "ada");
   await site.cluster.converged();
   await Promise.all([
@@ -89,7 +89,7 @@ test("a user stays logged out, though slow requests save the session afterwards"
   }
 });
 
-test("requests that only extend a session change nothing but its end, on all nodes", async () => {
+test("requests that only extend a session change only its expiry, on all nodes", async () => {
   const key = `sess:${idOf("extended")}`;
   const extend = ["EXPIRE", key, "1800"];
   await one.ask("SET", key, "old", "EX", "1800");
@@ -104,7 +104,7 @@ test("requests that only extend a session change nothing but its end, on all nod
   assert.equal(await two.ask(...extend), ":0");
 });
 
-test("no session, and no part of one, is there for longer than its time", async () => {
+test("no session, and no part of one, outlives its TTL", async () => {
   for (const over of ["0", "-1"]) {
     const key = `sess:time${over}`;
     await one.ask("SET", key, "ada", "EX", "1800");
@@ -170,7 +170,7 @@ test("a list has each session of an app once, while others are written", async (
   assert.deepEqual(found.sort(), ids);
 });
 
-test("who logs in on two nodes at once can log out everywhere", async () => {
+test("a user who logs in on two nodes at once can log out everywhere", async () => {
   const users = Array.from({ length: 20 }, (_, user) => `${springIndex}user-${user}`);
   for (const index of users) {
     await Promise.all([one.ask("SADD", index, "id-1"), two.ask("SADD", index, "id-2")]);
@@ -216,7 +216,7 @@ test("a user's sessions that ended while the app of one node was down are not li
   assert.deepEqual([itemsOf(here), itemsOf(there)], [["alive"], ["alive"]]);
 });
 
-test("a new id has the data and time of the old one, which is worth nothing any more", async () => {
+test("a new id has the data and lifetime of the old id, which becomes invalid", async () => {
   await springLogin(one, "old", "ada");
   await site.cluster.converged();
   const timeOf = async (id: string) => {
@@ -247,7 +247,7 @@ test("a new id has the data and time of the old one, which is worth nothing any 
   }
 });
 
-test("any bytes come back as they were, and one byte too many changes nothing", async () => {
+test("any bytes round-trip, and a value one byte over the limit changes nothing", async () => {
   const key = "session:bytes";
   const octets = Buffer.from(Array.from({ length: 256 }, (_, octet) => octet)).toString("latin1");
   const largest = octets.repeat(4_096).slice(39);
@@ -264,7 +264,7 @@ test("any bytes come back as they were, and one byte too many changes nothing", 
   assert.deepEqual(isKept, [true, true]);
 });
 
-test("a lock ends by its owner or its time, and then the next one gets it", async () => {
+test("a lock ends by release or expiry, and then the next client gets it", async () => {
   const phpredis =
     'if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) ' +
     "else return 0 end";

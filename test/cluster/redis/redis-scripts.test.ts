@@ -34,7 +34,7 @@ test("scripts on two nodes are atomic on all their keys", async (t) => {
   assert.deepEqual(all, expected);
 });
 
-test("without the package known scripts run, and others name what to install", async (t) => {
+test("without the Lua package, known scripts run, and others name the package to install", async (t) => {
   const site = await RedisSite.start(0);
   t.after(() => site.close());
   const copy = join(site.cluster.directory, "installed");

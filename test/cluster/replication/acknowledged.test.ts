@@ -23,7 +23,7 @@ test("a write that a peer has confirmed outlives the node that took it", async (
   }
 });
 
-test("every kind of write that asks to waits until a peer has it", async (t) => {
+test("every kind of write with an ack waits until a peer has it", async (t) => {
   const cluster = await ProcessCluster.open();
   t.after(() => cluster.close());
   const [one, two] = [cluster.add("one"), cluster.add("two")];
@@ -47,7 +47,7 @@ test("every kind of write that asks to waits until a peer has it", async (t) => 
   assert.deepEqual([confirmations.asked, confirmations.tooFew], [6, 0]);
 });
 
-test("without peers the answer comes after the time asked for, and says nobody", async (t) => {
+test("without peers, an ack times out with zero confirmations", async (t) => {
   const cluster = await ProcessCluster.open();
   t.after(() => cluster.close());
   const alone = await (await cluster.add("alone").start()).client();

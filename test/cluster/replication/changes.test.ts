@@ -12,7 +12,7 @@ async function pair(t: TestContext) {
   return { cluster, one, two, writer: await one.client(), reader: await two.client() };
 }
 
-test("a watch tells of what clients of another node do, and of what expires", async (t) => {
+test("a watch reports changes made on another node, and expiries", async (t) => {
   const { writer, reader } = await pair(t);
   const events: SessionEvent[] = [];
   const watch = await reader.watch({ prefix: "shop:" }, (event) => events.push(event));
@@ -35,7 +35,7 @@ test("a watch tells of what clients of another node do, and of what expires", as
   await watch.close();
 });
 
-test("a copy of a session ends by the write of another node", async (t) => {
+test("a write on another node invalidates a cached copy", async (t) => {
   const { writer, two } = await pair(t);
   const nearCache = { maxCount: 100, maxBytes: 100_000 };
   const near = await connect({ socket: two.socket, timeoutMs: 60_000, nearCache });
@@ -55,7 +55,7 @@ test("a copy of a session ends by the write of another node", async (t) => {
   assert((near.nearCacheStats?.hits ?? 0) > 0);
 });
 
-test("an owner is logged out everywhere, from whatever node", async (t) => {
+test("an owner is logged out everywhere, from any node", async (t) => {
   const { cluster, writer, reader } = await pair(t);
   for (const id of ["s-1", "s-2", "s-3"]) await writer.create(id, {}, { owner: "ada" });
   await writer.create("other", {}, { owner: "bob" });
@@ -73,7 +73,7 @@ test("an owner is logged out everywhere, from whatever node", async (t) => {
   assert.deepEqual(left, ["other", "s-2"]);
 });
 
-test("of writes to one stamp one comes through, and the others learn that", async (t) => {
+test("one of several writes with the same ifStamp succeeds, and the others get a conflict", async (t) => {
   const { writer } = await pair(t);
   const { stamp } = await writer.create("s", { seats: 1 });
   const outcomes = await Promise.allSettled(

@@ -9,7 +9,7 @@ const ids = Array.from({ length: 100 }, (_, index) => `sess:${index}`.padEnd(40,
 let secrets = 0;
 const secret = (bytes: number) => noiseBytes(++secrets, bytes * 0.75).toString("base64");
 
-test("an 8 KiB save takes 400 bytes at most if little has changed, and no more than before if all has", async (context) => {
+test("an 8 KiB save takes at most 400 bytes for a small change, and no extra bytes for a full one", async (context) => {
   const site = await RedisSite.sealed(2);
   context.after(() => site.close());
   const [writer, peer] = site.nodes as [SidecarProcess, SidecarProcess];

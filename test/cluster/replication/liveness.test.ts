@@ -26,7 +26,7 @@ function logged(node: SidecarProcess): string[] {
   return [...node.log.matchAll(/peer_(?:up|down|left)/g)].map(([event]) => event);
 }
 
-test("a killed node is found out by its silence, once", async (t) => {
+test("a killed node is detected by its silence, once", async (t) => {
   const [cluster, [one, two]] = await started(["one", "two"]);
   t.after(() => cluster.close());
   assert(one && two);
@@ -38,7 +38,7 @@ test("a killed node is found out by its silence, once", async (t) => {
   assert.deepEqual(logged(one), ["peer_up", "peer_down"]);
 });
 
-test("two nodes of one name are named by all who see them, and lose nothing", async (t) => {
+test("two nodes with the same name are reported by all peers, and lose nothing", async (t) => {
   const [cluster, [one, two, three]] = await started(["one", "two", "three"]);
   t.after(() => cluster.close());
   assert(one && two && three);

@@ -5,7 +5,7 @@ import { ProcessCluster } from "../../support/processes/sidecar-process.ts";
 
 const tries = 200;
 
-test("what is destroyed on a node before it has arrived there ends on all", async (t) => {
+test("a session destroyed on a node before it arrived there is destroyed on all nodes", async (t) => {
   const cluster = await ProcessCluster.open();
   t.after(() => cluster.close());
   const nodes = [cluster.add("one"), cluster.add("two"), cluster.add("three")];

@@ -22,7 +22,7 @@ async function filled(nodes: number): Promise<ProcessCluster> {
 }
 
 for (const nodes of [2, 3]) {
-  test(`${nodes} sidecars restarted, each once the last has its socket, lose nothing`, async () => {
+  test(`${nodes} sidecars lose nothing if each restarts once the previous one has its socket`, async () => {
     const cluster = await filled(nodes);
     try {
       let written = 0;

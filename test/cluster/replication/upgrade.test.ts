@@ -267,7 +267,7 @@ for (const olderCount of [1, 2]) {
   });
 }
 
-test("keys of Redis in the directories of 0.1.0 are found through their database", {
+test("Redis keys in 0.1.0 directories are found through their database", {
   skip,
 }, async (context) => {
   const site = await DiskSite.open();
@@ -317,7 +317,7 @@ test("keys of Redis in the directories of 0.1.0 are found through their database
   assert.equal(await ask(b, 1, "DBSIZE"), ":0");
 });
 
-test("a backing store opens whole after an upgrade, and after its rollback", {
+test("a backing store is fully readable after an upgrade and after its rollback", {
   skip: skip || withoutRedis() || withoutLongTests,
 }, async (context) => {
   const site = await backedSite(context, (await startRedis(context)).url);

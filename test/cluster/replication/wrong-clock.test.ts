@@ -48,7 +48,7 @@ async function isNamed(node: SidecarProcess, peer: SidecarProcess): Promise<bool
   return isOwn && others.warnings.some((text) => text.startsWith(`the clock of ${node.node} is `));
 }
 
-test("hosts start with wrong clocks, several at once", { skip }, async (t) => {
+test("hosts start with several wrong clocks at once", { skip }, async (t) => {
   const { cluster, one, two } = await rightNodes(t);
   const clocks = { hour: "+3600s", behind: "-3600s", seconds: "+8s", none: "@1970-01-02 00:00:00" };
   const wrong = Object.entries(clocks).map(([name, clock]) =>

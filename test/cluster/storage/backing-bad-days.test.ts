@@ -14,7 +14,7 @@ import { withoutRedis } from "../../support/redis/redis-process.ts";
 
 const skip = withoutRedis() || withoutLongTests;
 
-test("a rollback is named with its span, and undoes no logout", {
+test("a rollback is reported with its time span, and undoes no logout", {
   skip: withoutRedis(),
 }, async (t) => {
   const { url, redis } = await startRedis(t, { settings: ["--enable-debug-command", "yes"] });
@@ -36,7 +36,7 @@ test("a rollback is named with its span, and undoes no logout", {
   assert.deepEqual(found.map(Boolean), [false, true]);
 });
 
-test("old content is used after a standstill, and not after a time without it", {
+test("old content is used after a full shutdown, but not after the cluster ran without the store", {
   skip,
 }, async (t) => {
   const { url, redis } = await startRedis(t);
@@ -65,7 +65,7 @@ test("old content is used after a standstill, and not after a time without it", 
   assert.deepEqual([await has("since"), await has("token")], [true, false]);
 });
 
-test("nodes that share an engine and have never met say so", { skip }, async (t) => {
+test("nodes that share an engine but have never met raise a warning", { skip }, async (t) => {
   const site = await backedSite(t, (await startRedis(t)).url);
   const one = await site.start();
   const two = await site.add({ SESSIONCAST_GOSSIP_PORT: `${await freeUdpPort()}` }).start();

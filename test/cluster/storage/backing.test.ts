@@ -28,7 +28,7 @@ async function has(node: SidecarProcess, id: string): Promise<boolean> {
   return (await patiently(() => client.get(id))) !== undefined;
 }
 
-test("new sidecars answer for all that earlier ones have stored", { skip }, async (t) => {
+test("new sidecars serve everything that earlier ones stored", { skip }, async (t) => {
   const { url, redis } = await startRedis(t);
   const site = await backedSite(t, url);
   const first = await site.start();
@@ -90,7 +90,9 @@ test("new sidecars answer for all that earlier ones have stored", { skip }, asyn
   assert.match(metrics.stdout, /^sessioncast_backing_up 1$/m);
 });
 
-test("an outage is named, and a stop and a new bridge lose nothing", { skip }, async (t) => {
+test("an outage is reported, and neither a stop nor a new bridge loses data", {
+  skip,
+}, async (t) => {
   const { url, redis, server } = await startRedis(t);
   const site = await backedSite(t, url);
   const node = await site.start();
@@ -123,7 +125,7 @@ test("an outage is named, and a stop and a new bridge lose nothing", { skip }, a
   assert(await has(await site.start(), "login"));
 });
 
-test("deploys in front of a full engine pass on only what it lacks", {
+test("deploys with a full engine hand over only the unsaved records", {
   skip: skip || withoutLongTests,
 }, async (t) => {
   const { url, redis } = await startRedis(t);
@@ -186,7 +188,7 @@ test("keys are rotated without touching a record, and another identity is refuse
   );
 });
 
-test("TLS with a private authority, and a password from a file", { skip }, async (t) => {
+test("TLS works with a private CA and a password file", { skip }, async (t) => {
   const port = await freeTcpPort();
   const site = await backedSite(t, `rediss://localhost:${port}/2`);
   const password = join(site.cluster.directory, "password");
@@ -217,7 +219,7 @@ test("TLS with a private authority, and a password from a file", { skip }, async
   assert.equal(await redis.ask("DBSIZE"), ":3");
 });
 
-test("the bridge follows a failover by Sentinel", { skip }, async (t) => {
+test("the bridge follows a Sentinel failover", { skip }, async (t) => {
   const master = await startRedis(t, { settings: ["--repl-diskless-sync-delay", "0"] });
   const replica = await startRedis(t, { replicaOf: master.port });
   const sentinel = await startRedis(t, { isSentinel: true });
@@ -247,7 +249,9 @@ test("the bridge follows a failover by Sentinel", { skip }, async (t) => {
   assert.deepEqual([await has(fresh, "before"), await has(fresh, "after")], [true, true]);
 });
 
-test("preload refuses what does not fit, and lets the store be turned off", { skip }, async (t) => {
+test("preload refuses data that does not fit, and lets the store be turned off", {
+  skip,
+}, async (t) => {
   const { url } = await startRedis(t);
   const site = await backedSite(t, url);
   const small = await site.start();

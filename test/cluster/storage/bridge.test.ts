@@ -69,7 +69,9 @@ function scratch(t: TestContext): string {
   return directory;
 }
 
-test("a user without INFO saves, and all notice a rollback of one save", { skip }, async (t) => {
+test("a Redis user without INFO can save, and all notice a rollback of one save", {
+  skip,
+}, async (t) => {
   const { redis, port } = await startRedis(t, { settings: ["--enable-debug-command", "yes"] });
   await redis.ask(..."ACL SETUSER app on >pw ~* +@all -@dangerous".split(" "));
   const url = `redis://app:pw@127.0.0.1:${port}/1`;
@@ -92,7 +94,7 @@ test("a user without INFO saves, and all notice a rollback of one save", { skip 
   assert.equal(one.bridge.status.losses, 1);
 });
 
-test("old content waits for a verdict, and can be voided and taken back", { skip }, async (t) => {
+test("old content waits for a verdict, and voiding it can be undone", { skip }, async (t) => {
   const { redis, url } = await startRedis(t);
   await (await connected(t, url)).save("revoked", "alive");
   await redis.ask("HSET", "sc:shop:marks:{3560}", "w:0a one", "1");
@@ -150,7 +152,7 @@ test("a value under a lost key is replaced, but none under a newer key", { skip 
   assert.deepEqual(await behind.save("late", "other"), ["late"]);
 });
 
-test("a silent primary fails its own keys only, though it has the hash meta", {
+test("a silent primary fails only its own keys, even if it holds the meta hash", {
   skip,
 }, async (t) => {
   const engine = await RedisCluster.start();

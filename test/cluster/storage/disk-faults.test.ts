@@ -51,7 +51,7 @@ test("without a key no session goes to a disk", async (context) => {
   assert.match(node.log, /sessioncast keygen .*; sessioncast start --key-file/);
 });
 
-test("files are for the sidecar's user only, and show nothing", async (context) => {
+test("files are private to the sidecar's user, and contain no plaintext", async (context) => {
   const site = await openSite(context);
   const node = await site.add("app-1").start();
   await (await node.client()).create("an-id-to-look-for", { value: "a-value-to-look-for" });
@@ -82,7 +82,7 @@ test("a full disk that gets room again is used again", {
   assert.equal(await (await node.client()).count(), 60);
 });
 
-test("a disk that can only be read gives back what it has", {
+test("sessions are restored from a read-only disk", {
   skip: withoutMounts(),
 }, async (context) => {
   const site = await openSite(context);
@@ -99,7 +99,7 @@ test("a disk that can only be read gives back what it has", {
   assert.equal(await (await node.client()).count(), 7);
 });
 
-test("of two sidecars on one directory one waits until the other has gone", async (context) => {
+test("a second sidecar on the same directory waits until the first has gone", async (context) => {
   const site = await openSite(context);
   const shared = { SESSIONCAST_SESSIONS_DIRECTORY: site.directoryOf("app-1") };
   const first = await site.add("app-1").start();
@@ -115,7 +115,7 @@ test("of two sidecars on one directory one waits until the other has gone", asyn
   assert.equal(await (await (await second.start()).client()).count(), 5);
 });
 
-test("a flipped bit costs only its part, and says so", async (context) => {
+test("a flipped bit loses only the damaged part, and is reported", async (context) => {
   const site = await openSite(context);
   const node = await site.add("app-1").start();
   await filled(node, 1);
@@ -132,7 +132,7 @@ test("a flipped bit costs only its part, and says so", async (context) => {
   for (const index of [1, 2, 3, 4]) assert((await client.get(`s-${index}`)) !== undefined);
 });
 
-test("files of another cluster are left alone, and named", async (context) => {
+test("files of another cluster are left alone, and reported", async (context) => {
   const site = await openSite(context);
   const node = await site.add("app-1").start();
   await killedWith(site, node, 3);
@@ -182,7 +182,7 @@ test("after a change of keys the files no longer need the old one", async (conte
   assert.equal(diskOf(await node.stats()).isKeeping, true);
 });
 
-test("a missing key is named, and its files wait for it", async (context) => {
+test("a missing key is reported, and its files are kept until it returns", async (context) => {
   const site = await openSite(context);
   const node = await site.add("app-1").start();
   await killedWith(site, node, 3);
@@ -201,7 +201,7 @@ test("a missing key is named, and its files wait for it", async (context) => {
   assert.equal(await (await node.client()).count(), 3);
 });
 
-test("what a directory holds that comes late is taken back", async (context) => {
+test("sessions are restored from a directory that is mounted late", async (context) => {
   const site = await openSite(context);
   const node = await site.add("app-1").start();
   await killedWith(site, node, 5);
@@ -221,7 +221,7 @@ test("what a directory holds that comes late is taken back", async (context) => 
   assert.equal(await (await (await node.start()).client()).count(), 6);
 });
 
-test("a file that cannot be read is left alone, and named", async (context) => {
+test("an unreadable file is left alone, and reported", async (context) => {
   const site = await openSite(context);
   const node = await site.add("app-1").start();
   await killedWith(site, node, 5);
@@ -242,7 +242,7 @@ test("a file that cannot be read is left alone, and named", async (context) => {
   assert.equal(await (await (await node.start()).client()).count(), 6);
 });
 
-test("a disk that hangs is named", {
+test("a hung disk is reported", {
   skip: spawnSync("cc", ["--version"]).status !== 0 && "there is no C compiler",
 }, async (context) => {
   const site = await openSite(context);

@@ -56,7 +56,7 @@ test("three nodes killed at once have everything again, in whatever order they s
   }
 });
 
-test("after power cuts under load, all that clients were told is there, on all nodes", async () => {
+test("after power cuts under load, every acknowledged write is on all nodes", async () => {
   const rounds = withoutLongTests ? 1 : 4;
   const cuts = await PowerCuts.open(new Prng(25));
   try {
@@ -68,7 +68,7 @@ test("after power cuts under load, all that clients were told is there, on all n
   }
 });
 
-test("files from before what is remembered give way to peers, but not to nobody", async () => {
+test("files older than the tombstone retention are used only if there are no peers", async () => {
   const site = await DiskSite.open();
   try {
     const retentionMs = 1_000;
@@ -103,7 +103,7 @@ test("files from before what is remembered give way to peers, but not to nobody"
   }
 });
 
-test("files that got too old beside newer ones stay, and are named", async () => {
+test("outdated files beside newer ones are kept, and reported", async () => {
   const site = await DiskSite.open();
   try {
     const retentionMs = 1_000;

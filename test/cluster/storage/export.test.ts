@@ -9,7 +9,7 @@ import { DiskSite } from "../../support/processes/disk-site.ts";
 
 const inMemory = { SESSIONCAST_SESSIONS_DIRECTORY: "" };
 
-test("sessions go from one cluster into another by a file", async (context) => {
+test("sessions move between clusters through a file", async (context) => {
   const site = await DiskSite.open();
   context.after(() => site.close());
   const old = await site.add("old-1", inMemory).start();
@@ -54,7 +54,7 @@ test("sessions go from one cluster into another by a file", async (context) => {
   assert.match(wrong.stderr, /12 damaged bytes/);
 });
 
-test("a file that does not fit says so, and fails", async (context) => {
+test("importing a file that does not fit fails with the reason", async (context) => {
   const site = await DiskSite.open();
   context.after(() => site.close());
   const old = await site.add("old-1", inMemory).start();
@@ -72,7 +72,7 @@ test("a file that does not fit says so, and fails", async (context) => {
   }
 });
 
-test("without a key nothing is exported, and the command says what helps", async (context) => {
+test("without a key nothing is exported, and the command suggests a remedy", async (context) => {
   const site = await DiskSite.open();
   context.after(() => site.close());
   const settings = { ...inMemory, SESSIONCAST_GOSSIP_KEY_FILE: "" };

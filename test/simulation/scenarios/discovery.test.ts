@@ -61,7 +61,7 @@ test("a peer is asked for members only once it has announced its features", () =
   assert.equal(lone.outbox.framesOf(Tag.askMembers).length, 1);
 });
 
-test("a listed member is only greeted, on this host's link, if the list was asked for", () => {
+test("a listed member is only greeted, via the local link, and only if the list was requested", () => {
   const lone = withReadyPeer();
   const from = ["3".repeat(24), "[fe80::3%eth0]:1", "unicast"] as const;
   lone.receiveFrom(...from, peerHeartbeat({ name: "teller" }), announcement());
@@ -128,7 +128,7 @@ test("a settled node looks its names up every 5 s, and one that stops every seco
   assert(lookups >= 9, `${lookups} lookups`);
 });
 
-test("a node whose name fails is not ready, and has the sessions once it resolves", () => {
+test("a node whose lookup fails is not ready, and gets the sessions once the name resolves", () => {
   const pods = new Pods(1);
   pods.logIn(50);
   pods.publish();
@@ -183,7 +183,7 @@ test("a node waits for the members that outlived it, and for those that outlived
   assert.deepEqual(first.replica.evidence.membersToRecall(), ["node-2"]);
 });
 
-test("a join that loses its last donor says how much is missing, until that arrives", () => {
+test("a join that loses its last donor reports how much is missing until it arrives", () => {
   const pods = new Pods(1);
   pods.logIn(1_000);
   pods.faults.delayMs = 20;
@@ -227,7 +227,7 @@ test("late heartbeats cause no storm of pings", () => {
   assert(pingsSent <= 25, `${pingsSent} pings in 20 s`);
 });
 
-test("a node serves its apps after the signal until they leave, or the time is over", () => {
+test("after the stop signal a node serves its apps until they leave or a timeout passes", () => {
   const pods = new Pods(3);
   const appLeavesMs = pods.nowMs + 5_000;
   pods.node(0).leave({ ...linger, hasApps: () => pods.nowMs < appLeavesMs });
@@ -300,7 +300,7 @@ test("a pod that has left DNS raises no alarm when it vanishes", () => {
   assert.equal(warnings(pods.node(0)), "");
 });
 
-test("a pod that dies before DNS lists it is missed for a minute only", () => {
+test("a pod that dies before DNS lists it is reported as missing for only a minute", () => {
   const pods = new Pods(2);
   const brief = pods.launch();
   pods.advance(1_000);

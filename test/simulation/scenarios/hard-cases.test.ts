@@ -80,7 +80,7 @@ test("an update that overtook its create does not hide the session from a destro
   assert.equal(isVisible(cluster, left, "overtaken"), false);
 });
 
-test("a node that joins and does not know a session yet destroys it all the same", () => {
+test("a joining node destroys a session that it does not know yet", () => {
   const cluster = startAll();
   const [left, right] = cluster.nodes;
   assert(left && right);
@@ -93,7 +93,7 @@ test("a node that joins and does not know a session yet destroys it all the same
   assert(cluster.advanceUntil(() => !isVisible(cluster, left, "first"), 10_000));
 });
 
-test("nodes that filled up apart come together in seconds, not a frame's worth a round", () => {
+test("nodes that filled up separately converge in seconds, not by one frame per round", () => {
   const cluster = startAll();
   cluster.linked = () => false;
   for (const node of cluster.nodes) {
@@ -110,7 +110,7 @@ test("nodes that filled up apart come together in seconds, not a frame's worth a
 });
 
 for (const mode of ["multicast", "unicast"] as const) {
-  test(`nodes that get other addresses at once are heard in seconds, by ${mode}`, () => {
+  test(`nodes that all change their addresses are heard again in seconds, by ${mode}`, () => {
     const cluster = startAll({ nodes: 4, replica: { mode } });
     const [, ...movers] = cluster.nodes;
     for (const node of cluster.nodes) {
@@ -129,7 +129,7 @@ for (const mode of ["multicast", "unicast"] as const) {
   });
 }
 
-test("tombstones beyond their limit end in quiet, not in pulling each other's for ever", () => {
+test("nodes over the tombstone limit settle instead of pulling from each other forever", () => {
   const cluster = startAll({ replica: { tombstonesMax: 50 } });
   cluster.linked = () => false;
   for (const node of cluster.nodes) {
@@ -148,7 +148,7 @@ test("tombstones beyond their limit end in quiet, not in pulling each other's fo
   assert.equal(cluster.datagrams - before < 1_600, true, `${cluster.datagrams - before} datagrams`);
 });
 
-test("what had to go in a peak comes back once there is room", () => {
+test("records evicted in a peak come back once there is room", () => {
   const each = [{}, { countMax: 100 }];
   const cluster = startAll({ each });
   const [roomy, small] = cluster.nodes;
@@ -165,7 +165,7 @@ test("what had to go in a peak comes back once there is room", () => {
   assert(cluster.advanceUntil(isBack, limits.roundEveryMsMax + 5_000));
 });
 
-test("a node that leaves first sees to it that its last write has arrived", () => {
+test("a leaving node first ensures that its last write has arrived", () => {
   const cluster = startAll();
   const [left, right] = cluster.nodes;
   assert(left && right);
@@ -206,7 +206,7 @@ function joiningTheOnlyFullOne() {
   return { cluster, full, joiner };
 }
 
-test("the only full node restarts while another joins from it: what that one has counts", () => {
+test("the only full node restarts during a join, and recovers the joiner's records", () => {
   const { cluster, full, joiner } = joiningTheOnlyFullOne();
   full.kill();
   full.start();
@@ -217,7 +217,7 @@ test("the only full node restarts while another joins from it: what that one has
   assert(cluster.advanceUntil(() => cluster.ready && cluster.converged, 10_000));
 });
 
-test("of two that join from a node that dies, each gives the other what it has", () => {
+test("two joiners whose donor dies exchange what they have received", () => {
   const cluster = new VirtualCluster({ seed: 8, nodes: 3, faults: { delayMs: 5, jitterMs: 2 } });
   const [full, one, two] = cluster.nodes;
   assert(full && one && two);

@@ -54,7 +54,7 @@ test("a session too large for a datagram is fetched with its leaf, and the join 
   assert(cluster.advanceUntil(() => cluster.ready && cluster.converged, 20_000));
 });
 
-test("that there is no such session is said by a complete node, at once", () => {
+test("a complete node reports a missing session at once", () => {
   const { cluster, late } = joining();
   const outcome = late.resolve("nobody's");
   cluster.advance(30);
@@ -63,7 +63,7 @@ test("that there is no such session is said by a complete node, at once", () => 
   assert.equal(late.replica.sessions.get("nobody's", cluster.now), undefined);
 });
 
-test("that there is no such session is believed for a moment only", () => {
+test("a 'not found' is cached only briefly", () => {
   const { cluster, late } = joining();
   late.resolve("nobody's");
   cluster.advance(30);
@@ -74,7 +74,7 @@ test("that there is no such session is believed for a moment only", () => {
   assert.notEqual(late.replica.reads.check("nobody's"), undefined);
 });
 
-test("when nobody answers, nothing is claimed, and the wait is bounded", () => {
+test("if no peer answers, the read ends in bounded time without reporting 'not found'", () => {
   const { cluster, late } = joining();
   cluster.linked = () => false;
   const outcome = late.resolve("nobody's");
@@ -84,7 +84,7 @@ test("when nobody answers, nothing is claimed, and the wait is bounded", () => {
   assert.equal(outcome(), "joining");
 });
 
-test("many clients that wait for one session make one question", () => {
+test("many clients that wait for one session share one fetch", () => {
   const { cluster, late } = joining();
   const before = late.replica.counters.reconcile.fetches;
   const outcomes = Array.from({ length: 50 }, () => late.resolve("nobody's"));
@@ -93,7 +93,7 @@ test("many clients that wait for one session make one question", () => {
   for (const outcome of outcomes) assert.equal(outcome(), "known");
 });
 
-test("a node without peers knows that there is nothing once it starts alone", () => {
+test("a node without peers reports sessions as missing once it starts alone", () => {
   const cluster = new VirtualCluster({ seed: 4, nodes: 1 });
   cluster.startAll();
   const node = cluster.node(0);

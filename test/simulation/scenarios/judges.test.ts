@@ -62,7 +62,7 @@ test("a node that has only an update of a counter does not count as having the c
   assert.deepEqual([latestTime(writer, "count") > 0, latestTime(other, "count")], [true, 0]);
 });
 
-test("a failover is timed from the last recording that has kept a dead node alive", () => {
+test("a failover is timed from the last replay that kept a dead node alive", () => {
   const cluster = new CalmCluster(3, { replay: { everyMs: 1 } });
   for (let count = 0; count < 100; count++) cluster.increment(cluster.node(1), "count");
   cluster.node(0).crash();

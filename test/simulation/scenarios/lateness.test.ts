@@ -22,7 +22,7 @@ function delayedRetries({ replica }: VirtualNode): number {
   return replica.counters.consistency.retriesDelayed;
 }
 
-test("a late node in a minority stops answering as soon as any other", () => {
+test("a late node in a minority stops answering as soon as a punctual one would", () => {
   const { cluster, save, read } = commandCluster({ nodes: 5, replica: { nodesMin: 3 } });
   const late = cluster.node(4);
   save(late, "s", "old");
@@ -32,14 +32,14 @@ test("a late node in a minority stops answering as soon as any other", () => {
   assert.equal(read(late, "s"), false);
 });
 
-test("a late node waits no longer for a deaf peer than any other", () => {
+test("a late node waits no longer for a deaf peer than a punctual one", () => {
   const { cluster, nodes, save } = commandCluster();
   makeLate(cluster, nodes[1]);
   cluster.linked = (_, to) => to !== 2;
   assert.equal(Math.round(save(nodes[1], "s", "1").ms), limits.barrierMsMax);
 });
 
-test("the only writer of 16 nodes has enough retries for a tenth of loss", () => {
+test("the only writer of 16 nodes has enough retries for 10 % loss", () => {
   const { cluster, nodes, save } = commandCluster({ nodes: 16 });
   cluster.faults.loss = 0.1;
   const times = Array.from({ length: 150 }, (_, at) => {
@@ -49,7 +49,7 @@ test("the only writer of 16 nodes has enough retries for a tenth of loss", () =>
   assert(times.filter((ms) => ms > 50).length <= 3);
 });
 
-test("a busy coordinator has enough retries for a tenth of loss", () => {
+test("a busy coordinator has enough retries for 10 % loss", () => {
   const { cluster, nodes } = commandCluster();
   cluster.faults.loss = 0.1;
   for (let at = 0; at < 2_000; at++) {
@@ -66,14 +66,14 @@ test("a busy coordinator has enough retries for a tenth of loss", () => {
   assert.equal(delayedRetries(nodes[0]), 0);
 });
 
-test("leases go on within 3 s when the coordinator dies with four others of 16", () => {
+test("leases resume within 3 s when the coordinator and four more of 16 nodes die", () => {
   const { cluster, lease } = commandCluster({ nodes: 16 });
   for (const node of cluster.nodes.slice(0, 5)) node.kill();
   const { result, ms } = lease(cluster.node(15), "a");
   assert(result && ms < 2_750, `${ms} ms`);
 });
 
-test("messages that are repeated do not delay the retries of saves", () => {
+test("message retransmissions do not delay the retries of saves", () => {
   const { cluster, nodes, save } = commandCluster({ nodes: 4 });
   cluster.faults.loss = 0.1;
   const [{ replica }, channel, message] = [nodes[1], Buffer.from("c"), Buffer.alloc(10_000)];
@@ -86,7 +86,7 @@ test("messages that are repeated do not delay the retries of saves", () => {
   assert(times.filter((ms) => ms > 50).length <= 4);
 });
 
-test("a peer whose clock was corrected is in reach before it has answered", () => {
+test("a peer whose clock was corrected counts as reachable before it has answered", () => {
   const { cluster, nodes } = commandCluster();
   const [peer] = nodes[1].replica.peers.up();
   assert(peer);
@@ -110,7 +110,7 @@ function starve(cluster: VirtualCluster, node: VirtualNode): void {
   pause();
 }
 
-test("a node that pauses all the time fails a read, instead of keeping it for ever", () => {
+test("a node that pauses constantly fails a read instead of holding it forever", () => {
   const { cluster, nodes, save, read } = commandCluster();
   save(nodes[0], "s", "1");
   starve(cluster, nodes[1]);

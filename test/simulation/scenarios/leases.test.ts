@@ -32,7 +32,7 @@ test("a node that meets an older coordinator no longer counts for its former one
   assert.deepEqual(race(cluster, [oldest, second]), ["1"]);
 });
 
-test("an old consent does not count, though nobody has withdrawn it", () => {
+test("an old consent expires even if it was not withdrawn", () => {
   const { cluster, oldest, second, third } = withoutOldest();
   // The promise that the third node has made with its consent runs out.
   cluster.pass(limits.consentMs + limits.leaseMs + 100);
@@ -107,7 +107,7 @@ for (const nodesMin of [1, 2]) {
   });
 }
 
-test("a command that shares the wait for a lease has its own time", () => {
+test("a command that shares the wait for a lease has its own timeout", () => {
   const cluster = new CalmCluster(3, {}, 2);
   const node = cluster.node(2);
   const receive = node.life?.replica.receive.bind(node.life.replica) ?? assert.fail();

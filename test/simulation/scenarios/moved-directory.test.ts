@@ -74,7 +74,7 @@ function shownAfter({ moves, allOff, jumpMs = 0 }: Restart): string[][] {
   return shown;
 }
 
-test("a move while all nodes are off ages sessions by the clocks' difference", () => {
+test("moving directories while all nodes are off ages sessions by the clock difference", () => {
   assert.deepEqual(shownAfter({ moves: true, allOff: true }), [["long"], ["long"]]);
   assert.throws(() => shownAfter({ moves: true, allOff: true, jumpMs: aheadMs }), hiddenEarly);
 });

@@ -19,7 +19,7 @@ test("a joining node answers no write before the members wait for it", () => {
   assert.equal(cluster.read(second, "cart").value, "new");
 });
 
-test("a joining node has the writes that are cut off from its donor", () => {
+test("a joining node gets writes that cannot reach its donor", () => {
   const [cluster, writer, donor, joiner] = threeNodes();
   // Each join picks its donor by chance.
   for (let join = 0; join < 6; join++) {
@@ -35,7 +35,7 @@ test("a joining node has the writes that are cut off from its donor", () => {
   }
 });
 
-test("a node that is behind is no donor, for a while", () => {
+test("a node that is behind is not used as a donor for a while", () => {
   const [cluster, writer, donor, joiner] = threeNodes();
   const { network } = cluster;
   joiner.crash();
@@ -50,7 +50,7 @@ test("a node that is behind is no donor, for a while", () => {
 });
 
 for (const fate of ["lives", "is dead", "is the only other node"]) {
-  test(`a node that stood still has the write of one that started meanwhile and ${fate}`, () => {
+  test(`a paused node gets the write of a node that started meanwhile and ${fate}`, () => {
     const [cluster, third, paused, newcomer] = threeNodes();
     cluster.save(paused, "cart", "old");
     newcomer.crash();
@@ -71,7 +71,7 @@ for (const [taken, awayMs] of [
   ["dead", 5_000],
   ["out of reach", 1_500],
 ] as const) {
-  test(`a node that stood still has the write of a peer that it had taken for ${taken}`, () => {
+  test(`a paused node gets the write of a peer that it had considered ${taken}`, () => {
     const cluster = new CalmCluster(2);
     const [paused, peer] = [cluster.node(0), cluster.node(1)];
     cluster.save(paused, "cart", "old");
@@ -89,7 +89,7 @@ for (const [taken, awayMs] of [
   });
 }
 
-test("a node that stood still meets a newcomer that it had only just heard", () => {
+test("a paused node meets a newcomer that it had only just heard", () => {
   const [cluster, third, paused, newcomer] = threeNodes();
   cluster.save(paused, "cart", "old");
   newcomer.crash();
@@ -108,7 +108,7 @@ test("a node that stood still meets a newcomer that it had only just heard", () 
   assert.equal(cluster.read(paused, "cart").value, "new");
 });
 
-test("a newcomer has the write of a node that stood still since it was first heard", () => {
+test("a newcomer gets the write of a node that has been paused since it was first heard", () => {
   // Jitter decides which datagrams a throttle would open in place of the answer to a ping.
   const cluster = new CalmCluster(3, { jitterMs: 1 });
   const [paused, newcomer] = [cluster.node(1), cluster.node(2)];
@@ -128,7 +128,7 @@ test("a newcomer has the write of a node that stood still since it was first hea
   assert.equal(newcomer.life?.gate.rejects.unanswered, undefined);
 });
 
-test("a dead peer that may know more fails no new session", () => {
+test("a dead peer that may know more does not make new sessions fail", () => {
   const [cluster, first, , dead] = threeNodes();
   cluster.save(first, "cart", "any");
   dead.crash();

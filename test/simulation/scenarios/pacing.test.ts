@@ -89,7 +89,7 @@ test("one laggard costs the others less than a tenth of their goodput", () => {
   assert.deepEqual(laggards(), []);
 });
 
-test("a tenth of all datagrams lost costs less than half of the goodput", () => {
+test("10 % datagram loss costs less than half of the goodput", () => {
   const { goodput } = overload(fourNodes(), 10_000);
   const cluster = fourNodes();
   cluster.faults.loss = 0.1;
@@ -103,7 +103,7 @@ test("a tenth of all datagrams lost costs less than half of the goodput", () => 
   assert(cluster.advanceUntil(() => cluster.converged, 30_000));
 });
 
-test("with a tenth of all datagrams lost, 99 of 100 lone writes arrive within 30 ms", () => {
+test("with 10 % datagram loss, 99 % of single writes arrive within 30 ms", () => {
   const cluster = new VirtualCluster({ seed: 1, nodes: 2, faults: { loss: 0.1 } });
   cluster.startAll();
   assert(cluster.advanceUntil(() => cluster.ready, 5_000));

@@ -44,7 +44,7 @@ function filled(nodes: number): VirtualCluster {
   return cluster;
 }
 
-test("a node that comes back asks only for what has changed", () => {
+test("a restarted node pulls only the changes", () => {
   const cluster = filled(3);
   const [first, back] = [cluster.node(0), cluster.node(2)];
   const kept = keep(back);
@@ -91,7 +91,7 @@ test("a session that ended meanwhile is not shown, not even for a moment", () =>
   assert(back.replica.sessions.get("s-2", back.now) !== undefined);
 });
 
-test("nodes that all come back have what any of them had", () => {
+test("after all nodes restart, each has every session that any of them had", () => {
   const cluster = filled(3);
   const kept = cluster.nodes.map((node, index) => {
     create(node, `last of ${index}`);
@@ -110,7 +110,7 @@ test("nodes that all come back have what any of them had", () => {
   assert(Math.max(...received) < 20, `${received} records for one change of each`);
 });
 
-test("the time does not go back, so what has expired stays expired", () => {
+test("time does not go back, so expired sessions stay expired", () => {
   const cluster = new VirtualCluster({ seed: 4, nodes: 1 });
   const node = cluster.node(0);
   node.start();
@@ -135,7 +135,7 @@ test("the time does not go back, so what has expired stays expired", () => {
   assert(node.replica.sessions.get("short", node.now) !== undefined, "a later write wins");
 });
 
-test("the cluster's time goes on, though clocks were set right since it began", () => {
+test("cluster time continues even if host clocks were corrected since it began", () => {
   for (const setMs of [7_200_000, -7_200_000]) {
     const cluster = new VirtualCluster({ seed: 4, nodes: 2 });
     for (const node of cluster.nodes) node.machineAheadMs = -setMs;
@@ -167,7 +167,7 @@ test("the cluster's time goes on, though clocks were set right since it began", 
   }
 });
 
-test("what somebody wrote whose clock was ahead is brought in as if written now", () => {
+test("writes from a clock that was ahead are restored as if written now", () => {
   const cluster = new VirtualCluster({ seed: 4, nodes: 2 });
   const [ahead, node] = [cluster.node(0), cluster.node(1)];
   ahead.machineAheadMs = 3_600_000;

@@ -68,7 +68,7 @@ test("all nodes restarted at once lose nothing", () => {
   checkWhole(cluster);
 });
 
-test("nor do they if each has just seen that the others have everything", () => {
+test("all nodes restarted at once lose nothing, even if each has just seen its peers in sync", () => {
   const cluster = filled(3);
   cluster.advance(5_000);
   const isSureOfPeers = ({ replica, now }: VirtualNode) =>
@@ -80,7 +80,7 @@ test("nor do they if each has just seen that the others have everything", () => 
   checkWhole(cluster);
 });
 
-test("a node that is the last one goes soon, and says what goes with it", () => {
+test("the last node stops soon, and reports the sessions lost with it", () => {
   const cluster = filled(2);
   const [first, last] = cluster.nodes;
   assert(first && last);

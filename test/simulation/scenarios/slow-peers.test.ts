@@ -47,7 +47,7 @@ function sum(cluster: CalmCluster, counter: "echoes" | "peersSlow" | "remoteRead
   return counts.reduce((all, count) => all + count);
 }
 
-test("a healthy cluster measures nobody", () => {
+test("a healthy cluster runs no latency measurements", () => {
   const cluster = new CalmCluster(4);
   const before = sum(cluster, "echoes");
   work(cluster, 3_000);
@@ -86,7 +86,7 @@ test("a distant node waits for the others, and asks them before it reads", () =>
   assert.deepEqual(counts, [undefined, "1", "2"]);
 });
 
-test("a slow node that falls seconds behind shows nothing old, and holds up no peer", () => {
+test("a slow node that falls seconds behind serves no stale data, and delays no peer", () => {
   const cluster = new CalmCluster(3);
   const { network } = cluster;
   const [healthy, slow] = [cluster.node(0), cluster.node(2)];
@@ -113,7 +113,7 @@ test("a slow node that falls seconds behind shows nothing old, and holds up no p
   }
 });
 
-test("all nodes learn who is slow, though only one writes", () => {
+test("all nodes learn which peer is slow, even if only one node writes", () => {
   const cluster = new CalmCluster(4);
   impair(cluster, cluster.node(3), { kind: "throttled", severity: 0.7 });
   work(cluster, 6_000, [cluster.node(1)]);
@@ -161,7 +161,7 @@ test("a slow node is awaited again as soon as the minimum needs it", () => {
   assert.equal(verdicts(cluster)[0], "");
 });
 
-test("a slow node returns after its hold, which a relapse doubles", () => {
+test("a slow node is awaited again after a hold time, which doubles on a relapse", () => {
   const cluster = new CalmCluster(3);
   const heldMs = () => {
     moveAway(cluster, [2], 40);
@@ -187,7 +187,7 @@ test("one pause is forgiven, and a second is not", () => {
   assert.deepEqual([pause(), pause()], ["", "2"]);
 });
 
-test("a slow peer knows that it is left out before a write goes without it", () => {
+test("a slow peer knows that it is left out before a write is answered without it", () => {
   const cluster = new CalmCluster(3);
   const [writer, slow] = [cluster.node(0), cluster.node(2)];
   moveAway(cluster, [2], 40);
@@ -198,7 +198,7 @@ test("a slow peer knows that it is left out before a write goes without it", () 
   assert.equal(verdicts(cluster)[0], "2");
 });
 
-test("a member that has missed a count reads it from others, though it was not told", () => {
+test("a member that missed an increment reads it from peers, even without being told", () => {
   const cluster = new CalmCluster(3);
   const [one, other] = [cluster.node(1), cluster.node(2)];
   cluster.pass(limits.cautionMs);

@@ -41,7 +41,7 @@ function ask(cluster: VirtualCluster, node: VirtualNode, id: string): boolean | 
   return node.replica.sessions.get(id, cluster.now) !== undefined;
 }
 
-test("nodes that were apart do not deny each other's sessions while they compare", () => {
+test("nodes that were partitioned do not report each other's sessions as missing while they compare", () => {
   const { cluster, first, id } = apart();
   assert.equal(first.replica.store.has(id), false);
   assert.equal(ask(cluster, first, id), true);
@@ -51,13 +51,13 @@ test("nodes that were apart do not deny each other's sessions while they compare
   assert.equal(first.replica.reads.check("anything"), undefined);
 });
 
-test("what can be asked of nobody is not denied", () => {
+test("a session is not reported as missing if no peer can be asked", () => {
   const { cluster, first, id } = apart();
   cluster.linked = () => false;
   assert.equal(ask(cluster, first, id), undefined);
 });
 
-test("comparing comes to an end though clients write all the time", () => {
+test("a comparison finishes despite continuous writes", () => {
   const { cluster, first, other, id } = apart();
   let count = 0;
   const isSettled = () => {
@@ -74,7 +74,7 @@ test("comparing comes to an end though clients write all the time", () => {
   assert.equal(first.replica.store.has(id), true);
 });
 
-test("a node that doubts its peers for a moment has compared soon, however busy they are", () => {
+test("a node that briefly doubts its peers finishes comparing soon, however busy they are", () => {
   const cluster = new VirtualCluster({ seed: 9, nodes: 3, faults: { delayMs: 2, jitterMs: 1 } });
   cluster.startAll();
   assert(cluster.advanceUntil(() => cluster.ready, 5_000));

@@ -48,7 +48,7 @@ for (const [deleted, isMinor] of [60, 400].flatMap((n) =>
     }
   });
 
-  test(`after ${what} the nodes agree, look for nothing, and let a new one join`, () => {
+  test(`after ${what} the nodes agree, stop reconciling, and let a new node join`, () => {
     const { cluster, nodes } = aged(deleted, isMinor);
     assert(cluster.converged);
     for (const { replica } of nodes) {
@@ -63,7 +63,7 @@ for (const [deleted, isMinor] of [60, 400].flatMap((n) =>
   });
 }
 
-test("the operator is told for how long logouts are remembered, until that is a day again", () => {
+test("the operator is told how long logouts are remembered, until that is a day again", () => {
   const warningsOf = ({ replica, now }: VirtualNode, laterMs: number) =>
     tombstoneWarnings(replica, now.wallMs + laterMs).map(({ text }) => text);
   assert.deepEqual(warningsOf(aged(60, true).nodes[1], 0), []);
@@ -178,7 +178,7 @@ test("no tombstone ends early while a peer is there that would keep it", () => {
   assert(!nodes[0].replica.store.has("lock") && cluster.converged);
 });
 
-test("tombstones give way to sessions", () => {
+test("tombstones are evicted before sessions", () => {
   const { nodes, write } = commandCluster({ replica: { bytesMax: 900_000 } });
   const { store, counters } = nodes[0].replica;
   store.memory.memoryMax = 1_000_000;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { grown, Soak } from "./soak.ts";
 
-test("the third of three short days costs what the second did", async () => {
+test("the third of three short days costs the same as the second", async () => {
   const days = await new Soak(600_000).run();
   assert.deepEqual(
     grown(days, ["storeBytes", "diskBytes", "datagramsPerCommand", "joinRecords"]),

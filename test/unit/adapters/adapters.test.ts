@@ -21,7 +21,7 @@ function at(ms: number): string {
   return new Date(nowMs + ms).toISOString();
 }
 
-test("a recent map holds what was set lately, and no more than twice as much", () => {
+test("RecentMap keeps the latest entries, and at most twice its size", () => {
   const map = new RecentMap<number>(10);
   for (let index = 0; index < 35; index += 1) map.set(`k${index}`, index);
   const held = Array.from({ length: 35 }, (_, index) => map.get(`k${index}`)).filter(
@@ -35,7 +35,7 @@ test("a recent map holds what was set lately, and no more than twice as much", (
   assert.equal(map.get("k34"), undefined);
 });
 
-test("a baseline tells what was changed, added and removed, once", () => {
+test("a baseline reports changed, added and removed attributes once", () => {
   const before = attributesOf(
     { same: [1, { a: 1 }], changed: { a: 1 }, removed: 1, none: undefined },
     {},
@@ -52,7 +52,7 @@ test("a baseline tells what was changed, added and removed, once", () => {
   assert.deepEqual(baseline.changesTo(after).unset, ["removed"]);
 });
 
-test("a baseline tells whose a session is when that has changed, once", () => {
+test("a baseline reports a change of owner once", () => {
   const baseline = new Baseline("s", "stored", { owner: "ada" });
   const ownerAfter = (owner: string | null | undefined) =>
     baseline.changesTo(new Map(), owner).owner;
@@ -69,7 +69,7 @@ test("a baseline tells whose a session is when that has changed, once", () => {
   assert.equal(ownerAfter(null), null);
 });
 
-test("a name that a session object has itself is not given to it, nor taken from it", () => {
+test("reserved property names are neither loaded into a session object nor saved from it", () => {
   const stored = JSON.parse('{"__proto__": 1, "constructor": 2, "save": 3, "user": "ada"}');
   const { session, attributes } = withAttributes(stored, { save: undefined });
   assert.deepEqual(
@@ -82,7 +82,7 @@ test("a name that a session object has itself is not given to it, nor taken from
   }
 });
 
-test("large integers, which JSON lacks, are given to frameworks as text", () => {
+test("large integers are passed to frameworks as strings", () => {
   const stored = { count: 2n ** 70n, of: [{ it: 1n, is: true }], at: new Date(0) };
   const { session, attributes } = withAttributes(stored, {});
   assert.deepEqual(session, {
@@ -94,7 +94,7 @@ test("large integers, which JSON lacks, are given to frameworks as text", () => 
   assert.equal(set.size, 0);
 });
 
-test("half a character becomes the sign for a missing one, wherever JSON has it", () => {
+test("a lone surrogate becomes U+FFFD anywhere in a JSON value", () => {
   const session = {
     cut: "a\ud83d",
     nested: { "\udc00key": ["whole \ud83d\ude00", "cut \ud83d", "\\ud83d is text"] },
@@ -105,7 +105,7 @@ test("half a character becomes the sign for a missing one, wherever JSON has it"
   });
 });
 
-test("how long a session lives is told by its cookie", () => {
+test("a session's lifetime comes from its cookie", () => {
   const of = (cookie: object, lastMs?: number) => idleMsOf({ cookie }, nowMs, lastMs);
   assert.equal(idleMsOf({}, nowMs, undefined), undefined);
   assert.equal(of({ originalMaxAge: null, expires: null }), undefined);
@@ -121,7 +121,7 @@ test("how long a session lives is told by its cookie", () => {
   assert.equal(of({ expires: "9999-12-31T00:00:00Z" }), limits.durationMsMax);
 });
 
-test("a cookie that only moves its end is the same cookie", () => {
+test("a cookie whose expiry alone has moved counts as unchanged", () => {
   const stored = { originalMaxAge: 60_000, expires: at(60_000), path: "/", secure: true };
   const isAlike = (now: unknown, before: unknown = stored) => {
     const baseline = new Baseline("s", "stored", {
@@ -161,7 +161,7 @@ test("a cookie is stored as it was when it was compared", () => {
   assert.deepEqual(valuesOf(attributes), { cookie: { ...cookie, path: "/" } });
 });
 
-test("what JSON makes of a value is what is compared and stored", () => {
+test("values are compared and stored in their JSON form", () => {
   const of = {
     no: undefined,
     act: () => 1,
@@ -183,7 +183,7 @@ test("what JSON makes of a value is what is compared and stored", () => {
   assert.throws(() => attributesOf({ large: 1n }, {}), isNamed);
 });
 
-test("a session that the sidecar still has is never read back as over", () => {
+test("a session that the sidecar still holds is never loaded as expired", () => {
   const cookie = { originalMaxAge: 60_000, expires: at(-5_000) };
   const end = (expiresAt: number | undefined) =>
     (cookieFrom(cookie, expiresAt, nowMs) as { expires: string }).expires;
@@ -192,7 +192,7 @@ test("a session that the sidecar still has is never read back as over", () => {
   assert.equal(end(undefined), at(1_000));
 });
 
-test("a stored cookie has nothing on which a framework would fail", () => {
+test("a stored cookie has no field that would break a framework", () => {
   const stored = { path: "/a", secure: true, expires: null, of: { app: 1 } };
   const broken = {
     maxAge: "soon",
@@ -207,7 +207,7 @@ test("a stored cookie has nothing on which a framework would fail", () => {
   assert.equal((cookieFrom("chocolate", undefined, nowMs) as { path: string }).path, "/");
 });
 
-test("an older secret still counts, and signs nothing", () => {
+test("an older secret still verifies cookies, but signs none", () => {
   const claimOf = (secrets: string | string[], claim?: string) => {
     const consistency = new Consistency({ consistencySecret: secrets });
     const visit = consistency.visit(claim && `a=b; sessioncast.at=${claim}; c=d`);
@@ -222,7 +222,7 @@ test("an older secret still counts, and signs nothing", () => {
   assert.deepEqual(claimOf("new", old).stamps, []);
 });
 
-test("no signature with the secret itself counts, nor is any given away", () => {
+test("signatures made directly with the secret are neither accepted nor issued", () => {
   const secret = "also of the sessions";
   const consistency = new Consistency({ consistencySecret: secret });
   const visit = consistency.visit(undefined);
@@ -240,7 +240,7 @@ test("no signature with the secret itself counts, nor is any given away", () => 
   assert.deepEqual(consistency.atLeast(own, "s", nowMs), [stamp]);
 });
 
-test("consistency needs a secret and a name that a cookie can have", () => {
+test("consistency needs a secret and a valid cookie name", () => {
   for (const consistencySecret of [undefined, "", [], ["a", ""]]) {
     assert.throws(() => new Consistency({ consistencySecret }), TypeError);
   }

@@ -51,7 +51,7 @@ function answerOf(lone: LoneReplica): number | undefined {
   return onlyOf(lone.outbox.takeSent()).frames[0]?.tag;
 }
 
-test("an update without its create is no answer: the session is asked for, and then whole", () => {
+test("a session whose update arrived without its create is fetched before it is read", () => {
   const lone = withPart();
   assert.notEqual(lone.replica.reads.check("s"), undefined);
   assert.equal(lone.replica.reads.check("never heard of"), undefined);
@@ -64,7 +64,7 @@ test("an update without its create is no answer: the session is asked for, and t
   assert.deepEqual(names?.toSorted(), ["a", "b"]);
 });
 
-test("the create may also come by itself", () => {
+test("a late create completes an incomplete record without a fetch", () => {
   const lone = withPart();
   asked(lone);
   lone.receiveDeltas(1, created("s", lone.peerTime - 1));
@@ -72,7 +72,7 @@ test("the create may also come by itself", () => {
   assert.equal(lone.replica.reads.check("s"), undefined);
 });
 
-test("a node that joined with a part of what its donor had evicted does not deny it", () => {
+test("a joiner does not report a session as missing if it got an update and a stub of it", () => {
   const lone = new LoneReplica();
   lone.receive(peerHeartbeat({ stubs: 1 }));
   lone.receiveDeltas(1, patched(lone.peerTime));
@@ -91,7 +91,7 @@ test("a node that joined with a part of what its donor had evicted does not deny
   assert.equal(lone.replica.sessions.get("s", lone.now), undefined);
 });
 
-test("what no peer can complete is gone, and is not asked for again", () => {
+test("an incomplete record that no peer can complete is missing, and is not fetched again", () => {
   const lone = withPart();
   const root = { ...lone.replica.store.trie.root };
   lone.receive({ tag: Tag.absent, nonce: asked(lone) });
@@ -103,7 +103,7 @@ test("what no peer can complete is gone, and is not asked for again", () => {
   assert.deepEqual({ ...lone.replica.store.trie.root }, root);
 });
 
-test("what was gone and is written to again is asked for again", () => {
+test("a session that was found missing is fetched again after a new write", () => {
   const lone = withPart();
   lone.receive({ tag: Tag.evicted, nonce: asked(lone) });
   assert.equal(ended(lone), true);
@@ -113,7 +113,7 @@ test("what was gone and is written to again is asked for again", () => {
   assert.notEqual(lone.replica.reads.check("s"), undefined);
 });
 
-test("a part ends with its time, and with it what is asked for", () => {
+test("an incomplete record expires, and is then no longer fetched", () => {
   const lone = withPart();
   lone.nowMs += limits.unbornRetentionMs + 2 * limits.expirySlotMs;
   lone.tick();
@@ -124,7 +124,7 @@ test("a part ends with its time, and with it what is asked for", () => {
   assert.equal(lone.replica.reads.check("s"), undefined);
 });
 
-test("a node that sees nobody does not claim that a session of which it has a part is gone", () => {
+test("an isolated node does not report an incomplete session as missing", () => {
   const lone = withPart();
   lone.pass(limits.downAfterMs + 1_000);
   assert.equal(lone.replica.peers.get(peerBoot)?.state, "down");
@@ -134,7 +134,7 @@ test("a node that sees nobody does not claim that a session of which it has a pa
   assert.notEqual(lone.replica.reads.check("s"), undefined);
 });
 
-test("what peers denied before the session was written to does not count", () => {
+test("a peer's 'not found' from before a write to the session is ignored", () => {
   const lone = withPart();
   const other = "00000000bbbb000000000003";
   const name = "other";
@@ -160,7 +160,7 @@ test("what peers denied before the session was written to does not count", () =>
   assert.equal(ended(lone), true);
 });
 
-test("a peer that gives a part only has not answered", () => {
+test("an incomplete record from a peer does not end a fetch", () => {
   const lone = withPart();
   const nonce = asked(lone);
   const block = blockOf([patched(lone.peerTime + 1)]);
@@ -169,7 +169,7 @@ test("a peer that gives a part only has not answered", () => {
   assert.equal(lone.replica.sessions.get("s", lone.now), undefined);
 });
 
-test("who holds a part says that it knows of the session, until nobody has the rest of it", () => {
+test("a node with an incomplete record reports the session as known until nobody has the rest", () => {
   const lone = withPart();
   assert.equal(answerOf(lone), Tag.evicted);
   lone.receive({ tag: Tag.absent, nonce: asked(lone) });
@@ -179,7 +179,7 @@ test("who holds a part says that it knows of the session, until nobody has the r
   assert.equal(answerOf(lone), Tag.found);
 });
 
-test("whose sessions it holds is not told for certain while it holds a part of one", () => {
+test("destroyAll is not complete while the node holds an incomplete record", () => {
   const lone = withPart();
   assert.equal(lone.replica.sessions.destroyAll("ada", undefined, lone.now).complete, false);
   lone.receiveDeltas(1, created("s", lone.peerTime - 1));

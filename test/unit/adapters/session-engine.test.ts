@@ -19,7 +19,7 @@ async function openEngine(t: TestContext) {
   return { engine, service, begun, save, stored };
 }
 
-test("of saves that nobody awaits the last counts, also if the id was taken", async (t) => {
+test("the last of several concurrent saves wins, even if the id was taken", async (t) => {
   const { engine, begun, save, stored } = await openEngine(t);
   await engine.client.create("s", { of: "somebody else" });
   const mine = begun();
@@ -27,20 +27,20 @@ test("of saves that nobody awaits the last counts, also if the id was taken", as
   assert.deepEqual(await stored(), { a: 3, b: 1 });
 });
 
-test("of two requests that begin a session under one id, each later save counts", async (t) => {
+test("two requests that create the same id both keep their later saves", async (t) => {
   const { begun, save, stored } = await openEngine(t);
   const [one, two] = [begun(), begun()];
   await Promise.all([save(one, { a: 1 }), save(two, { b: 1 }), save(one, { a: 2 })]);
   assert.deepEqual(await stored(), { b: 1, a: 2 });
 });
 
-test("what was destroyed after it was saved is gone, however long that takes", async (t) => {
+test("a destroy wins over earlier saves that are still pending", async (t) => {
   const { engine, begun, save, stored } = await openEngine(t);
   await Promise.all([save(begun(), { a: 1 }), save(begun(), { a: 2 }), engine.destroy("s")]);
   assert.equal(await stored(), undefined);
 });
 
-test("a save that could not be done leaves the next to do it", async (t) => {
+test("the next save repeats the changes of a failed one", async (t) => {
   const { begun, save, stored } = await openEngine(t);
   const mine = begun();
   const tooLarge = save(mine, { a: "x".repeat(1_100_000) });

@@ -16,14 +16,14 @@ function open(t: TestContext, options: object): SessionEngine {
   return engine;
 }
 
-test("a time may be text, have a unit, or be 0 for ever", (t) => {
+test("a duration may be a string, have a unit, or be 0 for no limit", (t) => {
   const read = [undefined, 1_800_000, "1800000", "30m", 0].map(
     (idleMs) => open(t, { idleMs }).idleMs,
   );
   assert.deepEqual(read, [86_400_000, 1_800_000, 1_800_000, 1_800_000, limits.durationMsMax]);
 });
 
-test("what never worked is refused at once, by its name", (t) => {
+test("an invalid option is rejected at once, by name", (t) => {
   const wrong: readonly (readonly [object, RegExp])[] = [
     [{ idleMs: -1 }, /^idleMs is -1, but has to be/],
     [{ idleMs: Number.NaN }, /^idleMs is NaN, but has to be/],
@@ -39,7 +39,7 @@ test("what never worked is refused at once, by its name", (t) => {
   }
 });
 
-test("what means nothing is warned of, with the name that is right", async (t) => {
+test("an unknown option causes a warning that suggests the right name", async (t) => {
   const client = createClient();
   t.after(() => client.close());
   const warnings = await warningsOf(() => {
@@ -56,7 +56,7 @@ test("what means nothing is warned of, with the name that is right", async (t) =
   ]);
 });
 
-test("the owner of a session is the id of a user, and anything else is an error", (t) => {
+test("a session owner must be a user id", (t) => {
   const ownerOf = (user: unknown) => open(t, { owner: () => user }).ownerOf({});
   assert.deepEqual(["ada", 7, 7n].map(ownerOf), ["ada", "7", "7"]);
   assert.deepEqual([undefined, null, "", false].map(ownerOf), [null, null, null, null]);
@@ -67,7 +67,7 @@ test("the owner of a session is the id of a user, and anything else is an error"
   );
 });
 
-test("the manual has all options, and the limits as they are", () => {
+test("the manual lists all options and their current limits", () => {
   const page = new URL("../../../../config/manual/node-frameworks.md", import.meta.url);
   const text = readFileSync(page, "utf8");
   const section = text.slice(text.indexOf("## Options"), text.indexOf("## Values"));

@@ -19,7 +19,7 @@ function chainOf(use: number, open: number[] = [], olderCount = 0): KeyChain {
   return new KeyChain({ use: testKey(use), open: open.map((n) => testKey(n)), olderCount });
 }
 
-test("format 1 keeps its names, and opens with the newest key alone", () => {
+test("format 1 keeps its key names, and decrypts with only the newest key", () => {
   const names = new KeyNames("shop", testKey(1));
   assert.deepEqual(
     [names.meta, names.identity, names.owner("ada"), names.record(golden.record.id)],
@@ -33,7 +33,7 @@ test("format 1 keeps its names, and opens with the newest key alone", () => {
   assert.deepEqual(deltaCodec.decode(content), [golden.record]);
 });
 
-test("a value does not open under another name, or in a later format", () => {
+test("a value does not decrypt under another name, or in a later format", () => {
   const { opener } = chainOf(2);
   assert.equal(opener.open(golden.owner, value), "damaged");
   assert.equal(
@@ -42,13 +42,13 @@ test("a value does not open under another name, or in a later format", () => {
   );
 });
 
-test("a key never gives away the one that is to replace it", () => {
+test("a key never reveals its successor", () => {
   assert.deepEqual(chainOf(2, [3]).exchange({}), {});
   // A node that is late in the rotation learns nothing from the fields of the others.
   assert.deepEqual(chainOf(2, [3]).exchange(fields), {});
 });
 
-test("records open after two rotations", () => {
+test("records still decrypt after two key rotations", () => {
   const later = { ...fields, ...chainOf(4, [3], 1).exchange({}) };
   const chain = chainOf(4);
   chain.exchange(later);

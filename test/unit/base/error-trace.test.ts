@@ -17,7 +17,7 @@ function thrownBy(work: () => unknown): Error {
   throw new Error("it was to throw");
 }
 
-test("a trace has the kind of the error and the places, and no word of its message", () => {
+test("a trace has the error's type and stack frames, but not its message", () => {
   const errors = [
     thrownBy(() => JSON.parse(secret)),
     thrownBy(() => BigInt(secret)),
@@ -38,7 +38,7 @@ test("a trace has the kind of the error and the places, and no word of its messa
   }
 });
 
-test("a message that was exchanged afterwards takes the places along", () => {
+test("a trace omits the stack frames if the message was replaced later", () => {
   const error = new Error(secret);
   // The text is made when it is read for the first time.
   assert.match(error.stack ?? "", /3kQz/);
@@ -46,21 +46,21 @@ test("a message that was exchanged afterwards takes the places along", () => {
   assert.equal(traceOf(error), "Error");
 });
 
-test("what cannot be unpacked is not quoted, not even as a cause", () => {
+test("an error never quotes undecodable data, even in its cause", () => {
   const octets = Buffer.concat([pack({ card: secret }), Buffer.from([0])]);
   const error = thrownBy(() => unpackValue("a", octets, 0, octets.length));
   assert.equal(error.name, "SessioncastError");
   assert.doesNotMatch(inspect(error, { depth: 9, showHidden: true }), /3kQz/);
 });
 
-test("codes and system calls say something, and so does the rule of an assertion", () => {
+test("a trace includes the error code, the system call and an assertion's rule", () => {
   const error = Object.assign(new Error("open /a"), { code: "ENOENT", syscall: "open" });
   assert.match(traceOf(error), /^Error ENOENT open\n/);
   const rule = traceOf(new AssertionError("a record is there"));
   assert.match(rule, /^AssertionError: broken invariant: a record is there\n/);
 });
 
-test("what is no error is told by its type", () => {
+test("a thrown non-error is reported by its type", () => {
   assert.equal(traceOf(secret), "a string was thrown");
   assert.equal(traceOf(undefined), "a undefined was thrown");
 });

@@ -11,7 +11,7 @@ function read(cache: TextCache, text: string): string | undefined {
   return known;
 }
 
-test("a short text is known when it comes again", () => {
+test("a repeated short string is a cache hit", () => {
   const cache = new TextCache();
   for (const text of ["user", "v", "x".repeat(32)]) {
     assert.equal(read(cache, text), undefined);
@@ -19,7 +19,7 @@ test("a short text is known when it comes again", () => {
   }
 });
 
-test("what is empty, long or not ASCII is never known", () => {
+test("empty, long and non-ASCII strings are never cached", () => {
   const cache = new TextCache();
   for (const text of ["", "x".repeat(33), "größe", "é", "日本"]) {
     read(cache, text);
@@ -27,7 +27,7 @@ test("what is empty, long or not ASCII is never known", () => {
   }
 });
 
-test("a text is never taken for another, whoever has its slot", () => {
+test("a slot collision never returns the wrong string", () => {
   const cache = new TextCache();
   let known = 0;
   for (let round = 0; round < 3; round++) {

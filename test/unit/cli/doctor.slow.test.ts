@@ -21,7 +21,7 @@ async function sidecarWith(t: TestContext, stats: Record<string, unknown>): Prom
   return path;
 }
 
-test("a node without warnings is well: exit code 0", async (t) => {
+test("a node without warnings is healthy: exit code 0", async (t) => {
   const peers = [{ node: "app-2", state: "up" }];
   const path = await sidecarWith(t, { peers, warnings: [], warningCodes: [] });
   const { code, stdout, stderr } = await runCommand(["doctor", "--socket", path]);
@@ -30,7 +30,7 @@ test("a node without warnings is well: exit code 0", async (t) => {
   assert.equal(code, 0);
 });
 
-test("warnings of a node are told with their codes: exit code 1", async (t) => {
+test("a node's warnings are printed with their codes: exit code 1", async (t) => {
   const warnings = ["no peer is heard: look at the network", "the log has lost\u001b[2J lines"];
   const path = await sidecarWith(t, { warnings, warningCodes: ["isolated", "log_lost"] });
   const { code, stdout } = await runCommand(["doctor", "--socket", path]);
@@ -45,7 +45,7 @@ test("warnings of a node are told with their codes: exit code 1", async (t) => {
   ]);
 });
 
-test("a configuration with which the next start fails is told beside a running node", async (t) => {
+test("doctor reports a configuration that would fail the running node's next start", async (t) => {
   const path = await sidecarWith(t, { warnings: [], warningCodes: [] });
   const wrong = { SESSIONCAST_GOSSIP_PORT: "x" };
   const named = await runCommand(["doctor", "--socket", path], wrong);
@@ -56,7 +56,7 @@ test("a configuration with which the next start fails is told beside a running n
   }
 });
 
-test("without a sidecar all that keeps one from starting is told, and nothing made", async (t) => {
+test("without a sidecar, doctor reports every obstacle to a start and creates nothing", async (t) => {
   const directory = join(folder(t), "not", "there");
   const socket = ["--socket", join(directory, "a.sock")];
   const port = ["--port", String(await freeUdpPort())];
@@ -70,7 +70,7 @@ test("without a sidecar all that keeps one from starting is told, and nothing ma
   assert(!existsSync(directory));
 });
 
-test("what is in the way of the socket is told, and left alone", async (t) => {
+test("doctor reports a file that blocks the socket path, and leaves it alone", async (t) => {
   const file = join(folder(t), "a.sock");
   writeFileSync(file, "mine");
   const port = ["--port", String(await freeUdpPort())];
@@ -82,7 +82,7 @@ test("what is in the way of the socket is told, and left alone", async (t) => {
   assert(existsSync(file));
 });
 
-test("where the systemd service is down, its journal is named and no defaults are judged", {
+test("if the systemd service is down, doctor points to its journal and does not check defaults", {
   skip:
     spawnSync("unshare", ["--mount", "test", "-d", "/etc/systemd"]).status !== 0 &&
     "this needs a mount namespace, and so root",

@@ -34,7 +34,7 @@ const obstacles = [
   [[{ node: "app-2", state: "up", phase: "ready" }], /this sidecar still runs version 0\.1\.0/],
 ] as const;
 for (const [peers, reason] of obstacles) {
-  test(`until then it says what is missing: ${reason.source}`, async (t) => {
+  test(`drain reports why a node may not stop yet: ${reason.source}`, async (t) => {
     const path = await sidecarOf(t, peers);
     await assert.rejects(drain(path, 0), { code: "E_NOT_DRAINED", message: reason });
   });

@@ -15,7 +15,7 @@ function inShell(script: string, socket: string) {
 
 const isGnu = spawnSync("tail", ["--version"]).stdout?.includes("GNU");
 
-test("watch ends when its reader does, though nothing happens any more", {
+test("watch exits when its reader closes, even without further events", {
   skip: !isGnu && "no GNU tail",
 }, async (t) => {
   const { client, path, server } = await served(t);
@@ -32,7 +32,7 @@ for (const [words, signal] of [
   [["watch", "--json"], "SIGTERM"],
   [["stats", "--watch"], "SIGINT"],
 ] as const) {
-  test(`${signal} ends ${words.join(" ")} without a word`, async (t) => {
+  test(`${signal} ends ${words.join(" ")} silently`, async (t) => {
     const { path, server } = await served(t);
     const child = spawn(process.execPath, [program, ...words, "--socket", path]);
     const [shown, errors] = [text(child.stdout), text(child.stderr)];
@@ -45,7 +45,7 @@ for (const [words, signal] of [
   });
 }
 
-test("a command whose reader has gone ends as if it had been read", async (t) => {
+test("a command exits normally when its reader has closed the pipe", async (t) => {
   const { client, path } = await served(t);
   for (let at = 0; at < 2_000; at++) await client.create(`${"x".repeat(60)}${at}`, {});
   for (const words of ["list --full --limit 5000", "stats --all", "config", "--help"]) {

@@ -19,7 +19,7 @@ import { idField, shortId, shownId } from "../../../src/cli/output/short-id.ts";
 import { formatPairs, formatTable, width } from "../../../src/cli/output/table.ts";
 
 describe("durations", () => {
-  test("each unit is read", () => {
+  test("each unit is parsed", () => {
     const read = ["500ms", "30s", "30m", "12h", "7d", "1w", "0", "0s"].map(readDuration);
     assert.deepEqual(read, [500, 30_000, 1_800_000, 43_200_000, 604_800_000, 604_800_000, 0, 0]);
   });
@@ -30,7 +30,7 @@ describe("durations", () => {
     assert.deepEqual(texts.map(readDuration), read);
   });
 
-  test("anything else is wrong usage, never a guess", () => {
+  test("any other input is a usage error", () => {
     for (const text of [
       "",
       "30",
@@ -48,7 +48,7 @@ describe("durations", () => {
     }
   });
 
-  test("they are shown in at most two units", () => {
+  test("durations are shown in at most two units", () => {
     const shown = [
       0, 0.25, 12, 999, 3_450, 59_999, 60_000, 312_000, 3_600_000, 12_000_000, 187_200_000,
     ];
@@ -68,7 +68,7 @@ describe("durations", () => {
     assert.equal(formatDuration(-3_450), "-3.4 s");
   });
 
-  test("the end of a session is a distance, or never", () => {
+  test("a session's expiry is shown as a relative time, or as never", () => {
     assert.equal(formatEnd(61_000, 1_000), "in 1m");
     assert.equal(formatEnd(new Date(61_000), 1_000), "in 1m");
     assert.equal(formatEnd(1_800_000, 3), "in 30m");
@@ -97,24 +97,24 @@ describe("attributes", () => {
     ]);
   });
 
-  test("a number that would lose digits stays a text", () => {
+  test("a number that would lose digits stays a string", () => {
     assert.equal(parseValue("9007199254740993"), "9007199254740993");
     assert.equal(parseValue("1e999"), "1e999");
     assert.equal(parseValue("9007199254740991"), 9_007_199_254_740_991);
     assert.equal(parseValue("0.1"), 0.1);
   });
 
-  test("the first equals sign divides", () => {
+  test("the first equals sign separates name and value", () => {
     assert.deepEqual(parseAssignments(["a=b=c", "n=1", "empty="]), { a: "b=c", n: 1, empty: "" });
   });
 
-  test("words without a name, without a sign or given twice are wrong usage", () => {
+  test("a missing name, a missing equals sign or a repeated name is a usage error", () => {
     for (const words of [["a"], ["=1"], [""], ["a=1", "a=2"]]) {
       assert.throws(() => parseAssignments(words), UsageError, words.join(" "));
     }
   });
 
-  test("__proto__ is a name like any other", () => {
+  test("__proto__ is an ordinary name", () => {
     const attributes = parseAssignments(['__proto__={"admin":true}']);
     assert.deepEqual(Object.keys(attributes), ["__proto__"]);
     assert.equal("admin" in attributes, false);
@@ -125,21 +125,21 @@ describe("polling", () => {
   const signal = new AbortController().signal;
   const options = { deadlineMs: 50, everyMs: 1, signal, describe: () => "it is not there" };
 
-  test("it ends with the first value", async () => {
+  test("polling ends with the first value", async () => {
     let asked = 0;
     const check = async () => (++asked < 3 ? undefined : "here");
     assert.equal(await until({ ...options, deadlineMs: 10_000, check }), "here");
     assert.equal(asked, 3);
   });
 
-  test("it gives up at the deadline and tells the last error", async () => {
+  test("polling gives up at the deadline and reports the last error", async () => {
     const check = () => Promise.reject(new Error("refused"));
     await assert.rejects(until({ ...options, check }), {
       message: "gave up after 0.05 s: it is not there; last error: refused",
     });
   });
 
-  test("it does not wait for what cannot come any more", async () => {
+  test("polling stops at once on a permanent error", async () => {
     let asked = 0;
     const check = () => {
       asked += 1;
@@ -169,7 +169,7 @@ describe("tables", () => {
     assert.equal(formatTable([{ title: "a" }], []), "a");
   });
 
-  test("columns are as wide as they are on a terminal", () => {
+  test("column widths use the display width in a terminal", () => {
     const texts = ["日本", "e\u0301é", "한국", "ｶﾅ", "👩‍👩‍👧", "❤️", "🇩🇪", "שלום", "नि", "。！"];
     assert.deepEqual(texts.map(width), [4, 2, 4, 2, 2, 2, 2, 4, 1, 4]);
     const table = formatTable([{ title: "session" }, { title: "ends" }], [["日本", "never"]]);
@@ -190,7 +190,7 @@ describe("tables", () => {
   });
 });
 
-describe("sizes, ids and foreign text", () => {
+describe("sizes, ids and untrusted text", () => {
   test("sizes are exact and rounded", () => {
     const shown = [0, 1_023, 1_024, 1_536, 268_435_456, 1_099_511_627_776].map(formatBytes);
     assert.deepEqual(shown, [
@@ -203,7 +203,7 @@ describe("sizes, ids and foreign text", () => {
     ]);
   });
 
-  test("of an id a quarter is shown, four characters at most, and what tells it apart", () => {
+  test("a short id is a quarter of the id, at most four characters, plus a hash", () => {
     assert.equal(shortId("0123456789abcdef"), "0123…9f9f51");
     assert.equal(shortId("0123456789abcdef".repeat(10)), "0123…c84e56");
     assert.equal(shortId("01234567"), "01…924592");
@@ -211,20 +211,20 @@ describe("sizes, ids and foreign text", () => {
     assert.match(shortId("😀".repeat(9)), /^😀😀…[0-9a-f]{6}$/u);
   });
 
-  test("a whole id is shown only to who asks for it, and called an id only then", () => {
+  test("a full id is shown only on request, and only then labelled as an id", () => {
     assert.equal(shownId("0123456789abcdef", true), "0123456789abcdef");
     assert.equal(shownId("0123456789abcdef", false), "0123…9f9f51");
     assert.deepEqual(idField("abc", true), { id: "abc" });
     assert.deepEqual(idField("abc", false), { shortId: "…ba7816" });
   });
 
-  test("control characters are shown, not obeyed", () => {
+  test("control characters are escaped", () => {
     assert.equal(printable("a\u001b[2J\n\u202eb"), "a\\u{1b}[2J\\u{a}\\u{202e}b");
     assert.doesNotMatch(shortId("\u001b\u009b\nabcdefghi"), /\p{Cc}/u);
     assert.equal(printable("👩‍💻 می‌خواهم"), "👩‍💻 می‌خواهم");
   });
 
-  test("JSON output takes values that JSON lacks", () => {
+  test("JSON output handles values that JSON has no type for", () => {
     const value = {
       n: 1n,
       bytes: new Uint8Array([1]),
@@ -272,7 +272,7 @@ describe("counters", () => {
     );
   });
 
-  test("what counts datagrams is no time", () => {
+  test("a datagram count is not formatted as a duration", () => {
     assert.equal(formatCounters({ datagrams: 7, lagMs: 7 }), "datagrams  7\nlagMs      7 ms");
     assert.equal(formatCounters({ delayMs: { max: 7 } }), "delayMs:\n  max  7 ms");
   });
@@ -283,29 +283,29 @@ describe("counters", () => {
 });
 
 describe("warnings", () => {
-  test("each has a line with its name in the log", () => {
+  test("each warning has a line with its log name", () => {
     const warnings = ["it is hot", "it is\n\u001b[31mloud"];
     const text = formatWarnings({ warnings, warningCodes: ["hot", "loud"] });
     assert.equal(text, "warnings:\n  it is hot (hot)\n  it is\\u{a}\\u{1b}[31mloud (loud)");
   });
 
-  test("a sidecar without names for them shows them, too", () => {
+  test("warnings of a sidecar that sends no warning names are shown too", () => {
     assert.equal(formatWarnings({ warnings: ["it is hot"] }), "warnings:\n  it is hot");
   });
 
-  test("that there is none is said", () => {
+  test("the output says so when there are no warnings", () => {
     assert.equal(formatWarnings({ warnings: [] }), "warnings  none");
   });
 });
 
-describe("how to run it again", () => {
-  test("the command fits how it was started", () => {
+describe("the suggested command line", () => {
+  test("the suggested command matches how the program was started", () => {
     assert.equal(commandName("/usr/bin/sessioncast", "/"), "sessioncast");
     assert.equal(commandName("/p/node_modules/.bin/sessioncast", "/p"), "npx sessioncast");
     assert.equal(commandName("/p/bin/sessioncast.js", "/p"), "node bin/sessioncast.js");
   });
 
-  test("a path is quoted when a shell would take it apart", () => {
+  test("a path is quoted if a shell would split it", () => {
     assert.equal(shellWord("/run/a.sock"), "/run/a.sock");
     assert.equal(shellWord("/run/my app's.sock"), "'/run/my app'\\''s.sock'");
   });

@@ -15,7 +15,7 @@ async function healthOf(socket: string): Promise<(number | null)[]> {
   return [alive.code, ready.code];
 }
 
-test("a sidecar that is joining lives, and is not ready", async (t) => {
+test("a joining sidecar is live but not ready", async (t) => {
   const { path, service } = await serveFake(t);
   assert.deepEqual(await healthOf(path), [0, 0]);
   service.state = "joining";
@@ -39,7 +39,7 @@ test("neither a missing sidecar nor a silent process is healthy", async (t: Test
   assert.deepEqual(await healthOf(path), [1, 1]);
 });
 
-test("words that no probe writes are explained like those of any command", async () => {
+test("invalid probe arguments get the usual usage error", async () => {
   const misspelled = await runCommand(["health", "--raedy"]);
   assert.equal(misspelled.code, 2);
   assert.match(misspelled.stderr, /Did you mean --ready\?/);

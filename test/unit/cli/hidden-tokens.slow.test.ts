@@ -48,7 +48,7 @@ test("get shows a token only with --full, as text and as JSON", async (t) => {
   assert.match(await get("--full"), new RegExp(`value .*${token}`));
 });
 
-test("the values of other programs are shown as they are", () => {
+test("values of other programs are shown unchanged", () => {
   const values = ['{"session": {"token": "t"}}', '[{"token": "t"}]', '{"identifier": "i"}', "null"];
   for (const value of [...values, "{", 1]) {
     assert.deepEqual(withoutTokens("cart-1", { value }), { value });

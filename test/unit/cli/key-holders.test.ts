@@ -42,6 +42,6 @@ test("two nodes of one name are both shown", () => {
   assert.equal(heldKeys({ node: "app-1", keys: { uses: a }, peers })?.holders.length, 3);
 });
 
-test("a node without keys says so", () => {
+test("a node without keys is reported as such", () => {
   assert.equal(heldKeys({ node: "app-1", peers: [peer("app-2", "up")] }), undefined);
 });

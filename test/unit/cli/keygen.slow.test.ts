@@ -44,7 +44,7 @@ test("keygen makes a private file, and says what to do with it", async (t) => {
   assert.match(again.stderr, /^sessioncast: .* exists.*\(E_KEY_EXISTS\)\n$/);
 });
 
-test("keygen changes a key step by step, and each step names the next", async (t) => {
+test("keygen rotates a key step by step, and each step names the next", async (t) => {
   const path = keyPath(t);
   const made = await keygen(path);
   const [identity, old] = keysIn(path).map(([, hex]) => hex);
@@ -72,7 +72,7 @@ test("keygen changes a key step by step, and each step names the next", async (t
   }
 });
 
-test("a whole key in the place of its name is not repeated", async (t) => {
+test("a key given instead of a fingerprint is refused and not echoed", async (t) => {
   const path = keyPath(t);
   await keygen(path);
   const [, [, hex = ""] = []] = keysIn(path);

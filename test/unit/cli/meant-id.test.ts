@@ -4,7 +4,7 @@ import { shortId } from "../../../src/cli/output/short-id.ts";
 import { resolveId } from "../../../src/cli/sidecar-client.ts";
 import { served } from "../../support/client/served-client.ts";
 
-test("an id may be typed as commands show it", async (t) => {
+test("an id may be given in its shortened form", async (t) => {
   const { client } = await served(t);
   const ids = ["cart-3kQzWuZ0", "cart-3kQzWuZ1", "-Xy7abcdefgh", "abc", "日本語セッション識別子"];
   for (const id of ids) await client.create(id, {});
@@ -15,7 +15,7 @@ test("an id may be typed as commands show it", async (t) => {
   }
 });
 
-test("one that no session is shown as is an error, and makes no session", async (t) => {
+test("a shortened id that matches no session is an error, and creates none", async (t) => {
   const { client } = await served(t);
   await client.create("cart-3kQzWuZ0", {});
   await assert.rejects(resolveId(client, "car…000000"), { code: "E_SESSION_ID" });

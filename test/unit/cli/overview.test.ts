@@ -30,7 +30,7 @@ function linesOf(text: string): string[] {
   return text.split("\n");
 }
 
-test("it says whether all is well, what is held and who is there", () => {
+test("the overview shows health, contents and peers", () => {
   assert.equal(
     formatOverview(stats),
     [
@@ -51,7 +51,7 @@ test("it says whether all is well, what is held and who is there", () => {
   );
 });
 
-test("it is one screen, however much is wrong and however many peers there are", () => {
+test("the overview fits one screen with any number of warnings and peers", () => {
   const warning = "no key: any user of this machine can join the cluster, and read all sessions; ";
   for (const warnings of [0, 1, 2, 5, 30]) {
     for (const peers of [0, 1, 3, 12, 200]) {
@@ -72,11 +72,11 @@ test("it is one screen, however much is wrong and however many peers there are",
   }
 });
 
-test("what a sidecar of another version does not tell is no error", () => {
+test("the overview tolerates missing fields from a sidecar of another version", () => {
   assert.match(formatOverview({ node: "a", cluster: "c", state: "joining" }), /is joining/);
 });
 
-test("peers fit 100 columns, in trouble ones first, without former starts of a node", () => {
+test("the peer table fits 100 columns, lists troubled peers first, and omits earlier boots", () => {
   const far = "[fd00:1234:5678:9abc:def0:1234:5678:9abc]:45883";
   const long = "ip-10-0-12-34.eu-central-1.compute.internal";
   const peers = presentPeers({
@@ -95,7 +95,7 @@ test("peers fit 100 columns, in trouble ones first, without former starts of a n
   for (const line of linesOf(text)) assert.ok(width(line) <= 100, line);
 });
 
-test("what is wrong with a peer is told below, with what to do", () => {
+test("a peer's problem is shown below the table, with a remedy", () => {
   const far = { ...peer("b", "up"), multicastFault: "no multicast arrives", lags: true };
   const lines = peerTroubles([{ ...far, missedShare: 0.25 }, peer("c", "down")], 100);
   assert.deepEqual(lines, [

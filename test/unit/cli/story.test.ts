@@ -10,7 +10,7 @@ const hourAgo = nowMs - 3_600_000;
 const shown = { id: "s-1", isFull: true, nowMs };
 const nodes = { held: ["app-1", "app-2"], evicted: ["app-3"], absent: [], silent: [] };
 
-test("a session that lives is told with its nodes", () => {
+test("a live session is shown with the nodes that hold it", () => {
   const story = {
     state: "alive",
     created: { atMs: hourAgo, by: "app-1" },
@@ -44,12 +44,12 @@ const endings = [
   ],
 ] as const;
 for (const [story, words] of endings) {
-  test(`what became of a session: ${words.source}`, () => {
+  test(`the fate of a session is explained: ${words.source}`, () => {
     assert.match(formatStory(story, shown), words);
   });
 }
 
-test("ids stay short unless they are asked for whole", () => {
+test("ids are shortened unless full ids are requested", () => {
   const moved = { state: "destroyed", ended, movedTo: "secret-second-id" };
   assert.doesNotMatch(formatStory(moved, { ...shown, isFull: false }), /secret-second-id|s-1/);
   assert.doesNotMatch(JSON.stringify(storyJson(moved, "secret-first-id", false)), /-id"/);
@@ -102,7 +102,7 @@ test("the command asks the sidecar", async (t) => {
   assert.deepEqual(service.calls, ["why"]);
 });
 
-test("for an id that nobody knows, the command points to prefixes", async (t) => {
+test("for an unknown id, the command suggests checking prefixes", async (t) => {
   const { path, service } = await serveFake(t);
   service.story = { state: "unknown" };
   assert.match((await runCommand(["why", "s-1", "--socket", path])).stderr, /includes the prefix/);

@@ -30,7 +30,7 @@ describe("help", together, () => {
     });
   }
 
-  test("the version is that of the package, however it is asked for", async () => {
+  test("every way of asking for the version prints the package version", async () => {
     for (const words of [["--version"], ["-v"], ["version"]]) {
       const { code, stdout } = await run(words);
       assert.equal(code, 0);
@@ -38,7 +38,7 @@ describe("help", together, () => {
     }
   });
 
-  test("so is help", async () => {
+  test("every way of asking for help prints the help", async () => {
     const { stdout: overview } = await run(["--help"]);
     const { stdout: ofGet } = await run(["get", "--help"]);
     assert.equal((await run(["-h"])).stdout, overview);
@@ -106,7 +106,7 @@ describe("wrong usage exits with 2 and one line that says why", together, () => 
 });
 
 describe("config", together, () => {
-  test("it prints every value and where it came from", async () => {
+  test("config prints every value and its source", async () => {
     const { code, stdout } = await run(["config", "--port", "1234", "--insecure-plaintext"], {
       SESSIONCAST_CLUSTER: "007",
     });
@@ -120,7 +120,7 @@ describe("config", together, () => {
     assert.match(stdout, /^sessions\.idleMs +1800000 \(30m\) +default$/m);
   });
 
-  test("a text that looks like a number keeps its zeros", async () => {
+  test("a string that looks like a number keeps its zeros", async () => {
     const { stdout } = await run(["config", "--json", "--node", "007", "--cluster", "1e3"]);
     const parsed = JSON.parse(stdout);
     assert.deepEqual(parsed.node, { value: "007", origin: "flag" });
@@ -139,7 +139,7 @@ describe("config", together, () => {
     );
   });
 
-  test("start refuses the same before it starts anything", async () => {
+  test("start rejects the same mistake before it starts anything", async () => {
     const { code, stderr } = await run(["start"], { SESSIONCAST_BOGUS: "1" });
     assert.equal(code, 1);
     assert.match(stderr, /SESSIONCAST_BOGUS.*\(E_CONFIG_KEY\)\n$/);
@@ -168,14 +168,14 @@ describe("without a sidecar", together, () => {
   }
 });
 
-test("the options of an app that is run are its own, with and without --", async () => {
+test("run passes the app's options to the app, with and without --", async () => {
   for (const divider of [[], ["--"]]) {
     const { stderr } = await run(["run", "--port", "x", ...divider, "node", "--port", "80"]);
     assert.match(stderr, /gossip\.port is "x" \(flag: --port\)/);
   }
 });
 
-test("a sidecar that has ended and one that is stopped are told apart", async (t) => {
+test("an exited sidecar is distinguished from a suspended one", async (t) => {
   const left = socketPathFor(t);
   writeFileSync(left, "");
   const ended = await run(["stats", "--socket", left]);

@@ -6,7 +6,7 @@ import { serveFake, socketPathFor } from "../../support/client/local-server.ts";
 
 const forEver = { timeoutMs: Number.POSITIVE_INFINITY, pid: undefined };
 
-test("a sidecar is waited for until it is ready", async (t) => {
+test("the wait lasts until the sidecar is ready", async (t) => {
   const { service, path } = await serveFake(t);
   const states = ["joining", "joining", "ready"];
   const seen: string[] = [];
@@ -19,7 +19,7 @@ test("a sidecar is waited for until it is ready", async (t) => {
   assert.deepEqual(seen, ["joining", "joining", "ready"]);
 });
 
-test("one that does not exist yet is waited for", async (t) => {
+test("the wait covers a sidecar that has not started yet", async (t) => {
   const path = socketPathFor(t);
   const waiting = waitUntilReady({ socket: path, ...forEver });
   const { service } = await serveFake(t, { path });
@@ -27,7 +27,7 @@ test("one that does not exist yet is waited for", async (t) => {
   await waiting;
 });
 
-test("waiting ends with the time that there is, and says what for", async (t) => {
+test("the wait times out, and says what it was waiting for", async (t) => {
   const { service, path } = await serveFake(t);
   t.mock.method(service, "stats", () => ({ state: "joining", sessions: { count: 12 } }));
   await assert.rejects(
@@ -36,7 +36,7 @@ test("waiting ends with the time that there is, and says what for", async (t) =>
   );
 });
 
-test("waiting ends with the process", async (t) => {
+test("the wait ends when the process exits", async (t) => {
   const { pid } = spawnSync(process.execPath, ["--version"]);
   const wait = waitUntilReady({ socket: socketPathFor(t), ...forEver, pid });
   await assert.rejects(wait, new RegExp(`process ${pid} exited before it was ready`));

@@ -17,7 +17,7 @@ function untyped(value: unknown): never {
   return value as never;
 }
 
-test("times and counts are understood as people write them", async (t) => {
+test("durations and counts are accepted in human-readable form", async (t) => {
   const { client, path, service } = await connected(t);
   const nearCache = untyped({ maxCount: "10", maxBytes: "100000" });
   const other = await connect({ socket: path, timeoutMs: "1 minute", nearCache });
@@ -32,7 +32,7 @@ test("times and counts are understood as people write them", async (t) => {
   assert.deepEqual((await client.get("s-1"))?.attributes, { b: 2 });
 });
 
-test("what cannot be meant is refused with its name", async (t) => {
+test("an invalid argument is rejected by name", async (t) => {
   const { client } = await connected(t);
   const listener = () => {};
   const wrong: readonly (readonly [() => unknown, RegExp])[] = [
@@ -59,7 +59,7 @@ test("what cannot be meant is refused with its name", async (t) => {
   }
 });
 
-test("what was ignored so far still is, and is warned of with the right name", async (t) => {
+test("an unknown option is ignored, with a warning that suggests the right name", async (t) => {
   const { client, path, service } = await connected(t);
   const warnings = await warningsOf(async () => {
     const other = await connect(untyped({ socket: path, timeout: 5, ttl: 5 }));
@@ -96,7 +96,7 @@ class Point {
   readonly y = 2;
 }
 
-test("a value that could not come back as it was is refused with its attribute", async (t) => {
+test("a value that would not round-trip is rejected, naming its attribute", async (t) => {
   const { client } = await connected(t);
   const cycle: Record<string, unknown> = {};
   cycle.self = cycle;
@@ -134,7 +134,7 @@ test("a value that could not come back as it was is refused with its attribute",
   assert.equal(await client.get("s"), undefined);
 });
 
-test("attributes come in an object", async (t) => {
+test("attributes must be given as an object", async (t) => {
   const { client } = await connected(t);
   const wrong: readonly (readonly [unknown, RegExp])[] = [
     [
@@ -150,14 +150,14 @@ test("attributes come in an object", async (t) => {
   }
 });
 
-test("an instance that shows its fields, or says what is stored of it, is stored so", async (t) => {
+test("a class instance is stored as its fields, or as its toJSON result", async (t) => {
   const { client } = await connected(t);
   await client.create("s", { point: new Point(), url: new URL("http://a/b"), none: {}, list: [] });
   const expected = { point: { x: 1, y: 2 }, url: "http://a/b", none: {}, list: [] };
   assert.deepEqual((await client.get("s"))?.attributes, expected);
 });
 
-test("what is too large is refused with the name of the attribute and the limit", async (t) => {
+test("an oversized value is rejected, naming the attribute and the limit", async (t) => {
   const { client } = await connected(t);
   const small = { user: "ada" };
   const name = "n".repeat(300);

@@ -28,7 +28,7 @@ function leaseWith(release: Lease["release"]) {
     done({ isValid: () => true, release });
 }
 
-test("a counter is a whole number, and only its start sets its lifetime", async (t) => {
+test("a counter is an integer whose lifetime is set only at creation", async (t) => {
   const { client } = await served(t, { nearCache: { maxCount: 9, maxBytes: "1MB" } });
   assert.equal(await client.increment("c", "n", { idleMs: 0, absoluteMs: "1m" }), 1);
   const { expiresAt } = (await client.get("c")) ?? {};
@@ -43,7 +43,7 @@ test("a counter is a whole number, and only its start sets its lifetime", async 
   assert.deepEqual((await client.get("c"))?.attributes, unfit);
 });
 
-test("a session is taken once, and a missing one is not destroyed", async (t) => {
+test("take returns a session once, and does not destroy a missing one", async (t) => {
   const { client, service } = await faked(t);
   await client.create("code", { user: "ada" }, { owner: "ada" });
   const [first, second] = await Promise.all([client.take("code"), client.take("code")]);
@@ -51,7 +51,7 @@ test("a session is taken once, and a missing one is not destroyed", async (t) =>
   assert.equal(service.calls.filter((call) => call === "destroy").length, 1);
 });
 
-test("a lock has one holder until its end, and only that one extends or releases it", async (t) => {
+test("a lock has one holder until it expires, and only the holder can extend or release it", async (t) => {
   const { client, service } = await faked(t);
   const ttlMs = 600_000;
   const first = await client.lock("job", { ttlMs });
@@ -68,7 +68,7 @@ test("a lock has one holder until its end, and only that one extends or releases
   await eventually(() => short?.signal.aborted === true, "the holder hears of the end");
 });
 
-test("withLock releases after an error, and tells of a lock that is taken or lost", async (t) => {
+test("withLock releases after an error, and reports a taken or lost lock", async (t) => {
   const { client, service } = await faked(t);
   const options = { ttlMs: 600_000, waitMs: 0 };
   await assert.rejects(
@@ -98,7 +98,7 @@ test("withLock extends its lock while the work goes on", async (t) => {
   assert.equal(await client.withLock("job", work, { ttlMs: 600_000 }), undefined);
 });
 
-test("errors tell a call that did nothing from one that may have been done", async (t) => {
+test("errors distinguish a call that did nothing from one with an uncertain outcome", async (t) => {
   await assert.rejects(clientOf(t, socketPathFor(t)).increment("c", "n"), notDone);
   const { client, service } = await faked(t);
   service.lease = (_ids, done) => done(undefined);
@@ -137,7 +137,7 @@ test("an atomic call outlasts the timeout of the client", async (t) => {
   assert.equal(await sum, 1);
 });
 
-test("requests pass writes that wait for peers, until too many wait", async (t) => {
+test("requests overtake writes that wait for peers, until too many wait", async (t) => {
   const { client, service } = await faked(t);
   const waiting: ((peers: number) => void)[] = [];
   service.replicate = (_ack, done) => waiting.push((peers) => done(peers, true)) > 0;
@@ -156,7 +156,7 @@ test("requests pass writes that wait for peers, until too many wait", async (t) 
   assert(results.every(({ confirmations }) => confirmations === 2));
 });
 
-test("tokens wait for all nodes unless they are told not to", async (t) => {
+test("token writes wait for all nodes by default", async (t) => {
   const { client, service } = await faked(t);
   const { mock } = t.mock.method(service, "replicate");
   const token = await client.issue({}, "1h");

@@ -61,7 +61,7 @@ function clientFor(t: TestContext, socket: string, timeoutMs = hour): Client {
   return client;
 }
 
-test("a socket that this user may not use is not said to be without a sidecar", async (t) => {
+test("a socket permission error is not reported as a missing sidecar", async (t) => {
   const { path } = await serveFake(t);
   chmodSync(path, 0);
   // Root may use whatever there is.
@@ -90,7 +90,7 @@ test("without a sidecar everything rejects at once, long before the timeout", as
   await assert.rejects(client.ping(), unavailable);
 });
 
-test("a sidecar that does not greet counts as none when the time is over", async (t) => {
+test("a sidecar that does not greet before the timeout counts as unavailable", async (t) => {
   const { path } = await serveRaw(t, () => {});
   await assert.rejects(connect({ socket: path, timeoutMs: 20 }), unavailable);
   await assert.rejects(clientFor(t, path, 20).get("s-1"), (error: unknown) => {
@@ -98,7 +98,7 @@ test("a sidecar that does not greet counts as none when the time is over", async
   });
 });
 
-test("a request without an answer times out, and the connection goes on", async (t) => {
+test("an unanswered request times out, and the connection stays open", async (t) => {
   let chunks = 0;
   const { path } = await serveRaw(t, (socket) => {
     chunks += 1;
@@ -143,7 +143,7 @@ test("a request that timed out is forgotten", async () => {
   for (const id of ids) assert.equal(pending.take(id), undefined);
 });
 
-test("a break rejects what is in flight, and is told to listeners", async (t) => {
+test("a disconnect rejects requests in flight and notifies listeners", async (t) => {
   stayAlive(t);
   const { path, sockets } = await serveRaw(t, (socket) => {
     if (socket.bytesWritten === 0) socket.write(greetingFrame());
@@ -160,7 +160,7 @@ test("a break rejects what is in flight, and is told to listeners", async (t) =>
   assert.ok(sockets.size >= 1);
 });
 
-test("after a break the client comes back by itself", async (t) => {
+test("the client reconnects after a disconnect", async (t) => {
   stayAlive(t);
   const first = await serveFake(t);
   const client = await connect({ socket: first.path, timeoutMs: hour });
@@ -183,7 +183,7 @@ test("a request does not wait for the back-off", async (t) => {
   await client.ping();
 });
 
-test("a lazy client tells nothing before it has tried, and then the truth", async (t) => {
+test("a lazy client emits connection events only after its first attempt", async (t) => {
   const path = socketPathFor(t);
   const client = clientFor(t, path);
   const events: string[] = [];
@@ -199,7 +199,7 @@ test("a lazy client tells nothing before it has tried, and then the truth", asyn
   assert.deepEqual(events, ["disconnect", "connect", "disconnect"]);
 });
 
-test("what a listener throws does not harm the connection", async (t) => {
+test("a listener that throws does not break the connection", async (t) => {
   const { path, server } = await serveFake(t);
   const client = clientFor(t, path);
   const { thrown, restore } = catchThrown();
@@ -216,7 +216,7 @@ test("what a listener throws does not harm the connection", async (t) => {
   assert.deepEqual(thrown.map(String), ["Error: connect", "Error: disconnect"]);
 });
 
-test("close rejects what is in flight and what comes later, and may be repeated", async (t) => {
+test("close rejects pending and later requests, and is idempotent", async (t) => {
   const { path } = await serveFake(t);
   const client = await connect({ socket: path, timeoutMs: hour });
   const inFlight = client.get("s-1");
@@ -227,7 +227,7 @@ test("close rejects what is in flight and what comes later, and may be repeated"
   await client.close();
 });
 
-test("requests of one turn leave in one write, also before there is a connection", async (t) => {
+test("requests of one turn are sent in one write, even before the client has connected", async (t) => {
   const { path } = await serveFake(t);
   const client = clientFor(t, path);
   const write = t.mock.method(Socket.prototype, "write");
@@ -251,7 +251,7 @@ test("requests of one turn leave in one write, also before there is a connection
   assert.equal(writes(), 9);
 });
 
-test("a sidecar of another protocol is told apart from none", async (t) => {
+test("a protocol mismatch is distinguished from a missing sidecar", async (t) => {
   const refusing = await serveRaw(t, (socket) => {
     socket.end(frameOf([1, 1, "SESSIONCAST_PROTOCOL", "this sidecar speaks version 2"]));
   });
@@ -276,7 +276,7 @@ const strangers: [string, (own: Versions) => Versions, string][] = [
 ];
 
 for (const [what, versionsOf, side] of strangers) {
-  test(`of a sidecar that is only ${what} a client says what to do about it`, async (t) => {
+  test(`the client suggests a remedy for a sidecar that is only ${what}`, async (t) => {
     const { path } = await serveFake(t, { versions: versionsOf(localVersions) });
     const refused = (error: unknown) =>
       refusal("SESSIONCAST_PROTOCOL")(error) &&
@@ -287,7 +287,7 @@ for (const [what, versionsOf, side] of strangers) {
   });
 }
 
-test("a sidecar that chooses what it was not offered is not spoken to", async (t) => {
+test("the client rejects a sidecar that chooses a version it did not offer", async (t) => {
   const { lowest, highest } = localVersions;
   for (const chosen of [lowest - 1, highest + 1, "2", undefined]) {
     const { path } = await serveRaw(t, (socket) => {
@@ -298,7 +298,7 @@ test("a sidecar that chooses what it was not offered is not spoken to", async (t
   }
 });
 
-test("a reply that makes no sense rejects its request", async (t) => {
+test("a malformed reply rejects its request", async (t) => {
   const { path } = await serveRaw(t, (socket) => {
     if (socket.bytesWritten === 0) socket.write(greetingFrame());
     else socket.write(frameOf([3, 0, "twelve"]));
@@ -308,12 +308,12 @@ test("a reply that makes no sense rejects its request", async (t) => {
   await assert.rejects(client.count(), refusal("SESSIONCAST_PROTOCOL"));
 });
 
-test("a client too many is told why", async (t) => {
+test("a client over the connection limit gets the reason", async (t) => {
   const { path } = await serveFake(t, { clientsMax: 0 });
   await assert.rejects(connect({ socket: path, timeoutMs: hour }), /limit of connections/);
 });
 
-test("what a sidecar does not take is bounded", async (t) => {
+test("the client's send buffer is bounded when the sidecar does not read", async (t) => {
   const { path } = await serveRaw(t, (socket) => {
     socket.pause();
     socket.write(greetingFrame());
@@ -330,7 +330,7 @@ test("what a sidecar does not take is bounded", async (t) => {
   assert.ok(outcomes.every((outcome) => outcome.status === "rejected"));
 });
 
-test("a timeout that is no time is refused at once", () => {
+test("an invalid timeout is rejected at once", () => {
   for (const timeoutMs of [0, -1, Number.NaN, Number.POSITIVE_INFINITY]) {
     assert.throws(() => createClient({ timeoutMs }), refusal("SESSIONCAST_INVALID"));
   }
@@ -367,7 +367,7 @@ for (const [what, script] of endings) {
   });
 }
 
-test("a process waits for the answers that it asked for", async (t) => {
+test("a process stays alive until its requests are answered", async (t) => {
   const path = socketPathFor(t);
   const service = new FakeService();
   const server = await startServer({ path, service });

@@ -27,7 +27,7 @@ async function pushesHaveCome(client: Client): Promise<void> {
   await client.ping();
 }
 
-test("a session that was read is read again without the sidecar", async (t) => {
+test("a second read is served from the near cache", async (t) => {
   const { client, gets } = await served(t);
   await client.create("s", { user: "ada", cart: { items: [1, 2] } }, { owner: "ada" });
   const first = await client.get("s");
@@ -38,7 +38,7 @@ test("a session that was read is read again without the sidecar", async (t) => {
   assert.deepEqual(client.nearCacheStats?.hits, 1);
 });
 
-test("a peek gives what a read would give without the sidecar, and asks nobody", async (t) => {
+test("peek returns the cached session without asking the sidecar", async (t) => {
   const { client, other, gets } = await served(t);
   await client.create("s", { a: 1 });
   assert.equal(client.peek("s"), undefined);
@@ -56,7 +56,7 @@ test("a peek gives what a read would give without the sidecar, and asks nobody",
   assert.equal(other.peek("s"), undefined);
 });
 
-test("a change from whatever side ends the copy", async (t) => {
+test("a change from any source invalidates the cached copy", async (t) => {
   const { client, other, service, gets } = await served(t);
   await client.create("s", { a: 1 });
   await client.get("s");
@@ -73,7 +73,7 @@ test("a change from whatever side ends the copy", async (t) => {
   }
 });
 
-test("an own write ends the copy before it resolves, also one read meanwhile", async (t) => {
+test("the client's own write invalidates the copy before it resolves, even one read meanwhile", async (t) => {
   const { client } = await served(t);
   await client.create("s", { a: 1 });
   await client.get("s");
@@ -90,7 +90,7 @@ test("an own write ends the copy before it resolves, also one read meanwhile", a
   assert.equal(client.nearCacheStats?.count, 0);
 });
 
-test("copies are frozen, and whoever wants to change one gets his own", async (t) => {
+test("cached copies are frozen, and a caller that wants to modify one gets a clone", async (t) => {
   const { client, gets } = await served(t);
   await client.create("s", { cart: { items: [1] }, at: new Date(5) });
   await client.create("plain", { cart: { items: [1] } });
@@ -109,7 +109,7 @@ test("copies are frozen, and whoever wants to change one gets his own", async (t
   assert.equal(gets(), 2);
 });
 
-test("a read that names a write takes only a copy of that write", async (t) => {
+test("a read that names a write uses only a cached copy of that write", async (t) => {
   const { client, gets } = await served(t);
   await client.create("s", { a: 1 });
   const { stamp } = await client.patch("s", { set: { a: 2 } });
@@ -121,7 +121,7 @@ test("a read that names a write takes only a copy of that write", async (t) => {
   assert.equal(gets(), 2);
 });
 
-test("a copy ends with its session, and all end with the connection", async (t) => {
+test("a copy expires with its session, and a disconnect clears all copies", async (t) => {
   const { client, server, gets, service } = await served(t);
   t.mock.timers.enable({ apis: ["Date"], now: service.nowMs });
   await client.create("s", { a: 1 }, { idleMs: 50 });
@@ -134,7 +134,7 @@ test("a copy ends with its session, and all end with the connection", async (t) 
   await assert.rejects(client.get("s"), SessioncastError);
 });
 
-test("copies do not count once the sidecar has been silent", async (t) => {
+test("cached copies are not used once the sidecar has been silent", async (t) => {
   const { client, gets } = await served(t);
   await client.create("s", { a: 1 });
   await client.get("s");
@@ -145,7 +145,7 @@ test("copies do not count once the sidecar has been silent", async (t) => {
   clock.mock.restore();
 });
 
-test("what has no room is dropped, here and at the sidecar", async (t) => {
+test("a copy that does not fit the near cache is dropped, and later reads stay correct", async (t) => {
   const { client, other, gets } = await served(t, { nearCache: { maxCount: 2, maxBytes: 9_999 } });
   for (let number = 0; number < 10; number++) await client.create(`s-${number}`, { a: number });
   for (let number = 0; number < 10; number++) await client.get(`s-${number}`);
@@ -159,7 +159,7 @@ test("what has no room is dropped, here and at the sidecar", async (t) => {
   assert.equal((await client.get<{ text: string }>("large"))?.attributes.text.length, 20_000);
 });
 
-test("what all clients keep copies of is bounded, and who goes without is told", async (t) => {
+test("the sidecar tracks a bounded number of copies, and tells clients to drop the rest", async (t) => {
   const { client, other, server } = await served(t);
   useLimits({ trackedMax: 5 });
   t.after(() => useLimits({}));
@@ -177,7 +177,7 @@ test("what all clients keep copies of is bounded, and who goes without is told",
   await until(() => server.tracked === 0);
 });
 
-test("without copies and watches nobody listens to changes", async (t) => {
+test("the sidecar does not listen for changes without copies or watches", async (t) => {
   const { client, other, service } = await served(t);
   await other.create("s", { a: 1 });
   await other.get("s");

@@ -12,14 +12,14 @@ import { warningsOf } from "../../support/client/warnings-of.ts";
 
 const invalid = (message: string) => ({ code: "SESSIONCAST_INVALID", message });
 
-test("a time may be a number, the same as text, or have a unit", () => {
+test("a duration may be a number, a numeric string, or have a unit", () => {
   const read = [1_000, "1000", ' "1000" ', "1s", "1.5 minutes", "0", 0, 0.2].map((value) =>
     durationOption("idleMs", value),
   );
   assert.deepEqual(read, [1_000, 1_000, 1_000, 1_000, 90_000, 0, 0, 1]);
 });
 
-test("what is no time is refused with its name, what came and what is meant", () => {
+test("an invalid duration is rejected with the option, the value and the expected form", () => {
   const meant = 'but has to be 0 to 315360000000 milliseconds, or a string such as "30m"';
   const wrong: readonly (readonly [unknown, string])[] = [
     [-1, "-1"],
@@ -46,7 +46,7 @@ test("what is no time is refused with its name, what came and what is meant", ()
   );
 });
 
-test("counts and texts are understood or refused likewise", () => {
+test("counts and strings are parsed or rejected in the same way", () => {
   const bounds = { min: 1, max: 1_000 };
   assert.deepEqual(
     [countOption("limit", 5, bounds), countOption("limit", "100", bounds)],
@@ -69,7 +69,7 @@ test("counts and texts are understood or refused likewise", () => {
   assert.throws(() => textOption("prefix", 5), invalid("prefix is 5, but has to be a string"));
 });
 
-test("a choice that is none is warned of once, and the default counts", async () => {
+test("an invalid choice warns once, and the default applies", async () => {
   const choices = ["error", "no-session"] as const;
   const warnings = await warningsOf(() => {
     for (const value of ["nosession", "nosession", undefined, "no-session", "error"]) {
@@ -82,7 +82,7 @@ test("a choice that is none is warned of once, and the default counts", async ()
   ]);
 });
 
-test("an option that does nothing is warned of once, with the right name", async () => {
+test("an unknown option warns once, and the warning suggests the right name", async () => {
   const known = ["socket", "timeoutMs", "idleMs", "prefix"];
   const warnings = await warningsOf(() => {
     const options = { ttl: 60, socketPath: "/s", timeout: 5, idle: 5, Prefix: "a", colour: "red" };

@@ -26,8 +26,8 @@ function runNode(...words: readonly string[]) {
   return { status, stdout, stderr };
 }
 
-describe("apps in either format", () => {
-  test("a loader that knows only CommonJS, as that of Jest, can load all of it", () => {
+describe("ESM and CommonJS apps", () => {
+  test("a CommonJS-only loader, such as Jest's, can load the whole package", () => {
     const script = `for (const entry of ${JSON.stringify(entryPoints)}) require(entry)`;
     const { status, stderr } = runNode("--no-experimental-require-module", "-e", script);
     deepEqual({ status, stderr }, { status: 0, stderr: "" });
@@ -50,7 +50,7 @@ describe("apps in either format", () => {
   });
 });
 
-test("a bundled Express app runs where nothing is installed", async (context) => {
+test("a bundled Express app runs without installed packages", async (context) => {
   const place = mkdtempSync(join(tmpdir(), "sessioncast-bundle-"));
   context.after(() => rmSync(place, { recursive: true }));
   const app = join(place, "app.cjs");
@@ -71,7 +71,7 @@ test("a bundled Express app runs where nothing is installed", async (context) =>
   deepEqual({ stdout, stderr }, { stdout: "true\n", stderr: "" });
 });
 
-describe("where it cannot run, it says why and what to do", () => {
+describe("an unsupported environment gets the reason and a remedy", () => {
   const node18 = `data:text/javascript,Object.defineProperty(process, "versions", {
     value: { ...process.versions, node: "18.20.8" },
   })`;

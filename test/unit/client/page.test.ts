@@ -44,7 +44,7 @@ test("the examples on the page run, one after the other", async (t) => {
   );
 });
 
-test("the page names every call, every option, every code and the right limits", () => {
+test("the page lists every call, option and error code, and the current limits", () => {
   const methods = Object.getOwnPropertyNames(Client.prototype);
   for (const name of methods.filter((method) => method !== "constructor")) {
     assert.match(page, new RegExp(`\`${name}[(\`]`), name);

@@ -40,7 +40,7 @@ test("a session is created, read, changed and destroyed", async (t) => {
   assert.equal(await client.get("s-1"), undefined);
 });
 
-test("writes to a session that is gone say so", async (t) => {
+test("a write to a missing session reports that it is missing", async (t) => {
   const { client } = await connected(t);
   await client.create("s-1", {});
   await client.destroy("s-1");
@@ -54,7 +54,7 @@ test("writes to a session that is gone say so", async (t) => {
   assert.deepEqual((await client.get("s-1"))?.attributes, { again: true });
 });
 
-test("values of many kinds come back as they were", async (t) => {
+test("values of many types round-trip", async (t) => {
   const { client } = await connected(t);
   const attributes = {
     date: new Date(1_700_000_000_123),
@@ -71,7 +71,7 @@ test("values of many kinds come back as they were", async (t) => {
   assert.deepEqual((await client.get("s-1"))?.attributes, attributes);
 });
 
-test("bytes are the app's own, not a view of what is received next", async (t) => {
+test("returned bytes are a copy, not a view of the receive buffer", async (t) => {
   const { client } = await connected(t);
   await client.create("s-1", { bytes: Buffer.alloc(100, 1) });
   await client.create("s-2", { bytes: Buffer.alloc(100, 2) });
@@ -92,7 +92,7 @@ test("objects are stored as plain maps, which clients in other languages can rea
   assert.equal(hex, "9281a46e616d65a16181a46e616d65a162");
 });
 
-test("dangerous names are names like any other and change no prototype", async (t) => {
+test("names like __proto__ are ordinary names and change no prototype", async (t) => {
   const { client } = await connected(t);
   const attributes: Record<string, unknown> = JSON.parse(
     '{"__proto__":{"polluted":1},"constructor":2,"toString":3,"inner":{"__proto__":{"p":1}}}',
@@ -109,7 +109,7 @@ test("dangerous names are names like any other and change no prototype", async (
   assert.equal("polluted" in {}, false);
 });
 
-test("an attribute that is undefined is not there", async (t) => {
+test("an undefined attribute is omitted", async (t) => {
   const { client } = await connected(t);
   await client.create("s-1", { a: 1, b: undefined });
   assert.deepEqual((await client.get("s-1"))?.attributes, { a: 1 });
@@ -117,7 +117,7 @@ test("an attribute that is undefined is not there", async (t) => {
   assert.deepEqual((await client.get("s-1"))?.attributes, { c: null });
 });
 
-test("lists come in pages", async (t) => {
+test("lists are paginated", async (t) => {
   const { client, service } = await connected(t);
   for (const id of ["a-1", "b-1", "b-2", "b-3"]) await client.create(id, {}, { idleMs: 1_000 });
   const expiresAt = service.nowMs + 1_000;
@@ -132,7 +132,7 @@ test("lists come in pages", async (t) => {
   assert.equal(await client.count(), 4);
 });
 
-test("the sidecar tells about itself", async (t) => {
+test("the sidecar reports its own state", async (t) => {
   const { client, service } = await connected(t);
   await client.ping();
   const stats = { sessions: 0, bytes: 2 ** 40, share: 0.5, peers: [{ name: "app-2" }] };
@@ -148,7 +148,7 @@ test("the sidecar tells about itself", async (t) => {
   });
 });
 
-test("keys are read again, or the client is told why not", async (t) => {
+test("a key reload succeeds, or the client gets the reason", async (t) => {
   const { client, service, server } = await connected(t);
   assert.deepEqual(await client.reloadKeys(), { uses: "1a2b3c4d", opens: ["5e6f7a8b"] });
   service.keyNames = "the key file /k is missing. Make one";
@@ -160,7 +160,7 @@ test("keys are read again, or the client is told why not", async (t) => {
   await client.ping();
 });
 
-test("what cannot be asked for rejects, and the connection goes on", async (t) => {
+test("an invalid request rejects, and the connection stays open", async (t) => {
   const { client } = await connected(t);
   const cycle: Record<string, unknown> = {};
   cycle.self = cycle;
@@ -186,7 +186,7 @@ test("what cannot be asked for rejects, and the connection goes on", async (t) =
   }
 });
 
-test("a value that asks for a session itself disturbs nothing", async (t) => {
+test("a value that makes a request while it is encoded corrupts nothing", async (t) => {
   const { client } = await connected(t);
   let inner: Promise<unknown> | undefined;
   class Reading {
@@ -212,7 +212,7 @@ test("an attribute that is not MessagePack rejects that request only", async (t)
   assert.deepEqual(both[1].value?.attributes, { a: unpack(pack(1)) });
 });
 
-test("what was read stays as it is while more is read", async (t) => {
+test("later reads do not change earlier results", async (t) => {
   const { client, path } = await connected(t);
   const near = await connect({ socket: path, nearCache: { maxCount: 9, maxBytes: 100_000 } });
   t.after(() => near.close());
@@ -230,7 +230,7 @@ test("what was read stays as it is while more is read", async (t) => {
   }
 });
 
-test("many requests in flight find their own replies", async (t) => {
+test("many requests in flight each get their own reply", async (t) => {
   const { client } = await connected(t);
   const ids = Array.from({ length: 500 }, (_, index) => `s-${index}`);
   await Promise.all(ids.map((id, index) => client.create(id, { index })));

@@ -53,7 +53,7 @@ function greet(socket: Socket, [, verb]: Frame): void {
   if (verb === Verb.hello) socket.write(greetingFrame());
 }
 
-test("a sidecar that stops is sent nothing any more, and the app is told", async (t) => {
+test("the client stops sending to a hung sidecar, and notifies the app", async (t) => {
   const { path, verbs, connections } = await serveSome(t, (socket, frame, connection) => {
     if (connection === 1) greet(socket, frame);
   });
@@ -78,7 +78,7 @@ test("a sidecar that stops is sent nothing any more, and the app is told", async
   assert.deepEqual(other, [Verb.create, Verb.touch]);
 });
 
-test("a sidecar that stops and goes on is found again", async (t) => {
+test("the client reconnects to a hung sidecar that resumes", async (t) => {
   const { path } = await serveSome(t, (socket, frame, connection) => {
     greet(socket, frame);
     if (connection > 1 && frame[1] === Verb.count) socket.write(frameOf([frame[0], 0, 5]));
@@ -93,7 +93,7 @@ test("a sidecar that stops and goes on is found again", async (t) => {
   assert.equal(await client.count(), 5);
 });
 
-test("who answers others is not taken for stopped for one request that times out", async (t) => {
+test("one timeout does not mark a sidecar as hung if it answers other requests", async (t) => {
   const { path, connections } = await serveSome(t, (socket, frame) => {
     greet(socket, frame);
     if (frame[1] === Verb.ping) socket.write(frameOf([frame[0], 0, null]));
@@ -107,7 +107,7 @@ test("who answers others is not taken for stopped for one request that times out
   assert.equal(connections(), 1);
 });
 
-test("nor for being silent as long as it may ask its peers", async (t) => {
+test("a sidecar is not marked as hung while it may be waiting for its peers", async (t) => {
   const { path, connections } = await serveSome(t, (socket, frame) => {
     greet(socket, frame);
     if (frame[1] === Verb.ping) socket.write(frameOf([frame[0], 0, null]));
@@ -120,7 +120,7 @@ test("nor for being silent as long as it may ask its peers", async (t) => {
   assert.equal(connections(), 1);
 });
 
-test("whoever does not say how long waits a second at most", async (t) => {
+test("the default timeout is at most one second", async (t) => {
   const { path, verbs } = await serveSome(t, greet);
   assert.ok(limits.clientTimeoutMsDefault <= 1_000);
   let nowMs = performance.now();

@@ -11,7 +11,7 @@ async function connected(t: TestContext) {
   return { ...fake, client };
 }
 
-test("a token gives back what it was issued for until its time is over", async (t) => {
+test("a token returns its data until it expires", async (t) => {
   const { client, service } = await connected(t);
   const token = await client.issue({ user: "ada" }, "30d", { owner: "ada" });
   assert.match(token, /^sct_[A-Za-z0-9_-]{43}$/);
@@ -24,7 +24,7 @@ test("a token gives back what it was issued for until its time is over", async (
   assert.equal(await client.verify(token), undefined);
 });
 
-test("what a sidecar knows of a token cannot be used as one", async (t) => {
+test("the data that a sidecar stores for a token cannot be used as a token", async (t) => {
   const { client } = await connected(t);
   const token = await client.issue({ user: "ada" }, 0);
   const { sessions } = await client.list();
@@ -35,7 +35,7 @@ test("what a sidecar knows of a token cannot be used as one", async (t) => {
   assert.equal((await client.verify(token))?.id, id);
 });
 
-test("one token is revoked, or all of an owner", async (t) => {
+test("tokens can be revoked singly or by owner", async (t) => {
   const { client } = await connected(t);
   const owner = "ada";
   const [first = "", second = "", third = ""] = await Promise.all(
@@ -50,7 +50,7 @@ test("one token is revoked, or all of an owner", async (t) => {
   assert.notEqual(await client.verify(third), undefined);
 });
 
-test("a token that arrives from another node while it is verified is known", async (t) => {
+test("a token that arrives from another node during verification is accepted", async (t) => {
   const { client, service } = await connected(t);
   const token = await client.issue({ user: "ada" }, "1h");
   const get = service.get.bind(service);
@@ -63,7 +63,7 @@ test("a token that arrives from another node while it is verified is known", asy
   assert.equal(looks, 2);
 });
 
-test("a renewed token counts for the requests under way, and no longer", async (t) => {
+test("a renewed token stays valid only for requests already in flight", async (t) => {
   const { client, service } = await connected(t);
   const old = await client.issue({ user: "ada" }, "1h", { owner: "ada" });
   const renewed = String(await client.renew(old, "2h"));
@@ -96,7 +96,7 @@ test("a token that is revoked while it is renewed has no successor", async (t) =
   assert.equal(await client.count(), 0);
 });
 
-test("apps with prefixes of their own do not take each other's tokens", async (t) => {
+test("apps with different prefixes do not accept each other's tokens", async (t) => {
   const { client, path } = await connected(t);
   const shop = await connect({ socket: path, timeoutMs: 60_000, tokenPrefix: "shop:token:" });
   t.after(() => shop.close());
@@ -105,7 +105,7 @@ test("apps with prefixes of their own do not take each other's tokens", async (t
   assert.notEqual(await shop.verify(token), undefined);
 });
 
-test("without a sidecar nobody says that a token does not count", async (t) => {
+test("an unavailable sidecar is not reported as an invalid token", async (t) => {
   const { client, server } = await connected(t);
   const token = await client.issue({}, "1h");
   await server.close();

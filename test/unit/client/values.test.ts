@@ -31,7 +31,7 @@ function nested(depth: number, wrap: (inner: unknown) => unknown): unknown {
   return value;
 }
 
-test("values of every kind that may be stored come back", () => {
+test("values of every storable type round-trip", () => {
   const values = [
     [undefined, null, true, 0.1, -1, 2 ** 40, "é€😀", ""],
     [10n, -(2n ** 63n), 2n ** 64n, -(2n ** 200n), 2n ** 70_000n],
@@ -60,7 +60,7 @@ test("values of every kind that may be stored come back", () => {
   assert.deepEqual(roundTrip(keyed), { 1: 1, "1a": 2, true: 3, null: 4, 1.5: 5 });
 });
 
-test("what a decoder would build beyond plain data is refused", () => {
+test("encodings of anything but plain data are rejected", () => {
   const hostile = {
     "a record definition": "d47240 91a161 01",
     "a record definition with two octets": "d5724001 91a161 01",
@@ -97,7 +97,7 @@ test("what a decoder would build beyond plain data is refused", () => {
   assert.equal(Reflect.get({}, "a"), undefined);
 });
 
-test("five kinds of extensions are read, whatever their length and content, and no other", () => {
+test("exactly five extension types are decoded, whatever their length and content", () => {
   const read = new Set<number>();
   const tagOf: Record<number, string> = { 1: "d4", 2: "d5", 4: "d6", 8: "d7", 16: "d8" };
   for (let type = 0; type < 256; type++) {
@@ -118,7 +118,7 @@ test("five kinds of extensions are read, whatever their length and content, and 
   assert.deepEqual([...read], [0, 0x42, 0x73, 0x74, 0xff]);
 });
 
-test("a size that is only claimed is refused, whatever has it", () => {
+test("a declared size beyond the input is rejected for every type", () => {
   for (const tag of ["c4", "c7", "d9"]) assert.throws(() => unpack(`${tag}ff`), isInvalid, tag);
   for (const tag of ["c5", "c8", "da", "dc", "de"]) {
     for (const rest of ["", "ff", "ffff", "ffff74"]) {
@@ -137,7 +137,7 @@ test("a size that is only claimed is refused, whatever has it", () => {
   assert.throws(() => unpack(greedy.join("")), isInvalid);
 });
 
-test("values nest so far and no further, when they are packed and when they are unpacked", () => {
+test("nesting depth is limited in both encoding and decoding", () => {
   const max = limits.valueDepthMax;
   const foreign = new Packr({ useRecords: false, moreTypes: true });
   const wraps = {
@@ -158,7 +158,7 @@ test("values nest so far and no further, when they are packed and when they are 
   }
 });
 
-test("what could not be read again is not stored", () => {
+test("a value that could not be decoded again is not stored", () => {
   const unreadable = {
     error: new Error("e"),
     pattern: /a/,
@@ -170,7 +170,7 @@ test("what could not be read again is not stored", () => {
   }
 });
 
-test("a report is a map of plain values, and anything else is none", () => {
+test("a report must be a map of plain values", () => {
   const report = (hex: string) => unpackReport(Buffer.from(hex, "hex"));
   assert.deepEqual(report("82a161cf0000010000000000a16293c0c2a3612f62"), {
     a: 2 ** 40,

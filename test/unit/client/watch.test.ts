@@ -25,7 +25,7 @@ async function connected(t: TestContext) {
   return { ...fake, client, events, listener };
 }
 
-test("a watch tells of the sessions of its prefix, whoever changes them", async (t) => {
+test("a watch reports changes to sessions under its prefix from any client", async (t) => {
   const { client, service, events, listener } = await connected(t);
   const watch = await client.watch({ prefix: "app:" }, listener);
   await client.create("app:1", { a: 1 });
@@ -48,7 +48,7 @@ test("a watch tells of the sessions of its prefix, whoever changes them", async 
   assert.equal(service.isObserved, false);
 });
 
-test("several watches of one client are told apart", async (t) => {
+test("several watches of one client are independent", async (t) => {
   const { client, events, listener } = await connected(t);
   const all: SessionEvent[] = [];
   await client.watch({}, (event) => all.push(event));
@@ -70,7 +70,7 @@ test("a connection has a bounded number of watches", async (t) => {
   });
 });
 
-test("after a break the watch goes on, and says that something may be missing", async (t) => {
+test("a watch resumes after a disconnect, and reports that events may be missing", async (t) => {
   const { client, server, service, path, events, listener } = await connected(t);
   const alive = setInterval(() => {}, 3_600_000);
   t.after(() => clearInterval(alive));
@@ -85,7 +85,7 @@ test("after a break the watch goes on, and says that something may be missing", 
   assert.deepEqual(events[1], { type: "created", id: "s" });
 });
 
-test("a watcher that does not read is told how much it missed: something", async (t) => {
+test("a watcher that does not read is told that it missed events", async (t) => {
   const { path, service, server } = await serveFake(t, { unsentBytesMax: 50_000 });
   const raw = await RawClient.greet(t, path);
   await raw.ask([2, 14, ""]);
@@ -111,7 +111,7 @@ test("a watcher that does not read is told how much it missed: something", async
   assert.ok(kinds.length < 10);
 });
 
-test("what a listener throws does not harm the connection", async (t) => {
+test("a listener that throws does not break the connection", async (t) => {
   const { client } = await connected(t);
   const { thrown, restore } = catchThrown();
   await client.watch({}, () => {
@@ -123,7 +123,7 @@ test("what a listener throws does not harm the connection", async (t) => {
   await client.ping();
 });
 
-test("a watch that is asked for before there is a connection tells of what comes", async (t) => {
+test("a watch started before the client connects reports later events", async (t) => {
   const { path, service } = await serveFake(t);
   const client = createClient({ socket: path, timeoutMs: 60_000 });
   t.after(() => client.close());
@@ -133,7 +133,7 @@ test("a watch that is asked for before there is a connection tells of what comes
   await until(() => events.some(({ type }) => type === "created"));
 });
 
-test("however many events of one turn, they come in frames that a client takes", async (t) => {
+test("any number of events in one turn is split into frames that a client accepts", async (t) => {
   const { client, service, events, listener } = await connected(t);
   const count = 20_000;
   const id = (index: number) => `${"x".repeat(240)}${index}`;
@@ -143,7 +143,7 @@ test("however many events of one turn, they come in frames that a client takes",
   assert.equal(events.at(-1)?.id, id(count - 1));
 });
 
-test("a watch keeps its process until it is closed, also without a sidecar", async (t) => {
+test("a watch keeps the process alive until it is closed, even without a sidecar", async (t) => {
   const { path, service, server } = await serveFake(t);
   const module = new URL("../../../src/client/connect.js", import.meta.url).href;
   const source = `

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { fileOf, given, refusal } from "../../support/configuration-sources.ts";
 
-describe("a file as people and their tools write it", () => {
+describe("tolerated file syntax", () => {
   const plain = '{\n  "cluster": "shop",\n  "local": { "socket": "/run/café.sock" }\n}\n';
   const meant = { cluster: "shop", "local.socket": "/run/café.sock" };
   const bigEndian = Buffer.from(`\ufeff${plain}`, "utf16le").swap16();
@@ -30,13 +30,13 @@ describe("a file as people and their tools write it", () => {
     test(how, () => assert.deepEqual(given({ file: fileOf(content) }), meant));
   }
 
-  test("what is in a text stays there", () => {
+  test("strings that look like comments or syntax stay unchanged", () => {
     const socket = "/run/a // b, ] # c /* ‘d’ TRUE */.sock";
     assert.deepEqual(given({ file: fileOf({ local: { socket } }) }), { "local.socket": socket });
   });
 });
 
-describe("a file that cannot be understood", () => {
+describe("a file that cannot be parsed", () => {
   const malformed: readonly (readonly [string | Uint8Array, string, RegExp])[] = [
     ['{\n  "cluster": x\n}', "line 2, column 14", /text needs double quotes/],
     ['{ "cluster": "a"', "line 1, column 17", /missing at the end/],
@@ -54,7 +54,7 @@ describe("a file that cannot be understood", () => {
     [Buffer.from('{\n "node": "caf\xe9" }', "latin1"), "line 2, column 14", /UTF-8/],
   ];
   for (const [content, position, remedy] of malformed) {
-    test(`is located: ${JSON.stringify(String(content).slice(0, 30))}`, () => {
+    test(`the error has a position: ${JSON.stringify(String(content).slice(0, 30))}`, () => {
       const file = fileOf(content);
       const error = refusal({ file });
       assert.equal(error.code, "E_CONFIG_JSON");
@@ -76,7 +76,7 @@ describe("a file that cannot be understood", () => {
     ["null", /does not begin with \{$/],
   ];
   for (const [content, fact] of others) {
-    test(`is told for what it is: ${JSON.stringify(content)}`, () => {
+    test(`the error names the mistake: ${JSON.stringify(content)}`, () => {
       const error = refusal({ file: fileOf(content) });
       assert.equal(error.code, "E_CONFIG_JSON");
       assert.match(error.fact, fact);
@@ -84,7 +84,7 @@ describe("a file that cannot be understood", () => {
     });
   }
 
-  test("one that is missing, a directory or too large is named with the reason", () => {
+  test("a missing file, a directory and an oversized file are reported with the reason", () => {
     for (const [file, reason] of [
       ["/nowhere/missing.json", "/nowhere/missing.json cannot be read (ENOENT)"],
       ["/tmp/", "/tmp cannot be read (EISDIR)"],
@@ -115,18 +115,18 @@ describe("keys of the file", () => {
     });
   }
 
-  test("names of the language's own are no keys", () => {
+  test("built-in JavaScript property names are not valid keys", () => {
     for (const name of ["__proto__", "constructor", "toString"]) {
       const file = fileOf(`{ "${name}": { "x": 1 } }`);
       assert.equal(refusal({ file }).code, "E_CONFIG_KEY", name);
     }
   });
 
-  test("a section that is no object is an error", () => {
+  test("a section that is not an object is an error", () => {
     assert.match(refusal({ file: fileOf({ gossip: 7 }) }).fact, /^gossip is 7 .*section$/);
   });
 
-  test("a wrong value is told with its line", () => {
+  test("a wrong value is reported with its line", () => {
     const file = fileOf('{\n "gossip": {\n "ttl": 1,\n "port": 0 } }');
     assert.equal(refusal({ file }).fact, `gossip.port is 0 (file: ${file}, line 4)`);
   });

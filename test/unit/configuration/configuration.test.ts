@@ -22,7 +22,7 @@ describe("defaults", () => {
     assert.deepEqual(file, load().configuration);
   });
 
-  test("the page of keys has a row with the default of each key, and no other row", () => {
+  test("the configuration reference lists exactly the keys, with their defaults", () => {
     const page = readFileSync(new URL("manual/reference/configuration.md", shipped), "utf8");
     const rows = [...page.matchAll(/^\| `([^`]+)` *\|[^|]*\| ([^|]*?) *\|/gm)];
     assert.deepEqual(
@@ -36,7 +36,7 @@ describe("defaults", () => {
     }
   });
 
-  test("every default is a value that its own setting allows", () => {
+  test("every default is valid for its setting", () => {
     for (const key of configurationKeys) {
       assert.deepEqual(schema[key].read(schema[key].default), schema[key].default, key);
     }
@@ -92,7 +92,7 @@ describe("precedence", () => {
   const environment = { SESSIONCAST_GOSSIP_PORT: "1002", SESSIONCAST_LOG_LEVEL: "error" };
   const flags = { "log.level": "debug" } as const;
 
-  test("defaults < file < environment < flags, and each origin is told", () => {
+  test("defaults < file < environment < flags, and each value's source is reported", () => {
     const { configuration, origins } = load({ file, environment, flags });
     assert.equal(configuration.sessions.idleMs, 1_800_000);
     assert.equal(configuration.cluster, "of-file");
@@ -127,7 +127,7 @@ describe("precedence", () => {
 });
 
 describe("environment", () => {
-  test("names are the keys in upper snake", () => {
+  test("variable names are the keys in upper snake case", () => {
     assert.equal(
       environmentName("gossip.receiveBufferBytes"),
       "SESSIONCAST_GOSSIP_RECEIVE_BUFFER_BYTES",
@@ -140,7 +140,7 @@ describe("environment", () => {
     assert.equal(configuration.local.socket, "/run/s.sock");
   });
 
-  test("where credentials are is told by a variable of the service manager", () => {
+  test("CREDENTIALS_DIRECTORY sets the credentials directory", () => {
     const directory = (environment: ConfigurationSources["environment"]) =>
       load({ environment }).credentialsDirectory;
     const given = "/run/credentials/sessioncast.service";
@@ -149,7 +149,7 @@ describe("environment", () => {
     assert.equal(directory({}), undefined);
   });
 
-  test("both names of the socket agree or are refused", () => {
+  test("the two socket variables must agree", () => {
     const environment = { SESSIONCAST_SOCKET: "/a", SESSIONCAST_LOCAL_SOCKET: "/b" };
     assert.match(refusal({ environment }).fact, /SESSIONCAST_SOCKET.*SESSIONCAST_LOCAL_SOCKET/);
     assert.equal(
@@ -159,7 +159,7 @@ describe("environment", () => {
     );
   });
 
-  test("an unknown variable is an error that names the nearest", () => {
+  test("an unknown variable is an error that suggests the closest name", () => {
     const error = refusal({ environment: { SESSIONCAST_GOSIP_PORT: "1" } });
     assert.equal(error.code, "E_CONFIG_KEY");
     assert.match(error.fact, /SESSIONCAST_GOSIP_PORT/);
@@ -203,7 +203,7 @@ describe("values", () => {
     ["log.level", ["debug", "error"], ["trace", ""]],
   ];
   for (const [key, allowed, refused] of cases) {
-    test(`${key} takes what it should and nothing else`, () => {
+    test(`${key} accepts only valid values`, () => {
       const variable = environmentName(key);
       for (const value of allowed) {
         const { entries } = load({ environment: { [variable]: value } });
@@ -220,35 +220,35 @@ describe("values", () => {
     });
   }
 
-  test("what a mode must not give to everybody, it can give to a group", () => {
+  test("a socket mode open to everyone is rejected, and the remedy suggests a group", () => {
     const { remedy } = refusal({ file: fileOf({ local: { socketMode: "0666" } }) });
     assert.match(remedy, /"0660" \(owner and group\).*nothing for others.*into its group/);
     assert.equal(refusal({ file: fileOf({ local: { socketMode: 666 } }) }).code, "E_CONFIG_VALUE");
   });
 
-  test("a wrong flag is named by the flag", () => {
+  test("the error for a wrong flag names the flag", () => {
     assert.match(refusal({ flags: { "gossip.port": "x" } }).fact, /"x" \(flag: --port\)$/);
   });
 
-  test("a long wrong value is cut", () => {
+  test("a long wrong value is truncated in the error", () => {
     const error = refusal({ flags: { "log.level": "x".repeat(5_000) } });
     assert.ok(error.fact.length < 200);
   });
 
-  test("numbers that are none are refused from the file too", () => {
+  test("invalid numbers are rejected in the file too", () => {
     for (const port of [1.5, null, true, [1], 1e99]) {
       assert.equal(refusal({ file: fileOf({ gossip: { port } }) }).code, "E_CONFIG_VALUE");
     }
   });
 });
 
-describe("the name of the node", () => {
-  test("it is the host name unless one is set", () => {
+describe("the node name", () => {
+  test("the node name defaults to the host name", () => {
     assert.equal(resolveNodeName("", "app-1"), "app-1");
     assert.equal(resolveNodeName("b", "app-1"), "b");
   });
 
-  test("a host name that is no valid name is an error with a remedy", () => {
+  test("a host name that is not a valid node name is an error with a remedy", () => {
     assert.throws(() => resolveNodeName("", "a b"), { code: "E_NODE_NAME" });
     assert.throws(() => resolveNodeName("", "x".repeat(65)), { code: "E_NODE_NAME" });
   });

@@ -36,7 +36,7 @@ test("the receive buffer fits the default net.core.rmem_max", () => {
   ok(gossip.receiveBufferBytes <= 212_992);
 });
 
-test("the sidecar has the user and the program of the image", () => {
+test("the sidecar container uses the image's user and program", () => {
   const image = readFileSync(new URL("../../../../config/Dockerfile", import.meta.url), "utf8");
   const { runAsUser, runAsGroup } = sidecarSpec.securityContext;
   ok(image.includes(`\nUSER ${runAsUser}:${runAsGroup}\n`));

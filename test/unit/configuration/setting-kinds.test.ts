@@ -22,7 +22,7 @@ const typed: readonly (readonly [ConfigurationKey, SettingValue, readonly string
 ];
 
 for (const [key, meant, texts] of typed) {
-  test(`${key} is understood as it is written`, () => {
+  test(`${key} is parsed as people write it`, () => {
     for (const text of texts) {
       const expected = { [key]: meant };
       assert.deepEqual(given({ file: fileOf({ [key]: text }) }), expected, text);
@@ -32,7 +32,7 @@ for (const [key, meant, texts] of typed) {
   });
 }
 
-test("digits are a name or a mode where one is needed, and a list may be one of lists", () => {
+test("a number is accepted as a name or a mode, and comma-separated list items are split", () => {
   const file = fileOf({ cluster: 7, local: { socketMode: 600 }, gossip: { peers: ["a,b", "c"] } });
   const meant = { cluster: "7", "local.socketMode": "600", "gossip.peers": ["a", "b", "c"] };
   assert.deepEqual(given({ file }), meant);

@@ -17,7 +17,7 @@ import { recordsOf, storeWith } from "../../support/replica/store-model.ts";
 
 const time = 1_000_000_000_000;
 
-test("the octets charged are those of the records, also after a session grew", () => {
+test("the byte count matches the records, even after a session grew", () => {
   const store = storeWith({ bytesMax: 10_000 });
   for (let n = 0; n < 10; n++) store.apply(created(`s${n}`, time, ""), 0);
   for (let n = 0; n < 10; n++) store.apply(created(`s${n}`, time + 1, "v".repeat(5_000)), 0);
@@ -26,7 +26,7 @@ test("the octets charged are those of the records, also after a session grew", (
   assert.equal(held <= 10_000, true, `${held} octets held`);
 });
 
-test("a donor sends one window at most, whatever a credit claims to have", () => {
+test("a donor sends at most one window, whatever a credit claims", () => {
   const outbox = new RecordingOutbox();
   const store = storeWith();
   for (let n = 0; n < 5_000; n++) store.apply(created(`s${n}`, time, "v".repeat(200)), 0);
@@ -43,7 +43,7 @@ test("a donor sends one window at most, whatever a credit claims to have", () =>
   assert.equal(outbox.sent.length <= limits.transferWindowChunks, true);
 });
 
-test("a number that a heartbeat announced first is news when it arrives late", () => {
+test("a late frame counts as new even if a heartbeat announced its number first", () => {
   const stream = new IncomingStream(new Prng(1));
   stream.announce(5, 0);
   assert.equal(stream.accept(5, 1), true);

@@ -19,7 +19,7 @@ function endless(id: string, time: number): SessionDelta {
   return { ...created(id, time), expiry: { stamp, idleMs: most, idleDeadlineMs: most } };
 }
 
-test("a session with the longest idle time that octets can say is used, moved and sent on", () => {
+test("a session with the largest encodable idle time can be touched, rotated and sent", () => {
   const lone = withReadyPeer();
   lone.receiveDeltas(1, endless("s", lone.peerTime));
   const { replica, now } = lone;
@@ -41,7 +41,7 @@ test("a session with the longest idle time that octets can say is used, moved an
 /** In 2514; counted in slots of two seconds, its low 32 bits are those of -1. */
 const farMs = (2 ** 33 - 1) * limits.expirySlotMs;
 
-test("the stub of a session that ends after all time can be stored, passed on and swept", () => {
+test("a stub with an extremely late expiry can be stored, sent and swept", () => {
   const lone = new LoneReplica({ countMax: 1 });
   lone.settle();
   const far = (id: string): SessionDelta => {
@@ -70,7 +70,7 @@ function holding(list: Attribute[]): SessionDelta {
   return { id: "s", life: undefined, floor: undefined, attributes: list, expiry: undefined };
 }
 
-test("a record of very many attributes is merged like any other, and before long", () => {
+test("a record with very many attributes merges correctly and quickly", () => {
   const [older, newer] = [holding(attributes(150_000, 5)), holding(attributes(1_000, 6))];
   const oneWay = joinOf([older, newer, older]);
   const otherWay = joinOf([newer, older]);
@@ -79,7 +79,7 @@ test("a record of very many attributes is merged like any other, and before long
   assert.equal(earliestTime(oneWay.state), 5);
 });
 
-test("many attributes are merged as they are one by one, also when a name comes twice", () => {
+test("merging many attributes at once equals merging them singly, even with duplicate names", () => {
   const twice = attributes(600, 3).flatMap((attribute, index) => [
     attribute,
     { ...attribute, stamp: { time: 3 + (index % 3), tag: 1 }, value: `${index % 2}` },

@@ -58,7 +58,7 @@ for (const command of [
   });
 }
 
-test("a request of indexed Spring that changes nothing sends nothing", async (t) => {
+test("an indexed Spring Session request that changes nothing sends nothing", async (t) => {
   const { cluster, one, two, costOf, passBeat } = await withSessions(t);
   await one("SADD", "expirations", "1");
   await one("APPEND", "expires", "");
@@ -78,7 +78,7 @@ test("a request of indexed Spring that changes nothing sends nothing", async (t)
   assert.deepEqual(await two("HGETALL", spring), shown);
 });
 
-test("Spring's time of access is read as Java serializes it", async (t) => {
+test("Spring's last access time is parsed from Java serialization", async (t) => {
   const { cluster, one, costOf, passBeat } = await withSessions(t);
   const ofHex = (hex: string) => Buffer.from(hex, "hex").toString("latin1");
   const number = "000576616c7565787200106a6176612e6c616e672e4e756d62657286ac951d0b94e08b0200007870";
@@ -122,7 +122,7 @@ for (const savedAgoMs of [50, 5_000]) {
     ["PERSIST", "key"],
     ["DEL", "key"],
   ]) {
-    test(`${later[0]} on a late clock beats a renewal ${savedAgoMs} ms after a save`, async (t) => {
+    test(`${later[0]} on a clock that is behind beats a renewal ${savedAgoMs} ms after a save`, async (t) => {
       const { cluster, sides, one, two, passBeat, counters } = await withSessions(t);
       sides[1].node.replica.time.move(-200);
       if (savedAgoMs < 500) passBeat();
@@ -140,7 +140,7 @@ for (const savedAgoMs of [50, 5_000]) {
     });
   }
 
-  test(`of two renewals ${savedAgoMs} ms after a save, the later one counts`, async (t) => {
+  test(`the later of two renewals wins, ${savedAgoMs} ms after a save`, async (t) => {
     for (const order of [0, 1]) {
       const { cluster, one, two } = await withSessions(t);
       await one("SET", "key", "saved", "EX", 1800);
@@ -156,7 +156,7 @@ for (const savedAgoMs of [50, 5_000]) {
   });
 }
 
-test("a time of access does not get into a hash that was begun anew", async (t) => {
+test("a deferred access time is not written into a recreated hash", async (t) => {
   const { cluster, one, two } = await withSessions(t);
   await one("HSET", spring, "lastAccessedTime", 11_000);
   await two("FLUSHDB");
@@ -165,7 +165,7 @@ test("a time of access does not get into a hash that was begun anew", async (t) 
   assert.deepEqual(await one("HKEYS", spring), { type: "*", items: ["creationTime"] });
 });
 
-test("a save of a value that a third node lacks is a real save", async (t) => {
+test("a save is not deferred if a third node lacks the value", async (t) => {
   const { cluster, one, two, serve } = await withSessions(t, { nodes: 3 });
   const three = serve(cluster.node(2)).connect();
   cluster.linked = (from, to) => from !== 0 || to !== 2;
@@ -177,7 +177,7 @@ test("a save of a value that a third node lacks is a real save", async (t) => {
   await underWay;
 });
 
-test("a peer's value counts as everywhere a second later", async (t) => {
+test("a peer's value counts as fully replicated after a second", async (t) => {
   const { cluster, one, two, costOf, passBeat } = await withSessions(t);
   await two("SET", "key", "new", "EX", 1800);
   cluster.advance(600);
@@ -185,7 +185,7 @@ test("a peer's value counts as everywhere a second later", async (t) => {
   assert.equal(await costOf(() => one("SET", "key", "new", "EX", 1800)), 0);
 });
 
-test("a node that stops in order sends what it has deferred", async (t) => {
+test("a graceful stop sends deferred renewals", async (t) => {
   const { cluster, sides, one, two } = await withSessions(t);
   await one("EXPIRE", "key", 1800);
   const renewed = await endOf(one);
@@ -194,7 +194,7 @@ test("a node that stops in order sends what it has deferred", async (t) => {
   assert.equal(await endOf(two), renewed);
 });
 
-test("steady renewals start no comparison of digests, and send a datagram a heartbeat", async (t) => {
+test("steady renewals start no digest comparison, and send one datagram per heartbeat", async (t) => {
   const { cluster, one, two, counters } = await withSessions(t);
   const before = { ...counters.stream, ...counters.reconcile };
   for (let step = 0; step < 100; step++) {

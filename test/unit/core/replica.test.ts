@@ -46,7 +46,7 @@ function donorBeats(lone: LoneReplica, digit: string, count: number): void {
   lone.receiveFrom(digit.repeat(24), `donor:${digit}`, "unicast", heartbeat);
 }
 
-test("a joiner takes the state from the peer with the most, and when it dies from another", () => {
+test("a joiner pulls from the fullest peer, and from another if that one dies", () => {
   for (const order of [
     ["1", "2"],
     ["2", "1"],
@@ -62,7 +62,7 @@ test("a joiner takes the state from the peer with the most, and when it dies fro
   }
 });
 
-test("a joiner that is refused asks again after a pause, not at the speed of the network", () => {
+test("a refused joiner pauses before it asks again", () => {
   const lone = new LoneReplica();
   let wants = 0;
   for (; lone.nowMs < 1_000; lone.nowMs += 1) {
@@ -104,7 +104,7 @@ test("a session that grew beyond any single write on both sides of a partition r
   assert.equal(view?.attributes.length, 2 * limits.attributesPerSessionMax);
 });
 
-test("a write is due at once, and the tick after it sends it", () => {
+test("a write makes a tick due at once, and that tick sends it", () => {
   const lone = new LoneReplica();
   lone.settle();
   lone.replica.sessions.create("s", value, byDefault, lone.now);
@@ -114,7 +114,7 @@ test("a write is due at once, and the tick after it sends it", () => {
   assert(lone.replica.deadline() > lone.nowMs);
 });
 
-test("after data the heartbeats climb a ladder, then come twice a second", () => {
+test("after data, heartbeats back off to two per second", () => {
   const lone = new LoneReplica();
   lone.settle();
   lone.replica.sessions.create("s", value, byDefault, lone.now);
@@ -172,7 +172,7 @@ function disturb(lone: LoneReplica, prng: Prng, sequence: number): number {
   return sequence;
 }
 
-test("after a tick the deadline lies ahead, whatever came before", () => {
+test("the next deadline is always in the future after a tick", () => {
   for (let seed = 1; seed <= 20; seed++) {
     const prng = new Prng(seed);
     const lone = new LoneReplica();
@@ -188,7 +188,7 @@ test("after a tick the deadline lies ahead, whatever came before", () => {
   }
 });
 
-test("a loss too large for one NAK is asked for in several, a moment apart", () => {
+test("a loss too large for one NAK is requested in several spaced NAKs", () => {
   const lone = new LoneReplica();
   lone.settle();
   lone.receive(peerHeartbeat({ sequence: 1 }));
@@ -199,7 +199,7 @@ test("a loss too large for one NAK is asked for in several, a moment apart", () 
   assert.equal(lone.outbox.framesOf(Tag.nak).length, 3);
 });
 
-test("a hello is answered at once by a heartbeat to who asked, and to nobody else", () => {
+test("a hello is answered at once by a heartbeat to its sender only", () => {
   const lone = new LoneReplica();
   lone.settle();
   lone.receive(peerHeartbeat({ hello: true, phase: "joining" }));
@@ -210,7 +210,7 @@ test("a hello is answered at once by a heartbeat to who asked, and to nobody els
   assert.deepEqual([answer.name, answer.hello, answer.phase], ["self", false, "ready"]);
 });
 
-test("a ping is acknowledged with its nonce, and to who is known to live with the time", () => {
+test("a ping's ack has its nonce, and also the time if the peer is verified", () => {
   const ping = { tag: Tag.ping, nonce: 77 } as const;
   const ack = { tag: Tag.ack, nonce: 77 };
   const lone = new LoneReplica();
@@ -221,7 +221,7 @@ test("a ping is acknowledged with its nonce, and to who is known to live with th
   assert.deepEqual([to, frames[0], frames[1]?.tag], [peerAddress, ack, Tag.heartbeat]);
 });
 
-test("a replica does not listen to itself", () => {
+test("a replica ignores its own datagrams", () => {
   const lone = new LoneReplica();
   const boot = "00000000aaaa000000000001";
   const datagram = {
@@ -279,7 +279,7 @@ test("gaps of a departed peer are counted apart from those that repair gave up",
   assert.deepEqual([naks.sent, naks.sequencesAbandoned, naks.sequencesLost], [0, 3, 0]);
 });
 
-test("a difference that lasts starts a round, one that repair clears in time does not", () => {
+test("a lasting digest mismatch starts a round, but one that repair fixes in time does not", () => {
   const lone = new LoneReplica();
   lone.settle();
   const different = peerHeartbeat({ digest: { high: 1, low: 1 }, count: 1 });
@@ -293,7 +293,7 @@ test("a difference that lasts starts a round, one that repair clears in time doe
   assert.equal(lone.replica.counters.reconcile.rounds, 1);
 });
 
-test("a node that leaves begins a round with a peer who lacks something, and soon", () => {
+test("a leaving node soon starts a round with a peer that lacks records", () => {
   const lone = withReadyPeer();
   lone.replica.leave(lone.now);
   lone.tick();
@@ -310,7 +310,7 @@ function differs(lone: LoneReplica, number: number): void {
   lone.receiveFrom(`00000000aaaa00000000001${number}`, `p:${number}`, "unicast", heartbeat);
 }
 
-test("a node that leaves compares with all who lack something, whenever the last round was", () => {
+test("a leaving node compares with every peer that lacks records, even after a recent round", () => {
   const lone = withReadyPeer();
   differs(lone, 1);
   lone.pass(limits.mismatchMs);
@@ -344,7 +344,7 @@ function fruitlessRounds(lone: LoneReplica, seconds: number): number[] {
   return roundsMs;
 }
 
-test("rounds with a peer that bring nothing new become rarer, and never stop", () => {
+test("fruitless rounds with a peer back off, but never stop", () => {
   const lone = new LoneReplica();
   lone.settle();
   const roundsMs = fruitlessRounds(lone, 600);
@@ -381,7 +381,7 @@ test("the next round starts soon after the obstacle to rounds has gone", () => {
   assert(nextMs() <= 3_000, "after a loss");
 });
 
-test("stores with nothing in common tell some leaves a second, and pull the rest", () => {
+test("disjoint stores exchange a limited number of leaf digests per second, and pull the rest", () => {
   const lone = withReadyPeer();
   for (let number = 0; number < 60_000; number++) {
     lone.replica.sessions.create(`s${number}`, [], byDefault, lone.now);
@@ -407,7 +407,7 @@ test("stores with nothing in common tell some leaves a second, and pull the rest
   assert.equal(talk().told, limits.leavesToldPerRoundMax);
 });
 
-test("where few of a node's leaves differ, beyond what is told, these are pulled", () => {
+test("over the leaf digest budget, the few differing leaves of a trie node are pulled", () => {
   const lone = withReadyPeer();
   for (let number = 0; number < 60_000; number++) {
     lone.replica.sessions.create(`s${number}`, [], byDefault, lone.now);
@@ -425,7 +425,7 @@ test("where few of a node's leaves differ, beyond what is told, these are pulled
   assert.deepEqual(talk(4_094, 9), [{ level: 3, prefix: 4_094 }]);
 });
 
-test("a range that waits to be pulled is not asked for twice", () => {
+test("a range that is queued for a pull is not requested twice", () => {
   const lone = withReadyPeer();
   const ranges = Array.from({ length: 600 }, (_, prefix) => ({ level: 4, prefix }));
   const asked: number[] = [];
@@ -471,7 +471,7 @@ function overloaded(lone: LoneReplica, seconds: number, writesPerSecond: number)
   return { begun, answered };
 }
 
-test("a node that is behind with sending compares by sixteenths, and all once it is not", () => {
+test("a node with a send backlog compares one sixteenth at a time until it catches up", () => {
   const lone = new LoneReplica(slowSender);
   lone.settle();
   overloaded(lone, 3, 200);
@@ -492,7 +492,7 @@ test("a node that is behind with sending compares by sixteenths, and all once it
   assert(calm.begun.every(({ level }) => level === 0));
 });
 
-test("what still waits to be sent is no difference that a node which is behind tells of", () => {
+test("a node with a send backlog does not report unsent changes as differences", () => {
   const lone = new LoneReplica(slowSender);
   lone.settle();
   lone.receiveDeltas(1, created("sent", lone.peerTime));
@@ -519,7 +519,7 @@ test("what still waits to be sent is no difference that a node which is behind t
   assert.deepEqual(askedOf(leaves[1] ?? 0), [true, true], "unless nobody else would have it then");
 });
 
-test("a leaving peer is answered also by a node that is behind", () => {
+test("a node with a send backlog still answers a leaving peer", () => {
   const lone = new LoneReplica(slowSender);
   lone.settle();
   overloaded(lone, 4, 200);
@@ -532,7 +532,7 @@ test("a leaving peer is answered also by a node that is behind", () => {
   assert(lone.outbox.framesOf(Tag.offer).length > 0);
 });
 
-test("a peer that lacks something has its turn beside one that always does", () => {
+test("a peer that always differs does not starve another peer of rounds", () => {
   const lone = withReadyPeer();
   differs(lone, 1);
   lone.pass(1_000);
@@ -547,7 +547,7 @@ test("a peer that lacks something has its turn beside one that always does", () 
   assert(asked.filter((to) => to === "p:2").length >= 3, `${asked}`);
 });
 
-test("a session that came in fragments is put together", () => {
+test("a fragmented session is reassembled", () => {
   const lone = new LoneReplica();
   const block = blockOf([created("large", lone.peerTime, "v".repeat(5_000))]);
   const count = Math.ceil(block.length / fragmentBytesMax);
@@ -558,7 +558,7 @@ test("a session that came in fragments is put together", () => {
   assert.equal(lone.replica.sessions.get("large", lone.now)?.attributes[0]?.value?.length, 5_000);
 });
 
-test("a peer whose clock is too far ahead is shown, and its writes are refused", () => {
+test("a peer whose clock is too far ahead is reported, and its writes are refused", () => {
   const lone = new LoneReplica();
   lone.peerAheadMs = limits.clockDriftMsMax + 2_000;
   lone.receiveDeltas(1, created("s", lone.peerTime));
@@ -576,7 +576,7 @@ test("a peer that is ahead does not drag this node's clock with it", () => {
   assert.equal(stampWallMs(stamp?.time ?? 0), startWallMs);
 });
 
-test("a peer whose clock came right is heard again", () => {
+test("a peer whose clock was corrected is accepted again", () => {
   const lone = new LoneReplica();
   lone.peerAheadMs = 2_000;
   lone.receiveDeltas(1, created("s", lone.peerTime));
@@ -586,14 +586,14 @@ test("a peer whose clock came right is heard again", () => {
   assert.equal(Array.from(lone.replica.peers.all(), streamOf)[0]?.skewMs, 0);
 });
 
-test("a peer whose clock is behind is heard: an old stamp is merely an old write", () => {
+test("writes of a peer whose clock is behind are accepted as old writes", () => {
   const lone = new LoneReplica();
   lone.peerAheadMs = -59_000;
   lone.receiveDeltas(1, created("s", lone.peerTime));
   assert.notEqual(lone.replica.sessions.get("s", lone.now), undefined);
 });
 
-test("a session's start that is older than tombstones are kept is not taken by the stream", () => {
+test("the stream rejects a create that is older than the tombstone retention", () => {
   const lone = new LoneReplica();
   lone.peerAheadMs = -61_000;
   lone.receiveDeltas(1, created("s", lone.peerTime));
@@ -601,7 +601,7 @@ test("a session's start that is older than tombstones are kept is not taken by t
   assert.equal(lone.replica.counters.stream.ancientDeltas, 1);
 });
 
-test("a delta whose session is already over is counted and not taken in", () => {
+test("a delta of an expired session is counted and not applied", () => {
   const lone = new LoneReplica();
   const over = created("s", lone.peerTime);
   const expiry = { stamp: over.life?.stamp ?? { time: 1, tag: 1 }, idleMs: 1, idleDeadlineMs: 1 };
@@ -610,7 +610,7 @@ test("a delta whose session is already over is counted and not taken in", () => 
   assert.equal(lone.replica.store.recordCount, 0);
 });
 
-test("a node without peers leaves at once: it sends what is unsent and says good-bye", () => {
+test("a node without peers leaves at once, after sending unsent writes and a goodbye", () => {
   const lone = new LoneReplica();
   lone.settle();
   lone.replica.sessions.create("s", value, byDefault, lone.now);
@@ -629,7 +629,7 @@ test("a node without peers leaves at once: it sends what is unsent and says good
   assert.equal(lone.replica.deadline(), Number.POSITIVE_INFINITY);
 });
 
-test("a node leaves when its peers hold what it holds", () => {
+test("a node leaves once its peers hold all its records", () => {
   const lone = new LoneReplica();
   lone.settle();
   lone.receive(peerHeartbeat({ hello: true }));
@@ -649,7 +649,7 @@ test("a node leaves when its peers hold what it holds", () => {
   assert.equal(lone.outbox.framesOf(Tag.leave).length, 3);
 });
 
-test("a node leaves after a second though a peer never comes to hold the same", () => {
+test("a node leaves after a second even if a peer never catches up", () => {
   const lone = new LoneReplica();
   lone.settle();
   lone.receive(peerHeartbeat({ digest: { high: 5, low: 5 }, count: 9 }));
@@ -718,7 +718,7 @@ test("blocks that cannot be read are counted", () => {
   assert.equal(lone.replica.counters.stream.badBlocks, 1);
 });
 
-test("octets that are no datagram never reach the replica", () => {
+test("invalid datagrams never reach the replica", () => {
   const cluster = new VirtualCluster({ seed: 2, nodes: 1 });
   cluster.startAll();
   cluster.advance(1_000);
@@ -740,7 +740,7 @@ test("octets that are no datagram never reach the replica", () => {
   assert.deepEqual([...node.replica.peers.all()], []);
 });
 
-test("a session that is over leaves the store and the digest on the common schedule", () => {
+test("an expired session leaves the store and the digest on the shared schedule", () => {
   const lone = new LoneReplica();
   lone.settle();
   lone.replica.sessions.create("s", value, { idleMs: 1_000, absoluteMs: 0 }, lone.now);
@@ -752,7 +752,7 @@ test("a session that is over leaves the store and the digest on the common sched
   assert.equal(lone.replica.counters.store.expired, 1);
 });
 
-test("every datagram's clock moves this node's clock on, so that its next write is later", () => {
+test("each datagram advances this node's clock, so its next write has a later stamp", () => {
   const lone = new LoneReplica();
   lone.peerAheadMs = limits.clockDriftMsMax;
   lone.receive(peerHeartbeat());
@@ -760,7 +760,7 @@ test("every datagram's clock moves this node's clock on, so that its next write 
   assert((stamp?.time ?? 0) > stampTimeOf(startWallMs + limits.clockDriftMsMax));
 });
 
-test("a heartbeat that a later one has overtaken does not make two nodes equal", () => {
+test("a reordered old heartbeat does not mark two nodes as in sync", () => {
   const lone = withReadyPeer();
   lone.receiveDeltas(1, created("s", lone.peerTime));
   const past = { ...lone.replica.store.trie.root };
@@ -779,7 +779,7 @@ test("a heartbeat that a later one has overtaken does not make two nodes equal",
   assert.deepEqual([peer.count, streamOf(peer).sync.mayKnowMore], [1, false]);
 });
 
-test("a heartbeat that lay unread while the process was suspended says nothing of now", () => {
+test("a heartbeat that was queued during a suspension is not taken as current", () => {
   const lone = withReadyPeer();
   lone.receiveDeltas(1, created("s", lone.peerTime));
   lone.receive(peerHeartbeat({ sequence: 1, digest: { high: 1, low: 1 }, count: 2 }));

@@ -41,7 +41,7 @@ test("all nodes keep tombstones for the longest retention of any node", () => {
   assert.deepEqual(tombstonesOf(nodes), [0, 0, 0]);
 });
 
-test("a node that comes takes what it would have forgotten", () => {
+test("a joining node accepts tombstones older than its own retention", () => {
   const nodes = cluster();
   destroyOn(nodes.node(0), nodes);
   nodes.advance(30_000);
@@ -63,7 +63,7 @@ test("tombstones that others had dropped return with a node that kept them", () 
   assert.deepEqual(tombstonesOf(nodes), [1, 1, 1]);
 });
 
-test("when it has gone the others forget together, after the time of a restart", () => {
+test("after the node with the longest retention is gone, the others wait, then drop tombstones together", () => {
   const nodes = cluster();
   destroyOn(nodes.node(0), nodes);
   nodes.advance(10_000);
@@ -89,14 +89,14 @@ test("a node that restarts in time causes no loss of tombstones", () => {
   assert(nodes.converged);
 });
 
-test("a peer that is configured for less changes nothing", () => {
+test("a peer with a shorter retention changes nothing", () => {
   const lone = withReadyPeer();
   lone.receive(peerHeartbeat({ tombstoneRetentionMs: 5_000 }));
   lone.pass(4_000);
   assert.equal(lone.replica.store.tombstoneRetentionMs, 60_000);
 });
 
-test("what peers were refused is compared again at once when it may be taken", () => {
+test("a longer retention triggers a comparison with peers at once", () => {
   const lone = withReadyPeer();
   lone.receive(peerHeartbeat({ tombstoneRetentionMs: 90_000 }));
   const peer = lone.replica.peers.get(peerBoot);
@@ -113,7 +113,7 @@ test("what peers were refused is compared again at once when it may be taken", (
   );
 });
 
-test("the warnings name what is set differently, and where", () => {
+test("the warnings name the differing setting and the nodes", () => {
   const nodes = cluster();
   const text =
     "sessions.tombstoneRetentionMs is 4000 here and 120000 on node-2: " +

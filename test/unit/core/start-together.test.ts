@@ -25,7 +25,7 @@ function namesOf(lone: LoneReplica): string[] {
 
 const late = (lone: LoneReplica) => created("s", lone.peerTime - 4_096);
 
-test("what a peer has put in a moment before stays, whichever part of it comes first", () => {
+test("a create keeps attributes that a peer wrote just before, in any order of arrival", () => {
   const lone = withReadyPeer();
   const session = late(lone);
   assert.deepEqual(start(lone), ["own"]);
@@ -39,7 +39,7 @@ test("what a peer has put in a moment before stays, whichever part of it comes f
   assert.deepEqual(start(other), ["a", "own"]);
 });
 
-test("peers are sent all of it, so that nothing is left to repair", () => {
+test("peers receive the whole record, so nothing needs repair", () => {
   const lone = withReadyPeer();
   start(lone);
   lone.tick();
@@ -48,7 +48,7 @@ test("peers are sent all of it, so that nothing is left to repair", () => {
   assert.deepEqual(sent, [held && wholeDelta(held)]);
 });
 
-test("content that was destroyed or expired before does not stay", () => {
+test("a create does not keep destroyed or expired content", () => {
   const lone = withReadyPeer();
   const session = late(lone);
   start(lone);

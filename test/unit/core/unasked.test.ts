@@ -46,7 +46,7 @@ function foundWith(lone: LoneReplica, nonce: number): Frame {
   return { tag: Tag.found, nonce, kept: true, block: blockOf([created("s", lone.peerTime)]) };
 }
 
-test("of a node that has asked for nothing every answer is unasked, and counted once", () => {
+test("each unsolicited reply is counted once", () => {
   const answers: ((lone: LoneReplica) => Frame)[] = [
     () => ({ tag: Tag.ack, nonce: 0 }),
     () => ({ tag: Tag.vouch, nonce: 0, boot: otherBoot }),
@@ -69,7 +69,7 @@ test("of a node that has asked for nothing every answer is unasked, and counted 
   }
 });
 
-test("questions, deltas and what a node says of itself are no answers", () => {
+test("requests, deltas and announcements do not count as replies", () => {
   const lone = withReadyPeer();
   const frames: Frame[] = [
     peerHeartbeat({ hello: true }),
@@ -90,7 +90,7 @@ test("questions, deltas and what a node says of itself are no answers", () => {
   assert.equal(unaskedOf(lone, ...frames), 0);
 });
 
-test("a node that joins has asked nobody to compare", () => {
+test("replies to a comparison are unsolicited on a joining node", () => {
   const comparisons: Frame[] = [
     { tag: Tag.digest, level: 0, nodes: [] },
     { tag: Tag.leaves, leaves: [] },
@@ -101,7 +101,7 @@ test("a node that joins has asked nobody to compare", () => {
   assert.deepEqual(joining.outbox.framesOf(Tag.want), []);
 });
 
-test("an ack answers the last ping, once", () => {
+test("an ack is expected once, for the last ping", () => {
   const lone = withReadyPeer();
   lone.pass(limits.pingAfterMs);
   const { nonce } = onlyOf(lone.outbox.framesOf(Tag.ping));
@@ -109,7 +109,7 @@ test("an ack answers the last ping, once", () => {
   answersOnce(lone, { tag: Tag.ack, nonce });
 });
 
-test("somebody vouches for a peer as long as that is suspected", () => {
+test("a vouch is expected only while its peer is suspected", () => {
   const lone = withReadyPeer();
   lone.receiveFrom(otherBoot, "other:1", "unicast", peerHeartbeat({ name: "other" }));
   while (lone.outbox.framesOf(Tag.pingRequest).length === 0) {
@@ -123,7 +123,7 @@ test("somebody vouches for a peer as long as that is suspected", () => {
   assert.equal(unaskedOf(lone, vouch), 1);
 });
 
-test("a peer confirms a write as long as its client waits", () => {
+test("a write confirmation is expected only while its client waits", () => {
   const lone = withReadyPeer();
   const { replica } = lone;
   replica.sessions.create("s", [], { idleMs: undefined, absoluteMs: undefined }, lone.now);
@@ -135,14 +135,14 @@ test("a peer confirms a write as long as its client waits", () => {
   answersOnce(lone, confirmed);
 });
 
-test("a peer cannot repeat what is missing; what is not it need not", () => {
+test("a NAK miss is expected only while frames are missing", () => {
   const lone = withReadyPeer();
   lone.receiveDeltas(1, created("one", lone.peerTime));
   lone.receiveDeltas(4, created("four", lone.peerTime));
   answersOnce(lone, { tag: Tag.nakMiss, oldest: 4 });
 });
 
-test("answers to a fetch count until it ends", () => {
+test("replies to a fetch are expected until it ends", () => {
   const answers: ((lone: LoneReplica, nonce: number) => Frame)[] = [
     (_, nonce) => ({ tag: Tag.absent, nonce }),
     (lone, nonce) => foundWith(lone, nonce),
@@ -180,7 +180,7 @@ function pulling(): { lone: LoneReplica; transfer: number } {
   return { lone, transfer };
 }
 
-test("chunks come once, from the donor, within the window, and as long as they are pulled", () => {
+test("a chunk is expected once, from the donor, within the window, and during the pull", () => {
   const { lone, transfer } = pulling();
   const bytes = framed({ kind: "records", bytes: blockOf([created("s", lone.peerTime)]) });
   const ahead = chunkOf(transfer, 1, true, bytes.subarray(9));
@@ -195,13 +195,13 @@ test("chunks come once, from the donor, within the window, and as long as they a
   assert.equal(lone.replica.counters.reconcile.chunksReceived, 6);
 });
 
-test("a donor refuses what it was asked for, once", () => {
+test("a donor's refusal is expected once per request", () => {
   const { lone, transfer } = pulling();
   answersOnce(lone, creditOf(transfer, 0, 0));
   assert.equal(lone.replica.counters.reconcile.transfersFailed, 1);
 });
 
-test("credits are for chunks that were sent, until the transfer ends", () => {
+test("credits are expected only for sent chunks, until the transfer ends", () => {
   const lone = withReadyPeer();
   const transfer = 5;
   lone.receive({ tag: Tag.want, transfer, ranges: [all] });

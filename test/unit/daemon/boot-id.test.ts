@@ -4,13 +4,13 @@ import { newBootId } from "../../../src/daemon/boot-id.ts";
 
 const startedMs = Date.UTC(2026, 0, 2, 3, 4, 5, 678);
 
-test("a boot id is 12 octets in lower-case hex, the time of the start first", () => {
+test("a boot id is 12 bytes in lower-case hex, and begins with the start time", () => {
   const id = newBootId(startedMs);
   assert.match(id, /^[0-9a-f]{24}$/);
   assert.equal(Number.parseInt(id.slice(0, 12), 16), startedMs);
 });
 
-test("starts within one millisecond have different ids, by each of six octets", () => {
+test("boot ids of the same millisecond differ in each of six bytes", () => {
   const ids = Array.from({ length: 1_000 }, () => newBootId(startedMs));
   assert.equal(new Set(ids).size, ids.length);
   for (let at = 12; at < 24; at += 2) {
@@ -19,7 +19,7 @@ test("starts within one millisecond have different ids, by each of six octets", 
   }
 });
 
-test("a later start has the greater id, also where the time takes fewer digits", () => {
+test("a later boot has a greater id, even if the time has fewer digits", () => {
   const ids = [0, 1, 255, 256, startedMs, startedMs + 1].map(newBootId);
   assert.deepEqual([...ids].sort(), ids);
 });

@@ -71,7 +71,7 @@ test("the image is built once, and never pulled", () => {
   ok(sidecars.every((sidecar) => sidecar.pull_policy === "never"));
 });
 
-test("what the image is made of is there", () => {
+test("all source files of the image exist", () => {
   const lines = readFileSync(new URL("config/Dockerfile", root), "utf8").split("\n");
   const copied = lines
     .filter((line) => line.startsWith("COPY "))

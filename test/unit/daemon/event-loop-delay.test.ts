@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { watchEventLoop } from "../../../src/daemon/stats/event-loop-delay.ts";
 
-test("a turn that takes long shows as a delay, and what was in time does not", async () => {
+test("a long turn is reported as a delay, and a punctual one is not", async () => {
   const delays = watchEventLoop();
   assert.deepEqual(delays(), { p50: 0, p99: 0, p999: 0, max: 0 });
   // The first turns may end before the measuring timer has fired once.

@@ -12,7 +12,7 @@ function sessionOf(id: string, usedMs: number): SessionState {
   return { ...emptyState(id), life, expiry };
 }
 
-test("the last sessions that have expired are remembered, and the oldest forgotten", () => {
+test("the most recently expired sessions are remembered, and the oldest forgotten", () => {
   const expired = new ExpiredSessions(3);
   assert.equal(expired.find("a"), undefined);
   for (const [at, id] of ["a", "b", "a"].entries()) expired.note(sessionOf(id, at), 10_000 + at);
@@ -25,7 +25,7 @@ test("the last sessions that have expired are remembered, and the oldest forgott
   assert.deepEqual([expired.size, expired.sinceMs], [3, 1_251]);
 });
 
-test("a session that is found long after its end is dated by its deadline", () => {
+test("a session found long after it expired is dated by its deadline", () => {
   const expired = new ExpiredSessions(1);
   const session = sessionOf("a", 50_000);
   const life = { ...session.life, absoluteDeadlineMs: 50_500 };

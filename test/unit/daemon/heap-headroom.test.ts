@@ -5,12 +5,12 @@ import { growingPercent } from "../../../src/daemon/memory/heap-headroom.ts";
 
 const mebi = 1_048_576;
 
-test("a small heap may grow by the same bytes whatever its size, and a large one as V8 likes", () => {
+test("a small heap gets fixed headroom, and a large one keeps V8's default", () => {
   const percents = [8, 16, 64, 65, 400].map((size) => growingPercent(size * mebi));
   assert.deepEqual(percents, [400, 200, 50, 0, 0]);
 });
 
-test("this release of Node takes the flag, and does not complain in the log", () => {
+test("this Node version accepts the flag without a warning in the log", () => {
   const url = new URL("../../../src/daemon/memory/heap-headroom.js", import.meta.url);
   // The tag is made of the flags of V8.
   const script = `

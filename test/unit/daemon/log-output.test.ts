@@ -24,7 +24,7 @@ function open(t: TestContext): { file: FakeFile; output: LogOutput } {
   return { file, output: new LogOutput({ write: file.write, describeLoss }) };
 }
 
-test("lines that cannot be written are counted, and told of before the next one", (t) => {
+test("dropped log lines are counted, and reported before the next line", (t) => {
   const { file, output } = open(t);
   output.write("one\n");
   file.room = 0;
@@ -37,7 +37,7 @@ test("lines that cannot be written are counted, and told of before the next one"
   assert.deepEqual(output.warnings, []);
 });
 
-test("that they can be written again is found out without another line", (t) => {
+test("recovery of the log output is detected without a new line", (t) => {
   const { file, output } = open(t);
   file.room = 0;
   output.write("one\n");
@@ -48,7 +48,7 @@ test("that they can be written again is found out without another line", (t) => 
 });
 
 for (const room of [1, 4, 5, 8, 20]) {
-  test(`no line is torn for good when there is room for ${room} octets`, (t) => {
+  test(`a partly written line is not left broken when ${room} bytes fit`, (t) => {
     const { file, output } = open(t);
     file.room = room;
     for (const line of ["first\n", "second\n", "third\n"]) output.write(line);

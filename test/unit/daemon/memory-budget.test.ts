@@ -31,26 +31,26 @@ for (const [heap, total] of [
   });
 }
 
-test("memory without room for sessions.bytesMax bounds them, and both figures are named", () => {
+test("too little memory lowers sessions.bytesMax, and both figures are reported", () => {
   const { room, warnings } = given(304, 512);
   assert(room.storeBytes < defaults.bytesMax && room.stubsMax < defaults.stubsMax);
   assert.equal(warnings.length, 1);
   assert.match(warnings[0] ?? "", /bytesMax is 256 MiB, .* room for \d+ MiB in the 512 MiB/);
 });
 
-test("memory is short if the reserve of tombstones would take from sessions.bytesMax", () => {
+test("memory counts as short if the tombstone reserve would reduce sessions.bytesMax", () => {
   const { room, warnings } = given(304, 792);
   assert(room.storeBytes > defaults.bytesMax && room.storeBytes < (defaults.bytesMax * 16) / 15);
   assert.match(warnings[0] ?? "", /room for 25[0-5] MiB .* Give it 1024 MiB, or lower/);
 });
 
-test("memory that other processes have is named, and bounds nothing", () => {
+test("memory used by other processes is reported, but lowers no limit", () => {
   const { room, warnings } = given(304, 4_096, 100);
   assert(room.storeBytes > defaults.bytesMax);
   assert.match(warnings[0] ?? "", /bytesMax is 256 MiB, and only 100 MiB of memory were free/);
 });
 
-test("whatever the memory, its parts are no more than the whole", () => {
+test("the parts of the memory budget never exceed the total", () => {
   for (const heap of [112, 304, 1_072]) {
     for (const total of [512, 1_024, 2_048, 64_000]) {
       if (heap * 2 > total) continue;
@@ -75,7 +75,7 @@ test("a container of 256 MiB has room for 64 MiB of sessions and their tombstone
   assert(storeBytes >= 72 * mebi, `${storeBytes / mebi} MiB`);
 });
 
-test("only a container with room for it keeps more garbage than V8 would", () => {
+test("only a container with spare memory allows more garbage than V8's default", () => {
   assert.equal(given(259, 256).room.hasHeadroom, false);
   assert.equal(given(112, 4_096).room.hasHeadroom, false);
   assert.equal(given(259, 512).room.hasHeadroom, true);

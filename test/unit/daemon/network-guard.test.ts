@@ -18,7 +18,7 @@ function gossipOf(changes: { keyFile?: string; insecurePlaintext?: boolean; inte
   return { ...gossip, ...changes };
 }
 
-test("without a key a node stays on loopback, and is told how to get one", () => {
+test("without a key a node stays on loopback, and explains how to create one", () => {
   assert.deepEqual(guardNetwork(gossipOf({}), loopback), [ofUsers]);
   assert.throws(() => guardNetwork(gossipOf({ interface: "my net" }), network), {
     code: "E_PLAINTEXT",
@@ -36,13 +36,13 @@ test("with a key any interface is allowed, without a warning", () => {
   assert.deepEqual(guardNetwork(gossip, network), []);
 });
 
-test("bare datagrams go to a network only when asked for, with a warning", () => {
+test("plaintext is sent over a network only on request, with a warning", () => {
   const gossip = gossipOf({ insecurePlaintext: true });
   const text = "PLAINTEXT: anyone on the network can read and forge sessions";
   assert.deepEqual(guardNetwork(gossip, network), [{ code: "plaintext", text }]);
 });
 
-test("the wish for bare datagrams is told on loopback, too", () => {
+test("the plaintext setting causes a warning on loopback too", () => {
   const text =
     "PLAINTEXT: gossip.insecurePlaintext is set; it would also allow unencrypted traffic on a network";
   assert.deepEqual(guardNetwork(gossipOf({ insecurePlaintext: true }), loopback), [
@@ -51,7 +51,7 @@ test("the wish for bare datagrams is told on loopback, too", () => {
   ]);
 });
 
-test("a key and bare datagrams contradict each other, on any interface", () => {
+test("a key conflicts with the plaintext setting on any interface", () => {
   const gossip = gossipOf({ insecurePlaintext: true, keyFile: "/k" });
   for (const chosen of [loopback, network]) {
     assert.throws(() => guardNetwork(gossip, chosen), {

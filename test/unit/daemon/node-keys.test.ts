@@ -34,7 +34,7 @@ test("keys are named by fingerprints, and those before the one in use are older"
   assert.deepEqual(keys.older, [name(3)]);
 });
 
-test("a reload takes what the file holds now", () => {
+test("a reload uses the file's current keys", () => {
   const file = fileOf(["identity", 1], ["use", 2]);
   const keys = new NodeKeys(file);
   rewrite(file, ["identity", 1], ["open", 2], ["use", 3]);
@@ -44,7 +44,7 @@ test("a reload takes what the file holds now", () => {
   assert.deepEqual(keys.material.use, testKey(3));
 });
 
-test("a file that cannot be used changes nothing", () => {
+test("an unusable key file changes nothing", () => {
   const file = fileOf(["identity", 1], ["use", 2]);
   const keys = new NodeKeys(file);
   const before = keys.material;
@@ -71,7 +71,7 @@ function reloading(keys: NodeKeys | undefined) {
   return { answer, used, line: lines.join("").replace("1970-01-01T00:00:00.000Z ", "") };
 }
 
-test("a reload has the keys used, answers with their names and logs them", () => {
+test("a reload applies the keys, and returns and logs their fingerprints", () => {
   const file = fileOf(["identity", 1], ["use", 2]);
   const keys = new NodeKeys(file);
   rewrite(file, ["identity", 1], ["open", 2], ["use", 3]);
@@ -84,7 +84,7 @@ test("a reload has the keys used, answers with their names and logs them", () =>
   assert.equal(line, `info keys_reloaded uses=${name(3)} opens=${name(2)}\n`);
 });
 
-test("a reload that fails uses nothing, and answers and logs why, without any key", () => {
+test("a failed reload changes nothing, and returns and logs the reason without any key", () => {
   const file = fileOf(["identity", 1], ["use", 2]);
   const keys = new NodeKeys(file);
   writeFileSync(file, `${testKey(3).toString("hex")}\n`);
@@ -95,7 +95,7 @@ test("a reload that fails uses nothing, and answers and logs why, without any ke
   assert.ok(!line.includes(testKey(3).toString("hex").slice(0, 8)), line);
 });
 
-test("who was started without keys cannot be given any", () => {
+test("a node that started without keys cannot load any later", () => {
   const { answer, line } = reloading(undefined);
   assert.match(String(answer), /^this sidecar was started without a key file\. .*--key-file$/);
   assert.match(line, /code=E_KEY_NONE/);

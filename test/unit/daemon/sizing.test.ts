@@ -41,7 +41,7 @@ test("the advised memory holds sessions.bytesMax beside probes, with any heap", 
   }
 });
 
-test("the manual's formula for sessions.bytesMax is the advice, and leads to no warning", () => {
+test("the manual's formula for sessions.bytesMax matches the advice, and causes no warning", () => {
   const [factor = 0, fixed = 0] = numbers(
     page,
     /^sessions.bytesMax = (\S+) × sessions × \((\d+) /m,
@@ -55,7 +55,7 @@ test("the manual's formula for sessions.bytesMax is the advice, and leads to no 
   }
 });
 
-test("the manual's rule and table for the memory limit are the advice", () => {
+test("the manual's rule and table for the memory limit match the advice", () => {
   const term = "(\\S+) × sessions.bytesMax \\+ (\\d+) MiB";
   const rule = new RegExp(`^memory limit += the smaller of ${term} and ${term}$`, "m");
   const [a = 0, b = 0, c = 0, d = 0] = numbers(page, rule);
@@ -69,7 +69,7 @@ test("the manual's rule and table for the memory limit are the advice", () => {
   assert.deepEqual(numbers(page, /add (\d+) bytes for each further stub/), [limits.stubBytes]);
 });
 
-test("the manifest and its page follow the rule", () => {
+test("the manifest and its page follow the memory rule", () => {
   const bytesMax = sizeOf(environmentOf(sidecarSpec).SESSIONCAST_SESSIONS_BYTES_MAX);
   assert.equal(sizeOf(sidecarSpec.resources.limits.memory), limitFor(bytesMax));
   const said = /`sessions.bytesMax` of (\d+ MiB)\. The memory limit of\s+(\d+ MiB)/;
@@ -79,7 +79,7 @@ test("the manifest and its page follow the rule", () => {
   ]);
 });
 
-test("the files and pages for the default settings follow the rule", () => {
+test("the files and pages for the default settings follow the memory rule", () => {
   for (const [path, pattern] of [
     ["compose.yaml", /mem_limit: (\S+)/],
     ["sessioncast.service", /^MemoryMax=(\S+)/m],
@@ -91,7 +91,7 @@ test("the files and pages for the default settings follow the rule", () => {
   }
 });
 
-test("the example with a backing store follows the rule", () => {
+test("the example with a backing store follows the memory rule", () => {
   const rows = /(\d+ MiB) per node \|\n\| memory limit .* (\d+ MiB) per node/;
   const [bytesMax = 0, limit] = found(read("manual/storage.md"), rows).map(sizeOf);
   assert.equal(limit, sizing({ bytesMax }, { hasBridge: true }).memoryLimit);

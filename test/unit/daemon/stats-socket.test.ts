@@ -47,7 +47,7 @@ function localOf(local: Record<string, string>) {
   return loadConfiguration({ environment: {}, flags }).configuration.local;
 }
 
-test("without a choice of verbs each one is served", async (t) => {
+test("a socket without a verb filter serves every verb", async (t) => {
   const { path } = await serveFake(t);
   const client = await RawClient.greet(t, path);
   for (const name of verbs) {
@@ -97,7 +97,7 @@ test("both sockets are opened as configured and closed together", async (t) => {
   assert.equal(existsSync(socket) || existsSync(statsSocket), false);
 });
 
-test("without a stats socket that can be opened there is no other either", async (t) => {
+test("if the stats socket cannot be opened, the main socket is not opened either", async (t) => {
   const socket = socketPathFor(t);
   const service = new FakeService();
   const open = (statsSocket: string) =>
@@ -115,7 +115,7 @@ test("without a stats socket that can be opened there is no other either", async
   assert.equal(existsSync(socket), false);
 });
 
-test("who may only look on gets a few connections, and one request a turn", async (t) => {
+test("the stats socket allows few connections, and one request per turn", async (t) => {
   const socket = socketPathFor(t);
   const service = new FakeService();
   const sockets: Parameters<typeof openLocalSockets>[0] = {

@@ -21,7 +21,7 @@ function read(file: Buffer, scanner = scannerOf()) {
   return { contents, faults: Object.fromEntries(faults), isWhole: scanner.isWhole };
 }
 
-test("a file is whole if it has all blocks up to the last one", () => {
+test("a file is complete if it has all blocks up to the final one", () => {
   const sealer = sealerOf(1);
   const blocks = [sealer.seal(content, 1), sealer.seal(content, 1), sealer.seal(content, 1, true)];
   assert.equal(read(Buffer.concat(blocks)).isWhole, true);
@@ -30,7 +30,7 @@ test("a file is whole if it has all blocks up to the last one", () => {
   assert.deepEqual(read(Buffer.concat(blocks)).faults, {});
 });
 
-test("what a retired key has sealed is named by the key", () => {
+test("a file encrypted with a retired key is reported with that key", () => {
   const file = sealerOf(1, ringOf(7)).seal(content, 1);
   assert.deepEqual(read(file, scannerOf(ringOf(8, 7))).contents, ["sessions"]);
   const { contents, faults } = read(file, scannerOf(ringOf(8)));
@@ -45,13 +45,13 @@ test("a file of another cluster is not opened", () => {
   assert.notEqual(other.clusterTag, diskCluster.clusterTag);
 });
 
-test("blocks of a later version are counted apart", () => {
+test("blocks of a later version are counted separately", () => {
   const file = sealerOf(1).seal(content, 1);
   file[3] = 2;
   assert.deepEqual(read(file).faults, { newerBytes: 512 });
 });
 
-test("an empty snapshot of a missing key or of another cluster is no loss", () => {
+test("an empty snapshot under a missing key or from another cluster is not reported as a loss", () => {
   const rings = [sealerOf(1, ringOf(8)), sealerOf(1, ringOf(1), clusterIdentity("b", testKey(0)))];
   for (const sealer of rings) {
     const file = sealer.seal(Buffer.alloc(0), 1, true);
@@ -59,7 +59,7 @@ test("an empty snapshot of a missing key or of another cluster is no loss", () =
   }
 });
 
-test("equal contents are sealed differently, in one file and in two", () => {
+test("equal contents encrypt differently, within a file and across files", () => {
   const sealer = sealerOf(1);
   const bodies = [sealer.seal(content, 1), sealer.seal(content, 1), sealerOf(2).seal(content, 1)];
   const seen = new Set(bodies.map((block) => block.subarray(48, 56).toString("hex")));

@@ -92,7 +92,7 @@ class Start {
   }
 }
 
-test("a change is on disk within the time that was promised", () => {
+test("a change is on disk within the flush interval", () => {
   const node = new Start();
   node.write("a");
   node.pass(flushMs);
@@ -101,7 +101,7 @@ test("a change is on disk within the time that was promised", () => {
   assert.equal(again.store.recordCount, 1);
 });
 
-test("what a node had before it got the disk is not there until a snapshot has it", () => {
+test("the files are incomplete until a snapshot has the sessions from before the disk was attached", () => {
   const node = new Start(new MemoryDisk(), false);
   assert.equal(node.log.isComplete, false);
   node.log.begin(false);
@@ -110,7 +110,7 @@ test("what a node had before it got the disk is not there until a snapshot has i
   assert.equal(node.log.isComplete, true);
 });
 
-test("snapshots take the place of what was written before, and the files stay small", () => {
+test("snapshots replace earlier files, so disk usage stays small", () => {
   const node = new Start();
   let most = 0;
   for (let round = 0; round < 60; round++) {
@@ -155,7 +155,7 @@ test("the files shrink when sessions have ended", () => {
   assert(node.disk.bytes <= 2.5 * chargedBytes + 4 * limits.diskJournalBytesMin);
 });
 
-test("files that were not read when newer ones were written stay until their sessions are", () => {
+test("unread files are kept until their sessions are in newer files", () => {
   const [one, other] = [new Start(), new Start()];
   for (let id = 0; id < 200; id++) one.write(`one-${id}`);
   for (let id = 0; id < 200; id++) other.write(`other-${id}`);
@@ -235,7 +235,7 @@ test("a full disk is used again once it has room, and older files stay until the
   assert.deepEqual(node.again().store.trie.root, node.store.trie.root);
 });
 
-test("a snapshot that fails leaves no part behind, and changes are written on", () => {
+test("a failed snapshot leaves no partial file, and journaling continues", () => {
   const node = new Start();
   node.write("a");
   node.pass(flushMs);
@@ -252,7 +252,7 @@ test("a snapshot that fails leaves no part behind, and changes are written on", 
   assert.equal(node.again().store.recordCount, 2);
 });
 
-test("more changes than a slow disk takes do not fill the memory", () => {
+test("a slow disk does not let pending changes fill the memory", () => {
   const node = new Start();
   for (let id = 0; id <= limits.diskPendingBytesMax / 1_000_000; id++) {
     node.write(`session-${id}`, 1_000_000);
@@ -275,7 +275,7 @@ test("many starts do not leave many files", () => {
   assert.equal(node.store.recordCount, 3 * limits.diskFilesMax);
 });
 
-test("what stops in order writes all that waits at once", () => {
+test("a graceful stop writes all pending changes at once", () => {
   const node = new Start();
   node.write("a");
   node.store.journal.hasStream = true;
@@ -285,7 +285,7 @@ test("what stops in order writes all that waits at once", () => {
   assert.equal(node.again().store.recordCount, 2);
 });
 
-test("a write is on disk in time though the node has no network yet, and so no turns", () => {
+test("a write reaches the disk in time even before the network is up and turns begin", () => {
   const node = new Start();
   node.write("early", 10, true);
   node.pass(flushMs);
@@ -299,7 +299,7 @@ test("a write that waits for the end of its turn counts as pending", () => {
   assert(node.log.pendingBytes >= 1_000);
 });
 
-test("a snapshot gets its name only when the journal has the writes of the present turn", () => {
+test("a snapshot is renamed into place only after the journal has the current turn's writes", () => {
   const node = new Start();
   node.store.journal.hasStream = true;
   node.log.renew();

@@ -8,7 +8,7 @@ import { fileOf, given, refusal } from "../../support/configuration-sources.ts";
 
 const home = homedir();
 
-test("a path is what a shell would have made of it", () => {
+test("a path is expanded as a shell would expand it", () => {
   const typed: readonly (readonly [string, string])[] = [
     ["/run/a.sock", "/run/a.sock"],
     ['"/run/a.sock"', "/run/a.sock"],
@@ -45,7 +45,7 @@ const faults: readonly (readonly [string, RegExp])[] = [
   ["/run/my\\ app.sock", /a backslash as a shell needs it/],
 ];
 
-test("one that cannot be meant is refused wherever it is given, and says why", () => {
+test("an invalid path is rejected with the reason, wherever it is given", () => {
   for (const [text, fault] of faults) {
     for (const key of ["local.socket", "local.statsSocket", "gossip.keyFile"]) {
       assert.match(refusal({ file: fileOf({ [key]: text }) }).message, fault);
@@ -61,7 +61,7 @@ test("one that cannot be meant is refused wherever it is given, and says why", (
   }
 });
 
-test("apps and the sidecar make the same of a variable that still has its quotes", () => {
+test("apps and the sidecar agree on a variable that still has its quotes", () => {
   const environment = { SESSIONCAST_SOCKET: '"~/a.sock"' };
   const meant = `${home}/a.sock`;
   assert.deepEqual(given({ environment }), { "local.socket": meant });
@@ -69,7 +69,7 @@ test("apps and the sidecar make the same of a variable that still has its quotes
   assert.equal(clientSocketPath(surroundings), meant);
 });
 
-test("a runtime directory that is no absolute path does not count", () => {
+test("a relative runtime directory is ignored", () => {
   const environment = { XDG_RUNTIME_DIR: '"/run/user/7"' };
   const surroundings = { environment, userId: 54_321, temporaryDirectory: "/nowhere" };
   assert.equal(clientSocketPath(surroundings), "/run/sessioncast/sessioncast.sock");

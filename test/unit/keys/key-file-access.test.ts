@@ -14,7 +14,7 @@ function judge({ mode, uid, credential }: { mode: number; uid: number; credentia
   requirePrivate({ path: "/run/key", found, credential }, (owner) => [0, service].includes(owner));
 }
 
-describe("what systemd shows of a credential", { skip: windows }, () => {
+describe("permissions of systemd credentials", { skip: windows }, () => {
   for (const mode of [0o440, 0o640, 0o400, 0o600]) {
     test(`mode ${mode.toString(8)} of root is accepted`, () => {
       judge({ mode, uid: 0, credential: true });
@@ -37,13 +37,13 @@ describe("what systemd shows of a credential", { skip: windows }, () => {
     });
   }
 
-  test("one of a stranger is refused", () => {
+  test("a credential owned by another user is refused", () => {
     const stranger = { mode: 0o440, uid: service + 1, credential: true };
     assert.throws(() => judge(stranger), { code: "E_KEY_MODE" });
   });
 });
 
-test("a credential is itself in the directory that the environment names", () => {
+test("a credential must be directly in the directory that the environment names", () => {
   const root = mkdtempSync(join(tmpdir(), "sessioncast-credentials-"));
   after(() => rmSync(root, { recursive: true, force: true }));
   const [directory, deeper, other] = ["d", "d/deeper", "other"].map((name) => join(root, name));
@@ -63,7 +63,7 @@ test("a credential is itself in the directory that the environment names", () =>
   assert.equal(isCredential(join(deeper, "key"), directory), false);
 });
 
-test("who may not enter a directory on the way is told which, not to give the file away", (t) => {
+test("an inaccessible parent directory is named, without advice to change the file's owner", (t) => {
   if (process.getuid?.() === 0) return t.skip("root may enter all");
   const closed = mkdtempSync(join(tmpdir(), "sessioncast-closed-"));
   t.after(() => rmSync(closed, { recursive: true }));

@@ -26,15 +26,15 @@ function refusal(work: () => unknown): OperatorError {
   return assert.fail("it was accepted");
 }
 
-describe("a key file that is right", () => {
-  test("gives its keys in the order of its lines", () => {
+describe("a valid key file", () => {
+  test("gives its keys in line order", () => {
     const text = `${line("open", 3)}\n${smallest}${line("open", 4)}\n${line("open", 5)}\n`;
     const { identity, use, open, olderCount } = parseKeyFile(text, file);
     assert.deepEqual([identity, use, ...open], [1, 2, 3, 4, 5].map(testKey));
     assert.equal(olderCount, 1, "one that opens stands before the one in use");
   });
 
-  test("may have comments, blank lines, capitals, tabs, and be made on Windows", () => {
+  test("may have comments, blank lines, capitals, tabs and Windows line endings", () => {
     const use = line("use", 2).replace("use ", "use \t").toUpperCase().replace("USE", "use");
     const identity = `  ${line("identity", 1)}  # same everywhere`;
     const text = `\ufeff# all of it\r\n\r\n${identity}\r\n${use}#now`;
@@ -42,7 +42,7 @@ describe("a key file that is right", () => {
     assert.deepEqual([material.identity, material.use], [testKey(1), testKey(2)]);
   });
 
-  test("holds so many keys, and no more", () => {
+  test("holds a limited number of keys", () => {
     const opens = Array.from({ length: limits.keysMax }, (_, n) => line("open", n + 3));
     const full = smallest + opens.slice(1).join("\n");
     assert.equal(parseKeyFile(full, file).open.length, limits.keysMax - 1);
@@ -50,13 +50,13 @@ describe("a key file that is right", () => {
     assert.equal(error.fact, `line 10 of the key file ${file} is a key too many`);
   });
 
-  test("a key is named by HKDF-SHA256 of it", () => {
+  test("a key's fingerprint is derived with HKDF-SHA256", () => {
     // Computed apart, with the hmac of another language.
     assert.equal(nameOfKey(Buffer.from([...Array(32).keys()])), "4426a1f5");
   });
 });
 
-describe("a key file that is wrong is refused with the line, and without its keys", () => {
+describe("an invalid key file is refused with the line number, without showing keys", () => {
   const digits = testKey(9).toString("hex");
   const cases: readonly (readonly [string, string, RegExp])[] = [
     ["nothing", "", /has no line of identity$/],
@@ -86,14 +86,14 @@ describe("a key file that is wrong is refused with the line, and without its key
     });
   }
 
-  test("two keys that a header could not tell apart", () => {
+  test("two keys that a header cannot distinguish are refused", () => {
     const [one, other] = keysOfOneMark().map((key) => key.toString("hex"));
     const text = `${line("identity", 1)}\nuse ${one}\nopen ${other}`;
     const { fact } = refusal(() => parseKeyFile(text, file));
     assert.match(fact, /^lines 2 and 3 of .* hold keys whose fingerprints begin alike$/);
   });
 
-  test("the identity is no key, so its fingerprint may begin like one", () => {
+  test("the identity's fingerprint may begin like that of a key", () => {
     const [one, other] = keysOfOneMark();
     const text = `identity ${one.toString("hex")}\nuse ${other.toString("hex")}`;
     assert.deepEqual(parseKeyFile(text, file).use, other);
@@ -106,12 +106,12 @@ function drawing(...keys: readonly Buffer[]): DrawKey {
   return () => left.shift() ?? assert.fail("draws no more than it must");
 }
 
-describe("steps of a change", () => {
+describe("key rotation steps", () => {
   const start = `# ours\n${line("identity", 1)}\n\n  ${line("use", 2)} # since May\n`;
   const names = [2, 3].map((n) => nameOfKey(testKey(n)));
   const [old = "", young = ""] = names;
 
-  test("a new file is one that is accepted, and draws again what it could not tell apart", () => {
+  test("a new file is valid, and an indistinguishable key is generated again", () => {
     const [one, other] = keysOfOneMark();
     const { text, fingerprint } = newKeyFile(drawing(one, other, testKey(3)));
     const { identity, use, open } = parseKeyFile(text, file);
@@ -127,20 +127,20 @@ describe("steps of a change", () => {
     assert.notDeepEqual(left.identity, left.use);
   });
 
-  test("add appends one that opens and leaves the rest as it was", () => {
+  test("add appends an 'open' key and leaves the rest unchanged", () => {
     const added = addKey(start, file, drawing(testKey(2), testKey(3)));
     assert.deepEqual(added, { text: `${start}${line("open", 3)}\n`, fingerprint: young });
     const open = addKey(start.trimEnd(), file, drawing(testKey(3)));
     assert.equal(open.text, added.text, "also behind a last line that is not ended");
   });
 
-  test("add refuses what would be one key too many, before it is written", () => {
+  test("add refuses a key over the limit before it writes", () => {
     const opens = Array.from({ length: limits.keysMax - 1 }, (_, n) => line("open", n + 10));
     const { fact } = refusal(() => addKey(start + opens.join("\n"), file));
     assert.match(fact, /is a key too many$/);
   });
 
-  test("use exchanges the words and nothing else", () => {
+  test("use swaps the 'use' and 'open' labels and nothing else", () => {
     const added = addKey(start, file, drawing(testKey(3))).text;
     const { text, fingerprint } = useKey(added, file, young.toUpperCase());
     assert.equal(fingerprint, young);
@@ -149,7 +149,7 @@ describe("steps of a change", () => {
     assert.equal(useKey(text, file, young).text, text, "twice is once");
   });
 
-  test("retire takes the line out, but not that of the key that seals", () => {
+  test("retire removes a key's line, unless the key is in use", () => {
     const added = addKey(start, file, drawing(testKey(3))).text;
     const used = useKey(added, file, young).text;
     const { text } = retireKey(used, file, old);
@@ -158,7 +158,7 @@ describe("steps of a change", () => {
     assert.equal(error.code, "E_KEY_IN_USE");
   });
 
-  test("an unknown fingerprint is answered with the known ones", () => {
+  test("the error for an unknown fingerprint lists the known ones", () => {
     const added = addKey(start, file, drawing(testKey(3))).text;
     for (const step of [useKey, retireKey]) {
       const error = refusal(() => step(added, file, nameOfKey(testKey(1))));

@@ -72,7 +72,7 @@ function withUmask<T>(mask: number, work: () => T): T {
 }
 
 describe("reading", () => {
-  test("a private file gives its keys, also by a link", () => {
+  test("a private file is read, also through a symlink", () => {
     const path = fileOf(content);
     const link = freshPath();
     symlinkSync(path, link);
@@ -97,7 +97,7 @@ describe("reading", () => {
     });
   }
 
-  test("a link does not hide the mode of what it leads to", { skip: windows }, () => {
+  test("a symlink does not hide its target's mode", { skip: windows }, () => {
     const link = freshPath();
     symlinkSync(fileOf(content, 0o644), link);
     assert.equal(refusal(() => readKeyFile(link)).code, "E_KEY_MODE");
@@ -112,7 +112,7 @@ describe("reading", () => {
     assert.ok(error.remedy.endsWith(`chown 0 ${path}`), error.remedy);
   });
 
-  test("one that is missing is told with the command that makes it", () => {
+  test("the error for a missing file names the command that creates it", () => {
     const path = join(directory, "not here", "key");
     const error = refusal(() => readKeyFile(path));
     assert.equal(error.code, "E_KEY_FILE");
@@ -120,7 +120,7 @@ describe("reading", () => {
     assert.ok(error.remedy.endsWith(`sessioncast keygen '${path}'`), error.remedy);
   });
 
-  test("a directory and a pipe are no key files, and nobody waits for the pipe", () => {
+  test("a directory and a pipe are refused, without blocking on the pipe", () => {
     const pipe = freshPath();
     execFileSync("mkfifo", ["-m", "600", pipe]);
     for (const path of [directory, pipe]) {
@@ -130,7 +130,7 @@ describe("reading", () => {
     }
   });
 
-  test("a file is read up to its bound and not beyond", () => {
+  test("a file is read only up to the size limit", () => {
     const filled = content + "#".repeat(limits.keyFileBytesMax - content.length);
     assert.deepEqual(readKeyFile(fileOf(filled)).use, testKey(2));
     const error = refusal(() => readKeyFile(fileOf(`${filled}#`)));
@@ -138,7 +138,7 @@ describe("reading", () => {
     assert.match(error.fact, /has more than 16384 bytes$/);
   });
 
-  test("what is wrong in it is told with file and line", () => {
+  test("a mistake is reported with file and line", () => {
     const path = fileOf(`${content}${use}\n`);
     const { fact } = refusal(() => readKeyFile(path));
     assert.equal(fact, `line 3 of the key file ${path} is not understood`);
@@ -169,7 +169,7 @@ test("root's credential is read although it seems open to the group", {
   assert.deepEqual(keys.material.use, testKey(2));
 });
 
-describe("making", () => {
+describe("creating", () => {
   for (const mask of [0o000, 0o022, 0o777]) {
     test(`the mode is 0600 under the umask ${mask.toString(8)}`, { skip: windows }, () => {
       const path = freshPath();
@@ -179,7 +179,7 @@ describe("making", () => {
     });
   }
 
-  test("directories that are missing are made, for their owner alone", { skip: windows }, () => {
+  test("missing directories are created, for their owner only", { skip: windows }, () => {
     for (const mask of [0o000, 0o077, 0o777]) {
       const outer = freshPath();
       const path = join(outer, "a", "key");
@@ -189,11 +189,11 @@ describe("making", () => {
     }
   });
 
-  test("a directory is not taken for keys", () => {
+  test("a directory is not mistaken for a key file", () => {
     assert.throws(() => createKeyFile(directory), { code: "E_KEY_EXISTS", message: /Name a file/ });
   });
 
-  test("what exists is left alone, whatever it is", () => {
+  test("an existing path of any type is left alone", () => {
     const dangling = freshPath();
     symlinkSync(freshPath(), dangling);
     const path = fileOf("anything");
@@ -205,7 +205,7 @@ describe("making", () => {
     assert.ok(lstatSync(dangling).isSymbolicLink());
   });
 
-  test("where nothing can be written it says so", () => {
+  test("an unwritable location is reported", () => {
     const { code, fact } = refusal(() => createKeyFile(join(fileOf("a file"), "key")));
     assert.equal(code, "E_KEY_FILE");
     assert.match(fact, /cannot be written \((?:ENOTDIR|EEXIST)\)$/);
@@ -215,7 +215,7 @@ describe("making", () => {
 const draw = () => testKey(3);
 
 describe("changing", () => {
-  test("the file is replaced at once, and nothing is left beside it", () => {
+  test("the file is replaced atomically, and no temporary file is left", () => {
     const own = join(directory, "own");
     mkdirSync(own);
     const path = join(own, "key");
@@ -228,7 +228,7 @@ describe("changing", () => {
     assert.deepEqual(readdirSync(own), ["key"]);
   });
 
-  test("behind a link, what it leads to is changed", () => {
+  test("editing through a symlink changes its target", () => {
     const path = fileOf(content);
     const link = freshPath();
     symlinkSync(path, link);
@@ -237,7 +237,7 @@ describe("changing", () => {
     assert.deepEqual(readKeyFile(path).open, [testKey(3)]);
   });
 
-  test("what changes nothing writes nothing", () => {
+  test("an edit that changes nothing writes nothing", () => {
     const path = fileOf(content);
     const before = statSync(path).ino;
     editKeyFile(path, (text) => ({ text, fingerprint: "" }));
@@ -251,7 +251,7 @@ describe("changing", () => {
     assert.equal(readFileSync(path, "utf8"), content);
   });
 
-  test("root may change a service's file, which stays the service's", {
+  test("root may edit a service's file, which keeps its owner", {
     skip: windows || notRoot,
   }, () => {
     const path = fileOf(content);
@@ -284,14 +284,14 @@ describe("a file that changes while keys are added to it", () => {
     assert.match(error.remedy, /run the command again$/);
   }
 
-  test("what somebody has put in its place stays, and nothing is left beside it", () => {
+  test("a replacement file is kept, and no temporary file is left", () => {
     const { place, path } = inside();
     refusedAfter(path, () => renameSync(fileOf(theirs), path));
     assert.equal(readFileSync(path, "utf8"), theirs);
     assert.deepEqual(readdirSync(place), ["key"]);
   });
 
-  test("what somebody has written into it stays", () => {
+  test("a concurrent edit is kept", () => {
     const { path } = inside();
     refusedAfter(path, () => {
       writeFileSync(path, theirs);
@@ -300,13 +300,13 @@ describe("a file that changes while keys are added to it", () => {
     assert.equal(readFileSync(path, "utf8"), theirs);
   });
 
-  test("one that was removed is not made anew", () => {
+  test("a removed file is not recreated", () => {
     const { place, path } = inside();
     refusedAfter(path, () => rmSync(path));
     assert.deepEqual(readdirSync(place), []);
   });
 
-  test("a link that leads elsewhere by then does not have the other file replaced", () => {
+  test("a retargeted symlink does not cause the other file to be replaced", () => {
     const { path } = inside();
     const other = fileOf(theirs);
     const link = freshPath();

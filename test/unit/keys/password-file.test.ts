@@ -27,14 +27,14 @@ function portOf(port: string, file = saved(password)) {
   return redisPortOf(loadConfiguration({ environment, flags: {} }).configuration.local);
 }
 
-test("a password is the same, however an editor has saved it", () => {
+test("a password is read the same, however an editor saved it", () => {
   for (const text of [password, `${password}\n`, `\uFEFF${password}\r\n`, ` ${password} \n\n`]) {
     assert.equal(readPasswordFile(saved(text)), password);
     assert.equal(readPasswordFile(saved(Buffer.from(text, "utf16le"))), password);
   }
 });
 
-test("a secret of Kubernetes may have its default mode", () => {
+test("a Kubernetes secret may have its default mode", () => {
   mkdirSync(join(directory, "..2026_01_01"));
   saved(password, 0o644, "..2026_01_01/secret");
   symlinkSync("..2026_01_01", join(directory, "..data"));

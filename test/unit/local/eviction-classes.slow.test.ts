@@ -37,7 +37,7 @@ function site(t: TestContext, options: Partial<RedisServerOptions> = {}) {
   return { one, service: sides[0].service, newClasses, expect };
 }
 
-test("sessions, their indexes and named keys are told from other keys in any database", async (t) => {
+test("sessions, their indexes and configured keys are distinguished from other keys in any database", async (t) => {
   const { one, expect } = site(t);
   for (const database of [0, 3]) {
     await one("SELECT", database);
@@ -55,7 +55,7 @@ test("sessions, their indexes and named keys are told from other keys in any dat
   await expect("kept", ["FLUSHDB"]);
 });
 
-test("a small key that is begun with NX or by a script is a lock until it holds something else", async (t) => {
+test("a small key created with NX or by a script is a lock until it holds something else", async (t) => {
   const { one, expect } = site(t);
   const script = (text: string, key: string) => ["EVAL", text, 1, key];
   const hashLock = "redis.call('hincrby',KEYS[1],'me',1) redis.call('pexpire',KEYS[1],9000)";
@@ -71,7 +71,7 @@ test("a small key that is begun with NX or by a script is a lock until it holds 
   assert.deepEqual([await one("GET", "a"), await one("HLEN", "e")], [uuid, ":1"]);
 });
 
-test("native sessions and locks are told from keys, also where all databases are one", async (t) => {
+test("native sessions and locks are distinguished from keys, even with shared databases", async (t) => {
   const { service, newClasses, expect } = site(t, { isShared: true });
   const data = [{ name: "holder", value: "\xa1a" }];
   service.create("idle", data, { idleMs: 60_000, absoluteMs: 60_000 });

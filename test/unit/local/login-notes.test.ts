@@ -49,7 +49,7 @@ for (const isBacked of [false, true]) {
   });
 }
 
-test("a key of Redis with the name of a note is a key like any other", async (t) => {
+test("a Redis key named like a note is an ordinary key", async (t) => {
   const { one, cluster } = withNote(t);
   await one("SET", note, "mine");
   assert.deepEqual(sortedItems(await one("KEYS", "*")), ["session", note]);

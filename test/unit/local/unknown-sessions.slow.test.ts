@@ -59,7 +59,7 @@ test("users of Magento, Roundcube and starsessions outlast a cache, though they 
   assert.deepEqual(lost(forms), []);
 });
 
-test("their forms bring no logout rule, and cover no other keys", () => {
+test("these session formats add no logout rule, and match no other keys", () => {
   const rules = new LogoutRules();
   for (const key of forms) {
     assert(rules.isSession(key) && !rules.isProtected(key), key);
@@ -112,7 +112,7 @@ test("a key with a random id whose TTL is renewed outlasts a cache", async (t) =
   }
 });
 
-test("the deletion of such a key is remembered for the day, but displaces no logout", async (t) => {
+test("the deletion of a probable session is remembered for a day, but evicts no logout", async (t) => {
   const shop = site(t, ["off=off:*"]);
   for (const [key, isSession] of await behave(shop)) {
     await shop.run(["DEL", key]);
@@ -164,7 +164,7 @@ test("the warning names probable sessions first, however many patterns there are
   assert.equal(evicted.patterns.length, limits.evictedPatternsMax);
 });
 
-test("a pattern matches its key, and shows nothing of the id", () => {
+test("a pattern matches its key, and reveals nothing of the id", () => {
   const uuid = "0b3c5a1e-7d52-4c1f-9a57-3f4f5a6b7c8d";
   for (const [key, pattern] of [
     [`my_app-${uuid}`, "my_app-*"],
@@ -224,7 +224,7 @@ for (const [name, commandsOf] of Object.entries(newIds)) {
   }
 }
 
-test("a logout passes nothing on to a session that is begun much later", async (t) => {
+test("a logout passes no standing to a session created much later", async (t) => {
   const { cluster, run, later, flood, lost } = site(t);
   const [old, next] = [`sess:${hex(1)}`, `sess:${hex(2)}`];
   await run(["SETEX", old, 3600, "v"]);

@@ -22,7 +22,7 @@ async function serve(t: TestContext) {
   return { client, service, waits: server.waits };
 }
 
-test("each native request about a session counts once, and without a wait as 0", async (t) => {
+test("each native session request is recorded once, as 0 if it did not wait", async (t) => {
   const { client, waits } = await serve(t);
   await client.create("s", { a: 1 });
   await client.get("s");
@@ -34,7 +34,7 @@ test("each native request about a session counts once, and without a wait as 0",
   assert.equal(waits.reads.sumMs + waits.saves.sumMs, 0);
 });
 
-test("a native save counts its fetch and its peers, and a read counts if it fails", async (t) => {
+test("a native save records its waits for the fetch and for peers, and a failed read is recorded", async (t) => {
   const { client, service, waits } = await serve(t);
   const clock = stopClock(t);
   const fetch = async (ms: number, isKnown: boolean) => {
@@ -57,7 +57,7 @@ test("a native save counts its fetch and its peers, and a read counts if it fail
   assert.deepEqual([waits.reads.sumMs, waits.saves.sumMs], [700, 42]);
 });
 
-test("each command of Redis on keys counts once, for as long as it has waited", async (t) => {
+test("each Redis command on keys is recorded once, with its wait time", async (t) => {
   const waits = new Waits();
   const { cluster, one, two } = virtualRedis(t, { waits, busyPollMicros: 0 });
   t.mock.method(performance, "now", () => cluster.nowMs);
@@ -71,7 +71,7 @@ test("each command of Redis on keys counts once, for as long as it has waited", 
   assert(waits.saves.sumMs > 0 && waits.leases.sumMs > waits.saves.sumMs);
 });
 
-test("a command of Redis that is refused after a wait counts as what it is", async (t) => {
+test("a Redis command that is refused after a wait is recorded under its own kind", async (t) => {
   const waits = new Waits();
   const { sides, one } = virtualRedis(t, { waits, busyPollMicros: 0 });
   const { reads } = sides[0].node.replica;

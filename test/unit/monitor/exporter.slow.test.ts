@@ -33,7 +33,7 @@ async function exporterOf(t: TestContext, stats: () => Record<string, unknown> |
 
 const well = { node: "app-1", state: "ready", peers: [], warnings: [], warningCodes: [] };
 
-test("probes see whether the sidecar lives, and whether it is ready", async (t) => {
+test("probes report whether the sidecar is live and whether it is ready", async (t) => {
   for (const [stats, healthz, readyz] of [
     [well, 200, 200],
     [{ ...well, state: "joining" }, 200, 503],
@@ -59,7 +59,7 @@ test("Prometheus gets the format that it asks for", async (t) => {
   if (!withoutPromtool()) assert.equal(promtool(["check", "metrics"], old.body), "");
 });
 
-test("a sidecar that is away is a problem on the page, and comes back", async (t) => {
+test("the page reports an unreachable sidecar as a problem until it returns", async (t) => {
   let stats: typeof well | undefined;
   const get = await exporterOf(t, () => stats);
   const { problems } = JSON.parse((await get("/status.json")).body);
@@ -71,7 +71,7 @@ test("a sidecar that is away is a problem on the page, and comes back", async (t
   assert.equal(found.node.name, "app-1");
 });
 
-test("it only reads, and answers no page that had its name lead to loopback", async (t) => {
+test("the exporter is read-only, and rejects DNS rebinding", async (t) => {
   const get = await exporterOf(t, () => well);
   assert.equal((await get("/", {}, "POST")).code, 405);
   assert.equal((await get("/", { host: "rebound.example:9464" })).code, 421);
@@ -83,7 +83,7 @@ test("it only reads, and answers no page that had its name lead to loopback", as
   assert.match(String(headers["content-security-policy"]), /default-src 'none'.*'sha256-/);
 });
 
-test("a port that is taken is told", async (t) => {
+test("a port in use is reported", async (t) => {
   const taken = await startExporter({ ask: async () => well as never, host: "127.0.0.1", port: 0 });
   t.after(() => taken.close());
   const second = startExporter({
@@ -94,7 +94,7 @@ test("a port that is taken is told", async (t) => {
   await assert.rejects(second, { code: "E_PORT", message: /EADDRINUSE.*Name another --port/ });
 });
 
-test("charts have rates, gaps where nothing was known, and an hour at most", () => {
+test("charts show rates, have gaps for missing data, and span at most an hour", () => {
   const history = new History();
   const statsOf = (sent: number) => ({ stream: { deltasSent: sent, deltasApplied: 0 } });
   const { updatesPerSecond: rates } = history.charts;

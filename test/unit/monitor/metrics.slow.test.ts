@@ -41,7 +41,7 @@ test("both formats name the same samples, and differ where they have to", () => 
   );
 });
 
-test("a sidecar that does not answer is down, with the code that doctor has for it", () => {
+test("a sidecar that does not answer is down, with the same code as in doctor", () => {
   const problem = { code: "SESSIONCAST_UNAVAILABLE", severity: "critical", text: "" } as const;
   const text = formatMetrics(metricsOf({ stats: undefined, problems: [problem] }), "prometheus");
   assert.match(text, /^sessioncast_up 0$/m);
@@ -149,7 +149,7 @@ const alarms = [
   ["sessioncast_replication_lag_seconds", "9x20", "SessioncastLate", "10m", "warning"],
 ] as const;
 
-test("Prometheus takes the alarm rules, and they go off", { skip }, (t) => {
+test("Prometheus accepts the alert rules, and they fire", { skip }, (t) => {
   const rules = join(config, "prometheus-alerts.yaml");
   assert.equal(promtool(["check", "rules", rules]), "");
   const directory = mkdtempSync(join(tmpdir(), "sessioncast-rules-"));
@@ -211,7 +211,7 @@ function textsUnder(key: string, value: unknown): string[] {
   });
 }
 
-test("Prometheus understands each question of the dashboard", { skip }, (t) => {
+test("Prometheus accepts every dashboard query", { skip }, (t) => {
   const dashboard = JSON.parse(readFileSync(join(config, "grafana-dashboard.json"), "utf8"));
   const questions = textsUnder("expr", dashboard).map((expr) => expr.replaceAll("$instance", ".*"));
   assert(questions.length > 10);

@@ -49,7 +49,7 @@ class Scene {
   }
 }
 
-test("a flood is kept out until it is over", () => {
+test("a flood is filtered until it ends", () => {
   const scene = new Scene();
   scene.flood(limits.floodRefusalsMax);
   assert.deepEqual(scene.takeEvents(), ["narrow"]);
@@ -69,7 +69,7 @@ test("a flood is kept out until it is over", () => {
   assert(!scene.shield.isNarrow && !scene.shield.isFlooded);
 });
 
-test("a flood is a warning, also where the system does not keep it out", () => {
+test("a flood raises a warning, even if the OS cannot filter it", () => {
   const codes = ({ shield, nowMs }: Scene) =>
     floodWarnings({ shield }, nowMs).map(({ code }) => code);
   const scene = new Scene();
@@ -84,7 +84,7 @@ test("a flood is a warning, also where the system does not keep it out", () => {
   assert.deepEqual(codes(helpless), []);
 });
 
-test("little that is refused is no flood, however long it goes on", () => {
+test("a low rate of refused datagrams never counts as a flood", () => {
   const scene = new Scene();
   const everyMs = (limits.floodWindowMs / limits.floodRefusalsMax) * 1.01;
   for (let times = 0; times < 50; times++) {
@@ -94,7 +94,7 @@ test("little that is refused is no flood, however long it goes on", () => {
   assert.deepEqual(scene.takeEvents(), []);
 });
 
-test("who becomes a member meanwhile is heard soon, and who leaves is not", () => {
+test("during a flood the filter soon admits new members and drops departed ones", () => {
   const scene = new Scene();
   scene.flood(limits.floodRefusalsMax);
   scene.known = new Set(["10.0.0.2", "10.0.0.3"]);
@@ -103,14 +103,14 @@ test("who becomes a member meanwhile is heard soon, and who leaves is not", () =
   assert.deepEqual(scene.takeEvents(), ["narrow", "narrow"]);
 });
 
-test("a node that knows nobody goes on to hear everybody", () => {
+test("a node without peers filters no host", () => {
   const scene = new Scene();
   scene.known = new Set();
   scene.flood(5 * limits.floodRefusalsMax);
   assert.deepEqual(scene.takeEvents(), []);
 });
 
-test("a system that refuses is asked again, but seldom", () => {
+test("a filter that the OS refuses is retried at long intervals", () => {
   const scene = new Scene();
   scene.systemTakes = false;
   for (let seconds = 0; seconds < limits.floodRetryMs / 1_000; seconds++) {

@@ -38,7 +38,7 @@ function stateOf(node: GuardedReplica, { boot }: Sender): string | undefined {
   return node.lone.replica.peers.get(boot)?.state;
 }
 
-test("a flood of unknown boots from one host keeps nobody out who comes from another", () => {
+test("a flood of unknown boots from one host does not block boots from other hosts", () => {
   const node = new GuardedReplica();
   const ports = Array.from({ length: 999 }, (_, index) => `10.9.9.9:${4_000 + index}`);
   for (let starts = 0; starts < 20; starts++) {
@@ -52,7 +52,7 @@ test("a flood of unknown boots from one host keeps nobody out who comes from ano
   assert(tried < 2 * limits.bootTrialsBurst, `${tried} were tried`);
 });
 
-test("as many hosts as are known to fail leave enough to others", () => {
+test("the maximum number of failing hosts still leaves other hosts able to join", () => {
   const node = new GuardedReplica();
   const hosts = Array.from({ length: limits.failedHostsMax }, (_, index) => `attacker-${index}:1`);
   flood(node, 1_000, hosts);
@@ -64,7 +64,7 @@ test("as many hosts as are known to fail leave enough to others", () => {
   }
 });
 
-test("a host from which seals failed is tried again, seldom at first and as ever later", () => {
+test("a host whose datagrams failed authentication is retried rarely at first, normally later", () => {
   const node = new GuardedReplica();
   flood(node, 25, [attacker]);
   const everyMs = 1 / limits.failedHostTrialsPerMs;
@@ -100,7 +100,7 @@ function recordedTime({ lone }: GuardedReplica): number {
   return lone.peerTime - (limits.unprovenRecentMs + 1) * stampsPerMs;
 }
 
-test("a boot that is heard at the present time gets no rest, until its datagrams are old", () => {
+test("an unverified boot is not throttled while its datagrams carry the current time", () => {
   const node = new GuardedReplica();
   const send = (time: number) => node.take(joiner.seal(time, peerHeartbeat()), "multicast");
   send(node.lone.peerTime);
@@ -111,7 +111,7 @@ test("a boot that is heard at the present time gets no rest, until its datagrams
   assert.deepEqual([send(lastTime), send(lastTime)], ["taken", "unanswered"]);
 });
 
-test("a boot that never answers is opened for a term, then hardly for a while", () => {
+test("a boot that never answers is decrypted for a period, then throttled for a while", () => {
   const node = new GuardedReplica();
   const recording = new Recording(bootOf(0));
   const send = () => node.take(recording.next(node), "multicast", attacker);
@@ -142,7 +142,7 @@ test("a boot that never answers is opened for a term, then hardly for a while", 
   assert.equal(node.gate.rejects.unanswered, 6 * 5);
 });
 
-test("what is sparse is opened in a rest as well, whoever floods beside", () => {
+test("a throttled boot's sparse datagrams are still decrypted, even while others flood", () => {
   const node = new GuardedReplica();
   const recordings = Array.from({ length: 20 }, (_, index) => new Recording(bootOf(index)));
   const send = (recording: Recording) => node.take(recording.next(node), "multicast", attacker);
@@ -158,7 +158,7 @@ test("what is sparse is opened in a rest as well, whoever floods beside", () => 
   assert(taken > most / 2 && taken <= most, `${taken} of ${most}`);
 });
 
-test("rests are of different length, so that two that live do not miss each other in turns", () => {
+test("throttle periods vary, so two live nodes do not keep missing each other", () => {
   const lengths = new Set<number>();
   for (let boot = 0; boot < 5; boot++) {
     const throttle = new UnprovenThrottle(new Prng(boot));
@@ -173,7 +173,7 @@ test("rests are of different length, so that two that live do not miss each othe
   assert(lengths.size > 3, "each has drawn its own");
 });
 
-test("who was sent on in vain by somebody else is heard from where it is", () => {
+test("a boot that was throttled for replays from elsewhere is still heard from its own address", () => {
   const node = new GuardedReplica();
   const seal = () => joiner.seal(recordedTime(node), peerHeartbeat({ name: "joiner" }));
   for (let passed = 0; passed < limits.unprovenHeardMs; passed += 500) {
@@ -187,7 +187,7 @@ test("who was sent on in vain by somebody else is heard from where it is", () =>
   assert.equal(stateOf(node, joiner), "up");
 });
 
-test("one that has once shown that it lives is asked again whenever it is heard", () => {
+test("a boot that was verified once is asked for proof again whenever it is heard", () => {
   const node = new GuardedReplica();
   const peer = new Sender(bootOf(1));
   const seal = () => peer.seal(node.lone.peerTime, peerHeartbeat({ name: "peer" }));
@@ -202,7 +202,7 @@ test("one that has once shown that it lives is asked again whenever it is heard"
   assert.equal(stateOf(node, peer), "up");
 });
 
-test("recordings of many dead boots push nobody out of the table but each other", () => {
+test("replays of many dead boots evict only each other from the table", () => {
   const node = new GuardedReplica();
   const absent = new Sender(bootOf(1));
   node.meet(absent, "absent", "10.9.9.9:1");

@@ -48,14 +48,14 @@ function metBy(sender: Sender): GuardedReplica {
   return node;
 }
 
-test("what a proven peer seals is taken in", () => {
+test("a verified peer's sealed datagram is accepted", () => {
   const peer = new Sender(peerBoot);
   const node = metBy(peer);
   assert.equal(node.take(deltaOf(node, peer, 1)), "taken");
   assert.equal(node.lone.replica.sessions.get("s", node.lone.now)?.attributes[0]?.value, "v");
 });
 
-test("no octet of a datagram can be changed, and none be left out or added", () => {
+test("no byte of a datagram can be changed, removed or added", () => {
   const peer = new Sender(peerBoot);
   const node = metBy(peer);
   const valid = deltaOf(node, peer, 1);
@@ -79,12 +79,12 @@ test("no octet of a datagram can be changed, and none be left out or added", () 
   assert.equal(node.take(valid), "taken", "the attempts took nothing of its place");
 });
 
-test("nothing of the plain text shows", () => {
+test("a sealed datagram reveals no plaintext", () => {
   const bytes = new Sender(peerBoot).seal(1, peerHeartbeat({ name: "a-telling-name" }));
   assert.equal(bytes.includes("a-telling-name"), false);
 });
 
-test("a seal costs its tag and nothing else, and the header with it 44 octets", () => {
+test("sealing adds only the tag, and header plus tag take 44 bytes", () => {
   const frame = { tag: Tag.ping, nonce: 1 };
   const sealed = new Sender(peerBoot).seal(1, frame);
   const plain = new Sender(peerBoot, null).seal(1, frame);
@@ -92,7 +92,7 @@ test("a seal costs its tag and nothing else, and the header with it 44 octets", 
   assert.equal(limits.headerBytes + limits.sealBytes, 44);
 });
 
-test("the same datagram again is refused before the seal is looked at", () => {
+test("a replayed datagram is refused before decryption", () => {
   const peer = new Sender(peerBoot);
   const node = metBy(peer);
   const bytes = deltaOf(node, peer, 1);
@@ -103,7 +103,7 @@ test("the same datagram again is refused before the seal is looked at", () => {
   isRefused(node, bytes, "replayed");
 });
 
-test("the copy by the other way tells of that way and is not taken in twice", () => {
+test("a copy on the other path is counted, but not processed twice", () => {
   const peer = new Sender(peerBoot);
   const node = metBy(peer);
   const bytes = peer.seal(node.lone.peerTime, { tag: Tag.ping, nonce: 7 });
@@ -115,7 +115,7 @@ test("the copy by the other way tells of that way and is not taken in twice", ()
   isRefused(node, bytes, "replayed");
 });
 
-test("what comes far outside of the window is refused", () => {
+test("a datagram far outside the replay window is refused", () => {
   const peer = new Sender(peerBoot);
   const node = metBy(peer);
   const late = deltaOf(node, peer, 1);
@@ -126,7 +126,7 @@ test("what comes far outside of the window is refused", () => {
   isRefused(node, late, "replayed");
 });
 
-test("what was held back for long is refused by its sender's clock", () => {
+test("a long-delayed datagram is refused by its sender's clock", () => {
   const peer = new Sender(peerBoot);
   const node = metBy(peer);
   const late = deltaOf(node, peer, 1);
@@ -170,7 +170,7 @@ test("recorded traffic of a dead boot cannot enter a node that was started after
   assert.deepEqual(node.lone.outbox.framesOf(Tag.nak), []);
 });
 
-test("before a boot has proven that it lives no answer is longer than what it answers", () => {
+test("no reply to an unverified boot is longer than its request", () => {
   const peer = new Sender(peerBoot);
   const says = [
     peerHeartbeat({ name: "n", hello: true }),
@@ -201,7 +201,7 @@ test("before a boot has proven that it lives no answer is longer than what it an
   }
 });
 
-test("all answers to one heartbeat of the unproven are at most twice as long", () => {
+test("all replies to an unverified boot's heartbeat total at most twice its size", () => {
   const peer = new Sender(peerBoot);
   const node = new GuardedReplica();
   const bytes = peer.seal(node.lone.peerTime, peerHeartbeat({ name: "n", hello: true }));
@@ -215,7 +215,7 @@ test("all answers to one heartbeat of the unproven are at most twice as long", (
   assert(answered > 0 && answered <= 2 * bytes.length, `${answered} octets for ${bytes.length}`);
 });
 
-test("a boot that was followed by a newer start of its node is not heard any more", () => {
+test("a boot is ignored once its node has a newer boot", () => {
   const old = new Sender(peerBoot);
   const node = metBy(old);
   node.meet(new Sender("00000000cccc000000000003"));
@@ -228,7 +228,7 @@ test("a boot that was followed by a newer start of its node is not heard any mor
   assert.equal(node.lone.replica.counters.guard.replacedFrames, 1);
 });
 
-test("what came before the proof is asked for after it, as if it were lost", () => {
+test("frames sent before the proof are requested afterwards, as if lost", () => {
   const peer = new Sender(peerBoot);
   const node = new GuardedReplica();
   node.take(deltaOf(node, peer, 1));
@@ -239,7 +239,7 @@ test("what came before the proof is asked for after it, as if it were lost", () 
   assert.deepEqual(nak?.ranges, [{ first: 1, count: 1 }]);
 });
 
-test("a hello is answered once its sender has proven that it lives", () => {
+test("a hello is answered once its sender is verified", () => {
   const peer = new Sender(peerBoot);
   const node = new GuardedReplica();
   const hello = peerHeartbeat({ hello: true });
@@ -258,7 +258,7 @@ test("a hello is answered once its sender has proven that it lives", () => {
   );
 });
 
-test("other clusters, keys and ways to seal are refused by the reason", () => {
+test("another cluster, key or sealing mode is refused with its own reason", () => {
   const node = metBy(new Sender(peerBoot));
   const leave = { tag: Tag.leave };
   const { identity } = keysOf(9);
@@ -275,7 +275,7 @@ test("other clusters, keys and ways to seal are refused by the reason", () => {
   isRefused(node, Buffer.concat([plain, Buffer.alloc(limits.sealBytes)]), "bad_header");
 });
 
-test("clusters of one key whose tags happen to be equal are told apart all the same", () => {
+test("clusters with the same key and colliding tags are still distinguished", () => {
   const right = new Sender(strangeBoot, keysOf(1), "guarded").seal(1, { tag: Tag.leave });
   const other = new Sender(strangeBoot, keysOf(1), "other-89316").seal(1, { tag: Tag.leave });
   assert.equal(other.readUInt16BE(6), right.readUInt16BE(6));
@@ -285,7 +285,7 @@ test("clusters of one key whose tags happen to be equal are told apart all the s
   isRefused(metBy(new Sender(peerBoot)), other, "bad_seal");
 });
 
-test("a cluster half of which seals with the next key hears all of itself", () => {
+test("all nodes hear each other while half of them seal with the next key", () => {
   const node = new GuardedReplica(keysOf(1, 2));
   const slow = new Sender(peerBoot, keysOf(1, 2));
   const quick = new Sender("00000000cccc000000000003", keysOf(2, 1));
@@ -301,7 +301,7 @@ test("a cluster half of which seals with the next key hears all of itself", () =
   isRefused(node, new Sender(strangeBoot, keysOf(1)).seal(1, { tag: Tag.leave }), "wrong_key");
 });
 
-test("a change of keys and back repeats no nonce", () => {
+test("switching keys and back repeats no nonce", () => {
   const peer = new Sender(peerBoot, keysOf(1, 2));
   const counters = new Set<number>();
   for (const material of [keysOf(1, 2), keysOf(2, 1), keysOf(1, 2)]) {
@@ -311,7 +311,7 @@ test("a change of keys and back repeats no nonce", () => {
   assert.deepEqual([...counters], [1, 2, 3]);
 });
 
-test("boots that nobody knows are tried so often, and those that are known always", () => {
+test("decryption is rate-limited for unknown boots, but not for known ones", () => {
   const peer = new Sender(peerBoot);
   const node = metBy(peer);
   const forged = (index: number) => {
@@ -339,7 +339,7 @@ test("boots that nobody knows are tried so often, and those that are known alway
   isRefused(node, forged(2), "boots_throttled", elsewhere());
 });
 
-test("who must leave datagrams unopened does not believe to be alone", () => {
+test("a node that skips datagrams because of throttling does not start alone", () => {
   const lone = new LoneReplica();
   const { peers } = lone.replica;
   for (let times = 0; times < 20; times++) {
@@ -351,7 +351,7 @@ test("who must leave datagrams unopened does not believe to be alone", () => {
   assert.equal(lone.replica.phase, "ready");
 });
 
-test("what is taken up to go to another address goes nowhere, and is not even opened", () => {
+test("a peer's datagram from another address is refused without decryption or reply", () => {
   const peer = new Sender(peerBoot);
   const node = metBy(peer);
   const ping = peer.seal(node.lone.peerTime, { tag: Tag.ping, nonce: 3 });
@@ -361,7 +361,7 @@ test("what is taken up to go to another address goes nowhere, and is not even op
   assert.equal(node.take(ping), "taken", "the attempts took nothing of its place");
 });
 
-test("what comes from where nobody can be answered is refused before it is looked at", () => {
+test("a datagram from an unanswerable address is refused before it is parsed", () => {
   const peer = new Sender(peerBoot);
   const node = metBy(peer);
   const bytes = deltaOf(node, peer, 1);
@@ -374,7 +374,7 @@ test("what comes from where nobody can be answered is refused before it is looke
   assert.equal(node.take(bytes), "taken", "the attempts took nothing of its place");
 });
 
-test("a recording of a peer's multicast is refused by unicast from elsewhere, too", () => {
+test("a peer's multicast is also refused when replayed by unicast from another address", () => {
   const peer = new Sender(peerBoot);
   const node = metBy(peer);
   const bytes = deltaOf(node, peer, 1);
@@ -382,14 +382,14 @@ test("a recording of a peer's multicast is refused by unicast from elsewhere, to
   for (let times = 0; times < 3; times++) isRefused(node, bytes, "strayed", "stranger:1");
 });
 
-test("a twin is found out wherever it is", () => {
+test("a twin is detected at any address", () => {
   const peer = new Sender(peerBoot);
   const node = metBy(peer);
   const twin = new Sender(peerBoot).seal(3, { tag: Tag.leave });
   assert.equal(node.take(twin, "unicast", "elsewhere:1"), "twin");
 });
 
-test("a peer whose address changes is heard again once it is missed, and proves it there", () => {
+test("a peer that changes its address is accepted after it times out and is verified there", () => {
   const peer = new Sender(peerBoot);
   const node = metBy(peer);
   const address = "elsewhere:1";
@@ -404,7 +404,7 @@ test("a peer whose address changes is heard again once it is missed, and proves 
   assert.equal(node.take(says()), "strayed", "from where it was");
 });
 
-test("what a peer that fell silent sent long ago is not taken without a new proof", () => {
+test("old datagrams of a silent peer are refused without a new proof", () => {
   const peer = new Sender(peerBoot);
   const node = metBy(peer);
   const held = [
@@ -418,7 +418,7 @@ test("what a peer that fell silent sent long ago is not taken without a new proo
   assert.equal(node.lone.replica.counters.guard.unprovenFrames, 1);
 });
 
-test("recordings of a stream cost nothing before its sender has proven that it lives", () => {
+test("replays of a stream cost nothing before its sender is verified", () => {
   const peer = new Sender(peerBoot);
   const node = new GuardedReplica();
   node.take(peer.seal(node.lone.peerTime, peerHeartbeat({ sequence: 1 })));
@@ -426,7 +426,7 @@ test("recordings of a stream cost nothing before its sender has proven that it l
   assert.equal(node.lone.replica.buffers.missingSequences, 0);
 });
 
-test("garbage is told from the header alone", () => {
+test("garbage is detected from the header alone", () => {
   const node = metBy(new Sender(peerBoot));
   const valid = new Sender(strangeBoot).seal(1, { tag: Tag.leave });
   const changed = (at: number, octet: number) => {
@@ -444,7 +444,7 @@ test("garbage is told from the header alone", () => {
   isRefused(node, changed(25, 9), "bad_header");
 });
 
-test("our own datagrams, sent again by whoever from wherever, are no clone's", () => {
+test("replays of a node's own datagrams are never mistaken for a clone", () => {
   const node = metBy(new Sender(peerBoot));
   const own = node.codec.encode([{ tag: Tag.leave }], 1);
   assert.equal(node.take(own, "multicast"), "own");
@@ -460,7 +460,7 @@ test("our own datagrams, sent again by whoever from wherever, are no clone's", (
   isRefused(node, next, "replayed", "stranger:1");
 });
 
-test("our boot id in a header that nobody has sealed is refused like any other garbage", () => {
+test("an unauthenticated header with this node's boot id is refused as garbage", () => {
   const node = metBy(new Sender(peerBoot));
   const own = node.codec.encode([{ tag: Tag.leave }], 1);
   const unkeyed = Buffer.from(own);
@@ -474,7 +474,7 @@ test("our boot id in a header that nobody has sealed is refused like any other g
   assert.equal(bare.take(sent, "multicast"), "own");
 });
 
-test("what only tells of twins and clones is opened so often, and then not", () => {
+test("decryption that only detects twins and clones is rate-limited", () => {
   const peer = new Sender(peerBoot);
   const node = metBy(peer);
   const taken = deltaOf(node, peer, 1);
@@ -497,7 +497,7 @@ test("what only tells of twins and clones is opened so often, and then not", () 
   assert.equal(node.take(clone), "cloned");
 });
 
-test("two processes under one boot id are found out by a third, and shown to each other", () => {
+test("a third node detects two processes with one boot id, and shows them to each other", () => {
   const peer = new Sender(peerBoot);
   const node = metBy(peer);
   const clone = new Sender(peerBoot);
@@ -519,7 +519,7 @@ test("two processes under one boot id are found out by a third, and shown to eac
   assert.equal(shown.take(own.seal(7, { tag: Tag.leave })), "cloned");
 });
 
-test("what another process seals under our boot id is, and what it does not seal is not", () => {
+test("only an authentic datagram with this node's boot id indicates a clone", () => {
   const node = metBy(new Sender(peerBoot));
   const clone = new Sender(ownBoot);
   // The same counter with other content, and then one that this process has not come to.

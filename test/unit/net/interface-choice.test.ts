@@ -65,7 +65,7 @@ test("loopback is the loopback interface, whatever it is called", () => {
   assert.deepEqual(chosen, { name: "lo0", address: "127.0.0.1", loopback: true });
 });
 
-test("another address of the loopback interface is none of this machine alone", () => {
+test("an extra address on the loopback interface does not count as loopback", () => {
   const interfaces = { lo: [v4("10.0.0.7", true), v4("127.0.0.1", true)], eth0 };
   const own = { name: "lo", address: "127.0.0.1", loopback: true };
   for (const setting of ["loopback", "lo", "127.0.0.1"]) {
@@ -88,7 +88,7 @@ test("an interface is chosen by its name or by its address", () => {
   assert.equal(chooseInterface("127.0.0.1", interfaces).loopback, true);
 });
 
-test("a name or an address that is not there is refused with those that are", () => {
+test("the error for an unknown name or address lists the available ones", () => {
   for (const setting of ["eth9", "10.0.0.9", "fe80::1", ""]) {
     const error = refusalOf(setting, { lo, eth0 });
     assert.equal(error.code, "E_INTERFACE");
@@ -96,7 +96,7 @@ test("a name or an address that is not there is refused with those that are", ()
   }
 });
 
-test("over IPv6 an address valid beyond its link goes first, and others name theirs", () => {
+test("IPv6 prefers a routable address, and a link-local one carries its zone", () => {
   const eth2 = [v6("fe80::2"), v6("fd00::2")];
   assert.equal(chooseInterface("auto", { lo, eth2 }, "IPv6").address, "fd00::2");
   assert.equal(chooseInterface("eth2", { lo, eth2 }, "IPv6").address, "fd00::2");
@@ -114,7 +114,7 @@ test("over IPv6 the loopback interface has its own address", () => {
   assert.deepEqual(chooseInterface("loopback", {}, "IPv6"), expected);
 });
 
-test("unicast takes IPv6 only where IPv4 leads nowhere", () => {
+test("unicast uses IPv6 only if there is no usable IPv4 address", () => {
   const gossip = { mode: "unicast", group: "239.1.1.1", interface: "auto", peers: [] } as const;
   const pod = { lo, eth0: [v6("fe80::1"), v6("fd00::1")] };
   assert.equal(familyOf(gossip, pod), "IPv6");
@@ -126,7 +126,7 @@ test("unicast takes IPv6 only where IPv4 leads nowhere", () => {
   assert.equal(familyOf({ ...gossip, peers: ["10.0.0.2:1"] }, pod), "IPv4");
 });
 
-test("a running node leaves a link-local address for a better one, unless it is named", () => {
+test("a running node replaces a link-local address with a better one, unless it is configured", () => {
   const used = { name: "eth0", address: "fe80::1%eth0", loopback: false };
   const follow = (setting: string, other: string) =>
     followInterface(used, setting, { eth0: [v6(other), ...eth0], eth1: [v6("fd01::1")] }, "IPv6");

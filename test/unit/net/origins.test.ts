@@ -23,7 +23,7 @@ const eth0 = { name: "eth0", address: "10.0.0.5", loopback: false };
 const heard = (origins: Origins, hosts: readonly string[]) =>
   hosts.filter((host) => origins.hears(host.includes(":") ? `[${host}]:1` : `${host}:1`));
 
-test("a node on loopback hears its own machine, by whichever address, and no other", () => {
+test("a node on loopback hears only its own host, on any of its addresses", () => {
   const own = ["127.0.0.1", "127.0.0.9", "::1", "10.0.0.5", "fe80::5%eth0"];
   const origins = new Origins(loopback, interfaces, 1);
   assert.deepEqual(heard(origins, [...own, "10.0.0.6", "192.0.2.1", "fd00:1::6"]), own);
@@ -38,7 +38,7 @@ test("with a TTL of 0 nothing leaves the machine, whatever its interface", () =>
   assert.deepEqual(heard(origins, ["127.0.0.1", "10.0.0.6"]), ["127.0.0.1"]);
 });
 
-test("a node on a network does not hear by multicast what is in another one of its host", () => {
+test("a node ignores multicast from the other networks of its host", () => {
   const near = ["10.0.0.6", "10.0.1.6", "fd00:1::6", "fe80::9%eth0", "127.0.0.1"];
   const unknown = ["192.0.2.1", "fd00:3::1"];
   const elsewhere = ["10.9.0.1", "fd00:2::6", "fe80::9%vpn"];
@@ -47,7 +47,7 @@ test("a node on a network does not hear by multicast what is in another one of i
   for (const host of elsewhere) assert.equal(origins.reaches(`[${host}]:1`), true, "by unicast");
 });
 
-test("what may have passed a router may come from anywhere", () => {
+test("with a TTL above 1, multicast is accepted from any address", () => {
   const origins = new Origins(eth0, interfaces, 2);
   assert.deepEqual(heard(origins, ["10.9.0.1", "fd00:2::6"]), ["10.9.0.1", "fd00:2::6"]);
 });

@@ -13,7 +13,7 @@ const floodMs = 2_000;
 /** For 100 000 datagrams: who keeps anything of each keeps more. */
 const grownBytesMax = 2 * 1_048_576;
 
-test("nothing that a flood leaves behind is ever more than its limit", () => {
+test("all state left by a flood stays within its limits", () => {
   const flood = new RefusedFlood();
   const { gate, lone } = flood.node;
   const capacity = { count: 100_000, bytes: 1 << 26, tombstones: 1_000, stubs: 1_000 };

@@ -26,7 +26,7 @@ class Names {
   }
 }
 
-test("names lead to all their addresses, and addresses to themselves", async () => {
+test("a name resolves to all its addresses, and an address to itself", async () => {
   const names = new Names();
   names.records.set("all", ["10.0.0.2", "10.0.0.1"]);
   assert.deepEqual(await names.resolver().resolve("all", own), ["10.0.0.1:7", "10.0.0.2:7"]);
@@ -34,7 +34,7 @@ test("names lead to all their addresses, and addresses to themselves", async () 
   assert.deepEqual(names.asked, ["all"]);
 });
 
-test("a node leaves itself out, also where its host name resolves to loopback", async () => {
+test("a node excludes itself, even if its host name resolves to loopback", async () => {
   const names = new Names();
   names.records.set("self", ["10.0.0.9", "127.0.1.1"]);
   const resolver = names.resolver();
@@ -57,7 +57,7 @@ test("a name that fails is reported once, until it has been resolved again", asy
   assert.equal(names.failures.length, 2);
 });
 
-test("an address of the other family is a failure, and is not asked about", async () => {
+test("an address of the other IP family fails without a lookup", async () => {
   const names = new Names();
   const resolver = names.resolver("IPv6");
   const peers = ["10.0.0.1", "0::1", "[FD00::1]:9"];
@@ -67,7 +67,7 @@ test("an address of the other family is a failure, and is not asked about", asyn
   assert.deepEqual(names.asked, []);
 });
 
-test("the system knows its own name", async () => {
+test("the system resolver finds localhost, and rejects an invalid name", async () => {
   assert.deepEqual(new Set(await systemLookup("localhost", "IPv4")), new Set(["127.0.0.1"]));
   await assert.rejects(systemLookup("nowhere.invalid", "IPv4"));
 });

@@ -15,7 +15,7 @@ const onLoopback: TransportOptions = {
   faultDropRate: 0,
 };
 
-test("an address that no datagram can go to is counted, and stops nothing", async (t) => {
+test("a send to an unusable address is counted, and stops nothing", async (t) => {
   const transport = await openTransport(onLoopback, () => {});
   t.after(() => transport.close());
   transport.unicast("127.0.0.1:0", Buffer.from("nowhere"));
@@ -30,7 +30,7 @@ test("an address that no datagram can go to is counted, and stops nothing", asyn
   assert.equal(String(bytes), "somewhere");
 });
 
-test("the first node of a host has the group's port, and others the next", async (t) => {
+test("the first node on a host takes the group's port, and others take the next ports", async (t) => {
   const options = { ...onLoopback, mode: "multicast", port: await freeUdpPort() } as const;
   const ports: string[] = [];
   for (let count = 0; count < 3; count++) {
@@ -47,7 +47,7 @@ test("the first node of a host has the group's port, and others the next", async
   await assert.rejects(alone, { code: "E_BIND" });
 });
 
-test("of a narrow group only some hosts are heard, of a wide one all", async (t) => {
+test("a source filter limits the group to some hosts, and removing it admits all", async (t) => {
   const waiting: ((text: string) => void)[] = [];
   const options = { ...onLoopback, mode: "multicast", port: await freeUdpPort() } as const;
   const transport = await openTransport(options, (bytes) => waiting.shift()?.(String(bytes)));
@@ -69,7 +69,7 @@ test("of a narrow group only some hosts are heard, of a wide one all", async (t)
   assert.equal(transport.counters.socketErrors, 0);
 });
 
-test("when the system takes no such list everybody is heard", async (t) => {
+test("all hosts are heard if the OS rejects the source filter", async (t) => {
   const waiting: ((text: string) => void)[] = [];
   const options = { ...onLoopback, mode: "multicast", port: await freeUdpPort() } as const;
   const transport = await openTransport(options, (bytes) => waiting.shift()?.(String(bytes)));

@@ -70,7 +70,7 @@ async function canBind(address: string): Promise<boolean> {
   return isBound;
 }
 
-test("the sockets follow the address, and stay where nothing changes", async (t) => {
+test("the sockets are rebound only when the address changes", async (t) => {
   if (!(await canBind("127.0.0.2"))) return t.skip("loopback has one address only, as on macOS");
   const host = new Host(portOf(0));
   const uplink = await host.open(t);
@@ -107,7 +107,7 @@ test("without an interface nothing is sent, and the reason is known meanwhile", 
   assert.deepEqual(host.moved, [`127.0.0.1:${host.port}`]);
 });
 
-test("that the system does not tell its interfaces changes nothing", async (t) => {
+test("a failure to list the interfaces changes nothing", async (t) => {
   const host = new Host(portOf(4));
   const uplink = await host.open(t);
   Object.defineProperty(host, "interfaces", {

@@ -10,7 +10,7 @@ const plain = {
 };
 const sentinels = { hosts: [{ host: "a", port: 26_379 }], master: "main" };
 
-test("URLs are read as people paste them", () => {
+test("URLs are parsed as people paste them", () => {
   const cases = {
     ' "redis://a/"\n': {},
     "valkey://me:pw@a": { username: "me", password: "pw" },
@@ -33,7 +33,7 @@ test("URLs are read as people paste them", () => {
   }
 });
 
-test("what is wrong with a URL is said without any part of it", () => {
+test("a URL error quotes no part of the URL", () => {
   const cases = {
     "http://me:hunter2@a": /not like redis/,
     "redis://:hunter2@a:0": /host or a port/,
@@ -48,7 +48,7 @@ test("what is wrong with a URL is said without any part of it", () => {
   }
 });
 
-test("keys have the slots that Redis gives them", () => {
+test("keys hash to the same slots as in Redis", () => {
   const slots = ["123456789", "foo", "a{foo}{b}", "{}foo"].map(slotOf);
   assert.deepEqual(slots, [12_739, 12_182, 12_182, 9_500]);
   for (const slot of [0, 5_461, 16_383]) assert.equal(slotOf(`a:{${tagOf(slot)}}`), slot);

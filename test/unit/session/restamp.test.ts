@@ -23,7 +23,7 @@ function stateOf(parts: Partial<SessionState>): SessionState {
   return Object.assign(emptyState("s"), parts);
 }
 
-test("what a wrong clock stamped gets the time at which it was made", () => {
+test("a stamp from a wrong clock is corrected to the real time of the write", () => {
   const state = stateOf({
     life: { stamp: wrong(10), alive: true, absoluteDeadlineMs: hour + 99_000 },
     floor: wrong(10),
@@ -37,7 +37,7 @@ test("what a wrong clock stamped gets the time at which it was made", () => {
   assert.deepEqual(state.expiry, { stamp: right(30), idleMs: 500, idleDeadlineMs: 530 });
 });
 
-test("what has its right time keeps it", () => {
+test("a correct stamp is kept", () => {
   const state = stateOf({
     life: { stamp: right(10), alive: true, absoluteDeadlineMs: 0 },
     expiry: { stamp: right(10), idleMs: 500, idleDeadlineMs: 510 },
@@ -46,7 +46,7 @@ test("what has its right time keeps it", () => {
   assert.deepEqual(state.life.stamp, right(10));
 });
 
-test("nothing gets before what it followed: a destroy stays after the create", () => {
+test("restamping keeps causal order: a destroy stays after the create", () => {
   const state = stateOf({
     life: { stamp: wrong(10), alive: false, absoluteDeadlineMs: 0 },
     floor: wrong(10),
@@ -58,7 +58,7 @@ test("nothing gets before what it followed: a destroy stays after the create", (
   assert.deepEqual(state.floor, state.life.stamp, "one request's changes share one stamp still");
 });
 
-test("stamps that follow each other go on to, and an end is never turned into none", () => {
+test("restamping keeps the order of stamps, and never removes an expiry", () => {
   const state = stateOf({
     life: { stamp: right(900), alive: true, absoluteDeadlineMs: 0 },
     attributes: [
@@ -75,7 +75,7 @@ test("stamps that follow each other go on to, and an end is never turned into no
   assert.equal(state.expiry.idleDeadlineMs, 1);
 });
 
-test("different late writes behind one right write get different stamps, equal ones equal", () => {
+test("distinct stamps stay distinct when restamped after a correct write, and equal ones stay equal", () => {
   const moved = (late: Stamp): Stamp | undefined => {
     const state = stateOf({
       life: { stamp: right(900), alive: true, absoluteDeadlineMs: 0 },

@@ -10,7 +10,7 @@ for (const [length, hex] of [
   [0, "a9359f5b"],
   [4, "2a6e4689"],
 ] as const) {
-  test(`the hash of ${length} octets is that of the reference`, () => {
+  test(`the hash of ${length} bytes matches the reference`, () => {
     const result = Buffer.alloc(4);
     const [low, high] = [key.readInt32LE(0), key.readInt32LE(4)];
     result.writeUInt32LE(halfSipHash(low, high, input, 0, length));
@@ -18,7 +18,7 @@ for (const [length, hex] of [
   });
 }
 
-test("each octet from the version to the counter changes the check, and no other does", () => {
+test("exactly the bytes from the version to the counter affect the check", () => {
   const check = new HeaderCheck(key);
   const header = Buffer.alloc(40, 7);
   const before = check.of(header);

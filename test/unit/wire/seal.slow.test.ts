@@ -39,7 +39,7 @@ class Scene {
   }
 }
 
-test("recordings of a key that is being retired do not make a peer unknown", () => {
+test("replays under a key that is being retired do not make a peer unknown", () => {
   const scene = new Scene();
   const { peer } = scene;
   const recorded = Array.from({ length: 20 }, () => peer.encode([{ tag: Tag.leave }], 1));
@@ -53,7 +53,7 @@ test("recordings of a key that is being retired do not make a peer unknown", () 
   }
 });
 
-test("recordings of the dead push out nobody who is heard again and again", () => {
+test("replays of dead boots do not evict a peer that is heard regularly", () => {
   const scene = new Scene();
   const { peer } = scene;
   let tried = 0;

@@ -47,7 +47,7 @@ function backed(t: TestContext, options: Partial<ClusterOptions> = {}) {
   };
 }
 
-test("a change is written once for all nodes, and many changes of a round together", async (t) => {
+test("a change is stored once for all nodes, and the changes of a round are batched", async (t) => {
   const { one, backing, cluster, counters } = backed(t);
   await one("SET", "a", "0");
   for (let turn = 1; turn <= 20; turn++) await one("SET", "a", turn);
@@ -56,7 +56,7 @@ test("a change is written once for all nodes, and many changes of a round togeth
   for (const { replica } of cluster.nodes) assert.equal(replica.backing?.backlog.bytes, 0);
 });
 
-test("notices do not count as messages of clients", async (t) => {
+test("notices do not count as client messages", async (t) => {
   const { one, cluster } = backed(t);
   const counted = () => {
     const { published, received, givenUp } = cluster.node(0).replica.counters.messages;
@@ -87,7 +87,7 @@ test("a record that all nodes evicted is read once for all of them, and leaves n
   assert.equal(cluster.node(0).replica.counters.reconcile.rounds, 0);
 });
 
-test("the return of a user whom a peer does not hold is no lost write there", async (t) => {
+test("a return visit to a session that a peer lacks does not count as a lost write there", async (t) => {
   const { one, cluster, counters } = backed(t, { each: [{ countMax: 1_000 }] });
   await one("SET", "user", "1");
   for (let index = 0; index < 2 * room; index++) {
@@ -103,7 +103,7 @@ test("the return of a user whom a peer does not hold is no lost write there", as
   );
 });
 
-test("waiters share a read, and a miss is remembered", async (t) => {
+test("concurrent readers share one load, and a miss is cached", async (t) => {
   const { one, sides, backing } = backed(t);
   await one("GET", "first");
   const before = backing.reads;
@@ -114,7 +114,7 @@ test("waiters share a read, and a miss is remembered", async (t) => {
   assert.equal(backing.reads - before, 1);
 });
 
-test("a peer saves what a writer leaves behind", async (t) => {
+test("a peer saves the unsaved writes of a writer that is gone", async (t) => {
   const { one, backing, cluster, restart } = backed(t);
   await one("SET", "first", "1");
   await one("SET", "a", "1");
@@ -157,7 +157,7 @@ test("a late save does not revive a logout that only the backing store remembers
   assert.equal(await fresh("GET", login), null);
 });
 
-test("a node that was away serves nothing that was changed or ended meanwhile", async (t) => {
+test("a node that was away serves nothing that was changed or deleted meanwhile", async (t) => {
   for (const how of ["asleep", "cut off"]) {
     const { one, two, cluster, flood, counters } = backed(t, { each: [{}, { countMax: 10_000 }] });
     for (const key of ["changed", "ended"]) await one("SET", key, "old");
@@ -178,7 +178,7 @@ test("a node that was away serves nothing that was changed or ended meanwhile", 
   }
 });
 
-test("a create that comes late does not vouch for the time since", async (t) => {
+test("a late create does not mark a record as up to date", async (t) => {
   const { one, cluster, flood, restart } = backed(t);
   await one("SET", "a", "old");
   const record = cluster.node(0).replica.store.peek("a") ?? assert.fail();
@@ -227,7 +227,7 @@ test("a node that was alone compares its memory once it meets another", async (t
   assert.equal(await one("GET", "user"), null);
 });
 
-test("in an outage what is in memory and logins work, and nothing else says 'no key'", async (t) => {
+test("in an outage, cached keys and logins work, and no other key is reported as missing", async (t) => {
   const { one, two, backing, cluster, flood, restart } = backed(t);
   await one("SET", "cold", "1");
   await flood();
@@ -276,7 +276,7 @@ test("a full backlog refuses writes but not logouts, and drops nothing", async (
   assert.deepEqual([await two("GET", `k${count - 1}`), await two("SET", "more", "1")], [null, ok]);
 });
 
-test("the LRU passes over what is not stored", async (t) => {
+test("eviction skips unsaved records", async (t) => {
   const { one, backing, cluster, isHeld } = backed(t);
   for (let index = 0; index < room; index++) {
     await one("SET", `old${index}`, "1");
@@ -292,7 +292,7 @@ test("the LRU passes over what is not stored", async (t) => {
   assert(ids.every(isHeld));
 });
 
-test("a key that ends before it is saved does not come back", async (t) => {
+test("a key that expires before it is saved does not come back", async (t) => {
   const { one, two, backing, cluster } = backed(t);
   await one("HSET", "a", "old", "1");
   cluster.advance(500);
@@ -307,7 +307,7 @@ test("a key that ends before it is saved does not come back", async (t) => {
   assert(!backing.records.get("a")?.attributes.some(({ name }) => name === "old"));
 });
 
-test("nor does it if only a node that has joined since is left", async (t) => {
+test("a key that expires before it is saved stays gone when only a later joiner is left", async (t) => {
   const { one, backing, cluster, restart } = backed(t);
   await one("SET", "a", "1");
   cluster.advance(500);
@@ -418,7 +418,7 @@ test("SCAN, KEYS, DBSIZE and flushes cover what no node holds", async (t) => {
   assert.deepEqual([await fresh("GET", "a"), await fresh("DBSIZE")], [null, ":0"]);
 });
 
-test("a node that stops alone saves everything first, also after an outage", async (t) => {
+test("the last node saves everything before it stops, even after an outage", async (t) => {
   const { one, backing, cluster } = backed(t);
   cluster.node(1).kill();
   backing.reaches = () => false;
@@ -432,7 +432,7 @@ test("a node that stops alone saves everything first, also after an outage", asy
   assert(backing.records.has("a"));
 });
 
-test("a backing store gets the sessions of nodes without one, and those that it has lost", async (t) => {
+test("a backing store receives the sessions of nodes without one, and any that it has lost", async (t) => {
   const without = { backingStore: undefined };
   const { one, backing, cluster, restart } = backed(t, { each: [without, without] });
   await one("SET", "before", "1");
@@ -453,7 +453,7 @@ function save({ service }: { service: SessionService }, id: string, value: strin
   service.set(id, [{ name: "value", value }], lasting);
 }
 
-test("a node that has just started does not miss what its peer has yet to save", (t) => {
+test("a new node finds writes that its peer has not saved yet", (t) => {
   const { sides, serve, backing, cluster } = backed(t);
   save(sides[0], "a", "old");
   cluster.advance(500);
@@ -472,7 +472,7 @@ test("a node that has just started does not miss what its peer has yet to save",
   assert.equal(service.get("a")?.attributes[0]?.value, "new");
 });
 
-test("a node that was away asks for the unsaved writes of one that has died", async (t) => {
+test("a node that was away asks for the unsaved writes of a dead node", async (t) => {
   for (const how of ["asleep", "cut off"]) {
     const { one, two, backing, cluster } = backed(t, { nodes: 3 });
     await one("SET", "a", "in");
@@ -489,7 +489,7 @@ test("a node that was away asks for the unsaved writes of one that has died", as
   }
 });
 
-test("a write that was lost with its writer shows, though the writer is back at once", async (t) => {
+test("a write lost with its writer is noticed, even if the writer restarts at once", async (t) => {
   const { one, two, backing, cluster, restart } = backed(t);
   await one("SET", "a", "in");
   assert.equal(await two("GET", "a"), "in");
@@ -519,7 +519,7 @@ test("a node that stops does not leave its backlog to a peer with a gap", async 
   assert(backing.records.has("a"));
 });
 
-test("unsaved records that did not fit are passed on to a node that joins, and to a disk", async (t) => {
+test("unsaved records over the limit still reach a joining node and the disk", async (t) => {
   const { one, backing, cluster, restart } = backed(t, { each: [{}, { countMax: 10 }] });
   backing.reaches = () => false;
   cluster.node(1).kill();
@@ -559,7 +559,7 @@ test("a change that is saved and evicted before it is sent leaves no peer stale"
   }
 });
 
-test("after a rollback the nodes save again what they have, tombstones first", async (t) => {
+test("after a rollback the nodes save their records again, tombstones first", async (t) => {
   const { one, backing, cluster } = backed(t, { replica: { countMax: 10_000 } });
   const users = Array.from({ length: 2 * limits.backingBatchMax }, (_, at) => `user:${at}`);
   await one("SET", login, "in");
@@ -593,7 +593,7 @@ test("a shard that is down fills the backlog with its own keys only, and never a
   assert.match(String(replies.at(-1)), unavailable);
 });
 
-test("the lock of a PHP session is given while the backing store is down", async (t) => {
+test("a PHP session lock is granted while the backing store is down", async (t) => {
   const { one, two, backing, cluster } = backed(t);
   const lock = `PHPREDIS_SESSION:${idOf(1)}_LOCK`;
   backing.reaches = () => false;
@@ -617,7 +617,7 @@ test("a transaction does not evict a key that it has yet to read", async (t) => 
   assert.equal(sortedItems(await one("EXEC")).at(-1), ":42");
 });
 
-test("the records of a command stay even if all others are pinned", async (t) => {
+test("a command's records are not evicted, even if all others are pinned", async (t) => {
   const { one, sides, cluster } = backed(t);
   const { service, node } = sides[0];
   await one("SET", "total", "41");

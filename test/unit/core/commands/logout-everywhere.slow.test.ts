@@ -121,7 +121,7 @@ for (const isBacked of [false, true]) {
   const mode = isBacked ? "with a backing store" : "in memory";
   const options = () => (isBacked ? { backing: new MemoryBacking() } : {});
 
-  test(`the call is not complete from the start of a partition to its end, ${mode}`, async (t) => {
+  test(`destroyAll reports incomplete throughout a partition, ${mode}`, async (t) => {
     const s = site(t, options());
     const isComplete = await caller(t, s);
     assert.equal(await isComplete("all"), true);
@@ -142,7 +142,7 @@ for (const isBacked of [false, true]) {
     assert.equal(await isComplete("all"), true);
   });
 
-  test(`the call is complete after a node has left, ${mode}`, async (t) => {
+  test(`destroyAll reports complete after a node has left, ${mode}`, async (t) => {
     const s = site(t, options());
     const isComplete = await caller(t, s);
     s.leave(s.cluster.node(2));
@@ -151,7 +151,7 @@ for (const isBacked of [false, true]) {
     assert.equal(await isComplete("all"), true);
   });
 
-  test(`a new id from behind a partition is ended, whenever the call was made, ${mode}`, (t) => {
+  test(`a session id rotated behind a partition is destroyed, whenever destroyAll ran, ${mode}`, (t) => {
     const [unnoticed, suspected, forgotten] = [0, 2_000, limits.peerForgetMs + downMs];
     for (const [callMs, healMs] of [
       [unnoticed, 2_000],
@@ -174,7 +174,7 @@ for (const isBacked of [false, true]) {
     }
   });
 
-  test(`a session that keeps changing its id through the merge is ended, ${mode}`, (t) => {
+  test(`a session that keeps rotating its id while a partition heals is destroyed, ${mode}`, (t) => {
     for (let seed = 1; seed <= 12; seed++) {
       const s = site(t, { ...options(), seed });
       s.part(...(seed % 2 === 0 ? [2] : [1, 2]));
@@ -192,7 +192,7 @@ for (const isBacked of [false, true]) {
     }
   });
 
-  test(`only logins behind the partition end, and none once it is over, ${mode}`, (t) => {
+  test(`only logins behind the partition are destroyed, and none after it heals, ${mode}`, (t) => {
     const s = site(t, options());
     s.part(2);
     s.cluster.advance(downMs);
@@ -237,7 +237,7 @@ test("the sessions of an owner are loaded after a partition, even if that fails 
   assert.deepEqual(s.left(), []);
 });
 
-test("logins on nodes in reach stay while a dead member is listed", (t) => {
+test("logins on reachable nodes survive while a dead member is listed", (t) => {
   const s = site(t);
   neverInSync(t);
   s.cluster.node(2).kill();
@@ -259,7 +259,7 @@ test("logins on nodes in reach stay while a dead member is listed", (t) => {
   assert.deepEqual(s.left(), logins);
 });
 
-test("a login stays whose node has been forgotten among very many others", (t) => {
+test("a login survives if its node was dropped from an overfull list of nodes", (t) => {
   const s = site(t);
   s.cluster.node(2).kill();
   s.cluster.advance(downMs);
@@ -279,7 +279,7 @@ test("a login stays whose node has been forgotten among very many others", (t) =
   assert.deepEqual(s.left(), ["near"]);
 });
 
-test("a node that has just joined takes none of its peers for separated", (t) => {
+test("a node that has just joined considers none of its peers separated", (t) => {
   const s = site(t, { nodes: 4 });
   neverInSync(t);
   s.cluster.node(2).kill();
@@ -296,7 +296,7 @@ test("a node that has just joined takes none of its peers for separated", (t) =>
   assert.deepEqual(s.left(), ["near"]);
 });
 
-test("a new id is ended that a node made which started behind the partition", (t) => {
+test("an id rotated by a node that started behind the partition is destroyed", (t) => {
   for (const staysToTheEnd of [true, false]) {
     const s = site(t);
     const stranger = s.cluster.add();
@@ -311,7 +311,7 @@ test("a new id is ended that a node made which started behind the partition", (t
   }
 });
 
-test("a node that started in a partition ends new ids from members that it had not met", (t) => {
+test("a node that started in a partition destroys rotated ids from members it had not met", (t) => {
   const s = site(t);
   s.part(2);
   s.cluster.advance(downMs);
@@ -323,7 +323,7 @@ test("a node that started in a partition ends new ids from members that it had n
   assert.deepEqual(s.left(), []);
 });
 
-test("a login on an unknown node stays if all members were in reach at the call", (t) => {
+test("a login on an unknown node survives if all members were reachable at destroyAll", (t) => {
   const s = site(t);
   s.logout();
   const stranger = s.cluster.add();
@@ -336,7 +336,7 @@ test("a login on an unknown node stays if all members were in reach at the call"
   assert.deepEqual(s.left(), ["far"]);
 });
 
-test("a login in reach stays when the far side saves it whole during the merge", (t) => {
+test("a login on a reachable node survives a full save from the far side during healing", (t) => {
   const s = site(t);
   s.part(2);
   s.cluster.advance(downMs);
@@ -350,7 +350,7 @@ test("a login in reach stays when the far side saves it whole during the merge",
   assert.deepEqual(s.left(), ["here"]);
 });
 
-test("a broken link between two nodes that others reach does not keep a user out", (t) => {
+test("one broken link between otherwise reachable nodes does not lock a user out", (t) => {
   for (const wasDown of [false, true]) {
     const s = site(t);
     if (wasDown) s.part(2);
@@ -366,7 +366,7 @@ test("a broken link between two nodes that others reach does not keep a user out
   }
 });
 
-test("a peer that is back but never found in sync does not keep a user out", (t) => {
+test("a peer that returns but never gets in sync does not lock a user out", (t) => {
   const s = site(t);
   s.part(2);
   s.cluster.advance(downMs);

@@ -31,7 +31,7 @@ function shownAtRest(cluster: VirtualCluster, id: string): boolean[] {
   return cluster.live.map(({ replica, now }) => replica.sessions.get(id, now) !== undefined);
 }
 
-test("a session that arrives after its logout is ended on all nodes, whatever its way", () => {
+test("a session that arrives after its logout is destroyed on all nodes, by any route", () => {
   const [stream, repair, partition, join] = [1, 1_000, 60_000, 0];
   for (const forMs of [stream, repair, partition, join]) {
     const cluster = parted(3);
@@ -50,7 +50,7 @@ test("a session that arrives after its logout is ended on all nodes, whatever it
   }
 });
 
-test("a node that is told to leave right after a logout ends the session before it goes", () => {
+test("a node that stops right after a logout destroys the session before it leaves", () => {
   const cluster = new VirtualCluster({ seed: 1, nodes: 2 });
   cluster.startAll();
   assert(cluster.advanceUntil(() => cluster.ready, 5_000));
@@ -63,7 +63,7 @@ test("a node that is told to leave right after a logout ends the session before 
   assert.equal(stays.replica.sessions.get("s", stays.now), undefined);
 });
 
-test("destroys of ids that never were leave nothing that peers would see or keep", () => {
+test("destroying ids that never existed leaves nothing for peers to see or keep", () => {
   const cluster = new VirtualCluster({ seed: 1, nodes: 2 });
   cluster.startAll();
   assert(cluster.advanceUntil(() => cluster.ready, 5_000));
@@ -84,14 +84,14 @@ function lives(lone: LoneReplica, afterMs: number): boolean {
   return lone.replica.sessions.get("s", lone.now) !== undefined;
 }
 
-test("started before is all that clocks which differ may have stamped later", () => {
+test("a logout covers sessions stamped later by up to the maximum clock drift", () => {
   const { clockDriftMsMax } = limits;
   assert.equal(lives(withReadyPeer(), -1_000), false);
   assert.equal(lives(withReadyPeer(), clockDriftMsMax), false);
   assert.equal(lives(withReadyPeer(), clockDriftMsMax + 1), true);
 });
 
-test("a session that is started here after the logout is a new one", () => {
+test("a session created locally after the logout survives", () => {
   const lone = withReadyPeer();
   lone.replica.sessions.destroy("s", lone.now);
   lone.replica.sessions.create("s", value, byDefault, lone.now);
@@ -105,7 +105,7 @@ test("a session that is started here after the logout is a new one", () => {
   assert.equal(lone.replica.sessions.get("s", lone.now)?.attributes.length, 2);
 });
 
-test("a second logout counts for a session that was started anew elsewhere", () => {
+test("a second logout applies to a session that was recreated elsewhere", () => {
   const lone = withReadyPeer();
   lone.replica.sessions.create("s", value, byDefault, lone.now);
   lone.replica.sessions.destroy("s", lone.now);
@@ -117,7 +117,7 @@ test("a second logout counts for a session that was started anew elsewhere", () 
   assert.equal(lone.replica.sessions.get("s", lone.now), undefined);
 });
 
-test("a logout stays where it was when the clock is set right, and ends nothing later", () => {
+test("a clock correction does not extend a pending logout to later sessions", () => {
   for (const aheadMs of [3_600_000, -3_600_000]) {
     const lone = withReadyPeer();
     lone.aheadMs = aheadMs;
@@ -142,7 +142,7 @@ function owned(id: string, time: number, owner: string): SessionDelta {
   return { ...delta, attributes: [{ name: ownerName, stamp, value: owner }, ...delta.attributes] };
 }
 
-test("a logout everywhere ends what its owner has begun before, and what arrives later", () => {
+test("destroyAll also destroys the owner's earlier sessions that arrive later", () => {
   const cluster = parted(2);
   const [here, there] = [cluster.node(0), cluster.node(1)];
   const start = (id: string, owner: string) =>
@@ -167,7 +167,7 @@ test("a logout everywhere ends what its owner has begun before, and what arrives
   assert.deepEqual(shown, { before: none, kept: all, other: all, login: none, after: all });
 });
 
-test("the latest ends are remembered, and those that had to go are counted", () => {
+test("the latest pending destroys are kept, and dropped ones are counted", () => {
   const lone = withReadyPeer();
   const { earlyEndsMax } = limits;
   const time = lone.peerTime;

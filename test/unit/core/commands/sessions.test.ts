@@ -122,7 +122,7 @@ function named(values: Record<string, string>) {
   return Object.entries(values).map(([name, value]) => ({ name, value }));
 }
 
-test("a created session is there with its values, until its idle time is over", () => {
+test("a created session keeps its values until its idle timeout", () => {
   const node = new Node();
   const outcome = node.create("s", { user: "u", cart: "" });
   assert.deepEqual([outcome.applied, outcome.refusal], [true, undefined]);
@@ -139,7 +139,7 @@ test("an id that is taken is refused, and the session is left as it was", () => 
   assert.equal(node.changes.length, 1);
 });
 
-test("an id is free again once its session has been destroyed or is over", () => {
+test("an id is free again once its session is destroyed or expired", () => {
   const node = new Node();
   node.create("s", { a: "1", b: "1" });
   node.destroy("s");
@@ -150,13 +150,13 @@ test("an id is free again once its session has been destroyed or is over", () =>
   assert.deepEqual(node.values("s"), { c: "3" });
 });
 
-test("set starts a session that is not there", () => {
+test("set creates a missing session", () => {
   const node = new Node();
   assert.equal(node.set("s", { a: "1" }).applied, true);
   assert.deepEqual(node.values("s"), { a: "1" });
 });
 
-test("set replaces all values, and those of the former content do not come back", () => {
+test("set replaces all values, and the old ones do not come back", () => {
   const node = new Node();
   const peer = new Node(2);
   node.create("s", { a: "1", b: "1" });
@@ -169,7 +169,7 @@ test("set replaces all values, and those of the former content do not come back"
   assert.equal(node.store.find("s")?.attributes.length, 1, "without removal markers");
 });
 
-test("set does not start a session whose id was destroyed: a slow request undoes no logout", () => {
+test("set does not recreate a destroyed session, so a slow request cannot undo a logout", () => {
   const node = new Node();
   node.create("s", { a: "1" });
   node.destroy("s");
@@ -180,7 +180,7 @@ test("set does not start a session whose id was destroyed: a slow request undoes
   assert.equal(node.changes.length, before);
 });
 
-test("patch and touch of a session that is not there, destroyed or over write nothing", () => {
+test("patch and touch write nothing to a missing, destroyed or expired session", () => {
   const node = new Node();
   node.create("gone");
   node.destroy("gone");
@@ -195,7 +195,7 @@ test("patch and touch of a session that is not there, destroyed or over write no
   assert.equal(node.changes.length, before);
 });
 
-test("destroy of what is known to be nowhere, or dead already, writes nothing", () => {
+test("destroy writes nothing if the session is known to be missing or dead", () => {
   const node = new Node();
   node.create("gone");
   node.destroy("gone");
@@ -204,7 +204,7 @@ test("destroy of what is known to be nowhere, or dead already, writes nothing", 
   assert.equal(node.changes.length, before);
 });
 
-test("destroy of a session that may be elsewhere leaves a tombstone and does not claim it", () => {
+test("destroy of a session that may be elsewhere leaves a tombstone, but reports no removal", () => {
   const evicting = new Node(2, 1);
   evicting.create("evicted");
   evicting.create("other");
@@ -223,7 +223,7 @@ test("destroy of a session that may be elsewhere leaves a tombstone and does not
   }
 });
 
-test("patch changes what it names and leaves the rest", () => {
+test("patch changes only the named attributes", () => {
   const node = new Node();
   node.create("s", { a: "1", b: "1", c: "1" });
   const outcome = node.patch("s", { b: "2", d: "2" }, ["c", "unknown"]);
@@ -245,7 +245,7 @@ test("a removed attribute leaves a marker, so that an older write cannot undo it
   assert.deepEqual([node.values("s"), peer.values("s")], [{}, {}]);
 });
 
-test("all changes of one request share one stamp, later than every one before", () => {
+test("all changes of one request share one stamp, later than all earlier stamps", () => {
   const node = new Node();
   node.create("s", { a: "1" });
   const { stamp } = node.patch("s", { b: "1", c: "1" }, ["a"]);
@@ -270,7 +270,7 @@ test("a session that would be too large is refused and left as it was", () => {
   assert.equal(node.patch("s", { b: half }, ["a"]).applied, true);
 });
 
-test("more attributes than a session may have are refused", () => {
+test("too many attributes are refused", () => {
   const node = new Node();
   const many = (count: number) =>
     Object.fromEntries(Array.from({ length: count }, (_, index) => [`a${index}`, "v"]));
@@ -285,7 +285,7 @@ test("an empty id is refused", () => {
   assert.equal(new Node().create("", {}).refusal, "bad_id");
 });
 
-test("old removal markers are shed without harm to a concurrent write", () => {
+test("old removal markers are dropped without harming a concurrent write", () => {
   const [node, peer] = [new Node(), new Node(2)];
   node.create("s", { kept: "k", changed: "1" });
   for (let number = 0; number <= limits.removalsPerSessionMax; number++) {
@@ -302,7 +302,7 @@ test("old removal markers are shed without harm to a concurrent write", () => {
   assert((peer.store.find("s")?.attributes.length ?? 0) < limits.removalsPerSessionMax);
 });
 
-test("removal markers that pile up within seconds are shed by rewriting the session", () => {
+test("removal markers that pile up within seconds are dropped by rewriting the session", () => {
   const node = new Node();
   const peer = new Node(2);
   node.create("s", { kept: "k" });
@@ -320,7 +320,7 @@ test("removal markers that pile up within seconds are shed by rewriting the sess
   assert.deepEqual(peer.values("s"), { kept: "k" });
 });
 
-test("a touch within the window is noted here alone, and granted here as everywhere", () => {
+test("a touch within the window extends the session locally and is not replicated", () => {
   const node = new Node();
   node.create("s");
   node.wallMs += touchWindowMs(idleMs);
@@ -334,7 +334,7 @@ test("a touch within the window is noted here alone, and granted here as everywh
   assert.equal(node.get("s"), undefined);
 });
 
-test("a node that used a session grants it for uses elsewhere that were not replicated", () => {
+test("a node that touched a session allows for unreplicated touches on other nodes", () => {
   const node = new Node();
   const peer = new Node(2);
   node.create("s");
@@ -365,7 +365,7 @@ test("a touch that changes the idle time is replicated at once", () => {
   assert.equal(node.get("s")?.expiresAtMs, 0);
 });
 
-test("a peer grants the window, so it never ends a session before the touched node", () => {
+test("a peer adds the touch window, so it never expires a session before the touched node", () => {
   for (const idle of [1_000, 20_000, 60_000, idleMs, 86_400_000]) {
     const node = new Node();
     const peer = new Node(2);
@@ -395,7 +395,7 @@ test("a write counts as a use", () => {
   assert.equal(node.get("s")?.expiresAtMs, node.wallMs + idleMs);
 });
 
-test("a peer's later use replaces what this node knew exactly", () => {
+test("a peer's later touch replaces the locally known time of last use", () => {
   const node = new Node();
   const peer = new Node(2);
   node.create("s");
@@ -422,7 +422,7 @@ test("the absolute deadline ends a session however much it is used", () => {
   assert.equal(node.get("s"), undefined);
 });
 
-test("a session without limits never ends", () => {
+test("a session without limits never expires", () => {
   const node = new Node();
   node.create("s", {}, { idleMs: 0, absoluteMs: 0 });
   assert.equal(node.get("s")?.expiresAtMs, 0);
@@ -483,7 +483,7 @@ test("only the changes of a write are queued for sending", () => {
   assert.deepEqual(sent.attributes, [{ name: "b", stamp, value: "2" }]);
 });
 
-test("a list shows each visible session once, page by page, whatever the size of the page", () => {
+test("list returns each visible session once, with any page size", () => {
   const node = new Node();
   const ids = Array.from({ length: 100 }, (_, index) => `session-${index}`);
   for (const id of ids) node.create(id);
@@ -503,7 +503,7 @@ test("a list shows each visible session once, page by page, whatever the size of
   }
 });
 
-test("a list of a prefix shows only ids that begin with it, and when they end", () => {
+test("list with a prefix returns only matching ids, with their expiry", () => {
   const node = new Node();
   for (const id of ["a-1", "a-2", "b-1", "xa-1"]) node.create(id);
   const { sessions, cursor } = node.list({ prefix: "a-" });
@@ -515,7 +515,7 @@ test("a list of a prefix shows only ids that begin with it, and when they end", 
   assert.equal(cursor, "");
 });
 
-test("a cursor stays valid when its session is gone and others come meanwhile", () => {
+test("a cursor stays valid when its session is removed and others are added", () => {
   const node = new Node();
   const ids = Array.from({ length: 50 }, (_, index) => `session-${index}`);
   for (const id of ids) node.create(id);
@@ -528,7 +528,7 @@ test("a cursor stays valid when its session is gone and others come meanwhile", 
   assert(ids.every((id) => seen.includes(id)));
 });
 
-test("one call looks at a bounded number of sessions and says where to go on", () => {
+test("one list call scans a bounded number of sessions and returns a cursor", () => {
   const node = new Node();
   const count = limits.listScanMax + 10;
   for (let number = 0; number < count; number++) node.create(`s${number}`);
@@ -540,7 +540,7 @@ test("one call looks at a bounded number of sessions and says where to go on", (
   assert.equal(node.list({ cursor: page.cursor }).cursor, "");
 });
 
-test("a list is in the order of the ids, and looks at no others than those of the prefix", () => {
+test("list is ordered by id, and scans only the prefix", () => {
   const node = new Node();
   for (let number = 0; number < limits.listScanMax + 10; number++) node.create(`s${number}`);
   for (const id of ["t-b", "t-", "t-a", "t", "u"]) node.create(id);
@@ -553,7 +553,7 @@ test("a list is in the order of the ids, and looks at no others than those of th
   assert.deepEqual([rest.sessions.map(({ id }) => id), rest.cursor], [["t-b"], ""]);
 });
 
-test("the sessions of an owner are listed, whoever wrote it, and change hands", () => {
+test("sessions are listed by owner, whichever node set it, and can change owner", () => {
   const node = new Node(1);
   const peer = new Node(2);
   const owned = (of: Node, owner: string) => of.list({ owner }).sessions.map(({ id }) => id);
@@ -574,7 +574,7 @@ test("the sessions of an owner are listed, whoever wrote it, and change hands", 
   assert.deepEqual(peer.list({ owner: "ada", prefix: "s-3" }).sessions.length, 1);
 });
 
-test("a replace and a rotate leave a session whose it is", () => {
+test("replace and rotate keep the owner", () => {
   const node = new Node();
   node.create("s", { "": "ada", a: "1" });
   node.set("s", { b: "2" });
@@ -588,7 +588,7 @@ test("a replace and a rotate leave a session whose it is", () => {
   );
 });
 
-test("all sessions of an owner end but one, and those of others stay", () => {
+test("destroyAll can spare one of the owner's sessions, and leaves other owners alone", () => {
   const node = new Node(1);
   const peer = new Node(2);
   for (const id of ["s-1", "s-2", "s-3"]) node.create(id, { "": "ada" });
@@ -607,14 +607,14 @@ test("all sessions of an owner end but one, and those of others stay", () => {
   assert.deepEqual([again.count, again.stamp], [0, undefined]);
 });
 
-test("a node that had to give up sessions says that it cannot tell whose they were", () => {
+test("a node that has evicted sessions reports its results by owner as incomplete", () => {
   const node = new Node(1, 2);
   for (const id of ["s-1", "s-2", "s-3"]) node.create(id, { "": "ada" });
   const { count, complete } = node.sessions.destroyAll("ada", undefined, node.now);
   assert.deepEqual([count, complete], [2, false]);
 });
 
-test("one call ends a bounded number of sessions, and says that there are more", () => {
+test("one destroyAll call destroys a bounded number of sessions, and reports that more remain", () => {
   const node = new Node();
   const count = limits.destroyAllPerTurnMax + 5;
   for (let number = 0; number < count; number++) node.create(`s${number}`, { "": "ada" });
@@ -628,7 +628,7 @@ test("one call ends a bounded number of sessions, and says that there are more",
   );
 });
 
-test("an owner is none of the attributes that are counted", () => {
+test("the owner does not count as an attribute", () => {
   const node = new Node();
   const most = Array.from({ length: limits.attributesPerSessionMax }, (_, index) => [
     `a${index}`,
@@ -637,7 +637,7 @@ test("an owner is none of the attributes that are counted", () => {
   assert.equal(node.create("s", { ...Object.fromEntries(most), "": "ada" }).refusal, undefined);
 });
 
-test("a patch that changes nothing has no stamp, so that none is asked for that nobody has", () => {
+test("a patch that changes nothing returns no stamp for readers to wait for", () => {
   const node = new Node();
   const { stamp } = node.create("s", { a: "1" });
   const outcome = node.patch("s", {}, ["b"]);
@@ -645,7 +645,7 @@ test("a patch that changes nothing has no stamp, so that none is asked for that 
   assert.equal(node.patch("s", { a: "2" }, [], stamp).applied, true);
 });
 
-test("an observer is told what became of a session, and of nothing else", () => {
+test("an observer is notified of session changes and nothing else", () => {
   const node = new Node(1, 2);
   const told: string[] = [];
   node.store.observe((id, change) => told.push(`${change} ${id}`));
@@ -664,7 +664,7 @@ test("an observer is told what became of a session, and of nothing else", () => 
   ]);
 });
 
-test("a use that comes with a whole record is told as a use", () => {
+test("a touch that arrives in a whole record is reported as a touch", () => {
   const node = new Node(1);
   const peer = new Node(2);
   const told: string[] = [];
@@ -682,7 +682,7 @@ test("a use that comes with a whole record is told as a use", () => {
   assert.deepEqual(told, ["touched s", "changed s", "changed s"]);
 });
 
-test("a patch that names a stamp is refused once another write came", () => {
+test("a patch with an expected stamp is refused after another write", () => {
   const node = new Node(1);
   const peer = new Node(2);
   const { stamp } = node.create("s", { a: "1" });
@@ -698,7 +698,7 @@ test("a patch that names a stamp is refused once another write came", () => {
   assert.equal(node.patch("s", { a: "4" }, [], shown).refusal, "changed");
 });
 
-test("rotate moves all that a session holds to a new id, and the old id is dead", () => {
+test("rotate moves a session's contents to a new id, and destroys the old id", () => {
   const node = new Node();
   const peer = new Node(2);
   node.create("old", { a: "1", b: "2" }, { idleMs: 60_000, absoluteMs: 100_000 });
@@ -719,7 +719,7 @@ test("rotate moves all that a session holds to a new id, and the old id is dead"
   assert.deepEqual(node.set("old", { late: "x" }), nothingWritten);
 });
 
-test("rotate needs a session of the old id and none of the new", () => {
+test("rotate requires the old id to exist and the new id to be free", () => {
   const node = new Node();
   const rotate = (id: string, newId: string) => node.sessions.rotate(id, newId, node.now);
   assert.deepEqual(rotate("never", "new"), nothingWritten);
@@ -733,7 +733,7 @@ test("rotate needs a session of the old id and none of the new", () => {
   assert.deepEqual([node.values("a"), node.values("b")], [undefined, { of: "a" }]);
 });
 
-test("rotate in a store that is full evicts neither half of itself wrongly", () => {
+test("rotate in a full store keeps both the new session and the old id's tombstone", () => {
   const node = new Node(1, 1);
   node.create("a", { of: "a" });
   assert.equal(node.sessions.rotate("a", "b", node.now).applied, true);

@@ -41,7 +41,7 @@ function question(lone: LoneReplica): Confirm {
   return onlyOf(lone.outbox.framesOf(Tag.confirm));
 }
 
-test("after the flush the group is asked for what it sent, and the answer ends the wait", () => {
+test("a flush requests confirmations from the group, and the reply ends the wait", () => {
   const lone = withReadyPeer();
   writeAndWait(lone);
   const { first, last } = question(lone);
@@ -66,7 +66,7 @@ function crowded(options: { countMax?: number; bytesMax?: number }): LoneReplica
   return lone;
 }
 
-test("a write that is evicted before it was sent, and given up, is confirmed by nobody", () => {
+test("a write that is evicted and dropped before it is sent gets no confirmations", () => {
   const lone = crowded({ countMax: 10_000 });
   writeAndWait(lone);
   for (let number = 0; number < limits.dirtyRecordsMin; number++) {
@@ -77,7 +77,7 @@ test("a write that is evicted before it was sent, and given up, is confirmed by 
   assert.deepEqual(holders(lone), [0]);
 });
 
-test("a write that has no room here is confirmed once it has left, and not before", () => {
+test("a write that does not fit locally is confirmed only after it is sent", () => {
   const lone = crowded({ bytesMax: 600_000 });
   const large = [{ name: "a", value: "v".repeat(900_000) }];
   lone.replica.sessions.create("large", large, byDefault, lone.now);
@@ -88,7 +88,7 @@ test("a write that has no room here is confirmed once it has left, and not befor
   assert.deepEqual(lone.outbox.framesOf(Tag.confirm), []);
 });
 
-test("the answer to another question does not count", () => {
+test("a reply to another request is ignored", () => {
   const lone = withReadyPeer();
   writeAndWait(lone);
   const { first, last } = question(lone);
@@ -98,7 +98,7 @@ test("the answer to another question does not count", () => {
   assert.deepEqual(holders(lone), []);
 });
 
-test("an answer to a former start of this node does not count", () => {
+test("a reply to an earlier boot of this node is ignored", () => {
   const lone = withReadyPeer();
   writeAndWait(lone);
   const { first, last } = question(lone);
@@ -106,7 +106,7 @@ test("an answer to a former start of this node does not count", () => {
   assert.deepEqual(holders(lone), []);
 });
 
-test("the question is repeated with growing pauses, and the end says how many have it", () => {
+test("a confirmation request is retried with backoff, and the result counts the holders", () => {
   const lone = withReadyPeer();
   writeAndWait(lone, { peers: 2, timeoutMs: 500 });
   const { first, last } = question(lone);
@@ -129,7 +129,7 @@ test("a peer that has left does not count", () => {
   assert.deepEqual(holders(lone), [0]);
 });
 
-test("a peer whose digest equals ours has the write, however it came there", () => {
+test("a peer with an equal digest counts as holding the write", () => {
   const lone = withReadyPeer();
   writeAndWait(lone);
   lone.receive(peerHeartbeat({ digest: { high: 1, low: 2 } }));
@@ -138,7 +138,7 @@ test("a peer whose digest equals ours has the write, however it came there", () 
   assert.deepEqual(holders(lone), [1]);
 });
 
-test("so many may wait and no more", () => {
+test("the number of waiting writes is bounded", () => {
   const lone = withReadyPeer();
   for (let count = 0; count < limits.confirmationsMax; count++) {
     assert(lone.replicate(ack));
@@ -173,7 +173,7 @@ function listening(): LoneReplica {
   return lone;
 }
 
-test("received numbers are confirmed, missing and unknown ones are not", () => {
+test("received sequence numbers are confirmed, but not missing or unknown ones", () => {
   const lone = listening();
   lone.receiveDeltas(11, created("a", lone.peerTime));
   assert.equal(confirms(lone, 11, 11), true);
@@ -185,7 +185,7 @@ test("received numbers are confirmed, missing and unknown ones are not", () => {
   assert.equal(confirms(lone, 11, 13), true);
 });
 
-test("numbers that repair gave up are not confirmed", () => {
+test("sequence numbers that repair gave up on are not confirmed", () => {
   const lone = listening();
   lone.receiveDeltas(13, created("c", lone.peerTime));
   lone.receive({ tag: Tag.nakMiss, oldest: 13 });
@@ -204,7 +204,7 @@ test("a write that was refused for its clock, or cannot be read, is not confirme
   assert.equal(confirms(lone, 13, 13), true);
 });
 
-test("a block in pieces is confirmed when it is whole, and not when it was dropped", () => {
+test("a fragmented block is confirmed once complete, and not if it was dropped", () => {
   const lone = listening();
   const block = blockOf([created("large", lone.peerTime, "v".repeat(3 * fragmentBytesMax))]);
   const count = Math.ceil(block.length / fragmentBytesMax);
@@ -245,7 +245,7 @@ for (const peers of ["all", 2] as const) {
   });
 }
 
-test("nor do they count for the minimum of nodes", () => {
+test("peers that have evicted a session do not count towards the node minimum", () => {
   const options = { ...withEvicted, replica: { nodesMin: 2 } };
   const { nodes, save, write, lease, release } = commandCluster(options);
   evict((id) => save(nodes[0], id, "old"), nodes);
@@ -254,7 +254,7 @@ test("nor do they count for the minimum of nodes", () => {
   assert.equal(release(nodes[0], result), false);
 });
 
-test("nor for WAIT, until the client has written something that they hold", async (t) => {
+test("WAIT ignores peers that evicted a session until they hold a later write of the client", async (t) => {
   const { one, cluster } = virtualRedis(t, {}, { nodes: 3, ...withEvicted });
   for (const key of ["s", "a", "b", "c"]) await one("SET", key, "old");
   assert.equal(await one("WAIT", 2, 0), ":2");
@@ -286,7 +286,7 @@ test("a write that waits for one peer is not delayed by another, and leaves nobo
   assert.equal(nodes[0].replica.counters.consistency.peersLeftOut, 0);
 });
 
-test("a write that is over when it arrives counts as held", () => {
+test("a write that has expired on arrival counts as held", () => {
   const { cluster, nodes, replicate } = commandCluster({ faults: { delayMs: 5 } });
   cluster.advance(limits.expirySlotMs - (cluster.now.wallMs % limits.expirySlotMs) - 2);
   nodes[0].replica.sessions.create("brief", value, { idleMs: 0, absoluteMs: 1 }, nodes[0].now);

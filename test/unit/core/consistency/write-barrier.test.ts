@@ -28,7 +28,7 @@ test("a dead peer delays writes once, and they are counted", () => {
   assert.equal(nodes[0].replica.counters.consistency.unconfirmed, 2);
 });
 
-test("slow peers stay left out until they are quick again", () => {
+test("slow peers stay left out until they are fast again", () => {
   const { cluster, nodes, save } = commandCluster();
   cluster.faults.delayMs = 110;
   save(nodes[0], "s", "1");
@@ -64,7 +64,7 @@ for (const pausedMs of [300, 10_000]) {
   }
 }
 
-test("after a pause a node waits for answers that are behind older datagrams", () => {
+test("after a pause a node waits for replies that are queued behind older datagrams", () => {
   const { cluster, nodes, save, read } = commandCluster();
   save(nodes[0], "s", "old");
   const awakeMs = cluster.nowMs + 240;
@@ -92,7 +92,7 @@ test("a slow node that is left out waits for the peers that it still hears", () 
   assert.equal(read(nodes[2], "s"), large);
 });
 
-test("a node that hears its peers and is not heard answers from what it has", () => {
+test("a node that hears its peers but is not heard answers from memory", () => {
   const { cluster, nodes, save, read } = commandCluster();
   save(nodes[0], "s", "1");
   cluster.linked = (from) => from !== 2;

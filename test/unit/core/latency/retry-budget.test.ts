@@ -35,7 +35,7 @@ test("a burst of retries after a quiet time does not wait", () => {
   assert(budget.spend(1, 1_000) > 1_000);
 });
 
-test("spare datagrams get what urgent retries leave, and never delay those", () => {
+test("spare datagrams use the budget left by urgent retries, and never delay them", () => {
   const { budget } = newBudget();
   assert(budget.spendSpare(2 * limits.retryBurst, 0) > 0);
   assert(budget.spend(1, 0) <= 0);
@@ -48,7 +48,7 @@ test("useful traffic earns retries", () => {
   assert(Math.abs(rate - (limits.retriesPerSecond + 100 * limits.retriesPerDatagram)) <= 1);
 });
 
-test("a node that is late itself retries less", () => {
+test("a node that is running late retries less", () => {
   const rate = retriesPerSecond(1, ({ health }, nowMs) => {
     if (nowMs % 100 === 0) health.lagged(50, nowMs);
   });
@@ -62,7 +62,7 @@ function isLateAfter(times: number, lagMs: number, everyMs: number, restMs = 0):
   return health.isLate(times * everyMs + restMs);
 }
 
-test("a node is late if it keeps losing a quarter of its time, and not for a tenth", () => {
+test("a node is late if it keeps losing a quarter of its time, but not a tenth", () => {
   assert.equal(isLateAfter(100, 25, 100), true);
   assert.equal(isLateAfter(100, 10, 100), false);
 });

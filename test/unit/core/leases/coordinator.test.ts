@@ -9,7 +9,7 @@ import { newBudget } from "../../../support/replica/retry-budget.ts";
 
 const [self, member] = ["self", "member"] as [BootId, BootId];
 
-test("only a request without a term that is newer than the member's others ends the term", () => {
+test("a term ends only on a termless request that is newer than the member's other requests", () => {
   const counters = new Counters();
   const peer = { boot: member, phase: "ready", state: "up" } as Peer;
   const peers = { get: () => peer } as unknown as PeerTable;

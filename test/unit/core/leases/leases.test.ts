@@ -11,7 +11,7 @@ for (const [name, first, second] of [
   ["one of very many keys", many, ["key-499"]],
   ["very many keys", ["key-499"], many],
 ] as const) {
-  test(`a lease on ${name} is granted only when the one before has ended`, () => {
+  test(`a lease on ${name} is granted only after the previous one has ended`, () => {
     const { nodes, lease, release } = commandCluster();
     const earlier = lease(nodes[1], ...first).result;
     assert(earlier?.isValid(nodes[1].now.monotonicMs));
@@ -21,7 +21,7 @@ for (const [name, first, second] of [
   });
 }
 
-test("other keys, and those that were given back, take one round trip", () => {
+test("a lease on an unrelated or released key takes one round trip", () => {
   const { nodes, lease, release } = commandCluster();
   const { result } = lease(nodes[1], "a");
   assert(lease(nodes[2], "b").ms < 1);
@@ -29,14 +29,14 @@ test("other keys, and those that were given back, take one round trip", () => {
   assert(lease(nodes[2], "a").ms < 1);
 });
 
-test("leases go on within 3 s of the coordinator's death", () => {
+test("leases resume within 3 s of the coordinator's death", () => {
   const { nodes, lease, release } = commandCluster();
   nodes[0].kill();
   const { result, ms } = lease(nodes[2], "a");
   assert(ms < 2_750 && release(nodes[2], result));
 });
 
-test("a new coordinator waits for the leases of the one that has left", () => {
+test("a new coordinator waits for its predecessor's leases to end", () => {
   const { cluster, nodes, lease } = commandCluster();
   const earlier = lease(nodes[2], "a").result;
   nodes[0].leave();
@@ -45,7 +45,7 @@ test("a new coordinator waits for the leases of the one that has left", () => {
   assert.equal(earlier?.isValid(nodes[2].now.monotonicMs), false);
 });
 
-test("the next holder has a write that could not reach it", () => {
+test("the next lease holder sees a write that did not reach it", () => {
   const { cluster, nodes, lease, release, write, held } = commandCluster();
   cluster.linked = (from, to) => from + to !== 3;
   const { result } = lease(nodes[1], "a");

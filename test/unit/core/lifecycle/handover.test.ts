@@ -56,7 +56,7 @@ class Stopping {
   }
 }
 
-test("a node may leave at once when a peer that is ready has everything", () => {
+test("a node may leave at once if a ready peer has all its records", () => {
   const stopping = new Stopping();
   stopping.peer("3", { count: 5, phase: "joining" });
   stopping.peer("4", stopping.same);
@@ -73,7 +73,7 @@ test("a peer with only stubs is no successor, and a peer that is taking over is 
   assert.equal(stopping.waits(100), 0);
 });
 
-test("a peer that has no room is not waited for in vain, and the log says what is lost", () => {
+test("a leaving node does not wait for a full peer, and logs what is lost", () => {
   const stopping = new Stopping();
   stopping.peer("3", { ...stopping.same, count: 10, stubs: 5 });
   const waitedMs = stopping.waits(60_000) ?? 0;
@@ -81,7 +81,7 @@ test("a peer that has no room is not waited for in vain, and the log says what i
   assert.equal(stopping.leftBehind, true);
 });
 
-test("a node without anybody may leave at once", () => {
+test("a node without peers may leave at once", () => {
   const stopping = new Stopping();
   assert.equal(stopping.waits(100), 0);
   assert.equal(stopping.leftBehind, true);

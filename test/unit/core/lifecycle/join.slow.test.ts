@@ -93,7 +93,7 @@ class Joining {
 const records = 100_000;
 const isOnce = (times: Uint8Array) => times.every((count) => count === 1);
 
-test("three donors at a time give all ranges, each once", () => {
+test("three concurrent donors send each range exactly once", () => {
   const joining = new Joining();
   for (const digit of ["1", "2", "3", "4"]) joining.peer(digit, { count: records });
   assert.equal(joining.lone.outbox.framesOf(Tag.want).length, 3);
@@ -112,7 +112,7 @@ test("only the ranges of a silent donor are requested again from another", () =>
   assert.equal(isOnce(joining.leavesGiven()), true);
 });
 
-test("a donor that leaves gives its ranges back at once", () => {
+test("the ranges of a donor that leaves are reassigned at once", () => {
   const joining = new Joining();
   for (const digit of ["1", "2"]) joining.peer(digit, { count: records });
   joining.pass(20, (digit) => (digit === "2" ? "silence" : "give"));
@@ -122,7 +122,7 @@ test("a donor that leaves gives its ranges back at once", () => {
   assert.equal(isOnce(joining.leavesGiven("1")), true);
 });
 
-test("a donor that comes up later gives as well", () => {
+test("a donor that comes up later is used too", () => {
   const joining = new Joining();
   joining.peer("1", { count: records });
   joining.pass(50, () => "give");
@@ -133,14 +133,14 @@ test("a donor that comes up later gives as well", () => {
   assert.equal(isOnce(joining.leavesGiven()), true);
 });
 
-test("few records make one transfer", () => {
+test("a small state is sent in one transfer", () => {
   const joining = new Joining();
   for (const digit of ["1", "2"]) joining.peer(digit, { count: 50 });
   joining.pass(100, () => "give");
   assert.equal(onlyOf([...joining.given.values()].flat()).ranges.length, 256);
 });
 
-test("a peer with far fewer records is no donor, unless the fuller one fails", () => {
+test("a peer with far fewer records is a donor only if the fuller one fails", () => {
   const joining = new Joining();
   joining.peer("1", { count: 800 });
   joining.peer("2", { count: 1_000 });
@@ -150,7 +150,7 @@ test("a peer with far fewer records is no donor, unless the fuller one fails", (
   assert.deepEqual([...joining.given.keys()], ["1"]);
 });
 
-test("without a complete node those that join give what they have, each all of it", () => {
+test("without a complete node, each joining node sends all of its records", () => {
   const joining = new Joining();
   for (const digit of ["1", "2"]) joining.peer(digit, { count: 9_000, phase: "joining" });
   joining.pass(limits.joinAloneMs, () => "give");
@@ -183,7 +183,7 @@ test("ranges from a joining node are requested again from a complete one that co
   assert.equal(isOnce(joining.leavesGiven("2")), true);
 });
 
-test("a node whose peers hold nothing starts alone, whatever they are", () => {
+test("a node starts alone if all its peers are empty, whether ready or joining", () => {
   const joining = new Joining();
   joining.peer("1", { count: 0 });
   joining.peer("2", { count: 0, phase: "joining" });
@@ -191,7 +191,7 @@ test("a node whose peers hold nothing starts alone, whatever they are", () => {
   assert.equal(joining.reason, "alone");
 });
 
-test("while nobody gives what there is a node is not ready, and says why", () => {
+test("a node is not ready while no peer sends the existing state, and says why", () => {
   const joining = new Joining();
   joining.peer("1", { count: records });
   joining.pass(limits.joinStalledMs - 20, () => "silence");
@@ -230,7 +230,7 @@ test("a node that hears sessions of a peer that it cannot reach is not ready", (
   assert.equal(lone.replica.phase, "ready", "nobody is heard any more");
 });
 
-test("old recordings and empty nodes keep no node from being ready", () => {
+test("replayed datagrams and empty nodes do not keep a node from becoming ready", () => {
   const before = { count: 5, wallMs: startWallMs - 60_000, machineMs: startWallMs - 60_000 };
   assert.equal(unanswered(1_000, before).replica.phase, "ready");
   assert.equal(unanswered(1_000, { count: 0 }).replica.phase, "ready");
@@ -248,7 +248,7 @@ test("records refused for the donor's clock are requested again", () => {
   assert.equal(joining.reason, "in_sync");
 });
 
-test("a join that takes long but gets on does not give up", () => {
+test("a slow join does not give up while it makes progress", () => {
   const joining = new Joining();
   joining.peer("1", { count: 10_000_000 });
   let answeredMs = 0;
@@ -263,7 +263,7 @@ test("a join that takes long but gets on does not give up", () => {
   assert(joining.lone.nowMs > 30_000);
 });
 
-test("a node that was suspended while it joined asks anew before it starts alone", () => {
+test("a node that was suspended while joining asks again before it starts alone", () => {
   const lone = new LoneReplica();
   lone.pass(limits.joinAloneMs - 10);
   lone.outbox.takeSent();

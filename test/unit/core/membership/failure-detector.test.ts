@@ -42,7 +42,7 @@ test("a silent peer is pinged several times, suspected, and then down", () => {
   assert.deepEqual([pingsSent, suspicions], [pings.length, 1]);
 });
 
-test("any datagram of a peer is a sign of life and puts the pings off", () => {
+test("any datagram from a peer is a sign of life and postpones pings", () => {
   const node = new Neighbours();
   node.beat("app-1", 100, 0);
   node.peers.hear(bootAt(100), "app-1:100", 800);
@@ -51,7 +51,7 @@ test("any datagram of a peer is a sign of life and puts the pings off", () => {
   assert.equal(node.failureDetector.dueMs, 800 + limits.pingAfterMs);
 });
 
-test("a suspected peer that is heard again is suspected no more", () => {
+test("a suspected peer that is heard again is no longer suspected", () => {
   const node = new Neighbours();
   const peer = node.beat("app-1", 100, 0);
   pass(node, 100, 2_000);
@@ -85,7 +85,7 @@ test("a node does not repeat an announcement that another has just made", () => 
   assert.equal(node.outbox.framesOf(Tag.suspect).length, 1);
 });
 
-test("some others are asked about a suspected peer, and one who vouches keeps it up", () => {
+test("other peers are asked about a suspect, and one vouch keeps it up", () => {
   const node = new Neighbours();
   const peer = node.beat("app-1", 100, 0);
   const others = [201, 202, 203, 204, 205];
@@ -105,7 +105,7 @@ test("some others are asked about a suspected peer, and one who vouches keeps it
   assert.equal(peer.state, "down", "nobody has vouched since");
 });
 
-test("a vouch that nobody asked for does not count", () => {
+test("an unsolicited vouch is ignored", () => {
   const node = new Neighbours();
   const peer = node.beat("app-1", 100, 0);
   const voucher = node.beat("app-2", 200, 0);
@@ -136,7 +136,7 @@ test("a node that does not hear the suspect pings it, and vouches once it answer
   assert.equal(node.outbox.framesOf(Tag.vouch).length, 1, "once for each question");
 });
 
-test("questions about strangers, of strangers, and too many are refused and counted", () => {
+test("ping requests about strangers, from strangers or over the limit are refused and counted", () => {
   const node = new Neighbours();
   node.beat("app-1", 100, 0);
   const request = { tag: Tag.pingRequest, nonce: 7, boot: bootAt(100) };
@@ -152,7 +152,7 @@ test("questions about strangers, of strangers, and too many are refused and coun
   assert.equal(node.counters.membership.requestsRefused, 3);
 });
 
-test("a node that hears none of several peers takes its time before it blames them", () => {
+test("a node that hears none of its peers waits longer before it marks them down", () => {
   const node = new Neighbours();
   const peers = [node.beat("app-1", 100, 0), node.beat("app-2", 200, 0)];
   pass(node, 100, limits.isolatedDownAfterMs - 100);
@@ -195,7 +195,7 @@ test("a node that still hears a peer is not isolated", () => {
   assert.equal(node.failureDetector.isolated, false);
 });
 
-test("a node that was stopped itself blames nobody, and finds out who is there", () => {
+test("a node that was suspended marks no peer down, and checks which are alive", () => {
   const node = new Neighbours();
   node.beat("app-1", 100, 0);
   node.failureDetector.tick(0);

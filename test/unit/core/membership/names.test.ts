@@ -22,7 +22,7 @@ test.afterEach(() => {
 for (const nearCache of [undefined, { maxCount: 100, maxBytes: 100_000 }]) {
   const kept = nearCache === undefined ? "" : ", also where copies are kept";
 
-  test(`sessions, attributes and owners may be called anything${kept}`, async (t) => {
+  test(`sessions, attributes and owners may have any name${kept}`, async (t) => {
     const { client } = await served(t, { nearCache });
     const attributes = named((name) => ({ of: name }));
     for (const id of names) {
@@ -41,7 +41,7 @@ for (const nearCache of [undefined, { maxCount: 100, maxBytes: 100_000 }]) {
     assert.deepEqual(ids, names.toSorted());
   });
 
-  test(`they are changed, moved and ended one by one${kept}`, async (t) => {
+  test(`sessions with unusual names are changed, rotated and destroyed independently${kept}`, async (t) => {
     const { client } = await served(t, { nearCache });
     for (const id of names) {
       await client.create(id, {});
@@ -60,7 +60,7 @@ for (const nearCache of [undefined, { maxCount: 100, maxBytes: 100_000 }]) {
   });
 }
 
-test("watches and lists by prefix and by owner find them", async (t) => {
+test("watches and lists by prefix and by owner find unusual names", async (t) => {
   const { client } = await served(t);
   for (const name of names) {
     const events: string[] = [];
@@ -82,7 +82,7 @@ test("watches and lists by prefix and by owner find them", async (t) => {
   }
 });
 
-test("so may nodes and clusters, in the configuration and as peers", () => {
+test("nodes and clusters may have unusual names, in the configuration and as peers", () => {
   for (const name of names) {
     const { configuration } = loadConfiguration({
       environment: { SESSIONCAST_NODE: name, SESSIONCAST_CLUSTER: name },
@@ -99,7 +99,7 @@ test("so may nodes and clusters, in the configuration and as peers", () => {
   }
 });
 
-test("writes of peers under such names are merged and passed on", () => {
+test("peers' writes with unusual names are merged and passed on", () => {
   const lone = withReadyPeer();
   for (const [index, id] of names.entries()) {
     const delta = created(id, lone.peerTime);

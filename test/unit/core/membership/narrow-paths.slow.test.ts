@@ -37,7 +37,7 @@ function started(passes?: (from: number, to: number) => number): VirtualCluster 
 }
 
 for (const bytes of [datagramBytesMin, datagramBytesNarrow]) {
-  test(`a node behind a path of ${bytes} octets joins, hears all and is heard`, () => {
+  test(`a node behind a path of ${bytes} bytes joins, receives everything and is heard`, () => {
     const cluster = started(narrow(bytes));
     const [late, other] = cluster.nodes;
     assert(late && other);
@@ -65,7 +65,7 @@ for (const bytes of [datagramBytesMin, datagramBytesNarrow]) {
     assert.equal(late.replica.counters.naks.sent + other.replica.counters.naks.sent, 0);
   });
 
-  test(`a path that gets as narrow as ${bytes} octets under load is noticed at once`, () => {
+  test(`a path that narrows to ${bytes} bytes under load is noticed at once`, () => {
     const cluster = started();
     const [node, other] = cluster.nodes;
     assert(node && other);
@@ -86,7 +86,7 @@ for (const bytes of [datagramBytesMin, datagramBytesNarrow]) {
   });
 }
 
-test("a node that finds one path narrower checks those to all others", () => {
+test("a node that finds one path narrower checks all its other paths", () => {
   const cluster = started();
   cluster.advance(2_000);
   cluster.passes = narrow(datagramBytesNarrow);
@@ -109,7 +109,7 @@ test("a path that widens is used after a while", () => {
   assert.deepEqual(narrowWarnings(other.replica.peers.all()), []);
 });
 
-test("a transfer that a path gets too narrow for goes on in smaller pieces", () => {
+test("a transfer continues in smaller chunks when its path narrows", () => {
   const cluster = new VirtualCluster({ seed: 3, nodes: 2, faults: { delayMs: 5 } });
   const [late, other] = cluster.nodes;
   assert(late && other);
@@ -124,7 +124,7 @@ test("a transfer that a path gets too narrow for goes on in smaller pieces", () 
   assert.equal(late.replica.store.live.size, 10_000);
 });
 
-test("neither loss nor silence makes datagrams smaller, and who is idle sends no probes", () => {
+test("neither loss nor silence shrinks datagrams, and an idle node sends no probes", () => {
   const cluster = started();
   cluster.faults.loss = 0.1;
   const [node, other] = cluster.nodes;

@@ -52,7 +52,7 @@ test("a peer gets no requests until it has sent its name", () => {
   assert.equal(peer.state, "up");
 });
 
-test("the answer to another ping proves nothing", () => {
+test("a reply to another ping proves nothing", () => {
   const table = new Neighbours();
   const peer = late(table, "app-1", 100, 0);
   const { nonce } = onlyOf(proofsAsked(table, 0));
@@ -61,7 +61,7 @@ test("the answer to another ping proves nothing", () => {
   assert.equal(table.counters.guard.badProofs, 1);
 });
 
-test("a known peer is asked for proof when it speaks, and not more often than so", () => {
+test("a known peer is asked for proof when it is heard, at a limited rate", () => {
   const table = new Neighbours();
   table.peers.markDown(table.beat("app-1", 100, 0));
   assert.deepEqual(proofsAsked(table, 1_000), [], "the silent are left alone");
@@ -77,7 +77,7 @@ test("a known peer is asked for proof when it speaks, and not more often than so
   assert.equal(table.counters.membership.proofsAsked, 5, "with the one at its start");
 });
 
-test("each heartbeat of who is not up pays for three pings, at doubling pauses", () => {
+test("each heartbeat from a peer that is not up triggers three pings, at doubling intervals", () => {
   const table = new Neighbours();
   late(table, "app-1", 100, 0);
   const asked: number[] = [];
@@ -87,7 +87,7 @@ test("each heartbeat of who is not up pays for three pings, at doubling pauses",
   assert.deepEqual(asked, [0, 100, 300]);
 });
 
-test("an answer that comes late, or from elsewhere, proves nothing", () => {
+test("a reply that comes late, or from another address, proves nothing", () => {
   const table = new Neighbours();
   const peer = late(table, "app-1", 100, 0);
   const { nonce } = onlyOf(proofsAsked(table, 0));
@@ -99,7 +99,7 @@ test("an answer that comes late, or from elsewhere, proves nothing", () => {
   assert.equal(table.peers.onAck(peer, nonce, 6), true);
 });
 
-test("a nonce is drawn anew after a while, so that none can be answered late", () => {
+test("a nonce is replaced after a while, so it cannot be answered late", () => {
   const table = new Neighbours();
   const peer = late(table, "app-1", 100, 0);
   const { nonce } = onlyOf(proofsAsked(table, 0));
@@ -142,7 +142,7 @@ test("a peer is gone once another boot of any name answers from its address", ()
   assert.deepEqual(table.names, ["container-2 200"]);
 });
 
-test("a peer that never proves to be alive is soon forgotten", () => {
+test("a peer that never proves that it is alive is soon forgotten", () => {
   const table = new Neighbours();
   late(table, "app-1", 100, 0);
   table.peers.tick(limits.peerForgetUnprovenMs - 1);
@@ -151,7 +151,7 @@ test("a peer that never proves to be alive is soon forgotten", () => {
   assert.deepEqual(table.names, []);
 });
 
-test("a second heartbeat brings the peer's state up to date and tells nobody", () => {
+test("a second heartbeat updates the peer's state without an event", () => {
   const table = new Neighbours();
   const peer = table.beat("app-1", 100, 0, "joining");
   table.outbox.takeEvents();
@@ -160,7 +160,7 @@ test("a second heartbeat brings the peer's state up to date and tells nobody", (
   assert.deepEqual(table.told, []);
 });
 
-test("a peer is found where it has answered, whoever sends its datagrams on", () => {
+test("a peer's address changes only when it answers from the new one", () => {
   const table = new Neighbours();
   const peer = table.beat("app-1", 100, 0);
   table.peers.hear(bootAt(100), "elsewhere:1", 1);
@@ -175,7 +175,7 @@ test("a peer is found where it has answered, whoever sends its datagrams on", ()
   assert.equal(peer.address, "elsewhere:1");
 });
 
-test("a peer that was down has to prove anew that it lives", () => {
+test("a peer that was down must prove again that it is alive", () => {
   const table = new Neighbours();
   const peer = table.beat("app-1", 100, 0);
   const { challenge } = peer;
@@ -196,7 +196,7 @@ test("a peer that went down is no longer compared by its digest", () => {
   assert.equal(roundsOf(peer).mismatchSinceMs, Number.POSITIVE_INFINITY);
 });
 
-test("a peer that says good-bye has left and is told once", () => {
+test("a peer that says goodbye is marked as left and reported once", () => {
   const table = new Neighbours();
   const peer = table.beat("app-1", 100, 0);
   for (let times = 0; times < 3; times++) table.peers.leave(peer);
@@ -240,7 +240,7 @@ test("a peer that has left but is still alive is up again, and is reported", () 
   assert.deepEqual(table.told, ["peer_up", "peer_left", "peer_up"]);
 });
 
-test("a restarted peer replaces its former self at once", () => {
+test("a restarted peer replaces its earlier boot at once", () => {
   const table = new Neighbours();
   const former = table.beat("app-1", 100, 0);
   assert.equal(table.beat("app-1", 200, 10).state, "up");
@@ -250,7 +250,7 @@ test("a restarted peer replaces its former self at once", () => {
   assert.deepEqual(table.names, ["app-1 200"]);
 });
 
-test("late datagrams of a former start do not bring it back", () => {
+test("late datagrams do not bring back an earlier boot", () => {
   const table = new Neighbours();
   table.beat("app-1", 100, 0);
   table.beat("app-1", 200, 10);
@@ -260,14 +260,14 @@ test("late datagrams of a former start do not bring it back", () => {
   assert.deepEqual(table.told, ["peer_up", "peer_restarted"]);
 });
 
-test("which start is the present one does not hang on the clock that dated it", () => {
+test("the choice of the current boot does not depend on the clock in its boot id", () => {
   const table = new Neighbours();
   const former = table.beat("app-1", 200, 0);
   assert.equal(table.beat("app-1", 100, 10).state, "up");
   assert.equal(former.state, "down");
 });
 
-test("two nodes of one name that both live are told, and both are heard", () => {
+test("two live nodes with the same name are reported, and both are heard", () => {
   const table = new Neighbours();
   const one = table.beat("app-1", 100, 0);
   const two = table.beat("app-1", 200, 100);
@@ -283,7 +283,7 @@ test("two nodes of one name that both live are told, and both are heard", () => 
   assert.equal(table.counters.membership.namesTaken, 1);
 });
 
-test("another node under this node's own name is told once it proves that it lives", () => {
+test("another node with this node's name is reported once it proves that it is alive", () => {
   const table = new Neighbours();
   late(table, "self", 100, 0);
   assert.deepEqual(table.told, [], "it may be a former start of this node");
@@ -304,7 +304,7 @@ test("the table is bounded: one peer too many is refused and counted", () => {
   assert.equal(table.beat("app-7", 107, 1).state, "up", "those who are in are heard");
 });
 
-test("in a full table a newcomer takes the place of the one that was heard longest ago", () => {
+test("in a full table a newcomer replaces the least recently heard peer", () => {
   const table = new Neighbours();
   const peers: Peer[] = [];
   for (let number = 0; number < limits.peersMax; number++) {

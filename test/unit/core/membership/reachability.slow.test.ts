@@ -50,7 +50,7 @@ function deafened(nodes: number, afterMs: number): VirtualCluster {
   return cluster;
 }
 
-test("where multicast passes nobody asks for copies or greets anybody for long", () => {
+test("with working multicast, no node keeps requesting copies or greeting peers", () => {
   const cluster = new VirtualCluster({ seed: 5, nodes: 3 });
   cluster.startAll();
   cluster.advance(60_000);
@@ -61,7 +61,7 @@ test("where multicast passes nobody asks for copies or greets anybody for long",
   }
 });
 
-test("a node that stops to get multicast gets every write by unicast, and nobody else does", () => {
+test("only a node that stops receiving multicast gets every write by unicast", () => {
   const cluster = deafened(3, 2_000);
   cluster.advance(limits.deafAfterMs + limits.pingAfterMs + 1_000);
   const [deaf, writer, other] = cluster.nodes;
@@ -79,7 +79,7 @@ test("a node that stops to get multicast gets every write by unicast, and nobody
   assert.equal(peerOf(writer, 2).reachability.copiesUntilMs > cluster.nowMs, false);
 });
 
-test("copies end when multicast has come for a while, and not before", () => {
+test("unicast copies stop only after multicast has worked for a while", () => {
   const cluster = deafened(2, 2_000);
   cluster.advance(20_000);
   const [deaf, writer] = cluster.nodes;
@@ -94,7 +94,7 @@ test("copies end when multicast has come for a while, and not before", () => {
   assert.equal(writer.replica.counters.paths.copiesSent, copiesSent);
 });
 
-test("a node that dies while it gets copies costs nothing once its lease is over", () => {
+test("unicast copies to a dead node stop when its lease expires", () => {
   const cluster = deafened(2, 2_000);
   cluster.advance(20_000);
   const [deaf, writer] = cluster.nodes;
@@ -106,7 +106,7 @@ test("a node that dies while it gets copies costs nothing once its lease is over
   assert.equal(writer.replica.counters.paths.copiesSent, copiesSent);
 });
 
-test("a lease is cut to what one may ask for at a time", () => {
+test("a lease on copies is capped at the maximum duration", () => {
   const lone = new LoneReplica();
   lone.settle();
   lone.receive(peerHeartbeat(), { tag: Tag.copies, leaseMs: 2 ** 32 - 1 });
@@ -139,7 +139,7 @@ const faults: readonly (readonly [string, PathFault, (from: number) => boolean, 
   ["others' comes, and its never did", "not_this_peer", (from) => from === 2, 0],
 ];
 for (const [what, expected, passes, afterMs] of faults) {
-  test(`the likely reason is told apart: ${what}`, () => {
+  test(`the likely cause is identified: ${what}`, () => {
     const seen = faultsSeen(3, passes, afterMs);
     assert.equal(seen.faults.get("node-1"), expected);
     assert.equal(seen.faults.get("node-2"), passes(2) ? undefined : expected);
@@ -148,14 +148,14 @@ for (const [what, expected, passes, afterMs] of faults) {
   });
 }
 
-test("while nobody's multicast arrives the group is joined anew, but not often", () => {
+test("a node that receives no multicast rejoins the group, at a limited rate", () => {
   const cluster = deafened(3, 2_000);
   cluster.advance(4 * limits.rejoinEveryMs);
   const { rejoins } = cluster.node(0).replica.counters.paths;
   assert.equal(rejoins >= 3 && rejoins <= 4, true, `${rejoins} times`);
 });
 
-test("a peer that falls silent altogether is down, not deaf to", () => {
+test("a completely silent peer is down, and is not reported as a multicast fault", () => {
   const cluster = new VirtualCluster({ seed: 5, nodes: 2 });
   cluster.startAll();
   cluster.advance(3_000);
@@ -166,7 +166,7 @@ test("a peer that falls silent altogether is down, not deaf to", () => {
   assert.equal(cluster.node(0).replica.counters.paths.copiesAsked, 0);
 });
 
-test("without a sign of life by unicast the absence of multicast says nothing", () => {
+test("missing multicast is no fault unless the peer is heard by unicast", () => {
   const outbox = new RecordingOutbox();
   const counters = new Counters();
   const self = { boot: "0".repeat(24), name: "self" };
@@ -185,7 +185,7 @@ test("without a sign of life by unicast the absence of multicast says nothing", 
   assert.equal(counters.paths.copiesAsked, 1);
 });
 
-test("a node that never hears multicast learns of one that starts after it", () => {
+test("a node that never hears multicast discovers a node that starts later", () => {
   const cluster = new VirtualCluster({ seed: 5, nodes: 2 });
   cluster.multicasts = (_from, to) => to !== 0;
   const [deaf, late] = cluster.nodes;
@@ -200,7 +200,7 @@ test("a node that never hears multicast learns of one that starts after it", () 
   assert.equal(late.replica.store.has("before"), true);
 });
 
-test("a node that never hears multicast joins, and is told of what is written meanwhile", () => {
+test("a node that never hears multicast joins, and receives the writes made meanwhile", () => {
   const cluster = new VirtualCluster({ seed: 5, nodes: 3 });
   cluster.multicasts = (_from, to) => to !== 0;
   const [deaf, left, right] = cluster.nodes;
@@ -242,7 +242,7 @@ for (const outageMs of [60_000, limits.peerForgetMs + 60_000]) {
   });
 }
 
-test("a deaf node finds a peer that has moved, and that heard it all the time", () => {
+test("a deaf node finds a peer that changed its address and could always hear it", () => {
   const cluster = deafened(2, 2_000);
   cluster.advance(10_000);
   cluster.linked = (_from, to) => to !== 0;
@@ -254,7 +254,7 @@ test("a deaf node finds a peer that has moved, and that heard it all the time", 
   assert.deepEqual(seenBy(cluster.node(0)), ["node-1"]);
 });
 
-test("a peer that is down is also greeted where it was last heard from", () => {
+test("a peer that is down is also greeted at its last known address", () => {
   const lone = withReadyPeer();
   lone.pass(20_000);
   assert.equal(lone.replica.peers.get(peerBoot)?.state, "down");
@@ -304,7 +304,7 @@ test("without multicast a write goes to each peer that is up, once", () => {
   for (const { replica } of cluster.live) assert.equal(replica.store.has("s"), true);
 });
 
-test("without multicast nobody misses it", () => {
+test("unicast mode reports no multicast fault and requests no copies", () => {
   const cluster = unicastCluster(3);
   cluster.advance(60_000);
   for (const { replica } of cluster.nodes) {
@@ -314,7 +314,7 @@ test("without multicast nobody misses it", () => {
   }
 });
 
-test("a node without multicast gets copies of those that have it, and they of it", () => {
+test("a node without multicast and nodes with it exchange unicast copies", () => {
   const each = [{ mode: "unicast" as const }, {}, {}];
   const cluster = new VirtualCluster({ seed: 5, nodes: 3, each });
   cluster.startAll();
@@ -332,7 +332,7 @@ test("a node without multicast gets copies of those that have it, and they of it
   assert(apart.replica.counters.paths.copiesAsked > 0);
 });
 
-test("configured peers that are up are not greeted; others are, ever more rarely", () => {
+test("configured peers are greeted with backoff, unless they are up", () => {
   const lone = new LoneReplica();
   lone.settle();
   const greeted = (frame: Frame) => frame.tag === Tag.heartbeat && frame.hello;
@@ -350,7 +350,7 @@ test("configured peers that are up are not greeted; others are, ever more rarely
   assert.equal(greetings(peerAddress), 0);
 });
 
-test("a heartbeat by unicast shows that the peer knows this node only once it was greeted", () => {
+test("a unicast heartbeat shows that a peer knows this node only after a greeting", () => {
   const lone = new LoneReplica();
   lone.settle();
   const greetings = (ms: number) => {
@@ -368,7 +368,7 @@ test("a heartbeat by unicast shows that the peer knows this node only once it wa
   assert.equal(greetings(limits.downAfterMs - 1), 0);
 });
 
-test("a peer that greets again has not heard the answer, and is greeted until it answers", () => {
+test("a peer that repeats its greeting is greeted until it answers", () => {
   const lone = new LoneReplica();
   lone.settle();
   const greetings = () => {
@@ -397,7 +397,7 @@ test("a peer that greets again has not heard the answer, and is greeted until it
   assert.equal(greetings(), 0, "after a silence the first is the first");
 });
 
-test("a peer that is down for long and is heard by unicast is greeted soon", () => {
+test("a peer that was down for long is greeted soon after it is heard by unicast", () => {
   const lone = withReadyPeer();
   lone.pass(120_000);
   lone.outbox.takeSent();

@@ -12,7 +12,7 @@ function dated(counter: number, clock: number, tail = 0) {
   return { counter, clock, tail };
 }
 
-test("a counter is fresh once", () => {
+test("a counter is accepted only once", () => {
   const window = new ReplayWindow();
   for (const counter of [1, 2, 5, 3, 4]) {
     assert.equal(window.isReplayed(counter, via), false);
@@ -38,7 +38,7 @@ test("a path that is far ahead does not outdate datagrams on the other", () => {
   assert.equal(window.take(dated(2, 0), "multicast"), "fresh");
 });
 
-test("a counter just within the window is told apart, and below it all count as seen", () => {
+test("a counter just inside the window is accepted, and older ones count as replays", () => {
   const window = new ReplayWindow();
   window.take(dated(50_000, 0), via);
   assert.equal(window.take(dated(50_000 - replayWindow + 1, 0), via), "fresh");
@@ -59,7 +59,7 @@ test("a datagram older than the window is forgotten, but not accepted as new", (
   }
 });
 
-test("the window answers as a set of all counters would, where it can tell", () => {
+test("within its range the window behaves like a set of all counters", () => {
   const counters = fc.array(fc.oneof(fc.nat(200), fc.nat(3 * replayWindow)), { maxLength: 300 });
   const law = fc.property(counters, (list) => {
     const window = new ReplayWindow();
@@ -75,7 +75,7 @@ test("the window answers as a set of all counters would, where it can tell", () 
   fc.assert(law, { numRuns: 500 });
 });
 
-test("a datagram that was held back is stale by its sender's own clock", () => {
+test("a delayed datagram is detected as stale by its sender's clock", () => {
   const window = new ReplayWindow();
   const ms = stampsPerMs;
   assert.equal(window.take(dated(10, 50_000 * ms), via), "fresh");
@@ -86,7 +86,7 @@ test("a datagram that was held back is stale by its sender's own clock", () => {
   assert.equal(window.take(dated(7, 1_000 * ms), via), "fresh");
 });
 
-test("other content under a used counter is distinguished from a replay", () => {
+test("different content under a used counter is distinguished from a replay", () => {
   const window = new ReplayWindow();
   window.take(dated(5, 0, 77), "multicast");
   assert.equal(window.isOther(5, 77), false);

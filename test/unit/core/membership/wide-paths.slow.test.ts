@@ -25,7 +25,7 @@ function sizes(cluster: VirtualCluster): number[] {
   return [...new Set(peers.map(({ path }) => path.datagramBytes))];
 }
 
-test("where jumbo frames pass, updates leave in a few large datagrams", () => {
+test("with jumbo frames, updates are sent in a few large datagrams", () => {
   const sent = [datagramBytesMax, datagramBytesUsual].map((passes) => {
     const cluster = started(passes);
     assert.deepEqual(sizes(cluster), [passes]);
@@ -44,7 +44,7 @@ test("where jumbo frames pass, updates leave in a few large datagrams", () => {
   assert(few > 0 && few * 5 < many, `${few} and ${many}`);
 });
 
-test("where they do not pass, the usual size is used, nobody warns, and no probes go on", () => {
+test("without jumbo frames, the usual size is used, with no warning and no further probes", () => {
   const cluster = started(datagramBytesUsual);
   const [node] = cluster.nodes;
   assert(node);
@@ -54,7 +54,7 @@ test("where they do not pass, the usual size is used, nobody warns, and no probe
   assert.equal(node.replica.counters.paths.probesSent, probesSent);
 });
 
-test("a path that was narrow and passes them now is found out", () => {
+test("a path that starts to pass jumbo frames is detected", () => {
   const cluster = started(datagramBytesNarrow);
   assert.deepEqual(sizes(cluster), [datagramBytesNarrow]);
   cluster.passes = () => datagramBytesMax;
@@ -62,7 +62,7 @@ test("a path that was narrow and passes them now is found out", () => {
   assert.deepEqual(sizes(cluster), [datagramBytesMax]);
 });
 
-test("a host sends as large datagrams as its interface takes in one piece", () => {
+test("a host sends the largest datagrams that its interface does not fragment", () => {
   const sizeWith = (mtu: string) => datagramBytesOf("eth0", () => mtu);
   assert.equal(sizeWith("1500\n"), datagramBytesUsual);
   assert.equal(sizeWith("8239\n"), datagramBytesUsual);

@@ -43,7 +43,7 @@ function messageCluster(options: Partial<ClusterOptions> = {}) {
   return { ...site, listen, start, publish, counters, heard: nodes.map(listen) };
 }
 
-test("when the publisher is answered, after a round trip, each peer has the message", () => {
+test("a publish is answered after one round trip, when every peer has the message", () => {
   const { publish, heard } = messageCluster();
   const texts = ["", "hi", "x".repeat(9_000)];
   for (const [at, text] of texts.entries()) {
@@ -53,7 +53,7 @@ test("when the publisher is answered, after a round trip, each peer has the mess
   }
 });
 
-test("messages arrive once and in order, though datagrams are lost, doubled and reordered", () => {
+test("messages arrive once and in order despite lost, duplicated and reordered datagrams", () => {
   for (let seed = 1; seed <= 5; seed++) {
     const { cluster, nodes, start, heard, counters } = messageCluster({ seed });
     Object.assign(cluster.faults, { loss: 0.2, duplicate: 0.2, jitterMs: 5 });
@@ -135,7 +135,7 @@ test("a node that leaves first sends its last messages", () => {
   assert.deepEqual([heard[1]?.length, heard[2]?.length], [1, 1]);
 });
 
-test("a receiver drops a message that was given up or is too long, and reads the next", () => {
+test("a receiver drops an abandoned or oversized message, and reads the next", () => {
   const incoming = new IncomingMessages();
   const { messages: counters } = new Counters();
   const heard: string[] = [];

@@ -7,7 +7,7 @@ import { Tag } from "../../../../src/protocol/frames.ts";
 import { limits } from "../../../support/limits.ts";
 import { RecordingOutbox } from "../../../support/replica/recording-outbox.ts";
 
-test("peers are asked until they have answered, and nothing is taken after the end", () => {
+test("peers are asked until they answer, and replies after the end are ignored", () => {
   const outbox = new RecordingOutbox();
   const census = new Census(new Prng(1), outbox);
   const [one, two] = ["a", "b"].map((digit) => {
@@ -39,7 +39,7 @@ test("peers are asked until they have answered, and nothing is taken after the e
   assert(!census.onAnswer(one, question.nonce, "held"));
 });
 
-test("only so many questions are open at once", () => {
+test("the number of open requests is bounded", () => {
   const census = new Census(new Prng(1), new RecordingOutbox());
   const open = Array.from({ length: limits.censusesMax }, () => census.open("s-1"));
   assert.equal(census.open("s-1"), undefined);

@@ -35,7 +35,7 @@ function ended(lone: LoneReplica): boolean | undefined {
   return lone.resolved[0];
 }
 
-test("an id that looks like another question is a question of its own", () => {
+test("an id that looks like the key of another fetch gets its own fetch", () => {
   const lone = withReadyPeer();
   const write = { time: lone.peerTime, tag: peerTag };
   fetch(lone, write);
@@ -45,7 +45,7 @@ test("an id that looks like another question is a question of its own", () => {
   assert.equal(lone.replica.buffers.fetches, 2);
 });
 
-test("a state includes a write whose stamp it shows", () => {
+test("a record includes a write if it carries that write's stamp", () => {
   const lone = withReadyPeer();
   const write = { time: lone.peerTime, tag: 2 };
   assert.equal(lone.replica.reads.check("s"), undefined, "it is ready");
@@ -72,13 +72,13 @@ test("a destroy includes all writes before it", () => {
   assert.equal(lone.replica.reads.check("s", { time: lone.peerTime, tag: 7 }), undefined);
 });
 
-test("own writes are there", () => {
+test("a node's own writes need no fetch", () => {
   const lone = withReadyPeer();
   const own = { time: lone.peerTime, tag: tagOf("00000000aaaa000000000001") };
   assert.equal(lone.replica.reads.check("s", own), undefined);
 });
 
-test("the answer of the writer settles it, even when the write no longer shows", () => {
+test("the writer's reply ends the fetch, even if the write is no longer visible", () => {
   const lone = withReadyPeer();
   const { nonce } = fetch(lone, { time: lone.peerTime, tag: peerTag });
   const block = blockOf([created("s", lone.peerTime + 9)]);
@@ -113,7 +113,7 @@ test("another peer's answer ends the fetch only if it includes the write", () =>
   assert.equal(lone.replica.counters.reconcile.fetchesFailed, 1);
 });
 
-test("the write may also come by itself", () => {
+test("a fetch also ends when the write arrives by the stream", () => {
   const lone = withReadyPeer();
   const write = { time: lone.peerTime, tag: 2 };
   fetch(lone, write);
@@ -121,7 +121,7 @@ test("the write may also come by itself", () => {
   assert.equal(ended(lone), true);
 });
 
-test("a session too large for a datagram is pulled once, not at every question", () => {
+test("a session too large for a datagram is pulled once, not on every retry", () => {
   const lone = withReadyPeer();
   const { nonce } = fetch(lone, { time: lone.peerTime, tag: peerTag });
   for (let answers = 0; answers < 3; answers++) {
@@ -134,7 +134,7 @@ test("a session too large for a datagram is pulled once, not at every question",
   assert.equal(lone.outbox.framesOf(Tag.want).length, 1, "nothing else was waiting");
 });
 
-test("a transfer that does not bring the session is no answer: its donor has evicted it", () => {
+test("a transfer without the session does not end the fetch, since the donor has evicted it", () => {
   const lone = withReadyPeer();
   const { nonce } = fetch(lone, { time: lone.peerTime, tag: peerTag });
   lone.receive({ tag: Tag.found, nonce, kept: true, block: new Uint8Array(0) });
@@ -145,7 +145,7 @@ test("a transfer that does not bring the session is no answer: its donor has evi
   assert.equal(ended(lone), true, "asked again, the writer has nothing");
 });
 
-test("a transfer that began before a write was asked for does not answer for it", () => {
+test("a transfer that began before the fetch of a write does not end that fetch", () => {
   const lone = withReadyPeer();
   const tooLarge = { tag: Tag.found, kept: true, block: new Uint8Array(0) } as const;
   const last = wholeTransfer(lone);
@@ -166,7 +166,7 @@ test("a transfer that began before a write was asked for does not answer for it"
   assert.deepEqual(lone.resolved, [true, true]);
 });
 
-test("questions get rarer: a client that asks for nonsense cannot make a flood of them", () => {
+test("fetch retries back off, so requests for unknown writes cannot cause a flood", () => {
   const lone = withReadyPeer();
   fetch(lone, { time: lone.peerTime, tag: 2 });
   lone.receive(peerHeartbeat());
@@ -194,7 +194,7 @@ function readAbsent(lone: LoneReplica, id: string): boolean {
   return true;
 }
 
-test("a joining node remembers for a moment what a complete one denied, and asks no more", () => {
+test("a joining node briefly caches a 'not found' from a complete node", () => {
   const lone = joiningWithPeer();
   assert.equal(readAbsent(lone, "nobody"), true);
   for (let reads = 0; reads < 50; reads++) assert.equal(readAbsent(lone, "nobody"), false);
@@ -239,7 +239,7 @@ test("a miss on another joining node does not prove absence", () => {
   assert.notEqual(lone.replica.reads.check("nobody"), undefined);
 });
 
-test("a ready node asks a joining one only for what that has from its disk", () => {
+test("a ready node asks a joining node only for records restored from its disk", () => {
   for (const [count, isAsked] of [
     [0, false],
     [5, true],
@@ -251,7 +251,7 @@ test("a ready node asks a joining one only for what that has from its disk", () 
   }
 });
 
-test("so many absences are remembered and no more, and none once it is ready", () => {
+test("the cache of absences is bounded, and unused once the node is ready", () => {
   const lone = joiningWithPeer();
   for (let id = 0; id <= limits.absencesMax; id++) {
     if (id % 1_000 === 0) lone.nowMs += 1;
@@ -265,7 +265,7 @@ test("so many absences are remembered and no more, and none once it is ready", (
   assert.equal(lone.replica.buffers.absences, 0);
 });
 
-test("beyond so many questions a second a client is refused at once, and then no more", () => {
+test("fetches over the rate limit are refused at once, until the rate drops", () => {
   const lone = joiningWithPeer();
   const ask = (id: number) =>
     lone.replica.reads.resolve([`nobody-${id}`], "read", lone.nowMs, () => {});

@@ -32,7 +32,7 @@ test("each state of a node has its own doubt", () => {
   assert.equal(reads.check("new"), "behind");
 });
 
-test("a create does not ask a peer that merely may know more, and a whole save does", () => {
+test("a full save asks a peer that may know more, but a create does not", () => {
   const lone = withReadyPeer();
   lone.receive(peerHeartbeat({ count: 1, digest: { high: 1, low: 1 } }));
   for (const peer of lone.replica.peers.all()) roundsOf(peer).doubt();
@@ -66,7 +66,7 @@ test("a command does not overtake one that waits for peers", () => {
   assert.equal(order.join(""), "0123456789");
 });
 
-test("a ready node whose peer is silent tells a client of Redis to try again, and why", async (t) => {
+test("a ready node with a silent peer tells a Redis client to try again, and why", async (t) => {
   const { cluster, one } = virtualRedis(t);
   for (const peer of cluster.node(0).replica.peers.all()) roundsOf(peer).doubt();
   cluster.node(1).kill();

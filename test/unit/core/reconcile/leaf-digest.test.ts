@@ -16,7 +16,7 @@ const record = (key: number, low: number): RecordDigest => ({ key, high: 7, low 
 const leafOf = (...records: RecordDigest[]): LeafDigest => ({ leaf: 0xabcd, records });
 const wholeLeaf = { level: 4, prefix: 0xabcd };
 
-test("a leaf is told by the keys and the fingerprints of its records", () => {
+test("a leaf digest lists the keys and fingerprints of its records", () => {
   const store = storeWith();
   const life = { stamp, alive: true, absoluteDeadlineMs: 0 };
   store.apply({ id: "s", life, floor: stamp, attributes: [], expiry: undefined }, 0);
@@ -28,7 +28,7 @@ test("a leaf is told by the keys and the fingerprints of its records", () => {
   assert.equal(digestOfLeaf(store, held.leaf ^ 1), undefined);
 });
 
-test("of a leaf in which one record differs only that one is named", () => {
+test("if one record of a leaf differs, only that record is named", () => {
   const mine = leafOf(record(1, 1), record(2, 1), record(65_535, 1));
   const theirs = leafOf(record(65_535, 2), record(2, 1), record(1, 1));
   assert.deepEqual(rangesAhead(theirs, mine), [{ level: 8, prefix: 0xabcdffff }]);
@@ -56,14 +56,14 @@ test("records that share a key are compared by their XOR, in any order", () => {
   assert.deepEqual(ahead, [{ level: 8, prefix: 0xabcd0001 }]);
 });
 
-test("the smallest leaves are as many to a frame as its reader takes", () => {
+test("a frame holds at most as many small leaves as its reader accepts", () => {
   const leaves = Array.from({ length: 300 }, (_, leaf) => ({ leaf, records: [record(1, 1)] }));
   const counts = framesOfLeaves(leaves, limits.datagramBytesMax).map((some) => some.length);
   assert.equal(Math.max(...counts), limits.leavesPerFrameMax);
 });
 
 for (const datagramBytes of [limits.datagramBytesMin, limits.datagramBytesMax]) {
-  test(`leaves that are told fill frames, and each fits a datagram of ${datagramBytes}`, () => {
+  test(`leaf digests fill frames that each fit a datagram of ${datagramBytes}`, () => {
     const bytesMax = framesBytesOf(datagramBytes);
     const records = Array.from({ length: limits.leafRecordsMax }, (_, key) => record(key, key));
     const leaves = Array.from({ length: 200 }, (_, leaf) => ({

@@ -54,7 +54,7 @@ test("writes that a peer made before a joined node discovered it arrive soon aft
   assert(cluster.advanceUntil(() => holds(cluster, 2, "early"), soonMs));
 });
 
-test("a join by itself leads to no comparison", () => {
+test("a join alone triggers no comparison", () => {
   const cluster = twoOfThree();
   cluster.node(2).start();
   assert(cluster.advanceUntil(() => cluster.ready, 5_000));

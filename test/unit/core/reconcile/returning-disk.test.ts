@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LoneReplica, peerHeartbeat } from "../../../support/replica/lone-replica.ts";
 
-test("an empty node denies no session while a peer has yet to read its disk", () => {
+test("an empty node reports no session as missing while a peer is still reading its disk", () => {
   const lone = new LoneReplica();
   lone.settle();
   lone.receive(peerHeartbeat({ phase: "joining", count: 1 }));

@@ -135,7 +135,7 @@ test("a transfer brings the stubs of the sessions that the donor has evicted", (
   assert.deepEqual([link.received.size, link.stubs], [3, 1]);
 });
 
-test("only the records of the ranges that were asked for come", () => {
+test("a transfer contains only the requested ranges", () => {
   const link = new Link();
   link.fill(500);
   const expected = recordsOf(link.store)
@@ -147,7 +147,7 @@ test("only the records of the ranges that were asked for come", () => {
   assert(expected.length > 0 && expected.length < 500);
 });
 
-test("a single record can be asked for, by the upper half of its hashed id", () => {
+test("a single record can be requested by the upper half of its hashed id", () => {
   const link = new Link();
   link.fill(500);
   const [, record] = recordsOf(link.store);
@@ -157,7 +157,7 @@ test("a single record can be asked for, by the upper half of its hashed id", () 
   assert.deepEqual([...link.received], [record.id]);
 });
 
-test("ranges that hold nothing make a transfer of one empty chunk", () => {
+test("a transfer of empty ranges is one empty chunk", () => {
   const link = new Link();
   link.puller.pull(link.donorPeer, [wholeTrie], 0);
   link.run();
@@ -223,7 +223,7 @@ test("the donor sends no further than the window of the last credit", () => {
   assert.deepEqual(link.ends, [true]);
 });
 
-test("a lost want is asked again", () => {
+test("a lost transfer request is repeated", () => {
   const link = new Link();
   link.fill(10);
   let wants = 0;
@@ -234,7 +234,7 @@ test("a lost want is asked again", () => {
   assert.equal(link.counters.reconcile.transfersOut, 1);
 });
 
-test("a donor that dies makes the transfer fail after a silence, and what came is kept", () => {
+test("a transfer times out when its donor dies, and the received records are kept", () => {
   const link = new Link();
   link.fill(5_000);
   let chunks = 0;
@@ -263,7 +263,7 @@ test("a donor serves a bounded number of transfers and refuses one more at once"
   assert.equal(link.donor.transferCount, limits.transferOutgoingMax);
 });
 
-test("a transfer that nobody credits any more makes room for another", () => {
+test("a transfer that gets no more credits frees its slot", () => {
   const link = new Link();
   link.fill(5_000);
   for (let transfer = 1; transfer <= limits.transferOutgoingMax; transfer++) {
@@ -305,7 +305,7 @@ test("other pulls during a join do not wait for the transfers of the join", () =
   assert.equal(link.puller.isFree(link.donorPeer), true);
 });
 
-test("more ranges than one want names are asked for one want after the other", () => {
+test("ranges that exceed one request are split over consecutive requests", () => {
   const link = new Link();
   link.fill(3_000);
   const leaves = recordsOf(link.store).map(({ leaf }) => ({ level: 4, prefix: leaf }));
@@ -327,7 +327,7 @@ test("queued ranges are bounded and counted, and dropped when a transfer fails",
   assert.equal(link.puller.isPulling(link.donorPeer), false);
 });
 
-test("chunks of a transfer that is not known here are answered by its end", () => {
+test("a chunk of an unknown transfer is answered by ending that transfer", () => {
   const link = new Link();
   const chunk: Chunk = {
     tag: Tag.chunk,
@@ -348,7 +348,7 @@ test("chunks of a transfer that is not known here are answered by its end", () =
   });
 });
 
-test("chunks from anybody but the donor do not count", () => {
+test("chunks from any node but the donor are ignored", () => {
   const link = new Link();
   link.puller.pull(link.donorPeer, [wholeTrie], 0);
   const { transfer } = onlyOf(link.pullerOutbox.framesOf(Tag.want));
@@ -357,7 +357,7 @@ test("chunks from anybody but the donor do not count", () => {
   assert.deepEqual([link.ends, link.puller.active], [[], true]);
 });
 
-test("octets that are no transfer's break it off", () => {
+test("malformed bytes abort a transfer", () => {
   for (const bytes of [Uint8Array.of(0, 0, 0, 0), new Uint8Array(8).fill(255), Uint8Array.of(1)]) {
     const link = new Link();
     link.puller.pull(link.donorPeer, [wholeTrie], 0);
@@ -371,7 +371,7 @@ test("octets that are no transfer's break it off", () => {
   }
 });
 
-test("a block that cannot be read breaks the transfer off", () => {
+test("an unreadable block aborts a transfer", () => {
   const link = new Link();
   link.puller.pull(link.donorPeer, [wholeTrie], 0);
   const { transfer } = onlyOf(link.pullerOutbox.framesOf(Tag.want));
@@ -380,7 +380,7 @@ test("a block that cannot be read breaks the transfer off", () => {
   assert.deepEqual(link.ends, [false]);
 });
 
-test("records that change while they are given away do not harm the transfer", () => {
+test("records that change during a transfer do not corrupt it", () => {
   const link = new Link();
   link.fill(3_000);
   let chunks = 0;

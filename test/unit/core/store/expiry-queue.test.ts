@@ -17,7 +17,7 @@ function withSessions(options: { tombstoneRetentionMs?: number } = {}): LoneRepl
   return lone;
 }
 
-test("of sessions that end together each turn forgets a part, and the next comes at once", () => {
+test("sessions that expire together are swept in batches, in consecutive turns", () => {
   const lone = withSessions();
   const { store } = lone.replica;
   lone.pass(60_000);
@@ -34,7 +34,7 @@ test("of sessions that end together each turn forgets a part, and the next comes
   assert.equal(lone.replica.counters.store.expired, count);
 });
 
-test("when tombstones are kept for less time all of them end earlier, also part by part", () => {
+test("a shorter retention expires all tombstones earlier, also in batches", () => {
   const lone = withSessions({ tombstoneRetentionMs: 4 * expirySlotMs });
   const { replica } = lone;
   // As if a peer that is gone now had asked for it.
@@ -47,7 +47,7 @@ test("when tombstones are kept for less time all of them end earlier, also part 
   assert.deepEqual([replica.store.tombstoneCount, replica.store.live.size], [0, 1]);
 });
 
-test("while it forgets it compares nothing, as others may be further with that", () => {
+test("a node compares no digests while it sweeps, since peers may be further along", () => {
   const lone = withSessions();
   lone.receive(peerHeartbeat({ digest: { high: 1, low: 1 } }));
   lone.nowMs += 60_000 + expirySlotMs;

@@ -86,7 +86,7 @@ test("writes that the stream has merged keep their order, and each is there once
   assert.deepEqual(values, [first, second, other]);
 });
 
-test("the journal gets the whole value of a save that is sent as a difference", () => {
+test("the journal gets the full value of a save that is sent as a difference", () => {
   const { lone, values, save } = journaling();
   const peer = lone.replica.peers.get(peerBoot);
   assert(peer !== undefined);
@@ -100,7 +100,7 @@ test("the journal gets the whole value of a save that is sent as a difference", 
   assert.deepEqual(values, pages);
 });
 
-test("the journal does not wait for a stream that is held up", () => {
+test("the journal does not wait for a stalled stream", () => {
   const { lone, noted, save, sent } = journaling();
   lone.outbox.sendQueueBytes = limits.sendQueuePauseBytes + 1;
   save("early");

@@ -2,7 +2,7 @@ import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { withReadyPeer } from "../../../support/replica/lone-replica.ts";
 
-test("a record is one object, and counts for its leaf, until its changes are sent", () => {
+test("a dirty record keeps one object, and marks its leaf as unsent, until it is sent", () => {
   const lone = withReadyPeer();
   const { store, sessions } = lone.replica;
   const seen = () => [

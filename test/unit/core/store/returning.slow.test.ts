@@ -30,7 +30,7 @@ function smallCluster(t: TestContext) {
   };
 }
 
-test("users who have only read on one node stay on all, and on one that joins", (t) => {
+test("users who have only read on one node survive eviction on all nodes, including a joiner", (t) => {
   const { cluster, sides, crawl, heldBy } = smallCluster(t);
   const { service } = sides[0];
   for (const id of users) service.create(id, data, lifetime);
@@ -68,7 +68,7 @@ test("a user who logs in during a flood and follows the redirect is kept, though
   assert.equal(heldBy(0, ["new"]), 1);
 });
 
-test("through the Redis socket, a request that reads its own new session back is one visit", async (t) => {
+test("a Redis request that reads back its own new session counts as one visit", async (t) => {
   const { cluster, one, two, heldBy } = smallCluster(t);
   for (const id of users) await (id < "user-5" ? one("SET", id, 1) : one("HSET", id, "f", 1));
   cluster.advance(1_500);
@@ -84,7 +84,7 @@ test("through the Redis socket, a request that reads its own new session back is
   assert.deepEqual([heldBy(0), heldBy(1)], [100, 100]);
 });
 
-test("telling peers of a return does not undo a TTL that is on its way", async (t) => {
+test("announcing a return visit does not undo a TTL change in flight", async (t) => {
   const { cluster, one, two } = smallCluster(t);
   await one("SET", "k", 1);
   cluster.advance(1_500);
@@ -96,7 +96,7 @@ test("telling peers of a return does not undo a TTL that is on its way", async (
   assert.deepEqual([await one("TTL", "k"), await two("TTL", "k")], [":100", ":100"]);
 });
 
-test("released locks and deleted cache keys do not push out logouts", async (t) => {
+test("released locks and deleted cache keys do not evict logouts", async (t) => {
   const { sides, one, heldBy } = smallCluster(t);
   const logouts = users.map((id) => `sess:${id}`);
   for (const key of [...logouts, ...Array.from({ length: 2 * room }, (_, at) => `lock:${at}`)]) {
@@ -107,7 +107,7 @@ test("released locks and deleted cache keys do not push out logouts", async (t) 
   assert.deepEqual(storeWarnings(sides[1].node.replica), []);
 });
 
-test("a new session that is evicted at once is not sent with the attributes of the next in its row", (t) => {
+test("a new session that is evicted at once is not sent with the attributes of its row's next occupant", (t) => {
   const { cluster, sides } = virtualRedis(t);
   const { sessions, store } = sides[0].node.replica;
   // Only the lack of pages shows after a record is put.

@@ -42,7 +42,7 @@ function smallStore(bound: "countMax" | "bytesMax") {
 }
 
 for (const bound of ["countMax", "bytesMax"] as const) {
-  test(`${bound}: the largest database gives way, and no user, token, lock or login`, () => {
+  test(`${bound}: the largest database is evicted first, and no user, token, lock or login`, () => {
     const { replica, add, held } = smallStore(bound);
     for (const kind of ["user", "kept", "visit", "0"]) add(kind, 30);
     add("lock", 5);
@@ -81,7 +81,7 @@ for (const bound of ["countMax", "bytesMax"] as const) {
     assert.deepEqual(held("visit"), [60]);
   });
 
-  test(`${bound}: a crawler evicts its own, and no key that is in use`, () => {
+  test(`${bound}: a crawler evicts its own sessions, and no key in use`, () => {
     const { add, held } = smallStore(bound);
     add("lock", 5);
     add("0", 150, true);
@@ -89,7 +89,7 @@ for (const bound of ["countMax", "bytesMax"] as const) {
     assert.deepEqual(held("lock", "0", "visit"), [5, 150, 45]);
   });
 
-  test(`${bound}: sessions of one visit give way to keys, and keys keep a tenth against users`, () => {
+  test(`${bound}: single-visit sessions are evicted before keys, and users leave keys a tenth`, () => {
     const { add, held } = smallStore(bound);
     add("visit", room);
     add("1", 80);
@@ -109,7 +109,7 @@ for (const bound of ["countMax", "bytesMax"] as const) {
   });
 }
 
-test("in whatever order records come, users and locks stay while they fit in nine tenths", () => {
+test("users and locks stay while they fit in nine tenths, in any order of arrival", () => {
   const kinds = fc.constantFrom("user", "kept", "lock", "visit", "0", "1", "15");
   const bursts = fc.array(fc.tuple(kinds, fc.integer({ min: 1, max: 120 }), fc.boolean()));
   const law = fc.property(fc.constantFrom("countMax", "bytesMax"), bursts, (bound, steps) => {
@@ -144,7 +144,7 @@ test("a key that is loaded does not evict itself as the only new one of a small 
   assert(replica.store.has(loaded.id));
 });
 
-test("while the largest database waits to be stored, another one gives way before users", (t) => {
+test("while the largest database is unsaved, another one is evicted before users", (t) => {
   const { replica, add, held } = smallStore("countMax");
   add("user", 60);
   add("0", 40);
@@ -157,7 +157,7 @@ test("while the largest database waits to be stored, another one gives way befor
   assert.deepEqual(held("user", "0", "1"), [50, 0, 150]);
 });
 
-test("a small node that joins takes users, locks and the smaller database, and comes to rest", () => {
+test("a small joining node takes users, locks and the smaller database, and then settles", () => {
   const each = [{ countMax: 10 * room }, { countMax: room }];
   const cluster = new VirtualCluster({ seed: 1, nodes: 1, replica: { classify }, each });
   cluster.startAll();

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { stampTimeOf } from "../../../../src/session/stamp.ts";
 import { VirtualCluster } from "../../../support/virtual-cluster.ts";
 
-test("the record of an update that came after a touch, and before the create, shows its attributes", () => {
+test("a record shows the attributes of an update that came after a touch and before the create", () => {
   const cluster = new VirtualCluster({ seed: 1, nodes: 1 });
   cluster.startAll();
   const { replica, now } = cluster.node(0);

@@ -74,7 +74,7 @@ test("changes by peers are reported even for a session that has no room here", (
   assert.deepEqual(told.slice(2), ["old destroyed"]);
 });
 
-test("stubs of destroyed sessions end with tombstones that are kept for less time", () => {
+test("stubs of destroyed sessions expire earlier when the tombstone retention shrinks", () => {
   const { store } = new LoneReplica({ tombstoneRetentionMs: 1_000_000 }).replica;
   const [wallMs, day] = [startWallMs, 86_400_000];
   const stub = (high: number, bytes: number) => ({
@@ -98,7 +98,7 @@ test("stubs of destroyed sessions end with tombstones that are kept for less tim
   assert.deepEqual([endOf(dead), endOf(late)], [undefined, undefined]);
 });
 
-test("a session that is fetched is there again, and another had to go", () => {
+test("a fetched session is stored again, and evicts another", () => {
   const lone = withStub();
   const before = rootOf(lone);
   const nonce = asked(lone);
@@ -113,7 +113,7 @@ test("a session that is fetched is there again, and another had to go", () => {
   assert.deepEqual(rootOf(lone), before);
 });
 
-test("a session counts as gone once all peers that are up say so", () => {
+test("a session counts as missing once all live peers say so", () => {
   const lone = withStub();
   lone.receive({ tag: Tag.evicted, nonce: asked(lone) });
   assert.equal(ended(lone), true);
@@ -122,7 +122,7 @@ test("a session counts as gone once all peers that are up say so", () => {
   assert.equal(lone.replica.store.stubs.size, 0);
 });
 
-test("a session is not gone while a peer that is up has not answered", () => {
+test("a session does not count as missing until every live peer has answered", () => {
   const lone = withStub();
   const other = ["00000000aaaa000000000004", "other:1", "unicast"] as const;
   lone.receiveFrom(...other, peerHeartbeat({ name: "other" }));
@@ -137,7 +137,7 @@ test("a session is not gone while a peer that is up has not answered", () => {
   assert.equal(lone.replica.store.has("old"), true);
 });
 
-test("a peer that lacked a session may have it after it arrived, though it found no room here", () => {
+test("a peer's earlier miss no longer counts once the session has arrived, even without room here", () => {
   const large = { bytesMax: 4_000, values: ["v".repeat(5_000)] };
   const many = { countMax: 2, values: ["v", "v", "v"] };
   for (const { values, ...room } of [large, many]) {
@@ -164,7 +164,7 @@ test("a peer that lacked a session may have it after it arrived, though it found
   }
 });
 
-test("peers in doubt that all lack a session settle it, though one may have had to drop it", () => {
+test("a miss from all doubted peers settles a fetch, even if one may have evicted the session", () => {
   const lone = withReadyPeer();
   lone.receive(peerHeartbeat({ digest: { high: 1, low: 1 }, count: 1 }));
   for (const peer of lone.replica.peers.all()) roundsOf(peer).doubt();
@@ -176,7 +176,7 @@ test("peers in doubt that all lack a session settle it, though one may have had 
   assert.equal(ended(lone), true);
 });
 
-test("a node that sees nobody does not claim that a session is gone", () => {
+test("an isolated node does not report a session as missing", () => {
   const lone = withStub();
   lone.pass(limits.downAfterMs + 1_000);
   assert.equal(lone.replica.peers.get(peerBoot)?.state, "down");
@@ -210,7 +210,7 @@ test("a session too large for this node is not reported as absent", () => {
   assert.equal(ended(lone), false);
 });
 
-test("a fetch is answered with the session, with word of its stub, or with its absence", () => {
+test("a fetch is answered with the session, 'evicted' or 'absent'", () => {
   const lone = withStub();
   for (const [nonce, id] of ["a", "old", "never heard of"].entries()) {
     lone.receive({ tag: Tag.fetch, nonce, id });
@@ -219,14 +219,14 @@ test("a fetch is answered with the session, with word of its stub, or with its a
   assert.deepEqual(answers, [Tag.found, Tag.evicted, Tag.absent]);
 });
 
-test("a node that joins is not told by one without room that there is no session", () => {
+test("a full node does not tell a joining node that a session is absent", () => {
   const lone = new LoneReplica();
   lone.receive(peerHeartbeat({ stubs: 1 }));
   lone.receive({ tag: Tag.evicted, nonce: asked(lone) });
   assert.equal(ended(lone), undefined);
 });
 
-test("part of a session of which there is a stub is neither kept nor confirmed", () => {
+test("a partial update of a stubbed session is neither stored nor confirmed", () => {
   const lone = withStub();
   const before = rootOf(lone);
   const stamp = { time: lone.peerTime + 1, tag: 2 };
@@ -242,7 +242,7 @@ test("part of a session of which there is a stub is neither kept nor confirmed",
   assert.equal(onlyOf(lone.outbox.framesOf(Tag.confirmed)).first, 4);
 });
 
-test("a destroy of a session of which there is a stub leaves a tombstone", () => {
+test("destroying a stubbed session leaves a tombstone", () => {
   const lone = withStub();
   const stamp = { time: lone.peerTime + 1, tag: 2 };
   const life = { stamp, alive: false, absoluteDeadlineMs: 0 };
@@ -252,7 +252,7 @@ test("a destroy of a session of which there is a stub leaves a tombstone", () =>
   assert.equal(lone.replica.store.stubs.size, 0);
 });
 
-test("a peer that knows the same, but does not hold it all, has not confirmed a write", () => {
+test("a peer with an equal digest but with stubs has not confirmed a write", () => {
   for (const [stubs, confirmed] of [
     [1, undefined],
     [0, 1],
@@ -269,7 +269,7 @@ test("a peer that knows the same, but does not hold it all, has not confirmed a 
   }
 });
 
-test("stubs of a transfer are taken over, but not of what is held or over", () => {
+test("stubs in a transfer are adopted, except for held or expired sessions", () => {
   const lone = withStub();
   lone.receive({ tag: Tag.offer, ranges: [{ level: 0, prefix: 0 }] });
   const { transfer } = onlyOf(lone.outbox.framesOf(Tag.want));
@@ -331,7 +331,7 @@ test("a joiner whose record is older than a donor's stub asks all peers before s
   assert.equal(lone.replica.sessions.get("old", lone.now)?.attributes.length, 2);
 });
 
-test("a peer that has the later state gives it, and nobody is asked again", () => {
+test("a fetch ends when a peer sends the newer state", () => {
   const lone = joiningWithOlder();
   const block = blockOf([created("old", lone.peerTime + 1, "later")]);
   lone.receive({ tag: Tag.found, nonce: asked(lone), kept: true, block });
@@ -340,7 +340,7 @@ test("a peer that has the later state gives it, and nobody is asked again", () =
   assert.equal(lone.replica.sessions.get("old", lone.now)?.attributes[0]?.value, "later");
 });
 
-test("blocks of stubs are read as they were written, and nothing else is", () => {
+test("blocks of stubs round-trip, and malformed ones are rejected", () => {
   const fingerprint = { high: -2, low: 2 };
   const stub = { idHash: { high: -1, low: 1 }, fingerprint, endSlot: 3, bytes: 4, version: 5 };
   const block = packStubs([stub, stub]);

@@ -18,7 +18,7 @@ function withSession(options: Partial<ClusterOptions> = {}) {
   return commands;
 }
 
-test("a save that changes little takes one datagram, whichever node has made the last one", () => {
+test("a small change takes one datagram, whichever node made the previous save", () => {
   const { nodes, save, held } = withSession();
   for (const [number, node] of [...nodes, ...nodes].entries()) {
     const { datagramsSent } = countersOf(node);
@@ -29,7 +29,7 @@ test("a save that changes little takes one datagram, whichever node has made the
   for (const node of nodes) assert.equal(countersOf(node).baseMisses, 0);
 });
 
-test("saves of one turn go as one difference from what the peers have", () => {
+test("saves of one turn are sent as one difference from the peers' version", () => {
   const { nodes, write, save, held } = withSession();
   write(nodes[0], "cart", page(1));
   save(nodes[0], "cart", page(2));
@@ -109,7 +109,7 @@ test("a node with only a stub pulls nothing", () => {
   assert(small.replica.store.hasStub("cart"));
 });
 
-test("a move after a save goes whole, with the end of the old id", () => {
+test("a rotate after a save is sent in full, with the old id's tombstone", () => {
   const { nodes, write, save, replicate, held } = withSession();
   const [first, second] = nodes;
   save(first, "new", page(0));
@@ -120,7 +120,7 @@ test("a move after a save goes whole, with the end of the old id", () => {
   assert.deepEqual([held(second, "new"), countersOf(first).differencesSent], [page(0), 0]);
 });
 
-test("values go whole if they have nothing in common, or if the operator says so", () => {
+test("values are sent in full if they have nothing in common, or if so configured", () => {
   const { nodes, save, held } = withSession({ each: [{}, { differences: false }] });
   save(nodes[1], "cart", page(1));
   save(nodes[0], "cart", noise(2, 8_192));
@@ -128,7 +128,7 @@ test("values go whole if they have nothing in common, or if the operator says so
   assert.equal(held(nodes[2], "cart"), noise(2, 8_192));
 });
 
-test("values go whole while a peer joins", () => {
+test("values are sent in full while a peer joins", () => {
   const lone = withReadyPeer();
   const save = (number: number) => {
     lone.replica.sessions.set("cart", [{ name: "v", value: page(number) }], lifetime, lone.now);

@@ -23,7 +23,7 @@ function asksUntilSilent(stream: IncomingStream): { atMs: number; numbers: numbe
   return asks;
 }
 
-test("the first number heard is the baseline, and nothing before it is asked for", () => {
+test("the first sequence number received is the baseline, and earlier ones are not requested", () => {
   const stream = new IncomingStream(new Prng(1));
   assert.equal(stream.accept(500, 0), true);
   assert.deepEqual([stream.missingCount, stream.highest], [0, 500]);
@@ -49,7 +49,7 @@ test("a late frame from before the baseline counts as new", () => {
   assert.equal(started(10).accept(7, 0), true);
 });
 
-test("numbers in a row leave no gap", () => {
+test("consecutive sequence numbers leave no gap", () => {
   const stream = started();
   for (let sequence = 11; sequence < 100; sequence++) assert(stream.accept(sequence, 0));
   assert.deepEqual([stream.missingCount, stream.dueMs], [0, Number.POSITIVE_INFINITY]);
@@ -62,7 +62,7 @@ test("a number that arrives again is a duplicate", () => {
   assert.equal(stream.accept(11, 0), false);
 });
 
-test("a gap is asked for after a short delay, as one range", () => {
+test("a gap is requested after a short delay, as one range", () => {
   const stream = started();
   stream.accept(15, 100);
   assert.equal(stream.missingCount, 4);
@@ -72,13 +72,13 @@ test("a gap is asked for after a short delay, as one range", () => {
   assert.deepEqual(stream.takeDue(stream.dueMs), [{ first: 11, count: 4 }]);
 });
 
-test("a lost tail is noticed by the number in a heartbeat", () => {
+test("a heartbeat's sequence number reveals a lost tail", () => {
   const stream = started();
   stream.announce(12, 0);
   assert.deepEqual(stream.takeDue(stream.dueMs), [{ first: 11, count: 2 }]);
 });
 
-test("a heartbeat that arrives late takes nothing back", () => {
+test("a late heartbeat does not move the stream back", () => {
   const stream = started();
   stream.accept(11, 0);
   stream.announce(5, 0);
@@ -106,7 +106,7 @@ test("several gaps become several ranges of one NAK", () => {
   ]);
 });
 
-test("a gap is asked for eight times at growing intervals, then given up", () => {
+test("a gap is requested eight times with backoff, then given up", () => {
   const stream = started();
   stream.accept(12, 0);
   const asks = asksUntilSilent(stream);
@@ -121,14 +121,14 @@ test("a gap is asked for eight times at growing intervals, then given up", () =>
   assert.equal(stream.takeLost(), 0);
 });
 
-test("a repair that comes after giving up is not taken for news", () => {
+test("a repair that arrives after its gap was given up does not count as new", () => {
   const stream = started();
   stream.accept(12, 0);
   asksUntilSilent(stream);
   assert.equal(stream.accept(11, 5_000), false);
 });
 
-test("a repaired number is not asked for again", () => {
+test("a repaired sequence number is not requested again", () => {
   const stream = started();
   stream.accept(13, 0);
   stream.takeDue(stream.dueMs);
@@ -159,7 +159,7 @@ test("numbers that the sender can no longer repair are not requested when announ
   ]);
 });
 
-test("a huge announcement costs a bounded number of gaps, the latest ones", () => {
+test("a huge announced sequence number creates only a bounded number of gaps, the latest", () => {
   const stream = started();
   const far = 2 ** 48 - 1;
   stream.announce(far, 0);
@@ -171,7 +171,7 @@ test("a huge announcement costs a bounded number of gaps, the latest ones", () =
   assert(stream.missingCount <= limits.gapAheadMax);
 });
 
-test("one NAK asks for a bounded number of numbers, and the rest waits a moment", () => {
+test("one NAK requests a bounded number of frames, and the rest wait briefly", () => {
   const stream = started();
   stream.announce(10 + 3 * limits.nakSequencesMax, 0);
   let nowMs = limits.nakDelayMs + limits.nakJitterMs;
@@ -192,7 +192,7 @@ test("one NAK has a bounded number of ranges", () => {
   assert.equal(stream.takeDue(nowMs + limits.nakPauseMs).length, limits.nakRangesSent);
 });
 
-test("every gap of a large loss is asked for as often as a lone one", () => {
+test("every gap of a large loss is requested as often as a single gap", () => {
   const stream = started();
   stream.announce(10 + 2_000, 0);
   const asked = asksUntilSilent(stream).reduce((sum, { numbers }) => sum + numbers, 0);
@@ -200,7 +200,7 @@ test("every gap of a large loss is asked for as often as a lone one", () => {
   assert.equal(stream.takeLost(), 2_000);
 });
 
-test("of numbers noted before their sender is known, the lowest of late starts the stream", () => {
+test("the stream starts at the lowest recent sequence number seen before its sender was known", () => {
   const stream = new IncomingStream(new Prng(1));
   for (const sequence of [3, 1, 4]) stream.note(sequence);
   stream.open(0);
@@ -219,7 +219,7 @@ test("an announcement before the first frame does not start the stream", () => {
   assert.deepEqual([stream.missingCount, stream.highest], [2, 9]);
 });
 
-test("a stream tells once, when it is opened, that it starts later than for its sender", () => {
+test("opening a stream reports once that its first frames were missed", () => {
   const opened = (...noted: number[]) => {
     const stream = new IncomingStream(new Prng(1));
     for (const sequence of noted) stream.note(sequence);

@@ -89,7 +89,7 @@ class Sender {
 
 const one = [{ first: 1, count: 1 }];
 
-test("two writes of one attribute before a flush are sent as one, the later", () => {
+test("of two writes to one attribute before a flush, only the later is sent", () => {
   const sender = new Sender();
   sender.write("s", "a", "first");
   sender.write("s", "a", "second");
@@ -114,7 +114,7 @@ test("all attributes written since the last flush are sent, and no others", () =
   );
 });
 
-test("a write that a peer has overwritten meanwhile is the peer's to send", () => {
+test("a write that a peer has overwritten meanwhile is not sent", () => {
   const sender = new Sender();
   sender.write("s", "a", "mine");
   sender.write("s", "a", "theirs", 8);
@@ -141,13 +141,13 @@ test("many small deltas share datagrams, each filled before the next is begun", 
   assert.equal(sender.stream.sequence, sent.length);
 });
 
-test("nothing pending sends nothing", () => {
+test("a flush without changes sends nothing", () => {
   const sender = new Sender();
   sender.flush();
   assert.deepEqual(sender.outbox.sent, []);
 });
 
-test("a session too large for one datagram is cut into fragments with numbers in a row", () => {
+test("a session too large for one datagram is split into consecutively numbered fragments", () => {
   const sender = new Sender();
   sender.write("small", "a", "v");
   sender.write("large", "a", "v".repeat(10_000));
@@ -179,7 +179,7 @@ test("the largest session is sent in as many fragments as one block may have", (
   assert(sender.stream.ringBytes <= limits.repairRingBytesMax);
 });
 
-test("the first to ask is answered by unicast, with the datagram as it was", () => {
+test("the first NAK is answered by unicast, with the original datagram", () => {
   const sender = new Sender();
   sender.write("s", "a", "v");
   sender.flush();
@@ -188,7 +188,7 @@ test("the first to ask is answered by unicast, with the datagram as it was", () 
   assert.deepEqual(sender.outbox.sent, [{ to: "peer:1", frames: original?.frames }]);
 });
 
-test("a second one to ask soon after shows a shared loss and is answered by multicast", () => {
+test("a NAK from a second peer soon after indicates shared loss, and is answered by multicast", () => {
   const sender = new Sender();
   sender.send(1);
   sender.repair("peer:1", 100, one);
@@ -199,7 +199,7 @@ test("a second one to ask soon after shows a shared loss and is answered by mult
   );
 });
 
-test("where the group takes many copies, only those who ask get a repair", () => {
+test("if a group send takes many unicast copies, only requesters get a repair", () => {
   const sender = new Sender();
   sender.send(1);
   sender.outbox.fanOut = 15;
@@ -211,7 +211,7 @@ test("where the group takes many copies, only those who ask get a repair", () =>
   );
 });
 
-test("a second one to ask much later is answered by unicast", () => {
+test("a NAK from a second peer much later is answered by unicast", () => {
   const sender = new Sender();
   sender.send(1);
   sender.repair("peer:1", 100, one);
@@ -236,7 +236,7 @@ test("a request repeated while the repair is in flight is not answered twice", (
   );
 });
 
-test("after a multicast nobody is answered for a moment, and then by multicast again", () => {
+test("after a multicast repair, NAKs are ignored briefly, then answered by multicast again", () => {
   const sender = new Sender();
   sender.send(1);
   sender.repair("peer:1", 100, one);
@@ -275,7 +275,7 @@ test("numbers that were never sent are not answered", () => {
   assert.equal(sender.outbox.takeSent().length, 1);
 });
 
-test("a NAK for the stream of a former start is counted and not answered", () => {
+test("a NAK for an earlier boot's stream is counted and not answered", () => {
   const sender = new Sender();
   sender.send(1);
   sender.repair("peer:1", 100, one, "1".repeat(24));
@@ -301,7 +301,7 @@ test("changes made together are sent in one block, even across the end of a data
   }
 });
 
-test("a chain of moves leaves in one block, each record once", () => {
+test("a chain of rotations is sent in one block, each record once", () => {
   const sender = new Sender();
   const [a, b, c] = ["a", "b", "c"].map((id) => sender.write(id, "x", "v"));
   assert(a !== undefined && b !== undefined && c !== undefined);

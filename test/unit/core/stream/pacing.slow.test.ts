@@ -84,7 +84,7 @@ class Paced {
   }
 }
 
-test("a bucket gives what was saved up, then its rate, and takes debts into account", () => {
+test("a token bucket allows its burst, then its rate, and accounts for debt", () => {
   const bucket = new TokenBucket();
   bucket.resize(10, 100, 0);
   assert.equal(bucket.isOpen(0), true);
@@ -97,7 +97,7 @@ test("a bucket gives what was saved up, then its rate, and takes debts into acco
   assert.equal(bucket.isOpen(1_000_000), false, "no more is saved up than it holds");
 });
 
-test("what is taken is not paid by time in which a full bucket saved up nothing", () => {
+test("time during which the bucket was full does not pay off later debt", () => {
   const bucket = new TokenBucket();
   bucket.resize(10, 100, 0);
   bucket.take(150, 1_000);
@@ -105,7 +105,7 @@ test("what is taken is not paid by time in which a full bucket saved up nothing"
   assert.equal(bucket.dueMs, 1_000 + 5.1);
 });
 
-test("a lone write leaves at once", () => {
+test("a single write is sent at once", () => {
   const paced = new Paced(limits.rateBytesPerSecondMin);
   paced.write("s");
   assert.equal(paced.stream.dueMs, Number.NEGATIVE_INFINITY);
@@ -114,7 +114,7 @@ test("a lone write leaves at once", () => {
   assert.equal(paced.stream.dueMs, Number.POSITIVE_INFINITY);
 });
 
-test("deltas leave at the rate, in the order in which they were written, none lost", () => {
+test("deltas are sent at the paced rate, in write order, without loss", () => {
   const rate = 1_000_000;
   const paced = new Paced(rate);
   const ids = paced.writeMany(1_000);
@@ -142,7 +142,7 @@ test("queued writes to a session are merged, and only the last is sent", () => {
   assert.equal(paced.ids.length - before, 200);
 });
 
-test("copies are charged each for itself", () => {
+test("each unicast copy is charged separately", () => {
   const paced = new Paced(1_000_000);
   paced.outbox.fanOut = 5;
   paced.writeMany(1_000);
@@ -161,7 +161,7 @@ test("one turn sends a slice, and asks for the next turn at once", () => {
   assert.equal(paced.outbox.takeSent().length, Math.ceil(limits.sendSliceDatagramsMax / 10));
 });
 
-test("a large session leaves in several turns, whole, with nothing between its pieces", () => {
+test("a large session is sent over several turns, with nothing between its fragments", () => {
   const paced = new Paced(1e12);
   const pieces = 3 * limits.sendSliceDatagramsMax;
   const record = paced.write("large", "v".repeat(pieces * fragmentBytesMax - 100));
@@ -181,7 +181,7 @@ test("a large session leaves in several turns, whole, with nothing between its p
   assert.deepEqual(paced.ids, ["other", "large"]);
 });
 
-test("while the network takes nothing, deltas and repairs wait, and go on when it does", () => {
+test("deltas and repairs wait while the network is blocked, and resume afterwards", () => {
   const paced = new Paced(1e12);
   paced.write("first");
   paced.pass(0);
@@ -220,7 +220,7 @@ test("repairs get half of the rate at most, deltas at least the other half", () 
   assert(paced.counters.naks.repairsDeferred > 0);
 });
 
-test("an ask that was put off is answered when it comes again", () => {
+test("a deferred NAK is answered when it is repeated", () => {
   const paced = new Paced(limits.rateBytesPerSecondMin);
   paced.writeMany(20);
   paced.pass(10_000);
@@ -252,7 +252,7 @@ test("a laggard is told at once that nothing will be resent", () => {
   assert.deepEqual(paced.outbox.takeSent(), [{ to: "peer:1", frames: [beyond] }]);
 });
 
-test("only the first ask for a number counts as loss", () => {
+test("only the first NAK for a sequence number counts as loss", () => {
   const feedback = new Feedback();
   feedback.note([{ first: 11, count: 10 }], 1_000);
   feedback.note([{ first: 11, count: 10 }], 1_000);
@@ -286,7 +286,7 @@ test("changes made together that exceed one block are sent in several", () => {
   );
 });
 
-test("records that were evicted while they waited do not wait for ever", () => {
+test("records evicted from the send queue do not stay pending forever", () => {
   const lone = new LoneReplica({
     countMax: 100,
     rateBytesPerSecondMax: limits.rateBytesPerSecondMin,
@@ -301,7 +301,7 @@ test("records that were evicted while they waited do not wait for ever", () => {
   assert(evictedUnsent >= 2 * limits.dirtyRecordsMin - 100, `${evictedUnsent} given up`);
 });
 
-test("control leaves at once however much waits", () => {
+test("control frames are sent at once, whatever the backlog", () => {
   const lone = new LoneReplica({ rateBytesPerSecondMax: limits.rateBytesPerSecondMin });
   lone.settle();
   lone.receive(peerHeartbeat());
@@ -321,7 +321,7 @@ test("control leaves at once however much waits", () => {
   assert(lagMs > 500 && lagMs < 700, `${lagMs}`);
 });
 
-test("a write that waits for the rate is asked about after it has left", () => {
+test("confirmation of a paced write is requested only after it is sent", () => {
   const lone = new LoneReplica({ rateBytesPerSecondMax: limits.rateBytesPerSecondMin });
   lone.settle();
   lone.receive(peerHeartbeat());
@@ -347,7 +347,7 @@ test("a write that waits for the rate is asked about after it has left", () => {
   assert.notEqual(peerBoot, boot);
 });
 
-test("a node that leaves sends all that waits before it goes", () => {
+test("a leaving node first sends everything in its queue", () => {
   const lone = new LoneReplica({ rateBytesPerSecondMax: limits.rateBytesPerSecondMin });
   lone.settle();
   lone.receive(peerHeartbeat());

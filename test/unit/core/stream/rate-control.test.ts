@@ -9,7 +9,7 @@ function between(value: number, low: number, high: number): void {
   assert(value >= low && value <= high, `${Math.round(value)} is not within ${low} to ${high}`);
 }
 
-test("without loss the rate stays where it starts, at the highest", () => {
+test("without loss the rate stays at its initial maximum", () => {
   const sender = new PacedSender(20 * mega, ["a", "b"]);
   between(sender.throughput(5_000), 19.5 * mega, 20.5 * mega);
   assert.equal(sender.counters.pacing.cuts, 0);
@@ -28,7 +28,7 @@ for (const bottleneck of [1, 5, 15]) {
   });
 }
 
-test("a bottleneck that goes is followed up again", () => {
+test("the rate recovers when a bottleneck disappears", () => {
   const sender = new PacedSender(20 * mega, ["a"]);
   sender.link(0).bytesPerSecond = 2 * mega;
   sender.run(10_000);
@@ -39,7 +39,7 @@ test("a bottleneck that goes is followed up again", () => {
 });
 
 for (const loss of [0.02, 0.1, 0.3]) {
-  test(`a link that loses ${loss * 100} % at any rate costs no more than trials`, () => {
+  test(`a link with ${loss * 100} % random loss costs only trial cuts of the rate`, () => {
     for (let seed = 1; seed <= 5; seed++) {
       const sender = new PacedSender(5 * mega, ["a", "b", "c"], seed);
       for (const link of sender.links) link.loss = loss;
@@ -49,7 +49,7 @@ for (const loss of [0.02, 0.1, 0.3]) {
   });
 }
 
-test("loss at any rate does not hide a bottleneck, nor a bottleneck the loss", () => {
+test("the rate follows a bottleneck despite random loss", () => {
   const sender = new PacedSender(20 * mega, ["a", "b"]);
   for (const link of sender.links) link.loss = 0.1;
   sender.link(1).bytesPerSecond = 4 * mega;
@@ -67,7 +67,7 @@ test("loss that ends is forgotten", () => {
   between(sender.link(0).feedback.base, 0, 0.01);
 });
 
-test("a base is looked into again after its time", () => {
+test("the baseline loss is measured again after it expires", () => {
   const sender = new PacedSender(5 * mega, ["a"]);
   sender.link(0).loss = 0.1;
   sender.run(limits.lossBaseMs - 5_000);
@@ -104,7 +104,7 @@ test("a single lossy receiver does not slow the others, and becomes a laggard if
   assert.equal(sender.counters.pacing.laggards, 1);
 });
 
-test("a laggard that keeps up again is served again", () => {
+test("a laggard that catches up gets repairs again", () => {
   const sender = new PacedSender(10 * mega, ["a", "b", "slow"]);
   sender.link(2).bytesPerSecond = 1 * mega;
   sender.run(8_000);
@@ -115,7 +115,7 @@ test("a laggard that keeps up again is served again", () => {
   assert.equal(sender.link(2).feedback.isLaggard, false);
 });
 
-test("a laggard is served again when there is little to lose", () => {
+test("a laggard gets repairs again when there is little traffic", () => {
   const sender = new PacedSender(10 * mega, ["a", "b", "slow"]);
   sender.link(2).loss = 0.5;
   sender.run(8_000);
@@ -125,7 +125,7 @@ test("a laggard is served again when there is little to lose", () => {
   assert.equal(sender.link(2).feedback.isLaggard, false);
 });
 
-test("when all lose much, or there is but one receiver, nobody is a laggard", () => {
+test("no peer is a laggard if all have heavy loss, or if there is only one", () => {
   for (const names of [["a"], ["a", "b", "c"]]) {
     const sender = new PacedSender(10 * mega, names);
     for (const link of sender.links) link.loss = 0.4;

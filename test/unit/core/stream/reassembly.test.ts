@@ -35,7 +35,7 @@ test("a piece that arrives twice counts once, and the first is kept", () => {
   assert.deepEqual(reassembly.add(piece(5, 1, 2), 0), Uint8Array.of(5, 0, 5, 1));
 });
 
-test("a piece that contradicts the others about their number is ignored", () => {
+test("a piece with a conflicting piece count is ignored", () => {
   const reassembly = new Reassembly();
   reassembly.add(piece(5, 0, 2), 0);
   assert.equal(reassembly.add(piece(5, 1, 3), 0), undefined);
@@ -75,7 +75,7 @@ test("the number of blocks under construction is bounded, and the oldest goes", 
   assert.notEqual(reassembly.add(piece(latest, 1, 2), 0), undefined);
 });
 
-test("the octets held are bounded, and the oldest block goes", () => {
+test("buffered bytes are bounded, and the oldest block is dropped", () => {
   const reassembly = new Reassembly();
   const bytes = new Uint8Array(1_048_576);
   for (let block = 0; block < 40; block++) {
@@ -85,7 +85,7 @@ test("the octets held are bounded, and the oldest block goes", () => {
   assert.equal(reassembly.takeDropped(), 40 - limits.reassemblyBytesMax / bytes.length);
 });
 
-test("a piece outlasts its datagram, however much of that it is", () => {
+test("a piece survives the reuse of its datagram's buffer, even if it fills most of it", () => {
   const reassembly = new Reassembly();
   const datagram = new Uint8Array(8_000).fill(1);
   reassembly.add(piece(5, 0, 2, datagram.subarray(40)), 0);

@@ -15,7 +15,7 @@ function contentOf(sequence: number, bytes: number): Uint8Array {
   return scratch.subarray(0, bytes).fill(sequence % 251);
 }
 
-test("an empty ring holds nothing, and its oldest is the number that comes first", () => {
+test("an empty ring holds nothing, and its oldest number is the first one to come", () => {
   const ring = new RepairRing();
   assert.deepEqual(
     [ring.oldest, ring.bytes, ring.get(0), ring.get(1)],
@@ -32,12 +32,12 @@ test("a pushed frame is found by its number, marked as never repaired", () => {
   assert.equal(ring.get(4), undefined);
 });
 
-test("a number out of turn is a bug of the sender", () => {
+test("an out-of-order sequence number is a bug in the sender", () => {
   const ring = new RepairRing();
   assert.throws(() => ring.push(frame(2)), /broken invariant/);
 });
 
-test("beyond its count the ring drops the oldest", () => {
+test("the ring drops the oldest frame above its count limit", () => {
   const ring = new RepairRing();
   const last = limits.repairRingDatagramsMax + 100;
   for (let sequence = 1; sequence <= last; sequence++) ring.push(frame(sequence));
@@ -49,7 +49,7 @@ test("beyond its count the ring drops the oldest", () => {
   assert.equal(ring.bytes, limits.repairRingDatagramsMax * 110);
 });
 
-test("beyond its octets the ring drops the oldest, and what it holds is whole", () => {
+test("the ring drops the oldest frames above its byte limit, and keeps the rest intact", () => {
   const ring = new RepairRing();
   const sizes = [1_372, 1_100, 1_371, 900];
   const sizeOf = (sequence: number) => sizes[sequence % sizes.length] ?? 0;
@@ -67,7 +67,7 @@ test("beyond its octets the ring drops the oldest, and what it holds is whole", 
   }
 });
 
-test("fragments are given back as they were, also in the place of another frame", () => {
+test("fragments are returned unchanged, even from a reused slot", () => {
   const ring = new RepairRing();
   const piece = (sequence: number) => {
     const bytes = contentOf(sequence, 20);
@@ -84,7 +84,7 @@ test("fragments are given back as they were, also in the place of another frame"
   assert.deepEqual(ring.get(last - 1)?.frame, piece(last - 1));
 });
 
-test("the octets counted are those of what is held", () => {
+test("the byte count matches the stored frames", () => {
   const ring = new RepairRing();
   let expected = 0;
   for (let sequence = 1; sequence <= 50; sequence++) {

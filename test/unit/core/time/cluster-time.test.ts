@@ -10,7 +10,7 @@ const start = 1_800_000_000_000;
 const hour = 3_600_000;
 const day = 24 * hour;
 
-test("the time begins with the machine's and does not follow when that is set", () => {
+test("cluster time starts at the host's time, and ignores later clock changes", () => {
   const time = new ClusterTime();
   assert.equal(time.at(100, start).wallMs, start);
   assert.equal(time.at(1_100, start + hour).wallMs, start + 1_000);
@@ -19,13 +19,13 @@ test("the time begins with the machine's and does not follow when that is set", 
   assert.equal(time.at(2_100, start - hour).wallMs, start + 2_000);
 });
 
-test("a machine without a clock begins where stamps do", () => {
+test("a host with an implausible clock starts a day after the epoch of stamps", () => {
   for (const machineMs of [0, stampEpochMs, start + 100 * 366 * day]) {
     assert.equal(new ClusterTime().at(0, machineMs).wallMs, stampEpochMs + day);
   }
 });
 
-test("small differences are made up for by a hundredth of the time, and it never runs back", () => {
+test("small offsets are slewed at 1 %, and the time never goes back", () => {
   const time = new ClusterTime();
   time.at(0, start);
   time.owe(-100);
@@ -35,7 +35,7 @@ test("small differences are made up for by a hundredth of the time, and it never
   assert.equal(time.at(30_000, start).wallMs, start + 29_930);
 });
 
-test("clients are told a time as their machine will show it, always as the same number", () => {
+test("times for clients are converted to the host's clock, without jitter", () => {
   const time = new ClusterTime();
   time.at(0, start);
   assert.equal(time.onMachine(start + 500), start + 500);
@@ -58,13 +58,13 @@ function peerOf(offsetMs: number) {
   return { clock, tell, aheadMs };
 }
 
-test("heartbeats that were held up do not make a peer look late", () => {
+test("delayed heartbeats do not make a peer's clock look behind", () => {
   const { tell, aheadMs } = peerOf(0);
   for (const delayMs of [2_000, 1_500, 1_000, 500]) tell(10_000, 0, delayMs);
   assert.equal(aheadMs(10_000), 0);
 });
 
-test("a peer that has gone back is believed when it answers soon", () => {
+test("a peer's backward clock step is accepted once it answers a ping quickly", () => {
   const { clock, tell, aheadMs } = peerOf(hour);
   tell(1_000, 0);
   assert.deepEqual([aheadMs(1_000), clock.isInDoubt], [hour, true]);
@@ -82,7 +82,7 @@ test("a peer that has gone back is believed when it answers soon", () => {
   assert.deepEqual([clock.isInDoubt, clock.answered(1, hour)], [false, false]);
 });
 
-test("a full buffer on the way delays all heartbeats alike, and is no other time", () => {
+test("a full buffer that delays all heartbeats is not taken for a clock offset", () => {
   const { tell, aheadMs } = peerOf(0);
   const endMs = 1_000 + limits.timeDelayedMs;
   for (let nowMs = 1_000; nowMs < endMs; nowMs += 500) tell(nowMs, 0, 2_000);
@@ -91,7 +91,7 @@ test("a full buffer on the way delays all heartbeats alike, and is no other time
   assert.equal(aheadMs(endMs), -2_000, "a host that slept does not make up for it");
 });
 
-test("a recorded heartbeat does not date a peer that is heard now", () => {
+test("a replayed heartbeat does not set the clock offset of a live peer", () => {
   const { clock, tell, aheadMs } = peerOf(-hour);
   tell(1_000, -hour);
   clock.unproven((start + 1_000 - stampEpochMs) * 4_096, 1_000);

@@ -27,7 +27,7 @@ function has(node: VirtualNode, id: string): boolean {
 
 for (const aheadMs of [...faults, ...extremes]) {
   const by = `${Math.round(aheadMs / second)} s`;
-  test(`a node that starts with its clock ${by} off is one of the others at once`, () => {
+  test(`a node that starts with its clock ${by} off adopts the cluster time at once`, () => {
     const nodes = new VirtualCluster({ seed: 1, nodes: 3 });
     const [first, second_, wrong] = [nodes.node(0), nodes.node(1), nodes.node(2)];
     first.start();
@@ -50,7 +50,7 @@ for (const aheadMs of [...faults, ...extremes]) {
 
 for (const step of [hour, -hour]) {
   const way = step > 0 ? "forward" : "back";
-  test(`a machine's clock that is set an hour ${way} while its node runs changes nothing`, () => {
+  test(`setting a host's clock an hour ${way} does not affect its running node`, () => {
     for (const size of [1, 2, 3]) {
       const nodes = new VirtualCluster({ seed: 1, nodes: size });
       nodes.startAll();
@@ -70,7 +70,7 @@ for (const step of [hour, -hour]) {
   });
 }
 
-test("several wrong clocks at once, each another way, and all nodes starting together", () => {
+test("nodes agree on the time when all start together with differently wrong clocks", () => {
   const nodes = new VirtualCluster({ seed: 1, nodes: 5 });
   for (const [index, node] of nodes.nodes.entries()) {
     node.machineAheadMs = [0, hour, 0, -hour, -57 * year][index] ?? 0;
@@ -100,7 +100,7 @@ function strangers(aheadMs: number): VirtualCluster {
 }
 
 for (const aheadMs of [...faults, ...extremes]) {
-  test(`what nodes did alone, ${aheadMs / second} s apart, lasts as long as it should`, () => {
+  test(`writes of isolated nodes with clocks ${aheadMs / second} s apart keep their lifetimes`, () => {
     const nodes = strangers(aheadMs);
     const [left, right] = [nodes.node(0), nodes.node(1)];
     create(left, "left");
@@ -126,7 +126,7 @@ for (const aheadMs of [...faults, ...extremes]) {
   });
 }
 
-test("a logout made alone by a clock that is behind ends the session that others have", () => {
+test("a logout on an isolated node whose clock is behind still ends the session on the others", () => {
   const nodes = new VirtualCluster({ seed: 1, nodes: 2 });
   const [right, wrong] = [nodes.node(0), nodes.node(1)];
   right.start();
@@ -147,7 +147,7 @@ test("a logout made alone by a clock that is behind ends the session that others
   assert(nodes.converged);
 });
 
-test("a host that slept comes back to the time of the others, with what it had", () => {
+test("a host that slept returns to the cluster time, and keeps its sessions", () => {
   const nodes = new VirtualCluster({ seed: 1, nodes: 3 });
   nodes.startAll();
   nodes.advance(2_000);
@@ -172,7 +172,7 @@ test("a host that slept comes back to the time of the others, with what it had",
   assert(nodes.converged);
 });
 
-test("a machine whose clock is wrong is named, by itself and by others, until it is right", () => {
+test("a host with a wrong clock is reported by itself and its peers until it is corrected", () => {
   const named = (node: VirtualNode) =>
     wrongClocks(node.replica.time, node.replica.peers, node.now).map(({ peer, aheadMs }) => [
       peer?.name ?? "own",
@@ -194,7 +194,7 @@ test("a machine whose clock is wrong is named, by itself and by others, until it
   }
 });
 
-test("a cluster whose time is not the true one has no machine to blame for it", () => {
+test("no single host is blamed when the cluster time itself is wrong", () => {
   const nodes = new VirtualCluster({ seed: 1, nodes: 3 });
   for (const node of nodes.nodes) node.machineAheadMs = -57 * year;
   nodes.startAll();
@@ -206,7 +206,7 @@ test("a cluster whose time is not the true one has no machine to blame for it", 
   }
 });
 
-test("a host that has just woken up does not deny sessions that it slept through", () => {
+test("a host that has just woken up does not report sessions created meanwhile as missing", () => {
   const nodes = new VirtualCluster({ seed: 1, nodes: 2 });
   nodes.startAll();
   nodes.advance(2_000);

@@ -16,7 +16,7 @@ const minute = 60_000;
 /** Time without anything else that happens. */
 const idle = () => new VirtualCluster({ seed: 1, nodes: 0 });
 
-test("a counter grows as long as it does not pause", () => {
+test("a counter counts as growing only while it increases without a long pause", () => {
   const growth = new Growth();
   let nowMs = 0;
   let count = 0;
@@ -46,7 +46,7 @@ const refusals = [
   ["bad_version", /another version of the protocol: bring all nodes to one release/],
 ] as const;
 for (const [reason, words] of refusals) {
-  test(`who should be a peer and is refused (${reason}) is a warning as long as it is`, () => {
+  test(`a would-be peer that is refused (${reason}) raises a warning while that lasts`, () => {
     const strangers = new Strangers();
     let refused = 0;
     let goesOn = true;
@@ -67,7 +67,7 @@ for (const [reason, words] of refusals) {
   });
 }
 
-test("a node that starts again and again is a warning until it runs", () => {
+test("a node in a restart loop raises a warning until it stays up", () => {
   const cluster = new VirtualCluster({ seed: 7, nodes: 2 });
   cluster.startAll();
   const { replica } = cluster.node(0);
@@ -87,7 +87,7 @@ test("a node that starts again and again is a warning until it runs", () => {
   assert.deepEqual(watched.pass(limits.startsWithinMs), []);
 });
 
-test("a node without room for all sessions says so until it has them again", () => {
+test("a node without room for all sessions warns until it holds them all again", () => {
   const cluster = new VirtualCluster({ seed: 7, nodes: 2, each: [{ countMax: 10 }] });
   cluster.startAll();
   const watched = new WatchedNode(cluster, () => storeWarnings(cluster.node(0).replica));
@@ -106,7 +106,7 @@ test("a node without room for all sessions says so until it has them again", () 
   assert.equal(cluster.node(0).replica.store.live.size, 5);
 });
 
-test("a node that is nearly full says so until there is room or it is full", () => {
+test("a nearly full node warns until it has room or is full", () => {
   const cluster = new VirtualCluster({ seed: 7, nodes: 1, replica: { countMax: 100 } });
   cluster.startAll();
   const { replica } = cluster.node(0);
@@ -125,7 +125,7 @@ test("a node that is nearly full says so until there is room or it is full", () 
   assert.deepEqual(watched.pass(minute), ["info sessions_nearly_full_over"]);
 });
 
-test("a node that does not remember all that was destroyed says so as long as it matters", () => {
+test("a node that has dropped tombstones warns as long as they would matter", () => {
   const options = { tombstonesMax: 10, tombstoneRetentionMs: 5 * minute };
   const cluster = new VirtualCluster({ seed: 7, nodes: 1, replica: options });
   cluster.startAll();

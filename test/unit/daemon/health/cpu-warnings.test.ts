@@ -17,7 +17,7 @@ test("a late node blames its CPU instead of the clocks and the network", () => {
   assert.deepEqual(codes, ["cpu_short", "memory_short"]);
 });
 
-test("a shortage without symptoms is reported only if it lasts", () => {
+test("a CPU shortage without symptoms is reported only if it lasts", () => {
   const look = looker();
   for (let nowMs = 0; nowMs < limits.growthMs; nowMs += 1_000) {
     assert.deepEqual(look(true, nowMs), []);
@@ -25,7 +25,7 @@ test("a shortage without symptoms is reported only if it lasts", () => {
   assert.deepEqual(look(true, limits.growthMs), ["cpu_short"]);
 });
 
-test("a fault of the network that outlasts the shortage is reported", () => {
+test("a network fault that outlasts the CPU shortage is reported", () => {
   const look = looker();
   look(true, 0, "isolated");
   assert.deepEqual(look(false, limits.growthPauseMs - 1, "isolated"), ["cpu_short"]);

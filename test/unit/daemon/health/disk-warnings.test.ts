@@ -9,7 +9,7 @@ function foreign(name: string): FileReport {
   return { ...report, faults: { ...scannerOf().faults, foreignBytes: 512 } };
 }
 
-test("files that need the same remedy are one problem", () => {
+test("files that need the same remedy share one warning", () => {
   const reports = ["1", "2", "3"].map((number) => foreign(`${number}.journal`));
   const outdated = ["4.snapshot"];
   const trouble = { refused: undefined, reports, outdated, isPartial: false };

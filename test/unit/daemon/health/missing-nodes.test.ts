@@ -36,7 +36,7 @@ function told(there: Surroundings): string[] {
   return missing.look(there, limits.nodeMissingMs).map(({ code, text }) => `${code}: ${text}`);
 }
 
-test("fewer nodes than expected are a warning after some time, with those that were there", () => {
+test("fewer nodes than expected raise a warning after a while, which names the missing ones", () => {
   const peers = [peer("app-2"), peer("app-3", "down"), peer("app-4", "unproven")];
   assert.deepEqual(told(surroundings(3, peers)), [
     "nodes_missing: 2 of 3 nodes are up: start app-3, or change gossip.nodesExpected",
@@ -44,7 +44,7 @@ test("fewer nodes than expected are a warning after some time, with those that w
   assert.deepEqual(told(surroundings(2, peers)), []);
 });
 
-test("without a number, a node that died is missed until it or another one comes", () => {
+test("without an expected count, a dead node is reported until it returns or is replaced", () => {
   const dead = peer("app-3", "down");
   const others = [peer("app-2"), peer("app-4", "left")];
   const text = /^nodes_missing: app-3: not responding, and no other node has replaced it/;
@@ -55,7 +55,7 @@ test("without a number, a node that died is missed until it or another one comes
   assert.deepEqual(told(surroundings(0, [dead, ...others, newcomer])), []);
 });
 
-test("a node that restarts is not missed, and each absence is timed anew", () => {
+test("a node that restarts is not reported as missing, and each absence is timed separately", () => {
   const missing = new MissingNodes();
   const look = (state: PeerState, nowMs: number) => {
     return missing.look(surroundings(2, [peer("app-2", state)]), nowMs).length;
@@ -67,7 +67,7 @@ test("a node that restarts is not missed, and each absence is timed anew", () =>
   assert.equal(look("up", 2 * limits.nodeMissingMs + 1), 0);
 });
 
-test("a node that meets nobody is told of an interface that looks wrong", () => {
+test("a node that finds no peers warns about an interface that looks wrong", () => {
   const [missing, wrong] = told(surroundings(3, [], "127.0.0.1:1"));
   assert.match(missing ?? "", /^nodes_missing: 1 of 3 nodes are up: start the others/);
   assert.match(wrong ?? "", /^interface_wrong: this node is on loopback.*--interface eth0$/);
@@ -80,7 +80,7 @@ test("a node that meets nobody is told of an interface that looks wrong", () => 
   assert.deepEqual(told(surroundings(0, [peer("app-2", "left")], "172.17.0.1:1")), []);
 });
 
-test("one machine alone needs no other interface, unless peers elsewhere are named", () => {
+test("a single host needs no other interface, unless remote peers are configured", () => {
   const alone = surroundings(0, [], "127.0.0.1:1");
   assert.deepEqual(told(alone), []);
   assert.deepEqual(told({ ...alone, gossip: { nodesExpected: 0, peers: ["[::1]:7"] } }), []);

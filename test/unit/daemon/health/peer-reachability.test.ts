@@ -25,7 +25,7 @@ function peer(name: string, fault?: PathFault, state: PeerState = "up"): Peer {
 }
 
 for (const fault of faults) {
-  test(`a peer's multicast does not arrive (${fault}): what to look at is shown with it`, () => {
+  test(`missing multicast from a peer (${fault}) is shown with a hint on what to check`, () => {
     assert.deepEqual(describeReachability(peer("app-1", fault), 0), {
       multicast: false,
       multicastFault: words[fault],
@@ -37,7 +37,7 @@ for (const fault of faults) {
   });
 }
 
-test("where multicast arrives there is no reason to show and nothing to warn of", () => {
+test("working multicast shows no fault and raises no warning", () => {
   const well = peer("app-1");
   assert.deepEqual(describeReachability(well, 0), {
     multicast: true,
@@ -54,7 +54,7 @@ test("a peer gets copies until its lease ends", () => {
   assert.equal(describeReachability(asker, 10_000).getsCopies, false);
 });
 
-test("who hears this node by copies only is a warning, unless neither hears the other", () => {
+test("a peer that hears this node only by unicast copies raises a warning, unless that is mutual", () => {
   const asker = peer("app-1");
   const deaf = peer("app-2", "never_any");
   for (const each of [asker, deaf]) each.reachability.copiesUntilMs = 10_000;
@@ -65,7 +65,7 @@ test("who hears this node by copies only is a warning, unless neither hears the 
   assert.deepEqual(unheardWarnings([asker], 10_000), []);
 });
 
-test("peers of one fault share a warning, and who is not there is in none", () => {
+test("peers with the same fault share a warning, and absent peers are in none", () => {
   const peers = [
     peer("app-1", "stopped"),
     peer("app-2", "not_this_peer"),

@@ -31,7 +31,7 @@ function started(nodes: number, index: number, linked = allWays, mode: GossipMod
 }
 
 for (const mode of ["multicast", "unicast"] as const) {
-  test(`${mode}: who is heard and was never reached is a warning until it answers`, () => {
+  test(`${mode}: a peer that is heard but was never reached raises a warning until it answers`, () => {
     const { cluster, watched } = started(2, 0, oneWay, mode);
     assert.deepEqual(watched.pass(minute), ["warn peer_unreached"]);
     for (let times = 0; times < 100; times++) {
@@ -45,7 +45,7 @@ for (const mode of ["multicast", "unicast"] as const) {
     assert.deepEqual(watched.pass(minute), ["info peer_unreached_over"]);
   });
 
-  test(`${mode}: a peer that stops to hear this node is a warning until it does again`, () => {
+  test(`${mode}: a peer that stops hearing this node raises a warning until it hears it again`, () => {
     const { cluster, watched } = started(2, 0, allWays, mode);
     assert.deepEqual(watched.pass(minute), []);
     cluster.linked = oneWay;
@@ -59,7 +59,7 @@ for (const mode of ["multicast", "unicast"] as const) {
   });
 }
 
-test("a peer that only others hear is a warning until it is heard", () => {
+test("a peer that only other nodes hear raises a warning until this node hears it", () => {
   const { cluster, watched } = started(3, 1);
   assert.deepEqual(watched.pass(minute), []);
   cluster.linked = oneWay;
@@ -68,7 +68,7 @@ test("a peer that only others hear is a warning until it is heard", () => {
   assert.deepEqual(watched.pass(minute), ["info peer_vouched_over"]);
 });
 
-test("what comparing does not mend is a warning until the peer has the same", () => {
+test("a mismatch that anti-entropy cannot fix raises a warning until the digests match", () => {
   const { cluster, watched } = started(2, 0);
   watched.pass(minute);
   const transmit = cluster.transmit.bind(cluster);
@@ -93,7 +93,7 @@ test("what comparing does not mend is a warning until the peer has the same", ()
   assert(cluster.converged);
 });
 
-test("recordings of a dead start that come again and again are no warning for ever", () => {
+test("repeated replays of a dead boot do not raise a permanent warning", () => {
   const cluster = new VirtualCluster({ seed: 7, nodes: 2 });
   const records: { readonly atMs: number; readonly bytes: Buffer }[] = [];
   const transmit = cluster.transmit.bind(cluster);
@@ -122,7 +122,7 @@ test("recordings of a dead start that come again and again are no warning for ev
   assert.deepEqual(watched.pass(4 * minute), []);
 });
 
-test("a cluster under writes, with losses and a restart, has nothing to warn of", () => {
+test("a cluster with writes, packet loss and a restart raises no warning", () => {
   const cluster = new VirtualCluster({ seed: 7, nodes: 3, faults: { loss: 0.02, delayMs: 40 } });
   cluster.startAll();
   const { replica } = cluster.node(0);

@@ -26,7 +26,7 @@ async function watched(t: TestContext) {
   return { send, look, lines, port: port.port };
 }
 
-test("refused commands are named with their counts and a remedy, and nothing else is", async (t) => {
+test("the warning lists only refused commands, with their counts and a remedy", async (t) => {
   const { send, look, port } = await watched(t);
   await send([
     "rpush secret secret",
@@ -52,7 +52,7 @@ test("refused commands are named with their counts and a remedy, and nothing els
   assert.doesNotMatch(texts.join(), /secret/i);
 });
 
-test("probes of clients, and errors that Redis gives too, raise no alarm", async (t) => {
+test("client probes, and errors that Redis also returns, raise no warning", async (t) => {
   const { send, look, port } = await watched(t);
   await send([
     ...["HELLO 4", "AUTH x", "CLIENT MAINT_NOTIFICATIONS ON", "CLIENT CAPA redirect", "READONLY"],

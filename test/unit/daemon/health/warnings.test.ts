@@ -29,7 +29,7 @@ class Scene {
 
 const hot: Warning = { code: "send_errors", text: "it is hot: open a window" };
 
-test("what lasts is logged once when it appears and once when it is over", () => {
+test("a lasting problem is logged once when it starts and once when it ends", () => {
   const scene = new Scene();
   assert.deepEqual(scene.pass(60_000), []);
   scene.present = [hot];
@@ -42,7 +42,7 @@ test("what lasts is logged once when it appears and once when it is over", () =>
   assert.equal(scene.pass(2_000).length, 1, "what comes back is told again");
 });
 
-test("the worst comes first", () => {
+test("the most severe warning comes first", () => {
   const warnings = new Warnings(createLog({ level: "error", write: () => {}, now: () => 0 }));
   warnings.watch(() => [{ code: "log_lost", text: "" }, hot]);
   warnings.watch(() => [{ code: "network_lost", text: "" }]);
@@ -51,7 +51,7 @@ test("the worst comes first", () => {
   assert.deepEqual(codes.map(severityOf), ["critical", "critical", "warning"]);
 });
 
-test("each peer that has the same trouble is logged once", () => {
+test("each peer with the same problem is logged once", () => {
   const scene = new Scene();
   const of = (...about: string[]): Warning => {
     return { code: "peer_lags", text: about.join(", "), about };
@@ -68,7 +68,7 @@ test("each peer that has the same trouble is logged once", () => {
   assert.deepEqual(scene.pass(60_000), ["info peer_lags_over lastedMs=70000"]);
 });
 
-test("what comes and goes does not fill the log", () => {
+test("a flapping warning does not fill the log", () => {
   const scene = new Scene();
   const day = 86_400_000;
   for (const pauseMs of [2_000, 10_000, 60_000, 600_000]) {
@@ -84,7 +84,7 @@ test("what comes and goes does not fill the log", () => {
   }
 });
 
-test("who has been well for long is trusted anew", () => {
+test("flap damping resets after a long healthy period", () => {
   const scene = new Scene();
   for (let times = 0; times < 20; times++) {
     scene.present = [hot];

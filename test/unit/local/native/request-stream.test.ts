@@ -27,7 +27,7 @@ function take(stream: RequestStream, countMax = Number.POSITIVE_INFINITY): numbe
   return idsOf(taken);
 }
 
-test("requests come in their order, several told of before, wherever the stream is cut", () => {
+test("requests keep their order and are announced in batches, wherever the stream is split", () => {
   const all = Buffer.concat(gets(5));
   for (let cut = 0; cut <= all.length; cut++) {
     const { stream, told } = recorded();
@@ -41,7 +41,7 @@ test("requests come in their order, several told of before, wherever the stream 
   }
 });
 
-test("so many are told of at once as are decoded ahead, and no sooner than need be", () => {
+test("a batch is announced only when needed, and is limited to the decode-ahead size", () => {
   const { stream, told } = recorded();
   stream.feed(Buffer.concat(gets(aheadMax + 2)));
   assert.equal(told.length, 0);
@@ -56,7 +56,7 @@ test("so many are told of at once as are decoded ahead, and no sooner than need 
   assert.deepEqual(told[1], [aheadMax + 1, aheadMax + 2]);
 });
 
-test("no more are decoded than the caller takes", () => {
+test("no more requests are decoded than the caller takes", () => {
   const { stream, told } = recorded();
   stream.feed(Buffer.concat(gets(5)));
   assert.deepEqual(take(stream, 2), [1, 2]);
@@ -64,7 +64,7 @@ test("no more are decoded than the caller takes", () => {
   assert.equal(stream.unread, 3 * get(1).length);
 });
 
-test("who stops among those decoded ahead goes on from there, though more has come", () => {
+test("a caller that stops within a batch resumes there, even after more input", () => {
   const { stream } = recorded();
   stream.feed(Buffer.concat([get(1), get(2), get(3)]));
   assert.equal(stream.next(3)?.requestId, 1);
@@ -74,7 +74,7 @@ test("who stops among those decoded ahead goes on from there, though more has co
   assert.equal(stream.unread, 0);
 });
 
-test("a frame above the limit ends the stream once all before it were taken", () => {
+test("an oversized frame ends the stream after all earlier frames are taken", () => {
   const { stream } = recorded();
   const header = Buffer.alloc(4);
   header.writeUInt32BE(limits.localFrameBytesMax + 1);
@@ -86,7 +86,7 @@ test("a frame above the limit ends the stream once all before it were taken", ()
   assert.deepEqual(take(stream), []);
 });
 
-test("bytes that are no request come in their place", () => {
+test("a malformed request is reported in order", () => {
   const { stream } = recorded();
   stream.feed(Buffer.concat([get(1), frameOf("no request"), get(2)]));
   assert.deepEqual(take(stream), [1, 0, 2]);

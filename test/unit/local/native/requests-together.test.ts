@@ -22,7 +22,7 @@ async function replies(client: RawClient, count: number): Promise<unknown[][]> {
   return all;
 }
 
-test("their sessions are sought together, and that of a lone request is not", async (t) => {
+test("sessions of pipelined requests are prefetched together, but not that of a single request", async (t) => {
   const { path, service } = await serveFake(t);
   const client = await RawClient.greet(t, path);
   client.send(
@@ -36,7 +36,7 @@ test("their sessions are sought together, and that of a lone request is not", as
   assert.deepEqual(service.prefetched, [["a", "b", "c"]]);
 });
 
-test("nothing is sought for who is not going to be served", async (t) => {
+test("nothing is prefetched for a client that will not be served", async (t) => {
   const { path, service } = await serveFake(t, { verbs: statsVerbs });
   const client = await RawClient.greet(t, path);
   client.send(get(2, "a"), get(3, "b"));
@@ -48,7 +48,7 @@ test("nothing is sought for who is not going to be served", async (t) => {
   assert.deepEqual([service.prefetched, apps.service.prefetched], [[], []]);
 });
 
-test("no more are sought than have their turn", async (t) => {
+test("only the requests of the current turn are prefetched", async (t) => {
   const { path, service } = await serveFake(t, { requestsPerTurnMax: 3 });
   const client = await RawClient.greet(t, path);
   client.send(...Array.from({ length: 7 }, (_, index) => get(index + 2, `s-${index}`)));
@@ -59,7 +59,7 @@ test("no more are sought than have their turn", async (t) => {
   );
 });
 
-test("each sees what those before it have done", async (t) => {
+test("each pipelined request sees the effects of earlier ones", async (t) => {
   const lone = new LoneReplica();
   lone.settle();
   const path = socketPathFor(t);
@@ -72,7 +72,7 @@ test("each sees what those before it have done", async (t) => {
   assert.deepEqual([before, between, after].map(isThere), [false, true, false]);
 });
 
-test("what is behind bytes that are no request is not done", async (t) => {
+test("requests after malformed bytes are not run", async (t) => {
   const { path, service } = await serveFake(t);
   const client = await RawClient.greet(t, path);
   await client.ask([2, ...creation("a")]);
@@ -84,7 +84,7 @@ test("what is behind bytes that are no request is not done", async (t) => {
   assert.notEqual(service.get("a"), undefined);
 });
 
-test("a frame above the limit is refused once what came before it has been read", async (t) => {
+test("an oversized frame is refused after the earlier requests are read", async (t) => {
   const { path, server } = await serveFake(t, { unsentBytesMax: 100_000 });
   const client = await RawClient.greet(t, path);
   await client.ask([2, Verb.create, "large", { a: Buffer.alloc(500_000) }, null, null]);
@@ -100,7 +100,7 @@ test("a frame above the limit is refused once what came before it has been read"
   assert.equal(server.counters.refusals.oversizeFrame, 1);
 });
 
-test("a greeting may come with them", async (t) => {
+test("a hello may be pipelined with other requests", async (t) => {
   const { path } = await serveFake(t);
   const client = await RawClient.connect(t, path);
   client.send(helloFrame, create(2, "a"), get(3, "a"));

@@ -18,7 +18,7 @@ const isServerSide = (socket: unknown) =>
 const get = (requestId: number, id: string) => frameOf([requestId, 2, id]);
 const value = (content: unknown) => Buffer.from(pack(content));
 
-test("hello tells who answers", async (t) => {
+test("the reply to hello identifies the sidecar", async (t) => {
   const { path } = await serveFake(t);
   const client = await RawClient.connect(t, path);
   const reply = (await client.ask([7, 1, 2])) as [number, number, Buffer];
@@ -60,7 +60,7 @@ test("values come back byte for byte, and removed attributes do not come back", 
   assert.deepEqual(await client.ask([4, 2, "s-2"]), [4, 0, null]);
 });
 
-test("every verb answers in its form", async (t) => {
+test("every verb's reply has the right format", async (t) => {
   const { path, service } = await serveFake(t);
   const client = await RawClient.greet(t, path);
   const applied = async (message: unknown) => {
@@ -96,7 +96,7 @@ test("the replies to the requests of a turn leave in few writes", async (t) => {
   assert.equal(server.counters.requests, 501);
 });
 
-test("a client with much to do does not keep one with little waiting", async (t) => {
+test("a busy client does not starve a light one", async (t) => {
   const { path, server } = await serveFake(t);
   const busy = await RawClient.greet(t, path);
   const neighbour = await RawClient.greet(t, path);
@@ -128,7 +128,7 @@ test("two clients that pipeline get their own replies, in order", async (t) => {
   }
 });
 
-test("a request may come in single bytes", async (t) => {
+test("a request may arrive one byte at a time", async (t) => {
   const { path } = await serveFake(t);
   const client = await RawClient.connect(t, path);
   client.socket.setNoDelay(true);
@@ -181,7 +181,7 @@ for (const [what, bytes, requestId, code, reason] of closing) {
   });
 }
 
-test("half a frame waits, and its connection ends without a word", async (t) => {
+test("a partial frame waits, and its connection closes silently", async (t) => {
   const { path, server } = await serveFake(t);
   const client = await RawClient.greet(t, path);
   client.send(get(2, "s-1").subarray(0, 6));
@@ -229,7 +229,7 @@ const mismatches: [number[], RegExp][] = [
 ];
 
 for (const [offered, expected] of mismatches) {
-  test(`who offers ${offered} of 3 to 5 is told which side to upgrade`, async (t) => {
+  test(`a client that offers ${offered} to a sidecar with 3 to 5 is told which side to upgrade`, async (t) => {
     const { path, server } = await serveFake(t, { versions: { lowest: 3, highest: 5 } });
     const client = await RawClient.connect(t, path);
     client.send(frameOf([1, 1, ...offered]), frameOf([2, 11]));
@@ -241,7 +241,7 @@ for (const [offered, expected] of mismatches) {
   });
 }
 
-test("what are no versions is a malformed hello", async (t) => {
+test("a hello with invalid versions is malformed", async (t) => {
   const { path, server } = await serveFake(t);
   const offers = [[], [0], [1.5], ["2"], [2, 1], [0, 2], [1, 2, 3], [1, Number.NaN]];
   for (const offered of offers) {
@@ -278,7 +278,7 @@ const refused: [string, unknown[], string][] = [
   ["a create of what exists", [3, "there", {}, null, null], "CONFLICT"],
 ];
 
-test("what is well-formed but not allowed is refused, and the connection goes on", async (t) => {
+test("a well-formed but invalid request is refused, and the connection stays open", async (t) => {
   const { path } = await serveFake(t);
   const client = await RawClient.greet(t, path);
   await client.ask([1, 3, "there", {}, null, null]);
@@ -289,7 +289,7 @@ test("what is well-formed but not allowed is refused, and the connection goes on
   }
 });
 
-test("names of the language are names like any other", async (t) => {
+test("built-in JavaScript property names are ordinary names", async (t) => {
   const { path } = await serveFake(t);
   const client = await RawClient.greet(t, path);
   const id = "__proto__";
@@ -320,7 +320,7 @@ test("a client that does not read is paused, then dropped, and others are served
   assert.deepEqual(await reader.ask([9, 11]), [9, 0, null]);
 });
 
-test("a paused client that reads on gets everything, in order and unharmed", async (t) => {
+test("a paused client that resumes reading gets all replies intact and in order", async (t) => {
   const { path, server } = await serveFake(t, { unsentBytesMax: 100_000 });
   const client = await RawClient.greet(t, path);
   const neighbour = await RawClient.greet(t, path);
@@ -342,7 +342,7 @@ test("a paused client that reads on gets everything, in order and unharmed", asy
   assert.deepEqual(await client.ask([99, 11]), [99, 0, null]);
 });
 
-test("what comes after a refusal is not served", async (t) => {
+test("requests after a refusal are not served", async (t) => {
   const { path, server, service } = await serveFake(t);
   const client = await RawClient.connect(t, path);
   client.send(frameOf([4, 11]));
@@ -354,7 +354,7 @@ test("what comes after a refusal is not served", async (t) => {
   assert.equal(server.counters.requests, 1);
 });
 
-test("a client too many is told so", async (t) => {
+test("a client over the connection limit gets an error", async (t) => {
   const { path, server } = await serveFake(t, { clientsMax: 1 });
   const first = await RawClient.greet(t, path);
   const second = await RawClient.connect(t, path);
@@ -365,7 +365,7 @@ test("a client too many is told so", async (t) => {
   assert.deepEqual(await first.ask([2, 11]), [2, 0, null]);
 });
 
-test("close ends all connections and is the same promise twice", async (t) => {
+test("close ends all connections, and returns the same promise when repeated", async (t) => {
   const { path, server } = await serveFake(t);
   const client = await RawClient.greet(t, path);
   assert.equal(server.close(), server.close());
@@ -374,7 +374,7 @@ test("close ends all connections and is the same promise twice", async (t) => {
   assert.equal(server.clients, 0);
 });
 
-test("what came before a client stopped sending is served and answered", async (t) => {
+test("requests sent before a half-close are served and answered", async (t) => {
   const { path, service } = await serveFake(t);
   const client = await RawClient.connect(t, path);
   const count = 500;
@@ -386,7 +386,7 @@ test("what came before a client stopped sending is served and answered", async (
   assert.equal(service.calls.length, count);
 });
 
-test("what waits for a slow reader takes about the memory of its octets", async (t) => {
+test("output buffered for a slow reader takes about its own size in memory", async (t) => {
   const { path, service } = await serveFake(t);
   const client = await RawClient.greet(t, path);
   await client.ask([2, 14, ""]);

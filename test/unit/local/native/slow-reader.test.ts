@@ -15,7 +15,7 @@ function numbers(count: number): number[] {
   return Array.from({ length: count }, (_, index) => index);
 }
 
-test("who reads slowly is told of a change before any reply to what it asks later", async (t) => {
+test("a slow reader gets a change event before the replies to its later requests", async (t) => {
   const { path, service, server } = await serveFake(t);
   const client = await RawClient.greet(t, path);
   await client.ask([2, 16, 100]);
@@ -39,7 +39,7 @@ test("who reads slowly is told of a change before any reply to what it asks late
   assert.equal(server.counters.clientsPaused, 0);
 });
 
-test("one that has been paused is told first what it missed, then answered", async (t) => {
+test("a paused client gets its missed events before its replies", async (t) => {
   const { path, service, server } = await serveFake(t, { unsentBytesMax: 100_000 });
   const client = await RawClient.greet(t, path);
   await client.ask([2, 16, 100]);
@@ -118,7 +118,7 @@ test("replies that were due in one turn leave in one write", async (t) => {
   assert.equal(writes.length, 1);
 });
 
-test("who does not read has replies that waited for peers made later, and truly", async (t) => {
+test("delayed replies to a client that does not read are built later, from current data", async (t) => {
   const { path, service, server } = await serveFake(t, { unsentBytesMax: 100_000 });
   const client = await RawClient.greet(t, path);
   const ids = numbers(20).map((index) => `late-${index}`);

@@ -10,7 +10,7 @@ import { until } from "../../../support/until.ts";
 const notKnownYet = () => {};
 const timeoutMs = 60_000;
 
-test("a request on a session that is not known yet waits, and others pass it", async (t) => {
+test("a request for a session that is not known yet waits, and others overtake it", async (t) => {
   const { path, service } = await serveFake(t);
   const client = await connect({ socket: path, timeoutMs });
   t.after(() => client.close());
@@ -26,7 +26,7 @@ test("a request on a session that is not known yet waits, and others pass it", a
   assert.equal((await waiting)?.attributes.a, 2);
 });
 
-test("a session that nobody could tell about is an error, not an absence", async (t) => {
+test("a session that no peer could answer for is an error, not 'not found'", async (t) => {
   const { path, service } = await serveFake(t);
   const client = await connect({ socket: path, timeoutMs });
   t.after(() => client.close());
@@ -37,7 +37,7 @@ test("a session that nobody could tell about is an error, not an absence", async
   await assert.rejects(waiting, { code: "SESSIONCAST_UNAVAILABLE" });
 });
 
-test("a write that asks for acks is answered when peers have it, and others pass it", async (t) => {
+test("a write with acks is answered when peers have it, and other requests overtake it", async (t) => {
   const { path, service } = await serveFake(t);
   const client = await connect({ socket: path, timeoutMs });
   t.after(() => client.close());
@@ -60,7 +60,7 @@ test("a write that writes nothing waits for nobody", async (t) => {
   assert.deepEqual(await client.touch("s"), { ...nothing, confirmations: undefined });
 });
 
-test("too many writes that wait are an error", async (t) => {
+test("too many waiting writes cause an error", async (t) => {
   const { path, service } = await serveFake(t);
   const client = await connect({ socket: path, timeoutMs });
   t.after(() => client.close());
@@ -68,7 +68,7 @@ test("too many writes that wait are an error", async (t) => {
   await assert.rejects(client.set("s", {}, { ack: 1 }), { code: "SESSIONCAST_UNAVAILABLE" });
 });
 
-test("an ack that cannot be is refused", async (t) => {
+test("an invalid ack is refused", async (t) => {
   const { path } = await serveFake(t);
   const client = await connect({ socket: path, timeoutMs });
   t.after(() => client.close());
@@ -79,7 +79,7 @@ test("an ack that cannot be is refused", async (t) => {
   await assert.rejects(client.set("s", {}, late), { code: "SESSIONCAST_INVALID" });
 });
 
-test("a read that asks for a write that cannot be had is an error of its own", async (t) => {
+test("a read that requires an unavailable write fails with its own error code", async (t) => {
   const { path, service } = await serveFake(t);
   const client = await connect({ socket: path, timeoutMs });
   t.after(() => client.close());
@@ -109,7 +109,7 @@ test("a rotate waits until both ids are known", async (t) => {
   assert.deepEqual((await client.get("new"))?.attributes, { a: 1 });
 });
 
-test("all sessions of an owner end, also when the client has gone meanwhile", async (t) => {
+test("destroyAll finishes even if the client disconnects", async (t) => {
   const { path, service, server } = await serveFake(t);
   service.destroyAllMax = 1;
   const client = await connect({ socket: path, timeoutMs });
@@ -126,7 +126,7 @@ test("all sessions of an owner end, also when the client has gone meanwhile", as
   assert.equal((await client.get("other"))?.owner, "bob");
 });
 
-test("the reply to a destroyAll of several slices tells of all of them", async (t) => {
+test("the reply to a destroyAll of several slices covers all of them", async (t) => {
   const { path, service } = await serveFake(t);
   service.destroyAllMax = 2;
   const client = await connect({ socket: path, timeoutMs });
@@ -136,7 +136,7 @@ test("the reply to a destroyAll of several slices tells of all of them", async (
   assert.notEqual(await client.get("c"), undefined);
 });
 
-test("what concerns all sessions is refused until all are known", async (t) => {
+test("requests about all sessions are refused until the node knows all sessions", async (t) => {
   const { path, service, server } = await serveFake(t);
   const client = await connect({ socket: path, timeoutMs });
   t.after(() => client.close());

@@ -10,7 +10,7 @@ const bytes = 100_000;
 const textOf = ({ taken }: FakeSocket) => Buffer.concat(taken).toString("latin1");
 const slowSocket = () => new FakeSocket(false, () => {});
 
-test("output that a socket holds stays as it is, and its memory is used again afterwards", () => {
+test("output stays unchanged while a socket holds it, and its memory is reused afterwards", () => {
   const output = new OutputBuffer();
   const send = (letter: string, socket: FakeSocket) => {
     output.latin1(letter.repeat(bytes));
@@ -26,7 +26,7 @@ test("output that a socket holds stays as it is, and its memory is used again af
   assert(send("c", slowSocket()) === held);
 });
 
-test("what was taken for a burst outlives the growth of the memory", () => {
+test("output that was already taken stays valid when the buffer grows", () => {
   const output = new OutputBuffer();
   output.latin1("first");
   const taken = output.take();

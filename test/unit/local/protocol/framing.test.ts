@@ -14,7 +14,7 @@ function drain(splitter: FrameSplitter): string[] {
   return found;
 }
 
-test("frames come out whole wherever the stream is cut in two", () => {
+test("frames are decoded whole wherever the stream is split", () => {
   for (let cut = 0; cut <= stream.length; cut++) {
     const splitter = new FrameSplitter(1_000);
     splitter.feed(stream.subarray(0, cut));
@@ -24,7 +24,7 @@ test("frames come out whole wherever the stream is cut in two", () => {
   }
 });
 
-test("frames come out whole from a stream of single bytes", () => {
+test("frames are decoded whole from a stream of single bytes", () => {
   const splitter = new FrameSplitter(1_000);
   const found: string[] = [];
   for (const byte of stream) {
@@ -34,7 +34,7 @@ test("frames come out whole from a stream of single bytes", () => {
   assert.deepEqual(found, bodies);
 });
 
-test("what is behind the octets that were fed is not read", () => {
+test("bytes beyond the fed length are not read", () => {
   const memory = Buffer.concat([stream, stream]);
   for (let cut = 1; cut < stream.length; cut++) {
     const splitter = new FrameSplitter(1_000);
@@ -60,14 +60,14 @@ test("a caller that stops in a part of a chunk loses nothing when another part a
   assert.equal(splitter.oversize, false);
 });
 
-test("a frame within one chunk is handed out in place", () => {
+test("a frame within one chunk is returned without a copy", () => {
   const splitter = new FrameSplitter(1_000);
   splitter.feed(stream);
   assert.ok(splitter.next());
   assert.equal(splitter.buffer, stream);
 });
 
-test("half a frame is no frame", () => {
+test("a partial frame is not returned", () => {
   const splitter = new FrameSplitter(1_000);
   splitter.feed(frameOfBytes(Buffer.from("hello")).subarray(0, 6));
   assert.equal(splitter.next(), false);
@@ -104,7 +104,7 @@ test("a length above the limit is refused at its last byte, one at the limit is 
   assert.equal(taking.oversize, true);
 });
 
-test("memory grows with what arrives, not with what is claimed, and copies stay few", (t) => {
+test("memory grows with received bytes, not with the declared length, and needs few copies", (t) => {
   const allocations = t.mock.method(Buffer, "allocUnsafe");
   const concatenations = t.mock.method(Buffer, "concat");
   const splitter = new FrameSplitter(2_097_152);

@@ -63,7 +63,7 @@ test("text, bytes, headers, nil and booleans agree in both directions", () => {
   assert.equal(readerOf([0xc2]).nil(), false);
 });
 
-test("a map written here is a map elsewhere", () => {
+test("another implementation decodes our maps", () => {
   const bytes = written((writer) => {
     writer.mapHeader(2);
     writer.text("a");
@@ -76,7 +76,7 @@ test("a map written here is a map elsewhere", () => {
   assert.equal(unpackr.unpack(map.b), true);
 });
 
-test("what is not of the kind asked for fails, and stays failed", () => {
+test("reading the wrong type fails, and the reader stays failed", () => {
   const wrong: [string, readonly number[], (reader: MsgpackReader) => unknown][] = [
     ["text for a number", [0xa1, 0x61], (reader) => reader.number()],
     ["bytes for text", [0xc4, 1, 0x61], (reader) => reader.text()],
@@ -104,13 +104,13 @@ test("what is not of the kind asked for fails, and stays failed", () => {
   }
 });
 
-test("a replacement character that was really sent is text like any other", () => {
+test("a literal replacement character is valid text", () => {
   const reader = readerOf(pack("a\ufffdb"));
   assert.equal(reader.text(), "a\ufffdb");
   assert.ok(reader.finished);
 });
 
-test("a claimed count allocates nothing", () => {
+test("a declared count allocates nothing", () => {
   const reader = readerOf([0xdd, 0xff, 0xff, 0xff, 0xff]);
   assert.equal(reader.arrayHeader(), 4_294_967_295);
   assert.equal(reader.nil(), false);

@@ -15,7 +15,7 @@ const root = fileURLToPath(new URL("../../../../../", import.meta.url));
 const page = readFileSync(join(root, "src/local/protocol/PROTOCOL.md"), "utf8");
 const words = page.replaceAll(/\s+/g, " ");
 
-test("the conversation on the protocol page is one that the server has", async (t) => {
+test("the example exchange on the protocol page matches the server", async (t) => {
   await haveConversation(t, page);
 });
 
@@ -37,11 +37,11 @@ test("the protocol page names every verb, every code and the right limits", () =
 const tokensPage = readFileSync(join(root, "src/local/protocol/TOKENS.md"), "utf8");
 const examples = [...tokensPage.matchAll(/^\| `(sct_\S+)` \| `(token:\S+)` \|$/gm)];
 
-test("the conversation on the page on tokens is one that the server has", async (t) => {
+test("the example exchange on the tokens page matches the server", async (t) => {
   await haveConversation(t, tokensPage);
 });
 
-test("what is done as the page on tokens says is a token to this client", async (t) => {
+test("the client accepts a token built as the tokens page describes", async (t) => {
   const { path, service } = await serveFake(t);
   const client = await connect({ socket: path, timeoutMs: 60_000 });
   t.after(() => client.close());
@@ -56,7 +56,7 @@ test("what is done as the page on tokens says is a token to this client", async 
 });
 
 const skip = process.platform !== "linux" && "sha256sum is a thing of Linux";
-test("the command on the page on tokens gives the id", { skip }, () => {
+test("the command on the tokens page prints the id", { skip }, () => {
   const [, command = ""] = /```sh\n([^`]+)```/.exec(tokensPage) ?? [];
   for (const [, token, id = ""] of examples) {
     const printed = execFileSync("sh", ["-c", command], { env: { ...process.env, token } });

@@ -23,7 +23,7 @@ for (const [prepare, first, second = first.split(" ")] of [
   ["SET k 1", "UNLINK k other", ["EXPIRE", "k", "0"]],
   ["SET k 1 EX 99", "PERSIST k"],
 ] as const) {
-  test(`of ${first} and ${second.slice(0, 1)} at once, one gets 1`, async (t) => {
+  test(`only one of concurrent ${first} and ${second.slice(0, 1)} returns 1`, async (t) => {
     const { one, two } = virtualRedis(t);
     await one(...prepare.split(" "));
     const replies = await Promise.all([one(...first.split(" ")), two(...second)]);
@@ -31,7 +31,7 @@ for (const [prepare, first, second = first.split(" ")] of [
   });
 }
 
-test("a command whose count is 0 takes no lease, and nor does a logout", async (t) => {
+test("neither a command that returns 0 nor a logout takes a lease", async (t) => {
   const { one, two, sides } = virtualRedis(t);
   const session = `sess:${idOf(1)}`;
   for (const line of ["SADD s m", "HSET h f 1", "ZADD z 1 m", `SET ${session} ada`]) {
@@ -52,7 +52,7 @@ test("the claims of a pipeline share a lease", async (t) => {
   assert.equal(sides[1].node.replica.counters.leases.acquired, 1);
 });
 
-test("leases on different members of one set are granted together, and one on the set alone", () => {
+test("leases on different members of a set are concurrent, but a lease on the set is exclusive", () => {
   const ids = ["set", "set a", "set b", "set c"];
   const store = { leafOf: (id: string) => ids.indexOf(id) };
   const member = (item: string) => ({ id: "set", item });
@@ -74,7 +74,7 @@ test("leases on different members of one set are granted together, and one on th
   assert.deepEqual(rounds, [[0, 1], [2], [3], [4]]);
 });
 
-test("a node that keeps a lease on one member holds up no other member", async (t) => {
+test("a lease on one member does not block other members", async (t) => {
   const { cluster, one, sides } = virtualRedis(t);
   await one("SADD", "minute", "first");
   let isHeld = false;

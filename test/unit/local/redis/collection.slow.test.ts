@@ -20,7 +20,7 @@ test("a member that is added while another node removes the last one stays", asy
   }
 });
 
-test("an emptied collection is no key, and its collection spares a new one", async (t) => {
+test("an emptied collection does not exist, and garbage collection spares a recreated one", async (t) => {
   const { cluster, sides, one, two, collect } = virtualRedis(t);
   for (const key of ["gone", "again"]) {
     await one("SADD", key, "old");
@@ -39,7 +39,7 @@ test("an emptied collection is no key, and its collection spares a new one", asy
   assert.equal(sides[1].service.count(), 1);
 });
 
-test("fields and members may be binary, long, empty, or look like ours", async (t) => {
+test("fields and members may be binary, long, empty, or look like internal names", async (t) => {
   const { one, two } = virtualRedis(t);
   const items = ["", "\0", "\xff\xfe", "\xc3\xa9", "j".repeat(2_000), "sessioncast.set", "3:a"];
   assert.equal(await one("HSET", "h", ...items.flatMap((item) => [item, item])), ":7");
@@ -75,7 +75,7 @@ test("two nodes grow and churn one set at once, and it is whole on both", async 
   }
 });
 
-test("shedding the marks of removed fields loses no concurrent write", async (t) => {
+test("dropping the markers of removed fields loses no concurrent write", async (t) => {
   const { cluster, sides, one, two } = virtualRedis(t);
   await one("HSET", "h", "kept", 1, "changed", 1, ...many(100).flatMap((field) => [field, 1]));
   await one("HDEL", "h", ...many(100));
@@ -135,7 +135,7 @@ test("an evicted page is fetched from a peer, and is an error once nobody has it
   assert.equal(await one("SADD", "s", "new"), ":1");
 });
 
-test("the work for one member grows little with the set", async (t) => {
+test("the cost per member barely grows with the size of the set", async (t) => {
   const { sides, one } = virtualRedis(t, { isLocal: true });
   const { store } = sides[0].node.replica;
   const attributesRead = async (key: string) => {
@@ -155,7 +155,7 @@ for (const [first, second, type, read, items] of [
   ["ZADD k 1 z", "SADD k m", "+set", "SMEMBERS", ["m", "z"]],
   ["HSET k field v", "SADD k m", "+set", "SMEMBERS", ["m"]],
 ] as const) {
-  test(`${first} and ${second} at once make the same key on both nodes`, async (t) => {
+  test(`concurrent ${first} and ${second} give the same key on both nodes`, async (t) => {
     // Without leases the two commands meet, as they do across a partition.
     const { one, two, cluster } = virtualRedis(t, { isLocal: true });
     await Promise.all([one(...first.split(" ")), two(...second.split(" "))]);
@@ -167,7 +167,7 @@ for (const [first, second, type, read, items] of [
   });
 }
 
-test("what only looks like a link to a page is not followed", async (t) => {
+test("a value that only looks like a page link is not followed", async (t) => {
   const { sides, one } = virtualRedis(t);
   const tree = "t".repeat(16);
   const store = (id: string, ...links: string[]) => {
@@ -191,7 +191,7 @@ for (const [key, write, end, read] of [
   ["sess:claims", "HSETNX # a 1", "DEL #", "HLEN #"],
   ["sess:tries", "INCR #", "DEL #", "EXISTS #"],
 ] as const) {
-  test(`${write} after ${end} counts, though ${key} has the prefix of sessions`, async (t) => {
+  test(`${write} after ${end} is applied, although ${key} has a session prefix`, async (t) => {
     const { one, two, collect } = virtualRedis(t);
     const words = (line: string) => line.replace("#", key).split(" ");
     await one(...words(write));
@@ -202,7 +202,7 @@ for (const [key, write, end, read] of [
   });
 }
 
-test("of two nodes that rename one key at once, one finds it gone", async (t) => {
+test("when two nodes rename one key at once, one gets 'no such key'", async (t) => {
   const { one, two } = virtualRedis(t);
   await one("HSET", "old", "user", "ada");
   const replies = await Promise.all([one("RENAME", "old", "a"), two("RENAME", "old", "b")]);

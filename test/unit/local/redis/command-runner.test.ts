@@ -46,7 +46,7 @@ test("pipelined commands run while their replies are held in order, up to QUIT",
   assert.deepEqual([replies(), socket.ended], ["+OK :1 +OK :2 +OK", true]);
 });
 
-test("held replies cause backpressure, which ends with them", async () => {
+test("held replies cause backpressure until they are sent", async () => {
   const { service, barriers, send, replies } = connected({ unsentBytesMax: 10 });
   send("SET a 0123456789", "GET a", "SET b 1");
   await turn();
@@ -56,7 +56,7 @@ test("held replies cause backpressure, which ends with them", async () => {
   assert.equal(replies(), "+OK $10 0123456789");
 });
 
-test("a read and a touch do not wait, but another time to live does", () => {
+test("a read and a touch do not wait for peers, but a changed TTL does", () => {
   const { barriers, send } = connected();
   send("SET a 1 EX 600", "GET a", "EXPIRE a 600");
   assert.equal(barriers.length, 1);
@@ -95,7 +95,7 @@ test("with local consistency only WAIT waits, until it has enough peers", async 
   await eventually(() => replies() === "+OK :2 :2 +PONG", "the rest is answered");
 });
 
-test("a server that closes answers what has run, and runs nothing more", async () => {
+test("a closing server answers commands that have run, and runs no more", async () => {
   const { server, barriers, send, replies } = connected();
   send("INCR a");
   await server.close();

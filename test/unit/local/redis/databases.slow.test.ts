@@ -16,7 +16,7 @@ function storeAsBefore(service: SessionService, key: string, text: string): void
   service.create(key, [{ name: stringName, value: storedValue(text) }], forever);
 }
 
-test("any key, also a binary or long one, is its own in each database", async (t) => {
+test("each database has its own copy of a key, even a binary or long one", async (t) => {
   const { one, two } = virtualRedis(t);
   for (const database of [0, 1, 15]) {
     await one("SELECT", database);
@@ -36,7 +36,7 @@ test("any key, also a binary or long one, is its own in each database", async (t
   }
 });
 
-test("a key above the limit is missing, and cannot be made", async (t) => {
+test("an oversized key reads as missing, and cannot be created", async (t) => {
   const { one } = virtualRedis(t);
   const key = "k".repeat(limits.redisKeyBytesMax + 1);
   assert.deepEqual([await one("GET", key), await one("DEL", key)], [null, ":0"]);
@@ -83,7 +83,7 @@ test("a flush empties its database on all nodes, is logged, and spares native se
   ]);
 });
 
-test("a flush also hides a key that was beyond a partition", async (t) => {
+test("a flush also hides a key on the other side of a partition", async (t) => {
   const { cluster, one, two } = virtualRedis(t);
   cluster.linked = () => false;
   await two("SET", "before", 1);
@@ -96,7 +96,7 @@ test("a flush also hides a key that was beyond a partition", async (t) => {
   for (const ask of [one, two]) assert.deepEqual(sortedItems(await ask("KEYS", "*")), ["after"]);
 });
 
-test("a key of the last release shows in every database until that one is flushed", async (t) => {
+test("a key from the previous release is visible in each database until that database is flushed", async (t) => {
   const { sides, one, two, collect } = virtualRedis(t);
   for (const key of [`sess:${idOf("old")}`, "kept"]) storeAsBefore(sides[0].service, key, "ada");
   await one("SELECT", 2);
@@ -112,7 +112,7 @@ test("a key of the last release shows in every database until that one is flushe
   assert.equal(await one("GET", `sess:${idOf("old")}`), null);
 });
 
-test("a logout in one database does not keep its key out of another", async (t) => {
+test("a logout in one database does not block the same key in another", async (t) => {
   const { one } = virtualRedis(t);
   await one("SET", `sess:${idOf("a")}`, "ada");
   await one("DEL", `sess:${idOf("a")}`);
@@ -121,7 +121,7 @@ test("a logout in one database does not keep its key out of another", async (t) 
   assert.equal(await one("GET", `sess:${idOf("a")}`), "grace");
 });
 
-test("with shared databases all numbers name one", async (t) => {
+test("with shared databases, every number selects the same database", async (t) => {
   const { one, two } = virtualRedis(t, { isShared: true });
   await one("SELECT", 3);
   await one("SET", "k", 1);
@@ -185,7 +185,7 @@ test("INFO counts the keys of each database, and no pages", async (t) => {
   assert.deepEqual(info.match(/db\d+:keys=\d+/g), ["db0:keys=1", "db3:keys=2"]);
 });
 
-test("a large sorted set of the last release is renamed in any database", async (t) => {
+test("a large sorted set from the previous release can be renamed in any database", async (t) => {
   const { sides, one, two } = virtualRedis(t);
   const marker = { name: kindNames.zset, value: storedValue("") };
   for (const [page, id] of ["old", "old\0page1"].entries()) {

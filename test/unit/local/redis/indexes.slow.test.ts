@@ -71,7 +71,7 @@ test("counts and ranges read no pages, however many a peer has written to", asyn
   assert.equal(sides[0].server.counters.indexesBuilt, 3);
 });
 
-test("an index is built in slices, once for all who wait, and has the writes of meanwhile", async (t) => {
+test("an index is built once for all waiters, in slices, and includes concurrent writes", async (t) => {
   const { sides, one } = virtualRedis(t, { isLocal: true });
   await one("ZADD", "z", ...scored(250));
   const [other, writer] = [sides[0].connect(), sides[0].connect()];
@@ -84,7 +84,7 @@ test("an index is built in slices, once for all who wait, and has the writes of 
   assert.equal(sides[0].server.counters.indexesBuilt, 1);
 });
 
-test("EXEC waits for an index, and runs also if there is no room for it", async (t) => {
+test("EXEC waits for an index, and runs even if the index does not fit", async (t) => {
   for (const indexBytesMax of [undefined, 1_000]) {
     const { sides, two } = virtualRedis(t, { indexBytesMax });
     await two("SADD", "s", ...members(250));
@@ -123,7 +123,7 @@ test("the order agrees with the scores while two nodes write the same members at
   for (const { server } of sides) assert.equal(server.counters.indexesBuilt, 1);
 });
 
-test("an index ends with its key, however that ends", async (t) => {
+test("an index is dropped with its key, however the key is removed", async (t) => {
   const { cluster, sides, one, two, collect } = virtualRedis(t);
   for (const end of ["DEL s", "PEXPIRE s 1", "FLUSHDB", "RENAME s other"]) {
     await one("SADD", "s", ...members(40));
@@ -139,7 +139,7 @@ test("an index ends with its key, however that ends", async (t) => {
   assert.equal(sides[0].server.databases.indexes.bytes, 0);
 });
 
-test("an index lacks no write to a page that was evicted", async (t) => {
+test("an index includes writes to evicted pages", async (t) => {
   const { sides, one, two } = virtualRedis(t);
   await one("SADD", "s", ...members(200));
   assert.equal(await one("SCARD", "s"), ":200");
@@ -150,7 +150,7 @@ test("an index lacks no write to a page that was evicted", async (t) => {
   assert.match(String(await one("SCARD", "s")), /^-ERR a part of this key was evicted/);
 });
 
-test("counting keeps the pages of a key on a node that evicts", async (t) => {
+test("counting keeps a key's pages from being evicted", async (t) => {
   const { cluster, sides, one } = virtualRedis(
     t,
     { isLocal: true },

@@ -44,7 +44,7 @@ test("INFO counts clients, commands and bytes", async (t) => {
   assert.doesNotMatch(String(await client.ask("INFO")), /cmdstat_/);
 });
 
-test("a scan that pauses outlasts a long one, whose last cursors can be used again", () => {
+test("a paused scan survives a long scan, whose last cursors stay reusable", () => {
   const cursors = new ScanCursors();
   const paused = cursors.keep("paused");
   let [before, last] = [0, 0];
@@ -65,7 +65,7 @@ test("a transaction of 10 000 commands runs, and one beyond the limit is refused
   assert.equal(await two("GET", "n"), "10000");
 });
 
-test("an entry of COMMAND has the ten parts of Redis 7", async (t) => {
+test("a COMMAND entry has the ten fields of Redis 7", async (t) => {
   const { one } = virtualRedis(t);
   const entry = list("mset", ":-3", list("+write"), ":1", ":-1", ":2", ...Array(4).fill(list()));
   assert.deepEqual(await one("COMMAND", "INFO", "MSET", "lpush"), list(entry, null));

@@ -57,7 +57,7 @@ test("a node that has dropped the tombstone still drops the late save", async (t
   assert.equal(await quick("GET", key), "grace");
 });
 
-test("without a logout the later of two parallel saves counts", async (t) => {
+test("without a logout the later of two parallel saves wins", async (t) => {
   const key = `PHPREDIS_SESSION:${idOf("a")}`;
   const { slow, quick } = await loggedIn(t, key);
   await quick.ask("SETEX", key, "3600", "quick");
@@ -65,7 +65,7 @@ test("without a logout the later of two parallel saves counts", async (t) => {
   assert.equal(await quick.ask("GET", key), "slow");
 });
 
-test("who has begun a session anew itself goes on saving it", async (t) => {
+test("a client that recreated a session can keep saving it", async (t) => {
   const key = `PHPREDIS_SESSION:${idOf("a")}`;
   const { slow } = await loggedIn(t, key);
   await slow.ask("DEL", key);
@@ -74,7 +74,7 @@ test("who has begun a session anew itself goes on saving it", async (t) => {
   assert.equal(await slow.ask("GET", key), "newer");
 });
 
-test("who has begun a session, and saves it again after its logout, is late, too", async (t) => {
+test("a save after a logout is dropped even from the client that created the session", async (t) => {
   const key = `PHPREDIS_SESSION:${idOf("b")}`;
   const { slow, quick } = await loggedIn(t, "other");
   await slow.ask("GET", key);
@@ -84,7 +84,7 @@ test("who has begun a session, and saves it again after its logout, is late, too
   assert.equal(await quick.ask("GET", key), null);
 });
 
-test("keys that only resemble those of Laravel and Symfony can be made again", async (t) => {
+test("keys that only resemble Laravel and Symfony sessions can be recreated", async (t) => {
   for (const key of [`app_cache_:${"a0".repeat(20)}`, "sf_settings"]) {
     const { slow, quick } = await loggedIn(t, key);
     await quick.ask("DEL", key);
@@ -93,7 +93,7 @@ test("keys that only resemble those of Laravel and Symfony can be made again", a
   }
 });
 
-test("Flask's session stays ended, though another request has looked for it", async (t) => {
+test("a Flask session stays destroyed, even if another request has looked for it", async (t) => {
   const key = `session:${"a-_Z9".repeat(9).slice(0, 43)}`;
   const { slow, quick } = await loggedIn(t, key);
   await quick.ask("DEL", key);
@@ -108,7 +108,7 @@ const laravel = [
   "laravel-database-laravel-cache-",
 ];
 for (const prefix of laravel) {
-  test(`a session of Laravel under ${prefix} stays ended`, async (t) => {
+  test(`a Laravel session under ${prefix} stays destroyed`, async (t) => {
     const key = prefix + "Zq7K".repeat(10);
     const { slow, quick } = await loggedIn(t, key);
     await quick.ask("DEL", key);
@@ -121,7 +121,7 @@ for (const read of [
   ["GETEX", "#", "EX", "9"],
   ["MGET", "#"],
 ]) {
-  test(`a session that was read by ${read[0]} does not replace the next one`, async (t) => {
+  test(`a late save of a session read by ${read[0]} does not overwrite its successor`, async (t) => {
     const key = `PHPREDIS_SESSION:${idOf("a")}`;
     const { slow, quick } = await loggedIn(t, "other");
     await quick.ask("SET", key, "ada");
@@ -133,7 +133,7 @@ for (const read of [
   });
 }
 
-test("a new login counts, though it has lost the connection that found no session", async (t) => {
+test("a new login is saved even after losing the connection that found no session", async (t) => {
   const key = `PHPREDIS_SESSION:${idOf("a")}`;
   const { server, slow, quick } = await loggedIn(t, key);
   await quick.ask("DEL", key);
@@ -144,7 +144,7 @@ test("a new login counts, though it has lost the connection that found no sessio
   assert.equal(await quick.ask("GET", key), "grace");
 });
 
-test("under any namespace a late save of Spring does nothing, but other hashes count", async (t) => {
+test("a late Spring save is dropped under any namespace, but other hashes are written", async (t) => {
   const { slow } = await loggedIn(t, "other");
   const counts = async (key: string, ...fields: string[]) => {
     await slow.ask("HSET", key, "creationTime", "1");
@@ -187,7 +187,7 @@ for (const [logoutRules, expected] of [
 const uuid = "0b7e4c1a-52d9-4f36-a8e0-9c3d71f5b624";
 const mixed = (length: number) => "q7ZKx-4Tm_9BwE".repeat(8).slice(0, length);
 
-test("a default rule asks for the prefix of a library and for the form of its ids", () => {
+test("a default rule requires both a library's prefix and its id format", () => {
   const rules = new LogoutRules();
   const expected = {
     never: [
@@ -239,7 +239,7 @@ test("a transaction or script that deletes a session may write it again", async 
   assert.equal(await slow.ask("GET", key), null);
 });
 
-test("a dropped write is named by its rule and prefix, with a remedy once it repeats", async (t) => {
+test("a dropped write is reported with its rule and prefix, and with a remedy if it repeats", async (t) => {
   const key = `shiro:session:${uuid}`;
   const { server, quick, slow } = await loggedIn(t, key);
   const warnings = new DroppedWriteWarnings();

@@ -78,7 +78,7 @@ test("the port and the socket share keys and channels, and the socket needs no p
   assert.equal(server.clients, 2);
 });
 
-test("without the password, much input or HTTP ends the connection, and is not logged", async (t) => {
+test("before authentication, large input or HTTP closes the connection, and is not logged", async (t) => {
   const { connect, refusals, logged, server } = await servePort(t);
   const bytes = limits.redisUnauthenticatedBytesMax + 1;
   const commands = `\r\nAUTH "${sent}"\r\nSET a 1\r\n`;
@@ -108,7 +108,7 @@ test("a connection that gives no password in time is closed", async (t) => {
   assert.equal(refusals.passwordLate, 1);
 });
 
-test("connections without the password neither crowd out apps nor keep the node", async (t) => {
+test("unauthenticated connections neither crowd out apps nor delay a shutdown", async (t) => {
   const { connect, refusals, server } = await servePort(
     t,
     { unauthenticatedMax: 3 },
@@ -135,7 +135,7 @@ test("connections without the password neither crowd out apps nor keep the node"
   await strangers.at(-1)?.ended();
 });
 
-test("localhost is both addresses, and a port that is taken stops the start", async (t) => {
+test("localhost binds both addresses, and a port in use fails the start", async (t) => {
   const { connect, port } = await servePort(t);
   const addresses = Object.values(networkInterfaces()).flat();
   if (addresses.some((one) => one?.address === "::1")) {

@@ -54,7 +54,7 @@ const endless: readonly (readonly [Refusal, string])[] = [
   ["scriptTooLarge", "local s, t = ('x'):rep(1e6), {} for i = 1, 1e3 do t[i] = s end return t"],
 ];
 
-test("a script that does not end by itself is ended, and the next one runs", async (t) => {
+test("an endless script is aborted, and the next one runs", async (t) => {
   const { run, counters } = await open(t);
   for (const [reason, script] of endless) {
     const before = counters[reason];
@@ -64,14 +64,14 @@ test("a script that does not end by itself is ended, and the next one runs", asy
   }
 });
 
-test("the writes of a script that was ended stay", async (t) => {
+test("the writes of an aborted script stay", async (t) => {
   const { client, run } = await open(t);
   const script = "redis.call('set', KEYS[1], 'v') return ('x'):rep(1e9)";
   assert.equal(await run(script, "k"), `-${refusals.scriptTooLarge}`);
   assert.equal(await client.ask("GET", "k"), "v");
 });
 
-test("a script begins no command after its time", async (t) => {
+test("a script starts no command after its time limit", async (t) => {
   const { client, run } = await open(t);
   // The time is read to compile the script, to start it, and before each command.
   const readings = [0, 0, 0, limits.scriptMsMax + 1];
@@ -82,7 +82,7 @@ test("a script begins no command after its time", async (t) => {
   assert.equal(await client.ask("GET", "k"), "a");
 });
 
-test("deep nesting is an error of the script", async (t) => {
+test("deep nesting is a script error", async (t) => {
   const { run } = await open(t);
   const nested = "local function f() redis.call('ping') return ('a'):gsub('a', f) end return f()";
   assert.match(String(await run(nested)), /^-ERR .*stack overflow/);
@@ -90,7 +90,7 @@ test("deep nesting is an error of the script", async (t) => {
   assert.match(JSON.stringify(await run("local t = {} t[1] = t return t")), /lua stack limit/);
 });
 
-test("a script sees nothing that another has left", async (t) => {
+test("a script sees no state left by another script", async (t) => {
   const { run } = await open(t);
   const change = `rawset(_G, 'left', 1) string.upper = nil redis.call = nil redis.setresp(3)
     cjson.encode_number_precision(1) getmetatable('').__add = nil math.randomseed(1)`;
@@ -122,7 +122,7 @@ test("a script that is too long or does not compile is not kept", async (t) => {
   assert.deepEqual(kept, list(":0", ":0"));
 });
 
-test("a full cache drops the script that was used longest ago", () => {
+test("a full cache drops the least recently used script", () => {
   const long = limits.scriptBytesMax;
   for (const [count, bytes] of [
     [limits.scriptsMax, 1],

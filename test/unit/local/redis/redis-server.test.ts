@@ -24,7 +24,7 @@ async function connected(t: test.TestContext, path: string): Promise<RedisClient
   return client;
 }
 
-test("a line that a person types is a command", async (t) => {
+test("inline commands are accepted", async (t) => {
   const { server } = await serveRedis(t);
   const client = await connected(t, server.path);
   client.write('PING\r\n\r\nset \'a b\' "c\\x00\\n"\nGET "a b"\n');
@@ -32,7 +32,7 @@ test("a line that a person types is a command", async (t) => {
   assert.equal(await client.next(), "c\x00\n");
 });
 
-test("bytes that are no command end the connection, and the client is told why", async (t) => {
+test("malformed input closes the connection with an error", async (t) => {
   const { server } = await serveRedis(t);
   for (const [bytes, fault] of [
     ["*x\r\n", "invalid multibulk length"],
@@ -49,7 +49,7 @@ test("bytes that are no command end the connection, and the client is told why",
   assert.equal(server.counters.refusals.protocolError, 4);
 });
 
-test("one client too many is told so", async (t) => {
+test("a client over the connection limit gets an error", async (t) => {
   const { server } = await serveRedis(t, { clientsMax: 1 });
   const first = await connected(t, server.path);
   assert.equal(await first.ask("PING"), "+PONG");
@@ -59,7 +59,7 @@ test("one client too many is told so", async (t) => {
   assert.equal(await first.ask("PING"), "+PONG");
 });
 
-test("of many clients each gets its own replies, also who reads late", async (t) => {
+test("each of many clients gets its own replies, even if it reads late", async (t) => {
   const { server } = await serveRedis(t);
   const clients: RedisClient[] = [];
   while (clients.length < 2 * limits.redisDirectClientsMax) {
@@ -92,7 +92,7 @@ test("of many clients each gets its own replies, also who reads late", async (t)
   }
 });
 
-test("keys that were looked up ahead, and then not sought, change no later command", async (t) => {
+test("keys that were prefetched but not used do not affect later commands", async (t) => {
   const { server } = await serveRedis(t);
   const client = await connected(t, server.path);
   client.write(Buffer.concat(Array(3).fill(encodeCommand(["GET", "a"]))));
@@ -109,7 +109,7 @@ for (const [doubt, reply, counter] of [
   ["behind", `-TRYAGAIN nothing was done: ${doubts.behind}`, "peersSilent"],
   ["evicted", `-TRYAGAIN nothing was done: ${doubts.evicted}`, "peersSilent"],
 ] as const) {
-  test(`a command that waits keeps its place, and is told of the doubt "${doubt}"`, async (t) => {
+  test(`a waiting command keeps its order, and reports the doubt "${doubt}"`, async (t) => {
     const { service } = (await serveRedis(t)).waits;
     const waiting: Resolved[] = [];
     service.check = (id) => (id === "elsewhere" ? doubt : undefined);
@@ -127,7 +127,7 @@ for (const [doubt, reply, counter] of [
   });
 }
 
-test("a transaction runs as one, or not at all", async (t) => {
+test("a transaction runs atomically or not at all", async (t) => {
   const { server } = await serveRedis(t);
   const [one, other] = [await connected(t, server.path), await connected(t, server.path)];
   assert.equal(await one.ask("MULTI"), "+OK");
@@ -147,7 +147,7 @@ test("a transaction runs as one, or not at all", async (t) => {
   assert.equal(await other.ask("GET", "n"), "2");
 });
 
-test("subscribers are told of messages and of the end of keys", async (t) => {
+test("subscribers receive messages and events for removed keys", async (t) => {
   const { server, lone } = await serveRedis(t);
   const [listener, other] = [await connected(t, server.path), await connected(t, server.path)];
   await other.ask("CONFIG", "SET", "notify-keyspace-events", "Egx");
@@ -171,7 +171,7 @@ test("subscribers are told of messages and of the end of keys", async (t) => {
   assert.deepEqual(await listener.next(), ended("expired", "l"));
 });
 
-test("after a logout a plain write counts only where the id may be used again", async (t) => {
+test("after a logout a plain write is applied only if the id may be reused", async (t) => {
   const { server } = await serveRedis(t);
   const [slow, other] = [await connected(t, server.path), await connected(t, server.path)];
   const writes = [
@@ -208,7 +208,7 @@ test("after a logout a plain write counts only where the id may be used again", 
   assert.deepEqual([await afterLogout(g, false), await afterLogout(h, true)], [true, true]);
 });
 
-test("where a library has a pool, it is enough that one of its connections was told", async (t) => {
+test("for a library with a pool, a miss on one connection lets another recreate the session", async (t) => {
   const { server } = await serveRedis(t);
   const [one, other] = [await connected(t, server.path), await connected(t, server.path)];
   for (const key of [`session_${"A2".repeat(26)}`, `session:${"B7".repeat(52)}`]) {
@@ -223,7 +223,7 @@ test("where a library has a pool, it is enough that one of its connections was t
   }
 });
 
-test("a hash that was destroyed does not come back by its fields", async (t) => {
+test("field writes do not bring back a destroyed hash", async (t) => {
   const { server } = await serveRedis(t);
   const client = await connected(t, server.path);
   const save = ["HMSET", `spring:session:sessions:${idOf("1")}`, "creationTime", "1"];
@@ -233,7 +233,7 @@ test("a hash that was destroyed does not come back by its fields", async (t) => 
   assert.equal(await client.ask("EXISTS", `spring:session:sessions:${idOf("1")}`), ":0");
 });
 
-test("a late change of a Spring session does not begin half a session", async (t) => {
+test("a late change of a Spring session does not create a partial session", async (t) => {
   const { server } = await serveRedis(t);
   const client = await connected(t, server.path);
   const key = `spring:session:sessions:${idOf("1")}`;
@@ -244,7 +244,7 @@ test("a late change of a Spring session does not begin half a session", async (t
   assert.equal(await client.ask("HLEN", key), ":2");
 });
 
-test("an empty session of who found none does not replace one that arrives", async (t) => {
+test("an empty save after a miss does not overwrite a session that arrived meanwhile", async (t) => {
   const { server } = await serveRedis(t);
   const [early, other] = [await connected(t, server.path), await connected(t, server.path)];
   const key = `PHPREDIS_SESSION:${idOf("1")}`;
@@ -298,7 +298,7 @@ for (const [unsentBytesMax, bytes] of [
   [1_000, 500_000],
   [100_000, 2_000],
 ] as const) {
-  test(`replies of ${bytes} bytes wait for who does not read, and all arrive`, async (t) => {
+  test(`replies of ${bytes} bytes wait for a client that does not read, and all arrive`, async (t) => {
     const { server } = await serveRedis(t, { unsentBytesMax });
     const client = await connected(t, server.path);
     await client.ask("SET", "large", "x".repeat(bytes));
@@ -311,7 +311,7 @@ for (const [unsentBytesMax, bytes] of [
   });
 }
 
-test("what a client has sent runs, though it goes without reading a reply", async (t) => {
+test("commands run even if the client disconnects without reading replies", async (t) => {
   const { server } = await serveRedis(t);
   const hasty = await connected(t, server.path);
   await hasty.ask("PING");

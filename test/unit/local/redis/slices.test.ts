@@ -84,7 +84,7 @@ test("another client is served many times during each long command, unless it is
   assert.equal(await two.ask("EXISTS", "n0", "n39"), ":2");
 });
 
-test("one DEL takes 70 000 long keys, in the pieces that a socket brings", async (t) => {
+test("one DEL accepts 70 000 long keys in socket-sized chunks", async (t) => {
   const { service, one } = served(t);
   useLimits({});
   const keys = names(700).map((name) => name.padStart(100, "cache::"));
@@ -110,7 +110,7 @@ test("a long reply is a snapshot, and messages and later replies come behind it"
   assert.equal(await one.next(), ":0");
 });
 
-test("the removal of a range spares a member that gets another score meanwhile", async (t) => {
+test("removing a range spares a member whose score changes meanwhile", async (t) => {
   const { one, two } = served(t);
   await two.ask("ZADD", "z", ...scored);
   one.send(["ZREMRANGEBYSCORE", "z", "0", "1"]);
@@ -119,7 +119,7 @@ test("the removal of a range spares a member that gets another score meanwhile",
   assert.deepEqual(sortedItems(await two.ask("ZRANGE", "z", "0", "-1")), ["n9"]);
 });
 
-test("the reply waits until the peers have every part", async (t) => {
+test("the reply waits until the peers have every slice", async (t) => {
   const barriers: ((peers: number) => void)[] = [];
   const { service, one } = served(t, () => ({
     replicate: (_, done) => barriers.push((peers) => done(peers, true)) > 0,
@@ -133,7 +133,7 @@ test("the reply waits until the peers have every part", async (t) => {
   assert.deepEqual(allReplies(Buffer.concat(one.socket.taken)), ["+OK", "+OK"]);
 });
 
-test("each part waits for its own keys, and an error says whether some were done", async (t) => {
+test("each slice waits for its own keys, and an error says whether some slices ran", async (t) => {
   let doubted = "";
   const asked: number[] = [];
   const { server, service, one } = served(t, () => ({
@@ -163,14 +163,14 @@ test("a long command goes on when its client has closed", async (t) => {
   assert.deepEqual([service.count(), server.clients], [0, 1]);
 });
 
-test("the first save of a session of Spring is not cut, whatever comes first in it", async (t) => {
+test("the first save of a Spring session is not sliced, whatever its first field", async (t) => {
   const { one } = served(t);
   const fields = all.flatMap((name) => [`sessionAttr:${name}`, "1"]);
   await one.ask("HSET", `spring:session:sessions:${idOf("a")}`, ...fields, "creationTime", "1");
   assert.equal(await one.ask("HLEN", `spring:session:sessions:${idOf("a")}`), ":41");
 });
 
-test("the parts of a write to a large set share few pages", async (t) => {
+test("the slices of a write to a large set share few pages", async (t) => {
   const { service, one } = served(t);
   useLimits({});
   const edit = t.mock.method(service.keys, "edit");

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { idOf } from "../../../support/generators/session-id.ts";
 import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
 
-test("a key ends at its millisecond on both nodes, also after it was prolonged a little", async (t) => {
+test("a key expires at the exact millisecond on both nodes, even after a small extension", async (t) => {
   const { cluster, one, two } = virtualRedis(t);
   await one("SET", "code", 1, "EX", 20);
   cluster.advance(300);
@@ -54,7 +54,7 @@ test("the native socket keeps the TTL of a key, unless it names an idle time", a
   assert.equal(await one("TTL", "new"), ":-1");
 });
 
-test("a DEL of a missing key spares one that another node makes afterwards", async (t) => {
+test("a DEL of a missing key spares a key that another node creates afterwards", async (t) => {
   const { cluster, sides, one, two } = virtualRedis(t);
   for (const key of ["cache:menu", "job:lock", `PHPREDIS_SESSION:${idOf("a")}`]) {
     await one("DEL", key);
@@ -66,7 +66,7 @@ test("a DEL of a missing key spares one that another node makes afterwards", asy
   assert.equal(sides[0].node.replica.counters.store.endedOnArrival, 0);
 });
 
-test("a DEL in a partition ends the older key of the other side", async (t) => {
+test("a DEL in a partition deletes the older key on the other side", async (t) => {
   const { cluster, one, two } = virtualRedis(t);
   cluster.linked = () => false;
   await two("SET", `sess:${idOf("a")}`, "ada");

@@ -12,7 +12,7 @@ test("a script that reads before it writes is atomic on the keys that it finds",
   assert.deepEqual(replies.sort(), [":1", ":2"]);
 });
 
-test("an argument that stands where a key does is leased before the first write", async (t) => {
+test("an argument in a key position is leased before the first write", async (t) => {
   const { one, two } = virtualRedis(t);
   const flush = "redis.call('del', KEYS[1]) return redis.call('zrem', ARGV[1], 'entry')";
   await one("ZADD", "tag", 1, "entry");

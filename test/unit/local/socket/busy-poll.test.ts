@@ -56,7 +56,7 @@ class IdleLoop {
   }
 }
 
-test("after some requests in a row that came soon it stays awake for the next", () => {
+test("busy polling starts after several quick requests in a row", () => {
   const loop = new IdleLoop();
   // The first comes after a long time.
   loop.requests(1 + busyPollAfter - 1, 0.045);
@@ -69,7 +69,7 @@ test("after some requests in a row that came soon it stays awake for the next", 
   assert.deepEqual([loop.counters.busyPollMicros, loop.counters.busyPollsInVain], [450, 0]);
 });
 
-test("it falls asleep when nobody asks within the window, and needs as many again", () => {
+test("busy polling stops after an idle window, and needs as many requests to restart", () => {
   const loop = new IdleLoop();
   loop.requests(1 + busyPollAfter, 0.02);
   assert.ok(loop.awake);
@@ -82,7 +82,7 @@ test("it falls asleep when nobody asks within the window, and needs as many agai
   assert.ok(loop.awake);
 });
 
-test("what comes too late, before it has looked at the time again, ends it too", () => {
+test("a request after the window stops busy polling, even before the next clock check", () => {
   const loop = new IdleLoop();
   loop.requests(1 + busyPollAfter, 0.02);
   loop.nowMs += 7;
@@ -92,7 +92,7 @@ test("what comes too late, before it has looked at the time again, ends it too",
   assert.deepEqual([loop.counters.busyPollMicros, loop.counters.busyPollsInVain], [50, 0]);
 });
 
-test("to one that is asleep twice the window is soon, since it has to be woken", () => {
+test("while asleep, a request within twice the window counts as quick, to allow for waking", () => {
   const [soon, late] = [new IdleLoop(), new IdleLoop()];
   soon.requests(1 + busyPollAfter, 0.095);
   assert.ok(soon.awake);
@@ -100,7 +100,7 @@ test("to one that is asleep twice the window is soon, since it has to be woken",
   assert.ok(!late.awake);
 });
 
-test("it falls asleep when many come at once", () => {
+test("busy polling stops when many requests arrive at once", () => {
   const loop = new IdleLoop();
   loop.requests(1 + busyPollAfter, 0.02);
   loop.request(busyPollRequestsMax);
@@ -112,7 +112,7 @@ test("it falls asleep when many come at once", () => {
   assert.equal(loop.counters.busyPollsInVain, 0);
 });
 
-test("what is no whole request neither keeps it awake nor counts", () => {
+test("a partial request neither prolongs nor starts busy polling", () => {
   const loop = new IdleLoop();
   const drip = () => {
     loop.idle(0.02);
@@ -129,13 +129,13 @@ test("what is no whole request neither keeps it awake nor counts", () => {
   assert.deepEqual([loop.counters.busyPollMicros, loop.counters.busyPollsInVain], [50, 1]);
 });
 
-test("without a window it never stays awake", () => {
+test("a window of 0 disables busy polling", () => {
   const loop = new IdleLoop(0);
   loop.requests(10 * busyPollAfter, 0);
   assert.ok(!loop.awake);
 });
 
-test("a server stays awake for who asks without a pause, until it has gone", async (t) => {
+test("a server busy-polls for a client that sends back to back, until it disconnects", async (t) => {
   // An hour: no pause of a busy machine is as long, and this file would not end in time if it went
   // on without its client.
   const { path, server } = await serveFake(t, { busyPollMicros: 3_600_000_000 });
@@ -150,7 +150,7 @@ test("a server stays awake for who asks without a pause, until it has gone", asy
   assert.equal(counters.busyPollsInVain, 0);
 });
 
-test("a server does not, if it is not told to", async (t) => {
+test("a server does not busy-poll unless configured to", async (t) => {
   const { path, server } = await serveFake(t);
   const client = await RawClient.greet(t, path);
   for (let requestId = 2; requestId < 2 + 2 * busyPollAfter; requestId++) {
@@ -159,7 +159,7 @@ test("a server does not, if it is not told to", async (t) => {
   assert.equal(server.counters.busyPollMicros, 0);
 });
 
-test("a server sleeps while a client has many requests in flight", async (t) => {
+test("a server does not busy-poll while a client has many requests in flight", async (t) => {
   const { path, server } = await serveFake(t, { busyPollMicros: 3_600_000_000 });
   const client = await RawClient.greet(t, path);
   let requestId = 2;

@@ -92,7 +92,7 @@ function earlyClosing(protocol: Protocol): void {
     assert.equal(has("login"), false);
   });
 
-  test("nor one that it sent during the pause", async (t) => {
+  test("a paused client that closes loses no command sent during the pause", async (t) => {
     const { server, open, has } = await serve(t, protocol);
     const client = await open(...times(5, get("large")));
     await until(() => server.counters.clientsPaused === 1);
@@ -124,7 +124,7 @@ function earlyClosing(protocol: Protocol): void {
     assert.equal(has("login"), false);
   });
 
-  test("a client that closes only its own side gets every reply", async (t) => {
+  test("a client that half-closes gets every reply", async (t) => {
     const { open, unknown, fetches } = await serve(t, protocol);
     unknown.add("login");
     const replies = readToEnd(await open(...times(3, get("large")), get("login")));
@@ -155,7 +155,7 @@ function slowAndGreedy(protocol: Protocol): void {
     assert.deepEqual(reasons, ["does not read"]);
   });
 
-  test("the client that holds most is dropped when all together hold too much", async (t) => {
+  test("the client with the largest buffer is dropped when the total is over the limit", async (t) => {
     const bounds = { unsentBytesMax: 8_000_000, heldBytesMax: 4_000_000 };
     const { server, open, reasons } = await serve(t, protocol, bounds);
     const modest = await open();

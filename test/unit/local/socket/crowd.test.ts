@@ -26,7 +26,7 @@ async function closedBySidecar(client: RawClient): Promise<unknown[]> {
   return (await reply) as unknown[];
 }
 
-test("who does not say hello is told why, and makes room", async (t) => {
+test("a client that sends no hello is disconnected with the reason", async (t) => {
   const { path, server } = await serveFake(t, { helloMsMax: 20 });
   const silent = await RawClient.connect(t, path);
   const [, , code] = await closedBySidecar(silent);
@@ -35,7 +35,7 @@ test("who does not say hello is told why, and makes room", async (t) => {
   await until(() => server.clients === 0);
 });
 
-test("the last places are let for a short time", async (t) => {
+test("the last connection slots are granted only briefly", async (t) => {
   const { path, server } = await serveFake(t, { clientsMax: 8, shortStayMsMax: 20 });
   const staying: RawClient[] = [];
   for (let one = 0; one < 7; one++) staying.push(await RawClient.greet(t, path));
@@ -54,7 +54,7 @@ async function askUnread({ server }: ServedFake, client: RawClient, times: numbe
   await until(() => server.counters.requests === requests + times || client.socket.destroyed);
 }
 
-test("who holds most of what all may hold together goes first, and is named", async (t) => {
+test("the largest user of the shared buffer budget is dropped first, and reported", async (t) => {
   const heldBytesMax = 8_000_000;
   const served = await serveLogged(t, { heldBytesMax });
   const { path, server, lines } = served;
@@ -88,7 +88,7 @@ test("who holds most of what all may hold together goes first, and is named", as
   }
 });
 
-test("half a request counts as much as what is not read", async (t) => {
+test("a partial request counts against the budget like unread output", async (t) => {
   const { path, server } = await serveFake(t, { heldBytesMax: 1_000_000 });
   const client = await RawClient.greet(t, path);
   const half = frameOf([2, 3, "s", { a: Buffer.alloc(1_500_000) }, null, null]);
@@ -97,7 +97,7 @@ test("half a request counts as much as what is not read", async (t) => {
   assert.equal(server.counters.clientsCrowdedOut, 1);
 });
 
-test("events that nobody reads count as well", async (t) => {
+test("unread events count against the budget", async (t) => {
   const { path, server, service } = await serveFake(t, { heldBytesMax: 500_000 });
   const client = await RawClient.greet(t, path);
   await client.ask([2, 14, ""]);

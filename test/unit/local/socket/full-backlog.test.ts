@@ -47,7 +47,7 @@ async function fill(t: TestContext, path: string): Promise<void> {
   }
 }
 
-test("a sidecar that is slow to accept is waited for, and counts as one", async (t) => {
+test("the client waits for a sidecar that is slow to accept, and treats it as running", async (t) => {
   const path = socketPathFor(t);
   const sidecar = await startBusySidecar(t, path);
   await fill(t, path);
@@ -60,7 +60,7 @@ test("a sidecar that is slow to accept is waited for, and counts as one", async 
   await client.close();
 });
 
-test("no longer than the client's timeout", async (t) => {
+test("the wait for a sidecar that is slow to accept ends at the client's timeout", async (t) => {
   const path = socketPathFor(t);
   await startBusySidecar(t, path);
   await fill(t, path);

@@ -15,7 +15,7 @@ for (const [what, remove] of [
   ["file", (path: string) => unlinkSync(path)],
   ["directory", (path: string) => rmSync(dirname(path), { recursive: true })],
 ] as const) {
-  test(`a socket whose ${what} is removed is made again, and connections go on`, async (t) => {
+  test(`a socket whose ${what} is removed is recreated, and connections stay open`, async (t) => {
     const path = join(dirname(socketPathFor(t)), "own", "s.sock");
     const events: string[] = [];
     const log = (event: string) => events.push(event);
@@ -31,7 +31,7 @@ for (const [what, remove] of [
   });
 }
 
-test("what has taken the place of the socket is left alone, until it goes", async (t) => {
+test("a file that has replaced the socket is left alone until it is removed", async (t) => {
   const path = socketPathFor(t);
   const { server } = await serveFake(t, { path, socketLookMs });
   unlinkSync(path);
@@ -44,7 +44,7 @@ test("what has taken the place of the socket is left alone, until it goes", asyn
   await RawClient.greet(t, path);
 });
 
-test("a socket that comes back to its path is the same", async (t) => {
+test("a socket that is moved back to its path is reused", async (t) => {
   const path = socketPathFor(t);
   const { server } = await serveFake(t, { path, socketLookMs });
   const { ino } = lstatSync(path);
@@ -56,7 +56,7 @@ test("a socket that comes back to its path is the same", async (t) => {
   assert.equal(lstatSync(path).ino, ino);
 });
 
-test("a server that is closed leaves no socket behind, whatever was removed before", async (t) => {
+test("a closed server leaves no socket behind, whatever was removed before", async (t) => {
   const path = socketPathFor(t);
   const { server } = await serveFake(t, { path, socketLookMs });
   unlinkSync(path);
@@ -64,7 +64,7 @@ test("a server that is closed leaves no socket behind, whatever was removed befo
   assert.equal(lstatSync(path, { throwIfNoEntry: false }), undefined);
 });
 
-test("a server that cannot accept does not try without end, and serves again", async (t) => {
+test("a server that cannot accept does not spin, and recovers", async (t) => {
   const path = socketPathFor(t);
   const prototype: Server = Object.getPrototypeOf(createServer());
   const listen = t.mock.method(prototype, "listen");

@@ -72,7 +72,7 @@ function makeOpen(directory: string, mode: number): string {
   return directory;
 }
 
-test("a directory that everybody may write to is refused, on the whole way", { skip }, (t) => {
+test("a world-writable directory is refused anywhere on the path", { skip }, (t) => {
   const open = makeOpen(join(folder(t), "open"), 0o777);
   const { fact, remedy } = refusal(open);
   assert.ok(fact.endsWith(`in ${open}`), fact);
@@ -83,7 +83,7 @@ test("a directory that everybody may write to is refused, on the whole way", { s
   assert.match(refusal(open).fact, /everybody/);
 });
 
-test("it is taken by who says so, when sticky, and when only the group may write", {
+test("a shared directory is accepted on request, if sticky, or if only group-writable", {
   skip,
 }, (t) => {
   const open = makeOpen(join(folder(t), "open"), 0o777);
@@ -92,7 +92,7 @@ test("it is taken by who says so, when sticky, and when only the group may write
   for (const mode of [0o1777, 0o775, 0o770]) prepare(makeOpen(open, mode));
 });
 
-test("a link of ours is followed, and what it leads to is looked at", { skip }, (t) => {
+test("a symlink owned by this user is followed, and its target is checked", { skip }, (t) => {
   const base = folder(t);
   mkdirSync(join(base, "a/real"), { recursive: true });
   symlinkSync("a/./real/../real", join(base, "relative"));
@@ -104,7 +104,7 @@ test("a link of ours is followed, and what it leads to is looked at", { skip }, 
   assert.ok(fact.endsWith(`in ${realpathSync(join(base, "a"))}`), fact);
 });
 
-test("a link of somebody else is not followed", { skip }, (t) => {
+test("a symlink owned by another user is not followed", { skip }, (t) => {
   if (!isRoot) return t.skip("only root can give a link away");
   const base = folder(t);
   mkdirSync(join(base, "real"));
@@ -114,13 +114,13 @@ test("a link of somebody else is not followed", { skip }, (t) => {
   assert.equal(existsSync(join(base, "real", "new")), false);
 });
 
-test("a loop of links ends in an error", { skip }, (t) => {
+test("a symlink loop is an error", { skip }, (t) => {
   const base = folder(t);
   symlinkSync("loop", join(base, "loop"));
   assert.match(refusal(join(base, "loop")).fact, /loop/);
 });
 
-test("below a sticky directory nothing is taken that is a link", { skip }, (t) => {
+test("a symlink below a sticky directory is refused", { skip }, (t) => {
   const base = folder(t);
   const sticky = makeOpen(join(base, "sticky"), 0o1777);
   mkdirSync(join(base, "real"));
@@ -132,7 +132,7 @@ test("below a sticky directory nothing is taken that is a link", { skip }, (t) =
   assert.equal(existsSync(join(base, "real", "new")), false);
 });
 
-test("nor what belongs to somebody else; elsewhere that is the operator's choice", {
+test("another user's directory is refused only below a sticky directory", {
   skip,
 }, (t) => {
   if (!isRoot) return t.skip("only root can give a directory away");
@@ -146,7 +146,7 @@ test("nor what belongs to somebody else; elsewhere that is the operator's choice
   prepare(join(base, "theirs"));
 });
 
-test("the temporary directory counts as shared, however it is closed", { skip }, (t) => {
+test("the temporary directory counts as shared, whatever its mode", { skip }, (t) => {
   const base = folder(t);
   const before = process.env.TMPDIR;
   t.after(() => {

@@ -105,7 +105,7 @@ test("the socket is never open to others, not even before it is at its path", as
   assert.deepEqual(seen, [0o117, 0o660, 0o660]);
 });
 
-test("a socket that became wider than chosen all the same is not served", async (t) => {
+test("a socket whose mode ends up wider than configured is not served", async (t) => {
   const path = socketPathFor(t);
   // As a default access list of the directory does, which not every file system has.
   aroundListen(t, (_server, _name, listen) => {
@@ -167,7 +167,7 @@ test("of two servers that start together one gets the path", async (t) => {
   await RawClient.greet(t, path);
 });
 
-test("what is no socket is never deleted", async (t) => {
+test("a file that is not a socket is never deleted", async (t) => {
   const path = socketPathFor(t);
   writeFileSync(path, "precious");
   const expected = code("E_SOCKET_FILE", /not a socket/);
@@ -180,7 +180,7 @@ test("what is no socket is never deleted", async (t) => {
   assert.ok(lstatSync(link).isSymbolicLink());
 });
 
-test("a link to a socket is no socket, whether that is live, stale or not there", async (t) => {
+test("a symlink to a live, stale or missing socket is not treated as a socket", async (t) => {
   const { path } = await serveFake(t);
   const stale = `${path}.stale`;
   leaveStaleSocket(stale);
@@ -195,7 +195,7 @@ test("a link to a socket is no socket, whether that is live, stale or not there"
   assert.equal(existsSync(`${path}.nowhere`), false);
 });
 
-test("a link that is put there at the last moment is not followed", async (t) => {
+test("a symlink created at the last moment is not followed", async (t) => {
   const path = socketPathFor(t);
   aroundListen(t, (_server, _name, listen) => {
     listen();
@@ -216,7 +216,7 @@ test("a socket of another user is left alone, though nobody listens", async (t) 
   assert.ok(lstatSync(path).isSocket());
 });
 
-test("errors name the key of the socket that they are about", async (t) => {
+test("errors name the configuration key of their socket", async (t) => {
   const path = socketPathFor(t);
   const access = { ...ownerAndGroup, key: "local.statsSocket" };
   writeFileSync(path, "precious");
@@ -224,7 +224,7 @@ test("errors name the key of the socket that they are about", async (t) => {
   await assert.rejects(startServer({ path, service, access }), expected);
 });
 
-test("a directory in the temporary one that is a link is refused", async (t) => {
+test("a symlinked directory inside the temporary directory is refused", async (t) => {
   const base = dirname(socketPathFor(t));
   mkdirSync(join(base, "real"));
   symlinkSync(join(base, "real"), join(base, "link"));
@@ -234,7 +234,7 @@ test("a directory in the temporary one that is a link is refused", async (t) => 
   assert.deepEqual(readdirSync(join(base, "real")), []);
 });
 
-test("a directory in the temporary one of another user is refused", async (t) => {
+test("another user's directory inside the temporary directory is refused", async (t) => {
   if (!isRoot) return t.skip("only root can give a directory away");
   const base = dirname(socketPathFor(t));
   mkdirSync(join(base, "theirs"));
@@ -244,7 +244,7 @@ test("a directory in the temporary one of another user is refused", async (t) =>
   await assert.rejects(startServer({ path, service }), expected);
 });
 
-test("a path longer than the system takes is an error that says so", async (t) => {
+test("a path over the system's length limit gets a clear error", async (t) => {
   const directory = dirname(socketPathFor(t));
   const path = join(directory, "x".repeat(108 - directory.length - 1));
   assert.equal(Buffer.byteLength(path), 108);
@@ -252,7 +252,7 @@ test("a path longer than the system takes is an error that says so", async (t) =
   await serveFake(t, { path: path.slice(0, -1) });
 });
 
-test("a file where a directory should be is an error that says so", async (t) => {
+test("a file in place of a directory gets a clear error", async (t) => {
   const file = socketPathFor(t);
   writeFileSync(file, "");
   const path = join(file, "s.sock");
@@ -262,7 +262,7 @@ test("a file where a directory should be is an error that says so", async (t) =>
   );
 });
 
-test("close removes the socket, but not one that has taken its place", async (t) => {
+test("close removes the socket, but not another socket that replaced it", async (t) => {
   const first = await serveFake(t);
   await first.server.close();
   assert.equal(existsSync(first.path), false);

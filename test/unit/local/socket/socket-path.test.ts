@@ -13,7 +13,7 @@ const ofSystem = "/run/sessioncast/sessioncast.sock";
 const user = { environment: {}, userId: 54_321, temporaryDirectory: "/nowhere" };
 const ofUser = "/nowhere/sessioncast-54321/sessioncast.sock";
 
-test("the environment decides when it says so, and only then", () => {
+test("the environment overrides the socket path only when it names one", () => {
   const environment = { SESSIONCAST_SOCKET: "/x/y.sock", XDG_RUNTIME_DIR: "/x/run" };
   assert.equal(daemonSocketPath({ ...user, environment }), "/x/y.sock");
   assert.equal(clientSocketPath({ ...user, environment }), "/x/y.sock");
@@ -49,7 +49,7 @@ test("a client takes the first candidate that exists", (t) => {
   assert.equal(clientSocketPath(surroundings), first);
 });
 
-test("in the temporary directory a client takes only what nobody else can have made", (t) => {
+test("in the temporary directory a client accepts only a path that others cannot have created", (t) => {
   const temporaryDirectory = dirname(socketPathFor(t));
   const surroundings = { ...user, userId, temporaryDirectory };
   const path = String(socketCandidates(surroundings).at(-1));
@@ -67,7 +67,7 @@ test("in the temporary directory a client takes only what nobody else can have m
   assert.equal(found(), ofSystem, "a link");
 });
 
-test("nor what somebody else has made there", (t) => {
+test("in the temporary directory a client rejects a path that another user created", (t) => {
   if (process.getuid?.() !== 0) return t.skip("only root can give a directory away");
   const temporaryDirectory = dirname(socketPathFor(t));
   const surroundings = { ...user, temporaryDirectory };
@@ -80,7 +80,7 @@ test("nor what somebody else has made there", (t) => {
   assert.equal(clientSocketPath(surroundings), path);
 });
 
-test("one that this user may not see is taken before none at all", (t) => {
+test("an inaccessible socket path is preferred to a missing one", (t) => {
   if (process.getuid?.() === 0) return t.skip("root sees all");
   const base = dirname(socketPathFor(t));
   const environment = { XDG_RUNTIME_DIR: join(base, "run") };

@@ -20,7 +20,7 @@ async function accepted(t: test.TestContext, receive: (chunk: Buffer, socket: So
   return { client, socket };
 }
 
-test("chunks stay as they came while other sockets read, and need no data events", async (t) => {
+test("chunks stay intact while other sockets read, and need no data events", async (t) => {
   const reading = [1, 63, 64, 5_000, 300_000].map(async (bytes) => {
     const sent = Buffer.alloc(bytes, `${bytes}\xff`, "latin1");
     const chunks: Buffer[] = [];
@@ -37,7 +37,7 @@ test("chunks stay as they came while other sockets read, and need no data events
   }
 });
 
-test("nothing is read while a socket is paused, and all of it afterwards", async (t) => {
+test("a paused socket reads nothing, and reads everything after it resumes", async (t) => {
   let bytes = 0;
   let whilePaused = 0;
   const { client, socket } = await accepted(t, async (chunk, from) => {

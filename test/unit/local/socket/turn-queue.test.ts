@@ -20,7 +20,7 @@ class FakeLoop {
   }
 }
 
-test("long turns are one a round of the event loop, in their order", () => {
+test("long turns run in order, one per pass of the event loop", () => {
   const loop = new FakeLoop();
   const queue = new TurnQueue(loop);
   const taken: string[] = [];
@@ -40,7 +40,7 @@ test("long turns are one a round of the event loop, in their order", () => {
   assert.equal(loop.deferred.length, 0);
 });
 
-test("short turns are all in one round, and who needs another has it in the next", () => {
+test("short turns share one pass of the event loop, and repeated turns wait for the next", () => {
   const loop = new FakeLoop();
   const queue = new TurnQueue(loop);
   const taken: string[] = [];
