@@ -142,15 +142,16 @@ const faults: Record<string, (trial: Trial, forMs: number) => Promise<unknown>> 
     // Sessions that were only in memory have gone with all nodes.
     saved.length = 0;
   },
-  async upgrade({ site: { nodes }, away }) {
+  async upgrade({ site: { nodes }, away }, forMs) {
     for (const node of nodes) {
       away.add(node);
       await sleep(200);
       await node.kill();
       node.bin = binPath;
-      await node.start();
-      await sleep(200);
-      away.clear();
+      // Among overloaded nodes of 0.3.0 no node gets ready, so the rollout goes on without waiting.
+      const started = node.start().catch(() => {});
+      void started.then(() => away.delete(node));
+      await Promise.race([started, sleep(forMs / 2)]);
     }
   },
 };
