@@ -239,7 +239,7 @@ const lifetimes: readonly PlantedBug[] = [
     find: "!changed || isPast(forgetAt, wallMs)",
     replace: "!changed",
     why: "nodes trade a dead session back and forth for ever",
-    test: "unit/core/replica",
+    test: "unit/core/replica.slow",
   },
   {
     name: "nothing is ever forgotten",
@@ -732,7 +732,7 @@ const stubs: readonly PlantedBug[] = [
     find: "if (stubs.length > 0)",
     replace: "if (false)",
     why: "a node that joined through one without room believes to know all sessions",
-    test: "unit/core/reconcile/transfer",
+    test: "unit/core/reconcile/transfer.slow",
   },
   {
     name: "a node with room never gets the records of its stubs",
