@@ -41,7 +41,7 @@ export class SidecarRoom {
       throw new OperatorError(
         "E_MIGRATION",
         `the keys do not fit: the sidecar has evicted ${evicted - this.#evictedBefore} during the import`,
-        "Raise sessions.bytesMax or sessions.countMax on every node. Then run the command again " +
+        "Raise sessions.bytesMax, sessions.countMax or the memory of every node. Then run the command again " +
           "with --fresh, or the evicted keys count as deleted. If it holds a cache, add --evict instead",
       );
     }

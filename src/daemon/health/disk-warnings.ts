@@ -38,7 +38,7 @@ export function diskWarnings(
     warnings.push({ code: "disk_failing", text, about: [refused.code] });
   } else if (fault !== undefined) {
     const remedy = remedies[fault.code] ?? "look at its file system";
-    const text = `${path} cannot be written (${fault.code}), and ${lost}: ${remedy}`;
+    const text = `changes do not reach ${path} (${fault.code}), and ${lost}: ${remedy}`;
     warnings.push({ code: "disk_failing", text, about: [fault.code] });
   } else if (lateMs > 0) {
     const text =

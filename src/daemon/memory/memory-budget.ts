@@ -94,7 +94,7 @@ export function memoryWarnings(
 ): Warning[] {
   const inMebi = (bytes: number) => `${Math.floor(bytes / mebi)} MiB`;
   const wanted = `sessions.bytesMax is ${inMebi(bytesMax)}, and`;
-  // Sessions may displace tombstones, except for the share reserved for those.
+  // Returning users may displace tombstones, except for the share reserved for those.
   const share = 1 - storeLimits.tombstoneReserveShare;
   const roomBytes = storeBytes * share;
   if (roomBytes < bytesMax) {

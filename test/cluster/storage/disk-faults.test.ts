@@ -73,7 +73,7 @@ test("a full disk that gets room again is used again", {
   const remount = site.mount("app-1", "400k");
   const node = await site.add("app-1").start();
   await filled(node, 60, "x".repeat(10_000));
-  await warnsOf(node, /cannot be written \(ENOSPC\).*free disk space/);
+  await warnsOf(node, /changes do not reach .* \(ENOSPC\).*free disk space/);
   assert.equal((await (await node.client()).get("s-59"))?.attributes.index, 59);
   remount("size=64m");
   await site.written(node);

@@ -207,3 +207,21 @@ test("logouts displace a cache, and give way to returning users", () => {
   assert.equal(store.live.countWith("user-"), 690);
   assert(counters.store.tombstonesDropped > 0 && store.memory.chargedBytes <= 1_000_000);
 });
+
+test("a node that joins takes all returning users, although logouts fill the rest of its memory", () => {
+  const classify: Classifier = ({ id }) => (id.startsWith("user") ? "kept" : "session");
+  const { cluster, nodes, write } = commandCluster({ replica: { classify } });
+  for (const { replica } of nodes) replica.store.memory.memoryMax = 1_000_000;
+  for (let at = 0; at < 6_000; at++) {
+    if (at % 12 === 0) write(nodes[0], `user-${at}`, "x".repeat(1_000));
+    if (at % 120 === 0) write(nodes[0], `visitor-${at}`, "x".repeat(1_000));
+    createAndDelete(nodes[0], `logout-${at}`, 0, false);
+  }
+  cluster.advance(1_000);
+  const joined = cluster.add();
+  joined.start();
+  const { store } = joined.replica;
+  store.memory.memoryMax = 1_000_000;
+  assert(cluster.advanceUntil(() => cluster.ready, 20_000));
+  assert.deepEqual([store.live.countWith("user"), store.memory.bytesMax], [500, 937_500]);
+});

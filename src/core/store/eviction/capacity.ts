@@ -110,16 +110,18 @@ export class StoreCapacity implements StoreMemory {
   }
 
   get bytesMax(): number {
-    return this.#bytesMaxWith(0);
+    return Math.min(this.#bounds.bytesMax, this.#memoryMax * (1 - limits.tombstoneReserveShare));
   }
 
-  /** `lastBytes` is the charge of a returning user or lock that is about to be added. */
-  #bytesMaxWith(lastBytes: number): number {
-    const most = this.#memoryMax * (1 - limits.tombstoneReserveShare);
+  /**
+   * The charge at which eviction begins. Logouts lower it, as far as returning users and locks allow.
+   * `lastBytes` is the charge of one of those that is about to be added.
+   */
+  #evictsAt(lastBytes = 0): number {
     const forUsers = (this.#segments.lastBytes + lastBytes) / (1 - limits.probationShare);
     const least = Math.max(this.#memoryMax * (1 - limits.logoutShareMax), Math.ceil(forUsers));
-    const besideLogouts = Math.max(least, most - this.#tombstones.logoutBytes);
-    return Math.min(this.#bounds.bytesMax, most, besideLogouts);
+    const most = this.#memoryMax * (1 - limits.tombstoneReserveShare);
+    return Math.min(this.bytesMax, Math.max(least, most - this.#tombstones.logoutBytes));
   }
 
   /**
@@ -150,8 +152,10 @@ export class StoreCapacity implements StoreMemory {
   /** Whether a live record that is not here matters more than those that it would evict. */
   outranks(record: StoredRecord): boolean {
     const target = this.#segmentFor(record, undefined);
-    const shortage =
-      this.#countLeft() > 0 ? this.#ofBytes(target, record.charge) : this.#ofRows(target);
+    const hasRow = this.#countLeft() > 0;
+    const displacesLogouts = hasRow && this.bytes + record.charge <= this.bytesMax * fullShare;
+    if (displacesLogouts && this.#segments.isLast(target)) return true;
+    const shortage = hasRow ? this.#ofBytes(target, record.charge) : this.#ofRows(target);
     return this.#segments.outranks({ ...shortage, target });
   }
 
@@ -203,11 +207,11 @@ export class StoreCapacity implements StoreMemory {
   /** Whether there is enough room to fetch evicted records again. */
   get roomy(): boolean {
     const { countMax } = this.#bounds;
-    return this.bytes < this.bytesMax * roomyShare && this.sessions < countMax * roomyShare;
+    return this.bytes < this.#evictsAt() * roomyShare && this.sessions < countMax * roomyShare;
   }
 
   #bytesLeft(): number {
-    return this.bytesMax * fullShare - this.bytes;
+    return Math.min(this.bytesMax * fullShare, this.#evictsAt()) - this.bytes;
   }
 
   #countLeft(): number {
@@ -220,7 +224,7 @@ export class StoreCapacity implements StoreMemory {
   }
 
   #tombstoneBytesMax(): number {
-    return this.#memoryMax - Math.min(this.bytes, this.bytesMax);
+    return this.#memoryMax - Math.min(this.bytes, this.#evictsAt());
   }
 
   #segmentFor(record: StoredRecord, before: Segment | undefined): Segment {
@@ -229,7 +233,7 @@ export class StoreCapacity implements StoreMemory {
   }
 
   #ofBytes(target: Segment | undefined, added: number, isLoaded = false): Shortage {
-    return { of: "bytes", max: this.bytesMax, target, added, isLoaded };
+    return { of: "bytes", max: this.#evictsAt(), target, added, isLoaded };
   }
 
   #ofRows(target: Segment, isLoaded = false): Shortage {
@@ -239,7 +243,7 @@ export class StoreCapacity implements StoreMemory {
 
   #putSession(record: StoredRecord, segment: Segment, isLoaded: boolean): void {
     const { bytes } = record;
-    const bytesMax = this.#bytesMaxWith(this.#segments.isLast(segment) ? bytes : 0);
+    const bytesMax = this.#evictsAt(this.#segments.isLast(segment) ? bytes : 0);
     if (bytes > bytesMax) {
       this.#evict(record, segment);
       return;
@@ -267,7 +271,7 @@ export class StoreCapacity implements StoreMemory {
     ) {
       this.#leavers.dropTombstone();
     }
-    while (this.bytes > this.bytesMax) this.#evictOldest(this.#ofBytes(undefined, 0));
+    while (this.bytes > this.#evictsAt()) this.#evictOldest(this.#ofBytes(undefined, 0));
   }
 
   /**
