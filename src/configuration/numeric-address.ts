@@ -5,9 +5,6 @@ const ipv4Groups = new BlockList();
 ipv4Groups.addSubnet("224.0.0.0", 4);
 const ipv6Groups = new BlockList();
 ipv6Groups.addSubnet("ff00::", 8, "ipv6");
-// These two are not multicast, but the setting accepts any address that is written "ff...".
-ipv6Groups.addSubnet("ff0::", 12, "ipv6");
-ipv6Groups.addSubnet("ff::", 16, "ipv6");
 
 export function isIpv4Address(candidate: string): boolean {
   return isIP(candidate) === 4;

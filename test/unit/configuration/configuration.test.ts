@@ -220,6 +220,13 @@ describe("values", () => {
     });
   }
 
+  test("an IPv6 address that begins with ff but is not multicast is refused as the group", () => {
+    // The first field of these is 00ff or 0ff2, and multicast needs ff00 or more.
+    for (const group of ["ff::1", "ff2::1"]) {
+      assert.equal(refusal({ file: fileOf({ gossip: { group } }) }).code, "E_CONFIG_VALUE");
+    }
+  });
+
   test("a socket mode open to everyone is rejected, and the remedy suggests a group", () => {
     const { remedy } = refusal({ file: fileOf({ local: { socketMode: "0666" } }) });
     assert.match(remedy, /"0660" \(owner and group\).*nothing for others.*into its group/);
