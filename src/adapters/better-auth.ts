@@ -1,4 +1,6 @@
-import { type Client, SessioncastError } from "../client/connect.ts";
+import { codeOf } from "../base/error-code.ts";
+import { parseJson } from "../base/parse-json.ts";
+import type { Client } from "../client/connect.ts";
 import { durationMsMax } from "./cookies/cookie-session.ts";
 import { KeyValues } from "./engine/key-values.ts";
 import { type SharedOptions, sharedEngine } from "./engine/shared-engine.ts";
@@ -51,7 +53,9 @@ export function sessioncastStorage(options: SessioncastStorageOptions = {}): Ses
 
 /** Returns the id of the user if the entry is a session, which is stored under its own token. */
 function userOfSession(key: string, value: string): string | undefined {
-  const { session } = Object(parsed(value)) as { session?: { token?: unknown; userId?: unknown } };
+  const { session } = Object(parseJson(value)) as {
+    session?: { token?: unknown; userId?: unknown };
+  };
   return session?.token === key ? String(session.userId) : undefined;
 }
 
@@ -65,7 +69,7 @@ async function completedList(
   user: string,
   stored: string | null,
 ): Promise<string | null> {
-  const list = stored === null ? [] : parsed(stored);
+  const list = stored === null ? [] : parseJson(stored);
   if (!Array.isArray(list)) return stored;
   const tokens = new Set(list.map((item: Listed | null) => item?.token));
   const missing: Listed[] = [];
@@ -75,17 +79,7 @@ async function completedList(
     }
   } catch (error) {
     // A sidecar that has just started cannot list yet, which is no reason to refuse a login.
-    const cannotList =
-      error instanceof SessioncastError && error.code === "SESSIONCAST_UNAVAILABLE";
-    if (!cannotList) throw error;
+    if (codeOf(error) !== "SESSIONCAST_UNAVAILABLE") throw error;
   }
   return missing.length === 0 ? stored : JSON.stringify([...list, ...missing]);
-}
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

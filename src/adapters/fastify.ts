@@ -1,12 +1,10 @@
-import { EventEmitter } from "node:events";
-import type { DestroyAllResult } from "../client/connect.ts";
 import type { StoredSession } from "./cookies/cookie-session.ts";
 import { CookieSessions } from "./cookies/cookie-sessions.ts";
 import { Baseline } from "./engine/baseline.ts";
 import { type Callback, type ResultCallback, settle, settleDone } from "./engine/callback.ts";
 import type { Visit } from "./engine/consistency.ts";
 import { RecentMap } from "./engine/recent-map.ts";
-import { SessionEngine } from "./engine/session-engine.ts";
+import { StoreBase } from "./engine/store-base.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
 import { limits } from "./limits.ts";
 import {
@@ -95,16 +93,10 @@ const sessionLike = {
 /**
  * A store for `@fastify/session` that keeps sessions in the local sidecar. A request saves only the
  * top-level keys that it changed. With `rolling`, a request without changes only renews the TTL.
- *
- * It emits:
- * - `disconnect` and `connect` when the connection to the sidecar is lost and restored;
- * - `unavailable` when a request continues without its session;
- * - `dropped` when a request continues although its changes could not be saved;
- * - `behind` when, with `consistency: "session"`, an earlier write did not arrive in time.
+ * `StoreBase` lists its events.
  */
-export class SessioncastStore extends EventEmitter {
-  readonly #engine: SessionEngine;
-  readonly #sessions: CookieSessions;
+export class SessioncastStore extends StoreBase {
+  readonly #sessions = new CookieSessions(this.engine, sessionLike);
   readonly #baselines = new WeakMap<object, Baseline>();
   readonly #states = new WeakMap<object, RequestState>();
   /** The ids of placeholder sessions for requests with a replaced id. They are never stored. */
@@ -113,22 +105,6 @@ export class SessioncastStore extends EventEmitter {
   #state: RequestState | undefined;
   /** Set while `destroy` calls the plugin back with its result. */
   #ended: Ending | undefined;
-
-  constructor(options: SessioncastStoreOptions = {}) {
-    super();
-    this.#engine = new SessionEngine(options, this);
-    this.#sessions = new CookieSessions(this.#engine, sessionLike);
-  }
-
-  /** The client through which this store talks to the sidecar. */
-  get client() {
-    return this.#engine.client;
-  }
-
-  /** The `prefix` option: the client and the command line see it before each session id. */
-  get prefix(): string {
-    return this.#engine.sessions.prefix;
-  }
 
   /** Calls back with the session, or `null` if there is none. `S` is the app's session type. */
   // biome-ignore lint/suspicious/noExplicitAny: the type that the plugin asks for is the app's
@@ -159,22 +135,9 @@ export class SessioncastStore extends EventEmitter {
 
   /** Ends the session on all nodes. */
   destroy(id: string, callback?: Callback): void {
-    settle(this.#engine.destroy(id), (error, wasLive = false) =>
+    settle(this.engine.destroy(id), (error, wasLive = false) =>
       this.#reportDestroy({ id, error, wasLive, isRenewed: false }, callback),
     );
-  }
-
-  /** Ends a user's sessions on all nodes, apart from the id `except`. Needs the `owner` option. */
-  destroyAll(
-    owner: string | number,
-    { except }: { readonly except?: string | undefined } = {},
-  ): Promise<DestroyAllResult> {
-    return this.#engine.destroyAll(owner, except);
-  }
-
-  /** Detaches the store from its client, and closes the client if the store created it. */
-  close(): Promise<void> {
-    return this.#engine.close();
   }
 
   /**
@@ -194,9 +157,8 @@ export class SessioncastStore extends EventEmitter {
           const { session } = request;
           this.#leave(request, reply, options.cookieName || "sessionId");
           const baseline = session && this.#baselines.get(session);
-          const ending =
-            baseline?.regenerated && this.#engine.conclude(baseline, valuesIn(session));
-          const saving = this.#engine.unconfirmed(firstId, session?.sessionId) ?? ending;
+          const ending = baseline?.regenerated && this.engine.conclude(baseline, valuesIn(session));
+          const saving = this.engine.unconfirmed(firstId, session?.sessionId) ?? ending;
           if (saving === undefined) next();
           else settle(Promise.allSettled([saving, ending]), () => next());
         });
@@ -257,9 +219,9 @@ export class SessioncastStore extends EventEmitter {
   /** Since 11.2 the plugin regenerates by saving another generation. */
   async #regenerate(old: Baseline, session: object): Promise<void> {
     const newId = String(generationOf(session, old.id));
-    await this.#engine.retire(old);
+    await this.engine.retire(old);
     moveTo(session, newId);
-    await this.#save(this.#engine.rotations.successorOf(old, newId), session);
+    await this.#save(this.engine.rotations.successorOf(old, newId), session);
   }
 
   /**
@@ -268,13 +230,13 @@ export class SessioncastStore extends EventEmitter {
   async #renew(ended: Ending, newId: string, session: object): Promise<void> {
     ended.isRenewed = true;
     if (ended.error) {
-      this.#engine.outages.share(ended.id, newId);
+      this.engine.outages.share(ended.id, newId);
       return this.#save(new Baseline(newId, "absent"), session);
     }
     const old = new Baseline(ended.id, ended.wasLive ? "stored" : "absent");
-    const next = this.#engine.rotations.successorOf(old, newId);
+    const next = this.engine.rotations.successorOf(old, newId);
     this.#baselines.set(session, next);
-    if (ended.wasLive) await this.#engine.retired(ended.id);
+    if (ended.wasLive) await this.engine.retired(ended.id);
     await this.#save(next, session);
   }
 
@@ -295,12 +257,12 @@ export class SessioncastStore extends EventEmitter {
       callback?.(ended.error);
     } finally {
       this.#ended = undefined;
-      if (!ended.isRenewed && !ended.error) this.#engine.endRelatives(ended.id).catch(() => {});
+      if (!ended.isRenewed && !ended.error) this.engine.endRelatives(ended.id).catch(() => {});
     }
   }
 
   #enter(request: Request, next: Done): void {
-    const visit = this.#engine.consistency?.visit(request.headers.cookie);
+    const visit = this.engine.consistency?.visit(request.headers.cookie);
     const state: RequestState = { visit, ...unseen };
     this.#states.set(request, state);
     this.#state = state;
@@ -315,7 +277,7 @@ export class SessioncastStore extends EventEmitter {
     const state = this.#rememberSession(request);
     const { missed, id } = state ?? {};
     if (state && missed && id !== undefined && request.session) {
-      this.#engine.rotations.missed(missed.id, id);
+      this.engine.rotations.missed(missed.id, id);
       if (missed.isReplaced) {
         state.baseline = new Baseline(id, "replaced");
         this.#baselines.set(request.session, state.baseline);
@@ -344,7 +306,7 @@ export class SessioncastStore extends EventEmitter {
       reply.removeHeader("set-cookie");
       if (others.length > 0) reply.header("set-cookie", others);
     }
-    const cookie = visit && this.#engine.companionCookie(visit, id);
+    const cookie = visit && this.engine.companionCookie(visit, id);
     if (cookie === undefined) return;
     const expires = cookie.value === "" ? new Date(0) : undefined;
     const options = { ...sessionCookie, httpOnly: true, signed: false, expires, maxAge: undefined };

@@ -1,11 +1,10 @@
-import { EventEmitter } from "node:events";
-import type { DestroyAllResult, Session } from "../client/connect.ts";
+import type { Session } from "../client/connect.ts";
 import { asDuration } from "./cookies/cookie-session.ts";
 import { attributesOf, withAttributes } from "./engine/attributes.ts";
 import { Baseline } from "./engine/baseline.ts";
 import { settle } from "./engine/callback.ts";
 import type { Visit } from "./engine/consistency.ts";
-import { SessionEngine } from "./engine/session-engine.ts";
+import { StoreBase } from "./engine/store-base.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
 import { beforeHeaders } from "./express/express-requests.ts";
 import { formerOwnerName, Inheritance, lastOwnerOf } from "./login/inheritance.ts";
@@ -67,31 +66,10 @@ const sessionLike = {
 /**
  * A store for koa-session that keeps sessions in the local sidecar. A request saves only the
  * top-level keys that it changed. With `rolling`, a request without changes only renews the TTL.
- *
- * It emits:
- * - `disconnect` and `connect` when the connection to the sidecar is lost and restored;
- * - `unavailable` when a request continues without its session;
- * - `dropped` when a request continues although its changes could not be saved;
- * - `behind` when, with `consistency: "session"`, an earlier write did not arrive in time.
+ * `StoreBase` lists its events.
  */
-export class SessioncastStore extends EventEmitter {
-  readonly #engine: SessionEngine;
+export class SessioncastStore extends StoreBase {
   readonly #states = new WeakMap<object, RequestState>();
-
-  constructor(options: SessioncastStoreOptions = {}) {
-    super();
-    this.#engine = new SessionEngine(options, this);
-  }
-
-  /** The client through which this store talks to the sidecar. */
-  get client() {
-    return this.#engine.client;
-  }
-
-  /** The `prefix` option: the client and the command line see it before each session id. */
-  get prefix(): string {
-    return this.#engine.sessions.prefix;
-  }
 
   /** Returns the session, or undefined if there is none. `S` is the app's session type. */
   async get<S = KoaSession>(
@@ -100,7 +78,7 @@ export class SessioncastStore extends EventEmitter {
     { ctx }: CallOptions = {},
   ): Promise<S | undefined> {
     const state = this.#stateOf(ctx);
-    const loaded = await this.#engine.loadNamed(key, state.visit);
+    const loaded = await this.engine.loadNamed(key, state.visit);
     this.#setCompanionCookie(ctx, key);
     if (loaded !== "none" && loaded !== "lost") this.#guardCookie(ctx, state);
     if (loaded === "lost") {
@@ -114,7 +92,7 @@ export class SessioncastStore extends EventEmitter {
     }
     const { session, attributes } = withAttributes(loaded.attributes, sessionLike);
     for (const name of attributes.keys()) if (!isLoadedByKoa(name)) attributes.delete(name);
-    const baseline = this.#engine.baselineOf(key, loaded, attributes, this.#idleMsOf(session));
+    const baseline = this.engine.baselineOf(key, loaded, attributes, this.#idleMsOf(session));
     baseline.repeatsCookie = state.isGuarded === true;
     state.baselines.set(key, baseline);
     this.#watch(ctx, state, baseline, loaded, session);
@@ -135,14 +113,14 @@ export class SessioncastStore extends EventEmitter {
     const { retired, inheritance } = state;
     if (retired !== undefined) {
       state.retired = undefined;
-      const successor = this.#engine.rotations.successorOf(retired, key);
+      const successor = this.engine.rotations.successorOf(retired, key);
       state.baselines.set(key, successor);
       this.#concludeAtEnd(ctx, successor);
       // koa-session leaves the old key here, and apps pass it as `except` to `destroyAll`.
       Object.defineProperty(ctx.session, "externalKey", { value: key, configurable: true });
     }
     const baseline = this.#baselineOf(state, key);
-    const owner = this.#engine.ownerOf(session);
+    const owner = this.engine.ownerOf(session);
     const isWhole = inheritance?.handOver(ctx.session ?? {}, owner) === true;
     const attributes = attributesOf(session, sessionLike);
     attributes.delete(endName);
@@ -151,7 +129,7 @@ export class SessioncastStore extends EventEmitter {
     }
     if (baseline.standing === "lost") for (const name of ownNames) attributes.delete(name);
     const [idleMs, lastOwner] = [this.#idleMsOf(session, maxAge), inheritance?.lastOwner];
-    await this.#engine.save(baseline, { attributes, idleMs, owner, lastOwner, isWhole });
+    await this.engine.save(baseline, { attributes, idleMs, owner, lastOwner, isWhole });
     this.#setCompanionCookie(ctx, key);
   }
 
@@ -161,25 +139,12 @@ export class SessioncastStore extends EventEmitter {
     const baseline = this.#baselineOf(state, key);
     // `regenerate` keeps the session object, whereas a logout has set it to null.
     if (ctx?.session) {
-      await this.#engine.retire(baseline);
+      await this.engine.retire(baseline);
       state.retired = baseline;
-    } else await this.#engine.logOut(key);
+    } else await this.engine.logOut(key);
     // What this request stores under the same key from now on is a new session.
     state.baselines.set(key, new Baseline(key, "absent"));
     this.#setCompanionCookie(ctx, key);
-  }
-
-  /** Ends a user's sessions on all nodes, apart from the id `except`. Needs the `owner` option. */
-  destroyAll(
-    owner: string | number,
-    { except }: { readonly except?: string | undefined } = {},
-  ): Promise<DestroyAllResult> {
-    return this.#engine.destroyAll(owner, except);
-  }
-
-  /** Detaches the store from its client, and closes the client if the store created it. */
-  close(): Promise<void> {
-    return this.#engine.close();
   }
 
   /**
@@ -195,7 +160,7 @@ export class SessioncastStore extends EventEmitter {
     stored: Session,
     values: object,
   ): void {
-    const owner = this.#engine.ownerOf(values);
+    const owner = this.engine.ownerOf(values);
     if (owner === undefined || ctx === undefined || state.inheritance !== undefined) return;
     if (Object.hasOwn(ctx, "session") || !("session" in ctx)) return;
     const inheritance = new Inheritance(baseline, lastOwnerOf(stored, owner));
@@ -206,7 +171,7 @@ export class SessioncastStore extends EventEmitter {
     const get = (): object | null => {
       const session: object | null = Reflect.get(plain, "session", ctx);
       if (session === null || session === watched) return session;
-      const isCopy = watched === undefined || (owner && this.#engine.ownerOf(session) === owner);
+      const isCopy = watched === undefined || (owner && this.engine.ownerOf(session) === owner);
       if (isCopy) inheritance.watch(session, watched);
       watched = session;
       return session;
@@ -236,7 +201,7 @@ export class SessioncastStore extends EventEmitter {
     const end: unknown = res?.end;
     if (typeof end !== "function") return;
     res.end = (...given: unknown[]) => {
-      const ending = ctx.session && this.#engine.conclude(baseline, ctx.session.toJSON());
+      const ending = ctx.session && this.engine.conclude(baseline, ctx.session.toJSON());
       if (!ending) return end.apply(res, given);
       settle(ending, () => end.apply(res, given));
       return res;
@@ -247,7 +212,7 @@ export class SessioncastStore extends EventEmitter {
   #baselineOf({ baselines, missed }: RequestState, key: string): Baseline {
     const known = baselines.get(key);
     if (known !== undefined) return known;
-    if (missed !== undefined) this.#engine.rotations.missed(missed.key, key);
+    if (missed !== undefined) this.engine.rotations.missed(missed.key, key);
     const baseline = new Baseline(key, missed?.isReplaced ? "replaced" : "absent");
     baselines.set(key, baseline);
     return baseline;
@@ -256,7 +221,7 @@ export class SessioncastStore extends EventEmitter {
   #stateOf(ctx: Context | undefined): RequestState {
     const known = ctx && this.#states.get(ctx);
     if (known !== undefined) return known;
-    const visit = ctx && this.#engine.consistency?.visit(ctx.headers.cookie);
+    const visit = ctx && this.engine.consistency?.visit(ctx.headers.cookie);
     const state = { visit, baselines: new Map() };
     if (ctx !== undefined) this.#states.set(ctx, state);
     return state;
@@ -266,14 +231,14 @@ export class SessioncastStore extends EventEmitter {
   #idleMsOf(session: object, maxAge?: unknown): number {
     const own: unknown = Reflect.get(session, "_maxAge");
     const lengthMs = typeof own === "number" ? own : maxAge;
-    return typeof lengthMs === "number" ? asDuration(lengthMs) : this.#engine.idleMs;
+    return typeof lengthMs === "number" ? asDuration(lengthMs) : this.engine.idleMs;
   }
 
   /** Sets the companion cookie, unless the headers are already sent. */
   #setCompanionCookie(ctx: Context | undefined, key: string): void {
     const { visit } = this.#stateOf(ctx);
     if (ctx === undefined || visit === undefined || ctx.headerSent) return;
-    const cookie = this.#engine.companionCookie(visit, key);
+    const cookie = this.engine.companionCookie(visit, key);
     if (cookie === undefined) return;
     // It gets the session cookie's scope, and no expiry.
     ctx.cookies.set(cookie.name, cookie.value, {

@@ -1,5 +1,6 @@
 import { EventEmitter } from "node:events";
 import { isDeepStrictEqual } from "node:util";
+import { assign } from "../base/assign.ts";
 import type { Client, DestroyAllResult } from "../client/connect.ts";
 import { invalid } from "../client/errors.ts";
 import { wrongOption } from "../client/option-values.ts";
@@ -12,7 +13,6 @@ import {
 } from "./cookies/request-session.ts";
 import { cookiesIn } from "./engine/consistency.ts";
 import { limits } from "./limits.ts";
-import { assign } from "./login/inheritance.ts";
 
 /** The parts of a cookie from React Router's `createCookie` that are used. */
 interface Cookie {

@@ -28,7 +28,8 @@ export class Engine {
   lastError: unknown;
   /** `hidden` is one endpoint in front of several shards, where a script may use only one slot. */
   kind: "single" | "cluster" | "hidden" = "single";
-  #options: EngineOptions;
+  /** New options apply from the next connection on. */
+  options: EngineOptions;
   #shards = new Map<string, Shard>();
   readonly #ofSlots: (Shard | undefined)[] = [];
   #sentinel: Redis | undefined;
@@ -37,12 +38,7 @@ export class Engine {
   #turn = 0;
 
   constructor(options: EngineOptions) {
-    this.#options = options;
-  }
-
-  /** New options apply from the next connection on. */
-  set options(options: EngineOptions) {
-    this.#options = options;
+    this.options = options;
   }
 
   /** The shards that own slots, in slot order. */
@@ -135,11 +131,11 @@ export class Engine {
     this.lastError = error;
   };
 
-  readonly #connector = () => new Connector(this.#options, limits.bridgeCommandMsMax);
+  readonly #connector = () => new Connector(this.options, limits.bridgeCommandMsMax);
 
   async #findLayout(isUp: boolean): Promise<void> {
     const connector = this.#connector();
-    if (this.#options.master === undefined && isUp) {
+    if (this.options.master === undefined && isUp) {
       const up = this.shards.filter(({ redis }) => redis !== undefined);
       const isDue = up.length < this.shards.length || performance.now() >= this.#layoutDueMs;
       const asked = this.kind === "cluster" && isDue ? up[this.#turn++ % up.length] : undefined;
@@ -156,7 +152,7 @@ export class Engine {
     });
     if (found === undefined) return;
     const { seed, layout } = found;
-    if (this.#options.master !== undefined) this.#sentinel = seed;
+    if (this.options.master !== undefined) this.#sentinel = seed;
     else {
       const kind = layout.isCluster ? Promise.resolve("cluster" as const) : kindBehind(seed);
       this.kind = await kind.finally(() => seed.disconnect());
@@ -178,7 +174,7 @@ export class Engine {
   }
 
   #shardAt(primary: Primary): Shard {
-    const { database = 0 } = this.#options;
+    const { database = 0 } = this.options;
     const shard =
       this.#shards.get(nameOf(primary)) ?? new Shard(primary, this.#connector, database);
     this.#shards.set(shard.name, shard);

@@ -4,12 +4,9 @@
  */
 export function bareText(typed: string): string {
   const text = typed.trim();
-  return quoted.exec(text)?.slice(1).find(isGiven)?.trim() ?? text;
+  const [, ...parts] = quoted.exec(text) ?? [];
+  return parts.find((part) => part !== undefined)?.trim() ?? text;
 }
 
 /** One pair around the whole; `"a","b"` is something else. */
 const quoted = /^(?:"([^"]*)"|'([^']*)'|[“”„]([^“”„]*)[“”]|[‘’‚]([^‘’‚]*)[‘’])$/;
-
-function isGiven(part: string | undefined): part is string {
-  return part !== undefined;
-}

@@ -13,15 +13,8 @@ export function nameDistance(left: string, right: string): number {
 
 /** The first of those with the least distance. */
 export function nearest(known: readonly string[], distance: (candidate: string) => number): string {
-  let best = "";
-  let bestDistance = Number.POSITIVE_INFINITY;
-  for (const candidate of known) {
-    const candidateDistance = distance(candidate);
-    if (candidateDistance >= bestDistance) continue;
-    best = candidate;
-    bestDistance = candidateDistance;
-  }
-  return best;
+  const distances = known.map((candidate) => distance(candidate));
+  return known[distances.indexOf(Math.min(...distances))] ?? "";
 }
 
 /** Levenshtein's distance: insertions, deletions and substitutions that lead from one to other. */

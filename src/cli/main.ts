@@ -1,4 +1,4 @@
-import yargs, { type Argv } from "yargs";
+import yargs, { type Argv, type InferredOptionTypes } from "yargs";
 import { readVersion } from "../daemon/version.ts";
 import { type Command, type CommandWords, nameOfCommand, UsageError } from "./arguments/command.ts";
 import {
@@ -72,10 +72,14 @@ export function createParser(commands: CommandWords[]) {
     .check(refuseRepeated)
     .exitProcess(false)
     .epilogue("sessioncast <command> --help shows the options and examples of a command.");
-  const add = <Arguments>(command: Command<Arguments>) => {
+  const add = <Flags extends CommandWords["options"], Positionals>(
+    command: Command<Flags, Positionals>,
+  ) => {
     commands.push(command);
     const builder = (inner: Argv) =>
-      command.builder(inner).options(command.options) as Argv<Arguments>;
+      command.builder(inner).options(command.options) as Argv<
+        InferredOptionTypes<Flags> & Positionals
+      >;
     parser.command({ ...command, builder });
   };
   add(startCommand);

@@ -1,5 +1,5 @@
 import { OperatorError } from "../base/operator-error.ts";
-import type { Client } from "../client/connect.ts";
+import type { Client, ListOptions, SessionList } from "../client/connect.ts";
 import type { Removal } from "../local/protocol/requests.ts";
 import type { Fields } from "../monitor/report-fields.ts";
 import { printError } from "./output/output.ts";
@@ -11,7 +11,7 @@ export async function withClient<T>(
   work: (client: Client) => Promise<T>,
 ): Promise<T> {
   const { connect } = await import("../client/connect.ts");
-  const client = await connect(socket === undefined ? {} : { socket });
+  const client = await connect({ socket });
   try {
     return await work(client);
   } finally {
@@ -25,7 +25,7 @@ export function readStats(socket: string | undefined): Promise<Fields> {
 
 const pageMax = 1_000;
 
-type ListedSession = Awaited<ReturnType<Client["list"]>>["sessions"][number];
+type ListedSession = SessionList["sessions"][number];
 
 export interface Listing {
   readonly sessions: readonly ListedSession[];
@@ -34,24 +34,19 @@ export interface Listing {
 }
 
 /** Reads page by page, because the user may ask for more sessions than one reply can hold. */
-export async function listSessions(query: {
-  readonly client: Client;
-  readonly prefix: string;
-  readonly owner?: string | undefined;
-  readonly limit: number;
-}): Promise<Listing> {
+export async function listSessions(
+  client: Client,
+  filter: ListOptions,
+  limit: number,
+): Promise<Listing> {
   const sessions: ListedSession[] = [];
   let cursor: string | undefined;
   do {
-    const page = await query.client.list({
-      prefix: query.prefix,
-      owner: query.owner,
-      limit: Math.min(pageMax, query.limit - sessions.length),
-      cursor,
-    });
+    const pageSize = Math.min(pageMax, limit - sessions.length);
+    const page = await client.list({ ...filter, limit: pageSize, cursor });
     sessions.push(...page.sessions);
     cursor = page.cursor;
-  } while (cursor !== undefined && sessions.length < query.limit);
+  } while (cursor !== undefined && sessions.length < limit);
   return { sessions, more: cursor !== undefined };
 }
 
@@ -63,7 +58,7 @@ export async function resolveId(client: Client, typed: string): Promise<string> 
   const [, prefix, digest] = /^(.{0,4})(?:…|\.{3})([0-9a-f]{6})$/su.exec(typed) ?? [];
   if (prefix === undefined) return typed;
   const shown = `${prefix}…${digest}`;
-  const { sessions } = await listSessions({ client, prefix, limit: Number.POSITIVE_INFINITY });
+  const { sessions } = await listSessions(client, { prefix }, Number.POSITIVE_INFINITY);
   const [found, other] = sessions.filter(({ id }) => shortId(id) === shown);
   if (found !== undefined && other === undefined) return found.id;
   throw new OperatorError(

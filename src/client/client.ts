@@ -29,7 +29,7 @@ import {
   type PackedAttribute,
   type WriteExtras,
 } from "../local/protocol/request-encoder.ts";
-import type { LockRequest } from "../local/protocol/requests.ts";
+import type { LockRequest, PlainVerb } from "../local/protocol/requests.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import { requestAtomically } from "./atomic-request.ts";
 import { Connection, type Encode } from "./connection.ts";
@@ -117,7 +117,10 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
       timeoutMs,
       // The sidecar forgets in another order: twice as many, so that it does not before this does.
       trackCountMax: 2 * (this.#near?.countMax ?? 0),
-      connected: () => this.#connected(),
+      connected: () => {
+        this.#watches.restart(this.#connection);
+        this.#tell("connect");
+      },
       disconnected: () => {
         this.#near?.clear();
         this.#tell("disconnect");
@@ -330,18 +333,12 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
 
   /** Returns the number of live sessions. Rejects in the same cases as `list`. */
   count(): Promise<number> {
-    return this.#connection.request(
-      (writer, requestId) => encodePlain(writer, requestId, Verb.count),
-      decodeCountReply,
-    );
+    return this.#ask(Verb.count, decodeCountReply);
   }
 
   /** Returns the sidecar's statistics. The keys depend on its version. */
   stats(): Promise<Record<string, unknown>> {
-    return this.#connection.request(
-      (writer, requestId) => encodePlain(writer, requestId, Verb.stats),
-      decodeReport,
-    );
+    return this.#ask(Verb.stats, decodeReport);
   }
 
   /**
@@ -349,19 +346,13 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
    * the file is unusable, it rejects with SESSIONCAST_KEYS and the sidecar keeps its previous keys.
    */
   async reloadKeys(): Promise<KeyNames> {
-    const { uses, opens } = await this.#connection.request(
-      (writer, requestId) => encodePlain(writer, requestId, Verb.reloadKeys),
-      decodeReport,
-    );
+    const { uses, opens } = await this.#ask(Verb.reloadKeys, decodeReport);
     return { uses: String(uses), opens: Array.isArray(opens) ? opens.map(String) : [] };
   }
 
   /** Resolves when the sidecar has answered an empty request. */
   ping(): Promise<void> {
-    return this.#connection.request(
-      (writer, requestId) => encodePlain(writer, requestId, Verb.ping),
-      decodeNilReply,
-    );
+    return this.#ask(Verb.ping, decodeNilReply);
   }
 
   /** Returns the sidecar's identity, version and current state. */
@@ -387,6 +378,11 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
       process.nextTick(resolve);
     });
     return this.#closing;
+  }
+
+  #ask<T>(verb: PlainVerb, decode: (reader: MsgpackReader) => T): Promise<T> {
+    const encode: Encode = (writer, requestId) => encodePlain(writer, requestId, verb);
+    return this.#connection.request(encode, decode);
   }
 
   #store(
@@ -465,11 +461,6 @@ export class Client extends EventEmitter<{ connect: []; disconnect: [] }> {
       (writer, requestId) => encodeGet(writer, requestId, request),
       (reader) => (near ? near.keep(id, reader, mutable) : decodeSession(id, reader)),
     );
-  }
-
-  #connected(): void {
-    this.#watches.restart(this.#connection);
-    this.#tell("connect");
   }
 
   /** Outside of the reading of the socket: what a listener throws is the app's. */

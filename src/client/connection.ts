@@ -30,13 +30,13 @@ export interface ConnectionOptions {
   readonly path: string | undefined;
   readonly timeoutMs: number;
   /** Of so many sessions that are read, changes are to be told; 0: of none. */
-  readonly trackCountMax: number;
+  readonly trackCountMax?: number;
   /** The sidecar has answered the greeting. */
-  connected(): void;
+  connected?(): void;
   /** The connection broke, or the first attempt to have one failed. */
-  disconnected(): void;
+  disconnected?(): void;
   /** What a watch tells; with `trackRequestId`, of which sessions copies are not valid any more. */
-  event(requestId: number, reader: MsgpackReader): void;
+  event?(requestId: number, reader: MsgpackReader): void;
 }
 
 export type Encode = (writer: MsgpackWriter, requestId: number) => void;
@@ -263,7 +263,7 @@ export class Connection {
       const greeting = new MsgpackWriter(64);
       encodeHello(greeting, helloRequestId);
       // Before any request: from the first read on.
-      const { trackCountMax } = this.#options;
+      const { trackCountMax = 0 } = this.#options;
       if (trackCountMax > 0) encodeTrack(greeting, trackRequestId, trackCountMax);
       socket.write(greeting.written());
     });
@@ -315,7 +315,7 @@ export class Connection {
   }
 
   #tell(link: Link, requestId: number): void {
-    this.#options.event(requestId, this.#reader);
+    this.#options.event?.(requestId, this.#reader);
     if (!this.#reader.finished) this.#fail(link, malformedReply);
   }
 
@@ -425,8 +425,8 @@ export class Connection {
   #announce(state: "connected" | "disconnected"): void {
     if (this.#announced === state) return;
     this.#announced = state;
-    if (state === "connected") this.#options.connected();
-    else this.#options.disconnected();
+    if (state === "connected") this.#options.connected?.();
+    else this.#options.disconnected?.();
   }
 
   /** An app may end with its connection open, but not while it waits for answers or events. */

@@ -97,8 +97,7 @@ export class NearCache {
     const entry: Entry = { reply, stamp, expiresAt, shared: undefined };
     this.#entries.set(id, entry);
     if (mutable) return session;
-    if (deepFreeze(session)) entry.shared = session;
-    else entry.shared = null;
+    entry.shared = deepFreeze(session) ? session : null;
     return entry.shared ?? this.#decode(id, reply);
   }
 

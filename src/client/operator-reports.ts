@@ -33,9 +33,7 @@ async function ask<T>(
   encode: Encode,
   decode: (reader: MsgpackReader) => T,
 ): Promise<T> {
-  const nothing = () => {};
-  const listeners = { connected: nothing, disconnected: nothing, event: nothing };
-  const connection = new Connection({ path: socket, timeoutMs, trackCountMax: 0, ...listeners });
+  const connection = new Connection({ path: socket, timeoutMs });
   try {
     return await connection.request(encode, decode);
   } finally {

@@ -2,14 +2,11 @@ import { requestIdMax } from "../local/protocol/messages.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { type SessioncastError, timedOut } from "./errors.ts";
 
-export interface PendingRequest<T = unknown> {
+interface Waiting {
   /** Reads the result; throws when it cannot be unpacked. */
-  decode(reader: MsgpackReader): T;
-  resolve(result: T): void;
+  decode(reader: MsgpackReader): unknown;
+  resolve(result: unknown): void;
   reject(error: SessioncastError): void;
-}
-
-interface Waiting extends PendingRequest {
   readonly id: number;
   /** By `performance.now`. */
   deadlineMs: number;

@@ -1,7 +1,8 @@
+import { assign } from "../base/assign.ts";
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
 import { decodeGetReply } from "../local/protocol/reply-codec.ts";
 import { stampText } from "./stamp-text.ts";
-import { setOwn, unpackValue } from "./values.ts";
+import { unpackValue } from "./values.ts";
 
 export interface Session<T extends object = Record<string, unknown>> {
   readonly id: string;
@@ -18,7 +19,9 @@ export interface Session<T extends object = Record<string, unknown>> {
 export function decodeSession(id: string, reader: MsgpackReader): Session | undefined {
   const attributes: Record<string, unknown> = {};
   const reply = decodeGetReply(reader, (name, buffer, start, end) => {
-    setOwn(attributes, name, unpackValue(name, buffer, start, end));
+    const value = unpackValue(name, buffer, start, end);
+    if (name === "__proto__") assign(attributes, name, value);
+    else attributes[name] = value;
   });
   if (reply === undefined) return undefined;
   return {

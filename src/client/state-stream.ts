@@ -1,5 +1,4 @@
-import type { StatePiece } from "../local/protocol/reply-codec.ts";
-import { decodeExportReply } from "../local/protocol/reply-codec.ts";
+import { decodeExportReply, type StatePiece } from "../local/protocol/reply-codec.ts";
 import { encodeExport, encodeImport } from "../local/protocol/request-encoder.ts";
 import { decodeReport } from "./client.ts";
 import { Connection } from "./connection.ts";
@@ -22,14 +21,7 @@ export class StateStream {
   readonly #connection: Connection;
 
   constructor(socket: string | undefined) {
-    this.#connection = new Connection({
-      path: socket,
-      timeoutMs: limits.stateTimeoutMs,
-      trackCountMax: 0,
-      connected: () => {},
-      disconnected: () => {},
-      event: () => {},
-    });
+    this.#connection = new Connection({ path: socket, timeoutMs: limits.stateTimeoutMs });
   }
 
   /** The pieces of a new file. */

@@ -1,4 +1,5 @@
 import { Packr, Unpackr } from "msgpackr";
+import type { NativeBuffer } from "../local/protocol/output-buffer.ts";
 import type { PackedAttribute } from "../local/protocol/request-encoder.ts";
 import { limits } from "../protocol/limits.ts";
 import { invalid, SessioncastError } from "./errors.ts";
@@ -29,11 +30,6 @@ const unpackr = new Unpackr({
   // The bytes lie in the receive buffer of the socket: a view would change under the app's hands.
   copyBuffers: true,
 });
-
-/** A native method of Buffer that its type declarations leave out; half the cost of `toString`. */
-interface NativeBuffer extends Buffer {
-  utf8Slice(start: number, end: number): string;
-}
 
 /** In UTF-8 a character of a text has three octets at most. */
 const nameLengthSure = limits.attributeNameBytesMax / 3;
@@ -106,22 +102,6 @@ function startOfText(buffer: Buffer, start: number, end: number): number {
 /** Undefined: it is none. */
 export function unpackReport(bytes: Uint8Array): Record<string, unknown> | undefined {
   return isReport(bytes) ? reportUnpackr.unpack(bytes) : undefined;
-}
-
-/**
- * Sets an own property whatever its name: assigning to `__proto__` would change the prototype
- * instead of adding a property.
- */
-export function setOwn(target: Record<string, unknown>, name: string, value: unknown): void {
-  if (name !== "__proto__") target[name] = value;
-  else {
-    Object.defineProperty(target, name, {
-      value,
-      configurable: true,
-      enumerable: true,
-      writable: true,
-    });
-  }
 }
 
 /** Half a character has no UTF-8: it would be stored as another name. */

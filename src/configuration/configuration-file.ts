@@ -28,10 +28,8 @@ export function readFile(typed: string): Candidates {
     const { line, column, remedy } = fault;
     throw malformed(`is not valid JSON at line ${line}, column ${column}`, remedy);
   }
-  const candidates = new Map<ConfigurationKey, Candidate>();
   const placeOf = (key: string) => `file: ${file}, line ${places.get(key)?.line ?? 1}`;
-  collect({ section: JSON.parse(text), path: "", placeOf, candidates });
-  return candidates;
+  return new Map(candidatesIn(JSON.parse(text), "", placeOf));
 }
 
 const example = '{ "gossip": { "port": 45883 } }';
@@ -74,24 +72,21 @@ function lostLetter(text: string): JsonFault | undefined {
   return { ...positionOf(text, offset), remedy };
 }
 
-interface Collection {
-  readonly section: object;
-  /** The key prefix of the section, with its trailing dot. It is empty at the top level. */
-  readonly path: string;
-  readonly candidates: Map<ConfigurationKey, Candidate>;
-  placeOf(key: string): string;
-}
-
-function collect({ section, path, placeOf, candidates }: Collection): void {
+/** `path` is the key prefix of the section, with its trailing dot. It is empty at the top level. */
+function* candidatesIn(
+  section: object,
+  path: string,
+  placeOf: (key: string) => string,
+): Generator<[ConfigurationKey, Candidate]> {
   for (const [name, value] of Object.entries(section)) {
     const key = path + name;
     const place = placeOf(key);
     if (isConfigurationKey(key)) {
-      candidates.set(key, { value, place });
+      yield [key, { value, place }];
     } else if (!configurationKeys.some((known) => known.startsWith(`${key}.`))) {
       throw unknownKey({ key, value, place });
     } else if (isSection(value)) {
-      collect({ section: value, path: `${key}.`, placeOf, candidates });
+      yield* candidatesIn(value, `${key}.`, placeOf);
     } else {
       throw new OperatorError(
         "E_CONFIG_VALUE",

@@ -119,7 +119,7 @@ type DottedKey<T> = {
 /** A key as it is printed and looked up: `gossip.port`. */
 export type ConfigurationKey = DottedKey<Configuration>;
 
-export type ConfigurationValue<K extends ConfigurationKey> = K extends keyof Configuration
+type ConfigurationValue<K extends ConfigurationKey> = K extends keyof Configuration
   ? Configuration[K]
   : K extends `${infer S extends keyof Configuration}.${infer N}`
     ? N extends keyof Configuration[S]
@@ -161,11 +161,7 @@ export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationVa
     accept: (entry) => /^(?:never|spring|connection|pool|off)=./i.test(entry),
   }),
   "local.busyPollMicros": integer({ default: 50, min: 0, max: 10_000 }),
-  "local.lingerMs": duration({
-    default: limits.lingerMsDefault,
-    min: 0,
-    max: protocolLimits.durationMsMax,
-  }),
+  "local.lingerMs": duration({ default: limits.lingerMsDefault }),
   "gossip.mode": choice({ default: "multicast", choices: gossipModes }),
   "gossip.peers": list({
     allowed: `at most ${membershipLimits.seedsMax} of "host", "host:port", "[IPv6 address]:port"`,
@@ -174,11 +170,7 @@ export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationVa
   }),
   "gossip.nodesExpected": integer({ default: 0, min: 0, max: protocolLimits.peersMax + 1 }),
   "gossip.nodesMin": integer({ default: 1, min: 0, max: protocolLimits.peersMax + 1 }),
-  "gossip.discoveryMs": duration({
-    default: membershipLimits.discoveryMsDefault,
-    min: 0,
-    max: protocolLimits.durationMsMax,
-  }),
+  "gossip.discoveryMs": duration({ default: membershipLimits.discoveryMsDefault }),
   "gossip.group": text({
     default: "239.255.83.67",
     allowed: "a multicast address (224.0.0.0 to 239.255.255.255, or of IPv6, such as ff15::5343)",
@@ -198,11 +190,7 @@ export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationVa
     max: 1_099_511_627_776,
   }),
   "gossip.differences": flag({ default: true }),
-  "gossip.handoverMs": duration({
-    default: lifecycleLimits.handoverMsDefault,
-    min: 0,
-    max: protocolLimits.durationMsMax,
-  }),
+  "gossip.handoverMs": duration({ default: lifecycleLimits.handoverMsDefault }),
   "gossip.keyFile": path({ emptyMeans: "no key", bytesMax: pathBytesMax }),
   "gossip.insecurePlaintext": flag({ default: false }),
   "gossip.faultDropRate": fraction({ default: 0, min: 0, max: 0.9 }),
@@ -213,12 +201,11 @@ export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationVa
     max: 1_099_511_627_776,
   }),
   "sessions.countMax": integer({ default: entriesMax, min: 1, max: entriesMax }),
-  "sessions.idleMs": duration({ default: 1_800_000, min: 0, max: protocolLimits.durationMsMax }),
-  "sessions.absoluteMs": duration({ default: 0, min: 0, max: protocolLimits.durationMsMax }),
+  "sessions.idleMs": duration({ default: 1_800_000 }),
+  "sessions.absoluteMs": duration({ default: 0 }),
   "sessions.tombstoneRetentionMs": duration({
     default: 86_400_000,
     min: protocolLimits.tombstoneRetentionMsMin,
-    max: protocolLimits.durationMsMax,
   }),
   "sessions.tombstonesMax": integer({ default: 1_000_000, min: 1, max: entriesMax }),
   "sessions.stubsMax": integer({ default: 4_000_000, min: 1, max: entriesMax }),
@@ -229,7 +216,7 @@ export const schema: { readonly [K in ConfigurationKey]: Setting<ConfigurationVa
   }),
   "sessions.deferRenewals": flag({ default: true }),
   "sessions.directory": path({ emptyMeans: "none", bytesMax: directoryPathBytesMax }),
-  "sessions.flushMs": duration({ default: 1_000, min: 10, max: protocolLimits.durationMsMax }),
+  "sessions.flushMs": duration({ default: 1_000, min: 10 }),
   "backing.url": text({
     default: "",
     allowed:

@@ -4,7 +4,6 @@ import { readFile } from "./configuration-file.ts";
 import {
   type Configuration,
   type ConfigurationKey,
-  type ConfigurationValue,
   configurationKeys,
   isName,
   schema,
@@ -52,73 +51,14 @@ export interface LoadedConfiguration {
  * also in a source that a later one overrides: a forgotten mistake would come back some day.
  */
 export function loadConfiguration(sources: ConfigurationSources): LoadedConfiguration {
-  const resolved = new Resolver(sources);
-  const value = <K extends ConfigurationKey>(key: K) => resolved.value(key);
-  const configuration: Configuration = {
-    node: value("node"),
-    cluster: value("cluster"),
-    local: {
-      socket: value("local.socket"),
-      socketMode: value("local.socketMode"),
-      directoryMode: value("local.directoryMode"),
-      insecureDirectory: value("local.insecureDirectory"),
-      statsSocket: value("local.statsSocket"),
-      statsSocketMode: value("local.statsSocketMode"),
-      redisSocket: value("local.redisSocket"),
-      redisPort: value("local.redisPort"),
-      redisPasswordFile: value("local.redisPasswordFile"),
-      redisConsistency: value("local.redisConsistency"),
-      redisDatabases: value("local.redisDatabases"),
-      redisLogoutRules: value("local.redisLogoutRules"),
-      busyPollMicros: value("local.busyPollMicros"),
-      lingerMs: value("local.lingerMs"),
-    },
-    gossip: {
-      mode: value("gossip.mode"),
-      peers: value("gossip.peers"),
-      nodesExpected: value("gossip.nodesExpected"),
-      nodesMin: value("gossip.nodesMin"),
-      discoveryMs: value("gossip.discoveryMs"),
-      group: value("gossip.group"),
-      port: value("gossip.port"),
-      interface: value("gossip.interface"),
-      ttl: value("gossip.ttl"),
-      receiveBufferBytes: value("gossip.receiveBufferBytes"),
-      rateBytesPerSecondMax: value("gossip.rateBytesPerSecondMax"),
-      differences: value("gossip.differences"),
-      handoverMs: value("gossip.handoverMs"),
-      keyFile: value("gossip.keyFile"),
-      insecurePlaintext: value("gossip.insecurePlaintext"),
-      faultDropRate: value("gossip.faultDropRate"),
-    },
-    sessions: {
-      bytesMax: value("sessions.bytesMax"),
-      countMax: value("sessions.countMax"),
-      idleMs: value("sessions.idleMs"),
-      absoluteMs: value("sessions.absoluteMs"),
-      tombstoneRetentionMs: value("sessions.tombstoneRetentionMs"),
-      tombstonesMax: value("sessions.tombstonesMax"),
-      stubsMax: value("sessions.stubsMax"),
-      evictLast: value("sessions.evictLast"),
-      deferRenewals: value("sessions.deferRenewals"),
-      directory: value("sessions.directory"),
-      flushMs: value("sessions.flushMs"),
-    },
-    backing: {
-      url: value("backing.url"),
-      passwordFile: value("backing.passwordFile"),
-      caFile: value("backing.caFile"),
-    },
-    log: { level: value("log.level") },
-  };
-  const entries = configurationKeys.map((key) => ({
-    key,
-    value: resolved.value(key),
-    origin: resolved.origin(key),
-  }));
+  const given = readSources(sources);
+  const entries = configurationKeys.map(
+    (key): ConfigurationEntry =>
+      given.get(key) ?? { key, value: schema[key].default, origin: "default" },
+  );
   const origins = Object.fromEntries(entries.map(({ key, origin }) => [key, origin]));
   return {
-    configuration,
+    configuration: inSections(entries),
     origins: origins as Record<ConfigurationKey, Origin>,
     entries,
     credentialsDirectory: sources.environment.CREDENTIALS_DIRECTORY || undefined,
@@ -136,39 +76,36 @@ export function resolveNodeName(node: string, hostName: string): string {
   );
 }
 
-class Resolver {
-  readonly #sources: readonly (readonly [Origin, Candidates])[];
-
-  constructor(sources: ConfigurationSources) {
-    const file = sources.file ?? (sources.environment[fileVariable] || undefined);
-    // The sources are in order of precedence, the highest first.
-    this.#sources = [
-      ["flag", readFlags(sources.flags)],
-      ["environment", readEnvironment(sources.environment)],
-      ["file", file === undefined ? new Map() : readFile(file)],
-    ];
-    for (const [, candidates] of this.#sources) {
-      for (const [key, candidate] of candidates) readCandidate(key, candidate);
+/** Validates every value of every source, and returns the one that takes precedence for each key. */
+function readSources(sources: ConfigurationSources): Map<ConfigurationKey, ConfigurationEntry> {
+  const file = sources.file ?? (sources.environment[fileVariable] || undefined);
+  const byPrecedence: readonly (readonly [Origin, Candidates])[] = [
+    ["flag", readFlags(sources.flags)],
+    ["environment", readEnvironment(sources.environment)],
+    ["file", file === undefined ? new Map() : readFile(file)],
+  ];
+  const given = new Map<ConfigurationKey, ConfigurationEntry>();
+  for (const [origin, candidates] of byPrecedence) {
+    for (const [key, candidate] of candidates) {
+      const value = readCandidate(key, candidate);
+      if (!given.has(key)) given.set(key, { key, value, origin });
     }
   }
-
-  origin(key: ConfigurationKey): Origin {
-    return this.#sources.find(([, candidates]) => candidates.has(key))?.[0] ?? "default";
-  }
-
-  value<K extends ConfigurationKey>(key: K): ConfigurationValue<K> {
-    for (const [, candidates] of this.#sources) {
-      const candidate = candidates.get(key);
-      if (candidate !== undefined) return readCandidate(key, candidate);
-    }
-    return schema[key].default;
-  }
+  return given;
 }
 
-function readCandidate<K extends ConfigurationKey>(
-  key: K,
-  candidate: Candidate,
-): ConfigurationValue<K> {
+/** The cast is safe, because the schema has a setting of the right type for each key. */
+function inSections(entries: readonly ConfigurationEntry[]): Configuration {
+  const configuration: Record<string, unknown> = {};
+  for (const { key, value } of entries) {
+    const [first = key, name] = key.split(".");
+    if (name === undefined) configuration[key] = value;
+    else configuration[first] = { ...(configuration[first] as object), [name]: value };
+  }
+  return configuration as unknown as Configuration;
+}
+
+function readCandidate(key: ConfigurationKey, candidate: Candidate): SettingValue {
   const { read, fault, allowed } = schema[key];
   const value = read(candidate.value);
   if (value !== undefined) return value;

@@ -1,3 +1,4 @@
+import { parseJson } from "../base/parse-json.ts";
 import { showValue } from "../base/shown-text.ts";
 
 /** A line and a column in a text. Both count from 1, as in editors. */
@@ -137,13 +138,9 @@ class Scanner {
   /** `JSON.parse` judges the escapes and control characters of a single string. */
   #string(): string | undefined {
     const start = this.offset;
-    const literal = this.#take(stringPattern);
-    try {
-      return String(JSON.parse(literal));
-    } catch {
-      this.offset = start;
-      return undefined;
-    }
+    const text = parseJson(this.#take(stringPattern));
+    if (text === undefined) this.offset = start;
+    return text as string | undefined;
   }
 
   #commaOrEnd(character: string | undefined): boolean {

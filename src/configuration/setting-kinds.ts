@@ -2,6 +2,7 @@ import { bareText } from "../base/bare-text.ts";
 import { parseDuration } from "../base/duration.ts";
 import { parseSize } from "../base/size.ts";
 import { expandPath, pathFault } from "../files/typed-path.ts";
+import { limits } from "../protocol/limits.ts";
 
 export type SettingValue = string | number | boolean | readonly string[];
 
@@ -103,10 +104,14 @@ export function fraction(options: NumberOptions): Setting<number> {
 }
 
 /** A setting for a duration. A number without a unit is in milliseconds. */
-export function duration(options: NumberOptions): Setting<number> {
-  const allowed = `${options.min} to ${options.max} milliseconds, or a text such as "30m"`;
+export function duration(options: {
+  readonly default: number;
+  readonly min?: number;
+}): Setting<number> {
+  const [min, max] = [options.min ?? 0, limits.durationMsMax];
+  const allowed = `${min} to ${max} milliseconds, or a text such as "30m"`;
   const parse = (given: string) => parseInteger(given) ?? parseDuration(given);
-  return number({ ...options, allowed, parse });
+  return number({ ...options, min, max, allowed, parse });
 }
 
 /** A setting for a size. A number without a unit is in bytes. */

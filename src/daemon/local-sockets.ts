@@ -3,7 +3,7 @@ import { OperatorError } from "../base/operator-error.ts";
 import type { Configuration } from "../configuration/configuration.ts";
 import { readPortAddress } from "../configuration/loopback-address.ts";
 import { readPasswordFile } from "../keys/password-file.ts";
-import { type LocalServer, type ServerOptions, startServer } from "../local/native/server.ts";
+import { type LocalServer, startServer } from "../local/native/server.ts";
 import { statsVerbs } from "../local/protocol/messages.ts";
 import { limits as redisLimits } from "../local/redis/limits.ts";
 import {
@@ -14,6 +14,7 @@ import {
 import type { SessionService } from "../local/service.ts";
 import { observedBySeveral } from "../local/shared-observer.ts";
 import { limits as socketLimits } from "../local/socket/limits.ts";
+import type { SocketAccess } from "../local/socket/socket-access.ts";
 import { daemonSocketPath } from "../local/socket/socket-path.ts";
 import { DroppedWriteWarnings } from "./health/dropped-write-warnings.ts";
 import { RefusalWarnings } from "./health/refusal-warnings.ts";
@@ -113,7 +114,7 @@ async function open(
       logoutRules: local.redisLogoutRules,
       path: local.redisSocket,
       port: port && { ...port, unauthenticatedMax },
-      access: { ...accessOf(local, "socket"), key: "local.redisSocket" },
+      access: accessOf(local, "redisSocket"),
     });
   }
   return {
@@ -186,10 +187,10 @@ function openFilesMax(): number {
 
 export function accessOf(
   local: Configuration["local"],
-  name: "socket" | "statsSocket",
-): NonNullable<ServerOptions["access"]> {
+  name: "socket" | "statsSocket" | "redisSocket",
+): SocketAccess {
   return {
-    mode: Number.parseInt(local[`${name}Mode`], 8),
+    mode: Number.parseInt(name === "statsSocket" ? local.statsSocketMode : local.socketMode, 8),
     directoryMode: Number.parseInt(local.directoryMode, 8),
     insecureDirectory: local.insecureDirectory,
     key: `local.${name}`,

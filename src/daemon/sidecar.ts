@@ -34,7 +34,7 @@ import { sessionService } from "./session-service.ts";
 import { watchEventLoop } from "./stats/event-loop-delay.ts";
 import { StoryTeller } from "./stats/session-story.ts";
 import { collectStats, type StatsSources } from "./stats/stats.ts";
-import { type BackingLink, makeBackingLink } from "./storage/backing-link.ts";
+import { BackingLink } from "./storage/backing-link.ts";
 import { Preload } from "./storage/preload.ts";
 import { makeSessionDisk } from "./storage/session-disk.ts";
 import { StateJobs } from "./storage/state-jobs.ts";
@@ -67,14 +67,14 @@ export async function startSidecar(options: {
 }): Promise<Sidecar> {
   const { configuration, credentialsDirectory, log, conditions = [] } = options;
   const node = resolveNodeName(configuration.node, hostname());
-  const { gossip, cluster, local, sessions } = configuration;
+  const { gossip, cluster, local, sessions, backing } = configuration;
   const chosen = chooseUplink(gossip);
   const keys = gossip.keyFile ? new NodeKeys(gossip.keyFile, credentialsDirectory) : undefined;
   const warnings = new Warnings(log);
   const ofNetwork = guardNetwork(gossip, chosen);
   const { failed, onCloned } = failureByClone();
   const boot = newBootId(Date.now());
-  const link = makeBackingLink(configuration, { boot, node, keys }, log);
+  const link = backing.url ? new BackingLink(configuration, { boot, node, keys }, log) : undefined;
   const settled = withEviction({ configuration, node, boot, chosen, keys: keys?.material, link });
   const driver: Driver = new Driver(
     driverOptions(settled, log, (event) => onEvent(event), onCloned),
@@ -159,10 +159,14 @@ function eventHandler(
   };
 }
 
+/** A cloned process fails. Both copies stop, since neither knows which is the original. */
 function failureByClone(): { failed: Promise<OperatorError>; onCloned: () => void } {
+  const fact =
+    "another process sends under the boot id of this one: a machine was copied while it ran";
+  const remedy = "Restart both copies, so that each gets its own boot id";
   let onCloned = (): void => {};
   const failed = new Promise<OperatorError>((resolve) => {
-    onCloned = () => resolve(cloned());
+    onCloned = () => resolve(new OperatorError("E_CLONED", fact, remedy));
   });
   return { failed, onCloned };
 }
@@ -250,15 +254,6 @@ function driverOptions(
     onCloned,
     onMoved: (address) => log.info("network_changed", { address }),
   };
-}
-
-/** The error for a cloned process. Both copies stop, since neither knows which is the original. */
-function cloned(): OperatorError {
-  return new OperatorError(
-    "E_CLONED",
-    "another process sends under the boot id of this one: a machine was copied while it ran",
-    "Restart both copies, so that each gets its own boot id",
-  );
 }
 
 /** The seed must be unpredictable, or an attacker could answer pings on behalf of dead peers. */

@@ -2,7 +2,11 @@ import { accessSync, constants, existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname, resolve } from "node:path";
 import { OperatorError } from "../base/operator-error.ts";
-import { type LoadedConfiguration, resolveNodeName } from "../configuration/configuration.ts";
+import {
+  type Configuration,
+  type LoadedConfiguration,
+  resolveNodeName,
+} from "../configuration/configuration.ts";
 import { LoopbackPort } from "../local/socket/loopback-port.ts";
 import { type SocketAccess, unusable } from "../local/socket/socket-access.ts";
 import { prepareDirectory } from "../local/socket/socket-directory.ts";
@@ -33,36 +37,21 @@ export async function checkStart({
   credentialsDirectory,
 }: LoadedConfiguration): Promise<Finding[]> {
   const { node, gossip, local, sessions } = configuration;
-  const steps: (() => readonly Warning[] | Promise<readonly Warning[]>)[] = [
-    () => {
-      resolveNodeName(node, hostname());
-      return [];
-    },
-    () => {
-      if (gossip.keyFile !== "") new NodeKeys(gossip.keyFile, credentialsDirectory);
-      return [];
-    },
-    () => {
-      guardDisk(sessions, gossip);
-      return [];
-    },
-    () => {
-      if (configuration.backing.url !== "") checkBacking(configuration);
-      return [];
-    },
-    () => checkNetwork(gossip),
+  const findings: Finding[] = [];
+  const steps: (() => unknown)[] = [
+    () => resolveNodeName(node, hostname()),
+    () => gossip.keyFile && new NodeKeys(gossip.keyFile, credentialsDirectory),
+    () => guardDisk(sessions, gossip),
+    () => configuration.backing.url && checkBacking(configuration),
+    async () => findings.push(...(await checkNetwork(gossip))),
     () => checkSocket(local.socket || daemonSocketPath(), accessOf(local, "socket")),
     () => checkSocket(local.statsSocket, accessOf(local, "statsSocket")),
-    () => {
-      const access = { ...accessOf(local, "socket"), key: "local.redisSocket" };
-      return checkSocket(local.redisSocket, access);
-    },
+    () => checkSocket(local.redisSocket, accessOf(local, "redisSocket")),
     () => checkPort(local),
   ];
-  const findings: Finding[] = [];
   for (const step of steps) {
     try {
-      findings.push(...(await step()));
+      await step();
     } catch (error) {
       if (!(error instanceof OperatorError)) throw error;
       findings.push({ code: error.code, text: error.message });
@@ -71,7 +60,7 @@ export async function checkStart({
   return findings;
 }
 
-async function checkNetwork(gossip: LoadedConfiguration["configuration"]["gossip"]) {
+async function checkNetwork(gossip: Configuration["gossip"]): Promise<Warning[]> {
   const chosen = chooseUplink(gossip);
   const ofNetwork = guardNetwork(gossip, chosen);
   const transport = await openTransport(uplinkOptions(gossip, chosen), () => {});
@@ -81,17 +70,16 @@ async function checkNetwork(gossip: LoadedConfiguration["configuration"]["gossip
   return warnings;
 }
 
-async function checkPort(local: LoadedConfiguration["configuration"]["local"]) {
+async function checkPort(local: Configuration["local"]): Promise<void> {
   const address = redisPortOf(local);
-  if (address === undefined) return [];
+  if (address === undefined) return;
   const refuse = (socket: { destroy(): void }) => socket.destroy();
   await (await LoopbackPort.open(address, "local.redisPort", refuse, () => {})).close();
-  return [];
 }
 
 /** Accepts a missing directory if the sidecar can create it. An empty path disables the socket. */
-async function checkSocket(path: string, access: SocketAccess): Promise<readonly Warning[]> {
-  if (path === "") return [];
+async function checkSocket(path: string, access: SocketAccess): Promise<void> {
+  if (path === "") return;
   let there = dirname(resolve(path));
   while (!existsSync(there)) there = dirname(there);
   prepareDirectory(there, access);
@@ -101,5 +89,4 @@ async function checkSocket(path: string, access: SocketAccess): Promise<readonly
     throw unusable(there, cause, access);
   }
   await findStale(path, access);
-  return [];
 }

@@ -1,7 +1,7 @@
 import { backOffMs } from "../base/back-off.ts";
 import type { Now } from "../base/now.ts";
 import type { Store } from "../core/store/store.ts";
-import type { Block, DeltaCodec } from "../protocol/delta-codec.ts";
+import type { Block } from "../protocol/delta-codec.ts";
 import type { SessionDelta } from "../session/record.ts";
 import type { BlockSealer } from "./block-seal.ts";
 import { journalName } from "./file-names.ts";
@@ -25,20 +25,12 @@ export type DiskWork =
 
 export interface DiskLogOptions {
   readonly store: Store;
-  readonly codec: DeltaCodec;
   /** The maximum time until a change is on disk. */
   readonly flushMs: number;
   /** Creates the sealer for one file, with a fresh salt. */
   readonly newSealer: () => BlockSealer;
   /** Called when an idle log gets new work. */
   readonly wake: () => void;
-}
-
-/** The reason why changes or snapshots cannot be written at present. */
-export interface DiskFault {
-  /** The system's error code, or `SLOW` if changes came faster than the disk could write them. */
-  readonly code: string;
-  readonly sinceMs: number;
 }
 
 /**
@@ -59,7 +51,7 @@ export interface DiskFault {
 export class DiskLog {
   readonly files = new FileSet();
   readonly #options: DiskLogOptions;
-  readonly #pending: PendingDeltas;
+  readonly #pending = new PendingDeltas();
   /** The times of the oldest pending change, and of the oldest change that is being written. */
   #pendingSinceMs = Number.POSITIVE_INFINITY;
   #writingSinceMs = Number.POSITIVE_INFINITY;
@@ -83,7 +75,7 @@ export class DiskLog {
   #soundFrom = 0;
   /** While snapshots are behind: how many more bytes went to journals than to snapshots. */
   #journalLead = 0;
-  #fault: DiskFault | undefined;
+  #fault: string | undefined;
   #retryAtMs = Number.NEGATIVE_INFINITY;
   #retries = 0;
   #keepAliveDueMs = Number.POSITIVE_INFINITY;
@@ -91,7 +83,6 @@ export class DiskLog {
 
   constructor(options: DiskLogOptions) {
     this.#options = options;
-    this.#pending = new PendingDeltas(options.codec);
   }
 
   /** Starts writing changes to new files beside the given ones. Snapshots wait for `begin`. */
@@ -130,7 +121,8 @@ export class DiskLog {
     this.#keepAliveDueMs = Number.NEGATIVE_INFINITY;
   }
 
-  get fault(): DiskFault | undefined {
+  /** Why nothing can be written: the system's error code, or `SLOW` if the disk cannot keep up. */
+  get fault(): string | undefined {
     return this.#fault;
   }
 
@@ -153,7 +145,7 @@ export class DiskLog {
     return Math.max(0, nowMs - Math.min(this.#pendingSinceMs, this.#writingSinceMs));
   }
 
-  /** When to call `next` again if it returned emptyContent, unless `wake` is called earlier. */
+  /** When to call `next` again if it returned undefined, unless `wake` is called earlier. */
   get dueMs(): number {
     if (this.#isClosing) return Number.POSITIVE_INFINITY;
     if (!this.#isJournaling) return this.#retryAtMs;
@@ -274,13 +266,13 @@ export class DiskLog {
 
   /** Pending changes go to the new journal, and are in the snapshot as well. */
   #beginSnapshot(): void {
-    const { store, codec, newSealer } = this.#options;
+    const { store, newSealer } = this.#options;
     this.#isJournaling = true;
     this.#number += 1;
     this.#journal = undefined;
     this.#isCovered = false;
     const { range } = this.files.oldest;
-    this.#snapshot = new Snapshot(this.#number, range, store, codec, newSealer());
+    this.#snapshot = new Snapshot(this.#number, range, store, newSealer());
   }
 
   #abortSnapshot(): void {
@@ -324,7 +316,7 @@ export class DiskLog {
 
   #pauseAfter(code: string): void {
     this.#abortSnapshot();
-    this.#fault = { code, sinceMs: this.#fault?.sinceMs ?? this.#nowMs };
+    this.#fault = code;
     this.#retryAtMs =
       this.#nowMs + backOffMs(limits.diskRetryMs, this.#retries++, limits.diskRetryMsMax);
   }

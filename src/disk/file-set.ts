@@ -56,10 +56,6 @@ export class FileSet {
     return { range: newest.indexOf(number), number };
   }
 
-  get kept(): readonly string[] {
-    return [...this.#kept];
-  }
-
   get count(): number {
     return this.#files.size;
   }

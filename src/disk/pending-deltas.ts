@@ -1,16 +1,13 @@
-import type { Block, DeltaCodec, DeltaPacker } from "../protocol/delta-codec.ts";
+import type { Block } from "../protocol/delta-codec.ts";
 import type { SessionDelta } from "../session/record.ts";
+import { deltaCodec } from "../wire/delta-codec.ts";
 import { limits } from "./limits.ts";
 
 /** Holds the changes that are not on disk yet. It packs them at once, as records keep changing. */
 export class PendingDeltas {
-  readonly #packer: DeltaPacker;
+  readonly #packer = deltaCodec.packer();
   #full: Uint8Array[] = [];
   #fullBytes = 0;
-
-  constructor(codec: DeltaCodec) {
-    this.#packer = codec.packer();
-  }
 
   get bytes(): number {
     return this.#fullBytes + (this.#packer.count > 0 ? this.#packer.bytes : 0);

@@ -1,5 +1,4 @@
 import type { Store } from "../core/store/store.ts";
-import type { DeltaCodec } from "../protocol/delta-codec.ts";
 import type { BlockSealer } from "./block-seal.ts";
 import { snapshotName } from "./file-names.ts";
 import { limits } from "./limits.ts";
@@ -18,11 +17,11 @@ export class Snapshot {
   #isOver = false;
   pauseUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(number: number, range: number, store: Store, codec: DeltaCodec, sealer: BlockSealer) {
+  constructor(number: number, range: number, store: Store, sealer: BlockSealer) {
     this.sealer = sealer;
     this.part = snapshotName(number, range, "part");
     this.name = snapshotName(number, range, "snapshot");
-    this.#blocks = walkState(store, codec.packer(), range);
+    this.#blocks = walkState(store, range);
   }
 
   /** Returns the next bytes to append and whether to sync them, or undefined at the end. */

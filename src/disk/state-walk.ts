@@ -1,7 +1,7 @@
 import { leafCount } from "../core/store/digest/digest-trie.ts";
 import type { Store } from "../core/store/store.ts";
-import type { DeltaPacker } from "../protocol/delta-codec.ts";
 import { wholeDelta } from "../session/record.ts";
+import { deltaCodec } from "../wire/delta-codec.ts";
 import { limits } from "./limits.ts";
 
 const everything = { level: 0, prefix: 0 };
@@ -10,11 +10,8 @@ const everything = { level: 0, prefix: 0 };
  * Yields the records of a store, or of one range, as blocks. The store may change between blocks.
  * The caller must save changes to records that were already visited, as for a joining peer.
  */
-export function* walkState(
-  store: Store,
-  packer: DeltaPacker,
-  range?: number,
-): Generator<Uint8Array> {
+export function* walkState(store: Store, range?: number): Generator<Uint8Array> {
+  const packer = deltaCodec.packer();
   const leaves = leafCount / limits.diskRanges;
   const end = range === undefined ? leafCount : (range + 1) * leaves;
   for (let leaf = store.nextLeaf((range ?? 0) * leaves, end); leaf < end; ) {

@@ -23,7 +23,7 @@ const heading = `# Keys of a sessioncast cluster: the same file on every node.
 export function newKeyFile(draw: DrawKey = drawKey): Edited {
   const identity = draw();
   const use = drawDistinct([identity], draw);
-  const text = `${heading}\nidentity ${hex(identity)}\nuse ${hex(use)}\n`;
+  const text = `${heading}\nidentity ${identity.toString("hex")}\nuse ${use.toString("hex")}\n`;
   return { text, fingerprint: nameOfKey(use) };
 }
 
@@ -33,7 +33,7 @@ export function addKey(text: string, file: string, draw: DrawKey = drawKey): Edi
   const present = lines.map(({ key }) => key);
   const key = drawDistinct(present, draw);
   const separator = text.endsWith("\n") ? "" : "\n";
-  const added = `${text}${separator}open ${hex(key)}\n`;
+  const added = `${text}${separator}open ${key.toString("hex")}\n`;
   // Parsing the result throws if the file now has too many keys.
   readKeyLines(added, file);
   return { text: added, fingerprint: nameOfKey(key) };
@@ -86,8 +86,4 @@ function drawDistinct(present: readonly Buffer[], draw: DrawKey): Buffer {
     const key = draw();
     if (!present.some((other) => sameMark(key, other))) return key;
   }
-}
-
-function hex(key: Buffer): string {
-  return key.toString("hex");
 }

@@ -17,6 +17,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
+import { codeOf } from "../base/error-code.ts";
 import { OperatorError } from "../base/operator-error.ts";
 import { shellWord } from "../base/shell-word.ts";
 import { isTrusted, makeWithMode } from "../files/permissions.ts";
@@ -196,7 +197,7 @@ function requireUnchanged({ path, real, found }: Secret): void {
 }
 
 function unreadable(path: string, cause: unknown): OperatorError {
-  const code = codeOf(cause);
+  const code = codeOf(cause) ?? "unknown error";
   const remedy =
     code === "ENOENT"
       ? `Copy it from a node that has it, or make a new one: sessioncast keygen ${shellWord(path)}`
@@ -221,12 +222,8 @@ function exists(path: string, cause: unknown): OperatorError {
 function unwritable(path: string, cause: unknown): OperatorError {
   return new OperatorError(
     "E_KEY_FILE",
-    `the key file ${path} cannot be written (${codeOf(cause)})`,
+    `the key file ${path} cannot be written (${codeOf(cause) ?? "unknown error"})`,
     "Name a file in a directory that this user may write to, or run the command as root",
     { cause },
   );
-}
-
-function codeOf(cause: unknown): string {
-  return cause instanceof Error && "code" in cause ? String(cause.code) : "unknown error";
 }

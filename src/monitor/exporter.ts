@@ -2,13 +2,14 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { codeOf } from "../base/error-code.ts";
 import { OperatorError } from "../base/operator-error.ts";
 import { History } from "./history.ts";
 import { limits } from "./limits.ts";
 import { metricsOf } from "./metrics.ts";
 import { contentTypes, formatMetrics } from "./open-metrics.ts";
 import { askReport, type Report } from "./problems.ts";
-import { codeOf } from "./remedies.ts";
 import { statusOf } from "./status.ts";
 
 export interface ExporterOptions {
@@ -37,18 +38,19 @@ interface Answer {
  */
 export async function startExporter(options: ExporterOptions): Promise<Exporter> {
   const { host, port } = options;
-  const poller = new Poller(options.ask);
-  const pages = pagesOf(poller);
+  const report = sharedReports(options.ask);
+  const history = new History();
+  const pages = pagesOf(report, history);
   const server = createServer((request, response) => {
     void answer(request, host, pages).then((found) => send(response, request, found));
   });
   server.maxConnections = limits.exporterConnectionsMax;
   await listen(server, host, port);
-  const sampling = setInterval(() => void poller.sample(), limits.historyEveryMs);
-  void poller.sample();
-  const address = server.address();
+  const sample = async () => history.add((await report()).stats, performance.now());
+  const sampling = setInterval(() => void sample(), limits.historyEveryMs);
+  void sample();
   return {
-    port: typeof address === "object" ? (address?.port ?? port) : port,
+    port: (server.address() as AddressInfo).port,
     async close() {
       clearInterval(sampling);
       server.closeAllConnections();
@@ -68,39 +70,26 @@ async function listen(server: Server, host: string, port: number): Promise<void>
   }
 }
 
-/** Polls the sidecar. Requests that arrive at about the same time share one `stats` call. */
-class Poller {
-  readonly history = new History();
-  readonly #ask: ExporterOptions["ask"];
-  #latest: Promise<Report> | undefined;
-  #askedMs = Number.NEGATIVE_INFINITY;
-
-  constructor(ask: ExporterOptions["ask"]) {
-    this.#ask = ask;
-  }
-
-  report(): Promise<Report> {
+/** Wraps `ask`, so that requests that arrive at about the same time share one `stats` call. */
+function sharedReports(ask: ExporterOptions["ask"]): () => Promise<Report> {
+  let latest: Promise<Report> | undefined;
+  let askedMs = Number.NEGATIVE_INFINITY;
+  return () => {
     const nowMs = performance.now();
-    if (this.#latest === undefined || nowMs >= this.#askedMs + limits.exporterFreshMs) {
-      this.#latest = askReport(this.#ask);
-      this.#askedMs = nowMs;
+    if (latest === undefined || nowMs >= askedMs + limits.exporterFreshMs) {
+      latest = askReport(ask);
+      askedMs = nowMs;
     }
-    return this.#latest;
-  }
-
-  /** Adds the current figures to the charts. */
-  async sample(): Promise<void> {
-    const { stats } = await this.report();
-    this.history.add(stats, performance.now());
-  }
+    return latest;
+  };
 }
 
 type Pages = ReadonlyMap<string, (request: IncomingMessage) => Answer | Promise<Answer>>;
 
-function pagesOf(poller: Poller): Pages {
+function pagesOf(report: () => Promise<Report>, { charts }: History): Pages {
   const page = statusPage();
   const probe = (of: (report: Report) => boolean) => async (): Promise<Answer> => {
-    const passes = of(await poller.report());
+    const passes = of(await report());
     return { type: "text/plain", body: passes ? "ok\n" : "no\n", code: passes ? 200 : 503 };
   };
   return new Map<string, (request: IncomingMessage) => Answer | Promise<Answer>>([
@@ -112,15 +101,14 @@ function pagesOf(poller: Poller): Pages {
       async ({ headers }) => {
         const wantsOpenMetrics = headers.accept?.includes("application/openmetrics-text") ?? false;
         const format = wantsOpenMetrics ? "openmetrics" : "prometheus";
-        const body = formatMetrics(metricsOf(await poller.report()), format);
+        const body = formatMetrics(metricsOf(await report()), format);
         return { type: contentTypes[format], body };
       },
     ],
     [
       "/status.json",
       async () => {
-        const { charts } = poller.history;
-        const status = statusOf(await poller.report(), { charts, everyMs: limits.historyEveryMs });
+        const status = statusOf(await report(), { charts, everyMs: limits.historyEveryMs });
         return { type: "application/json", body: JSON.stringify(status) };
       },
     ],

@@ -103,6 +103,11 @@ const counters: readonly Row[] = [
     "clients_dropped",
     "Local clients disconnected for not reading replies.",
   ],
+  [
+    "pacing.limitedMs",
+    "send_limited_seconds",
+    "Time during which the send rate limit delayed changes.",
+  ],
 ];
 
 const gauges: readonly Row[] = [
@@ -134,17 +139,6 @@ const gauges: readonly Row[] = [
   ["local.clients", "clients", "Connected local clients."],
   ["memory.residentBytes", "resident_memory_bytes", "Resident memory of the sidecar."],
   ["memory.heapUsedBytes", "heap_used_bytes", "JavaScript heap used by the sidecar."],
-];
-
-/** These are converted from milliseconds to seconds, the unit that Prometheus expects. */
-const secondCounters: readonly Row[] = [
-  [
-    "pacing.limitedMs",
-    "send_limited_seconds",
-    "Time during which the send rate limit delayed changes.",
-  ],
-];
-const secondGauges: readonly Row[] = [
   ["uptimeMs", "uptime_seconds", "Time since the sidecar started."],
   ["pacing.lagMs", "replication_lag_seconds", "Age of the oldest change not yet sent to peers."],
   [
@@ -177,11 +171,12 @@ export function metricsOf({ stats, problems }: Report): Family[] {
     [...codes].map(([code, severity]) => ({ labels: { code, severity }, value: 1 })),
   );
   if (stats === undefined) return [up, warnings];
-  const from = (rows: readonly Row[], type: Family["type"], factor = 1) => {
+  const from = (rows: readonly Row[], type: Family["type"]) => {
     return rows.flatMap(([path, name, help]) => {
       const value = path.split(".").reduce<unknown>((at, key) => recordOf(at)[key], stats);
       if (typeof value !== "number" && typeof value !== "boolean") return [];
-      const samples = [{ value: Number(value) * factor }];
+      // Prometheus expects times in seconds.
+      const samples = [{ value: Number(value) * (path.endsWith("Ms") ? 1e-3 : 1) }];
       return [{ name: `sessioncast_${name}`, type, help, samples }];
     });
   };
@@ -193,9 +188,7 @@ export function metricsOf({ stats, problems }: Report): Family[] {
     gauge("build_info", "Always 1; the labels identify the sidecar.", [{ labels, value: 1 }]),
     gauge("ready", "1 if the node is ready.", [{ value: state === "ready" ? 1 : 0 }]),
     ...from(gauges, "gauge"),
-    ...from(secondGauges, "gauge", 1e-3),
     ...from(counters, "counter"),
-    ...from(secondCounters, "counter", 1e-3),
     ...waitMetrics(recordOf(stats.waits)),
     ...processMetrics(stats),
     ...peerMetrics(stats),

@@ -1,4 +1,5 @@
 import { existsSync } from "node:fs";
+import { codeOf } from "../base/error-code.ts";
 import { shellWord } from "../base/shell-word.ts";
 import { socketCandidates } from "../local/socket/socket-path.ts";
 
@@ -58,10 +59,6 @@ export function isServiceDown({ cause }: Error): boolean {
   if (!(cause instanceof Error && "address" in cause)) return false;
   const isAbsent = codeOf(cause) === "ENOENT" || codeOf(cause) === "ECONNREFUSED";
   return isAbsent && socketCandidates().includes(String(cause.address)) && existsSync(unitFile);
-}
-
-export function codeOf(cause: unknown): string | undefined {
-  return cause instanceof Error && "code" in cause ? String(cause.code) : undefined;
 }
 
 /** Returns advice for a missing socket, and points to a default socket if one exists. */

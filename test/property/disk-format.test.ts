@@ -5,7 +5,6 @@ import { blockStep } from "../../src/disk/block-head.ts";
 import { walkState } from "../../src/disk/state-walk.ts";
 import { ownerName } from "../../src/session/record.ts";
 import { stampTimeOf } from "../../src/session/stamp.ts";
-import { deltaCodec } from "../../src/wire/delta-codec.ts";
 import { fc, tries } from "../support/generators/seeded-fast-check.ts";
 import { type DeltaRanges, deltas } from "../support/generators/session-arbitraries.ts";
 import { deltasIn, scan, scannerOf, sealerOf } from "../support/replica/disk-blocks.ts";
@@ -33,7 +32,7 @@ test("a state keeps its digest when written and read back", () => {
         store.apply({ ...delta, attributes: [...delta.attributes] }, startMs);
       }
       const sealer = sealerOf(1);
-      const blocks = [...walkState(store, deltaCodec.packer())];
+      const blocks = [...walkState(store)];
       const file = Buffer.concat([
         ...blocks.map((block) => sealer.seal(block, startMs)),
         sealer.seal(Buffer.alloc(0), startMs, true),

@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import type { EventEmitter } from "node:events";
+import { assign } from "../../base/assign.ts";
 import type { Session } from "../../client/connect.ts";
 import { type Attribute, attributesOf, Json, withAttributes } from "../engine/attributes.ts";
 import { Baseline } from "../engine/baseline.ts";
@@ -11,7 +12,7 @@ import { type SharedOptions, sharedEngine } from "../engine/shared-engine.ts";
 import type { StoreOptions } from "../engine/store-options.ts";
 import { limits } from "../limits.ts";
 import { afterFirstLogin, digestsOf, guestValuesFor } from "../login/double-click.ts";
-import { assign, formerOwnerName, Inheritance, lastOwnerOf } from "../login/inheritance.ts";
+import { formerOwnerName, Inheritance, lastOwnerOf } from "../login/inheritance.ts";
 import { digestOf } from "../login/rotations.ts";
 import { asDuration, durationMsMax } from "./cookie-session.ts";
 

@@ -21,34 +21,30 @@ const pageMax = 100;
 
 /** Applies a store's prefix to session ids and owners, and finds the sessions of that store. */
 export class Namespace {
+  readonly prefix: string;
   readonly #client: Client;
-  readonly #prefix: string;
 
   constructor(client: Client, prefix: string) {
     this.#client = client;
-    this.#prefix = prefix;
-  }
-
-  get prefix(): string {
-    return this.#prefix;
+    this.prefix = prefix;
   }
 
   /** The value of the `markName` attribute. A store without a prefix owns all, and has none. */
   get mark(): string | undefined {
-    return this.#prefix === "" ? undefined : this.#prefix;
+    return this.prefix === "" ? undefined : this.prefix;
   }
 
   idOf(id: string): string {
-    return this.#prefix + id;
+    return this.prefix + id;
   }
 
   /** Prefixes a user id, since two apps on one cluster may each have a user 1. */
   ownerOf(owner: string): string {
-    return this.#prefix === "" ? owner : `${this.#prefix}:${owner}`;
+    return this.prefix === "" ? owner : `${this.prefix}:${owner}`;
   }
 
   async count(): Promise<number> {
-    if (this.#prefix === "") return this.#client.count();
+    if (this.prefix === "") return this.#client.count();
     let count = 0;
     for await (const ids of this.#pages()) count += (await this.#own(ids)).length;
     return count;
@@ -58,14 +54,14 @@ export class Namespace {
   async *each(owner?: string): AsyncGenerator<Session> {
     for await (const ids of this.#pages(owner && this.ownerOf(owner))) {
       for (const session of await this.#own(ids)) {
-        yield { ...session, id: session.id.slice(this.#prefix.length) };
+        yield { ...session, id: session.id.slice(this.prefix.length) };
       }
     }
   }
 
   async clear(options: AckOptions): Promise<void> {
     for await (const ids of this.#pages()) {
-      const own = this.#prefix === "" ? ids : (await this.#own(ids)).map(({ id }) => id);
+      const own = this.prefix === "" ? ids : (await this.#own(ids)).map(({ id }) => id);
       await Promise.all(own.map((id) => this.#client.destroy(id, options)));
     }
   }
@@ -74,7 +70,7 @@ export class Namespace {
   async *#pages(owner?: string): AsyncGenerator<string[]> {
     let cursor: string | undefined;
     do {
-      const page = await this.#client.list({ prefix: this.#prefix, owner, cursor, limit: pageMax });
+      const page = await this.#client.list({ prefix: this.prefix, owner, cursor, limit: pageMax });
       yield page.sessions.map(({ id }) => id);
       cursor = page.cursor;
     } while (cursor !== undefined);
@@ -85,7 +81,7 @@ export class Namespace {
     const sessions = await Promise.all(ids.map((id) => this.#read(id)));
     return sessions.flatMap((session) => {
       const mark = session?.attributes[markName];
-      const isOwn = mark === undefined || this.#prefix === "" || mark === this.#prefix;
+      const isOwn = mark === undefined || this.prefix === "" || mark === this.prefix;
       return session !== undefined && isOwn ? [session] : [];
     });
   }

@@ -1,11 +1,11 @@
 import type { EventEmitter } from "node:events";
 import { isDeepStrictEqual } from "node:util";
+import { codeOf } from "../../base/error-code.ts";
 import {
   Client,
   type DestroyAllResult,
   isUnavailable,
   type Session,
-  SessioncastError,
   type WriteResult,
 } from "../../client/connect.ts";
 import { warnOnce, wrongOption } from "../../client/option-values.ts";
@@ -464,8 +464,4 @@ export class SessionEngine {
       this.#events.emit(dropped, error);
     }
   }
-}
-
-function codeOf(error: unknown): string | undefined {
-  return error instanceof SessioncastError ? error.code : undefined;
 }

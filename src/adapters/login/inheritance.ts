@@ -1,3 +1,4 @@
+import { assign } from "../../base/assign.ts";
 import type { Session } from "../../client/connect.ts";
 import { attributeOf } from "../engine/attributes.ts";
 import type { Baseline, Owner } from "../engine/baseline.ts";
@@ -61,12 +62,6 @@ export class Inheritance {
 export function lastOwnerOf(stored: Session, ownerNow: Owner | undefined): string | undefined {
   const former = stored.attributes[formerOwnerName];
   return ownerNow ?? stored.owner ?? (typeof former === "string" ? former : undefined);
-}
-
-/** Unlike `data[name] = value`, this is safe for the name `__proto__`. */
-export function assign(data: object, name: string, value: unknown): void {
-  const plain = { value, writable: true, enumerable: true, configurable: true };
-  Object.defineProperty(data, name, plain);
 }
 
 /** React reports an error in development if a client component is given an object with a symbol. */

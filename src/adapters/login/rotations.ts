@@ -1,10 +1,6 @@
 import { createHash } from "node:crypto";
-import {
-  type Client,
-  isUnavailable,
-  type Session,
-  SessioncastError,
-} from "../../client/connect.ts";
+import { codeOf } from "../../base/error-code.ts";
+import { type Client, isUnavailable, type Session } from "../../client/connect.ts";
 import { Baseline, type Owner } from "../engine/baseline.ts";
 import { type Namespace, notePrefix } from "../engine/namespace.ts";
 import { RecentMap } from "../engine/recent-map.ts";
@@ -207,7 +203,7 @@ export function digestOf(text: string): string {
 
 /** A login must not fail because another has created the record, or hundreds have filled it. */
 function ignoreFullOrTaken(error: unknown): undefined {
-  const code = error instanceof SessioncastError ? error.code : undefined;
+  const code = codeOf(error);
   if (code !== "SESSIONCAST_CONFLICT" && code !== "SESSIONCAST_TOO_LARGE") throw error;
 }
 

@@ -1,4 +1,4 @@
-import type { ArgumentsCamelCase, Argv, Options } from "yargs";
+import type { ArgumentsCamelCase, Argv, InferredOptionTypes, Options } from "yargs";
 
 /** The parts of a command's definition that are needed before yargs parses the arguments. */
 export interface CommandWords {
@@ -11,11 +11,16 @@ export interface CommandWords {
   readonly wrapsProgram?: boolean;
 }
 
-export interface Command<Arguments> extends CommandWords {
+/** The handler gets the values of `Flags`, which are its options, and those of `Positionals`. */
+export interface Command<Flags extends CommandWords["options"], Positionals = object>
+  extends CommandWords {
+  readonly options: Flags;
   readonly describe: string;
   /** Adds the positional arguments and the examples. */
   readonly builder: (yargs: Argv) => Argv;
-  readonly handler: (argv: ArgumentsCamelCase<Arguments>) => Promise<void>;
+  readonly handler: (
+    argv: ArgumentsCamelCase<InferredOptionTypes<Flags> & Positionals>,
+  ) => Promise<void>;
 }
 
 export function takesPositionals({ command }: CommandWords): boolean {

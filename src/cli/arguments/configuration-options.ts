@@ -22,10 +22,8 @@ export const configurationOptions = {
   "log-level": stringOption("debug, info, warn or error"),
 } as const satisfies Record<string, Options>;
 
-export type ConfigurationArguments = InferredOptionTypes<typeof configurationOptions>;
-
 export async function loadFromArguments(
-  argv: ConfigurationArguments,
+  argv: InferredOptionTypes<typeof configurationOptions>,
 ): Promise<LoadedConfiguration> {
   const { loadConfiguration } = await import("../../configuration/configuration.ts");
   return loadConfiguration({

@@ -1,9 +1,5 @@
 import type { Command } from "../arguments/command.ts";
-import {
-  type ConfigurationArguments,
-  configurationOptions,
-  loadFromArguments,
-} from "../arguments/configuration-options.ts";
+import { configurationOptions, loadFromArguments } from "../arguments/configuration-options.ts";
 import { jsonOption } from "../arguments/shared-options.ts";
 import { formatDuration, formatSize, printable } from "../output/format.ts";
 import { print, printJson } from "../output/output.ts";
@@ -11,7 +7,7 @@ import { formatTable } from "../output/table.ts";
 
 const options = { ...configurationOptions, ...jsonOption };
 
-export const configCommand: Command<ConfigurationArguments & { readonly json: boolean }> = {
+export const configCommand: Command<typeof options> = {
   command: "config",
   options,
   describe: "Show every setting with its value and source",

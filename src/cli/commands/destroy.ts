@@ -1,4 +1,3 @@
-import type { InferredOptionTypes } from "yargs";
 import type { Command } from "../arguments/command.ts";
 import { idPositional, sessionOptions } from "../arguments/shared-options.ts";
 import { print, printJson } from "../output/output.ts";
@@ -6,9 +5,7 @@ import { printNoSession } from "../output/session-output.ts";
 import { idField, shownId } from "../output/short-id.ts";
 import { logRemoval, resolveId, withClient } from "../sidecar-client.ts";
 
-type Arguments = InferredOptionTypes<typeof sessionOptions> & { readonly id: string };
-
-export const destroyCommand: Command<Arguments> = {
+export const destroyCommand: Command<typeof sessionOptions, { id: string }> = {
   command: "destroy <id>",
   synonyms: ["delete", "del", "remove", "rm"],
   options: sessionOptions,

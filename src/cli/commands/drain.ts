@@ -1,4 +1,3 @@
-import type { InferredOptionTypes, Options } from "yargs";
 import { OperatorError } from "../../base/operator-error.ts";
 import { isUp, presentPeers } from "../../monitor/present-peers.ts";
 import { type Fields, numberOf, recordOf } from "../../monitor/report-fields.ts";
@@ -15,9 +14,9 @@ const options = {
     ...stringOption("Fail after this time, such as 90s or 10m; 0 checks once"),
     default: "2m",
   },
-} as const satisfies Record<string, Options>;
+} as const;
 
-export const drainCommand: Command<InferredOptionTypes<typeof options>> = {
+export const drainCommand: Command<typeof options> = {
   command: "drain",
   options,
   describe: "Wait until this node can stop without losing sessions",

@@ -1,5 +1,4 @@
 import { once } from "node:events";
-import type { InferredOptionTypes, Options } from "yargs";
 import { type Command, UsageError } from "../arguments/command.ts";
 import { socketOption, stringOption } from "../arguments/shared-options.ts";
 import { print } from "../output/output.ts";
@@ -12,9 +11,9 @@ const options = {
     ...stringOption("Address to listen on; there is no authentication"),
     default: "127.0.0.1",
   },
-} as const satisfies Record<string, Options>;
+} as const;
 
-export const exporterCommand: Command<InferredOptionTypes<typeof options>> = {
+export const exporterCommand: Command<typeof options> = {
   command: "exporter",
   options,
   describe: "Serve the status page and Prometheus metrics over HTTP",

@@ -1,13 +1,10 @@
-import type { InferredOptionTypes } from "yargs";
 import type { Command } from "../arguments/command.ts";
 import { idPositional, sessionOptions } from "../arguments/shared-options.ts";
 import { printJson } from "../output/output.ts";
 import { printNoSession, printSession, sessionJson } from "../output/session-output.ts";
 import { resolveId, withClient } from "../sidecar-client.ts";
 
-type Arguments = InferredOptionTypes<typeof sessionOptions> & { readonly id: string };
-
-export const getCommand: Command<Arguments> = {
+export const getCommand: Command<typeof sessionOptions, { id: string }> = {
   command: "get <id>",
   synonyms: ["show"],
   options: sessionOptions,

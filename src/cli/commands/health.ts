@@ -1,4 +1,3 @@
-import type { InferredOptionTypes, Options } from "yargs";
 import type { Command } from "../arguments/command.ts";
 import { socketOption } from "../arguments/shared-options.ts";
 import { isHealthy } from "../health-probe.ts";
@@ -6,9 +5,9 @@ import { isHealthy } from "../health-probe.ts";
 const options = {
   ...socketOption,
   ready: { type: "boolean", default: false, describe: "Also require the node to be ready" },
-} as const satisfies Record<string, Options>;
+} as const;
 
-export const healthCommand: Command<InferredOptionTypes<typeof options>> = {
+export const healthCommand: Command<typeof options> = {
   command: "health",
   synonyms: ["alive"],
   options,

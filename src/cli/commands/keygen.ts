@@ -1,4 +1,4 @@
-import type { InferredOptionTypes, Options } from "yargs";
+import type { InferredOptionTypes } from "yargs";
 import { shellWord } from "../../base/shell-word.ts";
 import { requirePath } from "../../files/typed-path.ts";
 import { type Command, UsageError } from "../arguments/command.ts";
@@ -10,11 +10,9 @@ const options = {
   add: { type: "boolean", describe: "Rotation step 1: add a key that only decrypts" },
   use: stringOption("Step 2: encrypt with this key (a fingerprint)"),
   retire: stringOption("Step 3: remove this key (a fingerprint)"),
-} as const satisfies Record<string, Options>;
+} as const;
 
-type Arguments = InferredOptionTypes<typeof options> & { readonly file?: string | undefined };
-
-export const keygenCommand: Command<Arguments> = {
+export const keygenCommand: Command<typeof options, { file?: string }> = {
   command: "keygen [file]",
   options,
   describe: "Create the key file for a new cluster, or rotate its keys",
@@ -55,7 +53,7 @@ async function create(file: string): Promise<void> {
   );
 }
 
-async function change(file: string, argv: Arguments): Promise<void> {
+async function change(file: string, argv: InferredOptionTypes<typeof options>): Promise<void> {
   const { editKeyFile } = await import("../../keys/key-file.ts");
   const { addKey, retireKey, useKey } = await import("../../keys/key-file-edit.ts");
   const say = (fact: string) => print([fact, ...nextSteps()].join("\n"));

@@ -1,4 +1,3 @@
-import type { InferredOptionTypes, Options } from "yargs";
 import type { Command } from "../arguments/command.ts";
 import {
   fullOption,
@@ -23,9 +22,9 @@ const options = {
   owner: stringOption("Only sessions of this user"),
   limit: { ...stringOption("Maximum number of sessions to show"), default: String(limitDefault) },
   ...fullOption,
-} as const satisfies Record<string, Options>;
+} as const;
 
-export const listCommand: Command<InferredOptionTypes<typeof options>> = {
+export const listCommand: Command<typeof options> = {
   command: "list",
   synonyms: ["ls"],
   options,
@@ -39,7 +38,7 @@ export const listCommand: Command<InferredOptionTypes<typeof options>> = {
   handler: async (argv) => {
     const limit = readPositiveInteger("limit", argv.limit);
     const { listing, total } = await withClient(argv.socket, async (client) => ({
-      listing: await listSessions({ client, prefix: argv.prefix, owner: argv.owner, limit }),
+      listing: await listSessions(client, { prefix: argv.prefix, owner: argv.owner }, limit),
       total: await client.count(),
     }));
     if (argv.json) printJson({ ...listingJson(listing, argv.full), total });

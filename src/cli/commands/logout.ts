@@ -1,4 +1,3 @@
-import type { InferredOptionTypes, Options } from "yargs";
 import { betterAuthPrefix } from "../../local/redis/sessions/libraries.ts";
 import type { Command } from "../arguments/command.ts";
 import { jsonOption, socketOption, stringOption } from "../arguments/shared-options.ts";
@@ -11,12 +10,10 @@ const options = {
   ...jsonOption,
   prefix: stringOption("The prefix that the app's store uses"),
   except: stringOption("Id of a session to keep"),
-} as const satisfies Record<string, Options>;
+} as const;
 const betterAuthIdLengthMax = 64;
 
-type Arguments = InferredOptionTypes<typeof options> & { readonly owner: string };
-
-export const logoutCommand: Command<Arguments> = {
+export const logoutCommand: Command<typeof options, { owner: string }> = {
   command: "logout <owner>",
   options,
   describe: "Delete all of a user's sessions on all nodes (exit code 1 if some may remain)",

@@ -1,10 +1,9 @@
-import type { InferredOptionTypes } from "yargs";
 import type { Command } from "../arguments/command.ts";
 import { socketOption } from "../arguments/shared-options.ts";
 import { print } from "../output/output.ts";
 import { readStats } from "../sidecar-client.ts";
 
-export const metricsCommand: Command<InferredOptionTypes<typeof socketOption>> = {
+export const metricsCommand: Command<typeof socketOption> = {
   command: "metrics",
   options: socketOption,
   describe: "Print Prometheus metrics in the OpenMetrics format",

@@ -1,4 +1,3 @@
-import type { InferredOptionTypes, Options } from "yargs";
 import { presentPeers } from "../../monitor/present-peers.ts";
 import { listOf } from "../../monitor/report-fields.ts";
 import type { Command } from "../arguments/command.ts";
@@ -12,11 +11,11 @@ const options = {
   ...socketOption,
   ...jsonOption,
   all: { type: "boolean", default: false, describe: "Show every field of each peer" },
-} as const satisfies Record<string, Options>;
+} as const;
 
 const columnsMax = 100;
 
-export const peersCommand: Command<InferredOptionTypes<typeof options>> = {
+export const peersCommand: Command<typeof options> = {
   command: "peers",
   synonyms: ["nodes", "members"],
   options,

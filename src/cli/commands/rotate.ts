@@ -1,4 +1,3 @@
-import type { InferredOptionTypes } from "yargs";
 import type { Command } from "../arguments/command.ts";
 import { idPositional, sessionOptions } from "../arguments/shared-options.ts";
 import { print, printJson } from "../output/output.ts";
@@ -6,12 +5,7 @@ import { printNoSession } from "../output/session-output.ts";
 import { idField, shownId } from "../output/short-id.ts";
 import { resolveId, withClient } from "../sidecar-client.ts";
 
-type Arguments = InferredOptionTypes<typeof sessionOptions> & {
-  readonly id: string;
-  readonly newId: string;
-};
-
-export const rotateCommand: Command<Arguments> = {
+export const rotateCommand: Command<typeof sessionOptions, { id: string; newId: string }> = {
   command: "rotate <id> <newId>",
   synonyms: ["rename", "mv"],
   options: sessionOptions,

@@ -1,6 +1,6 @@
-import type { InferredOptionTypes, Options } from "yargs";
-import type { Client, SessioncastErrorCode } from "../../client/connect.ts";
-import { codeOf } from "../../monitor/remedies.ts";
+import { codeOf } from "../../base/error-code.ts";
+import { parseJson } from "../../base/parse-json.ts";
+import type { Client } from "../../client/connect.ts";
 import { type Command, UsageError } from "../arguments/command.ts";
 import {
   idPositional,
@@ -16,14 +16,9 @@ const options = {
   ...sessionOptions,
   idle: stringOption("Idle timeout, such as 500ms, 30s, 30m, 12h or 7d; 0 means never"),
   owner: stringOption("The session's user, for list --owner and logout"),
-} as const satisfies Record<string, Options>;
+} as const;
 
-type Arguments = InferredOptionTypes<typeof options> & {
-  readonly id: string;
-  readonly attributes: readonly string[];
-};
-
-export const setCommand: Command<Arguments> = {
+export const setCommand: Command<typeof options, { id: string; attributes: readonly string[] }> = {
   command: "set <id> <attributes..>",
   synonyms: ["put"],
   options,
@@ -64,8 +59,6 @@ interface Change {
   readonly owner: string | undefined;
 }
 
-const conflictCode: SessioncastErrorCode = "SESSIONCAST_CONFLICT";
-
 async function store(change: Change): Promise<"changed" | "created"> {
   if (await patch(change)) return "changed";
   const { client, id, attributes, idleMs, owner } = change;
@@ -73,7 +66,7 @@ async function store(change: Change): Promise<"changed" | "created"> {
     await client.create(id, attributes, { idleMs, owner, ack: "all" });
     return "created";
   } catch (error) {
-    if (codeOf(error) !== conflictCode) throw error;
+    if (codeOf(error) !== "SESSIONCAST_CONFLICT") throw error;
     // An app has created the session since the first patch, so a second one finds it.
     if (await patch(change)) return "changed";
     throw error;
@@ -105,12 +98,8 @@ export function parseAssignments(words: readonly string[]): Attributes {
 
 /** Text that is not valid JSON is kept as a string, so that `name=ada` needs no shell quotes. */
 export function parseValue(text: string): unknown {
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    return text;
-  }
+  const value = parseJson(text);
+  if (value === undefined) return text;
   // A number that a double cannot hold, such as a long account number, would lose its last digits.
   if (typeof value === "number" && isBeyondDoubles(value, text)) return text;
   return value;

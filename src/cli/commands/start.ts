@@ -1,12 +1,8 @@
 import type { Command } from "../arguments/command.ts";
-import {
-  type ConfigurationArguments,
-  configurationOptions,
-  loadFromArguments,
-} from "../arguments/configuration-options.ts";
+import { configurationOptions, loadFromArguments } from "../arguments/configuration-options.ts";
 import { checkPlatform } from "../process/platform.ts";
 
-export const startCommand: Command<ConfigurationArguments> = {
+export const startCommand: Command<typeof configurationOptions> = {
   command: "start",
   synonyms: ["serve"],
   options: configurationOptions,

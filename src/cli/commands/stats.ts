@@ -1,4 +1,3 @@
-import type { InferredOptionTypes, Options } from "yargs";
 import type { Fields } from "../../monitor/report-fields.ts";
 import type { Command } from "../arguments/command.ts";
 import { jsonOption, socketOption } from "../arguments/shared-options.ts";
@@ -14,9 +13,9 @@ const options = {
   ...jsonOption,
   all: { type: "boolean", default: false, describe: "Show all counters" },
   watch: { type: "boolean", default: false, describe: "Refresh every second until Ctrl-C" },
-} as const satisfies Record<string, Options>;
+} as const;
 
-export const statsCommand: Command<InferredOptionTypes<typeof options>> = {
+export const statsCommand: Command<typeof options> = {
   command: "stats",
   synonyms: ["status", "info"],
   options,

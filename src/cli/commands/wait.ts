@@ -1,4 +1,3 @@
-import type { InferredOptionTypes, Options } from "yargs";
 import type { Command } from "../arguments/command.ts";
 import {
   readDuration,
@@ -11,9 +10,9 @@ const options = {
   ...socketOption,
   timeout: stringOption("Fail after this time, such as 90s or 10m (default: wait forever)"),
   pid: stringOption("Process id of the sidecar; fail as soon as it exits"),
-} as const satisfies Record<string, Options>;
+} as const;
 
-export const waitCommand: Command<InferredOptionTypes<typeof options>> = {
+export const waitCommand: Command<typeof options> = {
   command: "wait",
   options,
   describe: "Wait until the local sidecar is ready, with all sessions of the cluster",

@@ -1,4 +1,3 @@
-import type { InferredOptionTypes, Options } from "yargs";
 import type { SessionEvent } from "../../client/connect.ts";
 import type { Command } from "../arguments/command.ts";
 import { fullOption, socketOption, stringOption } from "../arguments/shared-options.ts";
@@ -12,9 +11,9 @@ const options = {
   json: { type: "boolean", default: false, describe: "Print one line of JSON per event" },
   prefix: { ...stringOption("Only ids with this prefix"), default: "" },
   ...fullOption,
-} as const satisfies Record<string, Options>;
+} as const;
 
-export const watchCommand: Command<InferredOptionTypes<typeof options>> = {
+export const watchCommand: Command<typeof options> = {
   command: "watch",
   synonyms: ["tail", "monitor"],
   options,
@@ -31,9 +30,7 @@ export const watchCommand: Command<InferredOptionTypes<typeof options>> = {
     await withClient(socket, async (client) => {
       client.on("disconnect", () => printError("sessioncast: the sidecar is gone; waiting for it"));
       client.on("connect", () => printError("sessioncast: the sidecar is back"));
-      await untilInterrupted(async () => {
-        await client.watch({ prefix }, show);
-      });
+      await untilInterrupted(() => client.watch({ prefix }, show));
       client.removeAllListeners();
     });
   },

@@ -33,36 +33,26 @@ export function formatBytes(bytes: number): string {
 
 const secondMs = 1_000;
 const minuteMs = 60 * secondMs;
-
-interface UnitPair {
-  /** Durations below this are written in these units. */
-  readonly belowMs: number;
-  readonly largeMs: number;
-  readonly smallMs: number;
-  readonly names: readonly [large: string, small: string];
-}
-
-const unitPairs: readonly UnitPair[] = [
-  { belowMs: 60 * minuteMs, largeMs: minuteMs, smallMs: secondMs, names: ["m", "s"] },
-  { belowMs: 1_440 * minuteMs, largeMs: 60 * minuteMs, smallMs: minuteMs, names: ["h", "m"] },
-  {
-    belowMs: Number.POSITIVE_INFINITY,
-    largeMs: 1_440 * minuteMs,
-    smallMs: 60 * minuteMs,
-    names: ["d", "h"],
-  },
-];
+const hourMs = 60 * minuteMs;
+const dayMs = 24 * hourMs;
 
 /** Uses at most two units: `12 ms`, `3.4 s`, `5m 12s`, `3h 20m`, `2d 4h`. */
 export function formatDuration(durationMs: number): string {
   if (durationMs < 0) return `-${formatDuration(-durationMs)}`;
   if (durationMs < secondMs) return `${trimmed(Math.floor(durationMs * 10) / 10)} ms`;
   if (durationMs < minuteMs) return `${trimmed(Math.floor(durationMs / 100) / 10)} s`;
-  const units = unitPairs.find(({ belowMs }) => durationMs < belowMs);
-  if (units === undefined) return "for ever";
-  const large = `${Math.floor(durationMs / units.largeMs)}${units.names[0]}`;
-  const rest = Math.floor((durationMs % units.largeMs) / units.smallMs);
-  return rest === 0 ? large : `${large} ${rest}${units.names[1]}`;
+  if (durationMs < hourMs) return inTwoUnits(durationMs, [minuteMs, "m"], [secondMs, "s"]);
+  if (durationMs < dayMs) return inTwoUnits(durationMs, [hourMs, "h"], [minuteMs, "m"]);
+  if (!Number.isFinite(durationMs)) return "for ever";
+  return inTwoUnits(durationMs, [dayMs, "d"], [hourMs, "h"]);
+}
+
+type Unit = readonly [ms: number, name: string];
+
+function inTwoUnits(durationMs: number, [largeMs, large]: Unit, [smallMs, small]: Unit): string {
+  const whole = `${Math.floor(durationMs / largeMs)}${large}`;
+  const rest = Math.floor((durationMs % largeMs) / smallMs);
+  return rest === 0 ? whole : `${whole} ${rest}${small}`;
 }
 
 /** Rounds to one decimal place, and omits `.0`. */

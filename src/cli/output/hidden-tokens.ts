@@ -2,6 +2,8 @@
  * Better Auth repeats its secrets in the values that it stores, where shortening ids does not hide
  * them. An app chooses the prefix, so entries are recognized by the rest of their key and their form.
  */
+
+import { parseJson } from "../../base/parse-json.ts";
 import { shortId } from "./short-id.ts";
 
 type Attributes = Readonly<Record<string, unknown>>;
@@ -15,8 +17,8 @@ const hidden = "…";
 export function withoutTokens(id: string, attributes: Attributes): Attributes {
   // A key that is too long for an id is stored in an attribute.
   const { key = id, value, [prefixName]: prefix = "" } = attributes;
-  const entry = parsed(value);
-  if (typeof key !== "string" || entry === undefined) return attributes;
+  const entry = typeof value === "string" ? parseJson(value) : undefined;
+  if (typeof key !== "string" || typeof entry !== "object" || entry === null) return attributes;
   const hide = (hiddenOf: (name: string, text: string) => string): Attributes => ({
     ...attributes,
     ...("key" in attributes && { key: hidden }),
@@ -31,13 +33,4 @@ export function withoutTokens(id: string, attributes: Attributes): Attributes {
   }
   if (typeof identifier !== "string" || !key.includes("verification:")) return attributes;
   return hide((name, text) => (name.endsWith("At") ? text : hidden));
-}
-
-function parsed(value: unknown): object | undefined {
-  try {
-    const entry: unknown = typeof value === "string" ? JSON.parse(value) : undefined;
-    return typeof entry === "object" && entry !== null ? entry : undefined;
-  } catch {
-    return undefined;
-  }
 }

@@ -71,20 +71,10 @@ export function jsonValue(_key: string, value: unknown): unknown {
   if (value instanceof Map) return Object.fromEntries(value);
   if (value instanceof Set) return [...value];
   if (value instanceof Uint8Array) return Buffer.from(value).toString("base64");
-  if (isBufferJson(value)) return Buffer.from(value.data).toString("base64");
+  // A replacer sees a Buffer only after its `toJSON` has turned it into this form.
+  const { type, data } = Object(value);
+  if (type === "Buffer" && Array.isArray(data)) return Buffer.from(data).toString("base64");
   return value;
-}
-
-/** A replacer sees a Buffer only after its `toJSON` has turned it into this form. */
-function isBufferJson(value: unknown): value is { readonly data: readonly number[] } {
-  return (
-    typeof value === "object" &&
-    value !== null &&
-    "type" in value &&
-    value.type === "Buffer" &&
-    "data" in value &&
-    Array.isArray(value.data)
-  );
 }
 
 const progressEveryMs = 100;

@@ -1,6 +1,7 @@
+import { codeOf } from "../../base/error-code.ts";
 import { traceOf } from "../../base/error-trace.ts";
 import { OperatorError } from "../../base/operator-error.ts";
-import { codeOf, isSessioncastError, remedyOf } from "../../monitor/remedies.ts";
+import { isSessioncastError, remedyOf } from "../../monitor/remedies.ts";
 import { UsageError } from "../arguments/command.ts";
 import { printable } from "./format.ts";
 import { printError } from "./output.ts";
@@ -33,16 +34,10 @@ export function reportCrashes(): void {
   process.on("uncaughtException", (error) => process.exit(reportError(error)));
 }
 
-const transientCodes: ReadonlySet<string> = new Set([
-  "SESSIONCAST_UNAVAILABLE",
-  "SESSIONCAST_TIMEOUT",
-]);
-
 /** Whether the sidecar is absent or busy, so that a later attempt may succeed. */
 export function isTransient(error: unknown): error is Error {
-  return (
-    isSessioncastError(error) && transientCodes.has(error.code) && codeOf(error.cause) !== "EACCES"
-  );
+  if (!isSessioncastError(error) || codeOf(error.cause) === "EACCES") return false;
+  return error.code === "SESSIONCAST_UNAVAILABLE" || error.code === "SESSIONCAST_TIMEOUT";
 }
 
 function sentences(...parts: readonly (string | undefined)[]): string {

@@ -1,11 +1,9 @@
-import type { Client } from "../../client/connect.ts";
+import type { Session } from "../../client/connect.ts";
 import { formatDuration, printable } from "./format.ts";
 import { withoutTokens } from "./hidden-tokens.ts";
 import { jsonValue, print, printError } from "./output.ts";
 import { idField, shownId } from "./short-id.ts";
 import { formatPairs } from "./table.ts";
-
-export type Session = NonNullable<Awaited<ReturnType<Client["get"]>>>;
 
 export function sessionJson(session: Session, isFull: boolean): object {
   const { id, ...rest } = session;

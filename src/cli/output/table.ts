@@ -1,8 +1,6 @@
-export type Alignment = "left" | "right";
-
 export interface Column {
   readonly title: string;
-  readonly align?: Alignment;
+  readonly align?: "left" | "right";
 }
 
 const gap = "  ";
@@ -43,7 +41,7 @@ function cut(cell: string, columnsMax: number): string {
   return `${[...cell].slice(0, Math.max(cutCharactersMin, columnsMax - 1)).join("")}…`;
 }
 
-function pad(cell: string, columnWidth: number, align: Alignment = "left"): string {
+function pad(cell: string, columnWidth: number, align: Column["align"] = "left"): string {
   const spaces = " ".repeat(Math.max(0, columnWidth - width(cell)));
   return align === "left" ? cell + spaces : spaces + cell;
 }

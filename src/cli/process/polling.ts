@@ -40,7 +40,7 @@ export async function watch(show: () => Promise<void>): Promise<void> {
 }
 
 /** Starts a subscription that prints by itself, and returns at Ctrl-C or when stdout is closed. */
-export async function untilInterrupted(start: () => Promise<void>): Promise<void> {
+export async function untilInterrupted(start: () => Promise<unknown>): Promise<void> {
   await untilStopped(async (signal) => {
     await start();
     await pause(timerMsMax, signal);

@@ -1,5 +1,5 @@
+import { codeOf } from "../../base/error-code.ts";
 import { OperatorError } from "../../base/operator-error.ts";
-import { codeOf } from "../../monitor/remedies.ts";
 import { numberOf, recordOf } from "../../monitor/report-fields.ts";
 import { count, formatDuration, printable } from "../output/format.ts";
 import { isTransient } from "../output/report-error.ts";

@@ -37,9 +37,9 @@ export function diskWarnings(
     const text = `sessions are not kept on disk, and ${lost}: ${refused.message}`;
     warnings.push({ code: "disk_failing", text, about: [refused.code] });
   } else if (fault !== undefined) {
-    const remedy = remedies[fault.code] ?? "look at its file system";
-    const text = `${path} cannot be written (${fault.code}), and ${lost}: ${remedy}`;
-    warnings.push({ code: "disk_failing", text, about: [fault.code] });
+    const remedy = remedies[fault] ?? "look at its file system";
+    const text = `${path} cannot be written (${fault}), and ${lost}: ${remedy}`;
+    warnings.push({ code: "disk_failing", text, about: [fault] });
   } else if (lateMs > 0) {
     const text =
       `changes have waited ${Math.round(lateMs / 1_000)} s for ${path}, and if all nodes stop now, ` +

@@ -2,6 +2,10 @@ import { unreachable } from "../../base/assert.ts";
 import type { CoreEvent } from "../../core/outbox.ts";
 import type { Log } from "./log.ts";
 
+const leftBehindRemedy =
+  "no other node has them: start another one and let it get ready before the last stops, " +
+  "or set sessions.directory";
+
 /** Logs an event of the core. `isOnDisk` says whether this node keeps its sessions on disk. */
 export function logCoreEvent(log: Log, event: CoreEvent, isOnDisk = false): void {
   switch (event.event) {
@@ -35,16 +39,9 @@ export function logCoreEvent(log: Log, event: CoreEvent, isOnDisk = false): void
       return;
     case "sessions_left_behind":
       if (isOnDisk) log.info("sessions_on_disk", { sessions: event.sessions });
-      else logLeftBehind(log, event.sessions);
+      else log.warn(event.event, { sessions: event.sessions, remedy: leftBehindRemedy });
       return;
     default:
       unreachable(event);
   }
-}
-
-function logLeftBehind(log: Log, sessions: number): void {
-  const remedy =
-    "no other node has them: start another one and let it get ready before the last stops, " +
-    "or set sessions.directory";
-  log.warn("sessions_left_behind", { sessions, remedy });
 }

@@ -1,8 +1,7 @@
 import { deadlinesOf, visibleUntilMs } from "../../core/store/expiry/lifetime.ts";
 import { hashId } from "../../session/fingerprint.ts";
 import { isFixed, type SessionState } from "../../session/record.ts";
-import type { Stamp } from "../../session/stamp.ts";
-import { stampWallMs } from "../../session/stamp.ts";
+import { type Stamp, stampWallMs } from "../../session/stamp.ts";
 import { limits } from "../limits.ts";
 
 /** The facts that are kept about an expired session. */

@@ -185,13 +185,6 @@ export class BackingLink implements BackingStore {
   }
 }
 
-/** Returns undefined if no backing store is configured. Throws OperatorError if it is unusable. */
-export function makeBackingLink(
-  ...[configuration, node, log]: ConstructorParameters<typeof BackingLink>
-): BackingLink | undefined {
-  return configuration.backing.url ? new BackingLink(configuration, node, log) : undefined;
-}
-
 /** Returns the options for connecting to the engine. Throws OperatorError if they cannot work. */
 export function checkBacking({ backing, gossip }: Configuration): EngineOptions {
   const address = readEngineUrl(backing.url);

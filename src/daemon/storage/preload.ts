@@ -1,3 +1,4 @@
+import { parseJson } from "../../base/parse-json.ts";
 import { limits as backingLimits } from "../../core/backing/limits.ts";
 import type { ScanPage } from "../../core/backing/scans.ts";
 import { Topic } from "../../core/messages/questions.ts";
@@ -154,9 +155,6 @@ export class Preload {
 }
 
 function parsed(answer: Uint8Array): unknown[] {
-  try {
-    return [JSON.parse(Buffer.from(answer).toString())];
-  } catch {
-    return [];
-  }
+  const state = parseJson(Buffer.from(answer).toString());
+  return state === undefined ? [] : [state];
 }

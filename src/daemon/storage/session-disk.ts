@@ -15,9 +15,9 @@ import { MemberFile } from "../../disk/member-file.ts";
 import { type FileReport, lastBlocks, readFiles } from "../../disk/restore.ts";
 import { defaultKeyFile } from "../../keys/key-file.ts";
 import type { SocketAccess } from "../../local/socket/socket-access.ts";
-import { holdSocketLock, type SocketLock } from "../../local/socket/socket-lock.ts";
+import type { SocketPath } from "../../local/socket/socket-file.ts";
+import { holdSocketLock } from "../../local/socket/socket-lock.ts";
 import type { Driver } from "../../net/driver.ts";
-import { deltaCodec } from "../../wire/delta-codec.ts";
 import {
   type ClusterIdentity,
   clusterIdentity,
@@ -64,7 +64,7 @@ export class SessionDisk {
   readonly #keeper: DiskKeeper;
   readonly #members: MemberFile;
   #ring: Keyring;
-  #lock: SocketLock | undefined;
+  #lock: SocketPath | undefined;
   #hasRead = false;
   /** Whether this node has run without the directory, so that the files lack some of its data. */
   #isLate = false;
@@ -87,7 +87,7 @@ export class SessionDisk {
     const newSealer = () =>
       new BlockSealer(this.#ring.use, cluster, randomBytes(saltBytes), driver.replica.time);
     const wake = () => this.#keeper.wake();
-    this.#diskLog = new DiskLog({ store, codec: deltaCodec, flushMs, newSealer, wake });
+    this.#diskLog = new DiskLog({ store, flushMs, newSealer, wake });
     this.#keeper = new DiskKeeper(this.#diskLog, this.#directory, () => driver.now());
     const seal = (content: Buffer) => newSealer().seal(content, driver.now().wallMs, true);
     this.#members = new MemberFile(this.#directory, seal);
@@ -166,7 +166,7 @@ export class SessionDisk {
     return {
       directory: this.#options.path,
       isKeeping: this.isKeeping,
-      ...(fault && { fault: fault.code }),
+      ...(fault && { fault }),
       bytes: files.bytes,
       snapshotBytes: files.snapshotBytes,
       journalBytes: files.journalBytes,
@@ -189,7 +189,7 @@ export class SessionDisk {
 
   async #open(): Promise<void> {
     const { driver, path } = this.#options;
-    let lock: SocketLock | undefined;
+    let lock: SocketPath | undefined;
     let refused: OperatorError | undefined;
     try {
       lock = await holdSocketLock(join(path, "lock"), access);
@@ -273,7 +273,9 @@ export class SessionDisk {
     if (shouldRestore)
       log.info("disk_read", { files: names.length, sessions: store.live.size, ms });
     this.#report(reports, outdated);
-    this.#begin(shouldRestore && !reports.some((report) => needsRewriting(report, this.#ring.use)));
+    const isSound = !reports.some((report) => needsRewriting(report, this.#ring.use));
+    const isWhole = !this.#isLate && !this.#trouble.isPartial;
+    if (this.#lock !== undefined) this.#diskLog.begin(shouldRestore && isSound && isWhole);
   }
 
   /** Merges a block that was read late. The next snapshot has it, so it bypasses the journal. */
@@ -281,11 +283,6 @@ export class SessionDisk {
     const { driver } = this.#options;
     const { store, restoration } = driver.replica;
     store.journal.without(() => restoration.bring(content, wallMs, driver.now()));
-  }
-
-  #begin(isSound: boolean): void {
-    const isWhole = !this.#isLate && !this.#trouble.isPartial;
-    if (this.#lock !== undefined) this.#diskLog.begin(isSound && isWhole);
   }
 
   #report(reports: readonly FileReport[], outdated: readonly string[]): void {

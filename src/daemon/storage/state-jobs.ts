@@ -112,7 +112,7 @@ export class StateJobs implements Pick<SessionService, "exportState" | "importSt
     const { store, time } = this.#driver.replica;
     const { use } = new Keyring(material);
     const sealer = new BlockSealer(use, cluster, randomBytes(saltBytes), time);
-    return { sealer, blocks: walkState(store, deltaCodec.packer()), isOver: false };
+    return { sealer, blocks: walkState(store), isOver: false };
   }
 
   #newImport({ material }: NodeKeys): ImportJob {

@@ -1,5 +1,6 @@
 import { TextCache } from "../../base/text-cache.ts";
 import type { Value } from "../../session/record.ts";
+import type { NativeBuffer } from "./output-buffer.ts";
 
 /**
  * The part of MessagePack that the local protocol is made of: nil, booleans, numbers, text, bytes,
@@ -11,12 +12,6 @@ import type { Value } from "../../session/record.ts";
  * reader that is asked for one thing at a time cannot be told to build anything else, allocates
  * nothing by a claimed size, and reads a value straight into the string that the store keeps.
  */
-
-/** Native methods of Buffer that its type declarations omit; half the cost of `toString`. */
-interface NativeBuffer extends Buffer {
-  latin1Slice(start: number, end: number): string;
-  utf8Slice(start: number, end: number): string;
-}
 
 const two32 = 4_294_967_296;
 const names = new TextCache();

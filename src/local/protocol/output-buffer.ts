@@ -2,7 +2,9 @@ import type { Value } from "../../session/record.ts";
 import { borrow, giveBack, isPooled } from "./buffer-pool.ts";
 
 /** Native methods of Buffer that its type declarations omit; half the cost of `toString`. */
-interface NativeBuffer extends Buffer {
+export interface NativeBuffer extends Buffer {
+  latin1Slice(start: number, end: number): string;
+  utf8Slice(start: number, end: number): string;
   latin1Write(text: string, offset: number, length: number): number;
   utf8Write(text: string, offset: number, length: number): number;
 }

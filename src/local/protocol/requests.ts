@@ -4,16 +4,18 @@ import type { Stamp } from "../../session/stamp.ts";
 import type { RefusalReason, Verb } from "./messages.ts";
 import type { Versions } from "./versions.ts";
 
-export interface HelloRequest {
+interface Numbered {
   readonly requestId: number;
+}
+
+export interface HelloRequest extends Numbered {
   readonly verb: typeof Verb.hello;
   /** The versions that the client speaks. */
   readonly versions: Versions;
 }
 
 /** A request about one session. */
-export interface Addressed {
-  readonly requestId: number;
+export interface Addressed extends Numbered {
   readonly id: string;
 }
 
@@ -80,14 +82,12 @@ export interface LockRequest extends Addressed {
 /** The verbs that always run under a lease. */
 export type AtomicRequest = IncrementRequest | TakeRequest | LockRequest;
 
-export interface ListRequest {
-  readonly requestId: number;
+export interface ListRequest extends Numbered {
   readonly verb: typeof Verb.list;
   readonly query: ListQuery;
 }
 
-export interface DestroyAllRequest {
-  readonly requestId: number;
+export interface DestroyAllRequest extends Numbered {
   readonly verb: typeof Verb.destroyAll;
   readonly owner: Value;
   readonly except: string | undefined;
@@ -95,22 +95,19 @@ export interface DestroyAllRequest {
 }
 
 /** Not an `Addressed`: a session that is not here must not be fetched to answer it. */
-export interface WhyRequest {
-  readonly requestId: number;
+export interface WhyRequest extends Numbered {
   readonly verb: typeof Verb.why;
   readonly about: string;
 }
 
 /** Asks for the next piece of a file with all sessions. `job` 0: the first. */
-export interface ExportRequest {
-  readonly requestId: number;
+export interface ExportRequest extends Numbered {
   readonly verb: typeof Verb.exportState;
   readonly job: number;
 }
 
 /** Has the sidecar merge the next piece of such a file. `job` 0: the first; no bytes: the end. */
-export interface ImportRequest {
-  readonly requestId: number;
+export interface ImportRequest extends Numbered {
   readonly verb: typeof Verb.importState;
   readonly job: number;
   /** Takes it even if it is so old that nobody remembers who has logged out since. */
@@ -119,8 +116,7 @@ export interface ImportRequest {
 }
 
 /** Measures the backing store, or loads it onto all nodes. A new `job` begins anew. */
-export interface PreloadRequest {
-  readonly requestId: number;
+export interface PreloadRequest extends Numbered {
   readonly verb: typeof Verb.preload;
   readonly job: number;
   readonly mayLoad: boolean;
@@ -134,8 +130,7 @@ export interface Removal {
   readonly complete: boolean;
 }
 
-export interface LogRemovalRequest extends Removal {
-  readonly requestId: number;
+export interface LogRemovalRequest extends Removal, Numbered {
   readonly verb: typeof Verb.logRemoval;
 }
 
@@ -172,16 +167,12 @@ export type ServiceRequest =
   | PreloadRequest
   | LogRemovalRequest
   | FeedRequest
-  | {
-      readonly requestId: number;
-      readonly verb: PlainVerb;
-    };
+  | (Numbered & { readonly verb: PlainVerb });
 
 export type Request = HelloRequest | ServiceRequest;
 
 /** A frame that is no valid request. `requestId` 0: not even the id could be read. */
-export interface BadRequest {
-  readonly requestId: number;
+export interface BadRequest extends Numbered {
   readonly verb: 0;
   readonly reason: RefusalReason;
 }

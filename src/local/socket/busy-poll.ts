@@ -11,7 +11,7 @@ export interface EventLoop {
   defer(run: () => void): void;
 }
 
-const thisEventLoop: EventLoop = { now: () => performance.now(), defer: setImmediate };
+export const thisEventLoop: EventLoop = { now: () => performance.now(), defer: setImmediate };
 
 /**
  * Keeps the process awake for a moment after a request, for clients that ask one thing after

@@ -1,3 +1,4 @@
+import { codeOf } from "../../base/error-code.ts";
 import { OperatorError } from "../../base/operator-error.ts";
 
 /** Says which users may use a socket, and what else its operator decides about it. */
@@ -22,13 +23,9 @@ export const ownerAndGroup: SocketAccess = {
   key: "local.socket",
 };
 
-export function isCode(cause: unknown, code: string): boolean {
-  return cause instanceof Error && "code" in cause && cause.code === code;
-}
-
 /** `what`: the subject of the message, for the operator. */
 export function unusable(what: string, cause: unknown, { key }: SocketAccess): OperatorError {
-  const code = cause instanceof Error && "code" in cause ? String(cause.code) : "unknown error";
+  const code = codeOf(cause) ?? "unknown error";
   return new OperatorError(
     "E_SOCKET_UNUSABLE",
     `${what} cannot be used (${code})`,

@@ -1,10 +1,11 @@
 import { lstatSync, mkdirSync, readlinkSync, realpathSync, type Stats } from "node:fs";
 import { tmpdir } from "node:os";
 import { isAbsolute, join, resolve, sep } from "node:path";
+import { codeOf } from "../../base/error-code.ts";
 import { OperatorError } from "../../base/operator-error.ts";
 import { isTrusted, makeWithMode } from "../../files/permissions.ts";
 import { limits } from "./limits.ts";
-import { isCode, type SocketAccess, unusable } from "./socket-access.ts";
+import { type SocketAccess, unusable } from "./socket-access.ts";
 
 /**
  * Walks to the directory of a socket as the kernel does, name by name, and makes what is missing.
@@ -74,7 +75,7 @@ function make(part: string, mode: number): void {
     makeWithMode(mode, () => mkdirSync(part));
   } catch (cause) {
     // A server that starts at the same moment may have made it. The caller checks what it is.
-    if (!isCode(cause, "EEXIST")) throw cause;
+    if (codeOf(cause) !== "EEXIST") throw cause;
   }
 }
 

@@ -1,11 +1,13 @@
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { linkSync, lstatSync, type Stats, unlinkSync } from "node:fs";
 import type { Server } from "node:net";
 import { basename, dirname, join, resolve } from "node:path";
+import { codeOf } from "../../base/error-code.ts";
 import { OperatorError } from "../../base/operator-error.ts";
 import { isTrusted, makeWithMode } from "../../files/permissions.ts";
 import { limits } from "./limits.ts";
-import { isCode, ownerAndGroup, type SocketAccess, unusable } from "./socket-access.ts";
+import { ownerAndGroup, type SocketAccess, unusable } from "./socket-access.ts";
 import { prepareDirectory } from "./socket-directory.ts";
 import { probeSocket } from "./socket-probe.ts";
 
@@ -41,14 +43,18 @@ export async function takeSocketPath(
   requireShort(access, path, resolve(path), ownName);
   prepareDirectory(directory, access);
   await clearPath(path, access);
-  await listen(server, ownName, path, access);
+  // The file is made within `listen`.
+  makeWithMode(access.mode, () => server.listen(ownName, limits.localAcceptQueueMax));
+  await once(server, "listening").catch((cause) => {
+    throw unusableFile(path, cause, access);
+  });
   try {
     requireMode(path, lstatSync(ownName), access);
     linkSync(ownName, path);
   } catch (cause) {
     server.close();
     if (cause instanceof OperatorError) throw cause;
-    if (!isCode(cause, "EEXIST")) throw unusableFile(path, cause, access);
+    if (codeOf(cause) !== "EEXIST") throw unusableFile(path, cause, access);
     throw busy(path, "a process that started at the same moment", access, cause);
   }
   const own = lstatSync(path);
@@ -133,8 +139,6 @@ export async function findStale(path: string, access: SocketAccess): Promise<Sta
       // It may also be about to listen.
       if (!isTrusted(found.uid)) throw inTheWay(path, "is a socket of another user", access);
       return found;
-    default:
-      return use satisfies never;
   }
 }
 
@@ -144,25 +148,6 @@ function look(path: string, access: SocketAccess): Stats | undefined {
   } catch (cause) {
     throw unusableFile(path, cause, access);
   }
-}
-
-/** `path`: the final path, for errors. */
-function listen(
-  server: Server,
-  ownName: string,
-  path: string,
-  access: SocketAccess,
-): Promise<void> {
-  return new Promise((done, failed) => {
-    const onError = (cause: Error) => failed(unusableFile(path, cause, access));
-    server.once("error", onError);
-    server.once("listening", () => {
-      server.off("error", onError);
-      done();
-    });
-    // The file is made within `listen`.
-    makeWithMode(access.mode, () => server.listen(ownName, limits.localAcceptQueueMax));
-  });
 }
 
 function inTheWay(path: string, fault: string, { key }: SocketAccess): OperatorError {
@@ -190,7 +175,7 @@ function removeIfPresent(path: string): void {
   try {
     unlinkSync(path);
   } catch (cause) {
-    if (!isCode(cause, "ENOENT")) throw cause;
+    if (codeOf(cause) !== "ENOENT") throw cause;
   }
 }
 

@@ -1,8 +1,8 @@
 import { existsSync, lstatSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, isAbsolute, join } from "node:path";
+import { codeOf } from "../../base/error-code.ts";
 import { expandPath } from "../../files/typed-path.ts";
-import { isCode } from "./socket-access.ts";
 
 /** The surroundings that the choice of a path depends on; by default those of this process. */
 export interface SocketSurroundings {
@@ -73,7 +73,7 @@ function isHidden(path: string): boolean {
     lstatSync(path);
     return false;
   } catch (error) {
-    return isCode(error, "EACCES");
+    return codeOf(error) === "EACCES";
   }
 }
 

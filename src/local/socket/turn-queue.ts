@@ -1,13 +1,5 @@
-import { performance } from "node:perf_hooks";
+import { type EventLoop, thisEventLoop } from "./busy-poll.ts";
 import { limits } from "./limits.ts";
-
-/** Runs a function once the event loop has come round, and tells the time. */
-export interface TurnLoop {
-  now(): number;
-  defer(run: () => void): void;
-}
-
-const thisEventLoop: TurnLoop = { now: () => performance.now(), defer: setImmediate };
 
 /**
  * The connections with more to do than one turn allows. They take turns, for a moment at most. Then
@@ -15,7 +7,7 @@ const thisEventLoop: TurnLoop = { now: () => performance.now(), defer: setImmedi
  * how long a small request waits does not depend on how many clients ask for much.
  */
 export class TurnQueue {
-  readonly #loop: TurnLoop;
+  readonly #loop: EventLoop;
   readonly #ended: () => void;
   readonly #waiting = new Set<() => void>();
   #isDue = false;

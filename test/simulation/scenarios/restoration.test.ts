@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Written } from "../../../src/core/time/cluster-time.ts";
 import { walkState } from "../../../src/disk/state-walk.ts";
-import { deltaCodec } from "../../../src/wire/delta-codec.ts";
 import { VirtualCluster, type VirtualNode } from "../../support/virtual-cluster.ts";
 
 const sessions = 4_000;
@@ -20,7 +19,7 @@ function create(node: VirtualNode, id: string, idleMs = lifetime.idleMs): void {
 }
 
 function keep({ replica, now }: VirtualNode): Kept {
-  const blocks = [...walkState(replica.store, deltaCodec.packer())];
+  const blocks = [...walkState(replica.store)];
   const machineMs = now.wallMs + replica.time.machineAheadMs;
   return { blocks, written: { wallMs: now.wallMs, machineMs } };
 }

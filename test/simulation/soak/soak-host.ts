@@ -6,7 +6,6 @@ import { BlockOpener, BlockSealer } from "../../../src/disk/block-seal.ts";
 import { DiskLog, type DiskWork } from "../../../src/disk/disk-log.ts";
 import { inReadingOrder } from "../../../src/disk/file-names.ts";
 import { RedisServer } from "../../../src/local/redis/server/redis-server.ts";
-import { deltaCodec } from "../../../src/wire/delta-codec.ts";
 import { clusterIdentity, Keyring, keyBytes } from "../../../src/wire/keyring.ts";
 import { FakeSocket } from "../../support/client/fake-socket.ts";
 import { encodeCommand, type RedisReply, ReplyReader } from "../../support/redis/redis-replies.ts";
@@ -91,7 +90,7 @@ export class SoakHost {
       salt.writeUInt32BE(++this.#salts);
       return new BlockSealer(ring.use, sealed, salt, time);
     };
-    this.#log = new DiskLog({ store, codec: deltaCodec, flushMs: 0, newSealer, wake: () => {} });
+    this.#log = new DiskLog({ store, flushMs: 0, newSealer, wake: () => {} });
     this.#log.open(this.#listFiles());
     restoration.begin();
     for (const name of inReadingOrder([...files.keys()])) {

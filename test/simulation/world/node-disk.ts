@@ -6,7 +6,6 @@ import { BlockScanner, type ScannedBlock } from "../../../src/disk/block-scanner
 import { BlockOpener, BlockSealer } from "../../../src/disk/block-seal.ts";
 import { DiskLog, type DiskWork } from "../../../src/disk/disk-log.ts";
 import { inReadingOrder } from "../../../src/disk/file-names.ts";
-import { deltaCodec } from "../../../src/wire/delta-codec.ts";
 import { clusterIdentity, Keyring, keyBytes } from "../../../src/wire/keyring.ts";
 import { MemoryDisk } from "../../support/replica/memory-disk.ts";
 import { isOver, type ModelSession } from "../judges/model.ts";
@@ -71,7 +70,7 @@ export class NodeDisk {
     };
     const { flushMs } = this.#options;
     const wake = () => this.#shell.at(this.#shell.nowMs, () => this.#run(log));
-    const log = new DiskLog({ store, codec: deltaCodec, flushMs, newSealer, wake });
+    const log = new DiskLog({ store, flushMs, newSealer, wake });
     this.#log = log;
     const found = this.#files.list();
     log.open(found);

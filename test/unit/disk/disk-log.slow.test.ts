@@ -6,7 +6,6 @@ import { DiskLog } from "../../../src/disk/disk-log.ts";
 import { inReadingOrder } from "../../../src/disk/file-names.ts";
 import type { SessionDelta } from "../../../src/session/record.ts";
 import { stampTimeOf } from "../../../src/session/stamp.ts";
-import { deltaCodec } from "../../../src/wire/delta-codec.ts";
 import { limits } from "../../support/limits.ts";
 import { deltasIn, scan, scannerOf, sealerOf } from "../../support/replica/disk-blocks.ts";
 import { MemoryDisk } from "../../support/replica/memory-disk.ts";
@@ -27,7 +26,7 @@ class Start {
   constructor(disk = new MemoryDisk(), isBegun = true) {
     this.disk = disk;
     const newSealer = () => sealerOf(++Start.#salts);
-    const options = { store: this.store, codec: deltaCodec, flushMs, newSealer, wake: () => {} };
+    const options = { store: this.store, flushMs, newSealer, wake: () => {} };
     this.log = new DiskLog(options);
     this.log.open(disk.list());
     this.store.journal.without(() => {
@@ -202,7 +201,7 @@ test("a full disk leaves no files behind", () => {
   for (let times = 0; times < 5; times++) {
     node.disk.bytesMax = node.disk.bytes + 100;
     rewrite();
-    assert.equal(node.log.fault?.code, "ENOSPC");
+    assert.equal(node.log.fault, "ENOSPC");
     node.disk.bytesMax = Number.POSITIVE_INFINITY;
     node.pass(limits.diskRetryMsMax);
     assert.equal(node.log.fault, undefined);
@@ -218,13 +217,13 @@ test("a full disk is used again once it has room, and older files stay until the
   node.disk.bytesMax = node.disk.bytes;
   node.write("during");
   node.pass(flushMs);
-  assert.equal(node.log.fault?.code, "ENOSPC");
+  assert.equal(node.log.fault, "ENOSPC");
   assert.deepEqual(
     node.restored().map(({ id }) => id),
     ["before"],
   );
   node.pass(10 * limits.diskRetryMsMax);
-  assert.equal(node.log.fault?.code, "ENOSPC");
+  assert.equal(node.log.fault, "ENOSPC");
   assert.deepEqual(
     node.restored().map(({ id }) => id),
     ["before"],
@@ -242,7 +241,7 @@ test("a failed snapshot leaves no partial file, and journaling continues", () =>
   node.disk.fails = (work) => ("file" in work && /part/.test(work.file) ? "EIO" : undefined);
   node.log.renew();
   node.pass(flushMs);
-  assert.equal(node.log.fault?.code, "EIO");
+  assert.equal(node.log.fault, "EIO");
   node.write("b");
   node.pass(flushMs);
   assert.deepEqual(
@@ -258,7 +257,7 @@ test("a slow disk does not let pending changes fill the memory", () => {
     node.write(`session-${id}`, 1_000_000);
   }
   assert.equal(node.log.pendingBytes, 0);
-  assert.equal(node.log.fault?.code, "SLOW");
+  assert.equal(node.log.fault, "SLOW");
   node.pass(limits.diskRetryMs);
   assert.equal(node.log.fault, undefined);
   assert.deepEqual(node.again().store.trie.root, node.store.trie.root);

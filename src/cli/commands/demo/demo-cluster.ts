@@ -3,31 +3,25 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "./deadline.ts";
-import { DemoNode } from "./demo-node.ts";
+import { DemoNode, type DemoStats } from "./demo-node.ts";
 
 const stopMs = 3_000;
 const pollEveryMs = 20;
 
 /** Three sidecars with their own cluster name, port and directory, so that no other cluster meets them. */
 export class DemoCluster {
-  readonly directory: string;
-  readonly cluster: string;
+  readonly directory = mkdtempSync(join(tmpdir(), "sessioncast-demo-"));
+  readonly cluster = `demo-${randomBytes(4).toString("hex")}`;
   readonly port: number;
   readonly nodes: readonly [DemoNode, DemoNode, DemoNode];
   readonly #signal: AbortSignal;
 
-  constructor(options: { readonly port: number; readonly signal: AbortSignal }) {
-    this.directory = mkdtempSync(join(tmpdir(), "sessioncast-demo-"));
-    this.cluster = `demo-${randomBytes(4).toString("hex")}`;
-    this.port = options.port;
-    this.#signal = options.signal;
+  constructor(port: number, signal: AbortSignal) {
+    this.port = port;
+    this.#signal = signal;
+    const { cluster, directory } = this;
     const node = (name: string) =>
-      new DemoNode({
-        node: name,
-        cluster: this.cluster,
-        socket: join(this.directory, `${name}.sock`),
-        port: this.port,
-      });
+      new DemoNode({ node: name, cluster, socket: join(directory, `${name}.sock`), port });
     this.nodes = [node("a"), node("b"), node("c")];
   }
 
@@ -35,7 +29,7 @@ export class DemoCluster {
   async untilAll(options: {
     readonly deadlineMs: number;
     readonly what: string;
-    holds(all: readonly Awaited<ReturnType<DemoNode["stats"]>>[]): boolean;
+    holds(all: readonly DemoStats[]): boolean;
   }): Promise<void> {
     let seen = "nothing yet";
     await until({

@@ -88,7 +88,8 @@ export class DemoNode {
 
   async stats(): Promise<DemoStats> {
     const client = await this.client();
-    const stats = readStats(await client.stats());
+    // The sidecar is this very program, so its stats have these fields.
+    const stats = (await client.stats()) as unknown as DemoStats;
     // A killed node leaves its socket file behind, so the reply must come from the new process.
     if (stats.pid !== this.pid) throw new Error(`another process answers for node ${this.name}`);
     return stats;
@@ -126,13 +127,4 @@ function environmentWithoutSettings(): NodeJS.ProcessEnv {
   return Object.fromEntries(
     Object.entries(process.env).filter(([name]) => !name.startsWith("SESSIONCAST_")),
   );
-}
-
-function readStats(stats: object): DemoStats {
-  const { pid, state, digest, sessions, peers } = stats as Partial<DemoStats>;
-  const isWhole = pid !== undefined && state !== undefined && digest !== undefined;
-  if (!isWhole || sessions === undefined || peers === undefined) {
-    throw new Error("the stats lack pid, state, digest, sessions or peers");
-  }
-  return { pid, state, digest, sessions, peers };
 }

@@ -58,15 +58,14 @@ async function readThroughLast(
   { nodes: [a, , c] }: DemoCluster,
   signal: AbortSignal,
 ): Promise<StepResult> {
-  await untilAttribute({ node: c, name: "user", value: "ada", signal });
+  await untilAttribute(c, "user", "ada", signal);
   // The first read may have come long after its write, so a second write is timed.
   const writer = await a.client();
   const startedAtMs = performance.now();
-  const { applied } = await writer.patch(sessionId, { set: { visits: 2 }, unset: [] });
+  const { applied } = await writer.patch(sessionId, { set: { visits: 2 } });
   expect(applied, "a has lost it");
-  await untilAttribute({ node: c, name: "visits", value: 2, signal });
-  const tookMs = performance.now() - startedAtMs;
-  return { detail: "visits=2", tookMs };
+  await untilAttribute(c, "visits", 2, signal);
+  return { detail: "visits=2", tookMs: performance.now() - startedAtMs };
 }
 
 async function writeConcurrently(
@@ -74,16 +73,16 @@ async function writeConcurrently(
   signal: AbortSignal,
 ): Promise<StepResult> {
   const [throughB, throughC] = [await b.client(), await c.client()];
-  await untilAttribute({ node: b, name: "visits", value: 2, signal });
+  await untilAttribute(b, "visits", 2, signal);
   const startedAtMs = performance.now();
   const isStored = await Promise.all([
-    throughB.patch(sessionId, { set: { colour: "blue" }, unset: [] }),
-    throughC.patch(sessionId, { set: { size: 42 }, unset: [] }),
+    throughB.patch(sessionId, { set: { colour: "blue" } }),
+    throughC.patch(sessionId, { set: { size: 42 } }),
   ]);
   expect(isStored.every(Boolean), "b or c had no such session to write to");
   for (const node of [a, b, c]) {
-    await untilAttribute({ node, name: "colour", value: "blue", signal });
-    await untilAttribute({ node, name: "size", value: 42, signal });
+    await untilAttribute(node, "colour", "blue", signal);
+    await untilAttribute(node, "size", 42, signal);
   }
   const tookMs = performance.now() - startedAtMs;
   return { detail: "colour=blue and size=42 are on all three", tookMs };
@@ -112,7 +111,7 @@ async function readFromSurvivors({ nodes: [, b, c] }: DemoCluster): Promise<Step
 
 async function writeWithoutFirst({ nodes: [, b, c] }: DemoCluster): Promise<StepResult> {
   const [throughB, throughC] = [await b.client(), await c.client()];
-  const { applied: isStored } = await throughC.patch(sessionId, { set: { visits: 3 }, unset: [] });
+  const { applied: isStored } = await throughC.patch(sessionId, { set: { visits: 3 } });
   expect(isStored, "c has lost the session");
   const ids = Array.from({ length: sessionsWhileAway }, (_, at) => `demo-more-${at}`);
   await Promise.all(ids.map((id) => throughB.create(id, { from: "b" }, { idleMs })));
@@ -126,13 +125,11 @@ async function restartWriter(cluster: DemoCluster): Promise<StepResult> {
   await cluster.untilAll({
     deadlineMs: joinMs,
     what: `not every node was ready with ${held} sessions and one digest`,
-    holds: (all) => {
-      const digest = all[0]?.digest;
-      return all.every(
-        (stats) =>
-          stats.state === "ready" && stats.digest === digest && stats.sessions.count === held,
-      );
-    },
+    holds: (all) =>
+      all.every(
+        ({ state, digest, sessions }) =>
+          state === "ready" && digest === all[0]?.digest && sessions.count === held,
+      ),
   });
   return { detail: `all three have the same ${held} sessions` };
 }
@@ -162,13 +159,12 @@ async function attributesOn(node: DemoNode): Promise<Readonly<Record<string, unk
 
 const readEveryMs = 1;
 
-async function untilAttribute(wanted: {
-  readonly node: DemoNode;
-  readonly name: string;
-  readonly value: unknown;
-  readonly signal: AbortSignal;
-}): Promise<void> {
-  const { node, name, value, signal } = wanted;
+async function untilAttribute(
+  node: DemoNode,
+  name: string,
+  value: unknown,
+  signal: AbortSignal,
+): Promise<void> {
   await until({
     deadlineMs: replicateMs,
     everyMs: readEveryMs,

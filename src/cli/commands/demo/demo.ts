@@ -1,7 +1,7 @@
 import type { Command } from "../../arguments/command.ts";
 import { checkPlatform } from "../../process/platform.ts";
 
-export const demoCommand: Command<object> = {
+export const demoCommand: Command<Record<never, never>> = {
   command: "demo",
   options: {},
   describe: "Run three local sidecars, kill one, and watch the cluster recover",

@@ -14,7 +14,7 @@ export async function runDemo(): Promise<void> {
   const onSignal = () => abort.abort(new Error("interrupted"));
   for (const signal of interruptSignals) process.on(signal, onSignal);
   outputClosed.addEventListener("abort", onSignal);
-  const cluster = new DemoCluster({ port: await freePort(), signal: abort.signal });
+  const cluster = new DemoCluster(await freePort(), abort.signal);
   const onExit = () => cluster.removeNow();
   process.on("exit", onExit);
   try {
@@ -36,7 +36,7 @@ async function runSteps(cluster: DemoCluster, signal: AbortSignal): Promise<void
   const startedAtMs = performance.now();
   for (const [index, step] of demoSteps.entries()) {
     signal.throwIfAborted();
-    await runStep({ step, number: index + 1, cluster, signal });
+    await runStep(step, index + 1, cluster, signal);
   }
   print(
     `all ${demoSteps.length} steps passed in ${formatDuration(performance.now() - startedAtMs)}`,
@@ -46,19 +46,18 @@ async function runSteps(cluster: DemoCluster, signal: AbortSignal): Promise<void
 const numberColumns = 2;
 const durationColumns = 8;
 
-async function runStep(run: {
-  readonly step: DemoStep;
-  readonly number: number;
-  readonly cluster: DemoCluster;
-  readonly signal: AbortSignal;
-}): Promise<void> {
-  const { step, cluster, signal } = run;
+async function runStep(
+  step: DemoStep,
+  number: number,
+  cluster: DemoCluster,
+  signal: AbortSignal,
+): Promise<void> {
   const startedAtMs = performance.now();
   try {
     const { detail, tookMs } = await step.run(cluster, signal);
     const took = formatDuration(tookMs ?? performance.now() - startedAtMs);
-    const number = String(run.number).padStart(numberColumns);
-    print(`${number}. ${took.padStart(durationColumns)}  ${step.name}: ${detail}`);
+    const label = String(number).padStart(numberColumns);
+    print(`${label}. ${took.padStart(durationColumns)}  ${step.name}: ${detail}`);
   } catch (error) {
     if (signal.aborted) throw error;
     for (const node of cluster.nodes) {
@@ -66,7 +65,7 @@ async function runStep(run: {
     }
     throw new OperatorError(
       "E_DEMO_STEP",
-      `step ${run.number} of the demo, "${step.name}", failed: ${messageOf(error)}`,
+      `step ${number} of the demo, "${step.name}", failed: ${messageOf(error)}`,
       "See what the sidecars wrote above; an interface without multicast is the usual cause",
       { cause: error },
     );

@@ -1,15 +1,11 @@
 import type { Command } from "../../arguments/command.ts";
-import {
-  type ConfigurationArguments,
-  configurationOptions,
-  loadFromArguments,
-} from "../../arguments/configuration-options.ts";
+import { configurationOptions, loadFromArguments } from "../../arguments/configuration-options.ts";
 import { jsonOption } from "../../arguments/shared-options.ts";
 import { print, printJson } from "../../output/output.ts";
 
 const options = { ...configurationOptions, ...jsonOption };
 
-export const doctorCommand: Command<ConfigurationArguments & { readonly json: boolean }> = {
+export const doctorCommand: Command<typeof options> = {
   command: "doctor",
   synonyms: ["check", "diagnose"],
   options,

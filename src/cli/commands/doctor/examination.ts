@@ -1,8 +1,9 @@
+import { codeOf } from "../../../base/error-code.ts";
 import type { LoadedConfiguration } from "../../../configuration/configuration.ts";
 import { describeBacking } from "../../../monitor/backing-figures.ts";
 import { isUp, presentPeers } from "../../../monitor/present-peers.ts";
 import { askReport, type Problem, problemOf, problemOfError } from "../../../monitor/problems.ts";
-import { codeOf, isServiceDown } from "../../../monitor/remedies.ts";
+import { isServiceDown } from "../../../monitor/remedies.ts";
 import { type Fields, numberOf, recordOf } from "../../../monitor/report-fields.ts";
 import { count, printable } from "../../output/format.ts";
 import { formatHeading } from "../../output/overview.ts";

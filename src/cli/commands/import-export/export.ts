@@ -1,6 +1,5 @@
 import { open, rename, unlink } from "node:fs/promises";
 import { dirname } from "node:path";
-import type { InferredOptionTypes, Options } from "yargs";
 import { OperatorError } from "../../../base/operator-error.ts";
 import type { StateStream } from "../../../client/state-stream.ts";
 import { syncDirectory } from "../../../files/sync-directory.ts";
@@ -11,10 +10,9 @@ import { count, formatSize } from "../../output/format.ts";
 import { Progress, printError } from "../../output/output.ts";
 import { moveOptions, runMove } from "./redis-keys.ts";
 
-const options = { ...socketOption, ...moveOptions } as const satisfies Record<string, Options>;
-type Arguments = InferredOptionTypes<typeof options> & { readonly file?: string | undefined };
+const options = { ...socketOption, ...moveOptions } as const;
 
-export const exportCommand: Command<Arguments> = {
+export const exportCommand: Command<typeof options, { file?: string }> = {
   command: "export [file]",
   options,
   describe: "Export all sessions to an encrypted file, or all Redis keys to a Redis server",

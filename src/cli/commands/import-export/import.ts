@@ -1,8 +1,7 @@
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
-import type { InferredOptionTypes, Options } from "yargs";
+import { codeOf } from "../../../base/error-code.ts";
 import { OperatorError } from "../../../base/operator-error.ts";
-import { codeOf } from "../../../monitor/remedies.ts";
 import { isUrl } from "../../../redis-connector/engine-url.ts";
 import { type Command, UsageError } from "../../arguments/command.ts";
 import { socketOption } from "../../arguments/shared-options.ts";
@@ -23,10 +22,9 @@ const options = {
     default: false,
     describe: "Accept a file older than the tombstone retention; this may undo logouts",
   },
-} as const satisfies Record<string, Options>;
-type Arguments = InferredOptionTypes<typeof options> & { readonly file: string };
+} as const;
 
-export const importCommand: Command<Arguments> = {
+export const importCommand: Command<typeof options, { file: string }> = {
   command: "import <file>",
   options,
   describe: "Import sessions from a file or a Redis server (exit code 1 if incomplete)",

@@ -1,4 +1,3 @@
-import type { InferredOptionTypes, Options } from "yargs";
 import { OperatorError } from "../../../base/operator-error.ts";
 import type { Client } from "../../../client/connect.ts";
 import type { Command } from "../../arguments/command.ts";
@@ -9,11 +8,9 @@ import { formatTable } from "../../output/table.ts";
 import { withClient } from "../../sidecar-client.ts";
 import { type HeldKeys, heldKeys, isKnown, nextStep } from "./key-rotation.ts";
 
-const options = { ...socketOption, ...jsonOption } as const satisfies Record<string, Options>;
+const options = { ...socketOption, ...jsonOption } as const;
 
-type Arguments = InferredOptionTypes<typeof options> & { readonly action?: string | undefined };
-
-export const keysCommand: Command<Arguments> = {
+export const keysCommand: Command<typeof options, { action?: string }> = {
   command: "keys [action]",
   options,
   describe: "Show each node's encryption keys and the next safe rotation step",

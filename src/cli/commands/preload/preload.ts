@@ -1,4 +1,3 @@
-import type { InferredOptionTypes, Options } from "yargs";
 import type { Command } from "../../arguments/command.ts";
 import { readDuration, socketOption, stringOption } from "../../arguments/shared-options.ts";
 
@@ -6,9 +5,9 @@ const options = {
   ...socketOption,
   check: { type: "boolean", default: false, describe: "Only check that the sessions would fit" },
   timeout: { ...stringOption("Fail if no node makes progress for this long"), default: "1m" },
-} as const satisfies Record<string, Options>;
+} as const;
 
-export const preloadCommand: Command<InferredOptionTypes<typeof options>> = {
+export const preloadCommand: Command<typeof options> = {
   command: "preload",
   options,
   describe: "Load the whole backing store onto every node, so that it can be turned off",

@@ -2,10 +2,10 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
 import { isatty } from "node:tty";
+import { codeOf } from "../../../base/error-code.ts";
 import { OperatorError } from "../../../base/operator-error.ts";
 import { shellWord } from "../../../base/shell-word.ts";
 import type { LoadedConfiguration } from "../../../configuration/configuration.ts";
-import { codeOf } from "../../../monitor/remedies.ts";
 import { reportError } from "../../output/report-error.ts";
 import { AppSidecar } from "../../process/app-sidecar.ts";
 

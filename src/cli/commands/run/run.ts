@@ -1,14 +1,8 @@
 import type { Command } from "../../arguments/command.ts";
-import {
-  type ConfigurationArguments,
-  configurationOptions,
-  loadFromArguments,
-} from "../../arguments/configuration-options.ts";
+import { configurationOptions, loadFromArguments } from "../../arguments/configuration-options.ts";
 import { checkPlatform } from "../../process/platform.ts";
 
-type Arguments = ConfigurationArguments & { readonly app: readonly string[] };
-
-export const runCommand: Command<Arguments> = {
+export const runCommand: Command<typeof configurationOptions, { app: readonly string[] }> = {
   command: "run <app..>",
   synonyms: ["exec"],
   options: configurationOptions,

@@ -1,4 +1,3 @@
-import type { InferredOptionTypes, Options } from "yargs";
 import type { Command } from "../../arguments/command.ts";
 import { idPositional, sessionOptions, stringOption } from "../../arguments/shared-options.ts";
 import { print, printError, printJson } from "../../output/output.ts";
@@ -9,10 +8,9 @@ const parallelAsksMax = 16;
 const options = {
   ...sessionOptions,
   prefix: stringOption("The prefix that the app's store uses"),
-} as const satisfies Record<string, Options>;
-type Arguments = InferredOptionTypes<typeof options> & { readonly id: string };
+} as const;
 
-export const whyCommand: Command<Arguments> = {
+export const whyCommand: Command<typeof options, { id: string }> = {
   command: "why <id>",
   options,
   describe: "Show a session's history, such as why a user was logged out",

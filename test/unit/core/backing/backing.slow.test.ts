@@ -526,7 +526,7 @@ test("unsaved records over the limit still reach a joining node and the disk", a
   cluster.advance(1_000);
   for (let index = 0; index < 20; index++) assert.equal(await one("SET", `k${index}`, "1"), ok);
   restart(1);
-  const blocks = [...walkState(cluster.node(1).replica.store, deltaCodec.packer())];
+  const blocks = [...walkState(cluster.node(1).replica.store)];
   assert.equal(blocks.flatMap((block) => deltaCodec.decode(block) ?? []).length, 20);
   restart(0);
   cluster.node(1).kill();

@@ -1,0 +1,50 @@
+import { EventEmitter } from "node:events";
+import type { Client, DestroyAllResult } from "../../client/connect.ts";
+import { SessionEngine } from "./session-engine.ts";
+import type { StoreOptions } from "./store-options.ts";
+
+/**
+ * What the stores for Fastify and Koa share. That for Express must extend express-session's class.
+ *
+ * A store emits:
+ * - `disconnect` and `connect` when the connection to the sidecar is lost and restored;
+ * - `unavailable` when a request continues without its session;
+ * - `dropped` when a request continues although its changes could not be saved;
+ * - `behind` when, with `consistency: "session"`, an earlier write did not arrive in time.
+ */
+export abstract class StoreBase extends EventEmitter {
+  readonly #engine: SessionEngine;
+
+  constructor(options: StoreOptions = {}) {
+    super();
+    this.#engine = new SessionEngine(options, this);
+  }
+
+  /** This is a getter so that printing or serializing a store does not show the engine. */
+  protected get engine(): SessionEngine {
+    return this.#engine;
+  }
+
+  /** The client through which this store talks to the sidecar. */
+  get client(): Client {
+    return this.#engine.client;
+  }
+
+  /** The `prefix` option: the client and the command line see it before each session id. */
+  get prefix(): string {
+    return this.#engine.sessions.prefix;
+  }
+
+  /** Ends a user's sessions on all nodes, apart from the id `except`. Needs the `owner` option. */
+  destroyAll(
+    owner: string | number,
+    { except }: { readonly except?: string | undefined } = {},
+  ): Promise<DestroyAllResult> {
+    return this.#engine.destroyAll(owner, except);
+  }
+
+  /** Detaches the store from its client, and closes the client if the store created it. */
+  close(): Promise<void> {
+    return this.#engine.close();
+  }
+}
