@@ -33,6 +33,7 @@ export const flagNames = {
   "gossip.interface": "interface",
   "gossip.keyFile": "key-file",
   "gossip.insecurePlaintext": "insecure-plaintext",
+  "backing.url": "backing-url",
   "log.level": "log-level",
 } as const satisfies { readonly [K in ConfigurationKey]?: string };
 

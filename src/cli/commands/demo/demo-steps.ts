@@ -75,11 +75,14 @@ async function writeConcurrently(
   const [throughB, throughC] = [await b.client(), await c.client()];
   await untilAttribute(b, "visits", 2, signal);
   const startedAtMs = performance.now();
-  const isStored = await Promise.all([
+  const results = await Promise.all([
     throughB.patch(sessionId, { set: { colour: "blue" } }),
     throughC.patch(sessionId, { set: { size: 42 } }),
   ]);
-  expect(isStored.every(Boolean), "b or c had no such session to write to");
+  expect(
+    results.every(({ applied }) => applied),
+    "b or c had no such session to write to",
+  );
   for (const node of [a, b, c]) {
     await untilAttribute(node, "colour", "blue", signal);
     await untilAttribute(node, "size", 42, signal);
