@@ -3,7 +3,6 @@ import type { Now } from "../base/now.ts";
 import { announcement } from "../protocol/features.ts";
 import {
   type Absent,
-  type BootId,
   type Commit,
   type Confirm,
   type Confirmed,
@@ -16,7 +15,6 @@ import {
   type Heartbeat,
   type LeaseFrame,
   type MembershipFrame,
-  type Phase,
   type Publish,
   type Published,
   paddingTransfer,
@@ -25,16 +23,14 @@ import {
 } from "../protocol/frames.ts";
 import { progressOf } from "./consistency/peer-progress.ts";
 import type { WriteBarrier } from "./consistency/write-barrier.ts";
-import type { Counters } from "./counters.ts";
 import type { Intake } from "./intake.ts";
-import type { RetryBudget } from "./latency/retry-budget.ts";
 import type { SlowPeers } from "./latency/slow-peers.ts";
 import type { Leases } from "./leases/leases.ts";
 import type { Join } from "./lifecycle/join.ts";
 import type { Group } from "./membership/group.ts";
 import type { Membership } from "./membership/membership.ts";
 import type { Peer } from "./membership/peer.ts";
-import type { PeerTable } from "./membership/peer-table.ts";
+import type { Uses } from "./membership/uses.ts";
 import type { Messages } from "./messages/messages.ts";
 import type { Fetcher } from "./reads/fetcher.ts";
 import type { Freshness } from "./reads/freshness.ts";
@@ -47,18 +43,15 @@ import type { OutgoingStream } from "./stream/outgoing-stream.ts";
 import { streamOf } from "./stream/peer-stream.ts";
 
 /** The parts of a replica that handle frames. */
-export interface FrameTakers {
-  readonly boot: BootId;
+interface FrameTakers
+  extends Uses<"boot" | "peers" | "budget" | "counters" | "phase" | "heartbeat"> {
   readonly slowPeers: SlowPeers;
-  readonly budget: RetryBudget;
   readonly barrier: WriteBarrier;
   readonly freshness: Freshness;
   readonly leases: Leases;
   readonly messages: Messages;
-  readonly peers: PeerTable;
   readonly membership: Membership;
   readonly outbox: Group;
-  readonly counters: Counters;
   readonly stream: OutgoingStream;
   readonly intake: Intake;
   readonly baseMisses: BaseMisses;
@@ -68,12 +61,8 @@ export interface FrameTakers {
   readonly refill: Refill;
   readonly fetcher: Fetcher;
   readonly join: Join;
-  /** This node's present phase. */
-  phase(): Phase;
   /** Whether it answers comparisons. */
   compares(): boolean;
-  /** This node's present heartbeat. */
-  heartbeat(): Heartbeat;
 }
 
 /** Passes each frame of a known peer to the part of the replica that handles it. */

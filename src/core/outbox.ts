@@ -28,8 +28,9 @@ export interface GroupOutbox extends Outbox {
   readonly datagramBytes: number;
 }
 
-/** Limits the datagrams that are sent again. Each call returns the earliest time for the next retry. */
+/** Limits the datagrams that are sent again; see `RetryBudget`. */
 export interface Budget {
+  earn(datagrams?: number): void;
   spend(datagrams: number, nowMs: number): number;
   spendSpare(datagrams: number, nowMs: number): number;
 }

@@ -124,14 +124,14 @@ export class Replica extends ReplicaArguments {
     {
       boot: this.boot,
       name: this.options.name,
-      observer: peerObserver,
+      outbox: this.#group,
       budget: this.#budget,
+      prng: this.prng,
+      counters: this.counters,
       heartbeat: this.#heartbeat,
+      observer: peerObserver,
     },
     this.options,
-    this.prng,
-    this.#group,
-    this.counters,
   );
   readonly peers = this.membership.peers;
   readonly discovery = this.membership.discovery;
@@ -167,12 +167,13 @@ export class Replica extends ReplicaArguments {
     this.#group,
     this.counters,
   );
-  readonly #gaps = new Gaps(
-    { peers: this.peers, budget: this.#budget },
-    this.#group,
-    this.counters,
-    this.#lost,
-  );
+  readonly #gaps = new Gaps({
+    peers: this.peers,
+    outbox: this.#group,
+    budget: this.#budget,
+    counters: this.counters,
+    onLost: this.#lost,
+  });
 
   // Commands of clients and deltas of peers are merged into the same store.
   readonly renewals: Renewals = new Renewals(
@@ -183,7 +184,7 @@ export class Replica extends ReplicaArguments {
       defersRenewals: () =>
         this.options.deferRenewals !== false &&
         this.join.phase === "ready" &&
-        !this.#departure.isStopping,
+        !this.#departure.handover.hasBegun,
       renewed: (record, delta) => this.backing?.wrote(record, delta),
     },
     this.counters,
@@ -248,11 +249,19 @@ export class Replica extends ReplicaArguments {
   });
 
   // Anti-entropy finds what repair misses. Refill, join and reads also use transfers.
-  readonly #donor: Donor = new Donor(this.store, this.codec, this.#group, this.counters, {
+  readonly #donor: Donor = new Donor({
+    outbox: this.#group,
+    counters: this.counters,
+    store: this.store,
+    codec: this.codec,
     isEarly: () => this.restoration.isOpen,
     isCatchingUp: (nowMs) => this.#freshness.isCatchingUp(nowMs),
   });
-  readonly #puller: Puller = new Puller(this.prng, this.#budget, this.#group, this.counters, {
+  readonly #puller: Puller = new Puller({
+    outbox: this.#group,
+    budget: this.#budget,
+    prng: this.prng,
+    counters: this.counters,
     received: (peer, blocks) =>
       this.#intake.takeTransfer(peer, blocks, this.fetcher.bringer(peer), this.#now),
     ended: (transfer, completed) => {
@@ -262,126 +271,112 @@ export class Replica extends ReplicaArguments {
       if (!completed || transfer.skipped > 0) this.#refill.failed(transfer.peer);
     },
   });
-  readonly join: Join = new Join(
-    { store: this.store, restoration: this.restoration, evidence: this.evidence },
-    this.#puller,
-    this.#group,
-    this.prng,
-  );
-  readonly #antiEntropy: AntiEntropy = new AntiEntropy(
-    {
-      store: this.store,
-      puller: this.#puller,
-      budget: this.#budget,
-      stream: this.#outgoing,
-      join: this.join,
-    },
-    this.#group,
-    this.counters,
-  );
+  readonly join: Join = new Join({
+    outbox: this.#group,
+    prng: this.prng,
+    store: this.store,
+    puller: this.#puller,
+    restoration: this.restoration,
+    evidence: this.evidence,
+  });
+  readonly #antiEntropy: AntiEntropy = new AntiEntropy({
+    peers: this.peers,
+    outbox: this.#group,
+    counters: this.counters,
+    store: this.store,
+    puller: this.#puller,
+    budget: this.#budget,
+    stream: this.#outgoing,
+    join: this.join,
+  });
   readonly #baseMisses = new BaseMisses(this.store, this.#puller, this.counters, this.#lost);
   readonly #refill = new Refill(this.store, this.#puller, this.counters);
   readonly #departure = new Departure(this.boot, this.#group, this.options.handoverMs);
   readonly #sweep = new Sweep(this.store, this.restoration, this.peers, this.#gaps);
-  readonly #agreement: TimeAgreement = new TimeAgreement(
-    {
-      time: this.time,
-      store: this.store,
-      peers: this.peers,
-      counters: this.counters,
-      restoration: this.restoration,
-      renewals: this.renewals,
-      join: this.join,
-      phase: this.#phase,
-    },
-    this.#clock,
-    this.#heartbeats,
-    this.#group,
-  );
+  readonly #agreement: TimeAgreement = new TimeAgreement({
+    peers: this.peers,
+    outbox: this.#group,
+    counters: this.counters,
+    phase: this.#phase,
+    time: this.time,
+    clock: this.#clock,
+    store: this.store,
+    heartbeats: this.#heartbeats,
+    restoration: this.restoration,
+    renewals: this.renewals,
+    join: this.join,
+  });
 
   // Writes wait at the barrier, so that reads can stay local.
-  readonly slowPeers: SlowPeers = new SlowPeers(
-    {
-      boot: this.boot,
-      nodesMin: this.#nodesMin,
-      peers: this.peers,
-      budget: this.#budget,
-      health: this.health,
-      reportChanged: (nowMs) =>
-        this.#heartbeats.hurry(this.#budget.spend(this.#group.fanOut, nowMs)),
+  readonly slowPeers: SlowPeers = new SlowPeers({
+    outbox: this.#group,
+    counters: this.counters,
+    boot: this.boot,
+    nodesMin: this.#nodesMin,
+    peers: this.peers,
+    budget: this.#budget,
+    health: this.health,
+    reportChanged: (nowMs) => this.#heartbeats.hurry(this.#budget.spend(this.#group.fanOut, nowMs)),
+  });
+  readonly barrier: WriteBarrier = new WriteBarrier({
+    outbox: this.#group,
+    counters: this.counters,
+    peers: this.peers,
+    slowPeers: this.slowPeers,
+    budget: this.#budget,
+    stream: this.#outgoing,
+    clock: this.#clock,
+  });
+  readonly #freshness: Freshness = new Freshness({
+    outbox: this.#group,
+    counters: this.counters,
+    boot: this.boot,
+    peers: this.peers,
+    slowPeers: this.slowPeers,
+    budget: this.#budget,
+    evidence: this.evidence,
+    phase: this.#phase,
+    heartbeat: this.#heartbeat,
+  });
+  readonly leases: Leases = new Leases({
+    outbox: this.#group,
+    counters: this.counters,
+    boot: this.boot,
+    nodesMin: this.#nodesMin,
+    peers: this.peers,
+    slowPeers: this.slowPeers,
+    budget: this.#budget,
+    store: this.store,
+    puller: this.#puller,
+    evidence: this.evidence,
+    discovery: this.discovery,
+    barrier: this.barrier,
+    freshness: this.#freshness,
+    phase: this.#phase,
+    heartbeat: this.#heartbeat,
+  });
+  readonly messages: Messages = new Messages({
+    outbox: this.#group,
+    counters: this.counters,
+    boot: this.boot,
+    peers: this.peers,
+    barrier: this.barrier,
+    budget: this.#budget,
+    onNotice: (peer, text) => {
+      if (this.backing === undefined) this.counters.backing.foreignNotices += 1;
+      else this.backing.receive(peer, text, this.#now);
     },
-    this.#group,
-    this.counters,
-  );
-  readonly barrier: WriteBarrier = new WriteBarrier(
-    {
-      peers: this.peers,
-      slowPeers: this.slowPeers,
-      budget: this.#budget,
-      stream: this.#outgoing,
-      clock: this.#clock,
-    },
-    this.#group,
-    this.counters,
-  );
-  readonly #freshness: Freshness = new Freshness(
-    {
-      boot: this.boot,
-      peers: this.peers,
-      slowPeers: this.slowPeers,
-      budget: this.#budget,
-      evidence: this.evidence,
-      phase: this.#phase,
-      heartbeat: this.#heartbeat,
-    },
-    this.#group,
-    this.counters,
-  );
-  readonly leases: Leases = new Leases(
-    {
-      boot: this.boot,
-      nodesMin: this.#nodesMin,
-      peers: this.peers,
-      slowPeers: this.slowPeers,
-      budget: this.#budget,
-      store: this.store,
-      puller: this.#puller,
-      evidence: this.evidence,
-      discovery: this.discovery,
-      barrier: this.barrier,
-      freshness: this.#freshness,
-      phase: this.#phase,
-      heartbeat: this.#heartbeat,
-    },
-    this.#group,
-    this.counters,
-  );
-  readonly messages: Messages = new Messages(
-    {
-      boot: this.boot,
-      peers: this.peers,
-      barrier: this.barrier,
-      budget: this.#budget,
-      onNotice: (peer, text) => {
-        if (this.backing === undefined) this.counters.backing.foreignNotices += 1;
-        else this.backing.receive(peer, text, this.#now);
-      },
-    },
-    this.#group,
-    this.counters,
-  );
-  readonly fetcher: Fetcher = new Fetcher(
-    {
-      store: this.store,
-      peers: this.peers,
-      join: this.join,
-      evidence: this.evidence,
-      freshness: this.#freshness,
-    },
-    this.prng,
-    this.#group,
-    this.counters,
-  );
+  });
+  readonly fetcher: Fetcher = new Fetcher({
+    peers: this.peers,
+    outbox: this.#group,
+    prng: this.prng,
+    counters: this.counters,
+    store: this.store,
+    join: this.join,
+    evidence: this.evidence,
+    freshness: this.#freshness,
+  });
   readonly backing: Backing | undefined =
     this.options.backingStore &&
     new Backing(
@@ -449,21 +444,17 @@ export class Replica extends ReplicaArguments {
   handOver(now: Now, linger?: Linger): void {
     this.renewals.flush(now.wallMs);
     this.backing?.hurry();
-    this.#departure.handOver(now.monotonicMs, linger);
+    this.#departure.handover.begin(now.monotonicMs, linger);
   }
 
   get mayLeave(): boolean {
-    return this.#departure.mayBegin;
+    return this.#departure.handover.isOver;
   }
 
   /** The clients are gone. The node passes on their last writes, and then `hasLeft`. */
   leave(now: Now): void {
     this.renewals.flush(now.wallMs);
-    this.#antiEntropy.hurry(
-      this.peers,
-      lifecycleLimits.leaveMismatchMs,
-      lifecycleLimits.leaveHelloMs,
-    );
+    this.#antiEntropy.hurry(lifecycleLimits.leaveMismatchMs, lifecycleLimits.leaveHelloMs);
     this.#departure.begin(now.monotonicMs);
   }
 
@@ -483,7 +474,7 @@ export class Replica extends ReplicaArguments {
   /** Whether the configured names are looked up often. */
   get isSearching(): boolean {
     const { seeds, isGossiped } = this.discovery;
-    const isCalm = this.state === "ready" && !this.#departure.isStopping && isGossiped;
+    const isCalm = this.state === "ready" && !this.#departure.handover.hasBegun && isGossiped;
     return seeds.areConfigured && !isCalm;
   }
 
@@ -549,7 +540,7 @@ export class Replica extends ReplicaArguments {
 
   /** Whether no other part waits for a write, or for its confirmation. */
   #isCalm(): boolean {
-    if (this.state !== "ready" || this.#departure.isStopping || this.backing) return false;
+    if (this.state !== "ready" || this.#departure.handover.hasBegun || this.backing) return false;
     return this.reads.isFresh && this.fetcher.waiting === 0 && !this.messages.pending;
   }
 
@@ -577,7 +568,7 @@ export class Replica extends ReplicaArguments {
     this.reads.tick(monotonicMs);
     this.messages.tick(monotonicMs);
     this.fetcher.tick(monotonicMs);
-    if (this.#compares()) this.#antiEntropy.tick(this.peers, monotonicMs);
+    if (this.#compares()) this.#antiEntropy.tick(monotonicMs);
     this.#beat(monotonicMs);
     this.#departure.tick(
       this.peers,
@@ -625,7 +616,7 @@ export class Replica extends ReplicaArguments {
       this.reads.dueMs,
       this.messages.dueMs,
       this.backing?.dueMs ?? Number.POSITIVE_INFINITY,
-      this.#compares() ? this.#antiEntropy.dueMs(this.peers) : Number.POSITIVE_INFINITY,
+      this.#compares() ? this.#antiEntropy.dueMs : Number.POSITIVE_INFINITY,
     );
   }
 

@@ -239,10 +239,10 @@ export class Driver implements Outbox {
 
   /** Peers know this node at its former address, and names may resolve differently from here. */
   #onMoved(): void {
-    const { discovery, greeter, peers } = this.replica.membership;
+    const { discovery, greeter } = this.replica.membership;
     const { monotonicMs } = this.now();
     this.#lookUp(discovery.seeds.takeDue(0, monotonicMs));
-    greeter.hurry(peers, monotonicMs);
+    greeter.hurry(monotonicMs);
     this.wake();
   }
 

@@ -1,9 +1,10 @@
 import type { Now } from "../base/now.ts";
 import type { Prng } from "../base/prng.ts";
 import { TokenBucket } from "../base/token-bucket.ts";
+import type { PeerTable } from "../core/membership/peer-table.ts";
 import type { Via } from "../core/membership/reachability.ts";
 import type { Address } from "../core/outbox.ts";
-import type { BootId, Datagram } from "../protocol/frames.ts";
+import type { Datagram } from "../protocol/frames.ts";
 import { stampWallMs } from "../session/stamp.ts";
 import type { DatagramCodec, Reject } from "../wire/datagram-codec.ts";
 import type { Header } from "../wire/header.ts";
@@ -13,18 +14,10 @@ import { UnprovenThrottle } from "./unproven-throttle.ts";
 
 /** The replica, as the gate uses it. */
 export interface Receiver {
-  readonly peers: {
-    /** Whether the counter alone shows that a datagram was received before. */
-    isReplayed(boot: BootId, counter: number, via: Via): boolean;
-    /** Whether the datagram that was received under this counter had other last bytes. */
-    isOther(boot: BootId, counter: number, tail: number): boolean;
-    /** Whether this boot is known to be at another address than the one a datagram came from. */
-    isStrayed(boot: BootId, source: Address): boolean;
-    /** Whether this boot has ever proved that it lives. */
-    hasProven(boot: BootId): boolean;
-    /** When a datagram was last left unopened because there were too many. */
-    overlookedMs: number;
-  };
+  readonly peers: Pick<
+    PeerTable,
+    "isReplayed" | "isOther" | "isStrayed" | "hasProven" | "overlookedMs"
+  >;
   receive(datagram: Datagram, source: Address, now: Now, via: Via): void;
 }
 

@@ -84,7 +84,7 @@ function dropBelowFloor(state: SessionState, idHash: Hash64, fingerprint: Hash64
  */
 const scannedMax = 512;
 
-function indexesOf(attributes: readonly Attribute[]): Map<string, number> {
+export function indexesOf(attributes: readonly Attribute[]): Map<string, number> {
   return new Map(attributes.map(({ name }, index) => [name, index]));
 }
 

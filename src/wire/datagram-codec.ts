@@ -23,8 +23,8 @@ export type Opened =
  * datagrams, and a node without keys only unsealed ones.
  */
 export class DatagramCodec {
+  readonly isSealed: boolean;
   readonly #boot: BootId;
-  readonly #sealed: boolean;
   readonly #clusterTag: number;
   readonly #check: HeaderCheck | undefined;
   readonly #seal: Seal | undefined;
@@ -34,16 +34,12 @@ export class DatagramCodec {
 
   constructor(boot: BootId, cluster: ClusterIdentity, ring?: Keyring) {
     this.#boot = boot;
-    this.#sealed = ring !== undefined;
+    this.isSealed = ring !== undefined;
     this.#clusterTag = cluster.clusterTag;
     const { checkKey } = cluster;
     assert((checkKey === undefined) === (ring === undefined), "keys come with an identity");
     this.#check = checkKey === undefined ? undefined : new HeaderCheck(checkKey);
     this.#seal = ring === undefined ? undefined : new Seal(boot, cluster.name, ring);
-  }
-
-  get isSealed(): boolean {
-    return this.#sealed;
   }
 
   /** Sizes of what is kept about other nodes; without keys that is nothing. */
@@ -73,11 +69,11 @@ export class DatagramCodec {
       sealedEnd <= limits.datagramBytesMax,
       "a datagram fits the network and leaves room for the seal",
     );
-    if (this.#sealed) writer.position = sealedEnd;
+    if (this.isSealed) writer.position = sealedEnd;
     const bytes = writer.written();
     this.#counter += 1;
     const header = {
-      sealed: this.#sealed,
+      sealed: this.isSealed,
       keyMark: this.#seal?.mark ?? 0,
       clusterTag: this.#clusterTag,
       boot: this.#boot,

@@ -1,6 +1,6 @@
 import type { MergeTarget, RecordMerger } from "../protocol/delta-codec.ts";
 import { type Hash64, hashComponent, xorInto } from "../session/fingerprint.ts";
-import { attributeWins } from "../session/merge.ts";
+import { attributeWins, indexesOf } from "../session/merge.ts";
 import { type Attribute, ownerName, valueBytesOf } from "../session/record.ts";
 import { compareStamps, type Stamp, zeroStamp } from "../session/stamp.ts";
 import { ByteWriter } from "./byte-writer.ts";
@@ -191,8 +191,4 @@ function admitted(attributes: readonly Attribute[], floor: Stamp): Attribute[] {
     else if (attributeWins(attribute, kept[index] as Attribute)) kept[index] = attribute;
   }
   return kept;
-}
-
-function indexesOf(attributes: readonly Attribute[]): Map<string, number> {
-  return new Map(attributes.map(({ name }, index) => [name, index]));
 }

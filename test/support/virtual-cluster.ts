@@ -197,7 +197,7 @@ export class VirtualNode implements Outbox {
   /** Its interface gets another address. */
   move(): void {
     this.#moves += 1;
-    this.replica.membership.greeter.hurry(this.replica.peers, this.now.monotonicMs);
+    this.replica.membership.greeter.hurry(this.now.monotonicMs);
     this.wake();
   }
 

@@ -80,7 +80,7 @@ export class Audit {
     while (ids.length < limits.backingAuditPerRound && bytes < limits.backingAuditBytesPerRound) {
       this.#leaf = this.#store.nextLeaf(this.#leaf, leafCount);
       if (this.#leaf === leafCount) break;
-      for (const record of this.#store.recordsOfLeaf(this.#leaf++)) {
+      for (const record of this.#store.records.ofLeaf(this.#leaf++)) {
         ids.push(record.id);
         bytes += record.bytes;
       }

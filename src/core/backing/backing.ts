@@ -84,7 +84,7 @@ export class Backing implements StoreBacking, Stewardship {
     this.#validity = validity;
     this.#cache = cache;
     this.audit = audit;
-    this.#reads = new ReadThrough({ store, requests, cache, validity }, counters);
+    this.#reads = new ReadThrough({ store, requests, cache, validity, counters });
     const mayRelease = () =>
       [...parts.peers.up()].every((peer) => this.#of(peer).notice?.released !== undefined);
     const fullness = () => this.fullness;

@@ -1,5 +1,5 @@
 import type { Now } from "../../base/now.ts";
-import type { Counters } from "../counters.ts";
+import type { Uses } from "../membership/uses.ts";
 import type { Store } from "../store/store.ts";
 import type { Cache } from "./cache.ts";
 import { limits } from "./limits.ts";
@@ -13,29 +13,25 @@ interface Read {
   tries: number;
 }
 
+interface Parts extends Uses<"counters"> {
+  readonly store: Store;
+  readonly requests: Requests;
+  readonly cache: Cache;
+  readonly validity: Validity;
+}
+
 /**
  * Reads cache misses from the backing store, in one batch for each turn and without duplicate ids.
  */
 export class ReadThrough {
-  readonly #store: Store;
-  readonly #requests: Requests;
-  readonly #cache: Cache;
-  readonly #validity: Validity;
-  readonly #counters: Counters["backing"];
+  readonly #parts: Parts;
   /** The latest read of each id. */
   readonly #reads = new Map<string, Read>();
   #queue: Read[] = [];
   #waiters = 0;
 
-  constructor(
-    parts: { store: Store; requests: Requests; cache: Cache; validity: Validity },
-    counters: Counters,
-  ) {
-    this.#store = parts.store;
-    this.#requests = parts.requests;
-    this.#cache = parts.cache;
-    this.#validity = parts.validity;
-    this.#counters = counters.backing;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   isReading(id: string): boolean {
@@ -53,7 +49,7 @@ export class ReadThrough {
   /** `anew`: a read that is under way will not do. `done` is called at once if too many wait. */
   read(id: string, anew: boolean, done: (isValid: boolean) => void): void {
     if (this.#waiters >= limits.backingWaitersMax) {
-      this.#counters.readsRefused += 1;
+      this.#parts.counters.backing.readsRefused += 1;
       done(false);
       return;
     }
@@ -71,13 +67,13 @@ export class ReadThrough {
     if (this.#queue.length === 0) return;
     const queue = this.#queue;
     this.#queue = [];
-    const mark = this.#validity.mark(now.monotonicMs);
+    const mark = this.#parts.validity.mark(now.monotonicMs);
     for (let at = 0; at < queue.length; at += limits.backingBatchMax) {
       const reads = queue.slice(at, at + limits.backingBatchMax);
       for (const read of reads) read.isSent = true;
-      this.#counters.reads += reads.length;
+      this.#parts.counters.backing.reads += reads.length;
       const request = { kind: "load", ids: reads.map(({ id }) => id) } as const;
-      this.#requests.send(request, limits.backingReadMsMax, now, (answer, then) =>
+      this.#parts.requests.send(request, limits.backingReadMsMax, now, (answer, then) =>
         this.#answered(reads, answer, mark, then),
       );
     }
@@ -89,17 +85,17 @@ export class ReadThrough {
     for (const read of reads) {
       const { id } = read;
       const isFailed = hasFailed(answer, id);
-      const isNew = found.has(id) && !this.#validity.isUsable(id);
-      const isValid = !isFailed && this.#cache.take(id, found.get(id), mark, now);
+      const isNew = found.has(id) && !this.#parts.validity.isUsable(id);
+      const isValid = !isFailed && this.#parts.cache.take(id, found.get(id), mark, now);
       if (!isValid && !isFailed && ++read.tries < limits.backingReadTriesMax) {
         read.isSent = false;
         this.#queue.push(read);
         continue;
       }
-      if (!isValid) this.#counters.readsFailed += 1;
+      if (!isValid) this.#parts.counters.backing.readsFailed += 1;
       else if (isNew) {
-        this.#store.protect(id);
-        this.#cache.share(id);
+        this.#parts.store.protect(id);
+        this.#parts.cache.share(id);
       }
       if (this.#reads.get(id) === read) this.#reads.delete(id);
       this.#waiters -= read.waiters.length;

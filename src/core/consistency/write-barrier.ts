@@ -6,11 +6,11 @@ import type { Ack } from "../commands/commands.ts";
 import type { Counters } from "../counters.ts";
 import { limits as latencyLimits } from "../latency/limits.ts";
 import { latencyOf } from "../latency/peer-latency.ts";
-import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { SlowPeers } from "../latency/slow-peers.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
-import type { GroupOutbox } from "../outbox.ts";
+import type { Uses } from "../membership/uses.ts";
+import type { Budget, GroupOutbox } from "../outbox.ts";
 import { confirmOf, type OutgoingStream } from "../stream/outgoing-stream.ts";
 import { streamOf } from "../stream/peer-stream.ts";
 import { limits } from "./limits.ts";
@@ -48,6 +48,13 @@ interface Barrier {
   readonly waiters: Replicated[];
 }
 
+interface Parts extends Uses<"peers" | "budget" | "counters"> {
+  readonly outbox: GroupOutbox;
+  readonly slowPeers: SlowPeers;
+  readonly stream: OutgoingStream;
+  readonly clock: HybridClock;
+}
+
 /**
  * Delays the reply to a write until every reachable peer has it, so that reads can stay local:
  * write to all, read from one, as in Hermes (Katsarakis et al. 2020). The request for confirmation
@@ -69,7 +76,7 @@ interface Barrier {
 export class WriteBarrier {
   readonly #peers: PeerTable;
   readonly #slowPeers: SlowPeers;
-  readonly #budget: RetryBudget;
+  readonly #budget: Budget;
   readonly #stream: OutgoingStream;
   readonly #clock: HybridClock;
   readonly #outbox: GroupOutbox;
@@ -90,24 +97,14 @@ export class WriteBarrier {
   #committedTime = 0;
   #dueMs = Number.POSITIVE_INFINITY;
 
-  constructor(
-    parts: {
-      peers: PeerTable;
-      slowPeers: SlowPeers;
-      budget: RetryBudget;
-      stream: OutgoingStream;
-      clock: HybridClock;
-    },
-    outbox: GroupOutbox,
-    counters: Counters,
-  ) {
+  constructor(parts: Parts) {
     this.#peers = parts.peers;
     this.#slowPeers = parts.slowPeers;
     this.#budget = parts.budget;
     this.#stream = parts.stream;
     this.#clock = parts.clock;
-    this.#outbox = outbox;
-    this.#counters = counters;
+    this.#outbox = parts.outbox;
+    this.#counters = parts.counters;
   }
 
   /**

@@ -1,21 +1,14 @@
-import { type BootId, type Echo, type Report, Tag } from "../../protocol/frames.ts";
+import { type Echo, type Report, Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import type { Counters } from "../counters.ts";
 import type { Peer } from "../membership/peer.ts";
-import type { PeerTable } from "../membership/peer-table.ts";
-import type { Outbox } from "../outbox.ts";
+import type { Uses } from "../membership/uses.ts";
 import { limits } from "./limits.ts";
 import type { LocalHealth } from "./local-health.ts";
 import { latencyOf } from "./peer-latency.ts";
 import { Penalty } from "./penalty.ts";
 import { Reports } from "./reports.ts";
-import type { RetryBudget } from "./retry-budget.ts";
 
-interface Parts {
-  readonly boot: BootId;
-  readonly nodesMin: number;
-  readonly peers: PeerTable;
-  readonly budget: RetryBudget;
+interface Parts extends Uses<"boot" | "nodesMin" | "peers" | "outbox" | "budget" | "counters"> {
   readonly health: LocalHealth;
   /** This node's report has changed, and should not wait for the next heartbeat. */
   reportChanged(nowMs: number): void;
@@ -37,8 +30,6 @@ export class SlowPeers {
   readonly reports: Reports;
   dueMs = Number.POSITIVE_INFINITY;
   readonly #parts: Parts;
-  readonly #outbox: Outbox;
-  readonly #counters: Counters["consistency"];
   #control: Peer | undefined;
   /** Whether all watched peers are slow already, so that the control gets as few requests as they. */
   #areAllSlow = false;
@@ -49,10 +40,8 @@ export class SlowPeers {
   #silenceMs = 0;
   #tickedMs = 0;
 
-  constructor(parts: Parts, outbox: Outbox, counters: Counters) {
+  constructor(parts: Parts) {
     this.#parts = parts;
-    this.#outbox = outbox;
-    this.#counters = counters.consistency;
     this.reports = new Reports(parts.boot, parts.peers);
   }
 
@@ -83,7 +72,7 @@ export class SlowPeers {
         if (named !== undefined) this.check(named, nowMs);
       }
     } else if (frame.tag === Tag.echoRequest) {
-      this.#outbox.unicast(peer.address, [{ ...frame, tag: Tag.echoReply }]);
+      this.#parts.outbox.unicast(peer.address, [{ ...frame, tag: Tag.echoReply }]);
     } else {
       const lateMs = latencyOf(peer).roundTrips.replied(frame.sentMs, this.#lateMs, nowMs);
       this.#penalize(peer, lateMs, false, nowMs);
@@ -111,7 +100,8 @@ export class SlowPeers {
     this.#judge(measured, nowMs);
     const slow = new Set(this.#isSlowItself() ? [] : this.#chooseSlow(all, nowMs));
     for (const peer of all) {
-      if (slow.has(peer) && !latencyOf(peer).isSlow) this.#counters.peersSlow += 1;
+      if (slow.has(peer) && !latencyOf(peer).isSlow)
+        this.#parts.counters.consistency.peersSlow += 1;
       latencyOf(peer).isSlow = slow.has(peer);
       latencyOf(peer).isCutOff = isCutOff(peer, nowMs);
     }
@@ -134,10 +124,10 @@ export class SlowPeers {
     roundTrips.asked(nowMs);
     // The reply counts too, since the peer sends it whatever its own budget says.
     roundTrips.budgetMs = this.#parts.budget.spendSpare(2, nowMs);
-    this.#counters.echoes += 1;
+    this.#parts.counters.consistency.echoes += 1;
     const request = { tag: Tag.echoRequest, sentMs: Math.floor(nowMs) };
     // A lossy node that missed a few reports in a row would claim to be the coordinator again.
-    this.#outbox.unicast(peer.address, isSlow ? [request, this.reports.own] : [request]);
+    this.#parts.outbox.unicast(peer.address, isSlow ? [request, this.reports.own] : [request]);
     this.dueMs = Math.min(this.dueMs, this.#nextMs(peer));
   }
 

@@ -11,9 +11,7 @@ import {
   withdrawalTerm,
 } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import type { Counters } from "../counters.ts";
-import type { RetryBudget } from "../latency/retry-budget.ts";
-import type { PeerTable } from "../membership/peer-table.ts";
+import type { Uses } from "../membership/uses.ts";
 import type { View } from "./election.ts";
 import { LeaseTable } from "./lease-table.ts";
 import { limits } from "./limits.ts";
@@ -42,6 +40,8 @@ interface Term {
   isEstablished: boolean;
 }
 
+type Parts = Uses<"boot" | "nodesMin" | "peers" | "budget" | "counters">;
+
 /**
  * Grants leases while this node is the coordinator of its view. A new coordinator inherits no
  * state. Instead it grants nothing until every member has consented, which a member does once it
@@ -57,32 +57,15 @@ interface Term {
  */
 export class Coordinator {
   dueMs = Number.POSITIVE_INFINITY;
-  readonly #self: BootId;
-  readonly #nodesMin: number;
-  readonly #peers: PeerTable;
-  readonly #budget: RetryBudget;
+  readonly #parts: Parts;
   readonly #send: (to: BootId, frame: Claim | Consent | Grant) => void;
-  readonly #counters: Counters["leases"];
   #term: Term | undefined;
   #terms = 0;
   #cautiousUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(
-    {
-      boot,
-      nodesMin,
-      peers,
-      budget,
-    }: { boot: BootId; nodesMin: number; peers: PeerTable; budget: RetryBudget },
-    send: (to: BootId, frame: Claim | Consent | Grant) => void,
-    counters: Counters,
-  ) {
-    this.#self = boot;
-    this.#nodesMin = nodesMin;
-    this.#peers = peers;
-    this.#budget = budget;
+  constructor(parts: Parts, send: (to: BootId, frame: Claim | Consent | Grant) => void) {
+    this.#parts = parts;
     this.#send = send;
-    this.#counters = counters.leases;
   }
 
   /** Ends the term, since members may have followed another node meanwhile. */
@@ -133,7 +116,7 @@ export class Coordinator {
     for (const wanted of acquire.wanted) {
       const known = table.find(from, wanted.ticket);
       if (known === undefined && table.size >= limits.leaseTableMax) {
-        this.#counters.tableFull += 1;
+        this.#parts.counters.leases.tableFull += 1;
         continue;
       }
       const entry = known ?? table.add(from, wanted);
@@ -145,7 +128,7 @@ export class Coordinator {
 
   tick(view: View, nowMs: number): void {
     this.dueMs = Number.POSITIVE_INFINITY;
-    if (view.coordinator !== this.#self) {
+    if (view.coordinator !== this.#parts.boot) {
       this.resign();
       return;
     }
@@ -157,21 +140,21 @@ export class Coordinator {
 
   #begin(): Term {
     this.#terms += 1;
-    this.#counters.terms += 1;
+    this.#parts.counters.leases.terms += 1;
     const table = new LeaseTable();
     this.#term = { number: this.#terms, followers: new Map(), table, isEstablished: false };
     return this.#term;
   }
 
   #hasAllConsent(term: Term, { peers }: View, nowMs: number): boolean {
-    let hasAll = this.#canvass(term, this.#self, nowMs);
+    let hasAll = this.#canvass(term, this.#parts.boot, nowMs);
     for (const { boot, phase } of peers) {
       // A node that starts during a term cannot have a lease of an earlier one.
       const isExempt = term.isEstablished && phase === "joining";
       if (!this.#canvass(term, boot, nowMs) && !isExempt) hasAll = false;
     }
     if (term.followers.size > peers.length + 1) {
-      const members = new Set([this.#self, ...peers.map(({ boot }) => boot)]);
+      const members = new Set([this.#parts.boot, ...peers.map(({ boot }) => boot)]);
       for (const boot of term.followers.keys()) if (!members.has(boot)) term.followers.delete(boot);
     }
     if (!hasAll) this.#beCautious(nowMs);
@@ -200,13 +183,13 @@ export class Coordinator {
 
   /** Whether `nodesMin` nodes have consented lately. Renews the consents that are getting old. */
   #hasQuorum(term: Term, nowMs: number): boolean {
-    if (this.#nodesMin <= 1) return true;
+    if (this.#parts.nodesMin <= 1) return true;
     let count = 0;
     for (const [boot, follower] of term.followers) {
       this.#claim(term, boot, follower, nowMs);
       if (nowMs < follower.consentMs + protocolLimits.consentMs) count += 1;
     }
-    return count >= this.#nodesMin;
+    return count >= this.#parts.nodesMin;
   }
 
   #claim({ number }: Term, boot: BootId, follower: Follower, nowMs: number): void {
@@ -221,10 +204,10 @@ export class Coordinator {
 
   #expire(table: LeaseTable, nowMs: number): void {
     for (const { holder, ticket, expiresMs, grants } of table.all()) {
-      if (nowMs < expiresMs && this.#peers.get(holder)?.state !== "left") continue;
+      if (nowMs < expiresMs && this.#parts.peers.get(holder)?.state !== "left") continue;
       table.remove(holder, ticket);
       if (grants === 0) continue;
-      this.#counters.expired += 1;
+      this.#parts.counters.leases.expired += 1;
       this.#beCautious(nowMs);
     }
   }
@@ -254,11 +237,11 @@ export class Coordinator {
   /** Counts a grant that is sent now, after so many earlier tries. Returns when to repeat it. */
   #nextGrantMs(holder: BootId, tries: number, nowMs: number): number {
     const retryMs = nowMs + leaseRetryMs(tries);
-    if (tries === 0) this.#counters.granted += 1;
-    if (holder === this.#self) return retryMs;
-    if (tries > 0) return Math.max(retryMs, this.#budget.spend(1, nowMs));
+    if (tries === 0) this.#parts.counters.leases.granted += 1;
+    if (holder === this.#parts.boot) return retryMs;
+    if (tries > 0) return Math.max(retryMs, this.#parts.budget.spend(1, nowMs));
     // The request, the grant and the release are all useful.
-    this.#budget.earn(3);
+    this.#parts.budget.earn(3);
     return retryMs;
   }
 

@@ -1,8 +1,8 @@
-import type { BootId, Phase } from "../../protocol/frames.ts";
+import type { BootId } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { SlowPeers } from "../latency/slow-peers.ts";
 import type { Peer } from "../membership/peer.ts";
-import type { PeerTable } from "../membership/peer-table.ts";
+import type { Uses } from "../membership/uses.ts";
 
 /** One node's view of the members that take part in leases. */
 export interface View {
@@ -13,11 +13,8 @@ export interface View {
   readonly untilMs: number;
 }
 
-interface Elector {
-  readonly boot: BootId;
-  readonly peers: PeerTable;
+interface Elector extends Uses<"boot" | "peers" | "phase"> {
   readonly slowPeers: SlowPeers;
-  phase(): Phase;
 }
 
 /**

@@ -10,7 +10,7 @@ import {
 } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
-import type { RetryBudget } from "../latency/retry-budget.ts";
+import type { Budget } from "../outbox.ts";
 import { leaseRetryMs } from "./coordinator.ts";
 import { limits } from "./limits.ts";
 
@@ -41,7 +41,7 @@ export interface HeldLease extends WantedLease {
 export class LeaseHolder {
   dueMs = Number.POSITIVE_INFINITY;
   readonly #send: Send;
-  readonly #budget: RetryBudget;
+  readonly #budget: Budget;
   /** The retry budget allows no request to be repeated before this. */
   #budgetMs = Number.NEGATIVE_INFINITY;
   readonly #counters: Counters["leases"];
@@ -60,7 +60,7 @@ export class LeaseHolder {
   /** The members that may lack a recent write, each with until when the coordinator is told. */
   readonly #missed = new Map<BootId, number>();
 
-  constructor(send: Send, budget: RetryBudget, counters: Counters) {
+  constructor(send: Send, budget: Budget, counters: Counters) {
     this.#budget = budget;
     this.#send = send;
     this.#counters = counters.leases;

@@ -1,25 +1,15 @@
 import { unreachable } from "../../base/assert.ts";
 import { announcement } from "../../protocol/features.ts";
-import {
-  type BootId,
-  type Heartbeat,
-  type LeaseFrame,
-  type Phase,
-  Tag,
-  withdrawalTerm,
-} from "../../protocol/frames.ts";
+import { type BootId, type LeaseFrame, Tag, withdrawalTerm } from "../../protocol/frames.ts";
 import { limits } from "../../protocol/limits.ts";
 import { progressOf } from "../consistency/peer-progress.ts";
 import type { Replicated, WriteBarrier } from "../consistency/write-barrier.ts";
-import type { Counters } from "../counters.ts";
 import { latencyOf } from "../latency/peer-latency.ts";
-import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { SlowPeers } from "../latency/slow-peers.ts";
 import type { Discovery } from "../membership/discovery.ts";
 import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
-import type { PeerTable } from "../membership/peer-table.ts";
-import type { Outbox } from "../outbox.ts";
+import type { Uses } from "../membership/uses.ts";
 import type { Freshness } from "../reads/freshness.ts";
 import { ReadRepair } from "../reads/read-repair.ts";
 import type { Puller } from "../reconcile/puller.ts";
@@ -36,20 +26,17 @@ export interface KeyLease {
   release(nowMs: number, done: (isCertain: boolean, peers: number) => void): void;
 }
 
-interface LeaseParts {
-  readonly boot: BootId;
-  readonly nodesMin: number;
-  readonly peers: PeerTable;
+interface Parts
+  extends Uses<
+    "boot" | "nodesMin" | "peers" | "outbox" | "budget" | "counters" | "phase" | "heartbeat"
+  > {
   readonly slowPeers: SlowPeers;
-  readonly budget: RetryBudget;
   readonly store: Store;
   readonly puller: Puller;
   readonly evidence: Evidence;
   readonly discovery: Discovery;
   readonly barrier: WriteBarrier;
   readonly freshness: Freshness;
-  phase(): Phase;
-  heartbeat(): Heartbeat;
 }
 
 /**
@@ -64,9 +51,7 @@ interface LeaseParts {
  * a partition heals.
  */
 export class Leases {
-  readonly #parts: LeaseParts;
-  readonly #outbox: Outbox;
-  readonly #counters: Counters;
+  readonly #parts: Parts;
   readonly #holder: LeaseHolder;
   readonly #coordinator: Coordinator;
   readonly #cautiousReads: ReadRepair;
@@ -77,15 +62,13 @@ export class Leases {
   /** When the last read began that `nodesMin` nodes have answered, this one included. */
   #quorumMs: number;
 
-  constructor(parts: LeaseParts, outbox: Outbox, counters: Counters) {
+  constructor(parts: Parts) {
     this.#parts = parts;
     this.#quorumMs = parts.nodesMin > 1 ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
-    this.#outbox = outbox;
-    this.#counters = counters;
     const send = this.#send.bind(this);
-    this.#holder = new LeaseHolder(send, parts.budget, counters);
-    this.#coordinator = new Coordinator(parts, send, counters);
-    this.#cautiousReads = new ReadRepair(parts, parts.freshness, counters);
+    this.#holder = new LeaseHolder(send, parts.budget, parts.counters);
+    this.#coordinator = new Coordinator(parts, send);
+    this.#cautiousReads = new ReadRepair(parts);
   }
 
   get coordinator(): BootId | undefined {
@@ -108,7 +91,7 @@ export class Leases {
   acquire(scopes: readonly LeaseScope[], nowMs: number, done: (lease?: KeyLease) => void): void {
     const { peers, store, evidence, phase } = this.#parts;
     if (!evidence.hasMinimum) {
-      this.#counters.membership.belowMinimum += 1;
+      this.#parts.counters.membership.belowMinimum += 1;
       done();
       return;
     }
@@ -192,7 +175,7 @@ export class Leases {
     const release: KeyLease["release"] = (nowMs, done) =>
       this.#replicate(nowMs, (peers, isEverywhere, thenMs) => {
         const isCertain = peers + 1 >= this.#parts.nodesMin && isValid(thenMs);
-        if (!isCertain) this.#counters.leases.uncertain += 1;
+        if (!isCertain) this.#parts.counters.leases.uncertain += 1;
         const isKnown =
           (isEverywhere || isValid(thenMs)) && this.#parts.discovery.unmet().length === 0;
         const missed = isEverywhere ? [] : this.#leftOut();
@@ -237,7 +220,7 @@ export class Leases {
     if (peer?.state !== "up") return;
     // A member consents only once it knows that this node is ready.
     const introduction = frame.tag === Tag.claim ? [heartbeat(), announcement()] : [];
-    this.#outbox.unicast(peer.address, [...introduction, ...frames]);
+    this.#parts.outbox.unicast(peer.address, [...introduction, ...frames]);
   }
 
   #take(from: BootId, frame: LeaseFrame): void {

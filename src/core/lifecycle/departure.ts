@@ -2,7 +2,7 @@ import { type BootId, type Phase, Tag } from "../../protocol/frames.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
 import type { Outbox } from "../outbox.ts";
 import type { Store } from "../store/store.ts";
-import { Handover, type Linger } from "./handover.ts";
+import { Handover } from "./handover.ts";
 import { limits } from "./limits.ts";
 
 /**
@@ -13,7 +13,8 @@ import { limits } from "./limits.ts";
  * never all be equal at once.
  */
 export class Departure {
-  readonly #handover: Handover;
+  /** Clients are served until it is over. */
+  readonly handover: Handover;
   readonly #outbox: Outbox;
   #begunMs = Number.POSITIVE_INFINITY;
   /** Since when peers can have everything: nothing has waited to be sent since. */
@@ -23,26 +24,13 @@ export class Departure {
 
   /** `handoverMs`: how long to wait at most until another node has everything. */
   constructor(self: BootId, outbox: Outbox, handoverMs: number = limits.handoverMsDefault) {
-    this.#handover = new Handover(self, handoverMs, outbox);
+    this.handover = new Handover(self, handoverMs, outbox);
     this.#outbox = outbox;
-  }
-
-  /** Begins the handover. Clients are served until `mayBegin`. */
-  handOver(nowMs: number, linger?: Linger): void {
-    this.#handover.begin(nowMs, linger);
-  }
-
-  get isStopping(): boolean {
-    return this.#handover.hasBegun;
-  }
-
-  get mayBegin(): boolean {
-    return this.#handover.isOver;
   }
 
   /** Begins the departure, once the clients are gone. */
   begin(nowMs: number): void {
-    this.#handover.begin(nowMs);
+    this.handover.begin(nowMs);
     this.#begunMs = nowMs;
     this.#startedMs = nowMs;
     this.#helloDueMs = nowMs;
@@ -56,7 +44,7 @@ export class Departure {
   /** The phase that heartbeats announce. The node that others rely on keeps its phase. */
   phaseOf(phase: Phase): Phase {
     const hasBegun = this.#begunMs < Number.POSITIVE_INFINITY;
-    return hasBegun && !this.#handover.isLast ? "leaving" : phase;
+    return hasBegun && !this.handover.isLast ? "leaving" : phase;
   }
 
   /** Whether to ask the peers (again) for their digests. */
@@ -73,10 +61,10 @@ export class Departure {
   /** `pending`: some write still waits to be sent. */
   tick(peers: PeerTable, store: Store, pending: boolean, nowMs: number): void {
     if (this.#hasLeft) return;
-    this.#handover.tick(peers, store, nowMs);
+    this.handover.tick(peers, store, nowMs);
     if (nowMs < this.#begunMs) return;
     const isSending = pending && nowMs < this.#begunMs + limits.leaveFlushMsMax;
-    if (isSending || !this.#handover.isOver) this.#startedMs = nowMs;
+    if (isSending || !this.handover.isOver) this.#startedMs = nowMs;
     else if (nowMs >= this.#startedMs + limits.leaveMsMax || this.#haveAll(peers, store)) {
       this.#hasLeft = true;
       // LEAVE is sent three times, since nobody repairs it.
@@ -86,7 +74,7 @@ export class Departure {
 
   get dueMs(): number {
     const endMs = this.#startedMs + limits.leaveMsMax;
-    return Math.min(this.#helloDueMs, this.#handover.dueMs, endMs);
+    return Math.min(this.#helloDueMs, this.handover.dueMs, endMs);
   }
 
   #haveAll(peers: PeerTable, { trie: { root } }: Store): boolean {

@@ -1,13 +1,13 @@
 import { backOffMs } from "../../base/back-off.ts";
 import type { Now } from "../../base/now.ts";
-import type { Prng } from "../../base/prng.ts";
 import { rangesOf } from "../../protocol/datagram-room.ts";
 import type { Phase } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
-import type { Outbox, ReadyReason } from "../outbox.ts";
+import type { Uses } from "../membership/uses.ts";
+import type { ReadyReason } from "../outbox.ts";
 import {
   apartAmong,
   donorsAmong,
@@ -26,9 +26,9 @@ import { joinRangeCount, RangeQueue } from "./range-queue.ts";
 import type { Restoration } from "./restoration.ts";
 import { Shortfall } from "./shortfall.ts";
 
-/** The parts of the replica that a join needs. */
-interface Node {
+interface Parts extends Uses<"outbox" | "prng"> {
   readonly store: Store;
+  readonly puller: Puller;
   readonly restoration: Restoration;
   readonly evidence: Evidence;
 }
@@ -53,11 +53,7 @@ interface Node {
  * the peers restart.
  */
 export class Join {
-  readonly #store: Store;
-  readonly #puller: Puller;
-  readonly #restoration: Restoration;
-  readonly #evidence: Evidence;
-  readonly #outbox: Outbox;
+  readonly #parts: Parts;
   /** A transfer that began before all members wait for this node could miss one of their writes. */
   #mayPull = false;
   /** The ready peers with records that this join has seen. */
@@ -84,25 +80,21 @@ export class Join {
    * For each incomplete node, the ranges that it has yet to give, of those lacking when it was
    * first asked.
    */
-  readonly #parts = new Map<Peer, RangeQueue>();
+  readonly #toGive = new Map<Peer, RangeQueue>();
   #stalledOn: readonly Peer[] = [];
   readonly #transfers = new Map<IncomingTransfer, RangeQueue>();
   /** The peers that have completed a transfer. */
   readonly #givers = new Set<Peer>();
 
-  constructor({ store, restoration, evidence }: Node, puller: Puller, outbox: Outbox, prng: Prng) {
-    this.#evidence = evidence;
-    this.#store = store;
-    this.#restoration = restoration;
-    this.#puller = puller;
-    this.#outbox = outbox;
+  constructor(parts: Parts) {
+    this.#parts = parts;
     // Joining nodes start at different ranges: if the donor dies, they have different parts.
-    this.#offset = prng.below(joinRangeCount);
+    this.#offset = parts.prng.below(joinRangeCount);
     this.#lacking = RangeQueue.ofWholeTrie(this.#offset);
   }
 
   start({ monotonicMs, wallMs }: Now): void {
-    this.#evidence.start(monotonicMs);
+    this.#parts.evidence.start(monotonicMs);
     this.#startedMs = monotonicMs;
     this.#startedWallMs = wallMs;
     this.#advancedMs = monotonicMs;
@@ -122,7 +114,7 @@ export class Join {
   /** Whether this node may have signs of unmet members. Its disk names some once it is read. */
   get isSearching(): boolean {
     if (this.#phase !== "joining") return false;
-    return this.#restoration.isOpen || this.#evidence.doubts() !== undefined;
+    return this.#parts.restoration.isOpen || this.#parts.evidence.doubts() !== undefined;
   }
 
   /** The records that the join missed, or undefined if none are known to be missing. */
@@ -147,7 +139,10 @@ export class Join {
    * since.
    */
   get isDoubtful(): boolean {
-    return this.#phase === "joining" && (this.#restoration.isOpen || this.#restoration.deltas > 0);
+    return (
+      this.#phase === "joining" &&
+      (this.#parts.restoration.isOpen || this.#parts.restoration.deltas > 0)
+    );
   }
 
   /** Whether the join may miss what a peer that is met now has written before. */
@@ -183,14 +178,14 @@ export class Join {
     const donors = donorsAmong(peers);
     const parts = donors.length === 0 ? partsAmong(peers) : [];
     for (const donor of donors) this.#donors.add(donor);
-    const introducedMs = this.#evidence.introducedMs();
+    const introducedMs = this.#parts.evidence.introducedMs();
     if (!this.#mayPull && donors.length + parts.length > 0 && nowMs >= introducedMs) {
       this.#mayPull = true;
       // The donors may lack writes that these peers have answered.
       for (const peer of peers.up()) if (!streamOf(peer).isEnrolled) streamOf(peer).sync.lost();
     }
     // Records that are being read from disk need not be pulled.
-    const isReading = this.#restoration.isOpen;
+    const isReading = this.#parts.restoration.isOpen;
     if (!isReading && !this.#compares(peers, nowMs)) this.#pullFrom(donors, parts, nowMs);
     const unreachable = unreachableAmong(peers, this.#startedWallMs, nowMs);
     const apart = apartAmong(peers, nowMs);
@@ -200,7 +195,7 @@ export class Join {
       peers.overlookedMs + limits.throttledMs,
       this.#startedMs + limits.throttledMsMax,
     );
-    const soonestMs = Math.max(this.#aloneMs(), overlookedMs, this.#evidence.searchedMs());
+    const soonestMs = Math.max(this.#aloneMs(), overlookedMs, this.#parts.evidence.searchedMs());
     const mayHaveSources =
       nowMs < soonestMs || sources.length + unreachable.length + apart.length > 0;
     const reason = this.#verdict(donors, parts, mayHaveSources);
@@ -259,12 +254,12 @@ export class Join {
    * was on its disk, and gives it up for good if others have much more.
    */
   #compares(peers: PeerTable, nowMs: number): boolean {
-    const isCache = this.#store.backing !== undefined;
-    if (this.#restoration.deltas === 0 || this.#isPulling || isCache) return false;
+    const isCache = this.#parts.store.backing !== undefined;
+    if (this.#parts.restoration.deltas === 0 || this.#isPulling || isCache) return false;
     const up = [...peers.up()];
     const most = Math.max(0, ...up.map(({ count }) => count));
     const isInVain = nowMs > this.#comparesSinceMs + limits.joinCompareMsMax;
-    if (this.#store.recordCount * 2 < most || isInVain) {
+    if (this.#parts.store.recordCount * 2 < most || isInVain) {
       this.#isPulling = true;
       this.#isComparing = false;
     } else if (!this.#isComparing) {
@@ -299,18 +294,22 @@ export class Join {
 
   /** Pulls the next few ranges from this peer, unless it is giving some already. */
   #pull(peer: Peer, queue: RangeQueue, nowMs: number): void {
-    if (!queue.hasWaiting || nowMs < failuresOf(peer).pauseUntilMs || !this.#puller.isFree(peer))
+    if (
+      !queue.hasWaiting ||
+      nowMs < failuresOf(peer).pauseUntilMs ||
+      !this.#parts.puller.isFree(peer)
+    )
       return;
     const share = Math.floor((limits.joinTransferRecords * joinRangeCount) / peer.count);
     const ranges = queue.take(Math.max(1, Math.min(share, rangesOf(peer.path.datagramBytes))));
-    this.#transfers.set(this.#puller.join(peer, ranges, nowMs), queue);
+    this.#transfers.set(this.#parts.puller.join(peer, ranges, nowMs), queue);
   }
 
   #partOf(peer: Peer): RangeQueue {
-    const known = this.#parts.get(peer);
+    const known = this.#toGive.get(peer);
     if (known !== undefined) return known;
     const part = this.#lacking.copy();
-    this.#parts.set(peer, part);
+    this.#toGive.set(peer, part);
     return part;
   }
 
@@ -322,13 +321,15 @@ export class Join {
     const isAsDonor = this.#isComparing && donors.some((donor) => this.#isEqual(donor));
     if (this.#lacking.isDone || isAsDonor) return "in_sync";
     if (this.#transfers.size > 0 || mayHaveSources) return undefined;
-    return this.#parts.size + parts.length > 0 ? "together" : "alone";
+    return this.#toGive.size + parts.length > 0 ? "together" : "alone";
   }
 
   /** An old state is worth having only where nobody else has any. */
   #waitsForRestoration(reason: ReadyReason): boolean {
-    this.#restoration.decideOnSpare(reason !== "in_sync" && this.#store.backing === undefined);
-    return this.#restoration.isOpen;
+    this.#parts.restoration.decideOnSpare(
+      reason !== "in_sync" && this.#parts.store.backing === undefined,
+    );
+    return this.#parts.restoration.isOpen;
   }
 
   /**
@@ -355,12 +356,12 @@ export class Join {
   #ready(reason: ReadyReason): void {
     this.#phase = "ready";
     this.#stalledOn = [];
-    this.#parts.clear();
+    this.#toGive.clear();
     this.#donors.clear();
-    this.#evidence.conclude(reason === "in_sync");
+    this.#parts.evidence.conclude(reason === "in_sync");
     if (this.#givers.size === 1) for (const peer of this.#givers) streamOf(peer).sync.converged();
     this.#givers.clear();
-    this.#outbox.notify({ event: "ready", reason, sessions: this.#store.live.size });
+    this.#parts.outbox.notify({ event: "ready", reason, sessions: this.#parts.store.live.size });
   }
 
   /**
@@ -371,7 +372,7 @@ export class Join {
     const gone = [...this.#donors].filter(({ state }) => state !== "up");
     const [fullest] = gone.sort((left, right) => right.count - left.count);
     if (fullest === undefined) return undefined;
-    const { recordCount, stubs } = this.#store;
+    const { recordCount, stubs } = this.#parts.store;
     const held = recordCount + stubs.size + stubs.dead;
     const share = reason === "in_sync" ? reconcileLimits.donorSharePercent / 100 : 1;
     return held < Math.floor(fullest.count * share)

@@ -1,13 +1,12 @@
 import type { BootId, Member } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import type { Counters } from "../counters.ts";
 import type { Address } from "../outbox.ts";
 import type { FailureDetector } from "./failure-detector.ts";
 import type { Greeter } from "./greeter.ts";
 import { limits } from "./limits.ts";
 import type { Peer, PeerEntry } from "./peer.ts";
-import type { PeerTable } from "./peer-table.ts";
 import type { Seeds } from "./seeds.ts";
+import type { Uses } from "./uses.ts";
 
 /** A member that a peer has listed, and that is not up here. */
 interface Rumour {
@@ -20,9 +19,7 @@ interface Rumour {
   readonly lastMs: number;
 }
 
-interface Parts {
-  readonly seeds: Seeds;
-  readonly peers: PeerTable;
+interface Parts extends Uses<"boot" | "name" | "peers" | "counters"> {
   readonly greeter: Greeter;
   readonly failureDetector: FailureDetector;
 }
@@ -38,32 +35,20 @@ interface Parts {
  */
 export class Discovery {
   readonly seeds: Seeds;
-  readonly #self: { readonly boot: BootId; readonly name: string };
-  readonly #peers: PeerTable;
-  readonly #greeter: Greeter;
-  readonly #failureDetector: FailureDetector;
-  readonly #counters: Counters;
+  readonly #parts: Parts;
   readonly #rumours = new Map<BootId, Rumour>();
   #nowMs = 0;
 
-  constructor(
-    self: { readonly boot: BootId; readonly name: string },
-    { seeds, peers, greeter, failureDetector }: Parts,
-    counters: Counters,
-  ) {
-    this.#self = self;
+  constructor(parts: Parts, seeds: Seeds) {
+    this.#parts = parts;
     this.seeds = seeds;
-    this.#peers = peers;
-    this.#greeter = greeter;
-    this.#failureDetector = failureDetector;
-    this.#counters = counters;
   }
 
   /** Takes the addresses of a name without this node's own, or undefined if the lookup failed. */
   resolved(name: string, addresses: readonly Address[] | undefined, nowMs: number): void {
     const before = this.seeds.listed;
     if (!this.seeds.answer(name, addresses, nowMs)) return;
-    const all: Iterable<PeerEntry> = this.#peers.all();
+    const all: Iterable<PeerEntry> = this.#parts.peers.all();
     for (const peer of all) {
       if (before.has(peer.address)) peer.listedAddress = peer.address;
     }
@@ -76,7 +61,7 @@ export class Discovery {
 
   /** Whether new members would be learned by gossip, so that names need no frequent lookups. */
   get isGossiped(): boolean {
-    const reached = [...this.#peers.all()].filter((peer) => this.#isReached(peer));
+    const reached = [...this.#parts.peers.all()].filter((peer) => this.#isReached(peer));
     return reached.length > 0 && reached.every((peer) => peer.hasAnnounced);
   }
 
@@ -86,7 +71,7 @@ export class Discovery {
     for (const member of strangers) {
       const known = this.#rumours.get(member.boot);
       if (known === undefined && this.#rumours.size >= protocolLimits.peersMax) {
-        this.#counters.membership.rumoursDropped += 1;
+        this.#parts.counters.membership.rumoursDropped += 1;
       } else if (!known?.member.isReachable || member.isReachable || known.source === source) {
         const times = { firstMs: known?.firstMs ?? nowMs, lastMs: nowMs };
         const refreshMs = nowMs + refreshMsOf(member);
@@ -114,7 +99,7 @@ export class Discovery {
       this.#rumours.delete(member.boot);
     } else if (nowMs >= refreshMs) {
       rumour.refreshMs = Number.POSITIVE_INFINITY;
-      const asked = source.state === "up" ? [source] : this.#peers.up();
+      const asked = source.state === "up" ? [source] : this.#parts.peers.up();
       for (const { listRequest } of asked) listRequest.dueMs = nowMs;
     }
   }
@@ -127,7 +112,7 @@ export class Discovery {
 
   /** The members that this node has met itself. */
   #members(): Member[] {
-    return [...this.#peers.all()]
+    return [...this.#parts.peers.all()]
       .filter((peer) => this.isMember(peer))
       .map((peer) => ({ ...peer.who, isReachable: this.#isReached(peer) }));
   }
@@ -155,13 +140,13 @@ export class Discovery {
   /** The number of nodes in reach, with this one. */
   get nodesInReach(): number {
     let count = 1;
-    for (const peer of this.#peers.all()) if (this.#isReached(peer)) count += 1;
+    for (const peer of this.#parts.peers.all()) if (this.#isReached(peer)) count += 1;
     return count;
   }
 
   /** The addresses that have been listed since `sinceMs`, and where no member is known. */
   unanswered(sinceMs = Number.POSITIVE_INFINITY): Address[] {
-    const met = [...this.#peers.all()].filter(({ wasUp }) => wasUp);
+    const met = [...this.#parts.peers.all()].filter(({ wasUp }) => wasUp);
     const answered = new Set(met.map(({ address }) => address));
     return [...this.seeds.listed].flatMap(([address, listedMs]) =>
       listedMs <= sinceMs && !answered.has(address) ? [address] : [],
@@ -188,7 +173,7 @@ export class Discovery {
     const { areConfigured, listed, unresolved } = this.seeds;
     if (!areConfigured || unresolved.length > 0 || listed.has(address)) return false;
     const isLong = this.#nowMs >= lastHeardMs + limits.nodeMissingMs;
-    return isLong && [...this.#peers.up()].every((peer) => listed.has(peer.address));
+    return isLong && [...this.#parts.peers.up()].every((peer) => listed.has(peer.address));
   }
 
   /** The names still list this unreachable member, so the alarm outlives the nodes that met it. */
@@ -198,14 +183,14 @@ export class Discovery {
 
   /** A node that hears nobody keeps its peers up for longer, but does not reach them. */
   #isReached({ state }: Peer): boolean {
-    return state === "up" && !this.#failureDetector.isolated;
+    return state === "up" && !this.#parts.failureDetector.isolated;
   }
 
   #isStranger({ boot, name, address, isReachable }: Member): boolean {
-    if (boot === this.#self.boot || name === this.#self.name) return false;
+    if (boot === this.#parts.boot || name === this.#parts.name) return false;
     const replaces = (other: Peer) => other.name === name || other.address === address;
-    if (!isReachable && [...this.#peers.up()].some(replaces)) return false;
-    const peer = this.#peers.get(boot);
+    if (!isReachable && [...this.#parts.peers.up()].some(replaces)) return false;
+    const peer = this.#parts.peers.get(boot);
     if (peer === undefined) return true;
     if (peer.state === "up" || peer.phase === "leaving" || peer.replaced) return false;
     return isReachable || !peer.wasUp;
@@ -213,7 +198,7 @@ export class Discovery {
 
   #greetAll(nowMs: number): void {
     const rumoured = this.unmet().map(({ member }) => member.address);
-    this.#greeter.setSeeds([...rumoured, ...this.seeds.listed.keys()], nowMs);
+    this.#parts.greeter.setSeeds([...rumoured, ...this.seeds.listed.keys()], nowMs);
   }
 }
 

@@ -1,18 +1,16 @@
-import type { Prng } from "../../base/prng.ts";
 import {
   type BootId,
-  type Heartbeat,
   type PingRequest,
   type Suspect,
   Tag,
   type Vouch,
 } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import type { Counters } from "../counters.ts";
-import type { Budget, Outbox } from "../outbox.ts";
 import { limits } from "./limits.ts";
 import type { Peer, PeerEntry } from "./peer.ts";
-import type { PeerTable } from "./peer-table.ts";
+import type { Uses } from "./uses.ts";
+
+type Parts = Uses<"boot" | "peers" | "outbox" | "budget" | "prng" | "counters" | "heartbeat">;
 
 /**
  * Decides which peers are down. A silent peer is pinged. If it stays silent it is suspected: the
@@ -27,38 +25,15 @@ import type { PeerTable } from "./peer-table.ts";
  * of Lifeguard, Dadgar et al. 2018), so it waits longer for them.
  */
 export class FailureDetector {
-  readonly #self: BootId;
-  readonly #prng: Prng;
-  readonly #peers: PeerTable;
-  readonly #outbox: Outbox;
-  readonly #counters: Counters;
-  readonly #budget: Budget;
-  readonly #heartbeat: () => Heartbeat;
+  readonly #parts: Parts;
   #refutedMs = Number.NEGATIVE_INFINITY;
   /** Since when this node has heard nobody; Infinity: it hears somebody. */
   #isolatedMs = Number.POSITIVE_INFINITY;
   /** No ping, question or verdict is due earlier. */
   #dueMs = Number.POSITIVE_INFINITY;
 
-  constructor(
-    self: {
-      readonly boot: BootId;
-      readonly budget: Budget;
-      /** This node's present heartbeat. */
-      heartbeat(): Heartbeat;
-    },
-    prng: Prng,
-    peers: PeerTable,
-    outbox: Outbox,
-    counters: Counters,
-  ) {
-    this.#self = self.boot;
-    this.#heartbeat = self.heartbeat;
-    this.#budget = self.budget;
-    this.#prng = prng;
-    this.#peers = peers;
-    this.#outbox = outbox;
-    this.#counters = counters;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   /** Whether several peers are all silent, so that this node's own network may be at fault. */
@@ -74,8 +49,8 @@ export class FailureDetector {
     if (suspicion.suspected) {
       suspicion.suspected = false;
       // Writes made meanwhile may be missing on either side.
-      this.#peers.observer.peerWasSilent(peer);
-      this.#outbox.notify({ event: "peer_heard_again", peer: peer.who });
+      this.#parts.peers.observer.peerWasSilent(peer);
+      this.#parts.outbox.notify({ event: "peer_heard_again", peer: peer.who });
     }
     // A datagram of a peer that is not up may be a recording.
     if (suspicion.askers.size === 0 || state !== "up") return;
@@ -89,40 +64,40 @@ export class FailureDetector {
    */
   askTime({ address, clock, state }: Peer, nowMs: number): void {
     if (state !== "up" || nowMs < clock.pingDueMs) return;
-    const budgetMs = this.#budget.spendSpare(1, nowMs);
+    const budgetMs = this.#parts.budget.spendSpare(1, nowMs);
     clock.pingDueMs = Math.max(nowMs, budgetMs) + protocolLimits.pingAfterMs;
-    this.#counters.membership.pingsSent += 1;
-    const nonce = clock.ask(() => this.#prng.uint53(), nowMs);
-    this.#outbox.unicast(address, [{ tag: Tag.ping, nonce }]);
+    this.#parts.counters.membership.pingsSent += 1;
+    const nonce = clock.ask(() => this.#parts.prng.uint53(), nowMs);
+    this.#parts.outbox.unicast(address, [{ tag: Tag.ping, nonce }]);
   }
 
   /** A peer suspects another peer, or this node. */
   onSuspect(peer: Peer, { boot }: Suspect, nowMs: number): void {
-    if (boot !== this.#self) {
-      const suspected = this.#peers.get(boot);
+    if (boot !== this.#parts.boot) {
+      const suspected = this.#parts.peers.get(boot);
       if (suspected !== undefined) suspected.suspicion.toldMs = nowMs;
       return;
     }
     if (nowMs < this.#refutedMs + limits.refuteEveryMs) return;
     this.#refutedMs = nowMs;
-    this.#counters.membership.refutations += 1;
+    this.#parts.counters.membership.refutations += 1;
     // The heartbeat takes both paths, since one of them may be why this node is suspected.
-    this.#outbox.multicast([this.#heartbeat()], []);
-    this.#budget.spend(2, nowMs);
-    this.#outbox.unicast(peer.address, [this.#heartbeat()]);
+    this.#parts.outbox.multicast([this.#parts.heartbeat()], []);
+    this.#parts.budget.spend(2, nowMs);
+    this.#parts.outbox.unicast(peer.address, [this.#parts.heartbeat()]);
   }
 
   /** A peer asks this node to ping another one. */
   onPingRequest(peer: Peer, { boot, nonce }: PingRequest, nowMs: number): void {
-    const target = this.#peers.get(boot);
+    const target = this.#parts.peers.get(boot);
     if (peer.state !== "up" || target?.state !== "up") {
-      this.#counters.membership.requestsRefused += 1;
+      this.#parts.counters.membership.requestsRefused += 1;
     } else if (nowMs < target.lastHeardMs + protocolLimits.pingAfterMs) {
       this.#vouch(peer.boot, boot, nonce);
     } else if (target.suspicion.askers.size < limits.vouchAskersMax) {
       target.suspicion.askers.set(peer.boot, nonce);
       this.#ping(target);
-    } else this.#counters.membership.requestsRefused += 1;
+    } else this.#parts.counters.membership.requestsRefused += 1;
   }
 
   /**
@@ -130,7 +105,7 @@ export class FailureDetector {
    * or the nonce is wrong.
    */
   onVouch(voucher: Peer, { boot, nonce }: Vouch, nowMs: number): boolean {
-    const peer = this.#peers.get(boot);
+    const peer = this.#parts.peers.get(boot);
     if (voucher.state !== "up" || peer?.suspicion.suspected !== true) return false;
     if (nonce !== peer.suspicion.nonce) return false;
     peer.suspicion.vouchedMs = nowMs;
@@ -143,19 +118,19 @@ export class FailureDetector {
     this.#judgeSelf(nowMs);
     const patienceMs = this.isolated ? limits.isolatedDownAfterMs : protocolLimits.downAfterMs;
     const heard = this.#heardLately(nowMs);
-    for (const peer of this.#peers.all()) {
+    for (const peer of this.#parts.peers.all()) {
       if (peer.state !== "up") continue;
       const { suspicion } = peer;
       // Times are compared as sums throughout, since differences would round.
       if (nowMs >= verdictMs(peer, patienceMs)) {
-        this.#peers.markDown(peer);
+        this.#parts.peers.markDown(peer);
         continue;
       }
       const isSuspectDue = nowMs >= suspectDueMs(peer);
       if (nowMs >= pingDueMs(peer)) {
         suspicion.pingAtOnce = false;
         suspicion.pingedMs = nowMs;
-        suspicion.budgetMs = this.#budget.spend(1, nowMs);
+        suspicion.budgetMs = this.#parts.budget.spend(1, nowMs);
         this.#ping(peer);
       }
       if (isSuspectDue) this.#suspect(peer, heard, nowMs);
@@ -174,17 +149,17 @@ export class FailureDetector {
    */
   resumed(pausedMs: number, nowMs: number): void {
     if (pausedMs < protocolLimits.ownPauseMsMin) return;
-    this.#counters.membership.ownPauses += 1;
+    this.#parts.counters.membership.ownPauses += 1;
     this.#forgive(pausedMs, nowMs);
   }
 
   /** Gives all peers back the time in which none of them could be heard. */
   #forgive(silentMs: number, nowMs: number): void {
-    const up: Iterable<PeerEntry> = this.#peers.up();
+    const up: Iterable<PeerEntry> = this.#parts.peers.up();
     for (const peer of up) {
       peer.lastHeardMs = Math.min(nowMs, peer.lastHeardMs + silentMs);
       peer.suspicion.pingAtOnce = true;
-      this.#peers.observer.peerWasSilent(peer);
+      this.#parts.peers.observer.peerWasSilent(peer);
     }
     this.#dueMs = nowMs;
   }
@@ -192,14 +167,14 @@ export class FailureDetector {
   /** Notices that none of several peers is heard. That ends as soon as one of them is. */
   #judgeSelf(nowMs: number): void {
     let silent = 0;
-    for (const { state, lastHeardMs } of this.#peers.all()) {
+    for (const { state, lastHeardMs } of this.#parts.peers.all()) {
       if (state !== "up") continue;
       if (nowMs < lastHeardMs + limits.suspectAfterMs) return;
       silent += 1;
     }
     if (silent < 2 || this.isolated) return;
     this.#isolatedMs = nowMs;
-    this.#counters.membership.isolations += 1;
+    this.#parts.counters.membership.isolations += 1;
   }
 
   /** The other peers will be heard as well, but maybe not at this instant. */
@@ -212,41 +187,41 @@ export class FailureDetector {
     const { boot, suspicion } = peer;
     if (!suspicion.suspected) {
       suspicion.suspected = true;
-      suspicion.nonce = this.#prng.uint32();
-      this.#counters.membership.suspicions += 1;
-      this.#outbox.notify({ event: "peer_suspected", peer: peer.who });
+      suspicion.nonce = this.#parts.prng.uint32();
+      this.#parts.counters.membership.suspicions += 1;
+      this.#parts.outbox.notify({ event: "peer_suspected", peer: peer.who });
     }
     suspicion.suspectedMs = nowMs;
     // If another node has just told the group, this one need not repeat it.
     if (nowMs >= suspicion.toldMs + limits.suspectEveryMs) {
-      this.#outbox.multicast([{ tag: Tag.suspect, boot }], []);
+      this.#parts.outbox.multicast([{ tag: Tag.suspect, boot }], []);
     }
-    suspicion.budgetMs = this.#budget.spend(1 + limits.vouchersMax, nowMs);
-    const first = this.#prng.below(heard.length);
+    suspicion.budgetMs = this.#parts.budget.spend(1 + limits.vouchersMax, nowMs);
+    const first = this.#parts.prng.below(heard.length);
     const vouchers = [...heard.slice(first, first + limits.vouchersMax), ...heard.slice(0, first)];
     for (const voucher of vouchers.slice(0, limits.vouchersMax)) {
       const request = { tag: Tag.pingRequest, nonce: suspicion.nonce, boot };
-      this.#outbox.unicast(voucher.address, [request]);
+      this.#parts.outbox.unicast(voucher.address, [request]);
     }
   }
 
   #heardLately(nowMs: number): Peer[] {
-    return [...this.#peers.up()].filter(
+    return [...this.#parts.peers.up()].filter(
       ({ lastHeardMs }) => nowMs < lastHeardMs + protocolLimits.pingAfterMs,
     );
   }
 
   #vouch(asker: BootId, boot: BootId, nonce: number): void {
-    const peer = this.#peers.get(asker);
+    const peer = this.#parts.peers.get(asker);
     if (peer === undefined) return;
-    this.#counters.membership.vouchesGiven += 1;
-    this.#outbox.unicast(peer.address, [{ tag: Tag.vouch, nonce, boot }]);
+    this.#parts.counters.membership.vouchesGiven += 1;
+    this.#parts.outbox.unicast(peer.address, [{ tag: Tag.vouch, nonce, boot }]);
   }
 
   #ping(peer: Peer): void {
     peer.suspicion.pingOpen = true;
-    this.#counters.membership.pingsSent += 1;
-    this.#outbox.unicast(peer.address, [{ tag: Tag.ping, nonce: peer.challenge }]);
+    this.#parts.counters.membership.pingsSent += 1;
+    this.#parts.outbox.unicast(peer.address, [{ tag: Tag.ping, nonce: peer.challenge }]);
   }
 }
 

@@ -1,16 +1,18 @@
 import { backOffMs } from "../../base/back-off.ts";
 import { type Heartbeat, Tag } from "../../protocol/frames.ts";
-import type { Counters } from "../counters.ts";
-import type { Address, Outbox } from "../outbox.ts";
+import type { Address } from "../outbox.ts";
 import { limits } from "./limits.ts";
 import type { Peer } from "./peer.ts";
 import type { PeerTable } from "./peer-table.ts";
 import type { Reachability } from "./reachability.ts";
+import type { Uses } from "./uses.ts";
 
 interface Seed {
   dueMs: number;
   tries: number;
 }
+
+type Parts = Uses<"peers" | "outbox" | "counters" | "heartbeat">;
 
 /**
  * Announces this node to peers that its multicast may not reach: addresses that `Discovery` finds;
@@ -21,17 +23,12 @@ interface Seed {
  * its address may have changed.
  */
 export class Greeter {
-  readonly #outbox: Outbox;
-  readonly #counters: Counters;
-  readonly #heartbeat: () => Heartbeat;
+  readonly #parts: Parts;
   #seeds = new Map<Address, Seed>();
   #seedsDueMs = Number.POSITIVE_INFINITY;
 
-  /** `heartbeat`: this node's present heartbeat, which asks for an answer. */
-  constructor(outbox: Outbox, counters: Counters, heartbeat: () => Heartbeat) {
-    this.#outbox = outbox;
-    this.#counters = counters;
-    this.#heartbeat = heartbeat;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   /** Sets the addresses at which there should be members; new ones are greeted at once. */
@@ -47,21 +44,21 @@ export class Greeter {
   }
 
   /** Greets all who may not know this node, at once and then at short intervals. */
-  hurry(peers: PeerTable, nowMs: number): void {
+  hurry(nowMs: number): void {
     for (const seed of this.#seeds.values()) {
       seed.dueMs = nowMs;
       seed.tries = 0;
     }
     this.#scheduleSeeds();
-    for (const { reachability } of peers.all()) {
+    for (const { reachability } of this.#parts.peers.all()) {
       reachability.greetPauseMs = 0;
       reachability.greetDueMs = nowMs;
     }
   }
 
-  tick(peers: PeerTable, nowMs: number): void {
-    this.#greetSeeds(peers, nowMs);
-    for (const peer of peers.all()) {
+  tick(nowMs: number): void {
+    this.#greetSeeds(nowMs);
+    for (const peer of this.#parts.peers.all()) {
       const { reachability } = peer;
       if (!isUnsure(peer)) {
         reachability.greetPauseMs = 0;
@@ -74,7 +71,7 @@ export class Greeter {
         for (const address of new Set([peer.address, peer.source])) this.#greet(address);
         // Or elsewhere, and hear this node, whom its multicast does not reach.
         if (peer.state === "down" && reachability.fault !== undefined) {
-          this.#outbox.multicast([{ tag: Tag.suspect, boot: peer.boot }]);
+          this.#parts.outbox.multicast([{ tag: Tag.suspect, boot: peer.boot }]);
         }
       } else if (reachability.greetPauseMs > 0) continue;
       const doubledMs = backOffMs(reachability.greetPauseMs, 1, limits.greetMsMax);
@@ -98,19 +95,19 @@ export class Greeter {
     reachability.greetDueMs = nowMs + limits.greetMs;
   }
 
-  dueMs(peers: PeerTable): number {
+  get dueMs(): number {
     let dueMs = this.#seedsDueMs;
-    for (const peer of peers.all()) {
+    for (const peer of this.#parts.peers.all()) {
       if (isUnsure(peer)) dueMs = Math.min(dueMs, peer.reachability.greetDueMs);
     }
     return dueMs;
   }
 
-  #greetSeeds(peers: PeerTable, nowMs: number): void {
+  #greetSeeds(nowMs: number): void {
     if (nowMs < this.#seedsDueMs) return;
     for (const [address, seed] of this.#seeds) {
       if (nowMs < seed.dueMs) continue;
-      if (!isKnown(peers, address)) this.#greet(address);
+      if (!isKnown(this.#parts.peers, address)) this.#greet(address);
       seed.dueMs = nowMs + backOffMs(limits.seedGreetMs, seed.tries++, limits.seedGreetMsMax);
     }
     this.#scheduleSeeds();
@@ -124,8 +121,8 @@ export class Greeter {
   }
 
   #greet(address: Address): void {
-    this.#counters.paths.greetings += 1;
-    this.#outbox.unicast(address, [this.#heartbeat()]);
+    this.#parts.counters.paths.greetings += 1;
+    this.#parts.outbox.unicast(address, [this.#parts.heartbeat(true)]);
   }
 }
 

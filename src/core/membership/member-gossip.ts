@@ -1,14 +1,15 @@
 import { backOffMs } from "../../base/back-off.ts";
-import type { Prng } from "../../base/prng.ts";
 import { membersThatFit } from "../../protocol/datagram-room.ts";
 import { type AskMembers, type Member, type Members, Tag } from "../../protocol/frames.ts";
-import type { Counters } from "../counters.ts";
-import type { Budget, Outbox } from "../outbox.ts";
 import type { Discovery } from "./discovery.ts";
 import { limits } from "./limits.ts";
 import { listStart } from "./list-request.ts";
 import type { Peer } from "./peer.ts";
-import type { PeerTable } from "./peer-table.ts";
+import type { Uses } from "./uses.ts";
+
+interface Parts extends Uses<"peers" | "outbox" | "budget" | "prng" | "counters"> {
+  readonly discovery: Discovery;
+}
 
 /**
  * Exchanges member lists, like the push/pull of HashiCorp's memberlist. A node asks each peer that
@@ -19,27 +20,11 @@ import type { PeerTable } from "./peer-table.ts";
  * roughly one peer every `membersEveryMs`, whatever the size of the cluster.
  */
 export class MemberGossip {
-  readonly #peers: PeerTable;
-  readonly #discovery: Discovery;
-  readonly #budget: Budget;
-  readonly #prng: Prng;
-  readonly #outbox: Outbox;
-  readonly #counters: Counters;
+  readonly #parts: Parts;
   #dueMs = Number.POSITIVE_INFINITY;
 
-  constructor(
-    { peers, budget }: { peers: PeerTable; budget: Budget },
-    discovery: Discovery,
-    prng: Prng,
-    outbox: Outbox,
-    counters: Counters,
-  ) {
-    this.#peers = peers;
-    this.#discovery = discovery;
-    this.#budget = budget;
-    this.#prng = prng;
-    this.#outbox = outbox;
-    this.#counters = counters;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   get dueMs(): number {
@@ -48,7 +33,7 @@ export class MemberGossip {
 
   tick(nowMs: number): void {
     this.#dueMs = Number.POSITIVE_INFINITY;
-    for (const peer of this.#peers.all()) {
+    for (const peer of this.#parts.peers.all()) {
       if (peer.state !== "up" || !peer.hasAnnounced) continue;
       if (nowMs >= peer.listRequest.dueMs) this.#ask(peer, nowMs);
       this.#dueMs = Math.min(this.#dueMs, peer.listRequest.dueMs);
@@ -57,24 +42,28 @@ export class MemberGossip {
 
   /** Answers with one page of the list. */
   onAsk(peer: Peer, { nonce, after }: AskMembers, isSearching: boolean): void {
-    const rest = this.#discovery.list().filter(({ boot }) => boot > after && boot !== peer.boot);
+    const rest = this.#parts.discovery
+      .list()
+      .filter(({ boot }) => boot > after && boot !== peer.boot);
     rest.sort((left, right) => (left.boot < right.boot ? -1 : 1));
     const members = membersThatFit(rest, peer.path.datagramBytes);
     const more = members.length < rest.length;
-    this.#counters.membership.listsSent += 1;
-    this.#outbox.unicast(peer.address, [{ tag: Tag.members, nonce, more, isSearching, members }]);
+    this.#parts.counters.membership.listsSent += 1;
+    this.#parts.outbox.unicast(peer.address, [
+      { tag: Tag.members, nonce, more, isSearching, members },
+    ]);
   }
 
   /** Takes a page. Returns false if it answers no open question. */
   onMembers(peer: Peer, { nonce, more, isSearching, members }: Members, nowMs: number): boolean {
     const request = peer.listRequest;
     if (nonce !== request.nonce) return false;
-    this.#counters.membership.listsReceived += 1;
+    this.#parts.counters.membership.listsReceived += 1;
     request.nonce = undefined;
     request.tries = 0;
     request.isSearching = isSearching;
     const local = members.map((member) => onLinkOf(peer, member));
-    this.#discovery.learn(peer, local, nowMs);
+    this.#parts.discovery.learn(peer, local, nowMs);
     const last = members.at(-1)?.boot ?? listStart;
     if (more && last > request.after) {
       request.after = last;
@@ -83,7 +72,8 @@ export class MemberGossip {
     }
     // Jitter keeps a node from asking all peers at once, which it has met at once.
     const calmMs =
-      limits.membersEveryMs * (1 + 2 * this.#prng.fraction() * [...this.#peers.up()].length);
+      limits.membersEveryMs *
+      (1 + 2 * this.#parts.prng.fraction() * [...this.#parts.peers.up()].length);
     request.dueMs = nowMs + (isSearching ? limits.membersAgainMs : calmMs);
     request.after = listStart;
     request.isAnswered = true;
@@ -91,12 +81,12 @@ export class MemberGossip {
   }
 
   #ask({ address, listRequest: request }: Peer, nowMs: number): void {
-    request.nonce ??= this.#prng.uint32();
-    const budgetMs = request.tries > 0 ? this.#budget.spend(1, nowMs) : nowMs;
+    request.nonce ??= this.#parts.prng.uint32();
+    const budgetMs = request.tries > 0 ? this.#parts.budget.spend(1, nowMs) : nowMs;
     const pauseMs = backOffMs(limits.membersRetryMs, request.tries++, limits.membersAgainMs);
     request.dueMs = Math.max(nowMs + pauseMs, budgetMs);
     const { nonce, after } = request;
-    this.#outbox.unicast(address, [{ tag: Tag.askMembers, nonce, after }]);
+    this.#parts.outbox.unicast(address, [{ tag: Tag.askMembers, nonce, after }]);
   }
 }
 

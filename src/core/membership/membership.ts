@@ -1,7 +1,6 @@
-import type { Prng } from "../../base/prng.ts";
-import { type BootId, type Datagram, type Heartbeat, Tag } from "../../protocol/frames.ts";
+import { type Datagram, Tag } from "../../protocol/frames.ts";
 import type { Counters } from "../counters.ts";
-import type { Address, Budget, Outbox } from "../outbox.ts";
+import type { Address } from "../outbox.ts";
 import { Discovery } from "./discovery.ts";
 import { Evidence, type EvidenceOptions } from "./evidence.ts";
 import { FailureDetector } from "./failure-detector.ts";
@@ -14,14 +13,11 @@ import type { Peer } from "./peer.ts";
 import { type PeerObserver, PeerTable } from "./peer-table.ts";
 import type { Via } from "./reachability.ts";
 import { Seeds } from "./seeds.ts";
+import type { Uses } from "./uses.ts";
 
-/** The identity of a node, and its present heartbeat. */
-export interface Speaker {
-  readonly boot: BootId;
-  readonly name: string;
-  readonly budget: Budget;
+interface Parts
+  extends Uses<"boot" | "name" | "outbox" | "budget" | "prng" | "counters" | "heartbeat"> {
   readonly observer: PeerObserver;
-  heartbeat(hello: boolean): Heartbeat;
 }
 
 export interface MembershipOptions extends EvidenceOptions {
@@ -46,26 +42,21 @@ export class Membership {
   readonly evidence: Evidence;
   readonly #counters: Counters;
 
-  constructor(
-    speaker: Speaker,
-    options: MembershipOptions,
-    prng: Prng,
-    outbox: Outbox,
-    counters: Counters,
-  ) {
+  constructor(given: Parts, options: MembershipOptions) {
+    const { observer, prng, outbox, counters } = given;
+    const peers = new PeerTable(given, observer, prng, outbox, counters);
+    const parts = { ...given, peers };
     this.#counters = counters;
-    const { boot, budget, observer } = speaker;
-    this.peers = new PeerTable(speaker, observer, prng, outbox, counters);
-    const self = { boot, budget, heartbeat: () => speaker.heartbeat(false) };
-    this.failureDetector = new FailureDetector(self, prng, this.peers, outbox, counters);
-    this.paths = new PathProbing({ budget, observer }, prng, outbox, counters);
+    this.peers = peers;
+    this.failureDetector = new FailureDetector(parts);
+    this.paths = new PathProbing(parts);
     this.#reception =
       options.mode === "unicast" ? undefined : new MulticastMonitor(outbox, counters);
-    this.greeter = new Greeter(outbox, counters, () => speaker.heartbeat(true));
-    const { peers, greeter, failureDetector } = this;
+    this.greeter = new Greeter(parts);
+    const { greeter, failureDetector } = this;
     const seeds = new Seeds(options.seeds ?? []);
-    this.discovery = new Discovery(speaker, { seeds, peers, greeter, failureDetector }, counters);
-    this.gossip = new MemberGossip({ budget, peers }, this.discovery, prng, outbox, counters);
+    this.discovery = new Discovery({ ...parts, greeter, failureDetector }, seeds);
+    this.gossip = new MemberGossip({ ...parts, discovery: this.discovery });
     this.evidence = new Evidence(peers, this.discovery, options);
   }
 
@@ -101,8 +92,8 @@ export class Membership {
     this.failureDetector.tick(nowMs);
     this.#reception?.tick(this.peers, nowMs);
     this.discovery.tick(nowMs);
-    this.greeter.tick(this.peers, nowMs);
-    this.paths.tick(this.peers, nowMs);
+    this.greeter.tick(nowMs);
+    this.paths.tick(nowMs);
     this.gossip.tick(nowMs);
     this.evidence.tick(nowMs);
   }
@@ -112,8 +103,8 @@ export class Membership {
       this.peers.dueMs,
       this.failureDetector.dueMs,
       this.#reception?.dueMs ?? Number.POSITIVE_INFINITY,
-      this.greeter.dueMs(this.peers),
-      this.paths.dueMs(this.peers),
+      this.greeter.dueMs,
+      this.paths.dueMs,
       this.gossip.dueMs,
     );
   }

@@ -1,13 +1,10 @@
 import { backOffMs } from "../../base/back-off.ts";
-import type { Prng } from "../../base/prng.ts";
 import { announcement } from "../../protocol/features.ts";
 import { Tag } from "../../protocol/frames.ts";
 import { framesBytesOf, limits as protocolLimits } from "../../protocol/limits.ts";
-import type { Counters } from "../counters.ts";
-import type { Budget, Outbox } from "../outbox.ts";
 import { limits } from "./limits.ts";
 import type { Peer } from "./peer.ts";
-import type { PeerObserver, PeerTable } from "./peer-table.ts";
+import type { Uses } from "./uses.ts";
 
 /** Nearly every path passes the usual size, and every path should pass the smallest. */
 const sizes = [
@@ -18,6 +15,8 @@ const sizes = [
 ];
 /** The bytes of a probe beside its padding: a ping, and the fields of a chunk. */
 const probeFixedBytes = protocolLimits.frameHeaderBytes + 8 + protocolLimits.frameHeaderBytes + 9;
+
+type Parts = Uses<"peers" | "outbox" | "budget" | "prng" | "counters">;
 
 /**
  * Measures the largest datagram that reaches each peer (the path MTU) without help from routers
@@ -31,23 +30,10 @@ const probeFixedBytes = protocolLimits.frameHeaderBytes + 8 + protocolLimits.fra
  * may grow.
  */
 export class PathProbing {
-  readonly #budget: Budget;
-  readonly #observer: PeerObserver;
-  readonly #prng: Prng;
-  readonly #outbox: Outbox;
-  readonly #counters: Counters;
+  readonly #parts: Parts;
 
-  constructor(
-    { budget, observer }: { budget: Budget; observer: PeerObserver },
-    prng: Prng,
-    outbox: Outbox,
-    counters: Counters,
-  ) {
-    this.#budget = budget;
-    this.#observer = observer;
-    this.#prng = prng;
-    this.#outbox = outbox;
-    this.#counters = counters;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   /** Whether the ack answers a probe. */
@@ -59,7 +45,7 @@ export class PathProbing {
     path.answeredBytes = Math.max(path.answeredBytes, bytes);
     path.datagramBytes = Math.max(path.datagramBytes, bytes);
     const isRaised = path.tries === undefined;
-    const { datagramBytesMax } = this.#outbox;
+    const { datagramBytesMax } = this.#parts.outbox;
     if (isRaised || bytes === datagramBytesMax) this.#settle(peer, nowMs);
     // A path that has widened to the usual size may pass even more.
     if (isRaised && bytes === protocolLimits.datagramBytesUsual && bytes < datagramBytesMax) {
@@ -68,8 +54,8 @@ export class PathProbing {
     return true;
   }
 
-  tick(peers: PeerTable, nowMs: number): void {
-    for (const peer of peers.all()) {
+  tick(nowMs: number): void {
+    for (const peer of this.#parts.peers.all()) {
       if (peer.state !== "up" || nowMs < peer.path.dueMs) continue;
       const { path } = peer;
       if (path.tries === undefined) this.#tryMore(peer, nowMs);
@@ -79,14 +65,14 @@ export class PathProbing {
         this.#settle(peer, nowMs);
         if (path.datagramBytes >= datagramBytes) continue;
         // The MTU may have shrunk on this node's own link, and so on the paths to all peers.
-        for (const other of peers.up()) other.path.doubt(nowMs);
+        for (const other of this.#parts.peers.up()) other.path.doubt(nowMs);
       }
     }
   }
 
-  dueMs(peers: PeerTable): number {
+  get dueMs(): number {
     let dueMs = Number.POSITIVE_INFINITY;
-    for (const { state, path } of peers.all()) {
+    for (const { state, path } of this.#parts.peers.all()) {
       if (state === "up") dueMs = Math.min(dueMs, path.dueMs);
     }
     return dueMs;
@@ -98,14 +84,14 @@ export class PathProbing {
    */
   #check(peer: Peer, tries: number, nowMs: number): void {
     const { path } = peer;
-    const firstMs = Math.max(limits.pathTryMs, this.#observer.patienceMs(peer, nowMs));
-    const budgetMs = tries > 0 ? this.#budget.spendSpare(sizes.length, nowMs) : nowMs;
+    const firstMs = Math.max(limits.pathTryMs, this.#parts.peers.observer.patienceMs(peer, nowMs));
+    const budgetMs = tries > 0 ? this.#parts.budget.spendSpare(sizes.length, nowMs) : nowMs;
     path.dueMs = Math.max(nowMs + backOffMs(firstMs, tries), budgetMs);
     path.tries = tries + 1;
     if (tries === 0) this.#forget(peer);
     for (const bytes of sizes) {
       const isFirst =
-        bytes === this.#outbox.datagramBytesMax ||
+        bytes === this.#parts.outbox.datagramBytesMax ||
         (bytes === protocolLimits.datagramBytesUsual && !path.isKnown);
       if (tries > 0 || isFirst) this.#probe(peer, bytes);
     }
@@ -148,11 +134,11 @@ export class PathProbing {
   }
 
   #probe(peer: Peer, datagramBytes: number): void {
-    if (datagramBytes > this.#outbox.datagramBytesMax) return;
-    const nonce = this.#prng.uint53();
+    if (datagramBytes > this.#parts.outbox.datagramBytesMax) return;
+    const nonce = this.#parts.prng.uint53();
     peer.path.probes.set(nonce, datagramBytes);
-    this.#counters.paths.probesSent += 1;
+    this.#parts.counters.paths.probesSent += 1;
     const padding = announcement(framesBytesOf(datagramBytes) - probeFixedBytes);
-    this.#outbox.unicast(peer.address, [{ tag: Tag.ping, nonce }, padding]);
+    this.#parts.outbox.unicast(peer.address, [{ tag: Tag.ping, nonce }, padding]);
   }
 }

@@ -112,6 +112,22 @@ export class PeerClock {
     return this.#offsetMs + monotonicMs - wallMs;
   }
 
+  /** Compares both times, as of its last heartbeat. Returns whether `isApart` has changed. */
+  compare(heartbeatMs: number, now: Now): boolean {
+    const aheadMs = this.aheadMs(now);
+    if (aheadMs === undefined) return false;
+    const isApart = Math.abs(aheadMs) > protocolLimits.clockDriftMsMax;
+    if (!isApart) this.sharedUntilMs = now.wallMs - now.monotonicMs + heartbeatMs;
+    if (isApart === this.isApart) return false;
+    this.apartSinceMs = isApart ? now.monotonicMs : Number.POSITIVE_INFINITY;
+    return true;
+  }
+
+  /** This node has moved its time, so that nothing later than this is shared any more. */
+  partedAt(wallMs: number): void {
+    this.sharedUntilMs = Math.min(this.sharedUntilMs, wallMs);
+  }
+
   /** Whether its stamps, and the ends of its sessions, follow another time than ours. */
   get isApart(): boolean {
     return this.apartSinceMs !== Number.POSITIVE_INFINITY;

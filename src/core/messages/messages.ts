@@ -1,11 +1,9 @@
-import { type BootId, type Publish, type Published, Tag } from "../../protocol/frames.ts";
+import { type Publish, type Published, Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { ackOfAll, isAwaited, type WriteBarrier } from "../consistency/write-barrier.ts";
 import type { Counters } from "../counters.ts";
-import type { RetryBudget } from "../latency/retry-budget.ts";
 import { type Peer, perPeer } from "../membership/peer.ts";
-import type { PeerTable } from "../membership/peer-table.ts";
-import type { Outbox } from "../outbox.ts";
+import type { Uses } from "../membership/uses.ts";
 import { encodeMessage, IncomingMessages, type MessageListener } from "./incoming-messages.ts";
 import { limits } from "./limits.ts";
 import { type Message, OutgoingMessages } from "./outgoing-messages.ts";
@@ -23,6 +21,12 @@ interface Waiter {
   readonly done: () => void;
 }
 
+interface Parts extends Uses<"boot" | "peers" | "outbox" | "budget" | "counters"> {
+  readonly barrier: WriteBarrier;
+  /** Gets the messages that nodes send to each other, which no client sees. */
+  onNotice(peer: Peer, text: Uint8Array): void;
+}
+
 /**
  * Delivers published messages to the peers that are up: at most once each, and in the order of
  * publication. Messages are not replicated state, so only their own retries make up for loss.
@@ -33,12 +37,7 @@ interface Waiter {
  */
 export class Messages {
   readonly questions: Questions;
-  /** Gets the messages that nodes send to each other, which no client sees. */
-  readonly #onNotice: (peer: Peer, text: Uint8Array) => void;
-  readonly #peers: PeerTable;
-  readonly #barrier: WriteBarrier;
-  readonly #budget: RetryBudget;
-  readonly #outbox: Outbox;
+  readonly #parts: Parts;
   readonly #counters: Counters["messages"];
   readonly #outgoing = new Map<Peer, OutgoingMessages>();
   readonly #toAcknowledge = new Set<Peer>();
@@ -50,23 +49,9 @@ export class Messages {
   #released = 0;
   #subscriber: MessageListener | undefined;
 
-  constructor(
-    parts: {
-      boot: BootId;
-      peers: PeerTable;
-      barrier: WriteBarrier;
-      budget: RetryBudget;
-      onNotice(peer: Peer, text: Uint8Array): void;
-    },
-    outbox: Outbox,
-    counters: Counters,
-  ) {
-    this.#peers = parts.peers;
-    this.#barrier = parts.barrier;
-    this.#onNotice = parts.onNotice;
-    this.#budget = parts.budget;
-    this.#outbox = outbox;
-    this.#counters = counters.messages;
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    this.#counters = parts.counters.messages;
     // They wait at the barrier like those of clients, or they would take earlier ones past it.
     const send = (text: Uint8Array, nowMs: number) =>
       this.publish(questionChannel, text, nowMs, () => {});
@@ -85,9 +70,9 @@ export class Messages {
   publish(channel: Uint8Array, text: Uint8Array, nowMs: number, done?: () => void): void {
     const isOfClient = !isOfNodes(channel);
     if (isOfClient) this.#counters.published += 1;
-    for (const peer of this.#peers.up()) {
+    for (const peer of this.#parts.peers.up()) {
       if (!this.#outgoing.has(peer)) {
-        this.#outgoing.set(peer, new OutgoingMessages(peer, this.#budget, this.#counters));
+        this.#outgoing.set(peer, new OutgoingMessages(peer, this.#parts.budget, this.#counters));
       }
     }
     if (this.#outgoing.size === 0) {
@@ -97,7 +82,7 @@ export class Messages {
     const { end } = this.#append(encodeMessage(channel, text), isOfClient, nowMs);
     if (done === undefined) this.#released = end;
     else {
-      this.#barrier.wait(ackOfAll, nowMs, (_holders, _isEverywhere, thenMs) => {
+      this.#parts.barrier.wait(ackOfAll, nowMs, (_holders, _isEverywhere, thenMs) => {
         this.#released = Math.max(this.#released, end);
         this.#waiters.push({ end, untilMs: thenMs + protocolLimits.barrierMsMax, done });
       });
@@ -109,7 +94,7 @@ export class Messages {
       this.#outgoing.get(peer)?.onAck(frame.next, this.#released, nowMs);
     } else {
       const listener: MessageListener = (channel, text) => {
-        if (isSame(channel, backingChannel)) return this.#onNotice(peer, text);
+        if (isSame(channel, backingChannel)) return this.#parts.onNotice(peer, text);
         if (isSame(channel, questionChannel)) return this.questions.receive(peer, text, nowMs);
         this.#counters.received += 1;
         this.#subscriber?.(channel, text);
@@ -142,7 +127,9 @@ export class Messages {
   tick(nowMs: number): void {
     for (const peer of this.#toAcknowledge) {
       const { address, boot } = peer;
-      this.#outbox.unicast(address, [{ tag: Tag.published, boot, next: incomingOf(peer).next }]);
+      this.#parts.outbox.unicast(address, [
+        { tag: Tag.published, boot, next: incomingOf(peer).next },
+      ]);
     }
     if (this.#toAcknowledge.size > 0) this.#toAcknowledge.clear();
     let isIdle = true;
@@ -150,7 +137,7 @@ export class Messages {
       const isGone = peer.state !== "up";
       outgoing.giveUp(({ publishedMs }) => isGone || nowMs >= publishedMs + limits.messageMsMax);
       if (isGone) this.#outgoing.delete(peer);
-      else if (peer.hasAnnounced) outgoing.send(this.#released, this.#outbox, nowMs);
+      else if (peer.hasAnnounced) outgoing.send(this.#released, this.#parts.outbox, nowMs);
       isIdle &&= outgoing.isIdle;
     }
     if (isIdle) this.#newest = undefined;

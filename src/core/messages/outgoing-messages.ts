@@ -3,9 +3,8 @@ import { publishBytesOf } from "../../protocol/datagram-room.ts";
 import { Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Counters } from "../counters.ts";
-import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { Peer } from "../membership/peer.ts";
-import type { Outbox } from "../outbox.ts";
+import type { Budget, Outbox } from "../outbox.ts";
 import { limits } from "./limits.ts";
 
 /** A message in this node's stream. All peers share the list, which lives as long as one needs it. */
@@ -32,11 +31,11 @@ export class OutgoingMessages {
   /** The oldest message that the peer does not have in full. */
   #owed: Message | undefined;
   #sent = 0;
-  readonly #budget: RetryBudget;
+  readonly #budget: Budget;
   #retries = 0;
   #retryMs = Number.POSITIVE_INFINITY;
 
-  constructor(peer: Peer, budget: RetryBudget, counters: Counters["messages"]) {
+  constructor(peer: Peer, budget: Budget, counters: Counters["messages"]) {
     this.#budget = budget;
     this.#peer = peer;
     this.#counters = counters;

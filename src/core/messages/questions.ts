@@ -1,6 +1,6 @@
 import type { BootId } from "../../protocol/frames.ts";
 import type { Peer } from "../membership/peer.ts";
-import type { PeerTable } from "../membership/peer-table.ts";
+import type { Uses } from "../membership/uses.ts";
 import { limits } from "./limits.ts";
 
 const bytesOf = (text: string) => Uint8Array.from(text, (letter) => letter.charCodeAt(0));
@@ -22,9 +22,7 @@ interface Open {
   readonly done: (answers: readonly Uint8Array[]) => void;
 }
 
-interface Parts {
-  readonly boot: BootId;
-  readonly peers: PeerTable;
+interface Parts extends Uses<"boot" | "peers"> {
   /** Sends a message on `questionChannel`. */
   send(text: Uint8Array, nowMs: number): void;
 }

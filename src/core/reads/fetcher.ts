@@ -1,17 +1,15 @@
 import { backOffMs } from "../../base/back-off.ts";
-import type { Prng } from "../../base/prng.ts";
 import { TokenBucket } from "../../base/token-bucket.ts";
 import { Tag, type TrieRange } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { showsWrite } from "../../session/record.ts";
 import { type Stamp, tagOf } from "../../session/stamp.ts";
-import type { Counters } from "../counters.ts";
 import { latencyOf } from "../latency/peer-latency.ts";
 import type { Join } from "../lifecycle/join.ts";
 import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
 import type { PeerTable } from "../membership/peer-table.ts";
-import type { Outbox } from "../outbox.ts";
+import type { Uses } from "../membership/uses.ts";
 import { donorsAmong } from "../reconcile/donors.ts";
 import type { IncomingTransfer } from "../reconcile/incoming-transfer.ts";
 import { leafLevel } from "../store/digest/digest-trie.ts";
@@ -22,9 +20,8 @@ import type { Freshness } from "./freshness.ts";
 import { limits } from "./limits.ts";
 import { NegativeCache } from "./negative-cache.ts";
 
-interface Parts {
+interface Parts extends Uses<"peers" | "outbox" | "prng" | "counters"> {
   readonly store: Store;
-  readonly peers: PeerTable;
   readonly join: Join;
   readonly evidence: Evidence;
   readonly freshness: Freshness;
@@ -69,9 +66,6 @@ interface Fetch {
  */
 export class Fetcher {
   readonly #parts: Parts;
-  readonly #prng: Prng;
-  readonly #outbox: Outbox;
-  readonly #counters: Counters;
   readonly #byNonce = new Map<number, Fetch>();
   readonly #byKey = new Map<string, Fetch>();
   /** Keeps the requests of clients from flooding the network. */
@@ -83,12 +77,9 @@ export class Fetcher {
   /** Asks in the same way, for operators. */
   readonly census: Census;
 
-  constructor(parts: Parts, prng: Prng, outbox: Outbox, counters: Counters) {
+  constructor(parts: Parts) {
     this.#parts = parts;
-    this.#prng = prng;
-    this.#outbox = outbox;
-    this.#counters = counters;
-    this.census = new Census(prng, outbox);
+    this.census = new Census(parts.prng, parts.outbox);
   }
 
   /** Whether a complete node said a moment ago that there is no such session. */
@@ -102,7 +93,7 @@ export class Fetcher {
     const key = `${write?.time ?? 0} ${write?.tag ?? 0} ${id}`;
     const fetch = this.#byKey.get(key) ?? this.#open(key, id, write, nowMs);
     if (fetch === undefined || fetch.waiters.length >= limits.fetchWaitersMax) {
-      this.#counters.reconcile.fetchesRefused += 1;
+      this.#parts.counters.reconcile.fetchesRefused += 1;
       done(false);
     } else fetch.waiters.push(done);
   }
@@ -117,7 +108,10 @@ export class Fetcher {
 
   /** The peer has the session, and its content has been merged. */
   onFound(peer: Peer, fetch: Fetch, kept: boolean): void {
-    this.#answered(fetch, peer, kept);
+    const isEnough = fetch.write === undefined || (kept && wrote(peer, fetch.write));
+    // The record may have been found, and be too large for this node.
+    if (this.#parts.store.needsFetch(fetch.id)) return;
+    if (isEnough || this.#isSettled(fetch)) this.#end(fetch, true);
   }
 
   /**
@@ -145,7 +139,7 @@ export class Fetcher {
       if (isHere || !completed) fetch.pulledFrom.delete(peer);
       if (!isHere) continue;
       const isKept = kept && fetch.broughtBy.has(peer);
-      if (completed && skipped === 0) this.#answered(fetch, peer, isKept);
+      if (completed && skipped === 0) this.onFound(peer, fetch, isKept);
     }
   }
 
@@ -206,7 +200,7 @@ export class Fetcher {
     for (const fetch of this.#byKey.values()) {
       if (fetch.id !== id) continue;
       this.#byNonce.delete(fetch.nonce);
-      fetch.nonce = this.#prng.uint32();
+      fetch.nonce = this.#parts.prng.uint32();
       this.#byNonce.set(fetch.nonce, fetch);
       fetch.without.clear();
     }
@@ -280,10 +274,10 @@ export class Fetcher {
 
   #open(key: string, id: string, write: Stamp | undefined, nowMs: number): Fetch | undefined {
     if (this.#byKey.size >= limits.fetchesMax || !this.#isAllowed(nowMs)) return undefined;
-    this.#counters.reconcile.fetches += 1;
+    this.#parts.counters.reconcile.fetches += 1;
     const giveUpMs = nowMs + protocolLimits.fetchMsMax;
     const fetch: Fetch = {
-      nonce: this.#prng.uint32(),
+      nonce: this.#parts.prng.uint32(),
       id,
       write,
       key,
@@ -303,7 +297,7 @@ export class Fetcher {
 
   #isAllowed(nowMs: number): boolean {
     const isAllowed = this.#rateLimit.tryTake(nowMs);
-    if (!isAllowed) this.#counters.reconcile.fetchesThrottled += 1;
+    if (!isAllowed) this.#parts.counters.reconcile.fetchesThrottled += 1;
     return isAllowed;
   }
 
@@ -311,13 +305,6 @@ export class Fetcher {
     if (fetch.write === undefined) return this.#isHere(fetch.id) && !this.#parts.join.isDoubtful;
     const held = this.#parts.store.peek(fetch.id);
     return held !== undefined && showsWrite(held, fetch.write);
-  }
-
-  #answered(fetch: Fetch, peer: Peer, kept: boolean): void {
-    const isEnough = fetch.write === undefined || (kept && wrote(peer, fetch.write));
-    // The record may have been found, and be too large for this node.
-    if (this.#parts.store.needsFetch(fetch.id)) return;
-    if (isEnough || this.#isSettled(fetch)) this.#end(fetch, true);
   }
 
   /**
@@ -352,7 +339,7 @@ export class Fetcher {
       more += 1;
     }
     for (const peer of asked) {
-      this.#outbox.unicast(peer.address, [{ tag: Tag.fetch, nonce, id }]);
+      this.#parts.outbox.unicast(peer.address, [{ tag: Tag.fetch, nonce, id }]);
       // The peer may be out of reach.
       if (fetch.tries > 1) this.#parts.freshness.question(peer, nowMs);
     }
@@ -383,14 +370,14 @@ export class Fetcher {
   }
 
   #anyFirst(peers: readonly Peer[]): Peer[] {
-    const first = this.#prng.below(peers.length);
+    const first = this.#parts.prng.below(peers.length);
     return [...peers.slice(first), ...peers.slice(0, first)];
   }
 
   #end(fetch: Fetch, known: boolean, isGone = false): void {
     this.#byNonce.delete(fetch.nonce);
     this.#byKey.delete(fetch.key);
-    if (!known) this.#counters.reconcile.fetchesFailed += 1;
+    if (!known) this.#parts.counters.reconcile.fetchesFailed += 1;
     for (const done of fetch.waiters) {
       // The command of one client may have evicted the session before the turn of the next.
       const isHere = isGone || !this.#parts.store.needsFetch(fetch.id);

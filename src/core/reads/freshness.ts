@@ -1,33 +1,19 @@
 import { announcement } from "../../protocol/features.ts";
-import {
-  type BootId,
-  type Commit,
-  type Frame,
-  type Heartbeat,
-  type Phase,
-  Tag,
-} from "../../protocol/frames.ts";
+import { type Commit, type Frame, Tag } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import type { Counters } from "../counters.ts";
 import { limits as latencyLimits } from "../latency/limits.ts";
 import { latencyOf } from "../latency/peer-latency.ts";
-import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { SlowPeers } from "../latency/slow-peers.ts";
 import type { Evidence } from "../membership/evidence.ts";
 import type { Peer } from "../membership/peer.ts";
-import type { PeerTable } from "../membership/peer-table.ts";
-import type { Outbox } from "../outbox.ts";
+import type { Uses } from "../membership/uses.ts";
 import { streamOf } from "../stream/peer-stream.ts";
 import { limits } from "./limits.ts";
 
-interface FreshnessParts {
-  readonly peers: PeerTable;
-  readonly boot: BootId;
+interface Parts
+  extends Uses<"boot" | "peers" | "outbox" | "budget" | "counters" | "phase" | "heartbeat"> {
   readonly slowPeers: SlowPeers;
-  readonly budget: RetryBudget;
   readonly evidence: Pick<Evidence, "introducedMs">;
-  phase(): Phase;
-  heartbeat(): Heartbeat;
 }
 
 /**
@@ -48,10 +34,7 @@ export class Freshness {
   /** The peers to ask before a command runs, or undefined while they are not known yet. */
   sources: readonly Peer[] | undefined = [];
   dueMs = Number.POSITIVE_INFINITY;
-  readonly #peers: PeerTable;
-  readonly #outbox: Outbox;
-  readonly #counters: Counters;
-  readonly #self: FreshnessParts;
+  readonly #parts: Parts;
   #nonce = 0;
   /** When a question was last answered. */
   #answeredMs = Number.NEGATIVE_INFINITY;
@@ -61,11 +44,8 @@ export class Freshness {
   /** Since when this node is behind a ready peer, or does not know; Infinity: it is not. */
   #behindMs = Number.POSITIVE_INFINITY;
 
-  constructor(parts: FreshnessParts, outbox: Outbox, counters: Counters) {
-    this.#peers = parts.peers;
-    this.#self = parts;
-    this.#outbox = outbox;
-    this.#counters = counters;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   resumed(pausedMs: number, nowMs: number): void {
@@ -74,7 +54,7 @@ export class Freshness {
     if (pausedMs >= limits.meetingMs) {
       this.#absentMs = nowMs;
       // A peer that was down or out of reach may have come back, and written without this node.
-      for (const peer of this.#peers.all()) {
+      for (const peer of this.#parts.peers.all()) {
         if (peer.state === "down") streamOf(peer).sync.paused(pausedMs);
         else if (takesPart(peer)) latencyOf(peer).inquiry.forgive();
       }
@@ -101,7 +81,7 @@ export class Freshness {
   }
 
   inReach(): Peer[] {
-    return [...this.#peers.up()].filter(
+    return [...this.#parts.peers.up()].filter(
       (peer) =>
         takesPart(peer) &&
         (latencyOf(peer).inquiry.unreachedMs === Number.POSITIVE_INFINITY ||
@@ -114,7 +94,7 @@ export class Freshness {
     const { sync } = streamOf(peer);
     const isAnswer = commit.nonce !== 0 && commit.nonce === inquiry.nonce;
     if (!sharesTime(peer) || !sync.committed(commit, peer.replay.taken, isAnswer, nowMs)) return;
-    if (!commit.isAwaited) this.#self.slowPeers.check(peer, nowMs);
+    if (!commit.isAwaited) this.#parts.slowPeers.check(peer, nowMs);
     if (!isAnswer) return;
     this.#answeredMs = nowMs;
     inquiry.answered(nowMs);
@@ -124,11 +104,11 @@ export class Freshness {
   tick(nowMs: number, hasReaders: boolean): void {
     this.dueMs = Number.POSITIVE_INFINITY;
     const ahead: Peer[] = [];
-    const isJoining = this.#self.phase() === "joining";
+    const isJoining = this.#parts.phase() === "joining";
     let isUnsure = isJoining && this.#isMeeting(nowMs);
     let needsStandIn = false;
     const anyHeardMs = this.#anyHeardMs();
-    for (const peer of this.#peers.all()) {
+    for (const peer of this.#parts.peers.all()) {
       const { inquiry, isCutOff } = latencyOf(peer);
       const { sync } = streamOf(peer);
       // Questions after each pause would keep a starved node busy, so only readers skip the budget.
@@ -162,7 +142,7 @@ export class Freshness {
 
   /** The part of a tick that confirms writes. */
   sendReceipts(): void {
-    for (const peer of this.#peers.all()) {
+    for (const peer of this.#parts.peers.all()) {
       if (streamOf(peer).sync.isReceiptOwed && takesPart(peer)) this.#sendReceipt(peer, false);
     }
   }
@@ -179,20 +159,20 @@ export class Freshness {
    */
   #anyHeardMs(): number {
     if (this.#answeredMs >= this.#resumedMs) return Number.NEGATIVE_INFINITY;
-    return Math.max(...[...this.#peers.up()].map(({ lastHeardMs }) => lastHeardMs));
+    return Math.max(...[...this.#parts.peers.up()].map(({ lastHeardMs }) => lastHeardMs));
   }
 
   /** The peers that this node has heard since a long pause, and had not verified before. */
   #newcomers(nowMs: number): readonly Peer[] {
     const sinceMs = this.#absentMs;
     if (nowMs >= sinceMs + protocolLimits.cautionMs) return [];
-    return [...this.#peers.all()].filter(({ state, lastHeardMs, listRequest }) =>
+    return [...this.#parts.peers.all()].filter(({ state, lastHeardMs, listRequest }) =>
       state === "up" ? listRequest.upSinceMs >= sinceMs : lastHeardMs >= sinceMs,
     );
   }
 
   #isMeeting(nowMs: number): boolean {
-    return nowMs < this.#self.evidence.introducedMs(limits.meetingMs);
+    return nowMs < this.#parts.evidence.introducedMs(limits.meetingMs);
   }
 
   /** The time of a suspended host has stopped, and will soon follow that of its peers. */
@@ -209,15 +189,15 @@ export class Freshness {
    * one then goes on asking, and fails requests sooner than answer them from memory.
    */
   #isLateHere(peer: Peer): boolean {
-    const { reports } = this.#self.slowPeers;
-    const { boot } = this.#self;
+    const { reports } = this.#parts.slowPeers;
+    const { boot } = this.#parts;
     return takesPart(peer) && reports.isAgreed("slow", boot) && reports.says(peer, "slow", boot);
   }
 
   /** A peer that finds this node slow will not await it soon, however often it is asked. */
   #againMs(peer: Peer): number {
     if (streamOf(peer).sync.isEnrolled) return Number.POSITIVE_INFINITY;
-    const { slowPeers, boot } = this.#self;
+    const { slowPeers, boot } = this.#parts;
     const { reachMs, questionRetryMs } = latencyLimits;
     return slowPeers.reports.says(peer, "slow", boot) ? reachMs : questionRetryMs;
   }
@@ -232,7 +212,7 @@ export class Freshness {
     const heldUntilMs = Math.min(inquiry.budgetMs, nowMs);
     const isAsking = nowMs >= inquiry.dueMs(heardMs, againMs);
     if (isAsking) {
-      const { budget } = this.#self;
+      const { budget } = this.#parts;
       const isRoutine = inquiry.nonce === 0;
       this.question(peer, nowMs);
       inquiry.asked(heardMs, nowMs);
@@ -245,14 +225,14 @@ export class Freshness {
   #sendReceipt(peer: Peer, isAsking: boolean, heldUntilMs = 0): void {
     const { boot } = peer;
     const { sync } = streamOf(peer);
-    if (sync.isReceiptOwed) this.#counters.confirmations.given += 1;
+    if (sync.isReceiptOwed) this.#parts.counters.confirmations.given += 1;
     const { last, echoMs } = sync.takeReceipt(heldUntilMs);
     const nonce = isAsking ? latencyOf(peer).inquiry.nonce : 0;
     const receipt = { tag: Tag.receipt, boot, first: streamOf(peer).heldFrom, last, nonce, echoMs };
     const frames: Frame[] = isAsking ? [announcement(), receipt] : [receipt];
     // A peer that has taken this node for dead verifies it again only after a heartbeat.
-    if (isAsking && sync.isUnsure) frames.unshift(this.#self.heartbeat());
-    this.#outbox.unicast(peer.address, frames);
+    if (isAsking && sync.isUnsure) frames.unshift(this.#parts.heartbeat());
+    this.#parts.outbox.unicast(peer.address, frames);
   }
 }
 

@@ -1,10 +1,10 @@
 import type { TrieRange } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import type { Counters } from "../counters.ts";
 import { questionPauseMs } from "../latency/inquiry.ts";
 import { limits as latencyLimits } from "../latency/limits.ts";
 import { latencyOf } from "../latency/peer-latency.ts";
 import type { Peer } from "../membership/peer.ts";
+import type { Uses } from "../membership/uses.ts";
 import { limits as reconcileLimits } from "../reconcile/limits.ts";
 import type { Puller } from "../reconcile/puller.ts";
 import type { Store } from "../store/store.ts";
@@ -26,26 +26,26 @@ interface Batch {
   readonly givers: Set<Peer>;
 }
 
+interface Parts extends Uses<"counters"> {
+  readonly store: Store;
+  readonly puller: Puller;
+  readonly freshness: Freshness;
+}
+
 /**
  * Fetches the peers' copies of sessions and merges them before commands run on them. One batch is
  * in flight at a time, so the peers set the pace and commands keep their order. It uses transfers,
  * since a session of several kilobytes does not fit the answer to a FETCH.
  */
 export class ReadRepair {
-  readonly #store: Store;
-  readonly #puller: Puller;
-  readonly #freshness: Freshness;
-  readonly #counters: Counters["consistency"];
+  readonly #parts: Parts;
   readonly #queue: Read[] = [];
   #batch: Batch | undefined;
   #pauses = 0;
   #dueMs = Number.POSITIVE_INFINITY;
 
-  constructor(parts: { store: Store; puller: Puller }, freshness: Freshness, counters: Counters) {
-    this.#store = parts.store;
-    this.#puller = parts.puller;
-    this.#freshness = freshness;
-    this.#counters = counters.consistency;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   get isIdle(): boolean {
@@ -58,7 +58,7 @@ export class ReadRepair {
 
   /** Calls `done` later: with false if a reachable peer has not sent its copy in time. */
   read(id: string, done: (isFresh: boolean) => void): void {
-    const range = { level: 8, prefix: this.#store.records.hashOf(id).high >>> 0 };
+    const range = { level: 8, prefix: this.#parts.store.records.hashOf(id).high >>> 0 };
     this.#queue.push({ range, done, pauses: this.#pauses });
     this.#dueMs = Number.NEGATIVE_INFINITY;
   }
@@ -80,7 +80,8 @@ export class ReadRepair {
         return;
       }
       this.#batch = undefined;
-      if (owing.length > 0) this.#counters.remoteReadsFailed += batch.reads.length;
+      if (owing.length > 0)
+        this.#parts.counters.consistency.remoteReadsFailed += batch.reads.length;
       for (const { done } of batch.reads) done(owing.length === 0);
     }
   }
@@ -93,13 +94,13 @@ export class ReadRepair {
     while (this.#queue[0] !== undefined && isStarved(this.#queue[0])) {
       failed.push(...this.#queue.splice(0, 1));
     }
-    this.#counters.remoteReadsFailed += failed.length;
+    this.#parts.counters.consistency.remoteReadsFailed += failed.length;
     for (const { done } of failed) done(false);
   }
 
   #begin(isRemote: boolean, nowMs: number): Batch {
     const reads = this.#queue.splice(0, reconcileLimits.readRepairBatchMax);
-    if (isRemote) this.#counters.remoteReads += reads.length;
+    if (isRemote) this.#parts.counters.consistency.remoteReads += reads.length;
     this.#batch = { reads, beganMs: nowMs, retryMs: new Map(), givers: new Set() };
     return this.#batch;
   }
@@ -107,11 +108,11 @@ export class ReadRepair {
   #ask(peer: Peer, { reads, beganMs, retryMs, givers }: Batch, nowMs: number): void {
     const quietSinceMs = Math.max(beganMs, latencyOf(peer).inquiry.askedMs);
     if (nowMs >= quietSinceMs + questionPauseMs(nowMs - beganMs))
-      this.#freshness.question(peer, nowMs);
+      this.#parts.freshness.question(peer, nowMs);
     if (nowMs < (retryMs.get(peer) ?? nowMs)) return;
     retryMs.set(peer, Number.POSITIVE_INFINITY);
     const ranges = new Map(reads.map(({ range }) => [range.prefix, range]));
-    this.#puller.read(peer, [...ranges.values()], nowMs, (isComplete) => {
+    this.#parts.puller.read(peer, [...ranges.values()], nowMs, (isComplete) => {
       if (isComplete) givers.add(peer);
       else retryMs.set(peer, nowMs + latencyLimits.questionRetryMs);
     });

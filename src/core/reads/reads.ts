@@ -1,10 +1,9 @@
 import { showsWrite } from "../../session/record.ts";
 import type { Backing } from "../backing/backing.ts";
 import { limits as backingLimits } from "../backing/limits.ts";
-import type { Counters } from "../counters.ts";
 import type { Join } from "../lifecycle/join.ts";
 import type { Evidence } from "../membership/evidence.ts";
-import type { PeerTable } from "../membership/peer-table.ts";
+import type { Uses } from "../membership/uses.ts";
 import type { Puller } from "../reconcile/puller.ts";
 import type { Store } from "../store/store.ts";
 import type { Doubt, Need, Resolved } from "./doubts.ts";
@@ -12,18 +11,16 @@ import { anyMayKnowMore, type Fetcher } from "./fetcher.ts";
 import type { Freshness } from "./freshness.ts";
 import { ReadRepair } from "./read-repair.ts";
 
-interface Parts {
+interface Parts extends Uses<"peers" | "counters"> {
   /** The tag in this node's stamps. */
   readonly tag: number;
   readonly store: Store;
-  readonly peers: PeerTable;
   readonly evidence: Evidence;
   readonly join: Join;
   readonly puller: Puller;
   readonly freshness: Freshness;
   readonly fetcher: Fetcher;
   readonly backing: Backing | undefined;
-  readonly counters: Counters;
 }
 
 /**
@@ -37,7 +34,7 @@ export class Reads {
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    this.#repair = new ReadRepair(parts, parts.freshness, parts.counters);
+    this.#repair = new ReadRepair(parts);
   }
 
   /** Returns the first doubt, or undefined if memory may answer. It allocates nothing. */

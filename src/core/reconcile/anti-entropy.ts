@@ -8,11 +8,8 @@ import {
   Tag,
   type TrieRange,
 } from "../../protocol/frames.ts";
-import type { Counters } from "../counters.ts";
-import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { Peer } from "../membership/peer.ts";
-import type { PeerTable } from "../membership/peer-table.ts";
-import type { Outbox } from "../outbox.ts";
+import type { Uses } from "../membership/uses.ts";
 import { leafLevel } from "../store/digest/digest-trie.ts";
 import type { Store } from "../store/store.ts";
 import { limits as streamLimits } from "../stream/limits.ts";
@@ -24,10 +21,9 @@ import { limits } from "./limits.ts";
 import type { Puller } from "./puller.ts";
 import { roundsOf } from "./rounds.ts";
 
-interface Parts {
+interface Parts extends Uses<"peers" | "outbox" | "budget" | "counters"> {
   readonly store: Store;
   readonly puller: Puller;
-  readonly budget: RetryBudget;
   readonly stream: OutgoingStream;
   readonly join: { readonly isComparing: boolean };
 }
@@ -56,26 +52,14 @@ interface Difference {
  * Merkle trees of Dynamo (2007).
  */
 export class AntiEntropy {
-  readonly #store: Store;
-  readonly #puller: Puller;
-  readonly #stream: OutgoingStream;
-  readonly #join: Parts["join"];
-  readonly #budget: RetryBudget;
-  readonly #outbox: Outbox;
-  readonly #counters: Counters;
+  readonly #parts: Parts;
   #nextRoundMs = 0;
   #everyMs: number = limits.roundEveryMs;
   #patienceMs: number = streamLimits.mismatchMs;
   #hurries = false;
 
-  constructor(parts: Parts, outbox: Outbox, counters: Counters) {
-    this.#store = parts.store;
-    this.#puller = parts.puller;
-    this.#stream = parts.stream;
-    this.#join = parts.join;
-    this.#budget = parts.budget;
-    this.#outbox = outbox;
-    this.#counters = counters;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   /**
@@ -94,7 +78,7 @@ export class AntiEntropy {
     } else if (rounds.mismatchSinceMs === Number.POSITIVE_INFINITY) rounds.mismatchSinceMs = nowMs;
     // If one side has evicted records, equal digests say that both know the same, not that they
     // hold it.
-    return equal && !this.#store.hasEvicted && peer.stubs === 0;
+    return equal && !this.#parts.store.hasEvicted && peer.stubs === 0;
   }
 
   /**
@@ -135,32 +119,32 @@ export class AntiEntropy {
    * This node leaves soon, and with it whatever only it has. So repair gets less time, peers that
    * lack something are served without a pause, and unsent changes travel in rounds as well.
    */
-  hurry(peers: PeerTable, patienceMs: number, everyMs: number): void {
+  hurry(patienceMs: number, everyMs: number): void {
     this.#hurries = true;
     this.#patienceMs = patienceMs;
     this.#everyMs = everyMs;
     this.#nextRoundMs = 0;
-    for (const peer of peers.all()) roundsOf(peer).compareSoon();
+    for (const peer of this.#parts.peers.all()) roundsOf(peer).compareSoon();
   }
 
-  tick(peers: PeerTable, nowMs: number): void {
-    if (nowMs < this.#nextRoundMs || this.#store.isSweeping) return;
-    const peer = this.#mismatched(peers, nowMs);
+  tick(nowMs: number): void {
+    if (nowMs < this.#nextRoundMs || this.#parts.store.isSweeping) return;
+    const peer = this.#mismatched(nowMs);
     if (peer === undefined) return;
-    const budgetMs = this.#hurries ? nowMs : this.#budget.spend(limits.roundDatagrams, nowMs);
+    const budgetMs = this.#hurries ? nowMs : this.#parts.budget.spend(limits.roundDatagrams, nowMs);
     this.#nextRoundMs = Math.max(nowMs, budgetMs) + this.#everyMs;
     roundsOf(peer).nextRoundMs = nowMs + roundsOf(peer).roundPauseMs;
     if (!this.#isBehind(nowMs)) this.#compareAll(peer, nowMs);
     else if (nowMs >= roundsOf(peer).nextSliceMs) this.#compareSlice(peer, nowMs);
-    else this.#counters.reconcile.roundsPutOff += 1;
+    else this.#parts.counters.reconcile.roundsPutOff += 1;
   }
 
   #compareAll(peer: Peer, nowMs: number): void {
-    this.#counters.reconcile.rounds += 1;
+    this.#parts.counters.reconcile.rounds += 1;
     streamOf(peer).sync.roundBegun();
     // Datagrams to it may have been too large for the path.
     peer.path.doubt(nowMs);
-    this.#sendDigests(peer, 0, [{ prefix: 0, children: this.#store.trie.children(0, 0) }]);
+    this.#sendDigests(peer, 0, [{ prefix: 0, children: this.#parts.store.trie.children(0, 0) }]);
   }
 
   /**
@@ -169,21 +153,21 @@ export class AntiEntropy {
    */
   #compareSlice(peer: Peer, nowMs: number): void {
     const rounds = roundsOf(peer);
-    this.#counters.reconcile.slices += 1;
+    this.#parts.counters.reconcile.slices += 1;
     rounds.nextSliceMs = nowMs + limits.sliceEveryMs;
     const first = rounds.slice * 16;
     rounds.slice = (rounds.slice + 1) % 16;
     const nodes: DigestNode[] = [];
     for (let prefix = first; prefix < first + 16; prefix++) {
-      nodes.push({ prefix, children: this.#store.trie.children(2, prefix) });
+      nodes.push({ prefix, children: this.#parts.store.trie.children(2, prefix) });
     }
     this.#sendDigests(peer, 2, nodes);
   }
 
   /** When the next round may be due; only a heartbeat can make one due earlier. */
-  dueMs(peers: PeerTable): number {
+  get dueMs(): number {
     let dueMs = Number.POSITIVE_INFINITY;
-    for (const peer of peers.all()) {
+    for (const peer of this.#parts.peers.all()) {
       if (!this.#eligible(peer)) continue;
       dueMs = Math.min(dueMs, this.#dueMsOf(peer));
     }
@@ -191,15 +175,15 @@ export class AntiEntropy {
   }
 
   onDigest(peer: Peer, digest: Digest, nowMs: number): void {
-    this.#counters.reconcile.digestsReceived += 1;
+    this.#parts.counters.reconcile.digestsReceived += 1;
     if (digest.level > 0) streamOf(peer).sync.roundAnswered();
     const isBehind = this.#isBehind(nowMs);
     const isLeaving = peer.phase === "leaving";
     const isPutOff = digest.level === 0 && isBehind && !isLeaving;
     // While one side is still forgetting expired records, that is no difference worth a round. But
     // a peer that leaves cannot wait for the end of it.
-    if (isPutOff || (this.#store.isSweeping && !isLeaving)) {
-      this.#counters.reconcile.roundsPutOff += 1;
+    if (isPutOff || (this.#parts.store.isSweeping && !isLeaving)) {
+      this.#parts.counters.reconcile.roundsPutOff += 1;
       return;
     }
     const next: DigestNode[] = [];
@@ -213,7 +197,7 @@ export class AntiEntropy {
         if (isLeaf && isBehind && this.#isExplained(range.prefix)) continue;
         const told =
           isShared && isLeaf && this.#mayTell(peer, nowMs)
-            ? digestOfLeaf(this.#store, range.prefix)
+            ? digestOfLeaf(this.#parts.store, range.prefix)
             : undefined;
         if (told !== undefined) {
           leaves.push(told);
@@ -230,8 +214,8 @@ export class AntiEntropy {
     }
     this.#sendDigests(peer, digest.level + 1, next);
     for (const some of framesOfLeaves(leaves, peer.path.datagramBytes)) {
-      this.#counters.reconcile.digestsSent += 1;
-      this.#outbox.unicast(peer.address, [{ tag: Tag.leaves, leaves: some }]);
+      this.#parts.counters.reconcile.digestsSent += 1;
+      this.#parts.outbox.unicast(peer.address, [{ tag: Tag.leaves, leaves: some }]);
     }
     this.#exchange(peer, wanted, offered, nowMs);
   }
@@ -241,7 +225,7 @@ export class AntiEntropy {
    * most of them differ, and too many leaves were listed already: one range is shorter than many.
    */
   #differing(peer: Peer, level: number, node: DigestNode, nowMs: number): Difference[] {
-    const mine = this.#store.trie.children(level, node.prefix);
+    const mine = this.#parts.store.trie.children(level, node.prefix);
     const differing: Difference[] = [];
     for (let child = 0; child < 16; child++) {
       const [high, low] = [mine[child * 2], mine[child * 2 + 1]];
@@ -264,16 +248,16 @@ export class AntiEntropy {
 
   /** The last step of a round: finds the records that differ in these leaves. */
   onLeaves(peer: Peer, { leaves }: Leaves, nowMs: number): void {
-    this.#counters.reconcile.digestsReceived += 1;
+    this.#parts.counters.reconcile.digestsReceived += 1;
     const wanted: TrieRange[] = [];
     const offered: TrieRange[] = [];
     const isBehind = this.#isBehind(nowMs);
     for (const theirs of leaves) {
       if (isBehind && this.#isExplained(theirs.leaf)) continue;
-      const mine = digestOfLeaf(this.#store, theirs.leaf);
+      const mine = digestOfLeaf(this.#parts.store, theirs.leaf);
       wanted.push(...rangesAhead(theirs, mine));
       if (mine !== undefined) offered.push(...rangesAhead(mine, theirs));
-      else if (this.#store.nextLeaf(theirs.leaf, theirs.leaf + 1) === theirs.leaf) {
+      else if (this.#parts.store.nextLeaf(theirs.leaf, theirs.leaf + 1) === theirs.leaf) {
         offered.push({ level: leafLevel, prefix: theirs.leaf });
       }
     }
@@ -289,9 +273,9 @@ export class AntiEntropy {
     const perFrame = rangesOf(peer.path.datagramBytes);
     for (let index = 0; index < offered.length; index += perFrame) {
       const ranges = offered.slice(index, index + perFrame);
-      this.#outbox.unicast(peer.address, [{ tag: Tag.offer, ranges }]);
+      this.#parts.outbox.unicast(peer.address, [{ tag: Tag.offer, ranges }]);
     }
-    roundsOf(peer).vainPulls.note(wanted, this.#store, nowMs);
+    roundsOf(peer).vainPulls.note(wanted, this.#parts.store, nowMs);
     this.pull(peer, wanted, nowMs);
   }
 
@@ -301,8 +285,8 @@ export class AntiEntropy {
    * for unstored, and each one that it evicted would join its backlog.
    */
   pull(peer: Peer, ranges: readonly TrieRange[], nowMs: number): void {
-    const isLeavingCache = this.#hurries && this.#store.backing !== undefined;
-    if (!isLeavingCache || peer.phase === "leaving") this.#puller.pull(peer, ranges, nowMs);
+    const isLeavingCache = this.#hurries && this.#parts.store.backing !== undefined;
+    if (!isLeavingCache || peer.phase === "leaving") this.#parts.puller.pull(peer, ranges, nowMs);
   }
 
   /** A transfer has ended. As long as rounds with a peer change nothing here, they become rarer. */
@@ -315,9 +299,9 @@ export class AntiEntropy {
   }
 
   /** The peer whose round has been due for longest. */
-  #mismatched(peers: PeerTable, nowMs: number): Peer | undefined {
+  #mismatched(nowMs: number): Peer | undefined {
     let longest: Peer | undefined;
-    for (const peer of peers.all()) {
+    for (const peer of this.#parts.peers.all()) {
       if (!this.#eligible(peer)) continue;
       const dueMs = this.#dueMsOf(peer);
       if (nowMs < dueMs) continue;
@@ -327,12 +311,12 @@ export class AntiEntropy {
   }
 
   #isBehind(nowMs: number): boolean {
-    return !this.#hurries && this.#stream.isBehind(nowMs);
+    return !this.#hurries && this.#parts.stream.isBehind(nowMs);
   }
 
   /** Whether the leaf differs because some change in it has still to be sent. */
   #isExplained(leaf: number): boolean {
-    return this.#store.records.hasUnsent(leaf);
+    return this.#parts.store.records.hasUnsent(leaf);
   }
 
   /**
@@ -347,7 +331,7 @@ export class AntiEntropy {
       rounds.leavesTold = 0;
     }
     // A node that has most of the state from its disk would find little news in whole leaves.
-    const most = this.#join.isComparing
+    const most = this.#parts.join.isComparing
       ? limits.leavesToldRejoiningMax
       : limits.leavesToldPerRoundMax;
     return rounds.leavesTold < most;
@@ -356,7 +340,7 @@ export class AntiEntropy {
   #isEqual({ digest, phase, count }: Peer): boolean {
     // A peer that has yet to read its disk has the digest of an empty store, and counts one record.
     if (phase === "joining" && count > 0 && digest.high === 0 && digest.low === 0) return false;
-    const { root } = this.#store.trie;
+    const { root } = this.#parts.store.trie;
     return root.high === digest.high && root.low === digest.low;
   }
 
@@ -369,19 +353,19 @@ export class AntiEntropy {
     const isAsked =
       peer.phase === "ready" || (peer.phase === "joining" && streamOf(peer).sync.mayKnowMore);
     if (peer.state !== "up" || !isAsked || peer.clock.isApart || peer.isBacked) return false;
-    return !this.#puller.isPulling(peer);
+    return !this.#parts.puller.isPulling(peer);
   }
 
   #below(range: TrieRange): number[] {
-    return this.#store.trie.children(range.level, range.prefix);
+    return this.#parts.store.trie.children(range.level, range.prefix);
   }
 
   #sendDigests(peer: Peer, level: number, nodes: readonly DigestNode[]): void {
     const perFrame = digestNodesOf(peer.path.datagramBytes);
     for (let index = 0; index < nodes.length; index += perFrame) {
       const some = nodes.slice(index, index + perFrame);
-      this.#counters.reconcile.digestsSent += 1;
-      this.#outbox.unicast(peer.address, [{ tag: Tag.digest, level, nodes: some }]);
+      this.#parts.counters.reconcile.digestsSent += 1;
+      this.#parts.outbox.unicast(peer.address, [{ tag: Tag.digest, level, nodes: some }]);
     }
   }
 }

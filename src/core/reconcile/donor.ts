@@ -5,9 +5,8 @@ import { type Credit, type Fetch, Tag, type Want } from "../../protocol/frames.t
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import { hasLife, wholeDelta } from "../../session/record.ts";
 import { stampTimeOf } from "../../session/stamp.ts";
-import type { Counters } from "../counters.ts";
 import type { Peer } from "../membership/peer.ts";
-import type { Outbox } from "../outbox.ts";
+import type { Uses } from "../membership/uses.ts";
 import { leafLevel } from "../store/digest/digest-trie.ts";
 import type { Store } from "../store/store.ts";
 import { streamOf } from "../stream/peer-stream.ts";
@@ -15,10 +14,10 @@ import { endOfTransfer } from "./incoming-transfer.ts";
 import { limits } from "./limits.ts";
 import { OutgoingTransfer } from "./outgoing-transfer.ts";
 
-export interface DonorHooks {
-  /**
-   * Whether this node is still reading its disk, so that a peer would mistake a part for the whole.
-   */
+interface Parts extends Uses<"outbox" | "counters"> {
+  readonly store: Store;
+  readonly codec: DeltaCodec;
+  /** Whether this node still reads its disk, so that a peer would mistake a part for the whole. */
   isEarly(): boolean;
   /** A joining node would miss the answered writes that this one still lacks. */
   isCatchingUp(nowMs: number): boolean;
@@ -26,27 +25,13 @@ export interface DonorHooks {
 
 /** Serves a bounded number of transfers to peers, each as fast as its receiver grants credit. */
 export class Donor {
-  readonly #store: Store;
-  readonly #codec: DeltaCodec;
+  readonly #parts: Parts;
   readonly #packer: DeltaPacker;
-  readonly #outbox: Outbox;
-  readonly #counters: Counters;
   readonly #transfers = new Map<string, OutgoingTransfer>();
-  readonly #hooks: DonorHooks;
 
-  constructor(
-    store: Store,
-    codec: DeltaCodec,
-    outbox: Outbox,
-    counters: Counters,
-    hooks: DonorHooks,
-  ) {
-    this.#hooks = hooks;
-    this.#store = store;
-    this.#codec = codec;
-    this.#packer = codec.packer();
-    this.#outbox = outbox;
-    this.#counters = counters;
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    this.#packer = parts.codec.packer();
   }
 
   onWant(peer: Peer, want: Want, now: Now): void {
@@ -61,9 +46,9 @@ export class Donor {
         this.#transfers.size >= limits.transfersKeptMax;
       // A node that reads single records asks several peers, and does not rely on one.
       const isRead = want.ranges.every(({ level }) => level > leafLevel);
-      if (this.#hooks.isEarly() || isFull || (!isRead && this.#wouldMislead(peer, nowMs))) {
-        this.#counters.reconcile.transfersRefused += 1;
-        this.#outbox.unicast(peer.address, [endOfTransfer(want.transfer)]);
+      if (this.#parts.isEarly() || isFull || (!isRead && this.#wouldMislead(peer, nowMs))) {
+        this.#parts.counters.reconcile.transfersRefused += 1;
+        this.#parts.outbox.unicast(peer.address, [endOfTransfer(want.transfer)]);
         return;
       }
       transfer = this.#open(peer, want, now);
@@ -88,16 +73,16 @@ export class Donor {
   onFetch(peer: Peer, fetch: Fetch, nowMs: number): void {
     if (this.#wouldMislead(peer, nowMs)) return;
     const { nonce } = fetch;
-    const held = this.#store.find(fetch.id);
-    const record = held ?? this.#store.backing?.backlog.spilled(fetch.id);
+    const held = this.#parts.store.find(fetch.id);
+    const record = held ?? this.#parts.store.backing?.backlog.spilled(fetch.id);
     // A record without its create or destroy says no more than a stub: there is, or was, such a
     // session.
     if (record === undefined || !hasLife(record)) {
-      const tag = this.#store.needsFetch(fetch.id) ? Tag.evicted : Tag.absent;
-      this.#outbox.unicast(peer.address, [{ tag, nonce }]);
+      const tag = this.#parts.store.needsFetch(fetch.id) ? Tag.evicted : Tag.absent;
+      this.#parts.outbox.unicast(peer.address, [{ tag, nonce }]);
       return;
     }
-    this.#counters.reconcile.fetchesServed += 1;
+    this.#parts.counters.reconcile.fetchesServed += 1;
     this.#packer.add(wholeDelta(record), Number.POSITIVE_INFINITY);
     const whole = this.#packer.take();
     const fits = whole.length <= foundBytesOf(peer.path.datagramBytes);
@@ -105,7 +90,7 @@ export class Donor {
     // Nobody will tell whether this datagram arrives, so the path is checked.
     if (whole.length > foundBytesOf(protocolLimits.datagramBytesMin)) peer.path.doubt(nowMs);
     const kept = held?.gaveUp === false;
-    this.#outbox.unicast(peer.address, [{ tag: Tag.found, nonce, kept, block }]);
+    this.#parts.outbox.unicast(peer.address, [{ tag: Tag.found, nonce, kept, block }]);
   }
 
   /** Short transfers do not count, since each one whose end is lost stays for seconds. */
@@ -114,22 +99,22 @@ export class Donor {
   }
 
   #wouldMislead({ phase }: Peer, nowMs: number): boolean {
-    return phase === "joining" && this.#hooks.isCatchingUp(nowMs);
+    return phase === "joining" && this.#parts.isCatchingUp(nowMs);
   }
 
   #open(peer: Peer, want: Want, { monotonicMs, wallMs }: Now): OutgoingTransfer {
-    this.#counters.reconcile.transfersOut += 1;
+    this.#parts.counters.reconcile.transfersOut += 1;
     const oldTime = stampTimeOf(wallMs - protocolLimits.underWayMs);
     const onRecord = ({ latestTime }: RecordReader) => {
-      this.#counters.reconcile.recordsSent += 1;
+      this.#parts.counters.reconcile.recordsSent += 1;
       if (latestTime < oldTime) streamOf(peer).sync.gaveOld();
     };
     const onStub = () => {
-      this.#counters.reconcile.stubsSent += 1;
+      this.#parts.counters.reconcile.stubsSent += 1;
     };
     // A transfer waits with a block that is not full, so it has a packer of its own.
-    const packer = this.#codec.packer();
-    const source = { store: this.#store, packer, onRecord, onStub };
+    const packer = this.#parts.codec.packer();
+    const source = { store: this.#parts.store, packer, onRecord, onStub };
     return new OutgoingTransfer(want.transfer, want.ranges, source, monotonicMs);
   }
 
@@ -140,12 +125,12 @@ export class Donor {
     if (chunks === "outgrown") {
       // The receiver keeps what it has, and asks anew for the rest.
       this.#transfers.delete(keyOf(peer, transfer.id));
-      this.#outbox.unicast(peer.address, [endOfTransfer(transfer.id)]);
+      this.#parts.outbox.unicast(peer.address, [endOfTransfer(transfer.id)]);
       return true;
     }
     for (const chunk of chunks) {
-      this.#counters.reconcile.chunksSent += 1;
-      this.#outbox.unicast(peer.address, [chunk]);
+      this.#parts.counters.reconcile.chunksSent += 1;
+      this.#parts.outbox.unicast(peer.address, [chunk]);
     }
     return true;
   }

@@ -1,12 +1,9 @@
-import type { Prng } from "../../base/prng.ts";
 import { rangesOf } from "../../protocol/datagram-room.ts";
 import { type Chunk, Tag, type TrieRange } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
-import type { Counters } from "../counters.ts";
 import { latencyOf } from "../latency/peer-latency.ts";
-import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { Peer } from "../membership/peer.ts";
-import type { Outbox } from "../outbox.ts";
+import type { Uses } from "../membership/uses.ts";
 import type { TransferBlock } from "./block-assembler.ts";
 import { endOfTransfer, IncomingTransfer } from "./incoming-transfer.ts";
 import { limits } from "./limits.ts";
@@ -19,11 +16,8 @@ export interface Taken {
   readonly skewed: number;
 }
 
-export interface PullerHooks {
-  /**
-   * Merges this peer's blocks. Returns undefined if one is invalid, or the peer follows another
-   * time.
-   */
+interface Parts extends Uses<"outbox" | "budget" | "prng" | "counters"> {
+  /** Merges blocks. Returns undefined if one is invalid, or the peer follows another time. */
   received(peer: Peer, blocks: readonly TransferBlock[]): Taken | undefined;
   ended(transfer: IncomingTransfer, completed: boolean): void;
 }
@@ -34,11 +28,7 @@ export interface PullerHooks {
  * so they have a separate limit of the same size and do not block others.
  */
 export class Puller {
-  readonly #budget: RetryBudget;
-  readonly #prng: Prng;
-  readonly #outbox: Outbox;
-  readonly #counters: Counters;
-  readonly #hooks: PullerHooks;
+  readonly #parts: Parts;
   readonly #transfers = new Map<number, IncomingTransfer>();
   readonly #joins = new Set<IncomingTransfer>();
   /** The transfers that clients wait for, each with whom to tell of its end. */
@@ -46,18 +36,8 @@ export class Puller {
   /** The ranges that wait, by `keyOf`, in the order in which they were found. */
   readonly #waiting = new Map<Peer, Map<number, TrieRange>>();
 
-  constructor(
-    prng: Prng,
-    budget: RetryBudget,
-    outbox: Outbox,
-    counters: Counters,
-    hooks: PullerHooks,
-  ) {
-    this.#budget = budget;
-    this.#prng = prng;
-    this.#outbox = outbox;
-    this.#counters = counters;
-    this.#hooks = hooks;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   /**
@@ -72,7 +52,7 @@ export class Puller {
       if (waiting.has(key)) continue;
       if (waiting.size < limits.rangesWaitingMax) waiting.set(key, range);
       // A range that is dropped here is found again by the next round.
-      else this.#counters.reconcile.rangesDropped += 1;
+      else this.#parts.counters.reconcile.rangesDropped += 1;
     }
     this.#waiting.set(peer, waiting);
     this.#startWaiting(nowMs);
@@ -134,10 +114,10 @@ export class Puller {
 
   /** Returns false if the chunk belongs to no transfer from this peer, or was not expected. */
   onChunk(peer: Peer, chunk: Chunk, nowMs: number): boolean {
-    this.#counters.reconcile.chunksReceived += 1;
+    this.#parts.counters.reconcile.chunksReceived += 1;
     const transfer = this.#transfers.get(chunk.transfer);
     if (transfer === undefined || transfer.peer !== peer) {
-      this.#outbox.unicast(peer.address, [endOfTransfer(chunk.transfer)]);
+      this.#parts.outbox.unicast(peer.address, [endOfTransfer(chunk.transfer)]);
       return false;
     }
     const progress = transfer.add(chunk, nowMs);
@@ -147,7 +127,7 @@ export class Puller {
       return true;
     }
     if (progress.blocks.length > 0) {
-      const taken = this.#hooks.received(peer, progress.blocks);
+      const taken = this.#parts.received(peer, progress.blocks);
       if (taken === undefined) {
         this.#end(transfer, false, nowMs);
         return true;
@@ -160,7 +140,7 @@ export class Puller {
     const isSpared = this.#joins.has(transfer) && latencyOf(peer).inquiry.patienceMs(nowMs) > 0;
     if (progress.state === "done") this.#end(transfer, true, nowMs);
     else if (transfer.creditDue && !isSpared) {
-      this.#outbox.unicast(peer.address, [transfer.credit(nowMs, this.#window())]);
+      this.#parts.outbox.unicast(peer.address, [transfer.credit(nowMs, this.#window())]);
     }
     return true;
   }
@@ -183,8 +163,8 @@ export class Puller {
         this.#end(transfer, false, nowMs);
       } else if (nowMs >= transfer.dueMs) {
         const credit = transfer.credit(nowMs, this.#window());
-        transfer.pauseUntil(this.#budget.spend(1, nowMs));
-        if (transfer.started) this.#outbox.unicast(transfer.peer.address, [credit]);
+        transfer.pauseUntil(this.#parts.budget.spend(1, nowMs));
+        if (transfer.started) this.#parts.outbox.unicast(transfer.peer.address, [credit]);
         else {
           if (latencyOf(transfer.peer).inquiry.patienceMs(nowMs) === 0)
             transfer.peer.path.doubt(nowMs);
@@ -229,30 +209,30 @@ export class Puller {
   }
 
   #begin(peer: Peer, ranges: readonly TrieRange[], nowMs: number): IncomingTransfer {
-    const transfer = new IncomingTransfer(this.#prng.uint32(), peer, ranges, nowMs);
+    const transfer = new IncomingTransfer(this.#parts.prng.uint32(), peer, ranges, nowMs);
     this.#transfers.set(transfer.id, transfer);
-    this.#counters.reconcile.transfersIn += 1;
+    this.#parts.counters.reconcile.transfersIn += 1;
     this.#want(transfer);
     return transfer;
   }
 
   #want(transfer: IncomingTransfer): void {
     const { id, ranges } = transfer;
-    this.#outbox.unicast(transfer.peer.address, [{ tag: Tag.want, transfer: id, ranges }]);
+    this.#parts.outbox.unicast(transfer.peer.address, [{ tag: Tag.want, transfer: id, ranges }]);
   }
 
   #end(transfer: IncomingTransfer, completed: boolean, nowMs: number): void {
     this.#transfers.delete(transfer.id);
-    this.#outbox.unicast(transfer.peer.address, [endOfTransfer(transfer.id)]);
+    this.#parts.outbox.unicast(transfer.peer.address, [endOfTransfer(transfer.id)]);
     this.#reads.get(transfer)?.(completed);
     if (this.#reads.delete(transfer)) return;
     const isJoins = this.#joins.delete(transfer);
     if (!completed) {
-      this.#counters.reconcile.transfersFailed += 1;
+      this.#parts.counters.reconcile.transfersFailed += 1;
       // The ranges that wait would fail as well. The next round finds them again.
       if (!isJoins) this.#waiting.delete(transfer.peer);
     }
-    this.#hooks.ended(transfer, completed);
+    this.#parts.ended(transfer, completed);
     this.#startWaiting(nowMs);
   }
 }

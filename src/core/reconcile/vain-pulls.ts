@@ -65,7 +65,7 @@ function hashOf(store: Store, range: TrieRange): Hash64 {
   const { first: leaf } = leavesOf(range);
   let [high, low] = [0, 0];
   for (const { idHash, fingerprint } of [
-    ...store.recordsOfLeaf(leaf),
+    ...store.records.ofLeaf(leaf),
     ...store.stubs.ofLeaf(leaf),
   ]) {
     if (!isWithin(range, idHash)) continue;

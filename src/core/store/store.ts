@@ -499,11 +499,6 @@ export class Store {
     return leaf;
   }
 
-  /** The records are in no particular order. */
-  recordsOfLeaf(leaf: number): readonly StoredRecord[] {
-    return this.records.ofLeaf(leaf);
-  }
-
   leafOf(id: string): number {
     return this.records.hashOf(id).high >>> 16;
   }

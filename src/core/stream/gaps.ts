@@ -1,36 +1,24 @@
 import { Tag } from "../../protocol/frames.ts";
-import type { Counters } from "../counters.ts";
-import type { RetryBudget } from "../latency/retry-budget.ts";
 import type { Peer } from "../membership/peer.ts";
-import type { PeerTable } from "../membership/peer-table.ts";
-import type { Outbox } from "../outbox.ts";
+import type { Uses } from "../membership/uses.ts";
 import { streamOf } from "./peer-stream.ts";
+
+interface Parts extends Uses<"peers" | "outbox" | "budget" | "counters"> {
+  /** Numbers of the peer, or blocks, will not come as deltas any more. */
+  onLost(peer: Peer): void;
+}
 
 /**
  * Requests the missing sequence numbers of the peers' streams, and reports those that were given
  * up.
  */
 export class Gaps {
-  readonly #peers: PeerTable;
-  readonly #budget: RetryBudget;
-  readonly #outbox: Outbox;
-  readonly #counters: Counters;
-  readonly #onLost: (peer: Peer) => void;
+  readonly #parts: Parts;
   /** Whether some peer's stream may have a gap, or losses that were not reported. */
   #open = false;
 
-  /** `onLost`: numbers of the peer, or blocks, will not come as deltas any more. */
-  constructor(
-    { peers, budget }: { peers: PeerTable; budget: RetryBudget },
-    outbox: Outbox,
-    counters: Counters,
-    onLost: (peer: Peer) => void,
-  ) {
-    this.#peers = peers;
-    this.#budget = budget;
-    this.#outbox = outbox;
-    this.#counters = counters;
-    this.#onLost = onLost;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   /** Checks the peer's stream, after something came from it. */
@@ -40,7 +28,7 @@ export class Gaps {
 
   /** Drops incomplete blocks that make no progress. */
   sweep(nowMs: number): void {
-    for (const peer of this.#peers.all()) {
+    for (const peer of this.#parts.peers.all()) {
       streamOf(peer).reassembly.sweep(nowMs);
       this.note(peer);
     }
@@ -49,7 +37,7 @@ export class Gaps {
   tick(nowMs: number): void {
     if (!this.#open) return;
     this.#open = false;
-    for (const peer of this.#peers.all()) {
+    for (const peer of this.#parts.peers.all()) {
       this.#ask(peer, nowMs);
       this.note(peer);
     }
@@ -58,7 +46,8 @@ export class Gaps {
   get dueMs(): number {
     let dueMs = Number.POSITIVE_INFINITY;
     if (!this.#open) return dueMs;
-    for (const peer of this.#peers.all()) dueMs = Math.min(dueMs, streamOf(peer).incoming.dueMs);
+    for (const peer of this.#parts.peers.all())
+      dueMs = Math.min(dueMs, streamOf(peer).incoming.dueMs);
     return dueMs;
   }
 
@@ -68,17 +57,17 @@ export class Gaps {
     const abandoned = peer.trusted ? 0 : incoming.abandon();
     const ranges = incoming.takeDue(nowMs);
     if (ranges.length > 0) {
-      incoming.pauseUntil(this.#budget.spend(1, nowMs));
-      this.#counters.naks.sent += 1;
-      for (const range of ranges) this.#counters.naks.sequencesAsked += range.count;
-      this.#outbox.unicast(peer.address, [{ tag: Tag.nak, boot: peer.boot, ranges }]);
+      incoming.pauseUntil(this.#parts.budget.spend(1, nowMs));
+      this.#parts.counters.naks.sent += 1;
+      for (const range of ranges) this.#parts.counters.naks.sequencesAsked += range.count;
+      this.#parts.outbox.unicast(peer.address, [{ tag: Tag.nak, boot: peer.boot, ranges }]);
     }
     const lost = incoming.takeLost();
     const dropped = reassembly.takeDropped();
-    this.#counters.naks.sequencesAbandoned += abandoned;
-    this.#counters.naks.sequencesLost += lost - abandoned;
-    this.#counters.stream.reassembliesDropped += dropped;
+    this.#parts.counters.naks.sequencesAbandoned += abandoned;
+    this.#parts.counters.naks.sequencesLost += lost - abandoned;
+    this.#parts.counters.stream.reassembliesDropped += dropped;
     if (lost + dropped > 0) sync.lost();
-    if (lost + dropped > 0) this.#onLost(peer);
+    if (lost + dropped > 0) this.#parts.onLost(peer);
   }
 }

@@ -1,15 +1,12 @@
-import type { Phase } from "../../protocol/frames.ts";
 import type { Discovery } from "../membership/discovery.ts";
 import { limits } from "../membership/limits.ts";
 import type { Peer } from "../membership/peer.ts";
-import type { PeerTable } from "../membership/peer-table.ts";
+import type { Uses } from "../membership/uses.ts";
 import { streamOf } from "./peer-stream.ts";
 import { Separation } from "./separation.ts";
 
-interface Parts {
-  readonly peers: PeerTable;
+interface Parts extends Uses<"peers" | "phase"> {
   readonly discovery: Discovery;
-  phase(): Phase;
   /** A peer is back that was separated from this time on. */
   returned(fromMs: number): void;
 }

@@ -1,13 +1,10 @@
 import type { Now } from "../../base/now.ts";
-import type { Phase } from "../../protocol/frames.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { HybridClock } from "../../session/hybrid-clock.ts";
 import { stampTimeOf } from "../../session/stamp.ts";
-import type { Counters } from "../counters.ts";
 import type { HeartbeatSchedule } from "../membership/heartbeat-schedule.ts";
 import type { Peer } from "../membership/peer.ts";
-import type { PeerTable } from "../membership/peer-table.ts";
-import type { Outbox } from "../outbox.ts";
+import type { Uses } from "../membership/uses.ts";
 import { roundsOf } from "../reconcile/rounds.ts";
 import type { Store } from "../store/store.ts";
 import { streamOf } from "../stream/peer-stream.ts";
@@ -21,16 +18,14 @@ import { limits } from "./limits.ts";
  */
 const strideMs = 125;
 
-/** The parts of this node that the agreement needs. */
-interface Self {
+interface Parts extends Uses<"peers" | "outbox" | "counters" | "phase"> {
   readonly time: ClusterTime;
+  readonly clock: HybridClock;
   readonly store: Store;
-  readonly peers: PeerTable;
-  readonly counters: Counters;
+  readonly heartbeats: HeartbeatSchedule;
   readonly restoration: { readonly isOpen: boolean; readonly untilMs: number };
   readonly renewals: { flush(wallMs: number): void };
   readonly join: { notBefore(atMs: number): void };
-  phase(): Phase;
 }
 
 /**
@@ -44,10 +39,7 @@ interface Self {
  * sides share, stay as they are, or old copies would win over later writes.
  */
 export class TimeAgreement {
-  readonly #self: Self;
-  readonly #clock: HybridClock;
-  readonly #heartbeats: HeartbeatSchedule;
-  readonly #outbox: Outbox;
+  readonly #parts: Parts;
   #dueMs = Number.NEGATIVE_INFINITY;
   /** Since when another time than ours should be that of all; Infinity: none should. */
   #strayedMs = Number.POSITIVE_INFINITY;
@@ -55,11 +47,8 @@ export class TimeAgreement {
   /** The hybrid clock when this host was last suspended. */
   #suspendedTime = 0;
 
-  constructor(self: Self, clock: HybridClock, heartbeats: HeartbeatSchedule, outbox: Outbox) {
-    this.#self = self;
-    this.#clock = clock;
-    this.#heartbeats = heartbeats;
-    this.#outbox = outbox;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   /** The sessions from the disk follow a time that is so far ahead of ours. */
@@ -73,7 +62,7 @@ export class TimeAgreement {
    */
   heard(peer: Peer, now: Now): Now {
     this.#compare(peer, now);
-    return peer.clock.isApart && this.#self.phase() === "joining" ? this.#settle(now) : now;
+    return peer.clock.isApart && this.#parts.phase() === "joining" ? this.#settle(now) : now;
   }
 
   /**
@@ -83,42 +72,32 @@ export class TimeAgreement {
   tick(now: Now): Now {
     if (now.monotonicMs < this.#dueMs) return now;
     this.#dueMs = now.monotonicMs + protocolLimits.heartbeatMs / 2;
-    for (const peer of this.#self.peers.up()) this.#compare(peer, now);
+    for (const peer of this.#parts.peers.up()) this.#compare(peer, now);
     this.#lookAtMachine();
     return this.#settle(now);
   }
 
   /** Handles a pause of the process. If the host's clock has jumped, the host was suspended. */
   resumed({ wallMs }: Now): void {
-    if (this.#self.time.machineSetMs === wallMs) this.#suspendedTime = this.#clock.time;
+    if (this.#parts.time.machineSetMs === wallMs) this.#suspendedTime = this.#parts.clock.time;
   }
 
   #compare(peer: Peer, now: Now): void {
-    const { clock } = peer;
-    const aheadMs = clock.aheadMs(now);
-    if (aheadMs === undefined) return;
-    if (Math.abs(aheadMs) > protocolLimits.clockDriftMsMax) {
-      if (clock.isApart) return;
-      clock.apartSinceMs = now.monotonicMs;
-      // The peer may write what this node does not take in.
-      streamOf(peer).sync.separated();
-      return;
-    }
-    // Nobody sends again what was refused until now.
-    if (clock.isApart) roundsOf(peer).compareAtOnce();
-    clock.apartSinceMs = Number.POSITIVE_INFINITY;
-    clock.sharedUntilMs = now.wallMs - now.monotonicMs + peer.heartbeatMs;
+    if (!peer.clock.compare(peer.heartbeatMs, now)) return;
+    // A peer that is apart may write what this node refuses, and nobody sends that again later.
+    if (peer.clock.isApart) streamOf(peer).sync.separated();
+    else roundsOf(peer).compareAtOnce();
   }
 
   #lookAtMachine(): void {
-    const isWrong = Math.abs(this.#self.time.machineAheadMs) > protocolLimits.timeApartMs;
-    if (isWrong && !this.#machineIsWrong) this.#self.counters.clock.stepsRefused += 1;
+    const isWrong = Math.abs(this.#parts.time.machineAheadMs) > protocolLimits.timeApartMs;
+    if (isWrong && !this.#machineIsWrong) this.#parts.counters.clock.stepsRefused += 1;
     this.#machineIsWrong = isWrong;
   }
 
   #settle(now: Now): Now {
     // One correction must suit all that is taken back.
-    if (this.#self.restoration.isOpen) return now;
+    if (this.#parts.restoration.isOpen) return now;
     const voters = this.#voters(now);
     const camps = campsOf(voters);
     const [best] = camps;
@@ -131,7 +110,7 @@ export class TimeAgreement {
     const other = isStray ? best : rival;
     if (other === undefined) {
       this.#strayedMs = Number.POSITIVE_INFINITY;
-      this.#self.time.owe(this.#correctionMs(voters));
+      this.#parts.time.owe(this.#correctionMs(voters));
       return now;
     }
     this.#strayedMs = Math.min(this.#strayedMs, now.monotonicMs);
@@ -143,18 +122,18 @@ export class TimeAgreement {
 
   #patienceMs({ joined }: Camp, isStray: boolean): number {
     if (!isStray) return protocolLimits.timeStubbornMs;
-    if (this.#self.phase() !== "joining") return limits.timeStrayMs;
+    if (this.#parts.phase() !== "joining") return limits.timeStrayMs;
     // Nodes that start together have heard of each other by the last hello.
     return joined > 0 ? 0 : Math.max(...protocolLimits.helloMs);
   }
 
   #voters(now: Now): Voter[] {
-    const { phase, store } = this.#self;
+    const { phase, store } = this.#parts;
     const records = store.recordCount + store.stubs.size;
     const voters: Voter[] = [
       { aheadMs: 0, hasJoined: phase() !== "joining", records, clock: undefined },
     ];
-    for (const { clock, heartbeatMs, phase: theirs, count, stubs } of this.#self.peers.up()) {
+    for (const { clock, heartbeatMs, phase: theirs, count, stubs } of this.#parts.peers.up()) {
       const aheadMs = clock.aheadMs(now);
       if (aheadMs === undefined || !isPlausible(now.wallMs + aheadMs)) continue;
       if (now.monotonicMs > heartbeatMs + protocolLimits.freshMs) continue;
@@ -169,7 +148,7 @@ export class TimeAgreement {
    */
   #correctionMs(voters: readonly Voter[]): number {
     const shown = voters.map(({ aheadMs, clock }) => {
-      const { machineAheadMs } = clock ?? this.#self.time;
+      const { machineAheadMs } = clock ?? this.#parts.time;
       return (
         aheadMs + (Math.abs(machineAheadMs) <= protocolLimits.timeApartMs ? machineAheadMs : 0)
       );
@@ -183,9 +162,9 @@ export class TimeAgreement {
     const byMs = Math.round(camp.aheadMs / strideMs) * strideMs;
     const from = now.wallMs;
     // Only what is in the store moves with the time.
-    this.#self.renewals.flush(from);
-    this.#self.time.move(byMs);
-    this.#self.join.notBefore(now.monotonicMs + limits.timeToldMs);
+    this.#parts.renewals.flush(from);
+    this.#parts.time.move(byMs);
+    this.#parts.join.notBefore(now.monotonicMs + limits.timeToldMs);
     const moved = { monotonicMs: now.monotonicMs, wallMs: from + byMs };
     const keptMs = this.#keptUntilMs(camp, byMs, moved.wallMs);
     // The last writes before a suspension may be stamped in the millisecond of waking, or ahead of it.
@@ -193,19 +172,19 @@ export class TimeAgreement {
       byMs > 0 && this.#suspendedTime <= stampTimeOf(keptMs + protocolLimits.clockDriftMsMax);
     const keptTime = Math.max(isJustBefore ? this.#suspendedTime : 0, stampTimeOf(keptMs));
     const correction = { keptTime, byMs };
-    const { records, latestTime } = this.#self.store.restamp(correction, moved.wallMs);
-    this.#clock.setRight(Math.max(latestTime, stampTimeOf(moved.wallMs)));
-    const { clock } = this.#self.counters;
+    const { records, latestTime } = this.#parts.store.restamp(correction, moved.wallMs);
+    this.#parts.clock.setRight(Math.max(latestTime, stampTimeOf(moved.wallMs)));
+    const { clock } = this.#parts.counters;
     clock.recoveries += 1;
     clock.restamped += records;
     // Peers refuse what this node writes until they know its new time.
-    this.#heartbeats.dataSent(now.monotonicMs);
-    for (const peer of this.#self.peers.all()) {
-      peer.clock.sharedUntilMs = Math.min(peer.clock.sharedUntilMs, keptMs);
+    this.#parts.heartbeats.dataSent(now.monotonicMs);
+    for (const peer of this.#parts.peers.all()) {
+      peer.clock.partedAt(keptMs);
       this.#compare(peer, moved);
       roundsOf(peer).compareAtOnce();
     }
-    this.#outbox.notify({ event: "time_followed", byMs, records });
+    this.#parts.outbox.notify({ event: "time_followed", byMs, records });
     return moved;
   }
 
@@ -220,9 +199,9 @@ export class TimeAgreement {
     const isSmall = Math.abs(byMs) <= protocolLimits.clockDriftMsMax;
     // If this host has slept since, it knows when it woke up, which may have been for a write.
     // Otherwise our last writes may have reached them after their last heartbeat reached us.
-    const wokeMs = this.#self.time.machineSetMs - 1;
+    const wokeMs = this.#parts.time.machineSetMs - 1;
     const partedMs = wokeMs >= sharedMs ? wokeMs : sharedMs + 2 * protocolLimits.heartbeatMs;
-    const { untilMs } = this.#self.restoration;
+    const { untilMs } = this.#parts.restoration;
     const apartMs = Math.max(untilMs, sharedMs === 0 ? 0 : partedMs);
     const keptMs = isSmall ? Number.MAX_SAFE_INTEGER : apartMs;
     return byMs < 0 ? Math.min(keptMs, wallMs + protocolLimits.clockDriftMsMax) : keptMs;

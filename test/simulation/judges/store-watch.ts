@@ -162,7 +162,7 @@ export class StoreWatch {
   /** The store's records, as far as their sessions are known here. */
   records(): StoredRecord[] {
     const leaves = new Set([...this.all()].map(([id]) => this.#store.leafOf(id)));
-    return [...leaves].flatMap((leaf) => [...this.#store.recordsOfLeaf(leaf)]);
+    return [...leaves].flatMap((leaf) => [...this.#store.records.ofLeaf(leaf)]);
   }
 
   /** Each record of the store is known here, and the other way round. */

@@ -375,7 +375,7 @@ export class SimNode implements Outbox {
     this.#moves += 1;
     trace.note(nowMs, "move", this.index, this.#moves);
     const { replica } = this.#life ?? {};
-    replica?.membership.greeter.hurry(replica.peers, this.now.monotonicMs);
+    replica?.membership.greeter.hurry(this.now.monotonicMs);
     if (this.inbox.busyUntilMs <= nowMs) this.wake();
   }
 

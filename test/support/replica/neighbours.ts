@@ -54,13 +54,13 @@ export class Neighbours {
     const prng = new Prng(1);
     this.peers = new PeerTable(self, peerObserver, prng, this.outbox, this.counters);
     const speaker = { ...newBudget(), boot: self.boot, heartbeat: () => heartbeatOf(self.name) };
-    this.failureDetector = new FailureDetector(
-      speaker,
+    this.failureDetector = new FailureDetector({
+      ...speaker,
       prng,
-      this.peers,
-      this.outbox,
-      this.counters,
-    );
+      peers: this.peers,
+      outbox: this.outbox,
+      counters: this.counters,
+    });
   }
 
   /** A heartbeat of this start of the named node arrives, and it answers what it is asked. */

@@ -87,7 +87,7 @@ export class StoreModel {
 
 /** By way of the digest, which is not zero where there are records: the leaves are many. */
 export function recordsOf(store: Store, level = 0, prefix = 0): StoredRecord[] {
-  if (level === leafLevel) return [...store.recordsOfLeaf(prefix)];
+  if (level === leafLevel) return [...store.records.ofLeaf(prefix)];
   const halves = store.trie.children(level, prefix);
   const found: StoredRecord[] = [];
   for (let child = 0; child < 16; child++) {
@@ -134,7 +134,7 @@ export function assertSound(store: Store): void {
     stubBytes += stub.bytes;
     digest.high ^= stub.fingerprint.high;
     digest.low ^= stub.fingerprint.low;
-    const held = store.recordsOfLeaf(stub.idHash.high >>> 16).map(({ idHash }) => idHash);
+    const held = store.records.ofLeaf(stub.idHash.high >>> 16).map(({ idHash }) => idHash);
     const isHeld = held.some(
       ({ high, low }) => high === stub.idHash.high && low === stub.idHash.low,
     );

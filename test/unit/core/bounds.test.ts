@@ -30,7 +30,11 @@ test("a donor sends at most one window, whatever a credit claims", () => {
   const outbox = new RecordingOutbox();
   const store = storeWith();
   for (let n = 0; n < 5_000; n++) store.apply(created(`s${n}`, time, "v".repeat(200)), 0);
-  const donor = new Donor(store, deltaCodec, outbox, new Counters(), {
+  const donor = new Donor({
+    store,
+    codec: deltaCodec,
+    outbox,
+    counters: new Counters(),
     isEarly: () => false,
     isCatchingUp: () => false,
   });

@@ -14,9 +14,8 @@ test("a term ends only on a termless request that is newer than the member's oth
   const peer = { boot: member, phase: "ready", state: "up" } as Peer;
   const peers = { get: () => peer } as unknown as PeerTable;
   const coordinator = new Coordinator(
-    { ...newBudget(), boot: self, nodesMin: 1, peers },
+    { ...newBudget(), boot: self, nodesMin: 1, peers, counters },
     () => {},
-    counters,
   );
   const tick = () => coordinator.tick({ coordinator: self, peers: [peer], untilMs: 1_000 }, 0);
   const termsAfter = (term: number, sentMs: number) => {

@@ -28,7 +28,11 @@ class Link {
   readonly pullerOutbox = new RecordingOutbox();
   readonly counters = new Counters();
   readonly store = storeWith();
-  readonly donor = new Donor(this.store, deltaCodec, this.donorOutbox, this.counters, {
+  readonly donor = new Donor({
+    store: this.store,
+    codec: deltaCodec,
+    outbox: this.donorOutbox,
+    counters: this.counters,
     isEarly: () => false,
     isCatchingUp: () => false,
   });
@@ -39,7 +43,11 @@ class Link {
   stubs = 0;
   readonly ends: boolean[] = [];
   changes = 0;
-  readonly puller = new Puller(new Prng(7), newBudget().budget, this.pullerOutbox, this.counters, {
+  readonly puller = new Puller({
+    prng: new Prng(7),
+    budget: newBudget().budget,
+    outbox: this.pullerOutbox,
+    counters: this.counters,
     received: (_peer, blocks) => {
       const before = this.received.size;
       for (const { kind, bytes } of blocks) {
