@@ -103,12 +103,6 @@ export class Driver implements Outbox {
     this.seeds = new SeedResolver(options.seeds);
   }
 
-  static async start(options: DriverOptions): Promise<Driver> {
-    const driver = new Driver(options);
-    await driver.open();
-    return driver;
-  }
-
   /** Opens the sockets and joins the cluster. */
   async open(): Promise<void> {
     this.#uplink = await Uplink.open(this.#uplinkOptions, (bytes, source, via) =>

@@ -34,6 +34,8 @@ export interface UplinkOptions extends TransportOptions {
  */
 export class Uplink implements Transport {
   readonly counters = new TransportCounters();
+  address: Address = "";
+  receiveBufferBytes = 0;
   /** Why there is no network at present. */
   trouble: OperatorError | undefined;
   readonly #options: UplinkOptions;
@@ -42,8 +44,6 @@ export class Uplink implements Transport {
   #index = "";
   #origins: Origins;
   #transport: Transport | undefined;
-  #address: Address = "";
-  #receiveBufferBytes = 0;
   /** The hosts whose multicast is heard; undefined: all. */
   #hosts: ReadonlySet<string> | undefined;
   #lookDueMs = Number.NEGATIVE_INFINITY;
@@ -66,14 +66,6 @@ export class Uplink implements Transport {
     const uplink = new Uplink(options, receive);
     await uplink.#open(options.interface, indexOf(options.interface));
     return uplink;
-  }
-
-  get address(): Address {
-    return this.#address;
-  }
-
-  get receiveBufferBytes(): number {
-    return this.#receiveBufferBytes;
   }
 
   get datagramBytesMax(): number {
@@ -153,7 +145,7 @@ export class Uplink implements Transport {
       const isOpen = this.#transport !== undefined && index === this.#index;
       if (isOpen && (await this.#stays(next, isAlone))) return;
       await this.#open(next, index);
-      this.#options.onMoved(this.#address);
+      this.#options.onMoved(this.address);
     } catch (error) {
       // If the system does not list its interfaces, that says nothing about them.
       if (!(error instanceof OperatorError)) return;
@@ -174,7 +166,7 @@ export class Uplink implements Transport {
 
   /** Whether the port that peers and firewalls expect was taken at the start, and is free now. */
   async #isDisplaced(): Promise<boolean> {
-    const { port } = parseAddress(this.#address);
+    const { port } = parseAddress(this.address);
     if (this.#options.mode === "unicast" || port === this.#options.port) return false;
     return await canHavePort(this.#options, this.#interface);
   }
@@ -188,8 +180,8 @@ export class Uplink implements Transport {
     this.#transport = transport;
     this.#interface = next;
     this.#index = index;
-    this.#address = transport.address;
-    this.#receiveBufferBytes = transport.receiveBufferBytes;
+    this.address = transport.address;
+    this.receiveBufferBytes = transport.receiveBufferBytes;
     this.trouble = undefined;
   }
 }

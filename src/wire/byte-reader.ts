@@ -13,23 +13,17 @@ const sevensMax = 2 ** 28;
  * and returns zeros from then on. So a parser checks once at the end instead of at every step.
  */
 export class ByteReader {
-  #buffer!: NativeBuffer;
-  #end!: number;
-  #position!: number;
+  readonly #buffer: NativeBuffer;
+  readonly #end: number;
+  #position: number;
   #failed = false;
 
-  constructor(bytes: Uint8Array, start = 0, end = bytes.length) {
-    this.open(bytes, start, end);
-  }
-
-  /** Begins anew, with other bytes. */
-  open(bytes: Uint8Array, start: number, end = bytes.length): void {
-    this.#failed = false;
+  constructor(bytes: Uint8Array, start = 0) {
     this.#buffer = (
       Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
     ) as NativeBuffer;
     this.#position = start;
-    this.#end = end;
+    this.#end = bytes.length;
   }
 
   get failed(): boolean {
@@ -70,6 +64,21 @@ export class ByteReader {
     const low = this.u32();
     if (high >= 2_097_152) this.#failed = true;
     return this.#failed ? 0 : high * 4_294_967_296 + low;
+  }
+
+  flag(): boolean {
+    const flag = this.u8();
+    if (flag > 1) this.fail();
+    return flag === 1;
+  }
+
+  /** Reads the items after a byte with their number, which must be within these bounds. */
+  list<T>(countMin: number, countMax: number, read: () => T): T[] {
+    const count = this.u8();
+    if (count < countMin || count > countMax) this.fail();
+    const items: T[] = [];
+    while (items.length < count && !this.#failed) items.push(read());
+    return items;
   }
 
   varint(): number {

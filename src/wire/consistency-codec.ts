@@ -71,19 +71,19 @@ export function readConsistency(reader: ByteReader, tag: number): ConsistencyFra
       return { tag, boot, first, last, nonce: reader.u32(), echoMs: reader.u48() };
     }
     case Tag.commit: {
-      const [nonce, isAwaited, committed] = [reader.u32(), readFlag(reader), reader.u48()];
+      const [nonce, isAwaited, committed] = [reader.u32(), reader.flag(), reader.u48()];
       return { tag, nonce, isAwaited, committed, settled: reader.u48(), sentMs: reader.u48() };
     }
     case Tag.claim:
       return { tag, term: reader.u32() };
     case Tag.consent:
-      return { tag, term: reader.u32(), isGiven: readFlag(reader) };
+      return { tag, term: reader.u32(), isGiven: reader.flag() };
     case Tag.acquire:
       return readAcquire(reader);
     case Tag.grant: {
-      const [boot, term, isCautious] = [reader.hex(12), reader.u32(), readFlag(reader)];
+      const [boot, term, isCautious] = [reader.hex(12), reader.u32(), reader.flag()];
       const readLease = () => ({ ticket: reader.u32(), askedMs: reader.u48() });
-      const leases = readList(reader, limits.leasesPerFrameMax, readLease);
+      const leases = reader.list(0, limits.leasesPerFrameMax, readLease);
       return { tag, boot, term, isCautious, leases };
     }
     case Tag.echoRequest:
@@ -116,12 +116,12 @@ function readAcquire(reader: ByteReader): Acquire {
     tag: Tag.acquire,
     term: reader.u32(),
     sentMs: reader.u48(),
-    isPartial: readFlag(reader),
-    wanted: readList(reader, limits.leasesPerFrameMax, () => ({
+    isPartial: reader.flag(),
+    wanted: reader.list(0, limits.leasesPerFrameMax, () => ({
       ticket: reader.u32(),
-      slots: readList(reader, limits.leaseSlotsMax, () => reader.u16()),
+      slots: reader.list(0, limits.leaseSlotsMax, () => reader.u16()),
     })),
-    released: readList(reader, limits.leasesPerFrameMax, () => reader.u32()),
+    released: reader.list(0, limits.leasesPerFrameMax, () => reader.u32()),
   };
 }
 
@@ -130,24 +130,10 @@ function writeBoots(writer: ByteWriter, boots: readonly BootId[]): void {
 }
 
 function readBoots(reader: ByteReader, countMax: number): BootId[] {
-  return readList(reader, countMax, () => reader.hex(12));
+  return reader.list(0, countMax, () => reader.hex(12));
 }
 
 function writeList<T>(writer: ByteWriter, items: readonly T[], write: (item: T) => void): void {
   writer.u8(items.length);
   for (const item of items) write(item);
-}
-
-function readList<T>(reader: ByteReader, countMax: number, read: () => T): T[] {
-  const count = reader.u8();
-  if (count > countMax) reader.fail();
-  const items: T[] = [];
-  while (items.length < count && !reader.failed) items.push(read());
-  return items;
-}
-
-function readFlag(reader: ByteReader): boolean {
-  const flag = reader.u8();
-  if (flag > 1) reader.fail();
-  return flag === 1;
 }

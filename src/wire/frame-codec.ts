@@ -4,16 +4,12 @@ import {
   type Confirmed,
   type Credit,
   type Digest,
-  type DigestNode,
   type Fragment,
   type Frame,
-  type LeafDigest,
   type Leaves,
   type Nak,
   type Publish,
   type Published,
-  type RecordDigest,
-  type SequenceRange,
   Tag,
   type TrieRange,
 } from "../protocol/frames.ts";
@@ -148,7 +144,7 @@ function readBody(reader: ByteReader, tag: number, length: number): Frame | unde
     case Tag.fetch:
       return readFetch(reader);
     case Tag.found:
-      return readFound(reader, length);
+      return { tag, nonce: reader.u32(), kept: reader.flag(), block: reader.view(length - 5) };
     case Tag.confirm:
       return readConfirm(reader);
     case Tag.confirmed:
@@ -185,13 +181,6 @@ function readFetch(reader: ByteReader): Frame | undefined {
   const nonce = reader.u32();
   const id = reader.text();
   return id.length === 0 ? undefined : { tag: Tag.fetch, nonce, id };
-}
-
-function readFound(reader: ByteReader, length: number): Frame | undefined {
-  const nonce = reader.u32();
-  const kept = reader.u8();
-  if (kept > 1 || length < 5) return undefined;
-  return { tag: Tag.found, nonce, kept: kept === 1, block: reader.view(length - 5) };
 }
 
 function writeSpan(writer: ByteWriter, { first, last }: Confirm | Confirmed): void {
@@ -238,17 +227,11 @@ function writeNak(writer: ByteWriter, frame: Nak): void {
 
 function readNak(reader: ByteReader): Nak | undefined {
   const boot = reader.hex(12);
-  const count = reader.u8();
-  if (count === 0 || count > limits.nakRangesMax) return undefined;
-  const ranges: SequenceRange[] = [];
-  let sequences = 0;
-  for (let index = 0; index < count && !reader.failed; index++) {
-    const range = { first: reader.u48(), count: reader.u16() };
-    sequences += range.count;
-    if (range.count === 0 || sequences > limits.nakSequencesMax) return undefined;
-    ranges.push(range);
-  }
-  return { tag: Tag.nak, boot, ranges };
+  const readRange = () => ({ first: reader.u48(), count: reader.u16() });
+  const ranges = reader.list(1, limits.nakRangesMax, readRange);
+  if (ranges.some(({ count }) => count === 0)) return undefined;
+  const sequences = ranges.reduce((sum, { count }) => sum + count, 0);
+  return sequences > limits.nakSequencesMax ? undefined : { tag: Tag.nak, boot, ranges };
 }
 
 function writeDigest(writer: ByteWriter, frame: Digest): void {
@@ -265,17 +248,14 @@ const digestLevelMax = 3;
 
 function readDigest(reader: ByteReader): Digest | undefined {
   const level = reader.u8();
-  const count = reader.u8();
   if (level > digestLevelMax) return undefined;
-  if (count === 0 || count > limits.digestNodesPerFrame) return undefined;
-  const nodes: DigestNode[] = [];
-  for (let index = 0; index < count && !reader.failed; index++) {
+  const nodes = reader.list(1, limits.digestNodesPerFrame, () => {
     const prefix = reader.u16();
-    if (prefix >= 16 ** level) return undefined;
+    if (prefix >= 16 ** level) reader.fail();
     const children: number[] = [];
     for (let half = 0; half < 32; half++) children.push(reader.u32() | 0);
-    nodes.push({ prefix, children });
-  }
+    return { prefix, children };
+  });
   return { tag: Tag.digest, level, nodes };
 }
 
@@ -292,20 +272,12 @@ function writeLeaves(writer: ByteWriter, frame: Leaves): void {
   }
 }
 
-function readLeaves(reader: ByteReader): Leaves | undefined {
-  const count = reader.u8();
-  if (count === 0 || count > limits.leavesPerFrameMax) return undefined;
-  const leaves: LeafDigest[] = [];
-  for (let index = 0; index < count && !reader.failed; index++) {
-    const leaf = reader.u16();
-    const length = reader.u8();
-    if (length === 0 || length > limits.leafRecordsMax) return undefined;
-    const records: RecordDigest[] = [];
-    for (let record = 0; record < length && !reader.failed; record++) {
-      records.push({ key: reader.u16(), high: reader.u32() | 0, low: reader.u32() | 0 });
-    }
-    leaves.push({ leaf, records });
-  }
+function readLeaves(reader: ByteReader): Leaves {
+  const readRecord = () => ({ key: reader.u16(), high: reader.u32() | 0, low: reader.u32() | 0 });
+  const leaves = reader.list(1, limits.leavesPerFrameMax, () => ({
+    leaf: reader.u16(),
+    records: reader.list(1, limits.leafRecordsMax, readRecord),
+  }));
   return { tag: Tag.leaves, leaves };
 }
 
@@ -333,12 +305,10 @@ function readRanges(reader: ByteReader): TrieRange[] {
   return ranges;
 }
 
-function readChunk(reader: ByteReader, length: number): Chunk | undefined {
+function readChunk(reader: ByteReader, length: number): Chunk {
   const transfer = reader.u32();
   const index = reader.u32();
-  const last = reader.u8();
-  if (last > 1 || length < 9) return undefined;
-  return { tag: Tag.chunk, transfer, index, last: last === 1, bytes: reader.view(length - 9) };
+  return { tag: Tag.chunk, transfer, index, last: reader.flag(), bytes: reader.view(length - 9) };
 }
 
 function writeCredit(writer: ByteWriter, frame: Credit): void {

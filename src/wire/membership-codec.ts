@@ -1,7 +1,6 @@
 import { unreachable } from "../base/assert.ts";
 import {
   type Heartbeat,
-  type Member,
   type Members,
   type MembershipFrame,
   type Phase,
@@ -92,42 +91,27 @@ function writeHeartbeat(writer: ByteWriter, frame: Heartbeat): void {
 function readHeartbeat(reader: ByteReader): Heartbeat | undefined {
   const name = reader.text();
   const phase = phases[reader.u8()];
-  if (phase === undefined) return undefined;
-  if (!isNodeName(name)) return undefined;
-  const flags = reader.u8();
-  if (flags > 1) return undefined;
-  const rest = {
+  if (phase === undefined || !isNodeName(name)) return undefined;
+  const heartbeat = {
+    tag: Tag.heartbeat,
+    name,
+    phase,
+    hello: reader.flag(),
     sequence: reader.u48(),
     digest: { high: reader.u32() | 0, low: reader.u32() | 0 },
     count: reader.u32(),
     wallMs: reader.u48(),
     stubs: reader.u32(),
-  };
-  const keys = readKeys(reader);
-  if (keys === undefined) return undefined;
-  const tombstoneRetentionMs = reader.u48();
-  if (!isRetention(tombstoneRetentionMs)) return undefined;
-  return {
-    tag: Tag.heartbeat,
-    name,
-    phase,
-    hello: flags === 1,
-    ...rest,
-    keys,
-    tombstoneRetentionMs,
+    keys: reader.list(0, limits.keysMax, () => reader.u32()),
+    tombstoneRetentionMs: reader.u48(),
     machineMs: reader.u48(),
   };
+  return isRetention(heartbeat.tombstoneRetentionMs) ? heartbeat : undefined;
 }
 
 /** Whether a configuration could say this. All nodes would follow a longer time. */
 function isRetention(ms: number): boolean {
   return ms >= limits.tombstoneRetentionMsMin && ms <= limits.durationMsMax;
-}
-
-function readKeys(reader: ByteReader): number[] | undefined {
-  const count = reader.u8();
-  if (count > limits.keysMax) return undefined;
-  return Array.from({ length: count }, () => reader.u32());
 }
 
 function isNodeName(name: string): boolean {
@@ -149,17 +133,13 @@ function writeMembers(writer: ByteWriter, frame: Members): void {
 function readMembers(reader: ByteReader): Members | undefined {
   const nonce = reader.u32();
   const flags = reader.u8();
-  const count = reader.u8();
-  if (flags > 3 || count > limits.membersPerFrameMax) return undefined;
-  const members: Member[] = [];
-  for (let index = 0; index < count; index++) {
-    const boot = reader.hex(12);
-    const state = reader.u8();
-    const name = reader.text();
-    const address = reader.text();
-    if (state > 1 || !isNodeName(name) || !isAddress(address)) return undefined;
-    members.push({ boot, name, address, isReachable: state === 1 });
-  }
+  if (flags > 3) return undefined;
+  const members = reader.list(0, limits.membersPerFrameMax, () => {
+    const [boot, isReachable] = [reader.hex(12), reader.flag()];
+    const [name, address] = [reader.text(), reader.text()];
+    if (!isNodeName(name) || !isAddress(address)) reader.fail();
+    return { boot, name, address, isReachable };
+  });
   return {
     tag: Tag.members,
     nonce,

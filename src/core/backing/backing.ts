@@ -73,26 +73,19 @@ export class Backing implements StoreBacking, Stewardship {
   #isRepairing = false;
 
   constructor(parts: BackingParts, backingStore: BackingStore) {
-    const { store, codec, stream, counters } = parts;
     const { backlog } = this;
-    const requests = new Requests(backingStore, codec);
-    const validity = new Validity(store);
-    const audit = new Audit(store);
-    const cache = new Cache(parts, backlog, validity, audit);
     this.#parts = parts;
-    this.#requests = requests;
-    this.#validity = validity;
-    this.#cache = cache;
-    this.audit = audit;
-    this.#reads = new ReadThrough({ store, requests, cache, validity, counters });
+    this.#requests = new Requests(backingStore, parts.codec);
+    this.#validity = new Validity(parts.store);
+    this.audit = new Audit(parts.store);
+    const [requests, validity, audit] = [this.#requests, this.#validity, this.audit];
+    this.#cache = new Cache({ ...parts, backlog, validity, audit });
+    const all = { ...parts, requests, backlog, validity, audit, cache: this.#cache };
+    this.#reads = new ReadThrough(all);
     const mayRelease = () =>
       [...parts.peers.up()].every((peer) => this.#of(peer).notice?.released !== undefined);
-    const fullness = () => this.fullness;
-    this.#writes = new WriteBehind(
-      { store, codec, stream, requests, backlog, cache, validity, audit, fullness, mayRelease },
-      counters,
-    );
-    this.scans = new Scans({ requests, backlog, audit, cache, writes: this.#writes });
+    this.#writes = new WriteBehind({ ...all, fullness: () => this.fullness, mayRelease });
+    this.scans = new Scans({ ...all, writes: this.#writes });
   }
 
   start(now: Now): void {

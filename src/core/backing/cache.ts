@@ -22,23 +22,23 @@ export interface CacheParts {
   readonly counters: Counters;
 }
 
+interface Parts extends CacheParts {
+  readonly backlog: Backlog;
+  readonly validity: Validity;
+  readonly audit: Audit;
+}
+
 /**
  * Loads records from the backing store into memory and forwards them to peers. Behind a round-robin
  * load balancer a returning user reaches every node, so one node reads the record and the others
  * get copies.
  */
 export class Cache {
-  readonly #parts: CacheParts;
-  readonly #backlog: Backlog;
-  readonly #validity: Validity;
-  readonly #audit: Audit;
+  readonly #parts: Parts;
   readonly #copies: DeltaPacker;
 
-  constructor(parts: CacheParts, backlog: Backlog, validity: Validity, audit: Audit) {
-    this.#audit = audit;
+  constructor(parts: Parts) {
     this.#parts = parts;
-    this.#backlog = backlog;
-    this.#validity = validity;
     this.#copies = parts.codec.packer();
   }
 
@@ -47,7 +47,7 @@ export class Cache {
    * it had nothing that this node lacks. Returns whether the id is now valid.
    */
   take(id: string, stored: SessionDelta | undefined, mark: Mark, now: Now): boolean {
-    const isComplete = this.#validity.isComplete(id, mark);
+    const isComplete = this.#parts.validity.isComplete(id, mark);
     if (!this.#merge(id, stored, now) || !isComplete) return false;
     this.#validate(id, mark.atMs);
     return true;
@@ -92,7 +92,9 @@ export class Cache {
     if (records === undefined) counters.stream.badBlocks += 1;
     for (const record of records ?? []) {
       const { id } = record;
-      const atMs = mayValidate ? this.#validity.validationTimeOf(id, sinceTime, now) : undefined;
+      const atMs = mayValidate
+        ? this.#parts.validity.validationTimeOf(id, sinceTime, now)
+        : undefined;
       if (atMs === undefined && !store.has(id)) continue;
       if (!this.#merge(id, record, now) || atMs === undefined) continue;
       counters.backing.copiesTaken += 1;
@@ -103,13 +105,13 @@ export class Cache {
 
   #validate(id: string, atMs: number): void {
     this.#parts.store.records.settle(id);
-    this.#validity.validate(id, atMs);
+    this.#parts.validity.validate(id, atMs);
   }
 
   /** Returns false if the record is stamped in the future, or is too large for this node. */
   #merge(id: string, stored: SessionDelta | undefined, now: Now, mayEnd = true): boolean {
     const { store, clock, sessions } = this.#parts;
-    const spilled = this.#backlog.spilled(id);
+    const spilled = this.#parts.backlog.spilled(id);
     const base = stored && spilled && mergeStored(stateOf(stored), wholeDelta(spilled)).state;
     const rest = base ?? spilled;
     const delta = rest === undefined ? stored : wholeDelta(rest);
@@ -118,7 +120,8 @@ export class Cache {
     const held = store.peek(id);
     if (held?.life.alive && hasEndedBefore(stateOf(delta), held)) return true;
     const applied = store.load(delta, now.wallMs);
-    if (applied && held === undefined && spilled === undefined) this.#audit.spare(applied.record);
+    if (applied && held === undefined && spilled === undefined)
+      this.#parts.audit.spare(applied.record);
     if (applied?.changed && mayEnd) sessions.arrived(applied.record, delta, now);
     return applied?.record.place !== "none";
   }

@@ -20,6 +20,7 @@ export interface WriteBehindParts {
   readonly cache: Cache;
   readonly validity: Validity;
   readonly audit: Audit;
+  readonly counters: Counters;
   fullness(): number;
   /** Whether all peers have reached the same backing store, and so heed `released`. */
   mayRelease(): boolean;
@@ -74,9 +75,9 @@ export class WriteBehind {
   #beganMs = Number.NEGATIVE_INFINITY;
   #pauseMs: number = limits.backingRoundMs;
 
-  constructor(parts: WriteBehindParts, counters: Counters) {
+  constructor(parts: WriteBehindParts) {
     this.#parts = parts;
-    this.#counters = counters.backing;
+    this.#counters = parts.counters.backing;
     this.#packer = parts.codec.packer();
   }
 

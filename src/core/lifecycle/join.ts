@@ -139,10 +139,8 @@ export class Join {
    * since.
    */
   get isDoubtful(): boolean {
-    return (
-      this.#phase === "joining" &&
-      (this.#parts.restoration.isOpen || this.#parts.restoration.deltas > 0)
-    );
+    const { restoration } = this.#parts;
+    return this.#phase === "joining" && (restoration.isOpen || restoration.deltas > 0);
   }
 
   /** Whether the join may miss what a peer that is met now has written before. */
@@ -294,12 +292,8 @@ export class Join {
 
   /** Pulls the next few ranges from this peer, unless it is giving some already. */
   #pull(peer: Peer, queue: RangeQueue, nowMs: number): void {
-    if (
-      !queue.hasWaiting ||
-      nowMs < failuresOf(peer).pauseUntilMs ||
-      !this.#parts.puller.isFree(peer)
-    )
-      return;
+    const isPaused = nowMs < failuresOf(peer).pauseUntilMs;
+    if (!queue.hasWaiting || isPaused || !this.#parts.puller.isFree(peer)) return;
     const share = Math.floor((limits.joinTransferRecords * joinRangeCount) / peer.count);
     const ranges = queue.take(Math.max(1, Math.min(share, rangesOf(peer.path.datagramBytes))));
     this.#transfers.set(this.#parts.puller.join(peer, ranges, nowMs), queue);
@@ -326,10 +320,9 @@ export class Join {
 
   /** An old state is worth having only where nobody else has any. */
   #waitsForRestoration(reason: ReadyReason): boolean {
-    this.#parts.restoration.decideOnSpare(
-      reason !== "in_sync" && this.#parts.store.backing === undefined,
-    );
-    return this.#parts.restoration.isOpen;
+    const { restoration, store } = this.#parts;
+    restoration.decideOnSpare(reason !== "in_sync" && store.backing === undefined);
+    return restoration.isOpen;
   }
 
   /**

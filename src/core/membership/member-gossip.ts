@@ -49,9 +49,8 @@ export class MemberGossip {
     const members = membersThatFit(rest, peer.path.datagramBytes);
     const more = members.length < rest.length;
     this.#parts.counters.membership.listsSent += 1;
-    this.#parts.outbox.unicast(peer.address, [
-      { tag: Tag.members, nonce, more, isSearching, members },
-    ]);
+    const page = { tag: Tag.members, nonce, more, isSearching, members };
+    this.#parts.outbox.unicast(peer.address, [page]);
   }
 
   /** Takes a page. Returns false if it answers no open question. */

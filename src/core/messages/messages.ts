@@ -126,10 +126,8 @@ export class Messages {
 
   tick(nowMs: number): void {
     for (const peer of this.#toAcknowledge) {
-      const { address, boot } = peer;
-      this.#parts.outbox.unicast(address, [
-        { tag: Tag.published, boot, next: incomingOf(peer).next },
-      ]);
+      const ack = { tag: Tag.published, boot: peer.boot, next: incomingOf(peer).next };
+      this.#parts.outbox.unicast(peer.address, [ack]);
     }
     if (this.#toAcknowledge.size > 0) this.#toAcknowledge.clear();
     let isIdle = true;

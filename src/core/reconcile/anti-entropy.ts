@@ -208,7 +208,8 @@ export class AntiEntropy {
           if (peerHas) wanted.push(range);
           if (iHave) offered.push(range);
         } else if (next.length < limits.digestNodesPerRoundMax) {
-          next.push({ prefix: range.prefix, children: this.#below(range) });
+          const { level, prefix } = range;
+          next.push({ prefix, children: this.#parts.store.trie.children(level, prefix) });
         }
       }
     }
@@ -354,10 +355,6 @@ export class AntiEntropy {
       peer.phase === "ready" || (peer.phase === "joining" && streamOf(peer).sync.mayKnowMore);
     if (peer.state !== "up" || !isAsked || peer.clock.isApart || peer.isBacked) return false;
     return !this.#parts.puller.isPulling(peer);
-  }
-
-  #below(range: TrieRange): number[] {
-    return this.#parts.store.trie.children(range.level, range.prefix);
   }
 
   #sendDigests(peer: Peer, level: number, nodes: readonly DigestNode[]): void {

@@ -10,8 +10,7 @@ import { limits } from "./limits.ts";
  * blocks are views that are valid until the next chunk is added.
  */
 export type Progress =
-  | { readonly state: "running"; readonly blocks: readonly TransferBlock[] }
-  | { readonly state: "done"; readonly blocks: readonly TransferBlock[] }
+  | { readonly state: "running" | "done"; readonly blocks: readonly TransferBlock[] }
   | { readonly state: "surplus" }
   | { readonly state: "broken" };
 

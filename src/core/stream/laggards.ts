@@ -19,45 +19,40 @@ const laggardShare = 0.05;
  * stream immediately stops affecting the send rate, and gets few repairs. If that lasts, it becomes
  * a laggard and gets none: it is told that the numbers are gone, and fetches what it lacks by
  * anti-entropy, at its own pace.
+ *
+ * Returns the receivers whose loss counts. Their shares are of the time since `startMs`.
  */
-export class Laggards {
-  readonly #counters: Counters;
-
-  constructor(counters: Counters) {
-    this.#counters = counters;
-  }
-
-  /** Returns the receivers whose loss counts. Their shares are of the time since `startMs`. */
-  sortOut(receivers: readonly Receiver[], startMs: number, nowMs: number): readonly Receiver[] {
-    const served = receivers.filter(({ feedback }) => !feedback.isLaggard);
-    return receivers.filter((receiver) => {
-      const { feedback } = receiver;
-      if (feedback.isLaggard) {
-        if (feedback.share > laggardShare) feedback.laggardUntilMs = nowMs + limits.laggardMs;
-        return false;
-      }
-      if (!isOutlier(receiver, served)) {
-        feedback.outlierSinceMs = Number.POSITIVE_INFINITY;
-        return true;
-      }
-      feedback.outlierSinceMs = Math.min(feedback.outlierSinceMs, startMs);
-      if (nowMs >= feedback.outlierSinceMs + limits.laggardMs) this.#markLaggard(receiver, nowMs);
+export function sortOutLaggards(
+  receivers: readonly Receiver[],
+  counters: Counters,
+  startMs: number,
+  nowMs: number,
+): readonly Receiver[] {
+  const served = receivers.filter(({ feedback }) => !feedback.isLaggard);
+  return receivers.filter((receiver) => {
+    const { feedback } = receiver;
+    if (feedback.isLaggard) {
+      if (feedback.share > laggardShare) feedback.laggardUntilMs = nowMs + limits.laggardMs;
       return false;
-    });
-  }
-
-  /** Serves a receiver again that has lost little for a while, even if little was sent. */
-  takeBack(receivers: readonly Receiver[], nowMs: number): void {
-    for (const { feedback } of receivers) {
-      if (nowMs >= feedback.laggardUntilMs) feedback.isLaggard = false;
     }
-  }
-
-  #markLaggard({ feedback }: Receiver, nowMs: number): void {
+    if (!isOutlier(receiver, served)) {
+      feedback.outlierSinceMs = Number.POSITIVE_INFINITY;
+      return true;
+    }
+    feedback.outlierSinceMs = Math.min(feedback.outlierSinceMs, startMs);
+    if (nowMs < feedback.outlierSinceMs + limits.laggardMs) return false;
     feedback.isLaggard = true;
     feedback.laggardUntilMs = nowMs + limits.laggardMs;
     feedback.outlierSinceMs = Number.POSITIVE_INFINITY;
-    this.#counters.pacing.laggards += 1;
+    counters.pacing.laggards += 1;
+    return false;
+  });
+}
+
+/** Serves a receiver again that has lost little for a while, even if little was sent. */
+export function takeBackLaggards(receivers: readonly Receiver[], nowMs: number): void {
+  for (const { feedback } of receivers) {
+    if (nowMs >= feedback.laggardUntilMs) feedback.isLaggard = false;
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Counters } from "../counters.ts";
-import { Laggards, type Receiver } from "./laggards.ts";
+import { type Receiver, sortOutLaggards, takeBackLaggards } from "./laggards.ts";
 import { limits } from "./limits.ts";
 import type { Pacer, Sent } from "./pacer.ts";
 
@@ -39,7 +39,6 @@ interface Trial {
  */
 export class RateControl {
   readonly #pacer: Pacer;
-  readonly #laggards: Laggards;
   readonly #counters: Counters;
   #startMs = Number.NEGATIVE_INFINITY;
   #raiseFromMs = Number.NEGATIVE_INFINITY;
@@ -47,7 +46,6 @@ export class RateControl {
 
   constructor(pacer: Pacer, counters: Counters) {
     this.#pacer = pacer;
-    this.#laggards = new Laggards(counters);
     this.#counters = counters;
   }
 
@@ -62,12 +60,12 @@ export class RateControl {
     const peers = [...receivers.up()];
     const sent = this.#pacer.takeSent();
     for (const { feedback } of peers) feedback.judge(sent.datagrams, nowMs);
-    this.#laggards.takeBack(peers, nowMs);
+    takeBackLaggards(peers, nowMs);
     // Few numbers tell nothing, and a long interval tells nothing about the present.
     const telling =
       sent.datagrams >= limits.rateJudgeDatagramsMin && forMs < 2 * limits.rateJudgeMsMax;
     if (telling) {
-      const counted = this.#laggards.sortOut(peers, startMs, nowMs);
+      const counted = sortOutLaggards(peers, this.#counters, startMs, nowMs);
       // The speed counts while something was sent: with pauses included a cut would be too deep.
       const overMs = Math.max(burstMsMin, Math.min(sent.overMs, forMs));
       this.#judge(counted, sent, sent.bytes / overMs, nowMs);

@@ -32,7 +32,7 @@ export class Reassembly {
     partial.progressMs = nowMs;
     this.#bytes += fragment.bytes.length;
     if (partial.missing > 0) {
-      this.#enforceBytes();
+      while (this.#bytes > limits.reassemblyBytesMax) this.#dropOldest();
       return undefined;
     }
     this.#remove(first);
@@ -79,10 +79,6 @@ export class Reassembly {
     const partial = { pieces, missing: count, bytes: 0, progressMs: nowMs };
     this.#partials.set(first, partial);
     return partial;
-  }
-
-  #enforceBytes(): void {
-    while (this.#bytes > limits.reassemblyBytesMax) this.#dropOldest();
   }
 
   #dropOldest(): void {

@@ -53,7 +53,7 @@ const disks: readonly PlantedBug[] = [
   {
     name: "what comes from disk is shown at once",
     file: "core/lifecycle/join.js",
-    find: "(this.#restoration.isOpen || this.#restoration.deltas > 0)",
+    find: "(restoration.isOpen || restoration.deltas > 0)",
     replace: "false",
     why: "a session that was ended meanwhile is shown until digests are compared",
     test: "simulation/scenarios/restoration",
@@ -175,9 +175,9 @@ const clocks: readonly PlantedBug[] = [
   },
   {
     name: "peers of another time are believed",
-    file: "core/time/time-agreement.js",
-    find: "if (Math.abs(aheadMs) > protocolLimits.clockDriftMsMax)",
-    replace: "if (false)",
+    file: "core/membership/peer-clock.js",
+    find: "Math.abs(aheadMs) > protocolLimits.clockDriftMsMax",
+    replace: "false",
     why: "what came from them moves once more when this node goes over to their time",
   },
   {
@@ -387,7 +387,7 @@ const clusterState: readonly PlantedBug[] = [
     find: `if (suspected !== undefined)
                 suspected.suspicion.toldMs = nowMs;`,
     replace: `if (suspected?.state === "up")
-                this.#peers.markDown(suspected);`,
+                this.#parts.peers.markDown(suspected);`,
     why: "one node that is cut off takes down for all whoever it does not hear itself",
   },
   {
@@ -400,8 +400,9 @@ const clusterState: readonly PlantedBug[] = [
   {
     name: "only who has more records is asked",
     file: "core/reconcile/anti-entropy.js",
-    find: "return !this.#puller.isPulling(peer);",
-    replace: "return !this.#puller.isPulling(peer) && peer.count > this.#store.recordCount;",
+    find: "return !this.#parts.puller.isPulling(peer);",
+    replace:
+      "return !this.#parts.puller.isPulling(peer) && peer.count > this.#parts.store.recordCount;",
     why: "nodes with equally many records, but different ones, stay different",
   },
   {
@@ -707,7 +708,7 @@ const stubs: readonly PlantedBug[] = [
   {
     name: "an equal digest confirms whatever the peer holds",
     file: "core/reconcile/anti-entropy.js",
-    find: "return equal && !this.#store.hasEvicted && peer.stubs === 0;",
+    find: "return equal && !this.#parts.store.hasEvicted && peer.stubs === 0;",
     replace: "return equal;",
     why: "a client is told that a peer has its write which only knows of it",
     test: "unit/core/store/stubs",
@@ -948,7 +949,7 @@ const oneStore: readonly PlantedBug[] = [
   {
     name: "one store: a node that is behind is a donor",
     file: "core/reconcile/donor.js",
-    find: 'phase === "joining" && this.#hooks.isCatchingUp(nowMs)',
+    find: 'phase === "joining" && this.#parts.isCatchingUp(nowMs)',
     replace: "false",
     why: "the node that joins from it misses answered writes",
     test: "simulation/scenarios/one-store",
@@ -1257,7 +1258,7 @@ const lateness: readonly PlantedBug[] = [
   {
     name: "lateness: grants earn no retries",
     file: "core/leases/coordinator.js",
-    find: "this.#budget.earn(3);",
+    find: "this.#parts.budget.earn(3);",
     replace: "",
     why: "locks are slow on a lossy network",
     test: "simulation/scenarios/lateness",

@@ -69,7 +69,8 @@ async function startDriver(t: TestContext, boot: BootId, greets: Address[]): Pro
     },
     onMoved: () => {},
   };
-  const driver = await Driver.start(options);
+  const driver = new Driver(options);
+  await driver.open();
   t.after(() => driver.close());
   return { driver, address: driver.transport?.address ?? "", wasCloned: () => cloned };
 }

@@ -363,17 +363,7 @@ export class Stubs {
 }
 
 function columnsFor(rows: number): Columns {
-  const column = () => new Int32Array(rows);
-  return {
-    idHigh: column(),
-    idLow: column(),
-    high: column(),
-    low: column(),
-    end: column(),
-    bytes: column(),
-    version: column(),
-    next: column(),
-  };
+  return Object.fromEntries(columnNames.map((name) => [name, new Int32Array(rows)])) as Columns;
 }
 
 function bucketOf(idHash: Readonly<Hash64>): number {
