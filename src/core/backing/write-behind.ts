@@ -44,9 +44,9 @@ interface Round {
  * retried in the next round.
  *
  * Each record is unpinned as soon as it is saved, so a shard that is down fills the backlog only
- * with its own keys. A peer that has not reached the same backing store ignores `released`, and asks
- * for a missed write until `stored` advances. While there is such a peer, this node's writes stay
- * pinned until a round completes without failure.
+ * with its own keys. A peer that has not reached the same backing store ignores `released`, and
+ * asks for a missed write until `stored` advances. While there is such a peer, this node's writes
+ * stay pinned until a round completes without failure.
  */
 export class WriteBehind {
   /** The backing store has all that this node's stream has carried up to this number. */
