@@ -103,12 +103,6 @@ export class Driver implements Outbox {
     this.seeds = new SeedResolver(options.seeds);
   }
 
-  static async start(options: DriverOptions): Promise<Driver> {
-    const driver = new Driver(options);
-    await driver.open();
-    return driver;
-  }
-
   /** Opens the sockets and joins the cluster. */
   async open(): Promise<void> {
     this.#uplink = await Uplink.open(this.#uplinkOptions, (bytes, source, via) =>
@@ -239,10 +233,10 @@ export class Driver implements Outbox {
 
   /** Peers know this node at its former address, and names may resolve differently from here. */
   #onMoved(): void {
-    const { discovery, greeter, peers } = this.replica.membership;
+    const { discovery, greeter } = this.replica.membership;
     const { monotonicMs } = this.now();
     this.#lookUp(discovery.seeds.takeDue(0, monotonicMs));
-    greeter.hurry(peers, monotonicMs);
+    greeter.hurry(monotonicMs);
     this.wake();
   }
 

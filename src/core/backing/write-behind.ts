@@ -20,6 +20,7 @@ export interface WriteBehindParts {
   readonly cache: Cache;
   readonly validity: Validity;
   readonly audit: Audit;
+  readonly counters: Counters;
   fullness(): number;
   /** Whether all peers have reached the same backing store, and so heed `released`. */
   mayRelease(): boolean;
@@ -43,9 +44,9 @@ interface Round {
  * retried in the next round.
  *
  * Each record is unpinned as soon as it is saved, so a shard that is down fills the backlog only
- * with its own keys. A 0.2.0 peer that has missed a write asks for it until `stored` advances.
- * While there is such a peer, this node's writes stay pinned until a round completes without
- * failure.
+ * with its own keys. A peer that has not reached the same backing store ignores `released`, and
+ * asks for a missed write until `stored` advances. While there is such a peer, this node's writes
+ * stay pinned until a round completes without failure.
  */
 export class WriteBehind {
   /** The backing store has all that this node's stream has carried up to this number. */
@@ -74,9 +75,9 @@ export class WriteBehind {
   #beganMs = Number.NEGATIVE_INFINITY;
   #pauseMs: number = limits.backingRoundMs;
 
-  constructor(parts: WriteBehindParts, counters: Counters) {
+  constructor(parts: WriteBehindParts) {
     this.#parts = parts;
-    this.#counters = counters.backing;
+    this.#counters = parts.counters.backing;
     this.#packer = parts.codec.packer();
   }
 
