@@ -75,7 +75,7 @@ test("a deaf coordinator is replaced", { skip: withoutLab() }, async (context) =
       for (const node of healthy) await warns(node, "peer_cut_off");
       for (let step = 0; step < 6; step++) await served(healthy);
     },
-    // The manual lets a node that is cut off answer plain commands from what it has.
+    // The manual lets a node that is cut off answer plain commands as in a partition.
     ({ node, reply }) => node !== cutOff.node || (reply?.atMs ?? 0) < cutOff.fromMs,
   );
 });

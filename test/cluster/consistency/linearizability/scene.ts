@@ -27,13 +27,20 @@ export interface Scene {
   served(nodes: readonly SidecarProcess[]): Promise<void>;
 }
 
+/** As in a partition, a read may be stale, and the other nodes may or may not get a write. */
+function outOfReach(operation: Operation): Operation[] {
+  const { kind, reply } = operation;
+  if (kind === "get") return [];
+  return [{ ...operation, reply: reply && { ...reply, atMs: Number.POSITIVE_INFINITY } }];
+}
+
 /** Runs apps on all nodes during the faults, and judges what they were told. */
 export async function judge(
   context: TestContext,
   site: RedisSite,
   socket: "Redis" | "the library",
   faults: (scene: Scene) => Promise<void>,
-  isPromised: (read: Operation) => boolean = () => true,
+  isInReach: (operation: Operation) => boolean = () => true,
 ): Promise<void> {
   const stalls = new StallWatch(site);
   const load = new Workload();
@@ -59,7 +66,7 @@ export async function judge(
     await load.stop().finally(() => stalls.close());
   }
   const { conditional } = load;
-  const plain = load.plain.filter((each) => each.kind !== "get" || isPromised(each));
+  const plain = load.plain.flatMap((each) => (isInReach(each) ? each : outOfReach(each)));
   await context.test("no read misses a write that was answered before it began", (inner) =>
     inner.diagnostic(assertHolds(plain, judgeSessions(plain, stalls.starved))),
   );
