@@ -1,9 +1,9 @@
+import { RecentMap } from "../base/recent-map.ts";
 import type { StoredSession } from "./cookies/cookie-session.ts";
 import { CookieSessions } from "./cookies/cookie-sessions.ts";
 import { Baseline } from "./engine/baseline.ts";
 import { type Callback, type ResultCallback, settle, settleDone } from "./engine/callback.ts";
 import type { Visit } from "./engine/consistency.ts";
-import { RecentMap } from "./engine/recent-map.ts";
 import { StoreBase } from "./engine/store-base.ts";
 import type { StoreOptions } from "./engine/store-options.ts";
 import { limits } from "./limits.ts";

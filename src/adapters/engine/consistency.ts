@@ -1,5 +1,5 @@
 import { createHmac, hkdfSync, timingSafeEqual } from "node:crypto";
-import { RecentMap } from "./recent-map.ts";
+import { RecentMap } from "../../base/recent-map.ts";
 
 export interface ConsistencyOptions {
   /**

@@ -1,5 +1,5 @@
+import { RecentMap } from "../../base/recent-map.ts";
 import { limits } from "../limits.ts";
-import { RecentMap } from "./recent-map.ts";
 
 interface Outage {
   readonly error: unknown;

@@ -1,6 +1,6 @@
+import { RecentMap } from "../../base/recent-map.ts";
 import type { Session } from "../../client/connect.ts";
 import { limits } from "../limits.ts";
-import { RecentMap } from "./recent-map.ts";
 
 /** Remembers the expiry last sent for each session, so that needless touches can be skipped. */
 export class RecentTouches {

@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
 import { codeOf } from "../../base/error-code.ts";
+import { RecentMap } from "../../base/recent-map.ts";
 import { type Client, isUnavailable, type Session } from "../../client/connect.ts";
 import { Baseline, type Owner } from "../engine/baseline.ts";
 import { type Namespace, notePrefix } from "../engine/namespace.ts";
-import { RecentMap } from "../engine/recent-map.ts";
 import { limits } from "../limits.ts";
 
 /** The state of a replaced id during its grace period. */

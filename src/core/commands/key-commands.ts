@@ -114,8 +114,9 @@ export class KeyCommands {
     let since = stamp;
     if (edit.keeps === "none") floor = stamp;
     else if (edit.keeps === "concurrent") {
-      const heldTime = record !== undefined && hasLife(record) ? latestOf(record) + 1 : 0;
-      floor = { time: Math.max(heldTime, settledTime(wallMs)), tag: 0 };
+      const isHeld = record !== undefined && hasLife(record);
+      const lastTime = isHeld ? latestOf(record) : this.#store.expiredTime(id);
+      floor = { time: Math.max(lastTime + 1, settledTime(wallMs)), tag: 0 };
     } else if (record !== undefined) {
       floor = shedRemovals(record, attributes, stamp.tag, wallMs, () => this.mayBeBehind);
       since = floor ?? stamp;

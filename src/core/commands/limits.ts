@@ -1,3 +1,5 @@
+import { limits as storeLimits } from "../store/limits.ts";
+
 export const limits = {
   /** With more removal markers than this, the next write sheds those that are old enough... */
   removalsPerSessionMax: 64,
@@ -10,6 +12,6 @@ export const limits = {
   /** Sessions of one owner that are ended in one turn. */
   destroyAllPerTurnMax: 2_000,
   /** Hashes and sets that are begun on several nodes within this time are one. */
-  redisTogetherMs: 10_000,
+  redisTogetherMs: storeLimits.shortLifeMs,
   listScanMax: 20_000,
 } as const;

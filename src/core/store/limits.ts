@@ -9,6 +9,9 @@ export const limits = {
   retentionFallsAfterMs: 20_000,
   /** How many expired records are swept at a time, since a million sessions may end together. */
   sweptPerTurnMax: 256,
+  /** The store remembers so many records that have expired within this time of their last write. */
+  shortLivesMax: 8_192,
+  shortLifeMs: 10_000,
   /** An eviction passes over so many pinned sessions of each segment in turn, and so many in all. */
   pinnedSkipsInRow: 16,
   pinnedSkipsMax: 1_024,

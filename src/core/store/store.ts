@@ -1,3 +1,4 @@
+import { RecentMap } from "../../base/recent-map.ts";
 import type { DeltaCodec, RecordReader } from "../../protocol/delta-codec.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
 import type { Hash64, HashKey } from "../../session/fingerprint.ts";
@@ -32,6 +33,7 @@ import { ExpiryQueue } from "./expiry/expiry-queue.ts";
 import { currentSlot, isPast, slotOf } from "./expiry/expiry-wheel.ts";
 import { briefTermFor, latestEndMs } from "./expiry/lifetime.ts";
 import { Journal } from "./journal.ts";
+import { limits } from "./limits.ts";
 import { LiveSessions, ownerOf } from "./packed/live-sessions.ts";
 import { Records } from "./packed/records.ts";
 import { measureBytes, StoredRecord } from "./stored-record.ts";
@@ -93,6 +95,7 @@ export class Store {
   readonly #expiryQueue: ExpiryQueue;
   readonly journal = new Journal();
   readonly #hooks: StoreHooks;
+  readonly #expiredTimes = new RecentMap<number>(limits.shortLivesMax);
   /** Without an observer, reporting changes costs nothing. */
   #observer: Observer | undefined;
   #isLoading = false;
@@ -230,6 +233,14 @@ export class Store {
     if (stub === undefined || !isDead(stub)) return undefined;
     const deletedMs = stub.endSlot * protocolLimits.expirySlotMs - this.tombstoneRetentionMs;
     return stampTimeOf(Math.max(0, deletedMs));
+  }
+
+  /**
+   * The time of the last write to a short-lived record that has expired here, or 0. A peer whose
+   * clock is behind still holds that record, and would merge it into a new one of the same id.
+   */
+  expiredTime(id: string): number {
+    return this.#expiredTimes.get(id) ?? 0;
   }
 
   /**
@@ -480,7 +491,7 @@ export class Store {
   /** Forgets a bounded number of records past their end. Call it again while `isSweeping`. */
   sweep(wallMs: number): void {
     this.stubs.sweep(currentSlot(wallMs));
-    for (const record of this.#expiryQueue.past(wallMs)) this.#forget(record);
+    for (const record of this.#expiryQueue.past(wallMs)) this.#forget(record, wallMs);
     this.records.tidy();
   }
 
@@ -528,8 +539,10 @@ export class Store {
     this.#logoutDroppedMs = Math.max(this.#logoutDroppedMs, stampWallMs(life.stamp.time));
   }
 
-  #forget(record: StoredRecord): void {
+  #forget(record: StoredRecord, wallMs: number): void {
     if (record.life.alive) {
+      const { time } = record.newest;
+      if (stampWallMs(time) > wallMs - limits.shortLifeMs) this.#expiredTimes.set(record.id, time);
       if (!isNote(record.id)) this.#counters.store.expired += 1;
       this.#observer?.(record.id, "expired", record);
     }

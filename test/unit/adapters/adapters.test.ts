@@ -10,7 +10,7 @@ import { attributesOf, valuesOf, withAttributes } from "../../../src/adapters/en
 import { Baseline } from "../../../src/adapters/engine/baseline.ts";
 import { Consistency } from "../../../src/adapters/engine/consistency.ts";
 import { notePrefix } from "../../../src/adapters/engine/namespace.ts";
-import { RecentMap } from "../../../src/adapters/engine/recent-map.ts";
+import { RecentMap } from "../../../src/base/recent-map.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { notePrefix as hiddenPrefix } from "../../../src/session/record.ts";
 

@@ -5,8 +5,6 @@ import type { StoredRecord } from "../stored-record.ts";
 import { ExpiryWheel, isPast } from "./expiry-wheel.ts";
 import { forgetAtMs, tombstoneEndMs } from "./lifetime.ts";
 
-const { sweptPerTurnMax } = limits;
-
 /**
  * Schedules the removal of expired records. A million sessions created together also expire
  * together, and clients must not wait until all are removed. So they are removed in batches, with a
@@ -47,6 +45,7 @@ export class ExpiryQueue {
 
   /** The records that are past their end. If those are only a part of them, it is `behind`. */
   past(wallMs: number): StoredRecord[] {
+    const { sweptPerTurnMax } = limits;
     const past: StoredRecord[] = [];
     for (const row of this.#wheel.due(wallMs, sweptPerTurnMax)) {
       const record = this.#records.read(row);

@@ -2,7 +2,8 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { idOf } from "../../../support/generators/session-id.ts";
-import { virtualRedis } from "../../../support/redis/virtual-redis.ts";
+import { limits } from "../../../support/limits.ts";
+import { sortedItems, virtualRedis } from "../../../support/redis/virtual-redis.ts";
 
 test("a key expires at the exact millisecond on both nodes, even after a small extension", async (t) => {
   const { cluster, one, two } = virtualRedis(t);
@@ -79,3 +80,17 @@ test("a DEL in a partition deletes the older key on the other side", async (t) =
     [null, null],
   );
 });
+
+for (const first of ["SET k old", "SADD k old"]) {
+  test(`what ${first} wrote stays expired if a peer forgets it a moment later`, async (t) => {
+    const { cluster, sides, one, two } = virtualRedis(t);
+    const [ahead, behind] = [sides[0].node.replica.store, sides[1].node.replica.store];
+    await one(...first.split(" "));
+    await one("PEXPIRE", "k", 100);
+    cluster.advance(100);
+    ahead.sweep(cluster.now.wallMs + limits.expirySlotMs);
+    assert.deepEqual([ahead.has("k"), behind.has("k")], [false, true]);
+    await one("SADD", "k", "new");
+    assert.deepEqual(sortedItems(await two("SMEMBERS", "k")), ["new"]);
+  });
+}
