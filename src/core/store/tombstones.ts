@@ -51,10 +51,12 @@ export class Tombstones {
   /** The one to drop first. Minor ones keep a small share, or a late write could undo a release. */
   get oldest(): StoredRecord | undefined {
     const { size } = this;
-    const isMinor = size - this.#logouts.size > size * limits.probationShare;
-    const largest = this.#minor.reduce((most, table) => (table.size > most.size ? table : most));
     const full = this.#tables.find((table) => table.isFull);
-    return (full ?? (isMinor ? largest : this.#logouts)).oldest;
+    if (full !== undefined) return full.oldest;
+    if (size - this.#logouts.size <= size * limits.probationShare) return this.#logouts.oldest;
+    // Going by age, all nodes drop the same ones, in whatever order they got them.
+    const times = this.#minor.map((table) => table.oldestTime);
+    return this.#minor[times.indexOf(Math.min(...times))]?.oldest;
   }
 
   add(record: StoredRecord, content: Content): void {

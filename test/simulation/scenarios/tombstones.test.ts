@@ -225,3 +225,15 @@ test("a node that joins takes all returning users, although logouts fill the res
   assert(cluster.advanceUntil(() => cluster.ready, 20_000));
   assert.deepEqual([store.live.countWith("user"), store.memory.bytesMax], [500, 937_500]);
 });
+
+test("the oldest tombstone of a key goes first, whatever its term", () => {
+  const { cluster, nodes } = aged(5, true);
+  for (let at = 0; at < 20; at++) {
+    cluster.advance(1_100);
+    createAndDelete(nodes[0], `lock-${at}`, 30_000);
+  }
+  cluster.advance(100);
+  for (const { replica } of nodes) {
+    assert.deepEqual([replica.store.has("old-4"), replica.store.has("lock-0")], [false, true]);
+  }
+});

@@ -135,6 +135,12 @@ export class PackedTombstones implements RecordSource {
     return entry === undefined ? undefined : this.#read(entry);
   }
 
+  /** The stamp time of `oldest`, or infinity. */
+  get oldestTime(): number {
+    const entry = this.#ages.oldest();
+    return entry === undefined ? Number.POSITIVE_INFINITY : this.#open(entry).lifeTime;
+  }
+
   /**
    * Finds the sessions that were destroyed long ago. `isPast` tells that from the stamp time of the
    * destroy. The caller is to remove them. There are `countMax` at most; if that was only a part of
