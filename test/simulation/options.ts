@@ -5,6 +5,7 @@
 
 import type { Prng } from "../../src/base/prng.ts";
 import { limits } from "../../src/protocol/limits.ts";
+import { drawReachedLimits } from "./reached-limits.ts";
 import { between, integer, oneOf, prngFor, scaled } from "./world/chance.ts";
 import { settlesMsOf } from "./world/impair.ts";
 
@@ -96,6 +97,8 @@ export interface TinyOptions {
   readonly node: number | null;
   readonly count: number;
   readonly bytes: number;
+  /** Whether `bytes` is the memory of the container, which tombstones share, or `bytesMax`. */
+  readonly isMemory?: boolean;
   /** Too few to know of all that it does not hold; null: enough. */
   readonly stubs: number | null;
 }
@@ -309,7 +312,10 @@ function withBacking(options: SimulationOptions): SimulationOptions {
   return {
     ...options,
     chaosMs: integer(prng, 8_000, 25_000),
-    node: { ...options.node, tiny: { node: null, count, bytes, stubs: null } },
+    node: {
+      ...options.node,
+      tiny: { node: null, count, bytes, isMemory: isMemoryBound(seed), stubs: null },
+    },
     apps: { ...apps, visitors: 0, competitors: 1, thinkMs: scaled(prng, 20, 80) },
     backing: {
       delayMs: scaled(prng, 0.1, 10),
@@ -388,7 +394,7 @@ function withApps(options: SimulationOptions, wishes: Wishes): SimulationOptions
       impairment: null,
     },
     tombstoneRetentionMs: retentionMsDefault,
-    limits: drawSlices(seed),
+    limits: { ...drawSlices(seed), ...drawReachedLimits(seed) },
   };
 }
 
@@ -442,7 +448,11 @@ function drawCluster(seed: number, wishes: Wishes): SimulationOptions {
     backing: null,
     limits: calm
       ? drawSlices(seed)
-      : { ...drawLimits(seed, wishes.wide === true), ...drawSlices(seed) },
+      : {
+          ...drawLimits(seed, wishes.wide === true),
+          ...drawSlices(seed),
+          ...drawReachedLimits(seed),
+        },
   };
 }
 
@@ -616,7 +626,10 @@ function drawNodes(seed: number, nodes: number): NodeOptions {
       leave: prng.chance(0.5) ? prng.fraction() : 0,
     })),
     pause: maybe(seed, "pause", 0.25, (prng) => recurring(prng, 30_000)),
-    tiny: maybe(seed, "tiny", several * 0.25, (prng) => drawTiny(prng, nodes)),
+    tiny: maybe(seed, "tiny", several * 0.25, (prng) => ({
+      ...drawTiny(prng, nodes),
+      isMemory: isMemoryBound(seed),
+    })),
     laggard: maybe(seed, "laggard", several * 0.1, (prng) => prng.below(nodes)),
     foreign: maybe(seed, "foreign", several * 0.1, (prng) => drawForeign(prng, nodes)),
     rateBytesPerSecondMax: maybe(seed, "rate", 0.25, (prng) =>
@@ -624,6 +637,10 @@ function drawNodes(seed: number, nodes: number): NodeOptions {
     ),
     startSpreadMs: maybe(seed, "spread", 0.6, (prng) => scaled(prng, 10, 5_000)) ?? 0,
   };
+}
+
+function isMemoryBound(seed: number): boolean {
+  return prngFor(seed, "memory bound").chance(0.25);
 }
 
 function drawForeign(prng: Prng, nodes: number): ForeignOptions {

@@ -23,6 +23,7 @@ import {
   checkRepairTraffic,
   checkRest,
   correctNodes,
+  differInOldestTombstones,
   Heritage,
   hasConverged,
   narrowOf,
@@ -108,6 +109,8 @@ export class Simulation implements World {
   #apps: Apps | undefined;
   #backedApps: BackedApps | undefined;
   nowMs = 1;
+  /** Whether digests differ for good, in a way that the manual allows. */
+  #keepsComparing = false;
 
   constructor(options: SimulationOptions, trace: Trace) {
     useLimits(options.limits);
@@ -395,6 +398,7 @@ export class Simulation implements World {
 
   /** Whether no node is left that others cannot agree with. */
   get #restExpected(): boolean {
+    if (this.#keepsComparing) return false;
     return this.nodes.every((node) => !node.running || node.foreign || node.correct);
   }
 
@@ -417,6 +421,8 @@ export class Simulation implements World {
   #demandEqual(untilMs: number): void {
     while (!hasConverged(this.nodes)) {
       if (this.nowMs >= untilMs) {
+        this.#keepsComparing = differInOldestTombstones(this.nodes);
+        if (this.#keepsComparing) return;
         throw new Violation("converges", whyNotConverged(this.nodes), "liveness");
       }
       this.advance(this.nowMs + 100);

@@ -2,6 +2,7 @@ import type { Prng } from "../../../src/base/prng.ts";
 import { ackOfAll } from "../../../src/core/consistency/write-barrier.ts";
 import type { SessionDelta } from "../../../src/session/record.ts";
 import type { Stamp } from "../../../src/session/stamp.ts";
+import { limits } from "../../support/limits.ts";
 import type { SimulationOptions } from "../options.ts";
 import { between, prngFor } from "../world/chance.ts";
 import type { SimNode } from "../world/sim-node.ts";
@@ -117,7 +118,8 @@ export class PeerWaits {
     const waits = writer.life?.service.replicate(ack, (count) =>
       this.#checkHolders(written, count),
     );
-    hold(waits === true, "few-writes-wait", () => `${writer.label} takes no more`);
+    const isFull = () => writer.life?.replica.buffers.confirmations === limits.confirmationsMax;
+    hold(waits === true || isFull(), "few-writes-wait", () => `${writer.label} takes no more`);
   }
 
   #checkHolders(written: Written, count: number): void {

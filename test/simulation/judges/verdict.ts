@@ -1,4 +1,5 @@
 import { fingerprintOf, hashId, xorInto } from "../../../src/session/fingerprint.ts";
+import { stampsPerMs } from "../../../src/session/stamp.ts";
 import { clusterIdentity } from "../../../src/wire/keyring.ts";
 import { limits } from "../../support/limits.ts";
 import type { SimulationOptions } from "../options.ts";
@@ -53,6 +54,29 @@ export function hasConverged(nodes: readonly SimNode[]): boolean {
     if (root.high !== first.high || root.low !== first.low) return false;
   }
   return true;
+}
+
+/**
+ * Whether the nodes differ only in which tombstones of the oldest second they keep. The manual allows
+ * that past the limits on both tombstones and stubs.
+ */
+export function differInOldestTombstones(nodes: readonly SimNode[]): boolean {
+  const all = correctNodes(nodes);
+  const roots = all.map(({ life: { replica }, capacity }) => {
+    const { trie, records, tombstoneCount } = replica.store;
+    if (tombstoneCount < capacity.tombstones || replica.phase !== "ready") return undefined;
+    return { root: { ...trie.root }, tombstones: [...records.tombstones.all()] };
+  });
+  const times = roots.flatMap((each) => each?.tombstones.map(({ life }) => life.stamp.time) ?? []);
+  const untilTime = Math.min(...times) + 1_000 * stampsPerMs;
+  const digests = roots.map((each) => {
+    if (each === undefined) return undefined;
+    for (const { life, fingerprint } of each.tombstones) {
+      if (life.stamp.time <= untilTime) xorInto(each.root, fingerprint);
+    }
+    return `${each.root.high} ${each.root.low}`;
+  });
+  return digests.every((digest) => digest !== undefined && digest === digests[0]);
 }
 
 export function whyNotConverged(nodes: readonly SimNode[]): string {

@@ -195,7 +195,8 @@ export class SimNode implements Outbox {
   get capacity(): Record<"count" | "bytes" | "tombstones" | "stubs", number> {
     const { tiny } = this.#world.options.node;
     if (tiny === null || !this.tiny) return { ...roomy, ...this.#world.options.apps?.aged };
-    const { count, bytes, stubs } = tiny;
+    const { count, stubs } = tiny;
+    const bytes = tiny.isMemory ? roomy.bytes : tiny.bytes;
     return { count, bytes, tombstones: count, stubs: stubs ?? roomy.stubs };
   }
 
@@ -318,6 +319,8 @@ export class SimNode implements Outbox {
       this,
       new Prng(this.#world.boots.uint32()),
     );
+    const { tiny } = options.node;
+    if (this.tiny && tiny?.isMemory) replica.store.memory.memoryMax = tiny.bytes;
     const watched = options.profile !== "unsealed" && options.apps === null;
     const { label, foreign, tiny: mayEvict, retentionMs: tombstoneRetentionMs } = this;
     const tag = tagOf(boot);
