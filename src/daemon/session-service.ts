@@ -140,6 +140,7 @@ export function keyService(
       return true;
     },
     droppedTombstoneTime: (id) => store.droppedTombstoneTime(id),
+    retain: () => store.retained.begin(),
     isRoomy: () => store.roomy,
     isCache: backing !== undefined,
     mayBeBehind: () => replica.state !== "ready" || keyCommands.mayBeBehind,

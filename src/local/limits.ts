@@ -1,4 +1,6 @@
 export const limits = {
+  /** How many leases a command takes if each ends before its records are loaded. */
+  leaseTriesMax: 4,
   /**
    * The upper bounds of the buckets in which waits are counted. The first holds what memory answers,
    * and one more bucket follows the last.

@@ -1,5 +1,6 @@
 import type { LeaseScope } from "../core/leases/lease-scope.ts";
 import type { Doubt, Need } from "../core/reads/doubts.ts";
+import { limits } from "./limits.ts";
 import type { Lease, SessionService } from "./service.ts";
 import type { Connection } from "./socket/connection.ts";
 
@@ -15,6 +16,7 @@ export function runAtomically(
   run: (lease: Lease | Doubt | "no_lease") => void,
   leased: readonly LeaseScope[] = ids,
   need: Need = "read",
+  triesLeft: number = limits.leaseTriesMax,
 ): void {
   connection.defer();
   service.lease(leased, (lease) => {
@@ -25,7 +27,8 @@ export function runAtomically(
       if (!isUsable) lease.release(() => {});
       connection.reply(() => {
         if (failure !== undefined || isUsable) run(failure ?? lease);
-        else runAtomically(service, connection, ids, run, leased, need);
+        else if (triesLeft <= 1) run("no_lease");
+        else runAtomically(service, connection, ids, run, leased, need, triesLeft - 1);
       });
     });
   });

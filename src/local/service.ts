@@ -17,6 +17,7 @@ import type { LeaseScope } from "../core/leases/lease-scope.ts";
 import type { MessageListener } from "../core/messages/incoming-messages.ts";
 import type { Doubt, Need, Resolved } from "../core/reads/doubts.ts";
 import type { Observer } from "../core/store/change.ts";
+import type { Retention } from "../core/store/eviction/retained.ts";
 import type { Value } from "../session/record.ts";
 import type { Stamp } from "../session/stamp.ts";
 import type { KeyNames, StatePiece } from "./protocol/reply-codec.ts";
@@ -152,8 +153,6 @@ export interface BackingService {
   staleMs(): number;
   /** Whether the backlog has no room for a write. Removals have more. */
   refuses(isRemoval: boolean): boolean;
-  /** Runs a command whose writes must not evict these records, since it may read them afterwards. */
-  retain<T>(ids: readonly string[], run: () => T): T;
   /** Whether this is the one node that looks for garbage in the backing store. */
   isSweeper(): boolean;
   /** Calls back later. A scan shows all writes that were answered before its start. */
@@ -182,6 +181,8 @@ export interface KeyService {
   isEvicted(id: string): boolean;
   /** The approximate stamp time of a deletion whose tombstone this node has dropped, or undefined. */
   droppedTombstoneTime(id: string): number | undefined;
+  /** Begins a set of records that are evicted last until it is released. */
+  retain(): Retention;
   /** Whether the store is far from evicting records. */
   isRoomy(): boolean;
   /** Whether there is a backing store, so that this is true of every id that was not read. */

@@ -51,8 +51,6 @@ export class Backing implements StoreBacking, Stewardship {
   readonly #reads: ReadThrough;
   readonly #writes: WriteBehind;
   readonly #ofPeers = new Map<Peer, PeerBacklog>();
-  /** The ids of the command that runs, and of the transaction or script around it. */
-  readonly #retained: ReadonlySet<string>[] = [];
   #now: Now = { monotonicMs: 0, wallMs: 0 };
   #storeId = 0;
   #told: Notice | undefined;
@@ -237,23 +235,6 @@ export class Backing implements StoreBacking, Stewardship {
   /** A change that is saved before it is sent has to reach the peers' caches all the same. */
   isPinned({ id, dirtySince }: StoredRecord): boolean {
     return dirtySince !== undefined || this.backlog.has(id);
-  }
-
-  /**
-   * Runs a command whose doubts about these records are resolved. If a write evicted one of them,
-   * the rest of the command would take it for missing, and overwrite what the backing store has.
-   */
-  retain<T>(ids: readonly string[], run: () => T): T {
-    this.#retained.push(new Set(ids));
-    try {
-      return run();
-    } finally {
-      this.#retained.pop();
-    }
-  }
-
-  isRetained({ id }: StoredRecord): boolean {
-    return this.#retained.some((ids) => ids.has(id));
   }
 
   /** A record had to leave before its change was sent. */

@@ -27,6 +27,7 @@ import {
   unknownFingerprint,
 } from "./digest/stubs.ts";
 import { type CapacityBounds, StoreCapacity, type StoreMemory } from "./eviction/capacity.ts";
+import { Retained } from "./eviction/retained.ts";
 import { countEviction, type Segment } from "./eviction/segments.ts";
 import { ExpiryQueue } from "./expiry/expiry-queue.ts";
 import { currentSlot, isPast, slotOf } from "./expiry/expiry-wheel.ts";
@@ -57,8 +58,6 @@ export interface StoreBacking {
   };
   /** Whether the record has changes that may not be stored, and should not be evicted. */
   isPinned(record: StoredRecord): boolean;
-  /** Whether the command that runs may still read the record. */
-  isRetained(record: StoredRecord): boolean;
   /** The record is about to leave, and no stub of it will be kept. */
   leaving(record: StoredRecord): void;
   freed(row: number): void;
@@ -92,6 +91,7 @@ export class Store {
   readonly #capacity: StoreCapacity;
   readonly #expiryQueue: ExpiryQueue;
   readonly journal = new Journal();
+  readonly retained = new Retained();
   readonly #hooks: StoreHooks;
   /** Without an observer, reporting changes costs nothing. */
   #observer: Observer | undefined;
@@ -112,7 +112,7 @@ export class Store {
       read: (row) => this.records.read(row),
       evicted: (record, from) => this.#evicted(record, from),
       isPinned: (record) => this.backing?.isPinned(record) === true,
-      isRetained: (record) => this.backing?.isRetained(record) === true,
+      isRetained: (record) => this.retained.has(record.id),
       dropTombstone: () => this.#dropTombstone(),
     });
   }
@@ -537,6 +537,7 @@ export class Store {
   }
 
   #evicted(record: StoredRecord, from: Segment): void {
+    this.retained.evicted(record.id);
     this.#hasEvicted ||= this.backing === undefined;
     if (this.backing !== undefined) this.#counters.backing.evicted += 1;
     else if (!isNote(record.id)) countEviction(this.#counters.store, from);

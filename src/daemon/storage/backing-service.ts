@@ -28,7 +28,6 @@ export function backingService(backing: Backing, host: Host): BackingService {
     isValid: (id) => backing.isValid(id),
     staleMs: () => backing.staleMs,
     refuses: (isRemoval) => backing.fullness >= (isRemoval ? limits.backlogFullForRemovals : 1),
-    retain: (ids, run) => backing.retain(ids, run),
     isSweeper: () => replica.leases.coordinator === replica.boot,
     scan: (query, done) => {
       backing.scans.scan(query, host.now, (page) => {

@@ -2,6 +2,8 @@ export const limits = {
   /** The longest command of the Redis protocol, with all its arguments. */
   redisCommandBytesMax: 12_582_912,
   redisArgumentsMax: 262_144,
+  /** The longest reply that is not sent in slices. It fits the buffer that all clients share. */
+  redisReplyBytesMax: 15_728_640,
   /**
    * The buffer of an incomplete command has at most this much spare room, to fit a client's quota.
    */
@@ -55,6 +57,8 @@ export const limits = {
   /** All memory of Lua, in whole pages of 64 KiB; its module needs 16 MiB at least. */
   scriptMemoryBytesMax: 33_554_432,
   scriptReplyBytesMax: 8_388_608,
+  /** Lua's memory cannot hold a reply with more elements. */
+  scriptElementsMax: 1_048_576,
   scriptReplyDepthMax: 128,
   /** The text of one script, and how many scripts and bytes of them a node keeps. */
   scriptBytesMax: 262_144,
@@ -68,6 +72,8 @@ export const limits = {
   redisQueuedCommandBytes: 256,
   /** How many keys KEYS shows before it refers to SCAN. */
   redisKeysMax: 250_000,
+  /** The bytes of the keys that KEYS collects from a backing store. */
+  redisKeysBytesMax: 33_554_432,
   /** How many scans may be unfinished, and how many used cursors stay valid. */
   redisCursorsMax: 8_192,
   redisUsedCursorsMax: 1_024,
@@ -77,8 +83,9 @@ export const limits = {
   /** A page of a large collection takes no new item once it has so many, or so many bytes. */
   redisPageItemsMax: 32,
   redisPageBytesMax: 32_768,
-  /** How often one command waits for evicted pages. */
+  /** How often one command waits for evicted pages, and for indexes. */
   redisPageFetchesMax: 32,
+  redisIndexWaitsMax: 8,
   /** SCAN examines up to this many records, or COUNT if that is more, to fill one reply. */
   redisScanMin: 1_000,
   /** Garbage is collected in steps of so many records, after a flush at the shorter interval. */

@@ -1139,8 +1139,8 @@ const backing: readonly PlantedBug[] = [
   },
   {
     name: "a command evicts its own keys",
-    file: "local/redis/execution/command-runner.js",
-    find: "backing && call.ids.length > 1",
+    file: "core/store/store.js",
+    find: "this.retained.has(record.id)",
     replace: "false",
     why: "a transaction takes a stored counter for missing, and overwrites it",
     test: "unit/core/backing/backing.slow",

@@ -65,9 +65,10 @@ export class Request {
     this.#whenRead(() =>
       runAtomically(this.#service, this.#connection, ids, (lease) => {
         if (typeof lease === "string") return this.#reply("refused");
-        const { backing } = this.#service;
-        if (backing === undefined) command();
-        else backing.retain(ids, command);
+        const retention = this.#service.keys.retain();
+        retention.add(ids);
+        command();
+        retention.release();
         lease.release((isCertain) => this.#reply(isCertain ? "done" : "uncertain"));
       }),
     );

@@ -1,5 +1,6 @@
 import type { Held } from "../../../core/commands/key-commands.ts";
 import { limits as commandsLimits } from "../../../core/commands/limits.ts";
+import type { Retention } from "../../../core/store/eviction/retained.ts";
 import { attributeBytes } from "../../../core/store/stored-record.ts";
 import { limits as protocolLimits } from "../../../protocol/limits.ts";
 import { type Attribute, type Value, valueBytesOf } from "../../../session/record.ts";
@@ -198,9 +199,10 @@ export class Collection {
     return holders.length > 0;
   }
 
-  /** Writes all changes or none. For `isNew`, see `StringWrite`. */
-  commit(readSet: ReadSet, isNew: boolean): Refusal | undefined {
+  /** Writes all changes or none. For `isNew`, see `StringWrite`. A transaction may use the new pages again. */
+  commit(readSet: ReadSet, isNew: boolean, retention?: Retention): Refusal | undefined {
     if (this.#refusal !== undefined || !(this.existed || this.#hasAdded)) return this.#refusal;
+    retention?.add(this.#pages.keys());
     const outcome = this.#keyspace.change(this.#slot, this.#kind, changesOf(this.#top), {
       begins: !this.existed,
       isNew,
@@ -281,7 +283,7 @@ export class Collection {
     const known = this.#pages.get(id);
     if (known !== undefined) return known;
     const held = this.#keys.lookUp(id, true);
-    if (!held?.isVisible) throw new PageMissing(id);
+    if (!held?.isVisible) throw new PageMissing([id]);
     return this.#add(id, held);
   }
 

@@ -87,7 +87,7 @@ export class Indexes {
   /** Returns the current index of a key. Throws `IndexPending` or `PageMissing`. */
   complete(top: Held, kind: CollectionKind, need: IndexNeed): IndexedItems {
     const index = this.present(top, kind, need);
-    if (index.hasMissing) throw new PageMissing(index.id);
+    if (index.hasMissing) throw new PageMissing([index.id]);
     return index;
   }
 

@@ -46,12 +46,12 @@ export function digitsOf(tree: string, name: string): string {
 
 /** A command needs a page that is not here. It has written nothing. */
 export class PageMissing extends Error {
-  /** This record and all below it must be fetched. It is the key's if the command reads all items. */
-  readonly id: string;
+  /** These records and all below them must be fetched. A key's id stands for all its pages. */
+  readonly ids: readonly string[];
 
-  constructor(id: string) {
+  constructor(ids: readonly string[]) {
     super("a page is missing");
-    this.id = id;
+    this.ids = ids;
   }
 }
 
@@ -116,5 +116,57 @@ export function* walkPages(keys: KeyService, top: Held): Generator<Held | undefi
     const child = keys.lookUp(id, true);
     if (child?.isVisible) yield* walkPages(keys, child);
     else yield undefined;
+  }
+}
+
+/** Returns ids that cover all pages of a key for a `Retention`. A key without pages has none. */
+export function pageGroupsOf(keys: KeyService, top: Held): string[] {
+  return childrenOf(keys, top).flatMap((id) =>
+    id.startsWith(treePrefix) ? [id, pagesPrefixOf(id)] : [id],
+  );
+}
+
+/** Collects the pages in which some items are or would be put. */
+export class Paths {
+  readonly missing: string[] = [];
+  readonly #keys: KeyService;
+  /** The links of each page that was visited. */
+  readonly #links = new Map<string, readonly string[]>();
+
+  constructor(keys: KeyService) {
+    this.#keys = keys;
+  }
+
+  get ids(): Iterable<string> {
+    return this.#links.keys();
+  }
+
+  addChain(top: Held): void {
+    for (const id of chainOf(this.#keys, top)) this.#visit(id);
+  }
+
+  add(top: Held, names: Iterable<string>): void {
+    let trees: readonly string[] | undefined;
+    for (const name of names) {
+      if (trees === undefined) this.addChain(top);
+      trees ??= this.#visit(top.record.id);
+      for (const tree of trees) {
+        let id = treePrefix + tree;
+        const digits = digitsOf(tree, name);
+        for (let at = 0; this.#visit(id).includes(digits.charAt(at)); at++) {
+          id = childOf(id, digits.charAt(at));
+        }
+      }
+    }
+  }
+
+  #visit(id: string): readonly string[] {
+    let links = this.#links.get(id);
+    if (links !== undefined) return links;
+    const held = this.#keys.lookUp(id, false);
+    if (!held?.isVisible) this.missing.push(id);
+    links = held?.isVisible ? linksOf(held.record) : [];
+    this.#links.set(id, links);
+    return links;
   }
 }

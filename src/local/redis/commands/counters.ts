@@ -3,6 +3,7 @@ import {
   type Call,
   type Command,
   commit,
+  oneItem,
   type Run,
   updatesKey,
   writing,
@@ -83,6 +84,6 @@ export const counterCommands: readonly Command[] = [
   { name: "incrby", arity: 3, ...updatesKey, run: onString(integer(1n)) },
   { name: "decrby", arity: 3, ...updatesKey, run: onString(integer(-1n)) },
   { name: "incrbyfloat", arity: 3, ...updatesKey, run: onString(float) },
-  { name: "hincrby", arity: 4, ...updatesKey, run: onField(integer(1n)) },
-  { name: "hincrbyfloat", arity: 4, ...updatesKey, run: onField(float) },
+  { name: "hincrby", arity: 4, ...updatesKey, items: oneItem, run: onField(integer(1n)) },
+  { name: "hincrbyfloat", arity: 4, ...updatesKey, items: oneItem, run: onField(float) },
 ];

@@ -4,10 +4,12 @@ import {
   type Call,
   type Command,
   commit,
-  listOfItems,
+  manyItems,
+  oneItem,
   type Run,
   type RunOn,
   reading,
+  readsItem,
   readsItems,
   readsKey,
   refuseCount,
@@ -79,18 +81,18 @@ function length({ reply }: Call, value: Value = ""): void {
   reply.integer(rawOf(value).length);
 }
 
-const writesFields = { ...writesKey, list: listOfPairs, isWholeSave };
+const writesFields = { ...writesKey, list: listOfPairs, items: () => [2, 2] as const, isWholeSave };
 
 export const hashCommands: readonly Command[] = [
   { name: "hset", arity: -4, ...writesFields, lease: "forCount", run: set(true) },
   { name: "hmset", arity: -4, ...writesFields, run: set(false) },
-  { name: "hsetnx", arity: 4, ...updatesKey, run: writing("hash", setIfNew) },
-  { name: "hget", arity: 3, ...readsKey, run: onItem("hash", replyValue) },
-  { name: "hmget", arity: -3, ...readsKey, list: listOfItems(), run: onItems("hash", replyValue) },
+  { name: "hsetnx", arity: 4, ...updatesKey, items: oneItem, run: writing("hash", setIfNew) },
+  { name: "hget", arity: 3, ...readsItem, run: onItem("hash", replyValue) },
+  { name: "hmget", arity: -3, ...readsKey, ...manyItems(), run: onItems("hash", replyValue) },
   { name: "hgetall", arity: 2, ...readsItems, run: reading("hash", getAll) },
   removalCommand("hdel", "hash"),
-  { name: "hexists", arity: 3, ...readsKey, run: onItem("hash", replyExists) },
-  { name: "hstrlen", arity: 3, ...readsKey, run: onItem("hash", length) },
+  { name: "hexists", arity: 3, ...readsItem, run: onItem("hash", replyExists) },
+  { name: "hstrlen", arity: 3, ...readsItem, run: onItem("hash", length) },
   { name: "hlen", arity: 2, ...readsKey, index: "count", run: countItems("hash") },
   {
     name: "hkeys",

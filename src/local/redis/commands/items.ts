@@ -6,7 +6,7 @@ import {
   argumentsFrom,
   type Call,
   type Command,
-  listOfItems,
+  manyItems,
   type Run,
   reading,
   removesKey,
@@ -25,7 +25,7 @@ export function removalCommand(name: string, kind: CollectionKind): Command {
     const removed = argumentsFrom(call, 2).filter((item) => items.remove(item));
     commitCounted(call, items, removed.length);
   });
-  return { name, arity: -3, ...removesKey, lease: "forCount", list: listOfItems(kind), run };
+  return { name, arity: -3, ...removesKey, lease: "forCount", ...manyItems(kind), run };
 }
 
 export function countItems(kind: CollectionKind): Run {
@@ -38,9 +38,9 @@ export function onItem(kind: CollectionKind, show: (call: Call, value?: Value) =
 
 export function onItems(kind: CollectionKind, show: (call: Call, value?: Value) => void): Run {
   return reading(kind, (call, items) => {
-    const values = argumentsFrom(call, 2).map((item) => items.get(item));
-    call.reply.array(values.length);
-    for (const value of values) show(call, value);
+    const { args, reply } = call;
+    reply.array(args.count - 2);
+    for (let at = 2; at < args.count && !reply.isOver; at++) show(call, items.get(args.raw(at)));
   });
 }
 

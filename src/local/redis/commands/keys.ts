@@ -86,6 +86,7 @@ function flush(isAll: boolean): Run {
   };
 }
 
+const renamesKey = { ...updatesKey, keys: [1, 2, 1], movesKey: true } as const;
 const manyKeys = { keys: allKeys, list: listOfKeys };
 
 export const keyCommands: readonly Command[] = [
@@ -103,8 +104,8 @@ export const keyCommands: readonly Command[] = [
     keys: [2, 2, 1],
     run: object,
   },
-  { name: "rename", arity: 3, ...updatesKey, keys: [1, 2, 1], run: rename(false) },
-  { name: "renamenx", arity: 3, ...updatesKey, keys: [1, 2, 1], run: rename(true) },
+  { name: "rename", arity: 3, ...renamesKey, run: rename(false) },
+  { name: "renamenx", arity: 3, ...renamesKey, run: rename(true) },
   ...listingCommands,
   { name: "flushdb", arity: -1, access: "remove", isAboutAll: true, run: flush(false) },
   { name: "flushall", arity: -1, access: "remove", isAboutAll: true, run: flush(true) },

@@ -57,6 +57,7 @@ function* keysLike({ args, keyspace, reply }: Call): Slices {
     count += keys.length;
     if (count > limits.redisKeysMax) return reply.refuse("keysTooMany");
     for (const key of keys) found.bulk(key);
+    if (found.position > limits.redisReplyBytesMax) return reply.refuse("replyTooLarge");
     if (position !== "") yield found.position;
   }
   reply.array(count);
@@ -95,12 +96,16 @@ function scanStored(call: Call, backing: BackingService, finish: Finish): void {
 function keysStored(call: Call, backing: BackingService, finish: Finish): void {
   const query = { glob: new Glob(call.args.raw(1)), type: undefined };
   const keys = new Set<string>();
-  let pages = 0;
+  let [pages, bytes] = [0, 0];
   const isSmall = () =>
     keys.size <= limits.redisKeysMax &&
+    bytes <= limits.redisKeysBytesMax &&
     pages * backingLimits.backingScanCount <= backingLimits.backingKeysScannedMax;
   const onPage = ({ records }: { records: readonly Held[] }) => {
-    for (const key of keysAmong(call, records, query)) keys.add(key);
+    for (const key of keysAmong(call, records, query)) {
+      keys.add(key);
+      bytes += key.length;
+    }
     pages += 1;
     return isSmall();
   };

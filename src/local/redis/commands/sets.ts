@@ -5,9 +5,11 @@ import {
   argumentsFrom,
   type Call,
   type Command,
-  listOfItems,
+  manyItems,
+  mayWait,
   type Run,
   reading,
+  readsItem,
   readsItems,
   readsKey,
   writesKey,
@@ -40,7 +42,7 @@ function combining(combine: (sets: Collection[]) => string[]): Run {
       const slot = keyspace.locate(key);
       const exists = keyspace.exists(slot);
       if (exists && slot.kind !== "set") return reply.refuse("wrongType");
-      sets.push(new Collection(keyspace, slot, "set", exists, !call.isQueued));
+      sets.push(new Collection(keyspace, slot, "set", exists, mayWait(call)));
     }
     replyMembers(call, combine(sets));
   };
@@ -61,11 +63,11 @@ const difference = combining(([first, ...others]) => {
 });
 
 export const setCommands: readonly Command[] = [
-  { name: "sadd", arity: -3, ...writesKey, lease: "forCount", list: listOfItems("set"), run: add },
+  { name: "sadd", arity: -3, ...writesKey, lease: "forCount", ...manyItems("set"), run: add },
   removalCommand("srem", "set"),
   { name: "smembers", arity: 2, ...readsItems, run: show },
-  { name: "sismember", arity: 3, ...readsKey, run: onItem("set", replyExists) },
-  { name: "smismember", arity: -3, ...readsKey, list: listOfItems(), run: areMembers },
+  { name: "sismember", arity: 3, ...readsItem, run: onItem("set", replyExists) },
+  { name: "smismember", arity: -3, ...readsKey, ...manyItems(), run: areMembers },
   { name: "sinter", arity: -2, access: "read", index: "items", keys: allKeys, run: intersection },
   { name: "sunion", arity: -2, access: "read", index: "items", keys: allKeys, run: union },
   { name: "sdiff", arity: -2, access: "read", index: "items", keys: allKeys, run: difference },

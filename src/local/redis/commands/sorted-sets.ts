@@ -11,6 +11,7 @@ import {
   keyOf,
   type Run,
   reading,
+  readsItem,
   readsItems,
   readsKey,
   removesKey,
@@ -278,14 +279,20 @@ function replyScore({ reply }: Call, value?: Value): void {
   else reply.double(rawOf(value));
 }
 
-const addsPairs = { ...writesKey, lease: "forCount", list: listOfPairs } as const;
+const members: NonNullable<Command["items"]> = (args) => {
+  let index = 2;
+  while (index < args.count && addOptions.includes(args.word(index))) index++;
+  return [index + 1, 2];
+};
+
+const addsPairs = { ...writesKey, lease: "forCount", list: listOfPairs, items: members } as const;
 const removesRange = { ...removesKey, lease: "forCount", index: "items" } as const;
 
 export const sortedSetCommands: readonly Command[] = [
   { name: "zadd", arity: -4, ...addsPairs, conditionsAt: 2, run: add() },
-  { name: "zincrby", arity: 4, ...updatesKey, run: add("INCR") },
+  { name: "zincrby", arity: 4, ...updatesKey, items: members, run: add("INCR") },
   removalCommand("zrem", "zset"),
-  { name: "zscore", arity: 3, ...readsKey, run: onItem("zset", replyScore) },
+  { name: "zscore", arity: 3, ...readsItem, run: onItem("zset", replyScore) },
   { name: "zcard", arity: 2, ...readsKey, index: "count", run: countItems("zset") },
   { name: "zcount", arity: 4, ...readsItems, run: count },
   { name: "zrange", arity: -4, ...readsItems, run: range() },

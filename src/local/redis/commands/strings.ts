@@ -214,6 +214,7 @@ function getAndDelete(call: Call, found: Entry | undefined): void {
 function getMany(call: Call): void {
   call.reply.array(call.keys.length);
   for (const key of call.keys) {
+    if (call.reply.isOver) return;
     const found = read(call, key);
     replyValue(call, found && stringOf(found));
   }

@@ -6,12 +6,13 @@ import {
   type Call,
   type Command,
   controlsClient,
+  mayWait,
   type Run,
 } from "../execution/command.ts";
-import { idOf, keyOfBytes } from "../keyspace/key-ids.ts";
+import { prepareTransaction } from "../execution/whole.ts";
+import { idOf } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { attributesOf, type Slot } from "../keyspace/record-layout.ts";
-import type { Arguments } from "../resp/arguments.ts";
 
 /** Returns undefined if the key has no pages. */
 function indexOf(
@@ -24,7 +25,7 @@ function indexOf(
 }
 
 /** Returns a text that changes when the key, its TTL or a page is written, and when it ends. */
-function versionOf(keyspace: Keyspace, key: string, mayWait: boolean): string {
+function versionOf(keyspace: Keyspace, key: string, canWait: boolean): string {
   const slot = keyspace.locate(key);
   const { held } = slot;
   if (held === undefined) return "";
@@ -33,7 +34,7 @@ function versionOf(keyspace: Keyspace, key: string, mayWait: boolean): string {
   }
   let sum = BigInt(held.expiresAtMs) + BigInt(held.record.floor.time);
   for (const { stamp } of attributesOf(held)) sum += BigInt(stamp.time) + BigInt(stamp.tag);
-  sum += BigInt(indexOf(keyspace, slot, { hasContent: false, mayWait })?.stampSum ?? 0);
+  sum += BigInt(indexOf(keyspace, slot, { hasContent: false, mayWait: canWait })?.stampSum ?? 0);
   return String(sum);
 }
 
@@ -44,30 +45,18 @@ function isChanged({ client }: Call): boolean {
   return false;
 }
 
-/**
- * Throws `IndexPending` while the transaction can still wait. It does so once for each command,
- * since an index that does not fit the cache may be gone again by the time the lease is granted.
- */
-function prepareIndexes({ client: { transaction }, keyspace, runner }: Call): void {
-  while (transaction !== undefined && transaction.prepared < transaction.queue.length) {
-    const args = transaction.queue[transaction.prepared++] as Arguments;
-    const index = runner.find(args)?.index;
-    if (index === undefined) continue;
-    const slot = keyspace.locate(keyOfBytes(args.raw(1)));
-    indexOf(keyspace, slot, { hasContent: index === "items", mayWait: true });
-  }
-}
-
 /** Runs the queued commands in one turn, so that no other client comes in between. */
 function exec(call: Call): void {
-  prepareIndexes(call);
   const { client, reply, runner } = call;
   const { transaction } = client;
+  const refusal = runner.refusalOfQueued(call);
+  if (transaction?.isBroken === false && refusal === undefined) prepareTransaction(call);
   client.transaction = undefined;
   const isStale = isChanged(call);
   client.watched.clear();
   if (transaction === undefined) reply.refuse("withoutMulti");
   else if (transaction.isBroken) reply.refuse("transactionAborted");
+  else if (refusal !== undefined) reply.refuse(refusal);
   else if (isStale) reply.nullArray();
   else {
     reply.array(transaction.queue.length);
@@ -82,7 +71,7 @@ function exec(call: Call): void {
 
 const multi: Run = ({ client, reply }) => {
   if (client.transaction !== undefined) return reply.refuse("nestedMulti");
-  client.transaction = { queue: [], bytes: 0, isBroken: false, prepared: 0 };
+  client.transaction = { queue: [], bytes: 0, isBroken: false };
   reply.ok();
 };
 
@@ -95,12 +84,13 @@ const discard: Run = ({ client, reply }) => {
   reply.ok();
 };
 
-const watch: Run = ({ client, keys, keyspace, reply }) => {
+const watch: Run = (call) => {
+  const { client, keys, keyspace, reply } = call;
   if (client.transaction !== undefined) return reply.refuse("watchInMulti");
   for (const key of keys) {
     const id = idOf(keyspace.database, key);
     if (client.watched.has(id)) continue;
-    client.watched.set(id, { keyspace, key, version: versionOf(keyspace, key, true) });
+    client.watched.set(id, { keyspace, key, version: versionOf(keyspace, key, mayWait(call)) });
   }
   reply.ok();
 };

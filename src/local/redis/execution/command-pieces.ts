@@ -121,6 +121,9 @@ export function* runPieces(
     }
     type = written.toString("latin1", 0, 1);
     if (type !== "+") sum += Number(line);
+    if (elements.position + written.length > limits.redisReplyBytesMax) {
+      return reply.refuse("replyTooLarge");
+    }
     elements.append(written.subarray(lineEnd + 2));
     single.clear();
   }

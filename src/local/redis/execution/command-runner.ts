@@ -5,7 +5,7 @@ import { runAtomically } from "../../run-atomically.ts";
 import type { BackingService, Lease, SessionService } from "../../service.ts";
 import { Waits } from "../../waits.ts";
 import { IndexPending } from "../collections/indexes.ts";
-import { PageMissing } from "../collections/pages.ts";
+import { PageMissing, pageGroupsOf } from "../collections/pages.ts";
 import type { Databases } from "../keyspace/databases.ts";
 import { flushesId } from "../keyspace/key-ids.ts";
 import { ScanCursors } from "../keyspace/scan-cursors.ts";
@@ -28,12 +28,15 @@ import {
   type Piece,
   type Runner,
   refuseCount,
+  retain,
 } from "./command.ts";
 import { piecesOf, runPieces } from "./command-pieces.ts";
 import { findCommand } from "./command-table.ts";
 import { LeaseNeeded } from "./lease-needed.ts";
 import { RecordLoader } from "./record-loader.ts";
+import type { Refusal } from "./refusals.ts";
 import { covers, type LeasePlan, planLease } from "./shared-lease.ts";
+import { hasQueuedWrite, lostIds, prepareScript, queuedOf } from "./whole.ts";
 
 /** An error repeats at most this much of an unknown command. */
 const shownBytesMax = 128;
@@ -45,7 +48,10 @@ type Obstacle = PageMissing | IndexPending | LeaseNeeded;
 type Reason = "doubt" | "lease" | PageMissing | IndexPending | ((finish: Finish) => void);
 type Failure = Doubt | "no_lease";
 
-/** Checks commands and runs them, or queues them for a transaction. */
+/**
+ * Checks commands and runs them, or queues them for a transaction. A command never waits by itself:
+ * it throws an obstacle, and `#retry` decides whether it gets another try.
+ */
 export class CommandRunner implements Runner {
   readonly find: Runner["find"] = findCommand;
   readonly #service: SessionService;
@@ -59,6 +65,8 @@ export class CommandRunner implements Runner {
   readonly #channels: Channels;
   readonly #waits: Waits;
   readonly #activity: Activity;
+  /** Whether the backlog has taken a write of the running transaction or script. */
+  #isAdmitted = false;
 
   constructor(
     options: { service: SessionService; isLocal?: boolean; waits?: Waits },
@@ -127,10 +135,21 @@ export class CommandRunner implements Runner {
 
   runQueued(args: Arguments, client: ClientState): void {
     const command = findCommand(args);
-    if (command !== undefined) this.#runAtOnce(this.#call(command, args, client, true));
+    // Nobody will see the result of a read once the reply is too long.
+    if (command === undefined || (command.access === "read" && this.#reply.isOver)) return;
+    this.#runAtOnce(this.#call(command, args, client, true));
   }
 
-  runScripted(args: Arguments, client: ClientState, keys: ScriptKeys): void {
+  refusalOfQueued(exec: Call): Refusal | undefined {
+    const { backing } = this.#service;
+    const isAboutAll = (command: Command) => command.isAboutAll === true;
+    if (!this.#service.knowsAll() && hasQueuedWrite(exec, isAboutAll)) return "stillJoining";
+    if (!backing?.refuses(false)) return undefined;
+    const isRefused = ({ access }: Command) => backing.refuses(access === "remove");
+    return hasQueuedWrite(exec, isRefused) ? "backlogFull" : undefined;
+  }
+
+  runScripted(script: Call, args: Arguments, client: ClientState, keys: ScriptKeys): void {
     const command = findCommand(args);
     if (command === undefined || !hasArity(command, args.count)) {
       this.#refuseUnknown(args, command);
@@ -138,8 +157,15 @@ export class CommandRunner implements Runner {
     }
     const { scripted } = this.#databases.get(client.database);
     const call = this.#call(command, args, client, true, this.#reply, scripted);
-    if (keys.admit(call.ids, hasEffect(command))) this.#runAtOnce(call);
-    else this.#reply.refuse("keyUndeclared");
+    const mayRestart = !keys.hasWritten;
+    if (!keys.admit(call.ids, hasEffect(command))) {
+      this.#reply.refuse("keyUndeclared");
+      return;
+    }
+    if (mayRestart && keys.hasWritten) prepareScript(script, call);
+    const obstacle = this.#runBounded(call, limits.scriptMemoryBytesMax);
+    if (obstacle !== undefined && mayRestart) throw obstacle;
+    if (obstacle !== undefined) this.#refuseAtOnce(call, obstacle);
   }
 
   /**
@@ -156,10 +182,13 @@ export class CommandRunner implements Runner {
     const { connection } = client;
     client.isBlocked = true;
     call.startMs ??= performance.now();
+    if (!this.#service.keys.isRoomy() || this.#service.keys.isCache)
+      retain(call, [flushesId, ...ids]);
     const resume = (failure: Failure | undefined, next = proceed): void => {
       client.isBlocked = false;
       if (failure === undefined) next();
       else this.#refuseAfterWait(call, failure);
+      this.#endRetention(client);
     };
     if (reason === "doubt") {
       resolveThenRun(this.#loader, connection, ids, needOf(call, false), resume);
@@ -173,7 +202,7 @@ export class CommandRunner implements Runner {
     } else {
       connection.defer();
       if (reason instanceof PageMissing) {
-        this.#loader.resolve([reason.id], "linked", (doubt) =>
+        this.#loader.resolve(reason.ids, "linked", (doubt) =>
           connection.reply(() => resume(doubt)),
         );
       } else if (reason instanceof IndexPending) {
@@ -189,6 +218,13 @@ export class CommandRunner implements Runner {
   #dispatch(call: Call): void {
     if (!this.#needsLease(call) && this.#hasDoubt(call)) this.suspend(call, "doubt");
     else this.#start(call);
+    this.#endRetention(call.client);
+  }
+
+  #endRetention(client: ClientState): void {
+    if (client.retention === undefined || client.isBlocked) return;
+    client.retention.release();
+    client.retention = undefined;
   }
 
   #hasDoubt({ ids }: Call): boolean {
@@ -212,7 +248,7 @@ export class CommandRunner implements Runner {
       return;
     }
     const saves = this.#service.saves();
-    const obstacle = this.#run(call);
+    const obstacle = this.#runOutermost(call);
     if (obstacle !== undefined) this.#retry(call, obstacle);
     else if (this.#noteWrites(call.client, saves)) this.#saved(call);
     else if (call.ids.length > 0) this.#waits.reads.end(call.startMs);
@@ -253,7 +289,7 @@ export class CommandRunner implements Runner {
   #runLeased(call: Call, shared: SharedLease): void {
     call.mayClaim = true;
     const saves = this.#service.saves();
-    const obstacle = this.#service.undeferred(() => this.#run(call));
+    const obstacle = this.#service.undeferred(() => this.#runOutermost(call));
     this.#noteWrites(call.client, saves);
     if (obstacle === undefined) shared.users += 1;
     else this.#retry(call, obstacle);
@@ -269,21 +305,35 @@ export class CommandRunner implements Runner {
     });
   }
 
+  /**
+   * Each kind of wait has a bound: `mayWait` for indexes, and `redisPageFetchesMax` for pages. Only a
+   * script asks for a lease twice, as often as `ScriptKeys` lets it.
+   */
   #retry(call: Call, obstacle: Obstacle): void {
-    const { ids, missedPages, restarts } = call;
+    const { ids, restarts } = call;
     if (obstacle instanceof LeaseNeeded) {
       this.#dispatch({ ...call, ids: [...ids, ...obstacle.ids], restarts: restarts + 1 });
-    } else if (obstacle instanceof IndexPending) this.suspend(call, obstacle);
-    else if (
-      missedPages.includes(obstacle.id) ||
-      missedPages.length >= limits.redisPageFetchesMax
-    ) {
-      this.#endRefusedWait(call);
-      call.reply.refuse("pageMissing");
-    } else {
-      call.missedPages = [...missedPages, obstacle.id];
+    } else if (obstacle instanceof IndexPending) {
+      call.indexWaits += 1;
       this.suspend(call, obstacle);
+    } else this.#fetchPages(call, obstacle);
+  }
+
+  /** Pages are retained, so one that is missed twice is nowhere, or there is no room for it. */
+  #fetchPages(call: Call, obstacle: PageMissing): void {
+    const { client, missedPages } = call;
+    const { keys } = this.#service;
+    const first = obstacle.ids[0] as string;
+    if (missedPages.includes(first) || missedPages.length >= limits.redisPageFetchesMax) {
+      const isLost = missedPages.includes(first) && !client.retention?.isBroken;
+      this.#refuseAfterWait(call, isLost ? "pageMissing" : "keysDoNotFit");
+      return;
     }
+    call.missedPages = [...missedPages, first];
+    retain(call, [...call.ids, ...obstacle.ids]);
+    const top = keys.lookUp(first, false);
+    if (top?.isVisible) retain(call, pageGroupsOf(keys, top));
+    this.suspend(call, obstacle);
   }
 
   #endRefusedWait(call: Call): void {
@@ -292,12 +342,20 @@ export class CommandRunner implements Runner {
     (this.#needsLease(call) ? leases : isWrite(call.command) ? saves : reads).end(call.startMs);
   }
 
-  #refuseAfterWait(call: Call, failure: Failure): void {
+  #refuseAfterWait(call: Call, failure: Failure | "pageMissing" | "keysDoNotFit"): void {
     const { command, client, reply } = call;
     this.#endRefusedWait(call);
     // Whatever became of EXEC, its client believes that the transaction has ended.
     client.transaction = undefined;
     if (command.name === "exec") client.watched.clear();
+    if (failure === "pageMissing" || failure === "keysDoNotFit") {
+      reply.refuse(failure);
+      return;
+    }
+    if (failure === "cache_stale" && client.retention?.isBroken) {
+      reply.refuse("keysDoNotFit");
+      return;
+    }
     if (failure === "no_lease") {
       reply.refuse(this.#service.knowsAll() ? "leaseMissing" : "stillJoining");
       return;
@@ -337,8 +395,46 @@ export class CommandRunner implements Runner {
       mayClaim: isQueued || this.#isLocal,
       restarts: 0,
       missedPages: noPages,
+      indexWaits: 0,
       startMs: undefined,
     };
+  }
+
+  #runOutermost(call: Call): Obstacle | undefined {
+    this.#isAdmitted = false;
+    if (call.ids.length > 1 && this.#service.keys.isCache) retain(call, [flushesId, ...call.ids]);
+    return this.#runBounded(call, limits.redisReplyBytesMax);
+  }
+
+  /** A command whose reply is too long runs to its end all the same, so that its writes are whole. */
+  #runBounded(call: Call, bytesMax: number): Obstacle | undefined {
+    const { command, reply } = call;
+    const { position, positionMax } = reply;
+    let obstacle: Obstacle | undefined;
+    let isOver: boolean;
+    reply.positionMax = position + bytesMax;
+    try {
+      obstacle = this.#run(call);
+    } finally {
+      isOver = reply.isOver;
+      reply.positionMax = positionMax;
+    }
+    if (obstacle !== undefined || isOver) reply.truncate(position);
+    if (obstacle !== undefined || !isOver) return obstacle;
+    const start = command.access === "read" ? "ERR the" : "ERR the command was run, but its";
+    reply.command = call.args;
+    reply.refuse(
+      "replyTooLarge",
+      `${start} reply exceeds the limit of ${bytesMax} bytes; read less at once`,
+    );
+    return undefined;
+  }
+
+  /** Whether the backlog has room. After one write of a transaction or script it takes the rest. */
+  #admits(backing: BackingService, command: Command): boolean {
+    if (!isWrite(command)) return true;
+    this.#isAdmitted ||= !backing.refuses(command.access === "remove");
+    return this.#isAdmitted;
   }
 
   #run(call: Call): Obstacle | undefined {
@@ -348,13 +444,13 @@ export class CommandRunner implements Runner {
     const startMs = calls.begin();
     try {
       if (command.isAboutAll && !this.#service.knowsAll()) reply.refuse("stillJoining");
-      else if (backing && isRefusedWrite(backing, command)) reply.refuse("backlogFull");
+      else if (backing && !this.#admits(backing, command)) reply.refuse("backlogFull");
       else if (backing && command.runStored !== undefined) {
         reply.refuse(
           "notSupported",
           "ERR with a backing store, this command is not allowed in MULTI or a script",
         );
-      } else if (backing && call.ids.length > 1) backing.retain(call.ids, () => command.run(call));
+      } else if (call.isQueued && lostIds(call).length > 0) reply.refuse("keysDoNotFit");
       else command.run(call);
       calls.end(startMs);
       return undefined;
@@ -364,25 +460,27 @@ export class CommandRunner implements Runner {
     }
   }
 
-  /** A transaction or script cannot wait for a page, but its next try finds it. */
   #runAtOnce(call: Call): void {
+    const { position } = call.reply;
     const obstacle = this.#run(call);
-    if (!(obstacle instanceof PageMissing)) return;
-    this.#loader.resolve([obstacle.id], "linked", () => {});
-    this.#reply.refuse("pageMissing");
+    if (obstacle === undefined) return;
+    call.reply.truncate(position);
+    this.#refuseAtOnce(call, obstacle);
   }
 
-  #idsOfTransaction({ transaction, watched, database }: ClientState): string[] {
-    if (transaction === undefined) return [];
+  /** It is too late to wait for the page, but the next try finds it. */
+  #refuseAtOnce({ client, reply }: Call, obstacle: Obstacle): void {
+    if (obstacle instanceof PageMissing) this.#loader.resolve(obstacle.ids, "linked", () => {});
+    reply.refuse(client.retention?.isBroken ? "keysDoNotFit" : "keyUndeclared");
+  }
+
+  #idsOfTransaction(client: ClientState): string[] {
+    if (client.transaction === undefined) return [];
     const ids = new Set(
-      [...watched.values()].flatMap(({ keyspace, key }) => keyspace.idsOf([key])),
+      [...client.watched.values()].flatMap(({ keyspace, key }) => keyspace.idsOf([key])),
     );
-    let keyspace = this.#databases.get(database);
-    for (const args of transaction.queue) {
-      const command = findCommand(args) as Command;
-      if (command.name === "select")
-        keyspace = this.#databases.get(args.integer(1) ?? -1) ?? keyspace;
-      for (const id of keyspace.idsOf(keysOf(command, args))) ids.add(id);
+    for (const queued of queuedOf({ client, databases: this.#databases, runner: this })) {
+      for (const id of queued.ids) ids.add(id);
     }
     return [...ids];
   }
@@ -416,11 +514,6 @@ export class CommandRunner implements Runner {
 
 function needOf(call: Call, isLeased: boolean): Need {
   return call.command.isWholeSave?.(call, isLeased) ? "save" : "read";
-}
-
-/** Whether the backlog has no room for this command's write. */
-function isRefusedWrite(backing: BackingService, command: Command): boolean {
-  return backing.refuses(false) && isWrite(command) && backing.refuses(command.access === "remove");
 }
 
 function isObstacle(thrown: unknown): thrown is Obstacle {

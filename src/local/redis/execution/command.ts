@@ -5,6 +5,7 @@ import { keyOfBytes } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import type { CollectionKind, Entry } from "../keyspace/record-layout.ts";
 import type { ScanCursors } from "../keyspace/scan-cursors.ts";
+import { limits } from "../limits.ts";
 import type { ScriptCache } from "../lua/script-cache.ts";
 import type { ScriptKeys } from "../lua/script-keys.ts";
 import type { Channels } from "../pubsub/channels.ts";
@@ -45,6 +46,8 @@ export interface Call {
   readonly restarts: number;
   /** The pages that earlier attempts have missed. */
   missedPages: readonly string[];
+  /** How often it has waited for an index. */
+  indexWaits: number;
   /** When it first had to wait; see waits.ts. */
   startMs: number | undefined;
 }
@@ -57,8 +60,10 @@ export interface Runner {
   find(args: Arguments): Command | undefined;
   /** Runs a command of a transaction, whose records are loaded already. */
   runQueued(args: Arguments, client: ClientState): void;
-  /** Runs a command of a script, or throws `LeaseNeeded` if the script has to restart. */
-  runScripted(args: Arguments, client: ClientState, keys: ScriptKeys): void;
+  /** Runs a command of a script, or throws an obstacle if the script has to restart. */
+  runScripted(script: Call, args: Arguments, client: ClientState, keys: ScriptKeys): void;
+  /** Returns why a command of the transaction would be refused in the node's present state. */
+  refusalOfQueued(exec: Call): Refusal | undefined;
   /** Runs a piece of a long command like any command, so it may block the client. */
   runPiece(piece: Piece, client: ClientState, reply: ReplyWriter): void;
   suspend(call: Call, wait: (finish: Finish) => void): void;
@@ -94,6 +99,10 @@ export interface Command {
   readonly inScripts?: "never" | "unlessReadOnly";
   /** It uses the index of a large collection, for the size only or for the items. */
   readonly index?: "count" | "items";
+  /** Where it names fields or members, whose pages a transaction loads first; see whole.ts. */
+  readonly items?: (args: Arguments) => readonly [first: number, step: number];
+  /** Its second key takes over the pages of its first. */
+  readonly movesKey?: true;
   /** Its subcommands in lower case, for `import --check`. */
   readonly subcommands?: readonly string[];
   /** The positions of its keys. A negative `last` counts from the end. */
@@ -154,14 +163,32 @@ export const allKeys = [1, -1, 1] as const;
 /** Common combinations of the fields of `Command`. */
 export const readsKey = { access: "read", keys: oneKey } as const;
 export const readsItems = { ...readsKey, index: "items" } as const;
+export const oneItem = ({ count }: Arguments) => [2, count] as const;
+export const readsItem = { ...readsKey, items: oneItem } as const;
 export const writesKey = { access: "write", keys: oneKey } as const;
 export const updatesKey = { ...writesKey, lease: "always" } as const;
 export const removesKey = { access: "remove", keys: oneKey } as const;
 export const controlsClient = { access: "none", inScripts: "never" } as const;
 export const listOfKeys = (): ArgumentList => ({ first: 1, step: 1 });
 
-export function listOfItems(writtenTo?: CollectionKind): () => ArgumentList {
-  return () => ({ first: 2, step: 1, ...(writtenTo && { writtenTo }) });
+/** All arguments after the key are fields or members. */
+export function manyItems(writtenTo?: CollectionKind): Pick<Command, "list" | "items"> {
+  const list = { first: 2, step: 1, ...(writtenTo && { writtenTo }) };
+  return { list: () => list, items: () => [2, 1] };
+}
+
+/**
+ * Whether the command may wait for an index. If not, it builds that in one go. The bound ends the
+ * waits of a command whose indexes push each other out of their cache.
+ */
+export function mayWait({ isQueued, indexWaits, ids }: Call): boolean {
+  return !isQueued && indexWaits < Math.min(ids.length + 2, limits.redisIndexWaitsMax);
+}
+
+/** Keeps these records in memory until the client's command has run. */
+export function retain({ client, service }: Call, ids: Iterable<string>): void {
+  client.retention ??= service.keys.retain();
+  client.retention.add(ids);
 }
 
 /** A command with a wrong key count has no keys here, and reports the error when it runs. */
@@ -223,13 +250,13 @@ function on(kind: CollectionKind, isRead: boolean, run: RunOn): Run {
     if (exists && slot.kind !== kind) return reply.refuse("wrongType");
     if (!exists && isRead) client.readSet.missed(slot.key);
     else if (isRead) client.readSet.succession.found(slot.key);
-    run(call, new Collection(keyspace, slot, kind, exists, !call.isQueued));
+    run(call, new Collection(keyspace, slot, kind, exists, mayWait(call)));
   };
 }
 
 /** Writes the changes of a collection. Returns false if it has replied with a refusal. */
 export function commit({ client, reply }: Call, items: Collection, isNew = false): boolean {
-  const refusal = items.commit(client.readSet, isNew);
+  const refusal = items.commit(client.readSet, isNew, client.retention);
   if (refusal !== undefined) reply.refuse(refusal);
   return refusal === undefined;
 }

@@ -35,6 +35,10 @@ export const refusals = {
     "stay; pass every key in KEYS",
   keyInvalid: `ERR the key exceeds the limit of ${protocolLimits.redisKeyBytesMax} bytes`,
   pageMissing: "ERR a part of this key was evicted; try again, or delete the key",
+  keysDoNotFit:
+    "OOM the keys of this command do not fit in the memory of this node together; " +
+    "raise sessions.bytesMax, or use smaller keys",
+  replyTooLarge: `ERR the reply exceeds the limit of ${limits.redisReplyBytesMax} bytes; read less at once`,
   tooLarge: `ERR the value with its name and header exceeds the limit of ${protocolLimits.sessionBytesMax} bytes`,
   messageTooLarge: `ERR the message with its channel exceeds the limit of ${protocolLimits.messageBytesMax} bytes`,
   channelsTooMany: `ERR the channel names exceed the limit of ${limits.redisCountedChannelsBytesMax} bytes`,

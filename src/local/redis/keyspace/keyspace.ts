@@ -121,6 +121,11 @@ export class Keyspace {
       : this.#slot(key, key, isUse);
   }
 
+  /** Looks up a record of any database by its id, which then stands for the key. */
+  slotAt(id: string): Slot {
+    return this.#slot(id, id, false, parseId(id)?.database);
+  }
+
   belongsToSessions(key: string): boolean {
     return this.#parts.rules.belongsToSessions(key);
   }
@@ -319,8 +324,8 @@ export class Keyspace {
     return kind !== undefined && held !== undefined && isProbableSession(key, held.record, rules);
   }
 
-  #slot(key: string, id: string, isUse: boolean): Slot {
-    const flushTime = this.#parts.flushes.timeOf(this.database);
+  #slot(key: string, id: string, isUse: boolean, database = this.database): Slot {
+    const flushTime = this.#parts.flushes.timeOf(database);
     const held = this.keys.lookUp(id, isUse);
     const isThere = held?.isVisible === true && held.record.life.stamp.time >= flushTime;
     return { key, id, held, kind: isThere ? kindOf(held.record) : undefined };

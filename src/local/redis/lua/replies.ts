@@ -1,4 +1,6 @@
+import { limits } from "../limits.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
+import { ScriptEnded } from "./lua-vm.ts";
 
 /** A reply on its way to or from a script. Its strings are byte strings. */
 export type Reply =
@@ -25,7 +27,12 @@ export function isError(reply: Reply): reply is ErrorReply {
 /** Parses the first reply in what a `ReplyWriter` has written. */
 export function parseReply(bytes: string): Reply {
   let at = 0;
-  const many = (count: number): Reply[] => Array.from({ length: count }, next);
+  let left: number = limits.scriptElementsMax;
+  function many(count: number): Reply[] {
+    left -= count;
+    if (left < 0) throw new ScriptEnded("scriptTooLarge");
+    return Array.from({ length: count }, next);
+  }
   function next(): Reply {
     const tag = bytes[at];
     const end = bytes.indexOf("\r\n", at);

@@ -46,7 +46,7 @@ export function commandsFor(
     client.isResp3 = reply.isResp3 = isResp3;
     reply.command = args;
     try {
-      call.runner.runScripted(args, client, keys);
+      call.runner.runScripted(call, args, client, keys);
     } finally {
       reply.command = call.args;
       reply.isResp3 = call.client.isResp3;

@@ -28,6 +28,11 @@ export class ScriptKeys {
     this.#hasWritten = script.isQueued;
   }
 
+  /** Whether it is too late to restart. */
+  get hasWritten(): boolean {
+    return this.#hasWritten;
+  }
+
   /** The script is likely to use these, maybe after its first write. */
   expect(ids: readonly string[]): void {
     if (!this.#hasWritten) for (const id of ids) if (!this.#leased.has(id)) this.#unleased.add(id);

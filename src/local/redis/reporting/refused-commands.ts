@@ -30,6 +30,8 @@ const causes: Partial<Record<Refusal, Cause>> = {
   wrongArguments: "options",
   keyInvalid: "limit",
   tooLarge: "limit",
+  keysDoNotFit: "limit",
+  replyTooLarge: "limit",
   messageTooLarge: "limit",
   keysTooMany: "limit",
   channelsTooMany: "limit",

@@ -14,6 +14,8 @@ export class ReplyWriter extends OutputBuffer {
   isResp3 = false;
   /** The command that is answered now. */
   command: Arguments | undefined;
+  /** What is written beyond this position may be overwritten, and must be taken back. */
+  positionMax = Number.POSITIVE_INFINITY;
   readonly #counters: RefusalCounters;
   readonly #onRefused: OnRefused | undefined;
 
@@ -21,6 +23,11 @@ export class ReplyWriter extends OutputBuffer {
     super();
     this.#onRefused = onRefused;
     this.#counters = counters;
+  }
+
+  /** Whether the reply is too long. A command that only reads may stop then. */
+  get isOver(): boolean {
+    return this.position > this.positionMax;
   }
 
   /** Returns a writer for the same command with its own buffer, which may outlast the turn. */
@@ -141,6 +148,13 @@ export class ReplyWriter extends OutputBuffer {
   bigNumber(digits: string): void {
     if (this.isResp3) this.latin1(`(${digits}\r\n`);
     else this.bulk(digits);
+  }
+
+  /** A reply that is too long takes no further memory. */
+  protected override reserve(bytes: number): void {
+    if (this.end + bytes <= this.buffer.length) return;
+    if (this.isOver) this.truncate(this.positionMax + 1);
+    super.reserve(bytes);
   }
 
   #header(tag: number, count: number): void {

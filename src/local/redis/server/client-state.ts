@@ -1,5 +1,6 @@
 import type { Mark } from "../../../core/consistency/write-barrier.ts";
 import type { LeaseScope } from "../../../core/leases/lease-scope.ts";
+import type { Retention } from "../../../core/store/eviction/retained.ts";
 import type { Lease } from "../../service.ts";
 import type { Connection } from "../../socket/connection.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
@@ -16,8 +17,6 @@ export interface Transaction {
   bytes: number;
   /** A command could not be queued, so none of them is to run. */
   isBroken: boolean;
-  /** The number of queued commands whose index EXEC has prepared. */
-  prepared: number;
 }
 
 export interface Watch {
@@ -57,6 +56,8 @@ export interface ClientState extends Subscriber {
   readonly input: { readonly upcoming: readonly Arguments[] };
   /** The lease that it holds in this turn for its next commands. */
   sharedLease: SharedLease | undefined;
+  /** The records that its current command has loaded or is about to use. */
+  retention: Retention | undefined;
   /** The remaining slices of a long command. Later commands wait for them. */
   slices: Slices | undefined;
 }

@@ -41,6 +41,7 @@ export class RedisProtocol implements Protocol, ClientState {
   isAuthenticated: boolean;
   isBlocked = false;
   sharedLease: ClientState["sharedLease"];
+  retention: ClientState["retention"];
   slices: Slices | undefined;
   name = "";
   database = 0;
@@ -134,6 +135,8 @@ export class RedisProtocol implements Protocol, ClientState {
   }
 
   release(): void {
+    this.retention?.release();
+    this.slices?.return();
     endSubscriptions(this, this.#context.channels);
     this.logins?.delete(this.connection);
   }

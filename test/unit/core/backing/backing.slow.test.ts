@@ -622,12 +622,11 @@ test("a command's records are not evicted, even if all others are pinned", async
   const { service, node } = sides[0];
   await one("SET", "total", "41");
   cluster.advance(1_000);
-  service.backing?.retain(["total"], () => {
-    for (let key = 0; key < 3 * room; key++) {
-      service.create(idOf(key), [], { idleMs: 0, absoluteMs: 0 });
-      assert(node.replica.store.has("total"), `after ${key} writes`);
-    }
-  });
+  service.keys.retain().add(["total"]);
+  for (let key = 0; key < 3 * room; key++) {
+    service.create(idOf(key), [], { idleMs: 0, absoluteMs: 0 });
+    assert(node.replica.store.has("total"), `after ${key} writes`);
+  }
   assert.equal(node.replica.store.recordCount, room);
 });
 

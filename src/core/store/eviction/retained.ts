@@ -1,0 +1,62 @@
+/** The records that one command needs in memory until it has run. */
+export interface Retention {
+  /** An id that ends with its only slash stands for the group of all ids that begin with it. */
+  add(ids: Iterable<string>): void;
+  /** Whether one of them had to leave, because the store held nothing else. */
+  readonly isBroken: boolean;
+  release(): void;
+}
+
+/**
+ * The records that commands have loaded and not used yet. They are evicted last. Otherwise loading
+ * one could evict another, and so could a transaction's own writes: its rest would then fail, or
+ * take a key for missing and overwrite what the backing store has.
+ */
+export class Retained {
+  readonly #counts = new Map<string, number>();
+  readonly #all = new Set<{ readonly ids: Set<string>; isBroken: boolean }>();
+
+  has(id: string): boolean {
+    return this.#counts.size > 0 && (this.#counts.has(id) || this.#counts.has(groupOf(id)));
+  }
+
+  begin(): Retention {
+    const ids = new Set<string>();
+    const add = (more: Iterable<string>): void => {
+      for (const id of more) {
+        if (ids.has(id)) continue;
+        ids.add(id);
+        this.#counts.set(id, (this.#counts.get(id) ?? 0) + 1);
+      }
+    };
+    const release = (): void => {
+      for (const id of ids) this.#remove(ids, id);
+      this.#all.delete(retention);
+    };
+    const retention = { ids, isBroken: false, add, release };
+    this.#all.add(retention);
+    return retention;
+  }
+
+  /** A group that does not fit is given up, or each eviction would search the whole store. */
+  evicted(id: string): void {
+    if (!this.has(id)) return;
+    const group = groupOf(id);
+    for (const retention of this.#all) {
+      if (!retention.ids.has(id) && !retention.ids.has(group)) continue;
+      retention.isBroken = true;
+      this.#remove(retention.ids, group);
+    }
+  }
+
+  #remove(ids: Set<string>, id: string): void {
+    if (!ids.delete(id)) return;
+    const count = (this.#counts.get(id) as number) - 1;
+    if (count > 0) this.#counts.set(id, count);
+    else this.#counts.delete(id);
+  }
+}
+
+function groupOf(id: string): string {
+  return id.slice(0, id.indexOf("/") + 1) || id;
+}

@@ -1,0 +1,119 @@
+/**
+ * A transaction or script can neither wait in its middle nor take a write back. So before its first
+ * write it checks that every page that it may use is in memory, and retains those until it ends.
+ * The commands of a transaction say which pages those are. A script may use any page of its keys.
+ */
+import type { Held } from "../../../core/commands/key-commands.ts";
+import { PageMissing, Paths, pageGroupsOf } from "../collections/pages.ts";
+import type { Keyspace } from "../keyspace/keyspace.ts";
+import { type CollectionKind, nameOfItem } from "../keyspace/record-layout.ts";
+import type { Arguments } from "../resp/arguments.ts";
+import { type Call, type Command, isWrite, keysOf, mayWait, retain } from "./command.ts";
+
+export interface Queued {
+  readonly command: Command;
+  readonly args: Arguments;
+  /** The ids of the records that may hold its keys. */
+  readonly ids: readonly string[];
+}
+
+/** A collection with pages, as it is before the first write. */
+interface Paged {
+  readonly held: Held;
+  readonly kind: CollectionKind;
+}
+
+/** Lists the commands of the client's transaction. */
+export function* queuedOf({
+  client,
+  databases,
+  runner,
+}: Pick<Call, "client" | "databases" | "runner">): Generator<Queued> {
+  let keyspace = databases.get(client.database);
+  for (const args of client.transaction?.queue ?? []) {
+    const command = runner.find(args) as Command;
+    if (command.name === "select") keyspace = databases.get(args.integer(1) ?? -1) ?? keyspace;
+    yield { command, args, ids: keyspace.idsOf(keysOf(command, args)) };
+  }
+}
+
+/** Throws `PageMissing` or `IndexPending` unless all commands of the transaction can run. */
+export function prepareTransaction(call: Call): void {
+  const { keyspace } = call;
+  requireKeys(call);
+  /** The ids under which each collection may be found at this point of the transaction. */
+  const found = new Map<string, readonly Paged[]>();
+  for (const id of call.ids) {
+    const paged = pagedAt(keyspace, id);
+    if (paged !== undefined) found.set(id, [paged]);
+  }
+  if (found.size === 0) return;
+  const paths = new Paths(keyspace.keys);
+  const indexed = new Map<Paged, boolean>();
+  for (const { command, args, ids } of queuedOf(call)) {
+    const used = new Set(ids.flatMap((id) => found.get(id) ?? []));
+    for (const paged of used) {
+      if (command.index !== undefined || command.keyCountAt !== undefined) {
+        indexed.set(paged, command.index === "items" || indexed.get(paged) === true);
+      } else if (command.movesKey) paths.addChain(paged.held);
+      else paths.add(paged.held, namesOf(command, args, paged.kind));
+    }
+    if (deletesKeys(command)) for (const id of ids) found.delete(id);
+    else if (command.movesKey || command.keyCountAt) for (const id of ids) found.set(id, [...used]);
+  }
+  retain(call, paths.ids);
+  if (paths.missing.length > 0) throw new PageMissing(paths.missing);
+  for (const [paged, hasContent] of indexed) requireAll(call, paged, hasContent);
+}
+
+/** The same for a script whose first write is `write`. */
+export function prepareScript(script: Call, write: Call): void {
+  requireKeys(script);
+  // A key that has lost a page can still be deleted.
+  const deleted = new Set(deletesKeys(write.command) ? write.ids : []);
+  for (const id of new Set(script.ids)) {
+    const paged = deleted.has(id) ? undefined : pagedAt(script.keyspace, id);
+    if (paged !== undefined) requireAll(script, paged, false);
+  }
+}
+
+/** Whether the transaction has a command that may write, and that passes the test. */
+export function hasQueuedWrite(call: Call, test: (command: Command) => boolean): boolean {
+  for (const { command } of queuedOf(call)) {
+    const isWritingScript = command.keyCountAt !== undefined && !command.name.endsWith("_ro");
+    if ((isWrite(command) || isWritingScript) && test(command)) return true;
+  }
+  return false;
+}
+
+/** Returns the ids that were evicted although the command had loaded them. */
+export function lostIds({ client, keyspace, ids }: Call): readonly string[] {
+  return client.retention?.isBroken ? ids.filter((id) => keyspace.keys.isEvicted(id)) : [];
+}
+
+function requireKeys(call: Call): void {
+  retain(call, call.ids);
+  const lost = lostIds(call);
+  if (lost.length > 0) throw new PageMissing(lost);
+}
+
+function requireAll(call: Call, { held, kind }: Paged, hasContent: boolean): void {
+  const { keys, indexes } = call.keyspace;
+  retain(call, pageGroupsOf(keys, held));
+  indexes.complete(held, kind, { hasContent, mayWait: mayWait(call) });
+}
+
+function pagedAt(keyspace: Keyspace, id: string): Paged | undefined {
+  const { held, kind } = keyspace.slotAt(id);
+  if (held === undefined || (kind !== "hash" && kind !== "set" && kind !== "zset")) return;
+  return pageGroupsOf(keyspace.keys, held).length > 0 ? { held, kind } : undefined;
+}
+
+function deletesKeys({ name }: Command): boolean {
+  return name === "del" || name === "unlink";
+}
+
+function* namesOf({ items }: Command, args: Arguments, kind: CollectionKind): Generator<string> {
+  const [first, step] = items?.(args) ?? [args.count, 1];
+  for (let at = first; at < args.count; at += step) yield nameOfItem(kind, args.raw(at));
+}
