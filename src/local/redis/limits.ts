@@ -21,6 +21,20 @@ export const limits = {
   /** The overhead of an item and of a page in an index. */
   redisIndexItemBytes: 200,
   redisIndexPageBytes: 400,
+  /** The overhead of a part in a packed index, and of an item in a page that parts share. */
+  redisIndexPartBytes: 320,
+  redisIndexMarkBytes: 48,
+  /** Packed items lie outside the heap, and so many of their bytes are charged as one. */
+  redisPackedFactor: 3,
+  /** The overhead of a member in the result of SINTER, SUNION or SDIFF. */
+  redisResultItemBytes: 32,
+  /** Up to so many members are looked up in another set one by one. More need its index. */
+  redisLookUpsMax: 8_192,
+  /** A command that only reads keeps so many pages unpacked. */
+  redisPagesKeptMax: 512,
+  /** A range is removed in rounds of so many members or bytes. */
+  redisRemovalItems: 65_536,
+  redisRemovalBytes: 8_388_608,
   /** A write drops an index that no command has used for this long. */
   redisIndexIdleMs: 600_000,
   /** At most this often, using an index marks its pages as used for eviction. */
@@ -70,6 +84,10 @@ export const limits = {
   /** The bytes of the commands between MULTI and EXEC, and the overhead of each. */
   redisQueueBytesMax: 7_340_032,
   redisQueuedCommandBytes: 256,
+  /** The longest pattern. It has room for the longest key with every byte escaped. */
+  redisPatternBytesMax: 32_768,
+  /** The overhead of a subscription or a watched key. */
+  redisNameBytes: 256,
   /** How many keys KEYS shows before it refers to SCAN. */
   redisKeysMax: 250_000,
   /** The bytes of the keys that KEYS collects from a backing store. */
@@ -103,6 +121,8 @@ export const limits = {
   redisReadSetMax: 64,
   /** All connections together remember this many missing sessions. */
   redisMissesMax: 16_384,
+  /** A longer key is not taken for that of a known session library. */
+  redisLibraryKeyCharsMax: 1_024,
   /** A random id has at least this many characters, and changes of character class. */
   redisRandomIdCharsMin: 20,
   redisRandomIdMixesMin: 3,

@@ -26,7 +26,9 @@ import {
 import { emptyText } from "../keyspace/stored-value.ts";
 import { limits } from "../limits.ts";
 import type { ReadSet } from "../sessions/read-set.ts";
-import type { IndexedItems } from "./indexed-items.ts";
+import type { Index, Order, Snapshot } from "./collection-index.ts";
+import type { Source } from "./loans.ts";
+import { PackedIndex } from "./packed-index.ts";
 import {
   chainOf,
   childOf,
@@ -39,6 +41,7 @@ import {
   ownerIdValue,
   PageMissing,
 } from "./pages.ts";
+import { scanParts } from "./part-scan.ts";
 import { SortedItems } from "./sorted-items.ts";
 
 /** After this many lookups in one record, unpacking all of it is faster. */
@@ -130,7 +133,10 @@ export class Collection {
   readonly existed: boolean;
   /** Whether the command can wait for an index; see indexes.ts. */
   readonly #mayWait: boolean;
+  /** The index from which its items were last taken. */
+  source: Source | undefined;
   #hasAdded = false;
+  #hasRemoved = false;
   #refusal: Refusal | undefined;
 
   constructor(
@@ -155,6 +161,8 @@ export class Collection {
 
   /** `item` is a field or member as a byte string. */
   get(item: string): Value | undefined {
+    const isUnchanged = !this.#hasAdded && !this.#hasRemoved;
+    if (isUnchanged && this.#pages.size > limits.redisPagesKeptMax) this.#pages.clear();
     const name = nameOfItem(this.#kind, item);
     const packed = this.#holders(name)[0]?.get(name);
     return packed === undefined ? undefined : unpackItem(this.#kind, name, packed)[1];
@@ -165,12 +173,23 @@ export class Collection {
     return this.#index(false)?.size ?? this.#attributesOfItems().length;
   }
 
-  all(): Item[] {
+  all(): Snapshot<Item> {
     return this.#index(true)?.items() ?? this.#ownItems();
   }
 
+  /** Returns all items at once if their index fits the heap, and otherwise the next slice. */
+  scan(cursor: number): { items: Snapshot<Item>; cursor: number } {
+    const { held } = this.#top;
+    if (held === undefined || !this.#hasPages()) return { items: this.#ownItems(), cursor: 0 };
+    const need = { hasContent: true, mayWait: this.#mayWait, isScan: true };
+    const index = cursor === 0 ? this.#keyspace.indexes.present(held, this.#kind, need) : undefined;
+    if (index !== undefined && !(index instanceof PackedIndex))
+      return { items: this.all(), cursor };
+    return scanParts(this.#keys, held, this.#kind, cursor);
+  }
+
   /** The result is valid in this turn only. */
-  sorted(): SortedItems {
+  sorted(): Order {
     return this.#index(true)?.order ?? new SortedItems(this.#ownItems());
   }
 
@@ -196,6 +215,7 @@ export class Collection {
     const name = nameOfItem(this.#kind, item);
     const holders = this.#holders(name);
     for (const page of holders) page.set(name, undefined);
+    this.#hasRemoved ||= holders.length > 0;
     return holders.length > 0;
   }
 
@@ -220,11 +240,13 @@ export class Collection {
   }
 
   /** Returns undefined for a collection without pages, whose one record is cheap to read. */
-  #index(hasContent: boolean): IndexedItems | undefined {
+  #index(hasContent: boolean): Index | undefined {
     const { held } = this.#top;
     if (held === undefined || !this.#hasPages()) return undefined;
     const need = { hasContent, mayWait: this.#mayWait };
-    return this.#keyspace.indexes.complete(held, this.#kind, need);
+    const index = this.#keyspace.indexes.complete(held, this.#kind, need);
+    this.source = index;
+    return index;
   }
 
   #attributesOfItems(): Attribute[] {

@@ -5,6 +5,7 @@ import type { KeyService } from "../../service.ts";
 import { type CollectionKind, type Item, isItem, itemOf } from "../keyspace/record-layout.ts";
 import { emptyText } from "../keyspace/stored-value.ts";
 import { limits } from "../limits.ts";
+import { type Index, stampSumModulus } from "./collection-index.ts";
 import { childrenOf } from "./pages.ts";
 import { SortedItems } from "./sorted-items.ts";
 
@@ -17,26 +18,20 @@ interface IndexedPage {
   stampSum: number;
 }
 
-const stampSumModulus = 2 ** 32;
-
 /**
- * The index of one paged collection, on the heap. It is never stored or sent, but follows the
- * records page by page. So a write costs one page read, and a count or a range costs none.
+ * An index on the heap, which follows the records page by page. So a write costs one page read, and
+ * a count or a range costs none. Without content it has no copy of a hash's values.
  */
-export class IndexedItems {
-  /** The id of the key's own record. */
+export class IndexedItems implements Index {
   readonly id: string;
   readonly kind: CollectionKind;
-  /** Without content it can only count, and has no copy of a hash's values. */
   readonly hasContent: boolean;
-  /** This is empty except for a sorted set. */
   readonly order = new SortedItems();
-  /** Its estimated memory. */
   bytes = 0;
-  /** Changes with each write to an item. */
   stampSum = 0;
-  /** The key has ended or was replaced. Rebuilding then costs less than removing pages. */
   isObsolete = false;
+  /** It reads no further page once it is larger. */
+  readonly #bytesMax: number;
   readonly #keys: KeyService;
   readonly #onPage: (id: string) => void;
   readonly #pages = new Map<string, IndexedPage>();
@@ -52,7 +47,9 @@ export class IndexedItems {
     keys: KeyService,
     { id, kind, hasContent }: Pick<IndexedItems, "id" | "kind" | "hasContent">,
     onPage: (id: string) => void,
+    bytesMax: number,
   ) {
+    this.#bytesMax = bytesMax;
     this.id = id;
     this.kind = kind;
     this.hasContent = hasContent;
@@ -81,12 +78,10 @@ export class IndexedItems {
     return [...this.#latest.values()];
   }
 
-  /** The store calls this in the middle of a write, so the page is read later. */
   changed(id: string): void {
     if (!this.#unread.has(id)) this.#changed.add(id);
   }
 
-  /** Looks for evicted pages that are back and for a longer chain, since neither is reported. */
   checkPages(top: Held): void {
     const known = this.#pages.get(this.id) as IndexedPage;
     if (childrenOf(this.#keys, top).length !== known.children.length) this.changed(this.id);
@@ -96,15 +91,11 @@ export class IndexedItems {
     this.#missing.clear();
   }
 
-  /**
-   * Reads all changed pages and up to `unreadMax` new ones. The changed ones cost about as much as
-   * their writes did, so an index is completed however busy its key is.
-   */
   update(unreadMax: number): void {
     for (const id of this.#changed) this.#read(id, false);
     let left = unreadMax;
     for (const id of this.#unread) {
-      if (left <= 0 || this.isObsolete) break;
+      if (left <= 0 || this.isObsolete || this.bytes > this.#bytesMax) break;
       const { bytes } = this;
       this.#read(id, true);
       left -= Math.max(1, (this.bytes - bytes) / limits.redisPageBytesMax);
@@ -120,6 +111,7 @@ export class IndexedItems {
   }
 
   #read(id: string, isUse: boolean): void {
+    if (this.bytes > this.#bytesMax) return;
     const page = this.#pages.get(id) as IndexedPage;
     const held = this.#keys.lookUp(id, isUse);
     this.#unread.delete(id);
@@ -168,7 +160,7 @@ export class IndexedItems {
     }
     for (const version of after.values()) this.#add(version);
     page.versions = kept.concat([...after.values()]);
-    this.stampSum += stampSum - page.stampSum;
+    this.stampSum = (this.stampSum + stampSumModulus + stampSum - page.stampSum) % stampSumModulus;
     page.stampSum = stampSum;
   }
 

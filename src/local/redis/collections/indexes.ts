@@ -1,8 +1,12 @@
 import type { Held } from "../../../core/commands/key-commands.ts";
 import type { KeyService, SessionService } from "../../service.ts";
+import { pagePrefix } from "../keyspace/key-ids.ts";
 import { type CollectionKind, holdsItems } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
+import type { Index } from "./collection-index.ts";
 import { IndexedItems } from "./indexed-items.ts";
+import { Loans } from "./loans.ts";
+import { PackedIndex } from "./packed-index.ts";
 import { PageMissing, walkPages } from "./pages.ts";
 
 /** A command needs an index that is being built. It has written nothing. */
@@ -16,6 +20,11 @@ export class IndexPending extends Error {
   }
 }
 
+/** A command needs more items at once than the memory for indexes holds. It has written nothing. */
+export class KeyTooLarge extends Error {
+  override readonly name = "KeyTooLarge";
+}
+
 export interface IndexCounters {
   indexesBuilt: number;
   /** The number of indexes that were dropped for lack of room. */
@@ -27,10 +36,16 @@ export interface IndexNeed {
   readonly hasContent: boolean;
   /** If this is false, the index is built at once, however long that takes. */
   readonly mayWait: boolean;
+  /** A scan reads a key with a packed index from its pages, and does not wait for that index. */
+  readonly isScan?: boolean;
 }
 
 interface Cached {
-  readonly index: IndexedItems;
+  index: Index;
+  /** Whether a command has asked it for items. */
+  needsContent: boolean;
+  /** Its keys in `#owners`. */
+  readonly owned: string[];
   readonly staleMs: number | undefined;
   readonly waiters: ((isBuilt: boolean) => void)[];
   usedMs: number;
@@ -42,16 +57,17 @@ interface Cached {
 /**
  * An LRU cache of the indexes of large collections, bounded by bytes. An index is built on demand,
  * a slice per turn, and updated after each turn that changed one of its pages. Builds alternate
- * while there is room. After that only the oldest continues, so at most one collection exceeds the
- * bound.
+ * while there is room. After that only the oldest continues, so all together stay near twice the
+ * bound. An index that would exceed the bound by itself becomes a `PackedIndex`.
  */
 export class Indexes {
+  readonly bytesMax: number;
+  readonly loans: Loans;
   readonly #service: SessionService;
   readonly #counters: IndexCounters;
-  readonly #bytesMax: number;
   /** The indexes by the id of their key, least recently used first. */
   readonly #cached = new Map<string, Cached>();
-  /** The indexes by the id of each page. After concurrent renames, two keys share their pages. */
+  /** The indexes by the id of each page, or its group. After concurrent renames, two keys share their pages. */
   readonly #owners = new Map<string, readonly Cached[]>();
   readonly #changed = new Set<Cached>();
   /** The indexes with pages left to read or to mark as used, in round-robin order. */
@@ -66,7 +82,11 @@ export class Indexes {
   ) {
     this.#service = service;
     this.#counters = counters;
-    this.#bytesMax = bytesMax;
+    this.bytesMax = bytesMax;
+    this.loans = new Loans(
+      bytesMax,
+      (source) => this.#cached.get((source as Index).id)?.index === source,
+    );
   }
 
   get bytes(): number {
@@ -75,7 +95,13 @@ export class Indexes {
 
   /** This must be called for every change of a record. */
   changed(id: string): void {
-    const owners = this.#owners.size > 0 ? this.#owners.get(id) : undefined;
+    if (this.#owners.size === 0) return;
+    this.#tell(this.#owners.get(id), id);
+    if (id.startsWith(pagePrefix))
+      this.#tell(this.#owners.get(id.slice(0, id.indexOf("/") + 1)), id);
+  }
+
+  #tell(owners: readonly Cached[] | undefined, id: string): void {
     if (owners === undefined) return;
     for (const cached of owners) {
       cached.index.changed(id);
@@ -84,17 +110,19 @@ export class Indexes {
     this.#runSoon();
   }
 
-  /** Returns the current index of a key. Throws `IndexPending` or `PageMissing`. */
-  complete(top: Held, kind: CollectionKind, need: IndexNeed): IndexedItems {
+  /** Returns the current index of a key. Throws `IndexPending`, `PageMissing` or `KeyTooLarge`. */
+  complete(top: Held, kind: CollectionKind, need: IndexNeed): Index {
     const index = this.present(top, kind, need);
     if (index.hasMissing) throw new PageMissing([index.id]);
+    if (need.hasContent && !index.hasContent) throw new KeyTooLarge();
     return index;
   }
 
   /** Returns the index even if it lacks evicted pages. Throws `IndexPending`. */
-  present(top: Held, kind: CollectionKind, need: IndexNeed): IndexedItems {
+  present(top: Held, kind: CollectionKind, need: IndexNeed): Index {
     const { index, waiters } = this.#use(top, kind, need);
     if (!index.hasUnread || index.isObsolete) return index;
+    if (need.isScan && index instanceof PackedIndex) return index;
     throw new IndexPending((done) => void waiters.push(done));
   }
 
@@ -117,25 +145,31 @@ export class Indexes {
 
   #use(top: Held, kind: CollectionKind, need: IndexNeed): Cached {
     const { id } = top.record;
-    const unreadMax = need.mayWait ? limits.redisSlicePages : Number.POSITIVE_INFINITY;
+    const sliceMax = this.#bytes > 2 * this.bytesMax ? 1 : limits.redisSlicePages;
+    const unreadMax = need.mayWait ? sliceMax : Number.POSITIVE_INFINITY;
     let cached = this.#cached.get(id);
+    const isLarge = cached?.index instanceof PackedIndex && !cached.index.isSmall;
     if (cached !== undefined && this.#serves(cached, kind, need)) {
+      cached.needsContent ||= need.hasContent && !need.isScan;
       cached.index.checkPages(top);
       // Commands that wait for a build do not add slices to it.
       this.#update(cached, need.mayWait && cached.waiters.length > 0 ? 0 : unreadMax);
     } else if (cached !== undefined) this.#drop(cached);
+    const isPacked = isLarge && !cached?.index.isObsolete;
     cached = this.#cached.get(id);
     if (cached === undefined) {
-      cached = this.#begin(id, kind, need.hasContent || kind !== "hash");
+      cached = this.#begin(id, kind, need, isPacked);
       this.#update(cached, unreadMax);
     }
     this.#touch(cached);
     return cached;
   }
 
-  #serves(cached: Cached, kind: CollectionKind, { hasContent }: IndexNeed): boolean {
+  #serves(cached: Cached, kind: CollectionKind, { hasContent, isScan }: IndexNeed): boolean {
     const { index } = cached;
-    return !this.#isStale(cached) && index.kind === kind && (index.hasContent || !hasContent);
+    if (this.#isStale(cached) || index.kind !== kind) return false;
+    if (!(index instanceof PackedIndex)) return index.hasContent || !hasContent;
+    return (index.hasContent || !hasContent || isScan || index.isTooLarge) && !index.isSmall;
   }
 
   /** A cache that has lost a write hides all its records, and reports no change of them. */
@@ -143,20 +177,53 @@ export class Indexes {
     return staleMs !== this.#service.backing?.staleMs();
   }
 
-  #begin(id: string, kind: CollectionKind, hasContent: boolean): Cached {
+  #begin(id: string, kind: CollectionKind, need: IndexNeed, isPacked: boolean): Cached {
     const { keys, backing } = this.#service;
     this.#trim();
-    const own = (page: string) =>
-      this.#owners.set(page, (this.#owners.get(page) ?? []).concat(cached));
-    const index = new IndexedItems(keys, { id, kind, hasContent }, own);
+    const own = (page: string) => this.#own(cached, page);
+    const needsContent = need.hasContent && !need.isScan;
+    const of = { id, kind, hasContent: need.hasContent || kind !== "hash" };
+    const index = new IndexedItems(keys, of, own, this.bytesMax);
     const nowMs = keys.nowMs();
     const times = { usedMs: nowMs, markedMs: nowMs, staleMs: backing?.staleMs() };
-    const cached: Cached = { index, waiters: [], unmarked: undefined, ...times };
+    const cached: Cached = {
+      index,
+      needsContent,
+      owned: [],
+      waiters: [],
+      unmarked: undefined,
+      ...times,
+    };
     own(id);
     this.#cached.set(id, cached);
     this.#bytes += index.bytes;
     this.#counters.indexesBuilt += 1;
+    if (isPacked) this.#pack(cached);
     return cached;
+  }
+
+  #pack(cached: Cached): void {
+    const { id, kind, bytes } = cached.index;
+    const own = (page: string) => this.#own(cached, page);
+    this.#disown(cached);
+    own(id);
+    const of = { id, kind, hasContent: cached.needsContent };
+    cached.index = new PackedIndex(this.#service.keys, of, own, this.bytesMax);
+    cached.unmarked = undefined;
+    this.#bytes += cached.index.bytes - bytes;
+  }
+
+  #own(cached: Cached, id: string): void {
+    this.#owners.set(id, (this.#owners.get(id) ?? []).concat(cached));
+    cached.owned.push(id);
+  }
+
+  #disown(cached: Cached): void {
+    for (const id of cached.owned.splice(0)) {
+      const others = this.#owners.get(id)?.filter((other) => other !== cached) ?? [];
+      if (others.length > 0) this.#owners.set(id, others);
+      else this.#owners.delete(id);
+    }
   }
 
   /** Using an index marks its pages as used, or a full store would evict them first. */
@@ -180,8 +247,11 @@ export class Indexes {
     this.#changed.delete(cached);
     this.#bytes += index.bytes - bytes;
     if (index.isObsolete) this.#drop(cached);
-    else if (index.hasUnread) this.#queue.add(cached);
-    if (this.#queue.size > 0 || this.#bytes > this.#bytesMax) this.#runSoon();
+    else if (index instanceof IndexedItems && index.bytes > this.bytesMax) {
+      this.#pack(cached);
+      this.#update(cached, unreadMax);
+    } else if (index.hasUnread) this.#queue.add(cached);
+    if (this.#queue.size > 0 || this.#bytes > this.bytesMax) this.#runSoon();
   }
 
   #runSoon(): void {
@@ -205,12 +275,12 @@ export class Indexes {
   };
 
   #takeTurn(cached: Cached): void {
-    const { index, waiters } = cached;
-    if (index.hasUnread) this.#update(cached, limits.redisSlicePages);
+    if (cached.index.hasUnread) this.#update(cached, limits.redisSlicePages);
     else this.#mark(cached);
     if (!this.#queue.has(cached)) return;
+    const { index, waiters } = cached;
     const isDone = !index.hasUnread && cached.unmarked === undefined;
-    if (isDone || this.#bytes <= this.#bytesMax) this.#queue.delete(cached);
+    if (isDone || this.#bytes <= this.bytesMax) this.#queue.delete(cached);
     if (!isDone) this.#queue.add(cached);
     // Waiters run before the cache is trimmed, so even an index that does not fit serves them.
     if (!index.hasUnread) for (const done of waiters.splice(0)) done(!this.#isStale(cached));
@@ -226,14 +296,16 @@ export class Indexes {
 
   /** An index that exceeds the bound by itself is dropped first, and so displaces no other. */
   #trim(): void {
-    if (this.#bytes <= this.#bytesMax) return;
+    this.loans.trim();
+    if (this.#bytes <= this.bytesMax) return;
+    const lentBytes = this.loans.bytes;
     const built = [...this.#cached.values()].filter(
       ({ index, waiters }) => !index.hasUnread && waiters.length === 0,
     );
     let bytes = built.reduce((sum, { index }) => sum + index.bytes, 0);
-    const tooLarge = built.filter(({ index }) => index.bytes > this.#bytesMax);
+    const tooLarge = built.filter(({ index }) => index.bytes > this.bytesMax);
     for (const cached of new Set([...tooLarge, ...built])) {
-      if (bytes <= this.#bytesMax) break;
+      if (bytes <= this.bytesMax && this.#bytes + lentBytes <= 2 * this.bytesMax) break;
       bytes -= cached.index.bytes;
       this.#counters.indexesEvicted += 1;
       this.#drop(cached);
@@ -246,11 +318,7 @@ export class Indexes {
     this.#changed.delete(cached);
     this.#queue.delete(cached);
     this.#bytes -= index.bytes;
-    for (const id of index.pageIds()) {
-      const others = this.#owners.get(id)?.filter((other) => other !== cached) ?? [];
-      if (others.length > 0) this.#owners.set(id, others);
-      else this.#owners.delete(id);
-    }
+    this.#disown(cached);
     // Another command may be in the middle of its reply.
     for (const done of waiters.splice(0)) setImmediate(done, false);
   }

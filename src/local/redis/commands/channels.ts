@@ -3,7 +3,9 @@ import {
   argumentsFrom,
   type Call,
   type Command,
+  checkPatterns,
   controlsClient,
+  hasRoomForNames,
   type Run,
 } from "../execution/command.ts";
 import { limits as redisLimits } from "../limits.ts";
@@ -27,6 +29,9 @@ function subscriptionCommand(kind: Kind): Command {
     const isPattern = kind.startsWith("p");
     const own = isPattern ? client.patterns : client.channels;
     const named = argumentsFrom(call, 1);
+    if (kind === "psubscribe" && !checkPatterns(call, 1, call.args.count)) return;
+    const added = kind.includes("unsub") ? [] : named.filter((name) => !own.has(name));
+    if (added.length > 0 && !hasRoomForNames(call, channels.bytes, added)) return;
     const all = named.length > 0 ? named : [...own];
     for (const channel of all) {
       if (kind === "subscribe") channels.subscribe(channel, client);

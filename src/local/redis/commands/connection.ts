@@ -2,6 +2,7 @@ import {
   argumentsFrom,
   type Call,
   type Command,
+  checkPatterns,
   controlsClient,
   type Run,
   refuseCount,
@@ -125,6 +126,7 @@ const config: Run = (call) => {
     const text = "ERR the configuration of sessioncast is in its own file";
     return reply.refuse("notSupported", text);
   }
+  if (!checkPatterns(call, 2, args.count)) return;
   const found = configurationLike(argumentsFrom(call, 2), service);
   reply.map(found.length);
   for (const [key, value] of found) {

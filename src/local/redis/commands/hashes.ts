@@ -63,17 +63,22 @@ const getAll: RunOn = (call, fields) => {
   const { reply } = call;
   const all = fields.all();
   reply.map(all.length);
-  replyEach(call, all, ({ name, value }) => {
-    reply.bulk(name);
-    reply.value(value);
-  });
+  replyEach(
+    call,
+    all,
+    ({ name, value }) => {
+      reply.bulk(name);
+      reply.value(value);
+    },
+    fields.source,
+  );
 };
 
 function eachField(show: (call: Call, field: Item) => void): Run {
   return reading("hash", (call, fields) => {
     const all = fields.all();
     call.reply.array(all.length);
-    replyEach(call, all, (field) => show(call, field));
+    replyEach(call, all, (field) => show(call, field), fields.source);
   });
 }
 
@@ -106,5 +111,5 @@ export const hashCommands: readonly Command[] = [
     ...readsItems,
     run: eachField(({ reply }, { value }) => reply.value(value)),
   },
-  { name: "hscan", arity: -3, ...readsItems, run: scanItems("hash") },
+  { name: "hscan", arity: -3, ...readsKey, index: "count", run: scanItems("hash") },
 ];

@@ -1,6 +1,7 @@
 /** Hashes, sets and sorted sets share these commands. */
 
 import type { Value } from "../../../session/record.ts";
+import type { Collection } from "../collections/collection.ts";
 import { commitCounted } from "../execution/claims.ts";
 import {
   argumentsFrom,
@@ -48,20 +49,25 @@ export function replyExists({ reply }: Call, value?: Value): void {
   reply.integer(value === undefined ? 0 : 1);
 }
 
-/** All items come in one reply, as Redis does with small collections. */
 export function scanItems(kind: CollectionKind): Run {
   return reading(kind, (call, items) => {
     const scan = readScan(call, 2);
-    if (scan !== undefined) runSlices(call, replyMatching(call, kind, items.all(), scan.glob));
+    if (scan === undefined) return;
+    runSlices(call, replyMatching(call, kind, items.scan(scan.cursor), scan.glob), items.source);
   });
 }
 
-function* replyMatching(call: Call, kind: CollectionKind, all: Item[], glob: Glob): Slices {
+function* replyMatching(
+  call: Call,
+  kind: CollectionKind,
+  { items, cursor }: ReturnType<Collection["scan"]>,
+  glob: Glob,
+): Slices {
   const { reply } = call;
   const shown: Item[] = [];
-  yield* eachOf(call, all, (item) => glob.matches(item.name) && shown.push(item));
+  yield* eachOf(call, items, (item) => glob.matches(item.name) && shown.push(item));
   reply.array(2);
-  reply.bulk("0");
+  reply.bulk(String(cursor));
   reply.array(kind === "set" ? shown.length : 2 * shown.length);
   yield* eachOf(call, shown, ({ name, value, score }) => {
     reply.bulk(name);

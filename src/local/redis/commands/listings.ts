@@ -6,7 +6,13 @@ import { limits as commandsLimits } from "../../../core/commands/limits.ts";
 import { limits as frameLimits } from "../../protocol/limits.ts";
 import type { BackingService, ScanFailure } from "../../service.ts";
 import { countStored, scanAll } from "../../stored-queries.ts";
-import type { Call, Command, Finish, Run } from "../execution/command.ts";
+import {
+  type Call,
+  type Command,
+  checkPatterns,
+  type Finish,
+  type Run,
+} from "../execution/command.ts";
 import { replyEach, runSlices } from "../execution/slices.ts";
 import { Glob } from "../keyspace/glob.ts";
 import { allKeysLike, estimateKeys, type KeyQuery, listKeys } from "../keyspace/key-listing.ts";
@@ -14,10 +20,8 @@ import { limits } from "../limits.ts";
 import type { Slices } from "../server/client-state.ts";
 
 /** Parses the cursor and options of SCAN or a relative, or refuses the command. */
-export function readScan(
-  { args, reply }: Call,
-  at: number,
-): (KeyQuery & { cursor: number }) | undefined {
+export function readScan(call: Call, at: number): (KeyQuery & { cursor: number }) | undefined {
+  const { args, reply } = call;
   const cursor = args.integer(at);
   if (cursor === undefined || cursor < 0) return void reply.refuse("syntax", "ERR invalid cursor");
   const scan = { cursor, glob: new Glob("*"), count: 10, type: undefined as string | undefined };
@@ -25,6 +29,7 @@ export function readScan(
     const word = index + 1 < args.count ? args.word(index) : "";
     const count = word === "COUNT" ? args.integer(index + 1) : 0;
     if (count === undefined) return void reply.refuse("notInteger");
+    if (word === "MATCH" && !checkPatterns(call, index + 1)) return undefined;
     if (word === "MATCH") scan.glob = new Glob(args.raw(index + 1));
     else if (word === "TYPE" && at === 1) scan.type = args.raw(index + 1).toLowerCase();
     else if (count > 0) scan.count = Math.min(count, frameLimits.listPageMax);
@@ -50,7 +55,9 @@ const scan: Run = (call) => {
   replyKeys(call, page.keys);
 };
 
-function* keysLike({ args, keyspace, reply }: Call): Slices {
+function* keysLike(call: Call): Slices {
+  const { args, keyspace, reply } = call;
+  if (!checkPatterns(call, 1)) return;
   const found = reply.fork();
   let count = 0;
   for (const { keys, position } of allKeysLike(keyspace, new Glob(args.raw(1)))) {
@@ -94,6 +101,10 @@ function scanStored(call: Call, backing: BackingService, finish: Finish): void {
 }
 
 function keysStored(call: Call, backing: BackingService, finish: Finish): void {
+  if (call.args.bytesOf(1) > limits.redisPatternBytesMax) {
+    finish(() => call.reply.refuse("patternTooLong"));
+    return;
+  }
   const query = { glob: new Glob(call.args.raw(1)), type: undefined };
   const keys = new Set<string>();
   let [pages, bytes] = [0, 0];

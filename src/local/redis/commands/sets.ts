@@ -1,4 +1,5 @@
 import { Collection } from "../collections/collection.ts";
+import { KeyTooLarge } from "../collections/indexes.ts";
 import { commitCounted } from "../execution/claims.ts";
 import {
   allKeys,
@@ -16,6 +17,7 @@ import {
   writing,
 } from "../execution/command.ts";
 import { replyEach } from "../execution/slices.ts";
+import { limits } from "../limits.ts";
 import { countItems, onItem, onItems, removalCommand, replyExists, scanItems } from "./items.ts";
 
 const add = writing("set", (call, members) => {
@@ -23,43 +25,85 @@ const add = writing("set", (call, members) => {
   commitCounted(call, members, added.length);
 });
 
-function replyMembers(call: Call, members: readonly string[]): void {
-  call.reply.set(members.length);
-  replyEach(call, members, (member) => call.reply.bulk(member));
-}
+const show = reading("set", (call, members) => {
+  const all = members.all();
+  call.reply.set(all.length);
+  replyEach(call, all, ({ name }) => call.reply.bulk(name), members.source);
+});
 
-const namesOf = (members: Collection) => members.all().map(({ name }) => name);
-
-const show = reading("set", (call, members) => replyMembers(call, namesOf(members)));
 const areMembers = onItems("set", replyExists);
 
-/** Makes a command that combines several sets. A missing key is an empty set. */
-function combining(combine: (sets: Collection[]) => string[]): Run {
+/** Members on the heap. They may take as much memory as the indexes. */
+class Members {
+  readonly names = new Set<string>();
+  bytes = 0;
+  readonly #bytesMax: number;
+
+  constructor({ keyspace }: Call) {
+    this.#bytesMax = keyspace.indexes.bytesMax;
+  }
+
+  addAll(set: Collection): void {
+    for (const { name } of set.all()) {
+      if (this.names.has(name)) continue;
+      this.bytes += name.length + limits.redisResultItemBytes;
+      if (this.bytes > this.#bytesMax) throw new KeyTooLarge();
+      this.names.add(name);
+    }
+  }
+
+  /** Keeps the members that the set has, or those that it lacks. */
+  keep(set: Collection, isShared: boolean): void {
+    const { names } = this;
+    const shared = new Set<string>();
+    if (names.size <= limits.redisLookUpsMax && set.existed) {
+      for (const name of names) if (set.get(name) !== undefined) shared.add(name);
+    } else for (const { name } of set.all()) if (names.has(name)) shared.add(name);
+    for (const name of isShared ? names : shared) {
+      if (isShared && shared.has(name)) continue;
+      names.delete(name);
+      this.bytes -= name.length + limits.redisResultItemBytes;
+    }
+  }
+}
+
+type Combine = (
+  result: Members,
+  keys: readonly string[],
+  open: (key: string) => Collection,
+) => void;
+
+/** Makes a command that combines several sets, one at a time. A missing key is an empty set. */
+function combining(combine: Combine): Run {
   return (call) => {
     const { keys, keyspace, reply } = call;
-    const sets: Collection[] = [];
-    for (const key of keys) {
+    const isWrong = (key: string) => (keyspace.find(key)?.kind ?? "set") !== "set";
+    if ([...new Set(keys)].some(isWrong)) return reply.refuse("wrongType");
+    const result = new Members(call);
+    combine(result, keys, (key) => {
       const slot = keyspace.locate(key);
-      const exists = keyspace.exists(slot);
-      if (exists && slot.kind !== "set") return reply.refuse("wrongType");
-      sets.push(new Collection(keyspace, slot, "set", exists, mayWait(call)));
-    }
-    replyMembers(call, combine(sets));
+      return new Collection(keyspace, slot, "set", keyspace.exists(slot), mayWait(call));
+    });
+    reply.set(result.names.size);
+    replyEach(call, [...result.names], (name) => reply.bulk(name), { bytes: result.bytes });
   };
 }
 
-/** The cost depends only on the smallest set. */
-const intersection = combining((sets) => {
-  const [smallest, ...others] = sets.sort((one, other) => one.count() - other.count());
-  const isInAll = (member: string) => others.every((set) => set.get(member) !== undefined);
-  return namesOf(smallest as Collection).filter(isInAll);
+const intersection = combining((result, keys, open) => {
+  const sizes = [...new Set(keys)].map((key) => ({ key, size: open(key).count() }));
+  for (const [at, { key }] of sizes.sort((one, other) => one.size - other.size).entries()) {
+    if (at === 0) result.addAll(open(key));
+    else result.keep(open(key), true);
+  }
 });
 
-const union = combining((sets) => [...new Set(sets.flatMap(namesOf))]);
+const union = combining((result, keys, open) => {
+  for (const key of new Set(keys)) result.addAll(open(key));
+});
 
-const difference = combining(([first, ...others]) => {
-  const isInNone = (member: string) => others.every((set) => set.get(member) === undefined);
-  return namesOf(first as Collection).filter(isInNone);
+const difference = combining((result, [first, ...others], open) => {
+  result.addAll(open(first as string));
+  for (const key of new Set(others)) result.keep(open(key), false);
 });
 
 export const setCommands: readonly Command[] = [
@@ -72,5 +116,5 @@ export const setCommands: readonly Command[] = [
   { name: "sunion", arity: -2, access: "read", index: "items", keys: allKeys, run: union },
   { name: "sdiff", arity: -2, access: "read", index: "items", keys: allKeys, run: difference },
   { name: "scard", arity: 2, ...readsKey, index: "count", run: countItems("set") },
-  { name: "sscan", arity: -3, ...readsItems, run: scanItems("set") },
+  { name: "sscan", arity: -3, ...readsKey, index: "count", run: scanItems("set") },
 ];

@@ -2,13 +2,14 @@
 
 import type { Value } from "../../../session/record.ts";
 import type { Collection } from "../collections/collection.ts";
-import type { SortedItems } from "../collections/sorted-items.ts";
+import type { Order, Snapshot } from "../collections/collection-index.ts";
 import { commitCounted } from "../execution/claims.ts";
 import {
   type Call,
   type Command,
   commit,
   keyOf,
+  type Piece,
   type Run,
   reading,
   readsItem,
@@ -108,7 +109,7 @@ function addPairs(call: Call, members: Collection, pairs: Scored[], options: Set
 
 /** A range of ranks in ascending order. The end is exclusive. */
 type Span = readonly [start: number, end: number];
-type RangeFinder = (all: SortedItems) => Span;
+type RangeFinder = (all: Order) => Span;
 type By = "rank" | "score" | "lex";
 
 /** Reads the range in arguments 2 and 3, or refuses the command. */
@@ -208,21 +209,25 @@ function range(by?: By, isReversed?: boolean): Run {
       const left = offset < 0 ? 0 : Math.max(0, end - start - offset);
       const length = count < 0 ? left : Math.min(count, left);
       const first = options.isReversed ? end - offset - length : start + offset;
-      const found = all.slice(first, first + length);
-      show(call, options.isReversed ? found.reverse() : found, options.hasScores);
+      show(call, members, all.slice(first, first + length, options.isReversed), options.hasScores);
     })(call);
   };
 }
 
-function show(call: Call, found: readonly Item[], hasScores = false): void {
+function show(call: Call, { source }: Collection, found: Snapshot<Item>, hasScores = false): void {
   const { reply } = call;
   const isFlat = hasScores && !reply.isResp3;
   reply.array(isFlat ? 2 * found.length : found.length);
-  replyEach(call, found, ({ name, score }) => {
-    if (hasScores && reply.isResp3) reply.array(2);
-    reply.bulk(name);
-    if (hasScores) reply.double(scoreText(score));
-  });
+  replyEach(
+    call,
+    found,
+    ({ name, score }) => {
+      if (hasScores && reply.isResp3) reply.array(2);
+      reply.bulk(name);
+      if (hasScores) reply.double(scoreText(score));
+    },
+    source,
+  );
 }
 
 function count(call: Call): void {
@@ -241,8 +246,8 @@ function removeRange(by: By): Run {
     writing("zset", (_, members) => {
       const all = members.sorted();
       const chosen = all.slice(...choose(all));
-      if (call.isQueued || chosen.length <= limits.redisAtOnceMax) remove(call, members, chosen);
-      else runSlices(call, runPieces(call, removalsOf(call, chosen)));
+      if (chosen.length <= limits.redisAtOnceMax) remove(call, members, [...chosen]);
+      else runSlices(call, runPieces(call, roundsOf(call, chosen), call.isQueued), members.source);
     })(call);
   };
 }
@@ -250,6 +255,19 @@ function removeRange(by: By): Run {
 function remove(call: Call, members: Collection, chosen: readonly Item[]): void {
   const removed = chosen.filter(({ name }) => members.remove(name));
   commitCounted(call, members, removed.length);
+}
+
+/** Takes only so many members at a time into the heap. */
+function* roundsOf(call: Call, chosen: Snapshot<Item>): Generator<Piece | undefined> {
+  let [round, bytes] = [[] as Item[], 0];
+  for (const item of chosen) {
+    bytes += item.name.length;
+    if (round.push(item) % limits.redisSliceItems === 0) yield;
+    if (round.length < limits.redisRemovalItems && bytes < limits.redisRemovalBytes) continue;
+    yield* removalsOf(call, round);
+    [round, bytes] = [[], 0];
+  }
+  yield* removalsOf(call, round);
 }
 
 /** A member whose score changes meanwhile stays, as if that write had come afterwards. */
@@ -301,5 +319,5 @@ export const sortedSetCommands: readonly Command[] = [
   { name: "zrevrangebyscore", arity: -4, ...readsItems, run: range("score", true) },
   { name: "zremrangebyscore", arity: 4, ...removesRange, run: removeRange("score") },
   { name: "zremrangebyrank", arity: 4, ...removesRange, run: removeRange("rank") },
-  { name: "zscan", arity: -3, ...readsItems, run: scanItems("zset") },
+  { name: "zscan", arity: -3, ...readsKey, index: "count", run: scanItems("zset") },
 ];

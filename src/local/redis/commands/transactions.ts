@@ -1,4 +1,4 @@
-import type { IndexedItems } from "../collections/indexed-items.ts";
+import type { Index } from "../collections/collection-index.ts";
 import type { IndexNeed } from "../collections/indexes.ts";
 import { childrenOf } from "../collections/pages.ts";
 import {
@@ -6,6 +6,7 @@ import {
   type Call,
   type Command,
   controlsClient,
+  hasRoomForNames,
   mayWait,
   type Run,
 } from "../execution/command.ts";
@@ -13,13 +14,14 @@ import { prepareTransaction } from "../execution/whole.ts";
 import { idOf } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import { attributesOf, type Slot } from "../keyspace/record-layout.ts";
+import { limits } from "../limits.ts";
 
 /** Returns undefined if the key has no pages. */
 function indexOf(
   { keys, indexes }: Keyspace,
   { held, kind }: Slot,
   need: IndexNeed,
-): IndexedItems | undefined {
+): Index | undefined {
   if (held === undefined || kind === undefined || kind === "string") return undefined;
   return childrenOf(keys, held).length > 0 ? indexes.present(held, kind, need) : undefined;
 }
@@ -87,10 +89,14 @@ const discard: Run = ({ client, reply }) => {
 const watch: Run = (call) => {
   const { client, keys, keyspace, reply } = call;
   if (client.transaction !== undefined) return reply.refuse("watchInMulti");
-  for (const key of keys) {
+  if (client.watched.size === 0) client.watchedBytes = 0;
+  const added = keys.filter((key) => !client.watched.has(idOf(keyspace.database, key)));
+  if (!hasRoomForNames(call, client.watchedBytes, added)) return;
+  for (const key of added) {
     const id = idOf(keyspace.database, key);
     if (client.watched.has(id)) continue;
     client.watched.set(id, { keyspace, key, version: versionOf(keyspace, key, mayWait(call)) });
+    client.watchedBytes += key.length + limits.redisNameBytes;
   }
   reply.ok();
 };

@@ -98,13 +98,14 @@ function rangeFrom(first: number, count: number): number[] {
 export function* runPieces(
   call: Pick<Call, "client" | "reply" | "runner">,
   pieces: Pieces,
+  isQueued = false,
 ): Slices {
   const { client, reply } = call;
   const [single, elements] = [reply.fork(), reply.fork()];
   let type = "";
   let sum = 0;
   for (const piece of pieces) {
-    if (piece !== undefined) call.runner.runPiece(piece, client, single);
+    if (piece !== undefined) call.runner.runPiece(piece, client, single, isQueued);
     // A client is blocked while its piece waits, so the next slice finds the reply.
     yield elements.position;
     if (piece === undefined) continue;

@@ -4,7 +4,7 @@ import { refusalOf, resolveThenRun } from "../../resolve-then-run.ts";
 import { runAtomically } from "../../run-atomically.ts";
 import type { BackingService, Lease, SessionService } from "../../service.ts";
 import { Waits } from "../../waits.ts";
-import { IndexPending } from "../collections/indexes.ts";
+import { IndexPending, KeyTooLarge } from "../collections/indexes.ts";
 import { PageMissing, pageGroupsOf } from "../collections/pages.ts";
 import type { Databases } from "../keyspace/databases.ts";
 import { flushesId } from "../keyspace/key-ids.ts";
@@ -42,11 +42,13 @@ import { hasQueuedWrite, lostIds, prepareScript, queuedOf } from "./whole.ts";
 const shownBytesMax = 128;
 const noPages: readonly string[] = [];
 
-/** A command throws one of these before its first write, and then runs again. */
-type Obstacle = PageMissing | IndexPending | LeaseNeeded;
+/** A command throws one of these before its first write, and then runs again or is refused. */
+type Obstacle = PageMissing | IndexPending | LeaseNeeded | KeyTooLarge;
 /** The reason for a wait. A function is a wait of the command's own, which ends with its reply. */
 type Reason = "doubt" | "lease" | PageMissing | IndexPending | ((finish: Finish) => void);
 type Failure = Doubt | "no_lease";
+/** The refusals that end a command's tries. */
+type Limit = "pageMissing" | "keysDoNotFit" | "keyTooLarge";
 
 /**
  * Checks commands and runs them, or queues them for a transaction. A command never waits by itself:
@@ -129,8 +131,15 @@ export class CommandRunner implements Runner {
   }
 
   /** Pieces take no lease for their count: the whole is not atomic, and would hold up other keys. */
-  runPiece({ command, args }: Piece, client: ClientState, reply: ReplyWriter): void {
-    this.#dispatch({ ...this.#call(command, args, client, false, reply), mayClaim: true });
+  runPiece(
+    { command, args }: Piece,
+    client: ClientState,
+    reply: ReplyWriter,
+    isQueued: boolean,
+  ): void {
+    const call = { ...this.#call(command, args, client, isQueued, reply), mayClaim: true };
+    if (isQueued) this.#runAtOnce(call);
+    else this.#dispatch(call);
   }
 
   runQueued(args: Arguments, client: ClientState): void {
@@ -316,7 +325,8 @@ export class CommandRunner implements Runner {
     } else if (obstacle instanceof IndexPending) {
       call.indexWaits += 1;
       this.suspend(call, obstacle);
-    } else this.#fetchPages(call, obstacle);
+    } else if (obstacle instanceof PageMissing) this.#fetchPages(call, obstacle);
+    else this.#refuseAfterWait(call, "keyTooLarge");
   }
 
   /** Pages are retained, so one that is missed twice is nowhere, or there is no room for it. */
@@ -342,13 +352,13 @@ export class CommandRunner implements Runner {
     (this.#needsLease(call) ? leases : isWrite(call.command) ? saves : reads).end(call.startMs);
   }
 
-  #refuseAfterWait(call: Call, failure: Failure | "pageMissing" | "keysDoNotFit"): void {
+  #refuseAfterWait(call: Call, failure: Failure | Limit): void {
     const { command, client, reply } = call;
     this.#endRefusedWait(call);
     // Whatever became of EXEC, its client believes that the transaction has ended.
     client.transaction = undefined;
     if (command.name === "exec") client.watched.clear();
-    if (failure === "pageMissing" || failure === "keysDoNotFit") {
+    if (failure === "pageMissing" || failure === "keysDoNotFit" || failure === "keyTooLarge") {
       reply.refuse(failure);
       return;
     }
@@ -471,7 +481,8 @@ export class CommandRunner implements Runner {
   /** It is too late to wait for the page, but the next try finds it. */
   #refuseAtOnce({ client, reply }: Call, obstacle: Obstacle): void {
     if (obstacle instanceof PageMissing) this.#loader.resolve(obstacle.ids, "linked", () => {});
-    reply.refuse(client.retention?.isBroken ? "keysDoNotFit" : "keyUndeclared");
+    if (obstacle instanceof KeyTooLarge) reply.refuse("keyTooLarge");
+    else reply.refuse(client.retention?.isBroken ? "keysDoNotFit" : "keyUndeclared");
   }
 
   #idsOfTransaction(client: ClientState): string[] {
@@ -517,7 +528,9 @@ function needOf(call: Call, isLeased: boolean): Need {
 }
 
 function isObstacle(thrown: unknown): thrown is Obstacle {
-  return [LeaseNeeded, PageMissing, IndexPending].some((kind) => thrown instanceof kind);
+  return [LeaseNeeded, PageMissing, IndexPending, KeyTooLarge].some(
+    (kind) => thrown instanceof kind,
+  );
 }
 
 function hasArity({ arity }: Command, count: number): boolean {

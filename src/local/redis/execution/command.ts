@@ -64,8 +64,8 @@ export interface Runner {
   runScripted(script: Call, args: Arguments, client: ClientState, keys: ScriptKeys): void;
   /** Returns why a command of the transaction would be refused in the node's present state. */
   refusalOfQueued(exec: Call): Refusal | undefined;
-  /** Runs a piece of a long command like any command, so it may block the client. */
-  runPiece(piece: Piece, client: ClientState, reply: ReplyWriter): void;
+  /** Runs a piece of a long command like any command, so it may block the client unless queued. */
+  runPiece(piece: Piece, client: ClientState, reply: ReplyWriter, isQueued: boolean): void;
   suspend(call: Call, wait: (finish: Finish) => void): void;
 }
 
@@ -97,7 +97,7 @@ export interface Command {
   readonly conditionsAt?: number;
   /** By default all scripts may run it, and read-only scripts if it neither writes nor publishes. */
   readonly inScripts?: "never" | "unlessReadOnly";
-  /** It uses the index of a large collection, for the size only or for the items. */
+  /** It uses all pages of a large collection. With `items` its index must hold them all at once. */
   readonly index?: "count" | "items";
   /** Where it names fields or members, whose pages a transaction loads first; see whole.ts. */
   readonly items?: (args: Arguments) => readonly [first: number, step: number];
@@ -259,6 +259,24 @@ export function commit({ client, reply }: Call, items: Collection, isNew = false
   const refusal = items.commit(client.readSet, isNew, client.retention);
   if (refusal !== undefined) reply.refuse(refusal);
   return refusal === undefined;
+}
+
+/** Returns false if it has refused the command, because one of these patterns is too long. */
+export function checkPatterns({ args, reply }: Call, first: number, end = first + 1): boolean {
+  for (let at = first; at < end; at++) {
+    if (args.bytesOf(at) <= limits.redisPatternBytesMax) continue;
+    reply.refuse("patternTooLong");
+    return false;
+  }
+  return true;
+}
+
+/** Subscriptions and watched keys may each take as much heap as the indexes. It refuses more. */
+export function hasRoomForNames(call: Call, usedBytes: number, names: readonly string[]): boolean {
+  const bytes = names.reduce((sum, name) => sum + name.length + limits.redisNameBytes, usedBytes);
+  const hasRoom = bytes <= call.keyspace.indexes.bytesMax;
+  if (!hasRoom) call.reply.refuse("namesTooMany");
+  return hasRoom;
 }
 
 export function refuseCount({ args, reply }: Pick<Call, "args" | "reply">): void {

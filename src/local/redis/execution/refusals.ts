@@ -38,6 +38,13 @@ export const refusals = {
   keysDoNotFit:
     "OOM the keys of this command do not fit in the memory of this node together; " +
     "raise sessions.bytesMax, or use smaller keys",
+  keyTooLarge:
+    "ERR this key is too large to be read whole with the memory of this node; " +
+    "use SSCAN, HSCAN or ZSCAN, or split the key",
+  patternTooLong: `ERR the pattern exceeds the limit of ${limits.redisPatternBytesMax} bytes`,
+  namesTooMany:
+    "ERR this node has no memory for further subscriptions or watched keys; " +
+    "end some, or give the sidecar more memory",
   replyTooLarge: `ERR the reply exceeds the limit of ${limits.redisReplyBytesMax} bytes; read less at once`,
   tooLarge: `ERR the value with its name and header exceeds the limit of ${protocolLimits.sessionBytesMax} bytes`,
   messageTooLarge: `ERR the message with its channel exceeds the limit of ${protocolLimits.messageBytesMax} bytes`,

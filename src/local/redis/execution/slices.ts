@@ -4,32 +4,53 @@
  * commands.
  */
 
+import type { Snapshot } from "../collections/collection-index.ts";
+import type { Source } from "../collections/loans.ts";
 import { limits } from "../limits.ts";
 import type { Slices } from "../server/client-state.ts";
-import type { Call } from "./command.ts";
+import { type Call, isWrite } from "./command.ts";
 
 const referenceBytes = 8;
 
-/** Runs the first slice now. A transaction or script is atomic, and so runs all of them. */
-export function runSlices({ client, isQueued }: Call, slices: Slices): void {
-  while (!slices.next().done) {
-    if (isQueued) continue;
+/**
+ * Runs the first slice now. A transaction or script is atomic, and so runs all of them. `source` is
+ * what the slices keep in memory.
+ */
+export function runSlices(call: Call, slices: Slices, source?: Source): void {
+  const { client, isQueued, keyspace, reply } = call;
+  if (isQueued) {
+    // Only a command that reads writes a long reply.
+    while (!slices.next().done) if (reply.isOver && !isWrite(call.command)) return;
+  } else if (!slices.next().done) {
     client.slices = slices;
-    return;
+    const disconnect = () => client.connection.drop("does not read");
+    client.endLoan = source && keyspace.indexes.loans.add(source, disconnect);
   }
 }
 
 /** Visits the items of a snapshot. A slice also ends when it has written much. */
-export function* eachOf<T>({ reply }: Call, items: readonly T[], visit: (item: T) => void): Slices {
-  for (let at = 0; ; yield referenceBytes * items.length) {
-    const end = Math.min(items.length, at + limits.redisSliceItems);
-    const positionMax = reply.position + limits.redisSliceBytes;
-    while (at < end && reply.position < positionMax) visit(items[at++] as T);
-    if (at === items.length) return;
+export function* eachOf<T>({ reply }: Call, items: Snapshot<T>, visit: (item: T) => void): Slices {
+  const heldBytes = Array.isArray(items) ? referenceBytes * items.length : 0;
+  let [left, positionMax] = [
+    limits.redisSliceItems as number,
+    reply.position + limits.redisSliceBytes,
+  ];
+  for (const item of items) {
+    if (left === 0 || reply.position >= positionMax || reply.isOver) {
+      yield heldBytes;
+      [left, positionMax] = [limits.redisSliceItems, reply.position + limits.redisSliceBytes];
+    }
+    visit(item);
+    left -= 1;
   }
 }
 
 /** Writes the elements of a reply whose header was written. */
-export function replyEach<T>(call: Call, items: readonly T[], write: (item: T) => void): void {
-  runSlices(call, eachOf(call, items, write));
+export function replyEach<T>(
+  call: Call,
+  items: Snapshot<T>,
+  write: (item: T) => void,
+  source?: Source,
+): void {
+  runSlices(call, eachOf(call, items, write), source);
 }

@@ -37,7 +37,7 @@ export function* queuedOf({
   }
 }
 
-/** Throws `PageMissing` or `IndexPending` unless all commands of the transaction can run. */
+/** Throws an obstacle unless all commands of the transaction can run. */
 export function prepareTransaction(call: Call): void {
   const { keyspace } = call;
   requireKeys(call);

@@ -1,6 +1,7 @@
 import type { SessionService } from "../../service.ts";
 import type { Connection } from "../../socket/connection.ts";
 import { Glob } from "../keyspace/glob.ts";
+import { limits } from "../limits.ts";
 
 /** A subscriber queues messages until its turn. */
 export interface Subscriber {
@@ -12,6 +13,8 @@ type Subscriptions = Map<string, Set<Subscriber>>;
 
 /** The subscriptions of all clients of this node. Names and messages are byte strings. */
 export class Channels {
+  /** The estimated memory of all subscriptions. */
+  bytes = 0;
   readonly #byName: Subscriptions = new Map();
   readonly #byPattern: Subscriptions = new Map();
   readonly #globs = new Map<string, Glob>();
@@ -38,20 +41,20 @@ export class Channels {
     (typeof channel === "string" && this.#byName.get(channel)?.size) || 0;
 
   subscribe(channel: string, subscriber: Subscriber): void {
-    add(this.#byName, channel, subscriber);
+    this.bytes += add(this.#byName, channel, subscriber);
   }
 
   unsubscribe(channel: string, subscriber: Subscriber): void {
-    remove(this.#byName, channel, subscriber);
+    this.bytes -= remove(this.#byName, channel, subscriber);
   }
 
   subscribePattern(pattern: string, subscriber: Subscriber): void {
     this.#globs.set(pattern, new Glob(pattern));
-    add(this.#byPattern, pattern, subscriber);
+    this.bytes += add(this.#byPattern, pattern, subscriber);
   }
 
   unsubscribePattern(pattern: string, subscriber: Subscriber): void {
-    remove(this.#byPattern, pattern, subscriber);
+    this.bytes -= remove(this.#byPattern, pattern, subscriber);
     if (!this.#byPattern.has(pattern)) this.#globs.delete(pattern);
   }
 
@@ -102,14 +105,17 @@ function countIn(value: unknown): number {
   return typeof value === "number" && value === value >>> 0 ? value : 0;
 }
 
-function add(all: Subscriptions, name: string, subscriber: Subscriber): void {
-  const some = all.get(name);
-  if (some === undefined) all.set(name, new Set([subscriber]));
-  else some.add(subscriber);
+/** This and `remove` return the bytes that have come or gone. */
+function add(all: Subscriptions, name: string, subscriber: Subscriber): number {
+  const some = all.get(name) ?? new Set();
+  if (some.has(subscriber)) return 0;
+  all.set(name, some.add(subscriber));
+  return name.length + limits.redisNameBytes;
 }
 
-function remove(all: Subscriptions, name: string, subscriber: Subscriber): void {
+function remove(all: Subscriptions, name: string, subscriber: Subscriber): number {
   const some = all.get(name);
-  some?.delete(subscriber);
-  if (some?.size === 0) all.delete(name);
+  if (!some?.delete(subscriber)) return 0;
+  if (some.size === 0) all.delete(name);
+  return name.length + limits.redisNameBytes;
 }

@@ -47,6 +47,8 @@ export interface ClientState extends Subscriber {
   writes: { readonly since: Mark; wasAwaited: boolean } | undefined;
   /** The watched keys by id. */
   readonly watched: Map<string, Watch>;
+  /** Their estimated memory, if there are any. */
+  watchedBytes: number;
   readonly readSet: ReadSet;
   readonly channels: Set<string>;
   readonly patterns: Set<string>;
@@ -60,4 +62,6 @@ export interface ClientState extends Subscriber {
   retention: Retention | undefined;
   /** The remaining slices of a long command. Later commands wait for them. */
   slices: Slices | undefined;
+  /** Says that the slices no longer need their source; see loans.ts. */
+  endLoan: (() => void) | undefined;
 }

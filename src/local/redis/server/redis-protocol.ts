@@ -43,12 +43,14 @@ export class RedisProtocol implements Protocol, ClientState {
   sharedLease: ClientState["sharedLease"];
   retention: ClientState["retention"];
   slices: Slices | undefined;
+  endLoan: ClientState["endLoan"];
   name = "";
   database = 0;
   isResp3 = false;
   transaction: Transaction | undefined;
   writes: ClientState["writes"];
   readonly watched = new Map<string, Watch>();
+  watchedBytes = 0;
   readonly readSet: ReadSet;
   readonly channels = new Set<string>();
   readonly patterns = new Set<string>();
@@ -136,7 +138,7 @@ export class RedisProtocol implements Protocol, ClientState {
 
   release(): void {
     this.retention?.release();
-    this.slices?.return();
+    this.endLoan?.();
     endSubscriptions(this, this.#context.channels);
     this.logins?.delete(this.connection);
   }
@@ -146,7 +148,8 @@ export class RedisProtocol implements Protocol, ClientState {
     const next = slices.next();
     const before = this.#sliceBytes;
     this.#sliceBytes = next.done ? 0 : next.value;
-    if (next.done) this.slices = this.#command = undefined;
+    if (next.done) this.endLoan?.();
+    if (next.done) this.slices = this.endLoan = this.#command = undefined;
     else if (next.value > before) this.#context.connections.grew(next.value - before);
     return socketLimits.localRequestsPerTurnMax;
   }

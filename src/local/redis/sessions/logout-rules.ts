@@ -11,6 +11,7 @@
  */
 import { Glob } from "../keyspace/glob.ts";
 import type { Change } from "../keyspace/record-layout.ts";
+import { limits } from "../limits.ts";
 import { importNotePrefix } from "./key-patterns.ts";
 import { type LogoutRule, libraries, type SessionLibrary, springKeys } from "./libraries.ts";
 
@@ -52,11 +53,19 @@ function formOf({ key }: SessionLibrary): { source: string; rule: LogoutRule } |
 }
 
 /** Anchored patterns share one `^`, so that they are not tried at every position of a key. */
-function anyOf(patterns: readonly ({ readonly source: string } | undefined)[]): RegExp {
+function anyOf(
+  patterns: readonly ({ readonly source: string } | undefined)[],
+): Pick<RegExp, "test"> {
   const sources = patterns.flatMap((each) => each?.source ?? []);
   const anchored = sources.flatMap((source) => (source.startsWith("^") ? source.slice(1) : []));
   const others = sources.filter((source) => !source.startsWith("^"));
-  return new RegExp([`^(?:${anchored.join("|") || "(?!)"})`, ...others].join("|"));
+  const any = new RegExp([`^(?:${anchored.join("|") || "(?!)"})`, ...others].join("|"));
+  return { test: (key) => mayBeOfLibrary(key) && any.test(key) };
+}
+
+/** Some patterns take quadratic time, so long keys are not tried. */
+function mayBeOfLibrary(key: string): boolean {
+  return key.length <= limits.redisLibraryKeyCharsMax;
 }
 
 function quoted(text: string): string {
@@ -64,7 +73,7 @@ function quoted(text: string): string {
 }
 
 function defaultMatchOf(key: string): RuleMatch | undefined {
-  const groups = firstRule.exec(key) ?? [];
+  const groups = (mayBeOfLibrary(key) && firstRule.exec(key)) || [];
   for (let at = 1; at < groups.length; at++) {
     const prefix = groups[at];
     if (prefix === undefined) continue;

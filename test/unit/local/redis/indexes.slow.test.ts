@@ -15,9 +15,8 @@ const scored = (count: number) => members(count).flatMap((member, at) => [at, me
 const itemsOf = (reply: RedisReply) => (typeof reply === "string" ? reply : reply?.items);
 
 // 200 items make about 70 pages.
-beforeEach(() =>
-  useLimits({ attributesPerSessionMax: 8, redisPageItemsMax: 4, redisSlicePages: 8 }),
-);
+const smallPages = { attributesPerSessionMax: 8, redisPageItemsMax: 4, redisSlicePages: 8 };
+beforeEach(() => useLimits(smallPages));
 
 /** The most records that a node has looked up in one turn meanwhile, and how many in all. */
 async function lookUps(t: TestContext, { service }: Side, work: () => Promise<unknown>) {
@@ -190,6 +189,7 @@ test("an index is not used once the cache of a backing store is stale", async (t
 });
 
 test("indexes keep within their memory, and one that is too large displaces no other", async (t) => {
+  useLimits({ ...smallPages, redisIndexPartBytes: 0, redisIndexMarkBytes: 0 });
   const indexBytesMax = 60_000;
   const { sides, one } = virtualRedis(t, { isLocal: true, indexBytesMax });
   const { counters, databases } = sides[0].server;
@@ -203,8 +203,8 @@ test("indexes keep within their memory, and one that is too large displaces no o
     builds.push(counters.indexesBuilt - before);
     assert(databases.indexes.bytes <= indexBytesMax);
   }
-  assert.deepEqual(builds, [1, 1, 1, 0, 1, 1, 0, 1]);
-  assert.equal(counters.indexesEvicted, 4);
+  assert.deepEqual(builds, [1, 1, 1, 0, 0, 1, 0, 1]);
+  assert.equal(counters.indexesEvicted, 3);
 });
 
 test("an emptied collection is searched for items once", async (t) => {
