@@ -46,7 +46,7 @@ const groups: Readonly<Record<string, string>> = {
     local x = missing
     leaked = 1
     redis = nil
-    return os
+    return io
     return { (pcall(function() return io end)), (pcall(function() return debug end)), (pcall(function() return require end)) }
     redis.setresp(4)
     redis.sha1hex()
@@ -151,6 +151,7 @@ test("the script commands get the same replies as in Redis", {
     ["SCRIPT", "LOAD", read],
     ["SCRIPT", "EXISTS", sha, "0".repeat(40), sha.toUpperCase()],
     ["EVAL_RO", write, "1", "k"],
+    ["EVAL_RO", "return redis.call('object', 'encoding', KEYS[1])", "1", "k"],
     ["EVAL", `#!lua flags=no-writes\n${write}`, "1", "k"],
     ["EVAL", `#!lua flags=allow-oom\n${write}`, "1", "k"],
     ["EVAL", "#!js\nreturn 1", "0"],
@@ -173,4 +174,16 @@ test("the script commands get the same replies as in Redis", {
   ]) {
     assert.deepEqual(await ours.ask(...command), await model.ask(...command), command.join(" "));
   }
+});
+
+test("scripts have Valkey's `server` and `os.clock`, and nothing else of `os`", async (t) => {
+  const { server } = await serveRedis(t);
+  const ours = await RedisClient.connect(server.path);
+  t.after(() => ours.close());
+  const script = `local start, names = os.clock(), {}
+    for name in pairs(os) do names[#names + 1] = name end
+    while os.clock() == start do end
+    return { server.call("incr", KEYS[1]), server == redis, os.clock() > start, unpack(names) }`;
+  const items = [":1", ":1", ":1", "clock"];
+  assert.deepEqual(await ours.ask("EVAL", script, "1", "n"), { type: "*", items });
 });

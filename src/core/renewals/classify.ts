@@ -85,6 +85,9 @@ function keepsValues(
   if (keeps !== "all" && record.count !== attributes.length) return false;
   const others = accessName ? attributes.filter(({ name }) => name !== accessName) : attributes;
   if (others.length > 0 && !record.holds(others)) return false;
+  // A deferred value would replace the stored one, unless this write follows it.
+  const deferred = parts.renewals.of(record)?.access;
+  if (deferred && others.some(({ name }) => name === deferred.name)) return false;
   const hasValue = others.some(({ value }) => value !== undefined);
   return !hasValue || parts.stability.isStable(record, now.monotonicMs);
 }

@@ -156,6 +156,20 @@ for (const savedAgoMs of [50, 5_000]) {
   });
 }
 
+for (const side of ["one", "two"] as const) {
+  test(`an access time that node ${side} sets back wins against a deferred one`, async (t) => {
+    const site = await withSessions(t);
+    const { cluster, one, two } = site;
+    await one("HSET", spring, "lastAccessedTime", 11_000);
+    cluster.advance(2);
+    await site[side]("HSET", spring, "lastAccessedTime", 1000);
+    assert.equal(await site[side]("HGET", spring, "lastAccessedTime"), "1000");
+    cluster.advance(2_000);
+    for (const ask of [one, two])
+      assert.equal(await ask("HGET", spring, "lastAccessedTime"), "1000");
+  });
+}
+
 test("a deferred access time is not written into a recreated hash", async (t) => {
   const { cluster, one, two } = await withSessions(t);
   await one("HSET", spring, "lastAccessedTime", 11_000);

@@ -81,7 +81,6 @@ export const channelCommands: readonly Command[] = [
     name: "pubsub",
     arity: -2,
     access: "none",
-    inScripts: "unlessReadOnly",
     subcommands: ["numsub"],
     run: pubsub,
   },

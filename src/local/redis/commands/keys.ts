@@ -99,7 +99,6 @@ export const keyCommands: readonly Command[] = [
     name: "object",
     arity: 3,
     access: "read",
-    inScripts: "unlessReadOnly",
     subcommands: ["encoding"],
     keys: [2, 2, 1],
     run: object,

@@ -96,7 +96,7 @@ export interface Command {
   /** It needs a lease if this argument or a later one is a condition, such as NX. */
   readonly conditionsAt?: number;
   /** By default all scripts may run it, and read-only scripts if it neither writes nor publishes. */
-  readonly inScripts?: "never" | "unlessReadOnly";
+  readonly inScripts?: "never";
   /** It uses all pages of a large collection. With `items` its index must hold them all at once. */
   readonly index?: "count" | "items";
   /** Where it names fields or members, whose pages a transaction loads first; see whole.ts. */

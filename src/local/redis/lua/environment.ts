@@ -92,6 +92,8 @@ pick(_G, [[assert collectgarbage error gcinfo getmetatable ipairs next pairs raw
 globals.coroutine = pick(coroutine, "create resume running status wrap yield", {})
 globals.table = pick(table, "concat foreach foreachi getn insert maxn remove sort", {})
 globals.string = pick(string, "byte char find format gfind gmatch gsub len lower match rep reverse sub upper", {})
+-- Valkey has these two.
+globals.server, globals.os = redis, { clock = function() return host.microseconds() / 1e6 end }
 globals._G, globals._VERSION = visible, "Lua 5.1"
 getmetatable("").__index = globals.string
 

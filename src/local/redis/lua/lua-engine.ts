@@ -106,6 +106,7 @@ export class LuaEngine {
         this.#isResp3 = vm.api.lua_toboolean(state, 1) !== 0;
         return null;
       },
+      microseconds: () => BigInt(Math.round(processorMs() * 1_000)),
       sha1: (state) => shaOf(vm.stringAt(state, 1)),
       translate: (state) => {
         const source = vm.stringAt(state, 1);

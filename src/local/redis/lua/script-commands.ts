@@ -11,19 +11,11 @@ import { ScriptKeys } from "./script-keys.ts";
 export type RunCommand = (words: readonly string[], isResp3?: boolean) => Reply;
 
 /** Returns why a script may not run this command, in Redis' words. */
-function faultOf(
-  command: Command | undefined,
-  name: string,
-  isReadOnly: boolean,
-): string | undefined {
+function faultOf(command: Command | undefined, isReadOnly: boolean): string | undefined {
   if (command?.inScripts === "never") return "ERR This Redis command is not allowed from script";
-  if (!isReadOnly) return undefined;
-  // These reads are unsupported, and their error should say that instead of calling them writes.
-  const isRead =
-    command === undefined
-      ? /^z(?:mscore|rank|revrank)$/.test(name)
-      : command.inScripts === undefined && !hasEffect(command);
-  return isRead ? undefined : "ERR Write commands are not allowed from read-only scripts.";
+  // The runner refuses an unknown command, and tells the operator.
+  if (!isReadOnly || command === undefined || !hasEffect(command)) return undefined;
+  return "ERR Write commands are not allowed from read-only scripts.";
 }
 
 /** `keyArguments` are the keys that the script will use without declaring them, as byte strings. */
@@ -40,7 +32,7 @@ export function commandsFor(
   return (words, isResp3 = false) => {
     const name = (words[0] ?? "").toLowerCase();
     const args = Arguments.of(words);
-    const fault = faultOf(call.runner.find(args), name, isReadOnly);
+    const fault = faultOf(call.runner.find(args), isReadOnly);
     if (fault !== undefined) return errorReply(fault);
     const { position } = reply;
     client.isResp3 = reply.isResp3 = isResp3;
