@@ -16,17 +16,24 @@ import {
   reservedPrefix,
   treePrefix,
 } from "./redis/keyspace/key-ids.ts";
+import { listIn } from "./redis/keyspace/list-value.ts";
 import {
   databaseMark,
   isSet,
   keyName,
+  kindNames,
   stringName,
   valueIn,
 } from "./redis/keyspace/record-layout.ts";
 import { rawOf } from "./redis/keyspace/stored-value.ts";
+import { isKeyRing } from "./redis/sessions/list-uses.ts";
 import { isLock } from "./redis/sessions/lock-keys.ts";
 import { LogoutRules } from "./redis/sessions/logout-rules.ts";
-import { isProbableIndex, isProbableSession } from "./redis/sessions/session-signs.ts";
+import {
+  isProbableIndex,
+  isProbableList,
+  isProbableSession,
+} from "./redis/sessions/session-signs.ts";
 
 /** `evictLast` has patterns of keys and ids in the syntax of `KEYS`. */
 export function classifier(options: {
@@ -40,10 +47,13 @@ export function classifier(options: {
   function ofKey(record: StoredRecord, key: string, database: number): EvictionClass {
     if (isNamed(key)) return "kept";
     if (isLock(record)) return "lock";
+    const isList = record.has(kindNames.list);
+    if (isList && isKeyRing(key, rawOf(listIn(record, 1)[0] ?? ""))) return "kept";
     // A set is an index of sessions. It may never be read until a user logs out everywhere.
     if (rules.belongsToSessions(key)) return isSet(record) ? "kept" : "session";
     const isProbable =
       isProbableSession(key, record, rules) ||
+      (isList && isProbableList(key, record, rules)) ||
       (!record.has(stringName) && isProbableIndex(key, record, rules));
     return isProbable ? "probable" : database % databaseCount;
   }

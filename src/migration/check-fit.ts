@@ -2,7 +2,7 @@
 
 import { databaseCount } from "../local/redis/keyspace/key-ids.ts";
 import { reasonOf } from "../redis-connector/connector.ts";
-import { type MissingCommand, missingCommands } from "./command-usage.ts";
+import { type MissingCommand, missingCommands, queueUse } from "./command-usage.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { type InspectedKey, inspectKeys, tooLarge } from "./key-inspection.ts";
 import { limits } from "./limits.ts";
@@ -43,6 +43,8 @@ export async function checkFit(
       (reports) => (reports.join().includes("cmdstat_") ? missingCommands(reports) : "it has none"),
       reasonOf,
     );
+    // Without statistics, any list may have a worker.
+    const hasWorkers = typeof missing === "string" || missing.some(({ use }) => use === queueUse);
     const groups = new Map<string, KeyGroup>();
     let seen = 0;
     const unknown = new UnprotectedKeys();
@@ -50,7 +52,12 @@ export async function checkFit(
       for (const connection of await redis.primaries(number)) {
         // With this, Redis 7.2 and later do not count these reads for their eviction order.
         await connection.call("CLIENT", "NO-TOUCH", "ON").catch(() => {});
-        const place = { connection, database: number, prefixOfNotes: prefixOfNotes(redis, number) };
+        const place = {
+          connection,
+          database: number,
+          prefixOfNotes: prefixOfNotes(redis, number),
+          hasWorkers,
+        };
         for await (const keys of inspectKeys(place, pattern)) {
           addTo(groups, number, keys);
           unknown.add(keys);

@@ -12,12 +12,12 @@ const nonAppCommands = [
   /^(?:command\|.*|pubsub\|shard.*|script\|debug|.*\|help)$/,
 ];
 
+export const queueUse = "lists, as in job queues";
+
 /** The first match describes what apps use a command for. */
 const uses: readonly (readonly [RegExp, string])[] = [
-  [
-    /^(?:b?[lr]m?pop|[lr]push|b?lmove|b?rpoplpush|l(?:len|range|index|insert|pos|rem|set|trim))/,
-    "lists, as in job queues",
-  ],
+  [/^b?(?:[lr]m?pop|lmove)/, queueUse],
+  [/^l(?:insert|pos|set)$/, "places within lists"],
   [/^client\|(?:tracking|caching|getredir)/, "caches in clients"],
   [/^x/, "streams"],
   [/bit/, "bitmaps"],

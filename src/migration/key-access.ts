@@ -1,6 +1,8 @@
 import { createHash } from "node:crypto";
 import type { Redis } from "ioredis";
+import { fitsList } from "../local/redis/keyspace/list-value.ts";
 import { limits as redisLimits } from "../local/redis/limits.ts";
+import { isQueueName } from "../local/redis/sessions/list-uses.ts";
 import { reasonOf, redirectOf } from "../redis-connector/connector.ts";
 import { type Host, nameOf } from "../redis-connector/engine-url.ts";
 import type { Endpoint } from "./endpoint.ts";
@@ -14,6 +16,8 @@ const kinds = {
   hash: { read: ["HGETALL"], add: "HSET", remove: "HDEL" },
   set: { read: ["SMEMBERS"], add: "SADD", remove: "SREM" },
   zset: { read: ["ZRANGE", "0", "-1", "WITHSCORES"], add: "ZADD", remove: "ZREM" },
+  // One item more than fits shows that a list is too long, without reading a whole queue.
+  list: { read: ["LRANGE", "0", String(redisLimits.redisListItemsMax)], add: "RPUSH" },
 } as const;
 
 export type Command = [name: string, ...words: (string | Buffer)[]];
@@ -21,7 +25,7 @@ export type Command = [name: string, ...words: (string | Buffer)[]];
 /** All strings are latin1, with one character per byte. */
 export interface Content extends Version {
   readonly type: keyof typeof kinds | "string";
-  /** Fields or members with their values. A string is one item without a name. */
+  /** Fields or members with their values. A string is one item without a name, and a list has its indexes as names. */
   readonly items: ReadonlyMap<string, string>;
 }
 
@@ -70,12 +74,14 @@ export class KeyAccess {
       ];
     });
     const replies = await this.#endpoint.serialized(() => this.ask(commands));
-    const contents = types.map((type) => {
+    const contents = types.map((type, at) => {
       if (type === "msgpack") return new NotMoved("of the native socket; export those to a file");
       if (!isMovable(type)) return type === "none" ? undefined : new NotMoved(`of type ${type}`);
       const [value, leftMs] = replies.splice(0, 2) as [Buffer | Buffer[] | null, number];
       const texts = [value ?? []].flat().map((bytes) => bytes.toString("latin1"));
       if (texts.length === 0 || leftMs === -2) throw new Conflict();
+      const obstacle = type === "list" ? this.#listObstacle(keys[at] as Buffer, texts) : undefined;
+      if (obstacle !== undefined) return obstacle;
       const items = itemsOf(type, texts);
       const endMs = leftMs < 0 ? Number.POSITIVE_INFINITY : Date.now() + leftMs;
       return { type, items, endMs, digest: digestOf(type, items) };
@@ -85,6 +91,14 @@ export class KeyAccess {
         ? new NotMoved(`with ${expiringFields}, which a sidecar would keep for ever`)
         : content;
     return await Promise.all(contents.map(check));
+  }
+
+  /** Whatever list a sidecar holds can be exported. */
+  #listObstacle(key: Buffer, items: readonly string[]): NotMoved | undefined {
+    if (this.#endpoint.isSidecar) return undefined;
+    if (isQueueName(key.toString())) return new NotMoved("of a job queue");
+    const bytes = items.reduce((sum, { length }) => sum + length, 0);
+    return fitsList(items.length, bytes) ? undefined : new NotMoved("with a list that is too long");
   }
 
   async #hasFieldTtls(key: Buffer, content: Content | NotMoved | undefined): Promise<boolean> {
@@ -111,13 +125,14 @@ export class KeyAccess {
 
   /**
    * Applies the changes in one transaction, and returns the keys that the server has refused. A
-   * collection is changed in place, because a sidecar treats the deletion of a session as a logout.
+   * hash or set is changed in place, because a sidecar treats the deletion of a session as a logout.
    */
   async write(changes: readonly Change[]): Promise<Map<Buffer, NotMoved>> {
     const refused = new Map<Buffer, NotMoved>();
     if (changes.length === 0) return refused;
     const commands = changes.flatMap(({ key, before, after }): Command[] => {
-      const isReplaced = before !== undefined && before.type !== after?.type;
+      const isOtherList = after?.type === "list" && before?.digest !== after.digest;
+      const isReplaced = before !== undefined && (before.type !== after?.type || isOtherList);
       const writes = after ? changesOf(key, isReplaced ? undefined : before, after) : [];
       return isReplaced ? [["DEL", key], ...writes] : writes;
     });
@@ -181,6 +196,7 @@ function isMovable(type: string): type is Content["type"] {
 function itemsOf(type: Content["type"], texts: string[]): Map<string, string> {
   if (type === "string") return new Map([["", texts[0] ?? ""]]);
   if (type === "set") return new Map(texts.map((member) => [member, ""]));
+  if (type === "list") return new Map(texts.map((item, at) => [String(at), item]));
   const items = new Map<string, string>();
   for (let at = 0; at < texts.length; at += 2) {
     const value = texts[at + 1] as string;
@@ -209,9 +225,9 @@ function changesOf(key: Buffer, before: Content | undefined, after: Content): Co
     }
   };
   const changed = [...items].filter(([name, value]) => before?.items.get(name) !== value);
-  if (type === "string")
+  if (type === "string" || type === "list")
     inParts(
-      "SET",
+      type === "list" ? kinds.list.add : "SET",
       changed.map(([, value]) => [value]),
     );
   else {

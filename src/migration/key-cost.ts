@@ -1,6 +1,7 @@
 /** Predicts how much memory a key takes in a sidecar, and whether it can be imported. */
 import { attributeBytes, chargeOf } from "../core/store/stored-record.ts";
 import { idOf, keyOfBytes, prefixesOf } from "../local/redis/keyspace/key-ids.ts";
+import { fitsList, listHeaderBytes } from "../local/redis/keyspace/list-value.ts";
 import {
   databaseMark,
   hashedPrefix,
@@ -39,12 +40,14 @@ export class KeyCost {
     this.#kind = kind;
     if (this.#id.startsWith(prefixesOf(database)[1])) this.#addAttribute(keyName, key.length);
     else if (database === 0) this.#addAttribute(databaseMark.name, 0);
-    if (kind === "set" || kind === "zset") this.#addAttribute(kindNames[kind], 1);
+    if (kind !== "string" && kind !== "hash") this.#addAttribute(kindNames[kind], 1);
+    if (kind === "list") this.#addAttribute(stringName, listHeaderBytes);
   }
 
-  /** A string is one item without a name, and a member of a set has no value. */
+  /** A string is one item without a name, a member of a set has no value, and an item of a list no name. */
   add(item: string, valueBytes: number): this {
     const kind = this.#kind;
+    if (kind === "list") return this.#addToList(valueBytes);
     const name = kind === "string" ? stringName : nameOfItem(kind, item);
     const isHashed = kind !== "string" && name.startsWith(hashedPrefix);
     const packed = valueBytes + (isHashed ? `${item.length}:`.length + item.length : 0);
@@ -67,6 +70,7 @@ export class KeyCost {
 
   /** Whether a sidecar would refuse one of the items, or the transaction that writes them all. */
   get isTooLarge(): boolean {
+    if (this.#kind === "list") return !fitsList(this.#items, this.#itemBytes);
     // One command may delete a key of another type, and one sets the TTL.
     const commands = Math.ceil(this.#items / limits.migrationItemsPerCommandMax) + 2;
     const commandBytes =
@@ -77,6 +81,13 @@ export class KeyCost {
     );
   }
 
+  #addToList(valueBytes: number): this {
+    this.#items += 1;
+    this.#itemBytes += valueBytes;
+    this.#textBytes += valueBytes + headerBytesOf(textTag(valueBytes));
+    return this;
+  }
+
   #addAttribute(name: string, valueBytes: number): void {
     this.#attributes += 1;
     this.#textBytes += Buffer.byteLength(name) + valueBytes;
@@ -84,7 +95,7 @@ export class KeyCost {
 
   /** Items that do not fit in the key's record fill a trie level by level; see pages.ts. */
   #pages(): number {
-    if (this.#items <= 1) return 0;
+    if (this.#items <= 1 || this.#kind === "list") return 0;
     const mean = this.#itemBytes / this.#items;
     const fitting = (items: number, bytes: number) => Math.min(items, Math.ceil(bytes / mean));
     const { attributesPerSessionMax, sessionBytesMax } = protocolLimits;

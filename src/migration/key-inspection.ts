@@ -2,6 +2,7 @@
 import type { Redis } from "ioredis";
 import type { Kind } from "../local/redis/keyspace/record-layout.ts";
 import { prefixOf } from "../local/redis/sessions/key-patterns.ts";
+import { isKeyRing, isQueueName } from "../local/redis/sessions/list-uses.ts";
 import { expiringFields, hasExpiringFields } from "./field-ttls.ts";
 import { KeyCost } from "./key-cost.ts";
 import { limits } from "./limits.ts";
@@ -12,9 +13,9 @@ export interface InspectedKey {
   /** The prefix reveals no part of an id. */
   readonly prefix: string;
   readonly type: string;
-  /** The memory in a sidecar, including the import's note. It is 0 if the key cannot be moved. */
+  /** The memory in a sidecar, including the import's note. It is 0 if an import skips the key. */
   readonly bytes: number;
-  /** The reason why the key cannot be moved, if there is one. */
+  /** The reason why the key must stay on Redis, if there is one. */
   readonly obstacle: string | undefined;
 }
 
@@ -24,6 +25,8 @@ export interface Place {
   readonly connection: Redis;
   readonly database: number;
   readonly prefixOfNotes: string;
+  /** Whether apps take items from lists of this server, as the workers of a queue do. */
+  readonly hasWorkers: boolean;
 }
 
 /** The scan command of each type, and the number of reply elements per item. */
@@ -52,8 +55,10 @@ async function inspectKey(place: Place, key: Buffer): Promise<InspectedKey[]> {
   try {
     const cost = new KeyCost(database, key.toString("latin1"), type);
     const obstacle = await measure(connection, key, type, cost);
-    const bytes = obstacle === undefined ? cost.bytes + noteBytes(prefixOfNotes, key) : 0;
-    return [{ ...found, bytes, obstacle }];
+    if (obstacle !== undefined) return [{ ...found, bytes: 0, obstacle }];
+    const bytes = cost.bytes + noteBytes(prefixOfNotes, key);
+    const isSuspect = type === "list" && (await mayBeQueue(place, key));
+    return [{ ...found, bytes, obstacle: isSuspect ? "a list that may be a queue" : undefined }];
   } catch (error) {
     if (String(error).includes("WRONGTYPE")) return [];
     throw error;
@@ -61,7 +66,7 @@ async function inspectKey(place: Place, key: Buffer): Promise<InspectedKey[]> {
 }
 
 function isKind(type: string): type is Kind {
-  return type === "string" || Object.hasOwn(scans, type);
+  return type === "string" || type === "list" || Object.hasOwn(scans, type);
 }
 
 /** Adds the key's items to `cost`, up to the first obstacle, which it returns. */
@@ -69,6 +74,7 @@ async function measure(connection: Redis, key: Buffer, type: Kind, cost: KeyCost
   if (type === "string") {
     return cost.add("", await connection.strlen(key)).isTooLarge ? tooLarge : undefined;
   }
+  if (type === "list") return await measureList(connection, key, cost);
   const [command, words] = scans[type];
   let cursor = "0";
   do {
@@ -83,4 +89,20 @@ async function measure(connection: Redis, key: Buffer, type: Kind, cost: KeyCost
     if (type === "hash" && (await hasExpiringFields(connection, key, names))) return expiringFields;
   } while (cursor !== "0");
   return undefined;
+}
+
+async function measureList(connection: Redis, key: Buffer, cost: KeyCost) {
+  if (isQueueName(key.toString())) return "a job queue";
+  for (let first = 0; ; first += limits.checkBatchItems) {
+    const items = await connection.lrangeBuffer(key, first, first + limits.checkBatchItems - 1);
+    for (const { length } of items) cost.add("", length);
+    if (cost.isTooLarge) return "a list that is too long";
+    if (items.length < limits.checkBatchItems) return undefined;
+  }
+}
+
+/** Redis does not say which lists are popped. A queue has no TTL, since jobs would expire with it. */
+async function mayBeQueue({ connection, hasWorkers }: Place, key: Buffer): Promise<boolean> {
+  if (!hasWorkers || (await connection.pttl(key)) !== -1) return false;
+  return !isKeyRing(key.toString(), (await connection.lindex(key, 0)) ?? "");
 }

@@ -1,4 +1,5 @@
 import { patternOf } from "../local/redis/sessions/key-patterns.ts";
+import { isKeyRing } from "../local/redis/sessions/list-uses.ts";
 import { LogoutRules } from "../local/redis/sessions/logout-rules.ts";
 import { isIndexName, mayNameSession } from "../local/redis/sessions/session-signs.ts";
 import type { InspectedKey } from "./key-inspection.ts";
@@ -20,6 +21,7 @@ export class UnprotectedKeys {
     for (const { key, type, obstacle } of keys) {
       if (obstacle !== undefined || this.#rules.belongsToSessions(key)) continue;
       if (type !== "string" && isIndexName(key, type !== "hash")) continue;
+      if (type === "list" && isKeyRing(key, "")) continue;
       const pattern = patternOf(key);
       const counted = this.#all.get(pattern) ?? { pattern, keys: 0, hasRandomIds: false };
       counted.keys += 1;

@@ -19,6 +19,9 @@ const conversations: readonly (readonly (readonly string[])[])[] = [
   ],
   [
     ["HSET", "h", "f", "1", "g", "x"],
+    ["RPUSH", "l", "a", "b", "a"],
+    ["LREM", "l", "-1", "a"],
+    ["LRANGE", "l", "0", "-1"],
     ["HINCRBY", "h", "f", "-9"],
     ["HGETALL", "h"],
     ["TTL", "h"],

@@ -86,6 +86,11 @@ const commands: readonly fc.Arbitrary<Command>[] = [
     word("0", "1", "-2", "-9"),
     word("-1", "-3", "0"),
   ),
+  command(word("LPUSH", "RPUSH", "LPUSHX", "RPUSHX"), key, value, value),
+  command(word("LRANGE", "LTRIM"), key, offset, offset),
+  command("LREM", key, offset, value),
+  command("LINDEX", key, offset),
+  command("LLEN", key),
   command("NONE", key, word("x")),
 ];
 
@@ -148,7 +153,11 @@ const longCommands: readonly fc.Arbitrary<Command>[] = [
   command("ZCARD", "z"),
   command(word("SMEMBERS", "SCARD"), "s"),
   command(word("HGETALL", "HVALS", "HLEN"), "h"),
-  command(word("EXISTS", "DEL"), word("z", "s", "h")),
+  listing(command(word("LPUSH", "RPUSH"), "l"), fc.oneof(member, value)),
+  command(word("LRANGE", "LRANGE", "LTRIM"), "l", place, place),
+  command("LREM", "l", word("0", "1", "2", "-1", "-2"), value),
+  command("LINDEX", "l", place),
+  command(word("EXISTS", "DEL"), word("z", "s", "h", "l")),
   command("KEYS", word("*", "1*")),
   command("DBSIZE"),
 ];
@@ -199,6 +208,8 @@ for (const version of ["2", "3"]) {
           for (const one of all) {
             const [expected, actual] = [await model.ask(...one), await ours.ask(...one)];
             assert.deepEqual(comparable(one, actual), comparable(one, expected), one.join(" "));
+            // Redis counts a key whose end was in the past until something looks at it.
+            if (one.includes("EXAT")) await model.ask("EXISTS", one[1] as string);
           }
         },
       ),

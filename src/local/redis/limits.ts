@@ -101,6 +101,9 @@ export const limits = {
   /** A page of a large collection takes no new item once it has so many, or so many bytes. */
   redisPageItemsMax: 32,
   redisPageBytesMax: 32_768,
+  /** A list is one value, so its items and their headers have to fit one record. */
+  redisListItemsMax: 1_024,
+  redisListBytesMax: 786_432,
   /** How often one command waits for evicted pages, and for indexes. */
   redisPageFetchesMax: 32,
   redisIndexWaitsMax: 8,

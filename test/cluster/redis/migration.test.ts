@@ -7,6 +7,7 @@ import { type AddressInfo, connect } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { createSecureContext, createServer } from "node:tls";
+import { limits } from "../../support/limits.ts";
 import { freeTcpPort } from "../../support/processes/free-port.ts";
 import { binPath, eventually } from "../../support/processes/sidecar-process.ts";
 import { each, startRedis, startSidecar } from "../../support/redis/migration-site.ts";
@@ -32,7 +33,12 @@ test("keys move in, follow changes and logouts, and move back", { skip }, async 
     "SET sess:out 1",
     "SET \xac\xed \xff",
   );
-  await each(redis, `HSET ${spring} creationTime 1 old 1`, `EXPIRE ${spring} 600`, "RPUSH jobs 1");
+  await each(
+    redis,
+    `HSET ${spring} creationTime 1 old 1`,
+    `EXPIRE ${spring} 600`,
+    "RPUSH queue:a 1",
+  );
   await each(
     redis,
     "SADD index a b",
@@ -45,7 +51,7 @@ test("keys move in, follow changes and logouts, and move back", { skip }, async 
   assert.equal(
     await run("import", url),
     "1 copied 8 keys, removed 0, prolonged 0; 0 unchanged, 0 newer in the target\n" +
-      "sessioncast: left out 1 key of type list\n",
+      "sessioncast: left out 1 key of a job queue\n",
   );
   assert.deepEqual(
     [await ours.ask("GET", "\xac\xed"), await ours.ask("GET", "cache")],
@@ -53,7 +59,7 @@ test("keys move in, follow changes and logouts, and move back", { skip }, async 
   );
   assert.match(String(await ours.ask("TTL", spring)), /^:[1-6]\d\d$/);
 
-  await each(redis, "DEL sess:gone jobs", "SET sess:both 2", "SET sess:out 2", "SREM index a");
+  await each(redis, "DEL sess:gone queue:a", "SET sess:both 2", "SET sess:out 2", "SREM index a");
   await each(
     redis,
     `HDEL ${spring} old`,
@@ -82,6 +88,30 @@ test("keys move in, follow changes and logouts, and move back", { skip }, async 
     "sess:new",
     "sess:out",
   ]);
+});
+
+test("lists move in and back in their order, and follow changes", { skip }, async (t) => {
+  const [{ redis, url }, { ours, run }] = await Promise.all([startRedis(t), startSidecar(t)]);
+  const full = Array.from({ length: limits.redisListItemsMax }, (_, at) => String(at));
+  const assertEqual = async () => {
+    for (const key of ["grant", "ring", "full"]) {
+      const read = ["LRANGE", key, "0", "-1"];
+      assert.deepEqual(await ours.ask(...read), await redis.ask(...read), key);
+    }
+  };
+  await each(redis, "RPUSH grant b \xff b a", "EXPIRE grant 600", "RPUSH ring 1 2");
+  await redis.ask("RPUSH", "full", ...full);
+  await redis.ask("RPUSH", "long", ...full, "");
+  await redis.ask("RPUSH", "large", "x".repeat(limits.redisListBytesMax), "x");
+  assert.match(await run("import", url), /^1 copied 3 keys.*2 keys with a list that is too long/s);
+  await assertEqual();
+  await each(redis, "DEL long large", "LREM grant 1 b", "LPUSH grant c", "EXPIRE ring 600");
+  assert.match(await run("import", url), /^0 copied 1 key, .* 2 unchanged/);
+  await assertEqual();
+  await each(ours, "LTRIM grant 1 -1", "RPUSH ring 3");
+  assert.match(await run("export", `${url}/0`), /^0 copied 2 keys, .* 1 unchanged/);
+  await assertEqual();
+  assert.match(String(await redis.ask("TTL", "grant")), /^:[1-6]\d\d$/);
 });
 
 const keysOf = (count: number) => Array.from({ length: count }, (_, at) => `sess:${at}`);
@@ -201,8 +231,8 @@ test("a check says what would move and what must stay, and changes nothing", {
   assert.match(check(), /^0 .*sess:\* +0 +string +500 +1\.\d MiB.*stay on Redis: none.*: none/s);
   await each(redis, "RPUSH bull:mail:wait 1", "HSET bull:mail:1 a b", "SETBIT seen 1 1", "SAVE");
   const report = check();
-  assert.match(report, /^1 .*stay on Redis\n.*bull:mail:\* +0 +hash, list +2 +a list/s);
-  assert.match(report, /RPUSH +1 +lists, as in job queues/);
+  assert.match(report, /^1 .*stay on Redis\n.*bull:mail:\* +0 +hash, list +2 +a job queue/s);
+  assert.doesNotMatch(report, /RPUSH/);
   assert.match(report, /SETBIT +1 +bitmaps/);
   assert.doesNotMatch(report, /SAVE|q7Z/);
   assert.match(String(await redis.ask("INFO", "persistence")), /rdb_changes_since_last_save:0\r/);
@@ -212,6 +242,11 @@ test("a check says what would move and what must stay, and changes nothing", {
   const unknown = /not known as sessions\n(.*)sessions\.evictLast/s.exec(check())?.[1] ?? "";
   assert.match(unknown, /\n *shop\.login\.\* +1 +random ids.*\n *page:\* +2/);
   assert.doesNotMatch(unknown, /q7Z|sess:|user:/);
+  await each(redis, "RPUSH mail:out 1 2", "RPUSH ring:a <key/>", "RPUSH grant:1 a");
+  await each(redis, "EXPIRE grant:1 600", "LPOP mail:out");
+  const [moving = "", staying = ""] = check().split("Keys that must stay");
+  for (const row of [/ring:\* +0 +list/, /grant:\* +0 +list/]) assert.match(moving, row);
+  assert.match(staying, /mail:\* .* may be a queue.*LPOP +1 +lists, as in job queues/s);
 });
 
 test("an app's user moves keys, with a password file and a pasted URL", { skip }, async (t) => {

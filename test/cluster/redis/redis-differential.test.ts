@@ -73,6 +73,12 @@ const templates = `
   ZRANGE|ZREVRANGE $key $rank $rank WITHSCORES
   ZREMRANGEBYRANK $key $rank $rank
   ZRANGEBYSCORE|ZREVRANGEBYSCORE|ZCOUNT|ZREMRANGEBYSCORE $key $score $score
+  LPUSH|RPUSH|LPUSHX|RPUSHX $key $item $item
+  RPUSH $key $item
+  LRANGE|LTRIM $key $rank $rank
+  LREM $key $rank $item
+  LINDEX $key $rank
+  LLEN $key
   KEYS *|sess*
   PUBSUB NUMSUB drained other
   PING|ECHO $item`;

@@ -55,6 +55,15 @@ test("sessions, their indexes and configured keys are distinguished from other k
   await expect("kept", ["FLUSHDB"]);
 });
 
+test("a key ring is kept, and a list that no cache would write outlasts caches", async (t) => {
+  const { expect } = site(t);
+  await expect("kept", ["RPUSH", "DataProtection-Keys", "v"]);
+  await expect("kept", ["RPUSH", "shop:ring", '<key id="1">'], ["RPUSH", "shop:ring", "v"]);
+  await expect("probable", ["EVAL", "redis.call('lpush', KEYS[1], 'v')", 1, "recent"]);
+  await expect("probable", ["RPUSH", "user:1:sessions", "v"], ["EXPIRE", "user:1:sessions", 60]);
+  await expect(0, ["LPUSH", "hits", "1"], ["EXPIRE", "hits", 60], ["RPUSH", "sess:cache:1", "v"]);
+});
+
 test("a small key created with NX or by a script is a lock until it holds something else", async (t) => {
   const { one, expect } = site(t);
   const script = (text: string, key: string) => ["EVAL", text, 1, key];

@@ -14,7 +14,7 @@ import {
   updatesKey,
 } from "../execution/command.ts";
 import type { Refusal } from "../execution/refusals.ts";
-import { type Entry, isNative } from "../keyspace/record-layout.ts";
+import { type Entry, isCollection, isNative } from "../keyspace/record-layout.ts";
 import { storedValue } from "../keyspace/stored-value.ts";
 import { scoreText } from "../resp/numbers.ts";
 import { listingCommands } from "./listings.ts";
@@ -41,13 +41,14 @@ const object: Run = (call) => {
   if (args.word(1) !== "ENCODING") return reply.refuse("unknownSubcommand");
   const found = keyspace.find(keyOf(call));
   if (found === undefined) reply.null();
+  else if (found.kind === "list") reply.bulk("quicklist");
   else reply.bulk(isNative(found.held.record) ? "msgpack" : encodings[found.kind]);
 };
 
 /** The page ids of a chain contain its key, so a chained set is renamed by copying its members. */
 function move({ client, keyspace }: Call, source: Entry, newKey: string): Refusal | undefined {
   const { key, kind, held } = source;
-  if (kind === "string" || chainOf(keyspace.keys, held).length === 0) {
+  if (!isCollection(kind) || chainOf(keyspace.keys, held).length === 0) {
     return keyspace.rename(source, newKey, client.readSet);
   }
   const members = new Collection(keyspace, source, kind, true).all();

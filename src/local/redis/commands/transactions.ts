@@ -13,7 +13,7 @@ import {
 import { prepareTransaction } from "../execution/whole.ts";
 import { idOf } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
-import { attributesOf, type Slot } from "../keyspace/record-layout.ts";
+import { attributesOf, isCollection, type Slot } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
 
 /** Returns undefined if the key has no pages. */
@@ -22,7 +22,7 @@ function indexOf(
   { held, kind }: Slot,
   need: IndexNeed,
 ): Index | undefined {
-  if (held === undefined || kind === undefined || kind === "string") return undefined;
+  if (held === undefined || !isCollection(kind)) return undefined;
   return childrenOf(keys, held).length > 0 ? indexes.present(held, kind, need) : undefined;
 }
 

@@ -4,6 +4,7 @@ import { counterCommands } from "../commands/counters.ts";
 import { expiryCommands } from "../commands/expiry.ts";
 import { hashCommands } from "../commands/hashes.ts";
 import { keyCommands } from "../commands/keys.ts";
+import { listCommands } from "../commands/lists.ts";
 import { scriptCommands } from "../commands/scripts.ts";
 import { setCommands } from "../commands/sets.ts";
 import { sortedSetCommands } from "../commands/sorted-sets.ts";
@@ -59,6 +60,7 @@ const all: readonly Command[] = [
   ...transactionCommands,
   ...setCommands,
   ...sortedSetCommands,
+  ...listCommands,
   ...channelCommands,
   waitCommand,
   commandCommand,

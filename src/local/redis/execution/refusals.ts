@@ -47,6 +47,10 @@ export const refusals = {
     "end some, or give the sidecar more memory",
   replyTooLarge: `ERR the reply exceeds the limit of ${limits.redisReplyBytesMax} bytes; read less at once`,
   tooLarge: `ERR the value with its name and header exceeds the limit of ${protocolLimits.sessionBytesMax} bytes`,
+  listTooLong:
+    `ERR the list would exceed the limit of ${limits.redisListItemsMax} items or ` +
+    `${limits.redisListBytesMax} bytes; shorten it with LTRIM, or keep it on Redis`,
+  listIsQueue: "ERR this key names a job queue, and sessioncast cannot pop jobs; keep it on Redis",
   messageTooLarge: `ERR the message with its channel exceeds the limit of ${protocolLimits.messageBytesMax} bytes`,
   channelsTooMany: `ERR the channel names exceed the limit of ${limits.redisCountedChannelsBytesMax} bytes`,
   cursorUnknown: "ERR this scan is too old; start again with cursor 0",

@@ -6,7 +6,7 @@
 import type { Held } from "../../../core/commands/key-commands.ts";
 import { PageMissing, Paths, pageGroupsOf } from "../collections/pages.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
-import { type CollectionKind, nameOfItem } from "../keyspace/record-layout.ts";
+import { type CollectionKind, isCollection, nameOfItem } from "../keyspace/record-layout.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import { type Call, type Command, isWrite, keysOf, mayWait, retain } from "./command.ts";
 
@@ -105,7 +105,7 @@ function requireAll(call: Call, { held, kind }: Paged, hasContent: boolean): voi
 
 function pagedAt(keyspace: Keyspace, id: string): Paged | undefined {
   const { held, kind } = keyspace.slotAt(id);
-  if (held === undefined || (kind !== "hash" && kind !== "set" && kind !== "zset")) return;
+  if (held === undefined || !isCollection(kind)) return;
   return pageGroupsOf(keyspace.keys, held).length > 0 ? { held, kind } : undefined;
 }
 

@@ -7,7 +7,7 @@ import { chainOf, linksOf, ownerIdName, pagesPrefixOf } from "../collections/pag
 import { limits } from "../limits.ts";
 import type { Flushes } from "./flushes.ts";
 import { databaseCount, flushesId, isPlain, pagePrefix, parseId, treePrefix } from "./key-ids.ts";
-import { isMarked, kindOf, stringName, valueIn } from "./record-layout.ts";
+import { isCollection, isMarked, kindOf, stringName, valueIn } from "./record-layout.ts";
 import { rawOf } from "./stored-value.ts";
 
 type Ending = "expiry" | "tombstone";
@@ -146,7 +146,7 @@ export class GarbageCollector {
       const held = this.#keys.lookUp(id, false);
       if (!held?.isVisible) continue;
       const kind = kindOf(held.record);
-      if (kind === "string" || this.#indexes.hasItems(this.#keys, held, kind)) continue;
+      if (!isCollection(kind) || this.#indexes.hasItems(this.#keys, held, kind)) continue;
       this.#discard(held, by);
     }
     return left < 0;

@@ -9,6 +9,7 @@ import type { Indexes } from "../collections/indexes.ts";
 import { chainOf, linksOf, ownerIdName, ownerIdValue } from "../collections/pages.ts";
 import type { Refusal } from "../execution/refusals.ts";
 import type { DroppedWrites } from "../sessions/dropped-writes.ts";
+import { isKeyRing } from "../sessions/list-uses.ts";
 import { isLockLike, isRenewedLock } from "../sessions/lock-keys.ts";
 import { isPartialSpringSave, type LogoutRules } from "../sessions/logout-rules.ts";
 import type { ReadSet } from "../sessions/read-set.ts";
@@ -18,20 +19,23 @@ import { hasStanding, mayBeMarked } from "../sessions/succession.ts";
 import type { Flushes } from "./flushes.ts";
 import type { GarbageCollector } from "./garbage-collector.ts";
 import { bytesOfKey, idOf, isPlain, parseId, treePrefix } from "./key-ids.ts";
+import { listValue } from "./list-value.ts";
 import {
   attributesOf,
   type Change,
   type CollectionKind,
   databaseMark,
   type Entry,
+  isCollection,
   isMarked,
   keyName,
+  kindNames,
   kindOf,
   lockMark,
   type Slot,
   stringName,
 } from "./record-layout.ts";
-import { emptyText, storedValue } from "./stored-value.ts";
+import { emptyText, headerBytesOf, rawOf, storedValue } from "./stored-value.ts";
 
 /** All databases of a server share these. */
 export interface KeyspaceParts {
@@ -141,7 +145,7 @@ export class Keyspace {
 
   exists(slot: Slot): slot is Entry {
     if (slot.kind === undefined || slot.held === undefined) return false;
-    return slot.kind === "string" || this.indexes.hasItems(this.keys, slot.held, slot.kind);
+    return !isCollection(slot.kind) || this.indexes.hasItems(this.keys, slot.held, slot.kind);
   }
 
   find(key: string): Entry | undefined {
@@ -160,6 +164,8 @@ export class Keyspace {
     for (let left = record.count; left > 0; left--) {
       record.next();
       if (record.valueBytes < 0 || !record.isNamed(stringName)) continue;
+      // A list has an array here.
+      if (headerBytesOf(record.bytes[record.valueAt] as number) === 0) return undefined;
       readSet.read(key, record.lifeTime, record.floorTime);
       return record;
     }
@@ -202,6 +208,26 @@ export class Keyspace {
       mayRenew: true,
     });
     readSet.wrote(key, stamp.time);
+    return undefined;
+  }
+
+  /** Creates a list, or replaces its items and keeps its TTL. It is no session, so no logout rule applies. */
+  setList(slot: Slot, items: readonly Value[]): Refusal | undefined {
+    const begins = !this.exists(slot);
+    const refusal = begins ? refusalOf(slot.key) : undefined;
+    if (refusal !== undefined) return refusal;
+    this.#destroyChain(slot);
+    const attributes = [
+      { name: kindNames.list, value: emptyText },
+      { name: stringName, value: listValue(items) },
+    ];
+    this.keys.edit(slot.id, slot.held, {
+      begins,
+      keeps: "none",
+      attributes: this.#withMark(slot, attributes),
+      expiresAtMs: begins ? 0 : undefined,
+      ...(isKeyRing(slot.key, rawOf(items[0] ?? "")) && { isUnlimited: true }),
+    });
     return undefined;
   }
 

@@ -8,7 +8,7 @@ import { bytesOfKey, hashOf, isShortText, keyOfBytes, reservedPrefix } from "./k
 import { emptyText, headerBytesOf, rawOf, storedValue } from "./stored-value.ts";
 
 export type CollectionKind = "hash" | "set" | "zset";
-export type Kind = "string" | CollectionKind;
+export type Kind = "string" | "list" | CollectionKind;
 
 export interface Change {
   readonly name: string;
@@ -43,8 +43,12 @@ export interface Entry extends Slot {
 export const stringName = `${reservedPrefix}string`;
 /** This attribute holds the key if the id has only its hash. */
 export const keyName = `${reservedPrefix}key`;
-/** These attributes mark the type of a collection. A hash has none. */
+/**
+ * These attributes mark the type of a key. A hash has none. A list keeps its value where a string
+ * does, so that a node of 0.3.0 can expire, rename, replace and delete it.
+ */
 export const kindNames = {
+  list: `${reservedPrefix}list`,
   set: `${reservedPrefix}set`,
   zset: `${reservedPrefix}sorted-set`,
 } as const;
@@ -65,7 +69,7 @@ export const hashedPrefix = `${reservedPrefix}#`;
 
 /**
  * A record that never had attributes is an empty string. Two nodes may concurrently create a key
- * with different types. So that all agree, the precedence is fixed: string, set, sorted set, hash.
+ * with different types. So that all agree, the precedence is fixed: list, string, set, sorted set, hash.
  */
 export function kindOf(record: StoredRecord): Kind {
   let kind: Kind | undefined;
@@ -74,11 +78,17 @@ export function kindOf(record: StoredRecord): Kind {
     const { name } = attribute;
     if (name === keyName) others -= 1;
     if (valueBytesOf(attribute) < 0) continue;
-    if (name === stringName) return "string";
-    if (name === kindNames.set) kind = "set";
+    if (name === kindNames.list) return "list";
+    if (name === stringName) kind = "string";
+    else if (name === kindNames.set && kind !== "string") kind = "set";
     else if (name === kindNames.zset) kind ??= "zset";
   }
   return kind ?? (others > 1 || (others === 1 && !isMarked(record)) ? "hash" : "string");
+}
+
+/** Whether a key of this type has fields or members, which may lie in pages. */
+export function isCollection(kind: Kind | undefined): kind is CollectionKind {
+  return kind === "hash" || kind === "set" || kind === "zset";
 }
 
 /** Whether this is the top record of a set or a sorted set. */

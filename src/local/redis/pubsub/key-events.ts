@@ -3,7 +3,14 @@ import type { StoredRecord } from "../../../core/store/stored-record.ts";
 import { linksOf } from "../collections/pages.ts";
 import type { Flushes } from "../keyspace/flushes.ts";
 import { bytesOfKey, isPlain, parseId } from "../keyspace/key-ids.ts";
-import { holdsItems, isMarked, keyName, kindOf, valueIn } from "../keyspace/record-layout.ts";
+import {
+  holdsItems,
+  isCollection,
+  isMarked,
+  keyName,
+  kindOf,
+  valueIn,
+} from "../keyspace/record-layout.ts";
 import { rawOf } from "../keyspace/stored-value.ts";
 import type { Channels } from "./channels.ts";
 
@@ -60,7 +67,7 @@ export class KeyEvents {
 function eventOf(change: Change, state: StoredRecord): "del" | "expired" | undefined {
   if (change !== "changed" && change !== "destroyed" && change !== "expired") return undefined;
   const kind = kindOf(state);
-  const isEmptied = kind !== "string" && !holdsItems(kind, state) && linksOf(state).length === 0;
+  const isEmptied = isCollection(kind) && !holdsItems(kind, state) && linksOf(state).length === 0;
   if (change === "changed") return isEmptied ? "del" : undefined;
   if (isEmptied) return undefined;
   return change === "expired" ? "expired" : "del";

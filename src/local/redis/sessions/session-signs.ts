@@ -61,6 +61,11 @@ export function isProbableIndex(key: string, record: StoredRecord, rules: Logout
   return (listsSessions || isIndexName(key, member !== "" || isSet(record))) && !rules.isOff(key);
 }
 
+/** Whether a list probably serves logins. One without a TTL is no cache entry, and may be a key ring. */
+export function isProbableList(key: string, record: StoredRecord, rules: LogoutRules): boolean {
+  return (!isFixed(record.expiry) || isIndexName(key, true)) && !rules.isOff(key);
+}
+
 /** A hash such as `sessions:<id>` is not an index but a session, which any crawler can create. */
 export function isIndexName(key: string, isOfSet: boolean): boolean {
   return indexNames.test(key) && (isOfSet || /sessions$/i.test(key) || randomIdAt(key) < 0);

@@ -29,8 +29,8 @@ async function watched(t: TestContext) {
 test("the warning lists only refused commands, with their counts and a remedy", async (t) => {
   const { send, look, port } = await watched(t);
   await send([
-    "rpush secret secret",
-    "RPUSH secret 1",
+    "rpop secret secret",
+    "RPOP secret 1",
     "secret",
     "JSON.secret",
     "CLIENT TRACKING on",
@@ -42,7 +42,7 @@ test("the warning lists only refused commands, with their counts and a remedy", 
   assert.deepEqual(
     texts.map((text) => text.split("They are ")[1]),
     [
-      "XADD (1), CLIENT TRACKING (1), JSON.* (1), other commands (1), RPUSH (2)",
+      "XADD (1), CLIENT TRACKING (1), JSON.* (1), other commands (1), RPOP (2)",
       "SET (1)",
       "APPEND (1)",
       "commands before AUTH (1), AUTH (2)",
@@ -65,13 +65,13 @@ test("client probes, and errors that Redis also returns, raise no warning", asyn
 
 test("the log has a line for each new command and tenfold count, and the warning ends", async (t) => {
   const { send, look, lines } = await watched(t);
-  for (const command of [...Array.from({ length: 12 }, () => "LPOP a"), "LLEN a"]) {
+  for (const command of [...Array.from({ length: 12 }, () => "LPOP a"), "BLPOP a 0"]) {
     await send([command]);
     look();
   }
   assert.deepEqual(
     lines.map((line) => /commands_refused .*They are (.*)"/.exec(line)?.[1]),
-    ["LPOP (1)", "LPOP (10)", "LLEN (1), LPOP (12)"],
+    ["LPOP (1)", "LPOP (10)", "BLPOP (1), LPOP (12)"],
   );
   assert.equal(look(limits.refusalWarningMs - 1).length, 1);
   assert.deepEqual(look(limits.refusalWarningMs), []);

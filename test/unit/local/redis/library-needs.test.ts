@@ -68,5 +68,5 @@ test("a transaction of 10 000 commands runs, and one beyond the limit is refused
 test("a COMMAND entry has the ten fields of Redis 7", async (t) => {
   const { one } = virtualRedis(t);
   const entry = list("mset", ":-3", list("+write"), ":1", ":-1", ":2", ...Array(4).fill(list()));
-  assert.deepEqual(await one("COMMAND", "INFO", "MSET", "lpush"), list(entry, null));
+  assert.deepEqual(await one("COMMAND", "INFO", "MSET", "lpop"), list(entry, null));
 });

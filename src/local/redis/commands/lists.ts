@@ -1,0 +1,126 @@
+/** Short lists; see list-value.ts. Nothing pops, since a queue must not lose or repeat a job. */
+import type { Value } from "../../../session/record.ts";
+import {
+  type Call,
+  type Command,
+  keyOf,
+  type Run,
+  readsKey,
+  removesKey,
+  updatesKey,
+} from "../execution/command.ts";
+import { LeaseNeeded } from "../execution/lease-needed.ts";
+import { fitsList, listIn } from "../keyspace/list-value.ts";
+import type { Slot } from "../keyspace/record-layout.ts";
+import { rawOf } from "../keyspace/stored-value.ts";
+import { integerOf } from "../resp/numbers.ts";
+import { isQueueName } from "../sessions/list-uses.ts";
+import { replyValue } from "./strings.ts";
+
+interface List {
+  readonly slot: Slot;
+  /** A missing key has no items. */
+  readonly items: readonly Value[];
+}
+
+/** Returns undefined after a refusal. */
+function listOf(call: Call): List | undefined {
+  const slot = call.keyspace.locate(keyOf(call));
+  if (!call.keyspace.exists(slot)) return { slot, items: [] };
+  if (slot.kind !== "list") return void call.reply.refuse("wrongType");
+  return { slot, items: listIn(slot.held.record) };
+}
+
+/** Returns undefined after a refusal. Clients send the largest 64-bit integer to mean "the end". */
+function integerAt({ args, reply }: Call, index: number): number | undefined {
+  const value = integerOf(args.raw(index));
+  return value === undefined ? void reply.refuse("notInteger") : Number(value);
+}
+
+/** Both ends of the range are inclusive, and a negative one counts from the end of the list. */
+function onRange(run: (call: Call, range: readonly Value[], list: List) => void): Run {
+  return (call) => {
+    const first = integerAt(call, 2);
+    const last = first === undefined ? undefined : integerAt(call, 3);
+    const list = last === undefined ? undefined : listOf(call);
+    if (last === undefined || list === undefined) return;
+    run(call, list.items.slice(first, last === -1 ? undefined : last + 1), list);
+  };
+}
+
+function push(end: "head" | "tail", mayCreate: boolean): Run {
+  return (call) => {
+    const { args, keyspace, reply } = call;
+    const list = listOf(call);
+    if (list === undefined) return;
+    const { slot, items } = list;
+    if (items.length === 0 && !mayCreate) return reply.integer(0);
+    if (isQueueName(slot.key)) return reply.refuse("listIsQueue");
+    const count = items.length + args.count - 2;
+    let bytes = items.reduce((sum, item) => sum + rawOf(item).length, 0);
+    for (let index = 2; index < args.count; index++) bytes += args.bytesOf(index);
+    if (!fitsList(count, bytes)) return reply.refuse("listTooLong");
+    const added = Array.from({ length: args.count - 2 }, (_, at) => args.value(at + 2));
+    const all = end === "head" ? [...added.reverse(), ...items] : [...items, ...added];
+    const refusal = keyspace.setList(slot, all);
+    if (refusal === undefined) reply.integer(count);
+    else reply.refuse(refusal);
+  };
+}
+
+/** Keeps only these items. If that is all of them, the command is a read and needs no lease. */
+function keep(call: Call, { slot, items }: List, kept: readonly Value[]): void {
+  const { client, keyspace, mayClaim } = call;
+  if (kept.length === items.length) return;
+  if (!mayClaim) throw new LeaseNeeded();
+  if (kept.length === 0) keyspace.delete(slot.key, client.readSet);
+  else keyspace.setList(slot, kept);
+}
+
+const trim = onRange((call, range, list) => {
+  keep(call, list, range);
+  call.reply.ok();
+});
+
+/** A negative count removes from the tail, and 0 removes all equal items. */
+const remove: Run = (call) => {
+  const count = integerAt(call, 2);
+  const list = count === undefined ? undefined : listOf(call);
+  if (count === undefined || list === undefined) return;
+  const unwanted = call.args.raw(3);
+  const equal = list.items.flatMap((item, at) => (rawOf(item) === unwanted ? at : []));
+  const removed = new Set(count > 0 ? equal.slice(0, count) : equal.slice(count));
+  const kept = list.items.filter((_, at) => !removed.has(at));
+  keep(call, list, kept);
+  call.reply.integer(removed.size);
+};
+
+const getRange = onRange(({ reply }, range) => {
+  reply.array(range.length);
+  for (const item of range) reply.value(item);
+});
+
+/** Redis looks at the key first, so a missing one hides a bad index. */
+const getItem: Run = (call) => {
+  const list = listOf(call);
+  if (list === undefined) return;
+  const index = list.items.length === 0 ? 0 : integerAt(call, 2);
+  if (index !== undefined) replyValue(call, list.items.at(index));
+};
+
+const getLength: Run = (call) => {
+  const list = listOf(call);
+  if (list !== undefined) call.reply.integer(list.items.length);
+};
+
+export const listCommands: readonly Command[] = [
+  { name: "lpush", arity: -3, ...updatesKey, run: push("head", true) },
+  { name: "rpush", arity: -3, ...updatesKey, run: push("tail", true) },
+  { name: "lpushx", arity: -3, ...updatesKey, run: push("head", false) },
+  { name: "rpushx", arity: -3, ...updatesKey, run: push("tail", false) },
+  { name: "lrange", arity: 4, ...readsKey, run: getRange },
+  { name: "lindex", arity: 3, ...readsKey, run: getItem },
+  { name: "llen", arity: 2, ...readsKey, run: getLength },
+  { name: "lrem", arity: 4, ...removesKey, lease: "forCount", run: remove },
+  { name: "ltrim", arity: 4, ...removesKey, lease: "forCount", run: trim },
+];

@@ -1,0 +1,41 @@
+/**
+ * A list is one value, a MessagePack array, which each write replaces. So it needs no pages, and its
+ * order no positions that two nodes could both take. The price is a bound on its size, and that of
+ * two writes without a common lease only the later one stays.
+ */
+import type { StoredRecord } from "../../../core/store/stored-record.ts";
+import type { Value } from "../../../session/record.ts";
+import { limits } from "../limits.ts";
+import { stringName, valueIn } from "./record-layout.ts";
+import { headerBytesOf } from "./stored-value.ts";
+
+/** This tag begins an array whose length follows in two bytes. */
+const arrayTag = 0xdc;
+export const listHeaderBytes = 3;
+
+/** `bytes` is the length of all items as clients see them. */
+export function fitsList(count: number, bytes: number): boolean {
+  return count <= limits.redisListItemsMax && bytes <= limits.redisListBytesMax;
+}
+
+export function listValue(items: readonly Value[]): Value {
+  return String.fromCharCode(arrayTag, items.length >> 8, items.length & 0xff) + items.join("");
+}
+
+/** Returns the first `count` items. A native client can store anything, so it stops at other bytes. */
+export function listIn(record: StoredRecord, count: number = limits.redisListItemsMax): Value[] {
+  const value = valueIn(record, stringName) ?? "";
+  const items: Value[] = [];
+  if (value.charCodeAt(0) !== arrayTag) return items;
+  for (let at = listHeaderBytes; at < value.length && items.length < count; ) {
+    const tag = value.charCodeAt(at);
+    const header = headerBytesOf(tag);
+    let bytes = header === 1 ? tag & 0x1f : 0;
+    for (let place = 1; place < header; place++) bytes = bytes * 256 + value.charCodeAt(at + place);
+    const end = at + header + bytes;
+    if (header === 0 || !(end <= value.length)) break;
+    items.push(value.slice(at, end));
+    at = end;
+  }
+  return items;
+}
