@@ -123,6 +123,12 @@ export function keyService(
     nowMs: () => keyCommands.machineMs(clock.now()),
     lookUp: (id, isUse) => written(keyCommands.lookUp(id, isUse, clock.now())),
     edit: (id, held, edit) => written(keyCommands.edit(id, held, edit, clock.now())),
+    renew: (held, edit) => {
+      const undo = replica.renewals.checkpoint(held.record.id);
+      return written(keyCommands.renew(held, edit, clock.now())) ? undo : undefined;
+    },
+    isStable: (held) => keyCommands.isStable(held, clock.now()),
+    mayBackdateEnd: (held) => keyCommands.mayBackdateEnd(held, clock.now()),
     discard: (held, by) => written(keyCommands.discard(held, by, clock.now())),
     ids: (prefix, after, countMax) => {
       const ids: string[] = [];

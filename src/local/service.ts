@@ -173,6 +173,12 @@ export interface KeyService {
   nowMs(): number;
   lookUp(id: string, isUse: boolean): Held | undefined;
   edit(id: string, held: Held | undefined, edit: Edit): Stamp;
+  /** Makes the edit only if it can be deferred or changes nothing. The result takes it back. */
+  renew(held: Held, edit: Edit): (() => void) | undefined;
+  /** Whether every node has the content of this record, and so all that was written with it. */
+  isStable(held: Held): boolean;
+  /** Whether `Ending.isBackdated` is safe for this record. */
+  mayBackdateEnd(held: Held): boolean;
   discard(held: Held, by: "expiry" | "tombstone"): void;
   /** The first ids with this prefix behind `after`, in order. Some may have just expired. */
   ids(prefix: string, after: string, countMax: number): string[];

@@ -20,6 +20,8 @@ export interface Ending {
   readonly isMinor?: boolean;
   /** Its content lives on under another id. */
   readonly isRenamed?: boolean;
+  /** It is stamped just after the last write that is here, and so cannot end a later life. */
+  readonly isBackdated?: boolean;
 }
 
 export interface SessionView {

@@ -1,6 +1,6 @@
 import type { Now } from "../../base/now.ts";
 import { type Attribute, type Expiry, hasLife } from "../../session/record.ts";
-import type { Stamp } from "../../session/stamp.ts";
+import { type Stamp, stampWallMs } from "../../session/stamp.ts";
 import {
   classify,
   type Effect,
@@ -23,8 +23,8 @@ export interface Held {
   readonly isVisible: boolean;
   /** By the machine's clock; 0: never. */
   readonly expiresAtMs: number;
-  /** A time of access that is deferred. Clients get it in place of the one in the record. */
-  readonly access?: Attribute | undefined;
+  /** Times of access that are deferred. Clients get them in place of those in the record. */
+  readonly access?: readonly Attribute[] | undefined;
 }
 
 /** One write to one record. The caller has checked its size. */
@@ -122,6 +122,23 @@ export class KeyCommands {
     }
     this.#sessions.write({ id, life, floor, attributes, expiry }, wallMs, since, record, effect);
     return stamp;
+  }
+
+  /** Makes an edit only if peers need not hear of it now, and returns whether it has. */
+  renew({ record, isVisible }: Held, edit: Edit, now: Now): boolean {
+    if (edit.begins || !isVisible) return false;
+    const expiry = this.#expiry(edit.expiresAtMs, this.#sessions.stamp(now.wallMs), now);
+    return !isDue(classify(this.#parts, record, edit, expiry, now));
+  }
+
+  /** Whether every node has the content of this record, and so all that was written with it. */
+  isStable({ record }: Held, now: Now): boolean {
+    return this.#parts.stability.isStable(record, now.monotonicMs);
+  }
+
+  /** A tombstone is kept from its stamp on, and must not be gone before peers have it. */
+  mayBackdateEnd({ record }: Held, { wallMs }: Now): boolean {
+    return wallMs - stampWallMs(latestOf(record)) < this.#store.tombstoneRetentionMs / 2;
   }
 
   /**

@@ -34,7 +34,7 @@ import {
   isVisible,
   touchWindowMs,
 } from "../store/expiry/lifetime.ts";
-import type { Store } from "../store/store.ts";
+import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import { streamOf } from "../stream/peer-stream.ts";
 import type { Separations } from "../stream/separations.ts";
@@ -270,9 +270,11 @@ export class Sessions {
     }
     const isKnown = held === undefined ? this.#store.hasStub(id) : held.place !== "tombstones";
     if (!isKnown) return nothingWritten;
-    const stamp = this.stamp(wallMs);
+    let stamp = this.stamp(wallMs);
+    if (ending.isBackdated && visible) stamp = { time: latestOf(held) + 1, tag: stamp.tag };
+    const endedMs = Math.min(wallMs, stampWallMs(stamp.time));
     const term =
-      ending.isMinor && held !== undefined ? this.#store.tombstoneTermFor(held, wallMs) : 0;
+      ending.isMinor && held !== undefined ? this.#store.tombstoneTermFor(held, endedMs) : 0;
     // A member that is cut off may go on renewing the value.
     const end = tombstone(id, stamp, ending, term > 0 && !this.mayBeBehind ? term : 0);
     return { ...this.write(end, wallMs, stamp), applied: visible };

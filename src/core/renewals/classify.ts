@@ -27,8 +27,8 @@ export interface RecordEdit {
   readonly attributes: readonly Pick<Attribute, "name" | "value">[];
   /** Whether the write may be deferred or skipped if it changes no value. */
   readonly mayRenew?: boolean;
-  /** The attribute with a time of access, whose change is a renewal, too. */
-  readonly accessName?: string | undefined;
+  /** The attributes with times of access, whose change is a renewal, too. */
+  readonly accessNames?: readonly string[] | undefined;
   /** Whether it follows the rules of sessions, which have an idle timeout instead of a deadline. */
   readonly isSliding?: true;
 }
@@ -42,15 +42,13 @@ export function classify(
   now: Now,
 ): Effect {
   const { renewals } = parts;
-  const { attributes, accessName, isSliding } = edit;
+  const { attributes, accessNames, isSliding } = edit;
   const hasContent = edit.keeps !== "all" || attributes.length > 0;
   if (isSliding && !hasContent && expiry === undefined) return "unchanged";
   if (edit.mayRenew && renewals.isOpen && keepsValues(parts, record, edit, now)) {
-    const access = accessName && attributes.find(({ name }) => name === accessName);
-    if (access) {
-      const { name, value } = access;
-      const mayWait = !expiry && value !== undefined;
-      return mayWait && renewals.access(record, name, value, now.wallMs) ? "deferred" : "saved";
+    const times = accessNames && attributes.filter(({ name }) => accessNames.includes(name));
+    if (times?.length) {
+      return !expiry && renewals.access(record, times, now.wallMs) ? "deferred" : "saved";
     }
     if (expiry === undefined) return "unchanged";
     const isEndless = expiry.idleDeadlineMs === 0;
@@ -75,7 +73,7 @@ function keepsValues(
   edit: RecordEdit,
   now: Now,
 ): boolean {
-  const { attributes, accessName, keeps } = edit;
+  const { attributes, accessNames, keeps } = edit;
   if (keeps === "owner") {
     if (!parts.stability.isStable(record, now.monotonicMs)) return false;
     const isOwned = record.attribute(ownerName) !== undefined;
@@ -83,11 +81,13 @@ function keepsValues(
     return record.count === attributes.length + Number(staysOwned) && record.holds(attributes);
   }
   if (keeps !== "all" && record.count !== attributes.length) return false;
-  const others = accessName ? attributes.filter(({ name }) => name !== accessName) : attributes;
+  const others = accessNames
+    ? attributes.filter(({ name }) => !accessNames.includes(name))
+    : attributes;
   if (others.length > 0 && !record.holds(others)) return false;
   // A deferred value would replace the stored one, unless this write follows it.
   const deferred = parts.renewals.of(record)?.access;
-  if (deferred && others.some(({ name }) => name === deferred.name)) return false;
+  if (deferred?.some(({ name }) => others.some((other) => other.name === name))) return false;
   const hasValue = others.some(({ value }) => value !== undefined);
   return !hasValue || parts.stability.isStable(record, now.monotonicMs);
 }

@@ -2,8 +2,8 @@ import {
   type Attribute,
   type Expiry,
   hasLife,
+  names,
   type SessionDelta,
-  type Value,
 } from "../../session/record.ts";
 import {
   compareStamps,
@@ -21,10 +21,10 @@ import type { StoredRecord } from "../store/stored-record.ts";
 import type { OutgoingStream } from "../stream/outgoing-stream.ts";
 import { limits } from "./limits.ts";
 
-/** The changes of a renewal: the expiry of a record, an attribute with an access time, or both. */
+/** The changes of a renewal: the expiry of a record, attributes with access times, or both. */
 export interface Renewal {
   readonly expiry?: Expiry | undefined;
-  readonly access?: Attribute | undefined;
+  readonly access?: readonly Attribute[] | undefined;
 }
 
 interface Deferred extends Renewal {
@@ -105,7 +105,7 @@ export class Renewals {
     const { expiry, access } = deferred;
     return {
       expiry: expiry && isLater(expiry, record.expiry) ? expiry : undefined,
-      access: access && isLater(access, record.attribute(access.name)) ? access : undefined,
+      access: access?.filter((each) => isLater(each, record.attribute(each.name))),
     };
   }
 
@@ -121,13 +121,33 @@ export class Renewals {
     return true;
   }
 
-  /** Defers a new value of an attribute that the record has. Returns false if it has to be written. */
-  access(record: StoredRecord, name: string, value: Value, wallMs: number): boolean {
-    const held = this.isOpen ? record.attribute(name) : undefined;
-    const stamp = held && this.#stampAfter(record, held.stamp, wallMs);
-    if (stamp === undefined) return false;
-    this.#defer(record, { ...this.of(record), access: { name, stamp, value } });
+  /** Defers new values of attributes that the record has. Returns false if they have to be written. */
+  access(
+    record: StoredRecord,
+    times: readonly Pick<Attribute, "name" | "value">[],
+    wallMs: number,
+  ): boolean {
+    if (!this.isOpen) return false;
+    const access: Attribute[] = [];
+    for (const { name, value } of times) {
+      const held = record.attribute(name);
+      const stamp = held && this.#stampAfter(record, held.stamp, wallMs);
+      if (stamp === undefined || value === undefined) return false;
+      access.push({ name, stamp, value });
+    }
+    const before = this.of(record);
+    for (const each of before?.access ?? []) if (!names(access, each.name)) access.push(each);
+    this.#defer(record, { ...before, access });
     return true;
+  }
+
+  /** Returns a function that takes back the renewals of this id since now, within this turn. */
+  checkpoint(id: string): () => void {
+    const before = this.#deferred.get(id);
+    return () => {
+      if (before === undefined) this.#deferred.delete(id);
+      else this.#deferred.set(id, before);
+    };
   }
 
   /**
@@ -147,7 +167,7 @@ export class Renewals {
     this.#deferred = new Map();
     for (const [id, deferred] of all) {
       const { expiry, access } = deferred;
-      const attributes = access === undefined ? [] : [access];
+      const attributes = access ?? [];
       const delta = { id, life: undefined, floor: undefined, attributes, expiry };
       if (!this.#merge(delta, deferred, wallMs)) continue;
       this.#counters.renewalsSent += 1;

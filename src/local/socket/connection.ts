@@ -154,6 +154,11 @@ export class Connection {
     return this.#isRunning || (this.#state === "open" && this.#hasRoom());
   }
 
+  /** Whether the reply to an earlier request is still held back. */
+  get holdsReplies(): boolean {
+    return this.#gates.isClosed;
+  }
+
   /**
    * Holds back the reply that was just written, and all later ones, until the returned function is
    * called. Requests keep running meanwhile.

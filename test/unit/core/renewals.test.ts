@@ -170,6 +170,40 @@ for (const side of ["one", "two"] as const) {
   });
 }
 
+const tomcat = "redisson:tomcat_session:1";
+const [thisTime, lastTime] = ["session:thisAccessedTime", "session:lastAccessedTime"];
+
+test("a page view in Tomcat sends nothing, and its times reach the peer within a second", async (t) => {
+  const { cluster, one, two, costOf, passBeat } = await withSessions(t);
+  await one("HMSET", tomcat, thisTime, 1, lastTime, 1);
+  await one("PEXPIRE", tomcat, 1_860_000);
+  cluster.advance(10_000);
+  passBeat();
+  const view = async () => {
+    await one("HMSET", tomcat, thisTime, 2, lastTime, 2);
+    await one("EVAL", "return redis.call('pexpire', KEYS[1], 1860000)", 1, tomcat);
+    await one("HSET", tomcat, thisTime, 3);
+  };
+  const timesOn = async (ask: Ask) => [
+    await ask("HGET", tomcat, thisTime),
+    await ask("HGET", tomcat, lastTime),
+  ];
+  assert.equal(await costOf(view), 0);
+  assert.deepEqual(await timesOn(one), ["3", "2"]);
+  cluster.advance(900);
+  assert.deepEqual(await timesOn(two), ["3", "2"]);
+  assert.equal(await endOf(two, tomcat), await endOf(one, tomcat));
+});
+
+test("Tomcat's access time is saved at once if a peer might soon take the session for expired", async (t) => {
+  const { cluster, one, two } = await withSessions(t);
+  await one("HMSET", tomcat, thisTime, 1, lastTime, 1);
+  await one("PEXPIRE", tomcat, 125_000);
+  cluster.advance(10_000);
+  await one("HSET", tomcat, thisTime, 2);
+  assert.equal(await two("HGET", tomcat, thisTime), "2");
+});
+
 test("a deferred access time is not written into a recreated hash", async (t) => {
   const { cluster, one, two } = await withSessions(t);
   await one("HSET", spring, "lastAccessedTime", 11_000);

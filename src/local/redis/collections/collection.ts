@@ -65,7 +65,8 @@ class Page {
 
   stored(name: string): Attribute | undefined {
     const stored = this.#stored;
-    if (name === this.held?.access?.name) return this.held.access;
+    const deferred = this.held?.access?.find((each) => each.name === name);
+    if (deferred !== undefined) return deferred;
     if (this.#isUnpacked || stored.has(name)) return stored.get(name);
     this.#isUnpacked = stored.size === lookupsMax;
     if (!this.#isUnpacked) stored.set(name, this.held?.record.attribute(name));

@@ -74,14 +74,16 @@ function timeLeft(unitMs: number, isTime: boolean): Run {
   };
 }
 
+const readsTtl = { ...readsKey, showsTtl: true } as const;
+
 export const expiryCommands: readonly Command[] = [
   { name: "expire", arity: -3, ...writesKey, conditionsAt: 3, run: expire("EX") },
   { name: "pexpire", arity: -3, ...writesKey, conditionsAt: 3, run: expire("PX") },
   { name: "expireat", arity: -3, ...writesKey, conditionsAt: 3, run: expire("EXAT") },
   { name: "pexpireat", arity: -3, ...writesKey, conditionsAt: 3, run: expire("PXAT") },
   { name: "persist", arity: 2, ...writesKey, run: persist },
-  { name: "ttl", arity: 2, ...readsKey, run: timeLeft(1_000, false) },
-  { name: "pttl", arity: 2, ...readsKey, run: timeLeft(1, false) },
-  { name: "expiretime", arity: 2, ...readsKey, run: timeLeft(1_000, true) },
-  { name: "pexpiretime", arity: 2, ...readsKey, run: timeLeft(1, true) },
+  { name: "ttl", arity: 2, ...readsTtl, run: timeLeft(1_000, false) },
+  { name: "pttl", arity: 2, ...readsTtl, run: timeLeft(1, false) },
+  { name: "expiretime", arity: 2, ...readsTtl, run: timeLeft(1_000, true) },
+  { name: "pexpiretime", arity: 2, ...readsTtl, run: timeLeft(1, true) },
 ];

@@ -3,6 +3,7 @@ import {
   type Call,
   type Command,
   controlsClient,
+  keyOf,
   removesKey,
 } from "../execution/command.ts";
 import type { Refusal } from "../execution/refusals.ts";
@@ -13,7 +14,7 @@ import { LuaEngine, type ScriptInput, shaOf } from "../lua/lua-engine.ts";
 import { readModule, ScriptEnded } from "../lua/lua-vm.ts";
 import { errorReply, isError, type Reply, writeReply } from "../lua/replies.ts";
 import type { Script } from "../lua/script-cache.ts";
-import { commandsFor } from "../lua/script-commands.ts";
+import { type RunCommand, runScript } from "../lua/script-commands.ts";
 import { keyArgumentsOf } from "../lua/script-keys.ts";
 import type { Arguments } from "../resp/arguments.ts";
 
@@ -96,14 +97,17 @@ function evaluate(call: Call, isBySha: boolean, isReadOnly: boolean): void {
   const sha = isBySha ? args.raw(1).toLowerCase() : shaOf(args.raw(1));
   const known = keys.length === 1 ? knownScripts.get(sha) : undefined;
   if (known !== undefined) {
-    writeReply(reply, known(commandsFor(call, isReadOnly), keys[0] as string, values));
+    writeReply(
+      reply,
+      runScript(call, isReadOnly, (run) => known(run, keys[0] as string, values)),
+    );
     return;
   }
   const script = call.scripts.get(sha) ?? (isBySha ? undefined : load(call, args.raw(1), sha));
   if (script !== undefined) {
     const keyArguments = script.keyArguments.flatMap((place) => values[place] ?? []);
-    const runCommand = commandsFor(call, isReadOnly || script.isReadOnly, keyArguments);
-    const result = runLua(call, script, { keys, values, runCommand });
+    const run = (runCommand: RunCommand) => runLua(call, script, { keys, values, runCommand });
+    const result = runScript(call, isReadOnly || script.isReadOnly, run, keyArguments);
     if (result !== undefined) writeReply(reply, result);
   } else if (isBySha) reply.refuse("noScript");
 }
@@ -120,7 +124,7 @@ function evalCommand(name: string): Command {
     } else call.client.readSet.atOnce(() => evaluate(call, isBySha, name.endsWith("_ro")));
   };
   const command = { name, arity: -3, keyCountAt: 2, run, ...(!isBySha && { prepare: prepareFor }) };
-  return { ...command, access: "none", lease: "always", inScripts: "never" };
+  return { ...command, access: "none", lease: "forCount", inScripts: "never" };
 }
 
 function script(call: Call): void {
@@ -149,15 +153,25 @@ function deleteIfEqual(valueIndex: number): Command["run"] {
   return (call) => {
     const { args, reply } = call;
     if (valueIndex === 3 && args.word(2) !== "IFEQ") return reply.refuse("syntax");
-    writeReply(reply, release(commandsFor(call, false), args.raw(1), [args.raw(valueIndex)]));
+    const [key, value] = [args.raw(1), args.raw(valueIndex)];
+    writeReply(
+      reply,
+      runScript(call, false, (run) => release(run, key, [value])),
+    );
   };
 }
+
+const releasesLock = {
+  ...removesKey,
+  lease: "always",
+  skipsLease: (call: Call) => call.keyspace.isSessionLock(keyOf(call)),
+} as const;
 
 const subcommands = ["load", "exists", "flush", "kill"];
 
 export const scriptCommands: readonly Command[] = [
   ...["eval", "evalsha", "eval_ro", "evalsha_ro"].map(evalCommand),
   { name: "script", arity: -2, ...controlsClient, subcommands, run: script },
-  { name: "delifeq", arity: 3, ...removesKey, lease: "always", run: deleteIfEqual(2) },
-  { name: "delex", arity: 4, ...removesKey, lease: "always", run: deleteIfEqual(3) },
+  { name: "delifeq", arity: 3, ...releasesLock, run: deleteIfEqual(2) },
+  { name: "delex", arity: 4, ...releasesLock, run: deleteIfEqual(3) },
 ];

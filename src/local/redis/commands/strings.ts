@@ -264,5 +264,5 @@ export const stringCommands: readonly Command[] = [
   { name: "msetnx", arity: -3, ...writesPairs, lease: "always", run: setMany(true) },
   { name: "strlen", arity: 2, ...readsKey, run: getLength },
   { name: "getrange", arity: 4, ...readsKey, run: getRange },
-  { name: "append", arity: 3, ...updatesKey, onlyReads: appendsNothing, run: append },
+  { name: "append", arity: 3, ...updatesKey, skipsLease: appendsNothing, run: append },
 ];

@@ -11,7 +11,6 @@ import { flushesId } from "../keyspace/key-ids.ts";
 import { ScanCursors } from "../keyspace/scan-cursors.ts";
 import { limits } from "../limits.ts";
 import { ScriptCache } from "../lua/script-cache.ts";
-import type { ScriptKeys } from "../lua/script-keys.ts";
 import type { Channels } from "../pubsub/channels.ts";
 import type { Activity } from "../reporting/activity.ts";
 import type { Arguments } from "../resp/arguments.ts";
@@ -29,6 +28,7 @@ import {
   type Runner,
   refuseCount,
   retain,
+  type ScriptGuard,
 } from "./command.ts";
 import { piecesOf, runPieces } from "./command-pieces.ts";
 import { findCommand } from "./command-table.ts";
@@ -158,14 +158,14 @@ export class CommandRunner implements Runner {
     return hasQueuedWrite(exec, isRefused) ? "backlogFull" : undefined;
   }
 
-  runScripted(script: Call, args: Arguments, client: ClientState, keys: ScriptKeys): void {
+  runScripted(script: Call, args: Arguments, client: ClientState, keys: ScriptGuard): void {
     const command = findCommand(args);
     if (command === undefined || !hasArity(command, args.count)) {
       this.#refuseUnknown(args, command);
       return;
     }
     const { scripted } = this.#databases.get(client.database);
-    const call = this.#call(command, args, client, true, this.#reply, scripted);
+    const call = keys.vet(this.#call(command, args, client, true, this.#reply, scripted));
     const mayRestart = !keys.hasWritten;
     if (!keys.admit(call.ids, hasEffect(command))) {
       this.#reply.refuse("keyUndeclared");
@@ -245,8 +245,8 @@ export class CommandRunner implements Runner {
     if (this.#isLocal || ids.length === 0) return false;
     if (call.restarts > 0) return true;
     if (!isConditional(command, args)) return false;
-    const { onlyReads } = command;
-    return onlyReads === undefined || this.#hasDoubt(call) || !onlyReads(call);
+    const { skipsLease } = command;
+    return skipsLease === undefined || this.#hasDoubt(call) || !skipsLease(call);
   }
 
   #start(call: Call): void {

@@ -7,7 +7,6 @@ import type { CollectionKind, Entry } from "../keyspace/record-layout.ts";
 import type { ScanCursors } from "../keyspace/scan-cursors.ts";
 import { limits } from "../limits.ts";
 import type { ScriptCache } from "../lua/script-cache.ts";
-import type { ScriptKeys } from "../lua/script-keys.ts";
 import type { Channels } from "../pubsub/channels.ts";
 import type { KeyEvents } from "../pubsub/key-events.ts";
 import type { Activity } from "../reporting/activity.ts";
@@ -55,13 +54,20 @@ export interface Call {
 /** Ends a wait. `write` writes the reply, and is called once the connection has room for it. */
 export type Finish = (write: () => void) => void;
 
+/** The methods of `ScriptKeys` that the runner calls for each command of a script. */
+export interface ScriptGuard {
+  readonly hasWritten: boolean;
+  vet(call: Call): Call;
+  admit(ids: readonly string[], hasEffect: boolean): boolean;
+}
+
 /** The methods of `CommandRunner` that commands use. */
 export interface Runner {
   find(args: Arguments): Command | undefined;
   /** Runs a command of a transaction, whose records are loaded already. */
   runQueued(args: Arguments, client: ClientState): void;
   /** Runs a command of a script, or throws an obstacle if the script has to restart. */
-  runScripted(script: Call, args: Arguments, client: ClientState, keys: ScriptKeys): void;
+  runScripted(script: Call, args: Arguments, client: ClientState, keys: ScriptGuard): void;
   /** Returns why a command of the transaction would be refused in the node's present state. */
   refusalOfQueued(exec: Call): Refusal | undefined;
   /** Runs a piece of a long command like any command, so it may block the client unless queued. */
@@ -89,8 +95,8 @@ export interface Command {
    */
   readonly access: "none" | "read" | "write" | "remove" | "publish";
   /**
-   * `always`: it reads and writes in one step. `forCount`: it needs a lease if its count is not 0; see
-   * claims.ts. `endsSharing`: the records of later commands are hard to predict; see shared-lease.ts.
+   * `always`: it reads and writes in one step. `forCount`: it finds out whether it needs a lease; see
+   * claims.ts and lua/trial.ts. `endsSharing`: the records of later commands are hard to predict; see shared-lease.ts.
    */
   readonly lease?: "always" | "forCount" | "endsSharing";
   /** It needs a lease if this argument or a later one is a condition, such as NX. */
@@ -111,6 +117,8 @@ export interface Command {
   readonly keyCountAt?: number;
   /** Returns its list of keys or items if it may run in pieces. */
   readonly list?: (args: Arguments) => ArgumentList | undefined;
+  /** Its reply shows the TTL of its key. */
+  readonly showsTtl?: true;
   /** It concerns all keys, which a joining node does not know. */
   readonly isAboutAll?: true;
   /** A RESP2 client may send it while it has subscriptions. */
@@ -120,8 +128,8 @@ export interface Command {
   readonly needsNoPassword?: true;
   /** Does slow work beforehand, for which a lease might be too short. It writes no reply. */
   readonly prepare?: (args: Arguments) => void;
-  /** Whether a conditional command would write nothing now, and so needs no lease. */
-  readonly onlyReads?: (call: Call) => boolean;
+  /** Whether a conditional command may start without a lease, as when it would write nothing. */
+  readonly skipsLease?: (call: Call) => boolean;
   /** Whether it needs no stored value, and so may run while the backing store is down. */
   readonly isWholeSave?: (call: Call, isLeased: boolean) => boolean;
   readonly run: (call: Call) => void;

@@ -8,13 +8,13 @@ import type { KeyService, SessionService } from "../../service.ts";
 import type { Indexes } from "../collections/indexes.ts";
 import { chainOf, linksOf, ownerIdName, ownerIdValue } from "../collections/pages.ts";
 import type { Refusal } from "../execution/refusals.ts";
+import { accessNamesOf } from "../sessions/access-times.ts";
 import type { DroppedWrites } from "../sessions/dropped-writes.ts";
 import { isKeyRing } from "../sessions/list-uses.ts";
 import { isLockLike, isRenewedLock } from "../sessions/lock-keys.ts";
 import { isPartialSpringSave, type LogoutRules } from "../sessions/logout-rules.ts";
 import type { ReadSet } from "../sessions/read-set.ts";
 import { isProbableSession } from "../sessions/session-signs.ts";
-import { accessField, isSpringRenewal } from "../sessions/spring-access.ts";
 import { hasStanding, mayBeMarked } from "../sessions/succession.ts";
 import type { Flushes } from "./flushes.ts";
 import type { GarbageCollector } from "./garbage-collector.ts";
@@ -90,10 +90,10 @@ export class Keyspace {
     this.#parts = parts;
   }
 
-  /** Returns a view of this database over other records. */
-  over(keys: KeyService): Keyspace {
-    const { service } = this.#parts;
-    return new Keyspace(this.database, { ...this.#parts, service: { ...service, keys } });
+  /** Returns a view of this database over other records, or with other ways to write them. */
+  over(keys: KeyService, destroy = this.#parts.service.destroy): Keyspace {
+    const service = { ...this.#parts.service, keys, destroy };
+    return new Keyspace(this.database, { ...this.#parts, service });
   }
 
   /** The view of this database that scripts use. */
@@ -200,8 +200,10 @@ export class Keyspace {
       ? !isBlank && readSet.succession.begins(key, this.keys)
       : held?.record.has(heirMark.name);
     if (isHeir) attributes.push(heirMark);
+    // A lock that is taken over gets a new life, which the release of the old one cannot end.
+    const isTakenOver = !begins && held?.record.has(lockMark.name) && this.isSessionLock(key);
     const stamp = this.keys.edit(slot.id, held, {
-      begins,
+      begins: begins || isTakenOver === true,
       keeps: isBlank ? "concurrent" : "none",
       attributes: this.#withMark(slot, attributes),
       expiresAtMs: write.expiresAtMs ?? (begins ? 0 : undefined),
@@ -249,8 +251,7 @@ export class Keyspace {
         attributes: changes,
         expiresAtMs: undefined,
         mayRenew: !hasPages,
-        accessName:
-          kind === "hash" && held && isSpringRenewal(held, changes) ? accessField : undefined,
+        accessNames: kind === "hash" && held ? accessNamesOf(held, changes, this.keys) : undefined,
       });
       return undefined;
     }

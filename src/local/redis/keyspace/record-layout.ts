@@ -113,7 +113,7 @@ export function isNative(record: StoredRecord): boolean {
 export function attributesOf({ record, access }: Held): Attribute[] {
   const attributes = record.inPlace();
   if (access === undefined) return attributes;
-  return attributes.map((each) => (each.name === access.name ? access : each));
+  return attributes.map((each) => access.find(({ name }) => name === each.name) ?? each);
 }
 
 export function valueIn(record: StoredRecord, name: string): Value | undefined {

@@ -19,14 +19,19 @@ function faultOf(command: Command | undefined, isReadOnly: boolean): string | un
 }
 
 /** `keyArguments` are the keys that the script will use without declaring them, as byte strings. */
-export function commandsFor(
+export function runScript<Result>(
   call: Call,
   isReadOnly: boolean,
+  script: (runCommand: RunCommand) => Result,
   keyArguments: readonly string[] = [],
-): RunCommand {
-  const { reply } = call;
+): Result {
   const keys = new ScriptKeys(call);
   if (keyArguments.length > 0) keys.expect(call.keyspace.idsOf(keyArguments.map(keyOfBytes)));
+  return keys.run(() => script(commandsFor(call, isReadOnly, keys)));
+}
+
+function commandsFor(call: Call, isReadOnly: boolean, keys: ScriptKeys): RunCommand {
+  const { reply } = call;
   // Changes to this view of the client, such as its database, end with the script.
   const client: ClientState = Object.create(call.client);
   return (words, isResp3 = false) => {

@@ -1,28 +1,22 @@
+import type { Call, ScriptGuard } from "../execution/command.ts";
 import { LeaseNeeded } from "../execution/lease-needed.ts";
-import type { RecordLoader } from "../execution/record-loader.ts";
 import { limits } from "../limits.ts";
-
-/** The fields of the script's `Call` that are needed here. */
-interface Script {
-  readonly ids: readonly string[];
-  readonly isQueued: boolean;
-  readonly restarts: number;
-  readonly loader: RecordLoader;
-}
+import { Trial } from "./trial.ts";
 
 /**
  * A script's declared keys are leased and loaded, but it may use any other. It cannot wait, and its
  * writes cannot be undone. So it restarts with a wider lease as long as it has written nothing.
  * After that it uses what is in memory, unless that is in doubt.
  */
-export class ScriptKeys {
-  readonly #script: Script;
+export class ScriptKeys implements ScriptGuard {
+  readonly #script: Call;
+  #trial: Trial | undefined;
   readonly #leased: ReadonlySet<string>;
   readonly #unleased = new Set<string>();
   /** Earlier commands of a transaction may have written. */
   #hasWritten: boolean;
 
-  constructor(script: Script) {
+  constructor(script: Call) {
     this.#script = script;
     this.#leased = new Set(script.ids);
     this.#hasWritten = script.isQueued;
@@ -33,14 +27,32 @@ export class ScriptKeys {
     return this.#hasWritten;
   }
 
+  /** Runs the script, which is a trial if it has not asked for a lease yet. */
+  run<Result>(run: () => Result): Result {
+    const script = this.#script;
+    if (script.mayClaim || script.restarts > 0) return run();
+    this.#trial = new Trial(script, this.#unleased);
+    return this.#trial.run(run);
+  }
+
+  /** Returns the command as it may run, or throws `LeaseNeeded`. */
+  vet(call: Call): Call {
+    if (this.#trial === undefined) return call;
+    this.expect(call.ids);
+    return this.#trial.vet(call);
+  }
+
   /** The script is likely to use these, maybe after its first write. */
   expect(ids: readonly string[]): void {
     if (!this.#hasWritten) for (const id of ids) if (!this.#leased.has(id)) this.#unleased.add(id);
   }
 
   /** Runs before each command. Returns false if that cannot run, or throws `LeaseNeeded`. */
-  admit(ids: readonly string[], isWrite: boolean): boolean {
-    const { loader, restarts } = this.#script;
+  admit(ids: readonly string[], hasEffect: boolean): boolean {
+    const { loader } = this.#script;
+    // A trial can take back what it writes, and its end does not count as a restart.
+    const isWrite = hasEffect && this.#trial === undefined;
+    const restarts = this.#script.restarts - 1;
     const others = ids.filter((id) => !this.#leased.has(id));
     const doubted = others.filter(loader.hasDoubt);
     if (!this.#hasWritten) {

@@ -23,6 +23,14 @@ export class Succession {
     if (key !== this.#begun) this.#begun = undefined;
   }
 
+  /** Returns a function that takes back what is recorded from now on. */
+  checkpoint(): () => void {
+    const [begun, ended] = [this.#begun, this.#ended];
+    return () => {
+      [this.#begun, this.#ended] = [begun, ended];
+    };
+  }
+
   /** Records a new key, and returns whether it replaces a session that was just deleted. */
   begins(key: string, clock: Clock): boolean {
     if (this.#ended !== undefined && clock.nowMs() > this.#ended.untilMs) this.#ended = undefined;

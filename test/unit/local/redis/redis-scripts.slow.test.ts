@@ -34,7 +34,7 @@ test("Lua is started before the first script asks for its lease", (t) => {
     compiledBefore = compilations.callCount();
   };
   const { socket } = redisConnection({ ...new ReplicaService(lone).service, lease });
-  socket.emit("data", encodeCommand(["EVAL", "return 1", "1", "k"]));
+  socket.emit("data", encodeCommand(["EVAL", "return redis.call('incr', KEYS[1])", "1", "k"]));
   socket.emit("close");
   assert(compiledBefore > 0);
 });
@@ -73,8 +73,9 @@ test("the writes of an aborted script stay", async (t) => {
 
 test("a script starts no command after its time limit", async (t) => {
   const { client, run } = await open(t);
-  // The time is read to compile the script, to start it, and before each command.
-  const readings = [0, 0, 0, limits.scriptMsMax + 1];
+  // The time is read to compile the script, to start it, and before each command. Its trial
+  // ends at the first one.
+  const readings = [0, 0, 0, 0, 0, limits.scriptMsMax + 1];
   t.mock.method(process, "cpuUsage", () => ({ user: 1_000 * (readings.shift() ?? 0), system: 0 }));
   const reply = await run("redis.call('set', KEYS[1], 'a') redis.call('set', KEYS[1], 'b')", "k");
   t.mock.restoreAll();
