@@ -1,5 +1,5 @@
 /** The commands that one page sends to its session store. Run as a program, it times them. */
-import { randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import { Redis } from "ioredis";
 import { median, pipelined } from "../measure.ts";
@@ -11,16 +11,53 @@ const content = randomBytes(1_024).toString("hex");
 const idOf = (user: number) => String(user).padStart(32, content);
 const phpKey = (user: number) => `PHPREDIS_SESSION:${idOf(user)}`;
 const springKey = (user: number) => `spring:session:sessions:${idOf(user)}`;
+const tomcatKey = (user: number) => `redisson:tomcat_session:${idOf(user)}`;
 const save: Page = (redis, user) =>
   redis.setex(phpKey(user), ttlSeconds, performance.now() + content);
 const read: Page = (redis, user) => redis.get(phpKey(user));
+const renewal: Page = async (redis, user) => {
+  await read(redis, user);
+  await redis.expire(phpKey(user), ttlSeconds);
+};
+const readAndSave: Page = async (redis, user) => {
+  await read(redis, user);
+  await save(redis, user);
+};
+
+const unlockScript =
+  'if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end';
+/** This runs the same command as Redisson's script does. */
+const renewScript =
+  "local done = 0 for _, key in ipairs(KEYS) do done = math.max(done, redis.call('pexpire', key, ARGV[1])) end return done";
+const shaOf = (script: string) => createHash("sha1").update(script).digest("hex");
+const [unlockSha, renewSha] = [shaOf(unlockScript), shaOf(renewScript)];
+
+/** phpredis sends these commands around a page, with the settings of the manual. */
+function locked(page: Page): Page {
+  return async (redis, user) => {
+    const lock = `${phpKey(user)}_LOCK`;
+    await redis.exists(phpKey(user));
+    await redis.set(lock, "mine", "EX", 30, "NX");
+    await page(redis, user);
+    await redis.evalsha(unlockSha, 1, lock, "mine");
+  };
+}
+
+/** Redisson 3.50 sends these commands for a page that reads one attribute. */
+const tomcatView: Page = async (redis, user) => {
+  const key = tomcatKey(user);
+  for (let step = 0; step < 5; step++) {
+    const thisTime = ["session:thisAccessedTime", Date.now()];
+    if (step === 3) await redis.hget(key, "content");
+    if (step === 1) await redis.hset(key, ...thisTime);
+    else await redis.hmset(key, ...thisTime, "session:lastAccessedTime", Date.now());
+    await redis.evalsha(renewSha, 1, key, 1_000 * (ttlSeconds + 60), "");
+  }
+};
 
 export const pages: Readonly<Record<string, Page>> = {
   read,
-  renewal: async (redis, user) => {
-    await read(redis, user);
-    await redis.expire(phpKey(user), ttlSeconds);
-  },
+  renewal,
   "unchanged save": async (redis, user) =>
     redis.setex(phpKey(user), ttlSeconds, String(await read(redis, user))),
   Spring: async (redis, user) => {
@@ -30,27 +67,23 @@ export const pages: Readonly<Record<string, Page>> = {
     await redis.hmset(key, "lastAccessedTime", Date.now());
     await redis.pexpireat(key, Date.now() + 1_000 * ttlSeconds);
   },
-  save: async (redis, user) => {
-    await read(redis, user);
-    await save(redis, user);
-  },
-  "save under a lock": async (redis, user) => {
-    const lock = `${phpKey(user)}_LOCK`;
-    await redis.set(lock, "mine", "EX", 30, "NX");
-    await read(redis, user);
-    await redis.get(lock);
-    await save(redis, user);
-    await redis.del(lock);
-  },
+  Tomcat: tomcatView,
+  save: readAndSave,
+  "view under a lock": locked(renewal),
+  "save under a lock": locked(readAndSave),
 };
 
 /** Logs the users in, and runs each kind of page so often that its code is compiled. */
 export async function warmUp(clients: readonly Redis[], users: number, count: number) {
   const each = (times: number, page: Page) =>
     pipelined(times, 8, (at) => page(clients[at % clients.length] as Redis, at % users));
+  for (const client of clients) {
+    for (const script of [unlockScript, renewScript]) await client.script("LOAD", script);
+  }
   await each(users, async (redis, user) => {
     const times = { creationTime: Date.now(), lastAccessedTime: Date.now() };
     await redis.hmset(springKey(user), { ...times, maxInactiveInterval: ttlSeconds, content });
+    await redis.hmset(tomcatKey(user), { content });
     await save(redis, user);
   });
   for (const page of Object.values(pages).reverse()) await each(count, page);

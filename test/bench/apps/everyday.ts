@@ -144,11 +144,14 @@ async function latency(
   closers.push(() => lab.remove());
   const [near, far] = lab.hosts as [LabHost, LabHost];
   if (delayMs > 0) await lab.delay(near, delayMs);
-  const site = await startSite(size, options, { hosts: lab.hosts });
+  // The app's node starts last, so that the coordinator is far away, as it is for most nodes.
+  const hosts = lab.hosts.toReversed();
+  const site = await startSite(size, options, { hosts, startsInTurn: true });
   closers.push(() => site.close());
+  await site.cluster.converged();
   const server = await RedisProcess.start({ port, hosts: { own: far, master: far } });
   closers.push(() => server.close());
-  const stores = [{ path: site.socketOf(0) }, { host: far.address, port }];
+  const stores = [{ path: site.socketOf(size - 1) }, { host: far.address, port }];
   const timing: Timing = { stores, users: options.pages / 5, warmUpPages: options.pages };
   const [program = "", ...argv] = [...near.prefix, process.execPath, pathOf("everyday-pages")];
   const { stdout } = await promisify(execFile)(program, [...argv, JSON.stringify(timing)]);
