@@ -7,7 +7,7 @@ import { Waits } from "../../waits.ts";
 import { IndexPending, KeyTooLarge } from "../collections/indexes.ts";
 import { PageMissing, pageGroupsOf } from "../collections/pages.ts";
 import type { Databases } from "../keyspace/databases.ts";
-import { flushesId } from "../keyspace/key-ids.ts";
+import { flushesId, idOf } from "../keyspace/key-ids.ts";
 import { ScanCursors } from "../keyspace/scan-cursors.ts";
 import { limits } from "../limits.ts";
 import { ScriptCache } from "../lua/script-cache.ts";
@@ -167,7 +167,10 @@ export class CommandRunner implements Runner {
     const { scripted } = this.#databases.get(client.database);
     const call = keys.vet(this.#call(command, args, client, true, this.#reply, scripted));
     const mayRestart = !keys.hasWritten;
-    if (!keys.admit(call.ids, hasEffect(command))) {
+    // A key of another database has a second id once it is gone, which is no further key.
+    const isDeclared = (key: string) => keys.declares(idOf(scripted.database, key));
+    const ids = call.ids.length > call.keys.length && call.keys.every(isDeclared) ? [] : call.ids;
+    if (!keys.admit(ids, hasEffect(command))) {
       this.#reply.refuse("keyUndeclared");
       return;
     }

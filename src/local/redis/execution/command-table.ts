@@ -37,10 +37,10 @@ const commandCommand: Command = {
   run: (call) => {
     const { args, reply } = call;
     const word = args.count > 1 ? args.word(1) : "INFO";
-    if (word === "COUNT") return reply.integer(all.length);
+    if (word === "COUNT") return reply.integer(allCommands.length);
     if (word === "DOCS") return reply.map(0);
     if (word !== "INFO") return reply.refuse("unknownSubcommand");
-    const shown = args.count > 2 ? argumentsFrom(call, 2).map(commandNamed) : all;
+    const shown = args.count > 2 ? argumentsFrom(call, 2).map(commandNamed) : allCommands;
     reply.array(shown.length);
     for (const command of shown) {
       if (command === undefined) reply.null();
@@ -49,7 +49,7 @@ const commandCommand: Command = {
   },
 };
 
-const all: readonly Command[] = [
+export const allCommands: readonly Command[] = [
   ...stringCommands,
   ...connectionCommands,
   ...keyCommands,
@@ -68,7 +68,7 @@ const all: readonly Command[] = [
 
 /** The index is the lowest five bits of the first letter, which both cases share. */
 const byInitial = Array.from({ length: 32 }, (_, bits) =>
-  all.filter(({ name }) => (name.charCodeAt(0) & 31) === bits),
+  allCommands.filter(({ name }) => (name.charCodeAt(0) & 31) === bits),
 );
 
 export function findCommand(args: Arguments): Command | undefined {
@@ -79,5 +79,5 @@ export function findCommand(args: Arguments): Command | undefined {
 }
 
 export function commandNamed(name: string): Command | undefined {
-  return all.find((command) => command.name === name.toLowerCase());
+  return allCommands.find((command) => command.name === name.toLowerCase());
 }

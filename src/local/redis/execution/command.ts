@@ -56,6 +56,7 @@ export type Finish = (write: () => void) => void;
 
 /** The methods of `ScriptKeys` that the runner calls for each command of a script. */
 export interface ScriptGuard {
+  declares(id: string): boolean;
   readonly hasWritten: boolean;
   vet(call: Call): Call;
   admit(ids: readonly string[], hasEffect: boolean): boolean;

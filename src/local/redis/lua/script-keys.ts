@@ -42,6 +42,10 @@ export class ScriptKeys implements ScriptGuard {
     return this.#trial.vet(call);
   }
 
+  declares(id: string): boolean {
+    return this.#leased.has(id);
+  }
+
   /** The script is likely to use these, maybe after its first write. */
   expect(ids: readonly string[]): void {
     if (!this.#hasWritten) for (const id of ids) if (!this.#leased.has(id)) this.#unleased.add(id);

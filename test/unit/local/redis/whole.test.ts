@@ -92,6 +92,19 @@ test("a script loads the pages of its keys, and its own writes do not evict them
   assert.deepEqual(itemsOf(await one("EXEC")), [":1"]);
 });
 
+test("a script may use its key again after it has deleted or flushed it", async (t) => {
+  useLimits({ backingMissesMax: 4 });
+  const { one } = backed(t);
+  await one("SELECT", 1);
+  for (const [key, end] of Object.entries({ a: "'del', KEYS[1]", b: "'flushdb'" })) {
+    await one("SET", key, 1);
+    // This pushes out what the node knows of the key's id in database 0.
+    await one("MGET", ...members(8));
+    const script = `redis.call(${end}) return redis.call('incr', KEYS[1])`;
+    assert.equal(await one("EVAL", script, 1, key), ":1");
+  }
+});
+
 test("nothing is written if a page cannot be loaded, or the key does not fit", async (t) => {
   const { backing, one, fill, evictPages } = backed(t);
   const script = "redis.call('set', KEYS[2], 1) return redis.call('sadd', KEYS[1], 'new')";
