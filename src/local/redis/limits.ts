@@ -11,6 +11,13 @@ export const limits = {
   /** A command with more keys or items than the first number runs in pieces of the second. */
   redisAtOnceMax: 256,
   redisPieceItems: 128,
+  /**
+   * What runs in one go may have one key or written item for so many bytes of the memory for indexes.
+   * Each takes up to three times that of the heap until the end of the turn.
+   */
+  redisAtOnceItemBytes: 288,
+  /** So many are allowed with any memory. */
+  redisArgumentsFreeMax: 16_384,
   /** One slice of a long command writes so many items or bytes, or reads so many pages or ids. */
   redisSliceItems: 2_048,
   redisSliceBytes: 1_048_576,

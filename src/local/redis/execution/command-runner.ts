@@ -22,6 +22,7 @@ import {
   type Finish,
   hasEffect,
   isConditional,
+  isTooMany,
   isWrite,
   keysOf,
   type Piece,
@@ -48,7 +49,8 @@ type Obstacle = PageMissing | IndexPending | LeaseNeeded | KeyTooLarge;
 type Reason = "doubt" | "lease" | PageMissing | IndexPending | ((finish: Finish) => void);
 type Failure = Doubt | "no_lease";
 /** The refusals that end a command's tries. */
-type Limit = "pageMissing" | "keysDoNotFit" | "keyTooLarge";
+const limitRefusals = ["pageMissing", "keysDoNotFit", "keyTooLarge", "itemsTooMany"] as const;
+type Limit = (typeof limitRefusals)[number];
 
 /**
  * Checks commands and runs them, or queues them for a transaction. A command never waits by itself:
@@ -111,7 +113,8 @@ export class CommandRunner implements Runner {
     }
     command.prepare?.(args);
     if (transaction !== undefined && command.isNotQueued !== true) {
-      this.#queue(transaction, args);
+      const isLong = args.count > limits.redisAtOnceMax;
+      this.#queue(transaction, args, isLong && isTooMany(this.#call(command, args, client, true)));
       return;
     }
     const pieces = piecesOf(command, args, this.#databases.get(client.database));
@@ -166,6 +169,10 @@ export class CommandRunner implements Runner {
     }
     const { scripted } = this.#databases.get(client.database);
     const call = keys.vet(this.#call(command, args, client, true, this.#reply, scripted));
+    if (isTooMany(call)) {
+      this.#reply.refuse("itemsTooMany");
+      return;
+    }
     const mayRestart = !keys.hasWritten;
     // A key of another database has a second id once it is gone, which is no further key.
     const isDeclared = (key: string) => keys.declares(idOf(scripted.database, key));
@@ -228,7 +235,8 @@ export class CommandRunner implements Runner {
   }
 
   #dispatch(call: Call): void {
-    if (!this.#needsLease(call) && this.#hasDoubt(call)) this.suspend(call, "doubt");
+    if (isTooMany(call)) this.#refuseAfterWait(call, "itemsTooMany");
+    else if (!this.#needsLease(call) && this.#hasDoubt(call)) this.suspend(call, "doubt");
     else this.#start(call);
     this.#endRetention(call.client);
   }
@@ -361,7 +369,7 @@ export class CommandRunner implements Runner {
     // Whatever became of EXEC, its client believes that the transaction has ended.
     client.transaction = undefined;
     if (command.name === "exec") client.watched.clear();
-    if (failure === "pageMissing" || failure === "keysDoNotFit" || failure === "keyTooLarge") {
+    if (isLimit(failure)) {
       reply.refuse(failure);
       return;
     }
@@ -499,11 +507,11 @@ export class CommandRunner implements Runner {
     return [...ids];
   }
 
-  #queue(transaction: Transaction, args: Arguments): void {
+  #queue(transaction: Transaction, args: Arguments, hasTooMany: boolean): void {
     const bytes = transaction.bytes + args.bytes + limits.redisQueuedCommandBytes;
-    if (bytes > limits.redisQueueBytesMax) {
+    if (hasTooMany || bytes > limits.redisQueueBytesMax) {
       transaction.isBroken = true;
-      this.#reply.refuse("queueTooLong");
+      this.#reply.refuse(hasTooMany ? "itemsTooMany" : "queueTooLong");
       return;
     }
     transaction.bytes = bytes;
@@ -528,6 +536,10 @@ export class CommandRunner implements Runner {
 
 function needOf(call: Call, isLeased: boolean): Need {
   return call.command.isWholeSave?.(call, isLeased) ? "save" : "read";
+}
+
+function isLimit(failure: Failure | Limit): failure is Limit {
+  return limitRefusals.includes(failure as Limit);
 }
 
 function isObstacle(thrown: unknown): thrown is Obstacle {

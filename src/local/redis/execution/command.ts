@@ -194,6 +194,16 @@ export function mayWait({ isQueued, indexWaits, ids }: Call): boolean {
   return !isQueued && indexWaits < Math.min(ids.length + 2, limits.redisIndexWaitsMax);
 }
 
+/** Whether it has more keys, or writes more items, than the heap allows in one turn. */
+export function isTooMany({ command, args, keys, ids, keyspace }: Call): boolean {
+  if (args.count + ids.length <= limits.redisArgumentsFreeMax) return false;
+  const [first, step] = (isWrite(command) && command.items?.(args)) || [args.count, 1];
+  // A new record takes about twice the heap of an item.
+  const keyWeight = command.access === "write" || keys.length === 0 ? 2 : 1;
+  const count = Math.max(keyWeight * (keys.length || ids.length), (args.count - first) / step);
+  return count * limits.redisAtOnceItemBytes > keyspace.indexes.bytesMax;
+}
+
 /** Keeps these records in memory until the client's command has run. */
 export function retain({ client, service }: Call, ids: Iterable<string>): void {
   client.retention ??= service.keys.retain();

@@ -45,6 +45,9 @@ export const refusals = {
   namesTooMany:
     "ERR this node has no memory for further subscriptions or watched keys; " +
     "end some, or give the sidecar more memory",
+  itemsTooMany:
+    "ERR too many keys or items for one atomic step with the memory of this node; " +
+    "send fewer at once",
   replyTooLarge: `ERR the reply exceeds the limit of ${limits.redisReplyBytesMax} bytes; read less at once`,
   tooLarge: `ERR the value with its name and header exceeds the limit of ${protocolLimits.sessionBytesMax} bytes`,
   listTooLong:

@@ -31,6 +31,7 @@ const causes: Partial<Record<Refusal, Cause>> = {
   wrongArguments: "options",
   keyInvalid: "limit",
   tooLarge: "limit",
+  itemsTooMany: "limit",
   patternTooLong: "limit",
   namesTooMany: "limit",
   keyTooLarge: "limit",
