@@ -29,6 +29,17 @@ for (const removal of ["LREM k 1 a", "LTRIM k 1 -1"]) {
   });
 }
 
+test("scripts that change a list on two nodes lose nothing", async (t) => {
+  const { one, two } = virtualRedis(t);
+  const script = (words: string) => ["EVAL", `return redis.call(${words})`, 1, "k"];
+  await one("RPUSH", "k", "a", "b");
+  await Promise.all([
+    one(...script("'rpush', KEYS[1], 'c'")),
+    two(...script("'lrem', KEYS[1], 1, 'a'")),
+  ]);
+  assert.deepEqual(await one("LRANGE", "k", 0, -1), list("b", "c"));
+});
+
 test("reads of a list, and removals that find nothing, take no lease", async (t) => {
   const { one, two, sides } = virtualRedis(t);
   await one("RPUSH", "k", "a");
