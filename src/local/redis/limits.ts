@@ -13,9 +13,9 @@ export const limits = {
   redisPieceItems: 128,
   /**
    * What runs in one go may have one key or written item for so many bytes of the memory for indexes.
-   * Each takes up to three times that of the heap until the end of the turn.
+   * Each may change a record, which takes twice that of the heap until the end of the turn.
    */
-  redisAtOnceItemBytes: 288,
+  redisAtOnceItemBytes: 576,
   /** So many are allowed with any memory. */
   redisArgumentsFreeMax: 16_384,
   /** One slice of a long command writes so many items or bytes, or reads so many pages or ids. */

@@ -198,9 +198,7 @@ export function mayWait({ isQueued, indexWaits, ids }: Call): boolean {
 export function isTooMany({ command, args, keys, ids, keyspace }: Call): boolean {
   if (args.count + ids.length <= limits.redisArgumentsFreeMax) return false;
   const [first, step] = (isWrite(command) && command.items?.(args)) || [args.count, 1];
-  // A new record takes about twice the heap of an item.
-  const keyWeight = command.access === "write" || keys.length === 0 ? 2 : 1;
-  const count = Math.max(keyWeight * (keys.length || ids.length), (args.count - first) / step);
+  const count = Math.max(keys.length || ids.length, (args.count - first) / step);
   return count * limits.redisAtOnceItemBytes > keyspace.indexes.bytesMax;
 }
 

@@ -32,6 +32,6 @@ test("too many items for one step abort a transaction, but may run in pieces", a
   await one("MULTI");
   assert.equal(await one("SADD", "s", ...names(300)), `-${refusals.itemsTooMany}`);
   assert.equal(await one("EXEC"), `-${refusals.transactionAborted}`);
-  assert.equal(await one("MSETNX", ...names(300)), `-${refusals.itemsTooMany}`);
+  assert.equal(await one("MSETNX", ...names(600)), `-${refusals.itemsTooMany}`);
   assert.equal(await one("SADD", "s", ...names(300)), ":300");
 });
