@@ -158,7 +158,7 @@ export class Replica extends ReplicaArguments {
       makesDifferences: () => this.#areDifferencesOfUse(),
       packed: (block) => this.store.journal.sent(block),
       givenUp: (record) => {
-        this.barrier.givenUp(latestOf(record));
+        this.barrier.givenUp(Math.max(latestOf(record), record.dirtySince ?? 0));
         this.backing?.unsent(this.#now);
       },
     },

@@ -54,6 +54,8 @@ export function sessionService(
     ...about,
     ...consistencyService(driver, clock),
     undeferred: (run) => replica.renewals.suspend(run),
+    conditionally: (condition, run) =>
+      replica.renewals.suspend(() => replica.sessions.conditionally(condition, run)),
     flushRenewals: () => {
       replica.renewals.flush(clock.now().wallMs);
       driver.wake();

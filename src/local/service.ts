@@ -12,6 +12,7 @@ import type {
   WriteOutcome,
 } from "../core/commands/commands.ts";
 import type { Edit, Held } from "../core/commands/key-commands.ts";
+import type { Condition } from "../core/commands/sessions.ts";
 import type { Mark } from "../core/consistency/write-barrier.ts";
 import type { LeaseScope } from "../core/leases/lease-scope.ts";
 import type { MessageListener } from "../core/messages/incoming-messages.ts";
@@ -41,6 +42,8 @@ export interface SessionService {
   saves(): number;
   /** Runs commands of which nothing may be deferred; see `Renewals`. */
   undeferred<T>(run: () => T): T;
+  /** The same for a command that holds a lease; see `Sessions.conditionally`. */
+  conditionally<T>(condition: Condition, run: () => T): T;
   /** Makes the deferred renewals writes of this turn. */
   flushRenewals(): void;
   /** Marks the writes of this turn for a later `replicate`. */

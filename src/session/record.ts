@@ -61,8 +61,11 @@ export interface Life {
   readonly absoluteDeadlineMs: number;
 }
 
-/** Two bits from `term` on say for how long a minor tombstone is needed; see `briefTermOf`. */
-export const EndFlag = { minor: 1, renamed: 2, term: 4 } as const;
+/**
+ * Two bits from `term` on say for how long a minor tombstone is needed; see `briefTermOf`. The bits
+ * from `lead` on say by how much its floor is backdated; see core/commands/conditional-writes.ts.
+ */
+export const EndFlag = { minor: 1, renamed: 2, term: 4, lead: 16 } as const;
 
 /** Returns 1 to 3 for a tombstone that ends early, and 0 for one that lasts the whole retention. */
 export function briefTermOf(life: Life): number {

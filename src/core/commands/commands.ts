@@ -22,6 +22,8 @@ export interface Ending {
   readonly isRenamed?: boolean;
   /** It is stamped just after the last write that is here, and so cannot end a later life. */
   readonly isBackdated?: boolean;
+  /** Whether a plain write that a conditional command has not seen may create it again. */
+  readonly mayYield?: boolean;
 }
 
 export interface SessionView {

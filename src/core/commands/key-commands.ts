@@ -1,5 +1,5 @@
 import type { Now } from "../../base/now.ts";
-import { type Attribute, type Expiry, hasLife } from "../../session/record.ts";
+import { type Attribute, type Expiry, hasLife, type SessionDelta } from "../../session/record.ts";
 import { type Stamp, stampWallMs } from "../../session/stamp.ts";
 import {
   classify,
@@ -13,6 +13,7 @@ import { deadlinesOf, expiresAtMs, isVisible } from "../store/expiry/lifetime.ts
 import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import type { ClusterTime } from "../time/cluster-time.ts";
+import { type Backdating, isErased, isYielding } from "./conditional-writes.ts";
 import { type Sessions, tombstone, touchOf } from "./sessions.ts";
 import { settledTime, shedRemovals } from "./shed-removals.ts";
 
@@ -40,6 +41,8 @@ export interface Edit extends RecordEdit {
   readonly expiresAtMs: number | undefined;
   /** Whether the configured absolute lifetime does not apply. */
   readonly isUnlimited?: true;
+  /** Whether its stamp is read as a time, and so must not be backdated under a lease. */
+  readonly isTimed?: true;
 }
 
 /**
@@ -78,7 +81,7 @@ export class KeyCommands {
   lookUp(id: string, isUse: boolean, now: Now): Held | undefined {
     const record = isUse ? this.#store.find(id) : this.#store.peek(id);
     if (record === undefined || this.#store.backing?.isStale(record)) return undefined;
-    const isThere = isVisible(record, now.wallMs);
+    const isThere = isVisible(record, now.wallMs) && !isErased(record);
     const begun = record.life.stamp;
     if (isUse && isThere && latestOf(record) < begun.time + visitTime) {
       this.#sessions.visited(id, begun, true, now, record);
@@ -98,6 +101,8 @@ export class KeyCommands {
   edit(id: string, held: Held | undefined, edit: Edit, now: Now): Stamp {
     const { wallMs } = now;
     const record = held?.record;
+    // The next time may be that of the floor, which is left to conditional writes.
+    if (edit.keeps === "concurrent") this.#sessions.stamp(wallMs);
     const stamp = this.#sessions.stamp(wallMs);
     const expiry = this.#expiry(edit.expiresAtMs, stamp, now);
     let effect: Effect | undefined;
@@ -114,13 +119,15 @@ export class KeyCommands {
     let since = stamp;
     if (edit.keeps === "none") floor = stamp;
     else if (edit.keeps === "concurrent") {
-      const heldTime = record !== undefined && hasLife(record) ? latestOf(record) + 1 : 0;
-      floor = { time: Math.max(heldTime, settledTime(wallMs)), tag: 0 };
+      floor = { time: Math.max(timeAfter(record), settledTime(wallMs)), tag: 0 };
     } else if (record !== undefined) {
       floor = shedRemovals(record, attributes, stamp.tag, wallMs, () => this.mayBeBehind);
       since = floor ?? stamp;
     }
-    this.#sessions.write({ id, life, floor, attributes, expiry }, wallMs, since, record, effect);
+    let delta: SessionDelta = { id, life, floor, attributes, expiry };
+    const early = !edit.isTimed && this.#sessions.backdating(id, stamp, wallMs, edit.begins);
+    if (early) delta = backdated(delta, stamp, early, record);
+    this.#sessions.write(delta, wallMs, since, record, effect);
     return stamp;
   }
 
@@ -159,4 +166,31 @@ export class KeyCommands {
     const idleDeadlineMs = machineMs === 0 ? 0 : Math.min(endMs, Number.MAX_SAFE_INTEGER);
     return { stamp, idleMs: 0, idleDeadlineMs };
   }
+}
+
+/** The time of a floor that removes all of the record, but no write to which its end yields. */
+function timeAfter(record: StoredRecord | undefined): number {
+  if (record === undefined || !hasLife(record)) return 0;
+  return (isYielding(record.life) && record.count === 0 ? record.floor.time : latestOf(record)) + 1;
+}
+
+/** Gives earlier stamps to the parts of a conditional write that have the present one. */
+function backdated(
+  delta: SessionDelta,
+  present: Stamp,
+  early: Backdating,
+  held: StoredRecord | undefined,
+): SessionDelta {
+  const isOfThisTurn = held !== undefined && held.life.stamp.time >= (held.dirtySince ?? Infinity);
+  const whole = delta.floor === present ? early.ofWhole : undefined;
+  const floor = whole ?? delta.floor;
+  const attributes = delta.attributes.map((each) =>
+    each.stamp === present
+      ? { ...each, stamp: whole ?? early.ofAttribute(each.name, floor) }
+      : each,
+  );
+  // A concurrent create of a collection says that there is no TTL, which must not undo the first.
+  const isFirstTtl = isOfThisTurn && held.floor.tag === 0 && delta.attributes.length === 0;
+  const expiry = delta.expiry && { ...delta.expiry, stamp: isFirstTtl ? present : early.ofExpiry };
+  return { ...delta, floor, attributes, expiry };
 }

@@ -50,10 +50,14 @@ import type {
   SessionView,
   WriteOutcome,
 } from "./commands.ts";
+import { Backdating, isYielding, revivalOf, yielding } from "./conditional-writes.ts";
 import { limits } from "./limits.ts";
 import { type Arrived, PendingDestroys } from "./pending-destroys.ts";
 import { isKept, refusalOf, sizeAfter, sizeOf } from "./session-size.ts";
 import { shedRemovals } from "./shed-removals.ts";
+
+/** What a command under a lease depends on: the values of its keys, or only that they exist. */
+export type Condition = "values" | "existence";
 
 export interface SessionsOptions {
   /** The tag of this boot in stamps. */
@@ -109,6 +113,7 @@ export class Sessions {
   readonly #hooks: SessionHooks;
   /** Destroys of sessions that have not arrived yet. */
   readonly #pendingDestroys: PendingDestroys;
+  #condition: Condition | undefined;
 
   constructor(options: SessionsOptions, parts: Parts) {
     this.#options = options;
@@ -120,6 +125,22 @@ export class Sessions {
     this.#discovery = parts.discovery;
     this.#hooks = parts.hooks;
     this.#pendingDestroys = new PendingDestroys(options.tag, parts.separations, parts.counters);
+  }
+
+  /** Runs a command that holds a lease, so that plain writes which it has not seen win. */
+  conditionally<T>(condition: Condition, run: () => T): T {
+    const outer = this.#condition;
+    this.#condition = condition;
+    try {
+      return run();
+    } finally {
+      this.#condition = outer;
+    }
+  }
+
+  /** Returns the stamps for a write, if it is one of a conditional command. */
+  backdating(id: string, present: Stamp, wallMs: number, begins = false): Backdating | undefined {
+    return this.#condition && new Backdating(this.#store, id, present, wallMs, begins);
   }
 
   get(id: string, { wallMs }: Now): SessionView | undefined {
@@ -222,7 +243,9 @@ export class Sessions {
     if (ifStamp !== undefined && compareStamps(ifStamp, record.newest) !== 0) {
       return refused("changed");
     }
-    const stamp = this.stamp(wallMs);
+    const present = this.stamp(wallMs);
+    const early = this.backdating(id, present, wallMs);
+    const stamp = early?.ofPatch(record.newest, ifStamp !== undefined) ?? present;
     const attributes: Attribute[] = stamped(set, stamp);
     for (const name of unset) {
       // The stores for Node pass a session's standing on to its successor by removing the mark.
@@ -232,16 +255,16 @@ export class Sessions {
     const after = sizeAfter(record, attributes);
     const refusal = refusalOf(id, after);
     if (refusal !== undefined) return refused(refusal);
-    const floor = shedRemovals(record, attributes, stamp.tag, wallMs, this.#hooks.mayBeBehind);
+    const floor = shedRemovals(record, attributes, present.tag, wallMs, this.#hooks.mayBeBehind);
     if (floor === undefined && after.removals > limits.recentRemovalsMax) {
       // The marks are too recent for that. A replace sheds them, and beats concurrent writes.
       const kept = overlay(record.attributes, attributes).filter(isKept);
       return this.#replace(record, kept.map(asNamedValue), unchangedLifetime, wallMs);
     }
-    if (attributes.length === 0) return this.#touch(record, undefined, stamp, now);
-    const expiry = this.#used(record, nextExpiry(record, undefined, stamp, wallMs));
+    if (attributes.length === 0) return this.#touch(record, undefined, present, now);
+    const expiry = this.#used(record, nextExpiry(record, undefined, present, wallMs));
     const delta = { id, life: undefined, floor, attributes, expiry };
-    this.write(delta, wallMs, floor ?? stamp, record);
+    this.write(delta, wallMs, floor ?? present, record);
     return { applied: true, stamp, refusal: undefined };
   }
 
@@ -276,7 +299,10 @@ export class Sessions {
     const term =
       ending.isMinor && held !== undefined ? this.#store.tombstoneTermFor(held, endedMs) : 0;
     // A member that is cut off may go on renewing the value.
-    const end = tombstone(id, stamp, ending, term > 0 && !this.mayBeBehind ? term : 0);
+    let end = tombstone(id, stamp, ending, term > 0 && !this.mayBeBehind ? term : 0);
+    if (ending.mayYield && visible && this.#condition === "values") {
+      end = yielding(end, new Backdating(this.#store, id, stamp, wallMs));
+    }
     return { ...this.write(end, wallMs, stamp), applied: visible };
   }
 
@@ -288,9 +314,10 @@ export class Sessions {
 
   /**
    * A delta of a peer was merged. Ends the session if a client here had destroyed it before it
-   * came.
+   * came, and revives a key whose deletion has yielded.
    */
   arrived(session: Arrived, delta: SessionDelta, now: Now): void {
+    if (session.life && isYielding(session.life)) this.#revive(session.id, now.wallMs);
     if (!this.#pendingDestroys.include(session, delta, now)) return;
     const stamp = this.stamp(now.wallMs);
     this.write(tombstone(session.id, stamp), now.wallMs, stamp);
@@ -378,6 +405,13 @@ export class Sessions {
       sessions.push({ id, expiresAtMs: this.#expiresAtMs(record) });
     }
     return { sessions, cursor: "" };
+  }
+
+  #revive(id: string, wallMs: number): void {
+    const record = this.#store.peek(id);
+    const revival = record && revivalOf(record, this.#options.absoluteMsDefault);
+    if (revival === undefined) return;
+    this.conditionally("values", () => this.write(revival, wallMs, this.stamp(wallMs), record));
   }
 
   #expiresAtMs(record: StoredRecord): number {
@@ -480,6 +514,7 @@ export class Sessions {
       record.queuedTime = stampTimeOf(wallMs);
       record.written = delta.attributes;
     }
+    if (this.#condition !== undefined) record.noteBackdated(delta);
     this.#hooks.changed(record, stamp, delta);
     return { applied: true, stamp, refusal: undefined };
   }

@@ -200,22 +200,28 @@ export class Renewals {
   }
 
   /**
-   * Returns the stamp for a renewal. If the replaced stamp is recent, only its tag grows, by the
-   * time elapsed. So renewals of several nodes keep their order, and any write that has seen the
-   * replaced one has a later time. Returns undefined if the tag would overflow, or if the session
-   * is in its first visit, which returning.ts detects by stamps.
+   * Returns the stamp for a renewal, or undefined if there is none. A session has none in its first
+   * visit, which returning.ts detects by stamps.
    */
   #stampAfter({ life }: StoredRecord, replaced: Stamp, wallMs: number): Stamp | undefined {
-    const own = this.#parts.tag;
-    // Writes do not count this far within a millisecond, so none of them has the same stamp.
-    const time = stampTimeOf(wallMs - limits.renewalBackdatedMs) + stampsPerMs / 2 - 1;
-    if (Math.max(time, replaced.time) <= life.stamp.time + visitTime) return undefined;
-    if (time > replaced.time) return { time, tag: own };
-    const sinceMs = Math.max(0, Math.floor(wallMs) - stampWallMs(replaced.time));
-    const writers = limits.renewalWritersMax;
-    const tag = replaced.tag + sinceMs * writers + (own % writers) + 1;
-    return tag <= tagMax ? { time: replaced.time, tag } : undefined;
+    const stamp = backdatedStamp(replaced, this.#parts.tag, wallMs);
+    return stamp && stamp.time > life.stamp.time + visitTime ? stamp : undefined;
   }
+}
+
+/**
+ * Returns a stamp in the past that is later than the replaced one. If that is recent, only its tag
+ * grows, by the time elapsed. So such stamps of several nodes keep their order, and any write that
+ * has seen the replaced one has a later time. Returns undefined if the tag would overflow.
+ */
+export function backdatedStamp(replaced: Stamp, own: number, wallMs: number): Stamp | undefined {
+  // Writes do not count this far within a millisecond, so none of them has the same stamp.
+  const time = stampTimeOf(wallMs - limits.renewalBackdatedMs) + stampsPerMs / 2 - 1;
+  if (time > replaced.time) return { time, tag: own };
+  const sinceMs = Math.max(0, Math.floor(wallMs) - stampWallMs(replaced.time));
+  const writers = limits.renewalWritersMax;
+  const tag = replaced.tag + sinceMs * writers + (own % writers) + 1;
+  return tag <= tagMax ? { time: replaced.time, tag } : undefined;
 }
 
 function isOfLife({ begun }: Deferred, { life }: StoredRecord): boolean {

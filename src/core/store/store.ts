@@ -7,6 +7,7 @@ import {
   hasLife,
   isMinorEnd,
   isNote,
+  latestTime,
   ownerName,
   type SessionDelta,
   type SessionState,
@@ -99,6 +100,7 @@ export class Store {
   #hasEvicted = false;
   #logoutDroppedMs = 0;
   #changedTime = Number.POSITIVE_INFINITY;
+  #forgottenTime = 0;
 
   constructor(options: StoreOptions, codec: DeltaCodec, counters: Counters, hooks: StoreHooks) {
     this.#hooks = hooks;
@@ -159,6 +161,11 @@ export class Store {
   /** The time of the latest logout whose tombstone found no room here, or 0. */
   get logoutDroppedMs(): number {
     return this.#logoutDroppedMs;
+  }
+
+  /** The latest stamp time in any record that has left this store, and that peers may still have. */
+  get forgottenTime(): number {
+    return this.#forgottenTime;
   }
 
   /** The record of a session, dead or alive. This counts as a use; see `StoreCapacity.used`. */
@@ -267,7 +274,10 @@ export class Store {
     const forgetAt = this.#forgetAtMs(record, delta);
     let wasStub = false;
     if (held === undefined) {
-      if (!changed || isPast(forgetAt, wallMs)) return undefined;
+      if (!changed || isPast(forgetAt, wallMs)) {
+        this.#forgottenTime = Math.max(this.#forgottenTime, latestTime(delta));
+        return undefined;
+      }
       wasStub = this.stubs.drop(record.idHash);
       record.gaveUp = wasStub || this.stubs.isIncomplete;
     }
@@ -362,15 +372,16 @@ export class Store {
    */
   restamp(correction: Correction, wallMs: number): { records: number; latestTime: number } {
     let records = 0;
-    let latestTime = 0;
+    let latest = 0;
     for (const record of this.records.all()) {
       if (latestOf(record) > correction.keptTime) {
         records += 1;
         this.#restamp(record, correction, wallMs);
       }
-      latestTime = Math.max(latestTime, latestOf(record));
+      latest = Math.max(latest, latestOf(record));
     }
-    return { records, latestTime };
+    this.#forgottenTime = Math.min(this.#forgottenTime, stampTimeOf(wallMs));
+    return { records, latestTime: latest };
   }
 
   #restamp(record: StoredRecord, correction: Correction, wallMs: number): void {
@@ -553,6 +564,7 @@ export class Store {
   }
 
   #unlink(record: StoredRecord): void {
+    this.#forgottenTime = Math.max(this.#forgottenTime, latestOf(record));
     record.detach();
     this.backing?.leaving(record);
     this.trie.toggle(record.leaf, record.fingerprint);

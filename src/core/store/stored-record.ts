@@ -55,6 +55,8 @@ export class StoredRecord implements SessionState, MergeTarget {
   dirtySince: number | undefined = undefined;
   /** The stamp time at which it became dirty, which is later than that of a backdated change. */
   queuedTime = 0;
+  /** The unsent changes with stamps before `dirtySince`: their earliest time, and their attributes. */
+  backdated: { time: number; readonly names: Set<string> } | undefined = undefined;
   /** False if the record has left the store and its attributes were not kept. */
   hasContent = true;
   /** The attributes of a client's write, if it was the last change and made in this turn. */
@@ -223,12 +225,43 @@ export class StoredRecord implements SessionState, MergeTarget {
 
   /** See `deltaSince`. The values are in place, and valid until the store changes. */
   since(since: Stamp, ofAll: boolean): SessionDelta {
+    if (this.backdated !== undefined) return this.#withBackdated(since, this.backdated);
     if (this.#source === undefined) return deltaSince(this, since, ofAll);
     const { id, life, floor, expiry, written } = this;
     // Mostly there was one write since, and the record need not be read.
     const isAll = written !== undefined && this.#earlierTime < since.time;
     const attributes = isAll ? written : this.inPlace("", since.time);
     return deltaSince({ id, life, floor, expiry, attributes }, since, ofAll);
+  }
+
+  /** A write with backdated stamps is to be sent. */
+  noteBackdated({ floor, expiry, attributes }: SessionDelta): void {
+    const backdated = this.backdated ?? { time: Number.POSITIVE_INFINITY, names: new Set() };
+    for (const stamp of [floor?.tag === 0 ? undefined : floor, expiry?.stamp]) {
+      if (stamp !== undefined) backdated.time = Math.min(backdated.time, stamp.time);
+    }
+    for (const { name, stamp } of attributes) {
+      backdated.time = Math.min(backdated.time, stamp.time);
+      backdated.names.add(name);
+    }
+    this.backdated = backdated;
+  }
+
+  /**
+   * Leaves out the other attributes of that time, which were sent already. A life or a floor goes
+   * with all attributes, since peers take it for the whole content.
+   */
+  #withBackdated(since: Stamp, backdated: NonNullable<StoredRecord["backdated"]>): SessionDelta {
+    const { id, life, floor, expiry } = this;
+    const from = { time: Math.min(since.time, backdated.time), tag: since.tag };
+    const head = deltaSince({ id, life, floor, expiry, attributes: [] }, from, true);
+    if (floor.time >= from.time || life.stamp.time >= since.time) {
+      return { ...head, attributes: this.inPlace() };
+    }
+    const attributes = this.inPlace("", from.time).filter(
+      ({ name, stamp }) => stamp.time >= since.time || backdated.names.has(name),
+    );
+    return { ...head, life: undefined, floor: undefined, attributes };
   }
 
   /** The number of attributes, removed ones included. */

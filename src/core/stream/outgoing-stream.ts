@@ -343,6 +343,7 @@ export class OutgoingStream {
 
   #clean(record: StoredRecord): void {
     record.dirtySince = undefined;
+    record.backdated = undefined;
     this.packer.forget(record);
     this.#self.keeper.release(record);
   }
@@ -354,11 +355,11 @@ export class OutgoingStream {
   #isWanted(record: StoredRecord): boolean {
     if (record.dirtySince === undefined) return false;
     if (record.place !== "none") return true;
+    this.#self.givenUp(record);
     this.#clean(record);
     this.#groups.get(record)?.delete(record);
     this.#groups.delete(record);
     this.#counters.stream.evictedUnsent += 1;
-    this.#self.givenUp(record);
     return false;
   }
 

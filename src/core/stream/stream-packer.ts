@@ -76,8 +76,9 @@ export class StreamPacker {
     if (earlier?.isAll === true) return;
     const held = record.inPlace();
     if (this.#isMostlyNew(attributes, newBytes, held)) return;
-    const isUnsent = ({ stamp }: Attribute) =>
-      stamp.tag === this.#tag && stamp.time >= (record.dirtySince ?? Number.POSITIVE_INFINITY);
+    const isUnsent = ({ name, stamp }: Attribute) =>
+      record.backdated?.names.has(name) ||
+      (stamp.tag === this.#tag && stamp.time >= (record.dirtySince ?? Number.POSITIVE_INFINITY));
     const isAll = earlier === undefined && floor !== undefined && !held.some(isUnsent);
     const base = earlier ?? { attributes: [], isAll, bytes: 0 };
     const isReplaced = (old: Attribute) =>

@@ -134,7 +134,7 @@ export class RequestHandler {
     const writer = this.#writer;
     const start = writer.position;
     const saves = this.#service.saves();
-    this.#service.undeferred(() => this.#handle(request, caller));
+    this.#service.conditionally("values", () => this.#handle(request, caller));
     const failure = this.#service.saves() === saves ? "leaseMissing" : "outcomeUncertain";
     const reply = writer.written().toString("latin1", start);
     writer.truncate(start);

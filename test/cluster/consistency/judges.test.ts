@@ -84,12 +84,14 @@ test("only a missed write is excused, and only from a stall on", {
     historyOf("missed", ...counts("1", "2", "2", "3")),
     historyOf("early", ...counts("1", "1", "2")),
     historyOf("invented", ...counts("1", "2", "4")),
+    historyOf("reset", ...counts("1"), ["reset", "10", "true"], ...counts("11")),
+    historyOf("lost reset", ...counts("1"), ["reset", "10", "true"], ...counts("2")),
     historyOf("code twice", ["set", "7", "true"], take("7"), take("7")),
     historyOf("other code", ["set", "7", "true"], take("7"), take("8")),
     historyOf("lock twice", ["lock", "1", "true"], ["lock", "2", "true"]),
   ].flat();
   assert.deepEqual(faultsOf(judgeConditional(history, stall)), [
-    ["code twice", "missed"],
+    ["code twice", "lost reset", "missed"],
     ["early", "invented", "lock twice", "other code"],
   ]);
 });

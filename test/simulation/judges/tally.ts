@@ -10,6 +10,9 @@ export class Tally {
   /** Sessions whose end is compared with their last request. */
   renewals = 0;
   renewalsExcused = 0;
+  /** Keys on which plain writes have raced with conditional commands. */
+  races = 0;
+  racesExcused = 0;
 }
 
 /** The bounds below hold for so many seeds or more. */

@@ -12,6 +12,7 @@ import type { SimBacking } from "../world/sim-backing.ts";
 import type { SimNode } from "../world/sim-node.ts";
 import { ConditionalKeys } from "./conditional-keys.ts";
 import { PlainKeys } from "./plain-keys.ts";
+import { RacedKeys } from "./raced-keys.ts";
 import { RenewedKeys } from "./renewed-keys.ts";
 
 export interface AppsShell extends InReachShell {
@@ -54,6 +55,7 @@ export class Apps {
       this.#plain.addReader();
     }
     for (let count = 0; count < options.competitors; count++) this.#conditional.addApp();
+    if (options.competitors > 0 && options.impairment === null) new RacedKeys(this, seed).addApp();
   }
 
   get nowMs(): number {
@@ -91,6 +93,10 @@ export class Apps {
     if (serving[0] !== undefined) this.#conditional.check(serving[0], read);
     if (serving[0] !== undefined) this.#renewed.check(serving[0]);
     for (const node of serving) this.#plain.readAll(node);
+  }
+
+  after(delayMs: number, act: () => void): void {
+    this.#shell.at(this.nowMs + delayMs, act);
   }
 
   afterThinking(act: () => void): void {

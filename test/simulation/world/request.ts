@@ -67,7 +67,7 @@ export class Request {
         if (typeof lease === "string") return this.#reply("refused");
         const retention = this.#service.keys.retain();
         retention.add(ids);
-        command();
+        this.#service.conditionally("values", command);
         retention.release();
         lease.release((isCertain) => this.#reply(isCertain ? "done" : "uncertain"));
       }),

@@ -78,6 +78,10 @@ export class FakeService implements SessionService {
     }
   }
 
+  conditionally<T>(_condition: unknown, run: () => T): T {
+    return run();
+  }
+
   undeferred<T>(run: () => T): T {
     return run();
   }

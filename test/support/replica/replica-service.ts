@@ -38,6 +38,8 @@ export class ReplicaService {
       },
       saves: () => replica.sessions.saves,
       undeferred: (run) => replica.renewals.suspend(run),
+      conditionally: (condition, run) =>
+        replica.renewals.suspend(() => replica.sessions.conditionally(condition, run)),
       flushRenewals: () => replica.renewals.flush(lone.now.wallMs),
       mark: () => replica.barrier.mark,
       replicate: (ack, done) => {

@@ -2,6 +2,7 @@
  * Apps claim a job, a token or a first visit by the count that `ZREM`, `SADD` or `DEL` returns. So a
  * command needs a lease if that count would not be 0. It finds that out before it writes.
  */
+import type { Condition } from "../../../core/commands/sessions.ts";
 import type { LeaseScope } from "../../../core/leases/lease-scope.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Collection } from "../collections/collection.ts";
@@ -17,6 +18,11 @@ import { LeaseNeeded } from "./lease-needed.ts";
 export function claim({ keys, keyspace, mayClaim }: Call): void {
   const isExempt = (key: string) => keyspace.isProtected(key) || keyspace.isSessionLock(key);
   if (!mayClaim && !keys.every(isExempt)) throw new LeaseNeeded();
+}
+
+/** The count of `DEL` is the same before and after a concurrent write, so that one may be deleted. */
+export function conditionOf({ command }: Call): Condition {
+  return command.lease === "forCount" ? "existence" : "values";
 }
 
 /** Claims the keys that a command deletes, if any of them exists. */

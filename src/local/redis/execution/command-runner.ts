@@ -16,6 +16,7 @@ import type { Activity } from "../reporting/activity.ts";
 import type { Arguments } from "../resp/arguments.ts";
 import type { ReplyWriter } from "../resp/reply-writer.ts";
 import type { ClientState, SharedLease, Transaction } from "../server/client-state.ts";
+import { conditionOf } from "./claims.ts";
 import {
   type Call,
   type Command,
@@ -309,7 +310,7 @@ export class CommandRunner implements Runner {
   #runLeased(call: Call, shared: SharedLease): void {
     call.mayClaim = true;
     const saves = this.#service.saves();
-    const obstacle = this.#service.undeferred(() => this.#runOutermost(call));
+    const obstacle = this.#service.conditionally(conditionOf(call), () => this.#runOutermost(call));
     this.#noteWrites(call.client, saves);
     if (obstacle === undefined) shared.users += 1;
     else this.#retry(call, obstacle);

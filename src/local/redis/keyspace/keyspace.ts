@@ -397,7 +397,8 @@ export class Keyspace {
     // A guess must not displace real logouts. A renewed key keeps its tombstone for the day anyway.
     const isMinor = !rules.isSession(slot.key);
     const isConfirmed = !isLocal || !rules.isProtected(slot.key);
-    service.destroy(slot.id, { isConfirmed, isMinor, isRenamed });
+    const mayYield = isRevivable(slot) && !this.#isSession(slot);
+    service.destroy(slot.id, { isConfirmed, isMinor, isRenamed, mayYield });
   }
 
   #destroyChain({ held, kind }: Slot): void {
@@ -408,6 +409,12 @@ export class Keyspace {
 
 function isTombstone(held: Held | undefined): held is Held {
   return held?.record.place === "tombstones";
+}
+
+/** Whether a plain write to the key has all that is needed to create it again. */
+function isRevivable({ kind, held }: Slot): boolean {
+  if (kind !== "hash" || held === undefined) return kind === "string";
+  return linksOf(held.record).length === 0 && !held.record.has(keyName);
 }
 
 function contentOf(held: Held): Change[] {

@@ -36,6 +36,11 @@ export async function redisCalls(path: string): Promise<Calls | undefined> {
   if ((await redis.connect().catch(() => "failed")) === "failed") return undefined;
   const send = async ({ key, kind, value }: Request): Promise<unknown> => {
     if (kind === "set") return (await redis.set(key, padded(value), "EX", 3_600)) === "OK";
+    if (key.startsWith("field-")) {
+      if (kind === "increment") return await redis.hincrby(key, "count", 1);
+      return (await redis.hmset(key, "count", value)) === "OK";
+    }
+    if (kind === "reset") return (await redis.set(key, value)) === "OK";
     if (kind === "lock") return (await redis.set(key, value, "EX", 3_600, "NX")) === "OK";
     if (kind === "unlock") return (await redis.call("DELIFEQ", key, value)) === 1;
     if (kind === "add" || kind === "remove") {
@@ -93,6 +98,8 @@ async function call(
   if (kind === "get") return (await client.get(key))?.attributes.value;
   if (kind === "take") return (await client.take(key))?.attributes.value;
   if (kind === "increment") return await client.increment(key, "count");
+  if (kind === "reset")
+    return (await client.patch(key, { set: { count: Number(value) } }, all)).applied;
   if (kind === "unlock") return await held.lock?.release();
   if (kind === "lock") {
     held.lock = await client.lock(key, { ttlMs: "1h" });

@@ -12,11 +12,17 @@ const checker = fileURLToPath(
 /** These add or remove a key or a member, as the first word of the key says, and return the count. */
 export type Claim = "add" | "remove";
 
+/** These take no lease. A reset sets a counter while others increment it. */
+type Plain = "set" | "get" | "delete" | "reset";
+
+/** The manual lets a plain write that is slower than this lose against a conditional command. */
+const arrivalMsMax = 200;
+
 /** A command that the sidecar has refused has done nothing, and is not recorded. */
 export interface Operation {
   readonly key: string;
   readonly node: string;
-  readonly kind: "set" | "get" | "delete" | "take" | "increment" | "lock" | "unlock" | Claim;
+  readonly kind: Plain | "take" | "increment" | "lock" | "unlock" | Claim;
   /** What is written or compared. A session's values count its writes from 1. */
   readonly value: string;
   readonly callMs: number;
@@ -59,7 +65,10 @@ function keysNotLinearizable(history: readonly Operation[]): string[] {
  * own. So a key has to be linearizable until it meets a stall, and must never show more than was
  * written.
  */
-export function judgeConditional(history: readonly Operation[], starved: readonly Span[]): Verdict {
+export function judgeConditional(all: readonly Operation[], starved: readonly Span[]): Verdict {
+  const isLate = (each: Operation) =>
+    each.kind === "reset" && spanOf(each).toMs >= each.callMs + arrivalMsMax;
+  const history = all.map((each) => (isLate(each) ? { ...each, reply: undefined } : each));
   const keys = byKey(history);
   const calm = [...keys.values()].flatMap((operations) => beforeStall(operations, starved));
   const faulty = keysNotLinearizable(history);
@@ -90,8 +99,10 @@ function isInvented(operation: Operation, all: readonly Operation[]): boolean {
   if (reply === undefined) return false;
   const others = (wanted: Operation["kind"]) =>
     all.filter((each) => each !== operation && each.kind === wanted && each.callMs <= reply.atMs);
-  const counts = () => ["1", ...others("increment").map((_, index) => `${index + 2}`)];
-  if (kind === "increment") return !counts().includes(reply.value);
+  const followsFrom = (start: number) =>
+    Number(reply.value) > start && Number(reply.value) <= start + others("increment").length + 1;
+  if (kind === "increment")
+    return ![0, ...others("reset").map(({ value }) => Number(value))].some(followsFrom);
   if (kind === "add") return !["0", "1"].includes(reply.value);
   if (kind === "remove") return reply.value !== "0" && others("add").length === 0;
   if (kind === "take")

@@ -24,7 +24,7 @@ type operation struct {
 // apply returns what one server would reply, and what it would hold afterwards.
 func apply(held string, op operation) (reply, next string) {
 	switch op.Kind {
-	case "set":
+	case "set", "reset":
 		return "true", op.Value
 	case "take":
 		return held, ""

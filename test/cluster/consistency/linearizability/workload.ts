@@ -133,8 +133,9 @@ export class Workload {
     await ask("increment", `counter-${number}`);
     if (isHeld) await ask("unlock", lock, token);
     await this.#claim(ask);
+    await this.#race(ask, number, token);
     if (this.#code !== undefined && (await ask("take", this.#code)) !== "") return;
-    // A plain write takes no lease, so others learn of a code only when it has been answered.
+    // A take that finds nothing is a read, so others learn of a code only when it has been answered.
     const code = `code-${++this.#codes}`;
     if (await ask("set", code, token)) this.#code = code;
   }
@@ -152,6 +153,12 @@ export class Workload {
     if (isAdding) claim.adding -= 1;
     if (isAdding && reply !== undefined) claim.isAdded = true;
     else if (claim === this.#contested) this.#contested = claimOf(++this.#claims);
+  }
+
+  /** Apps increment a string or a field of a hash, while others set it by a plain write. */
+  async #race(ask: Ask, number: number, token: string): Promise<void> {
+    const key = `${number % 2 === 0 ? "gauge" : "field"}-${number}`;
+    if (await ask("increment", key)) await ask("reset", key, `${token}000`);
   }
 
   /** Reads a session, and writes it unless another app does. */
