@@ -25,16 +25,18 @@ interface Bound {
   readonly excusedMax: number;
 }
 
+const judgedNames = ["reads", "commands", "renewals", "races"] as const;
 const none: Bound = { judgedMin: 0, excusedMax: 0 };
 // A deaf, mute or distant node is out of reach for half of its run.
-const ofSlowNodes = { commands: { judgedMin: 50, excusedMax: 0.5 }, renewals: none };
+const ofSlowNodes = { commands: { judgedMin: 50, excusedMax: 0.5 }, renewals: none, races: none };
 
 const bounds = {
-  swarm: { reads: { judgedMin: 5, excusedMax: 0.1 }, commands: none, renewals: none },
+  swarm: { reads: { judgedMin: 5, excusedMax: 0.1 }, commands: none, renewals: none, races: none },
   consistency: {
     reads: { judgedMin: 200, excusedMax: 0.05 },
     commands: { judgedMin: 150, excusedMax: 0.25 },
     renewals: { judgedMin: 4, excusedMax: 0.2 },
+    races: { judgedMin: 8, excusedMax: 0.8 },
   },
   slow: { reads: { judgedMin: 100, excusedMax: 0.05 }, ...ofSlowNodes },
   // Among seeds of only these kinds, such a node is cut off in each.
@@ -43,8 +45,9 @@ const bounds = {
     reads: { judgedMin: 200, excusedMax: 0.05 },
     commands: { judgedMin: 100, excusedMax: 0.25 },
     renewals: none,
+    races: { judgedMin: 0, excusedMax: 1 },
   },
-} satisfies Record<string, Record<"reads" | "commands" | "renewals", Bound>>;
+} satisfies Record<string, Record<(typeof judgedNames)[number], Bound>>;
 
 /** However few the seeds are, their judges may excuse no more than this share. */
 const excusedShareMax = 0.9;
@@ -67,7 +70,7 @@ export function whyUnproven(
   // Many ordinary seeds draw no write that waits for all peers, and so have no read to judge.
   const mayBeEmpty = kind === undefined && seeds < seedsPerVerdict;
   const sum = (name: keyof Tally) => tallies.reduce((total, tally) => total + tally[name], 0);
-  for (const name of ["reads", "commands", "renewals"] as const) {
+  for (const name of judgedNames) {
     const { judgedMin, excusedMax } = bound[name];
     const [judged, excused] = [sum(name), sum(`${name}Excused`)];
     const fact = `${seeds} seeds have judged ${judged} ${name}, and excused ${excused}`;

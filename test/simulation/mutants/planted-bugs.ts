@@ -1350,6 +1350,30 @@ const renewals: readonly PlantedBug[] = [
     why: "a renewal undoes a later save or a shorter TTL",
     seeds: "consistency",
   },
+  {
+    name: "races: conditional writes are stamped by the clock",
+    file: "core/commands/conditional-writes.js",
+    find: "stamp.time < present.time ? stamp : present",
+    replace: "present",
+    why: "a plain write that is on its way is lost",
+    seeds: "consistency",
+  },
+  {
+    name: "races: no deletion yields",
+    file: "core/commands/conditional-writes.js",
+    find: "if (!record.some(isUnseen))",
+    replace: "if (true)",
+    why: "a plain write is deleted by a command that has seen the value before it",
+    seeds: "consistency",
+  },
+  {
+    name: "races: a new key is stamped before one that was forgotten",
+    file: "core/commands/conditional-writes.js",
+    find: "store.forgottenTime",
+    replace: "0",
+    why: "a lock has expired from its start on a node that still has the last one",
+    test: "unit/local/redis/races",
+  },
 ];
 
 const model = "../conformance/login-model";

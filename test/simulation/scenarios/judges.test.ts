@@ -12,13 +12,18 @@ import { CalmCluster } from "./calm-cluster.ts";
 
 test("seeds prove nothing if they judge too few answers, or excuse too many", () => {
   const why = (counts: Partial<Tally>) => {
-    const tally = Object.assign(new Tally(), { reads: 500, commands: 400, renewals: 5 }, counts);
+    const tally = Object.assign(
+      new Tally(),
+      { reads: 500, commands: 400, renewals: 5, races: 20 },
+      counts,
+    );
     return whyUnproven(Array(seedsPerVerdict).fill(tally), { consistency: true });
   };
   assert.equal(why({ readsExcused: 5, commandsExcused: 40 }), undefined);
   assert.match(String(why({ reads: 0 })), /judged 0 reads/);
   assert.match(String(why({ commands: 0 })), /judged 0 commands/);
   assert.match(String(why({ renewals: 0 })), /judged 0 renewals/);
+  assert.match(String(why({ races: 0 })), /judged 0 races/);
   assert.match(String(why({ readsExcused: 100 })), /reads, and excused 2000/);
   assert.match(String(why({ commandsExcused: 400 })), /commands, and excused 8000/);
   assert.match(String(why({ renewalsExcused: 2 })), /renewals, and excused 40/);
@@ -26,7 +31,11 @@ test("seeds prove nothing if they judge too few answers, or excuse too many", ()
 
 test("a few seeds have wider bounds, and only a replay has none", () => {
   const why = (seeds: number, counts: Partial<Tally>, single = false) => {
-    const tally = Object.assign(new Tally(), { reads: 500, commands: 400, renewals: 5 }, counts);
+    const tally = Object.assign(
+      new Tally(),
+      { reads: 500, commands: 400, renewals: 5, races: 20 },
+      counts,
+    );
     return whyUnproven(Array(seeds).fill(tally), { consistency: true, single });
   };
   assert.equal(why(5, { renewalsExcused: 2 }), undefined);

@@ -99,7 +99,7 @@ async function call(
   if (kind === "take") return (await client.take(key))?.attributes.value;
   if (kind === "increment") return await client.increment(key, "count");
   if (kind === "reset")
-    return (await client.patch(key, { set: { count: Number(value) } }, all)).applied;
+    return (await client.patch(key, { set: { count: Number(value) }, ...all })).applied;
   if (kind === "unlock") return await held.lock?.release();
   if (kind === "lock") {
     held.lock = await client.lock(key, { ttlMs: "1h" });
