@@ -36,7 +36,7 @@ const bounds = {
     reads: { judgedMin: 200, excusedMax: 0.05 },
     commands: { judgedMin: 150, excusedMax: 0.25 },
     renewals: { judgedMin: 4, excusedMax: 0.2 },
-    races: { judgedMin: 8, excusedMax: 0.8 },
+    races: { judgedMin: 4, excusedMax: 0.8 },
   },
   slow: { reads: { judgedMin: 100, excusedMax: 0.05 }, ...ofSlowNodes },
   // Among seeds of only these kinds, such a node is cut off in each.
@@ -71,6 +71,8 @@ export function whyUnproven(
   const mayBeEmpty = kind === undefined && seeds < seedsPerVerdict;
   const sum = (name: keyof Tally) => tallies.reduce((total, tally) => total + tally[name], 0);
   for (const name of judgedNames) {
+    // Any fault excuses a race, and some seeds are never without one.
+    if (name === "races" && seeds < seedsPerVerdict) continue;
     const { judgedMin, excusedMax } = bound[name];
     const [judged, excused] = [sum(name), sum(`${name}Excused`)];
     const fact = `${seeds} seeds have judged ${judged} ${name}, and excused ${excused}`;

@@ -30,6 +30,8 @@ interface Race {
 
 /** The manual gives a plain write this time to arrive, less the difference between the clocks. */
 const arrivalMsMax = 200;
+/** With this pause between races they are a small part of a run's requests. */
+const pauseMs = 300;
 /** The time that the manual gives nodes to meet again. */
 const meetMs = 3_000;
 
@@ -65,7 +67,7 @@ export class RacedKeys {
   #run(race: Race, [phase, ...later]: readonly (readonly Action[])[]): void {
     if (phase === undefined) {
       this.#judge(race);
-      this.addApp();
+      this.#apps.after(pauseMs, () => this.addApp());
       return;
     }
     let open = phase.length + 1;
@@ -82,7 +84,8 @@ export class RacedKeys {
     const token = `<${this.#count++}>`;
     let ran: (Pick<Step, "saw" | "left"> & { atMs: number }) | undefined;
     const request = apps.request(apps.anyNode(), (reply, { node, sentMs }) => {
-      if (ran !== undefined) {
+      // A deletion that finds nothing is a plain read.
+      if (ran !== undefined && (action !== "delete" || ran.saw !== undefined)) {
         const isLate = apps.nowMs - ran.atMs + this.#clockSpreadMs() >= arrivalMsMax;
         race.isExcused ||= reply !== "done" || isLate;
         race.steps.push({ ...ran, action, where: node.label, sentMs, answeredMs: apps.nowMs });
@@ -91,6 +94,8 @@ export class RacedKeys {
     });
     if (request === undefined) return void done();
     const command = () => {
+      // The sockets refuse a write for which the backlog has no room.
+      if (request.life.service.backing?.refuses(false)) return;
       ran = { ...execute(race, action, token, request), atMs: apps.nowMs };
       race.isExcused ||= !isPlain(action) && ran.saw === undefined && hasJustForgotten(request);
     };
