@@ -397,7 +397,7 @@ export class Keyspace {
     // A guess must not displace real logouts. A renewed key keeps its tombstone for the day anyway.
     const isMinor = !rules.isSession(slot.key);
     const isConfirmed = !isLocal || !rules.isProtected(slot.key);
-    const mayYield = isRevivable(slot) && !this.#isSession(slot);
+    const mayYield = isRevivable(slot) && !this.#isSession(slot) && !this.isSessionLock(slot.key);
     service.destroy(slot.id, { isConfirmed, isMinor, isRenamed, mayYield });
   }
 
