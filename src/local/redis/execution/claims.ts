@@ -22,7 +22,7 @@ export function claim({ keys, keyspace, mayClaim }: Call): void {
 
 /** The count of `DEL` is the same before and after a concurrent write, so that one may be deleted. */
 export function conditionOf({ command }: Call): Condition {
-  return command.lease === "forCount" ? "existence" : "values";
+  return command.lease === "forCount" && command.access === "remove" ? "existence" : "values";
 }
 
 /** Claims the keys that a command deletes, if any of them exists. */
