@@ -54,6 +54,8 @@ export function sessionService(
     ...about,
     ...consistencyService(driver, clock),
     undeferred: (run) => replica.renewals.suspend(run),
+    conditionally: (condition, run) =>
+      replica.renewals.suspend(() => replica.sessions.conditionally(condition, run)),
     flushRenewals: () => {
       replica.renewals.flush(clock.now().wallMs);
       driver.wake();
@@ -123,6 +125,12 @@ export function keyService(
     nowMs: () => keyCommands.machineMs(clock.now()),
     lookUp: (id, isUse) => written(keyCommands.lookUp(id, isUse, clock.now())),
     edit: (id, held, edit) => written(keyCommands.edit(id, held, edit, clock.now())),
+    renew: (held, edit) => {
+      const undo = replica.renewals.checkpoint(held.record.id);
+      return written(keyCommands.renew(held, edit, clock.now())) ? undo : undefined;
+    },
+    isStable: (held) => keyCommands.isStable(held, clock.now()),
+    mayBackdateEnd: (held) => keyCommands.mayBackdateEnd(held, clock.now()),
     discard: (held, by) => written(keyCommands.discard(held, by, clock.now())),
     ids: (prefix, after, countMax) => {
       const ids: string[] = [];
@@ -140,6 +148,7 @@ export function keyService(
       return true;
     },
     droppedTombstoneTime: (id) => store.droppedTombstoneTime(id),
+    retain: () => store.retained.begin(),
     isRoomy: () => store.roomy,
     isCache: backing !== undefined,
     mayBeBehind: () => replica.state !== "ready" || keyCommands.mayBeBehind,

@@ -12,11 +12,13 @@ import type {
   WriteOutcome,
 } from "../core/commands/commands.ts";
 import type { Edit, Held } from "../core/commands/key-commands.ts";
+import type { Condition } from "../core/commands/sessions.ts";
 import type { Mark } from "../core/consistency/write-barrier.ts";
 import type { LeaseScope } from "../core/leases/lease-scope.ts";
 import type { MessageListener } from "../core/messages/incoming-messages.ts";
 import type { Doubt, Need, Resolved } from "../core/reads/doubts.ts";
 import type { Observer } from "../core/store/change.ts";
+import type { Retention } from "../core/store/eviction/retained.ts";
 import type { Value } from "../session/record.ts";
 import type { Stamp } from "../session/stamp.ts";
 import type { KeyNames, StatePiece } from "./protocol/reply-codec.ts";
@@ -40,6 +42,8 @@ export interface SessionService {
   saves(): number;
   /** Runs commands of which nothing may be deferred; see `Renewals`. */
   undeferred<T>(run: () => T): T;
+  /** The same for a command that holds a lease; see `Sessions.conditionally`. */
+  conditionally<T>(condition: Condition, run: () => T): T;
   /** Makes the deferred renewals writes of this turn. */
   flushRenewals(): void;
   /** Marks the writes of this turn for a later `replicate`. */
@@ -152,8 +156,6 @@ export interface BackingService {
   staleMs(): number;
   /** Whether the backlog has no room for a write. Removals have more. */
   refuses(isRemoval: boolean): boolean;
-  /** Runs a command whose writes must not evict these records, since it may read them afterwards. */
-  retain<T>(ids: readonly string[], run: () => T): T;
   /** Whether this is the one node that looks for garbage in the backing store. */
   isSweeper(): boolean;
   /** Calls back later. A scan shows all writes that were answered before its start. */
@@ -174,6 +176,12 @@ export interface KeyService {
   nowMs(): number;
   lookUp(id: string, isUse: boolean): Held | undefined;
   edit(id: string, held: Held | undefined, edit: Edit): Stamp;
+  /** Makes the edit only if it can be deferred or changes nothing. The result takes it back. */
+  renew(held: Held, edit: Edit): (() => void) | undefined;
+  /** Whether every node has the content of this record, and so all that was written with it. */
+  isStable(held: Held): boolean;
+  /** Whether `Ending.isBackdated` is safe for this record. */
+  mayBackdateEnd(held: Held): boolean;
   discard(held: Held, by: "expiry" | "tombstone"): void;
   /** The first ids with this prefix behind `after`, in order. Some may have just expired. */
   ids(prefix: string, after: string, countMax: number): string[];
@@ -182,6 +190,8 @@ export interface KeyService {
   isEvicted(id: string): boolean;
   /** The approximate stamp time of a deletion whose tombstone this node has dropped, or undefined. */
   droppedTombstoneTime(id: string): number | undefined;
+  /** Begins a set of records that are evicted last until it is released. */
+  retain(): Retention;
   /** Whether the store is far from evicting records. */
   isRoomy(): boolean;
   /** Whether there is a backing store, so that this is true of every id that was not read. */

@@ -20,6 +20,10 @@ export interface Ending {
   readonly isMinor?: boolean;
   /** Its content lives on under another id. */
   readonly isRenamed?: boolean;
+  /** It is stamped just after the last write that is here, and so cannot end a later life. */
+  readonly isBackdated?: boolean;
+  /** Whether a plain write that a conditional command has not seen may create it again. */
+  readonly mayYield?: boolean;
 }
 
 export interface SessionView {

@@ -1,6 +1,6 @@
 import type { Now } from "../../base/now.ts";
-import { type Attribute, type Expiry, hasLife } from "../../session/record.ts";
-import type { Stamp } from "../../session/stamp.ts";
+import { type Attribute, type Expiry, hasLife, type SessionDelta } from "../../session/record.ts";
+import { type Stamp, stampWallMs } from "../../session/stamp.ts";
 import {
   classify,
   type Effect,
@@ -13,6 +13,7 @@ import { deadlinesOf, expiresAtMs, isVisible } from "../store/expiry/lifetime.ts
 import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 import type { ClusterTime } from "../time/cluster-time.ts";
+import { type Backdating, isErased, isYielding } from "./conditional-writes.ts";
 import { type Sessions, tombstone, touchOf } from "./sessions.ts";
 import { settledTime, shedRemovals } from "./shed-removals.ts";
 
@@ -23,8 +24,8 @@ export interface Held {
   readonly isVisible: boolean;
   /** By the machine's clock; 0: never. */
   readonly expiresAtMs: number;
-  /** A time of access that is deferred. Clients get it in place of the one in the record. */
-  readonly access?: Attribute | undefined;
+  /** Times of access that are deferred. Clients get them in place of those in the record. */
+  readonly access?: readonly Attribute[] | undefined;
 }
 
 /** One write to one record. The caller has checked its size. */
@@ -40,6 +41,8 @@ export interface Edit extends RecordEdit {
   readonly expiresAtMs: number | undefined;
   /** Whether the configured absolute lifetime does not apply. */
   readonly isUnlimited?: true;
+  /** Whether its stamp is read as a time, and so must not be backdated under a lease. */
+  readonly isTimed?: true;
 }
 
 /**
@@ -78,7 +81,7 @@ export class KeyCommands {
   lookUp(id: string, isUse: boolean, now: Now): Held | undefined {
     const record = isUse ? this.#store.find(id) : this.#store.peek(id);
     if (record === undefined || this.#store.backing?.isStale(record)) return undefined;
-    const isThere = isVisible(record, now.wallMs);
+    const isThere = isVisible(record, now.wallMs) && !isErased(record);
     const begun = record.life.stamp;
     if (isUse && isThere && latestOf(record) < begun.time + visitTime) {
       this.#sessions.visited(id, begun, true, now, record);
@@ -98,6 +101,8 @@ export class KeyCommands {
   edit(id: string, held: Held | undefined, edit: Edit, now: Now): Stamp {
     const { wallMs } = now;
     const record = held?.record;
+    // The next time may be that of the floor, which is left to conditional writes.
+    if (edit.keeps === "concurrent") this.#sessions.stamp(wallMs);
     const stamp = this.#sessions.stamp(wallMs);
     const expiry = this.#expiry(edit.expiresAtMs, stamp, now);
     let effect: Effect | undefined;
@@ -115,14 +120,34 @@ export class KeyCommands {
     if (edit.keeps === "none") floor = stamp;
     else if (edit.keeps === "concurrent") {
       const isHeld = record !== undefined && hasLife(record);
-      const lastTime = isHeld ? latestOf(record) : this.#store.expiredTime(id);
+      const lastTime = isHeld ? lastTimeOf(record) : this.#store.expiredTime(id);
       floor = { time: Math.max(lastTime + 1, settledTime(wallMs)), tag: 0 };
     } else if (record !== undefined) {
       floor = shedRemovals(record, attributes, stamp.tag, wallMs, () => this.mayBeBehind);
       since = floor ?? stamp;
     }
-    this.#sessions.write({ id, life, floor, attributes, expiry }, wallMs, since, record, effect);
+    let delta: SessionDelta = { id, life, floor, attributes, expiry };
+    const early = !edit.isTimed && this.#sessions.backdating(id, stamp, wallMs, edit.begins);
+    if (early) delta = backdated(delta, stamp, early, record);
+    this.#sessions.write(delta, wallMs, since, record, effect);
     return stamp;
+  }
+
+  /** Makes an edit only if peers need not hear of it now, and returns whether it has. */
+  renew({ record, isVisible }: Held, edit: Edit, now: Now): boolean {
+    if (edit.begins || !isVisible) return false;
+    const expiry = this.#expiry(edit.expiresAtMs, this.#sessions.stamp(now.wallMs), now);
+    return !isDue(classify(this.#parts, record, edit, expiry, now));
+  }
+
+  /** Whether every node has the content of this record, and so all that was written with it. */
+  isStable({ record }: Held, now: Now): boolean {
+    return this.#parts.stability.isStable(record, now.monotonicMs);
+  }
+
+  /** A tombstone is kept from its stamp on, and must not be gone before peers have it. */
+  mayBackdateEnd({ record }: Held, { wallMs }: Now): boolean {
+    return wallMs - stampWallMs(latestOf(record)) < this.#store.tombstoneRetentionMs / 2;
   }
 
   /**
@@ -143,4 +168,30 @@ export class KeyCommands {
     const idleDeadlineMs = machineMs === 0 ? 0 : Math.min(endMs, Number.MAX_SAFE_INTEGER);
     return { stamp, idleMs: 0, idleDeadlineMs };
   }
+}
+
+/** The time of a floor that removes all of the record, but no write to which its end yields. */
+function lastTimeOf(record: StoredRecord): number {
+  return isYielding(record.life) && record.count === 0 ? record.floor.time : latestOf(record);
+}
+
+/** Gives earlier stamps to the parts of a conditional write that have the present one. */
+function backdated(
+  delta: SessionDelta,
+  present: Stamp,
+  early: Backdating,
+  held: StoredRecord | undefined,
+): SessionDelta {
+  const isOfThisTurn = held !== undefined && held.life.stamp.time >= (held.dirtySince ?? Infinity);
+  const whole = delta.floor === present ? early.ofWhole : undefined;
+  const floor = whole ?? delta.floor;
+  const attributes = delta.attributes.map((each) =>
+    each.stamp === present
+      ? { ...each, stamp: whole ?? early.ofAttribute(each.name, floor) }
+      : each,
+  );
+  // A concurrent create of a collection says that there is no TTL, which must not undo the first.
+  const isFirstTtl = isOfThisTurn && held.floor.tag === 0 && delta.attributes.length === 0;
+  const expiry = delta.expiry && { ...delta.expiry, stamp: isFirstTtl ? present : early.ofExpiry };
+  return { ...delta, floor, attributes, expiry };
 }

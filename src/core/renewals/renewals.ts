@@ -2,8 +2,8 @@ import {
   type Attribute,
   type Expiry,
   hasLife,
+  names,
   type SessionDelta,
-  type Value,
 } from "../../session/record.ts";
 import {
   compareStamps,
@@ -21,10 +21,10 @@ import type { StoredRecord } from "../store/stored-record.ts";
 import type { OutgoingStream } from "../stream/outgoing-stream.ts";
 import { limits } from "./limits.ts";
 
-/** The changes of a renewal: the expiry of a record, an attribute with an access time, or both. */
+/** The changes of a renewal: the expiry of a record, attributes with access times, or both. */
 export interface Renewal {
   readonly expiry?: Expiry | undefined;
-  readonly access?: Attribute | undefined;
+  readonly access?: readonly Attribute[] | undefined;
 }
 
 interface Deferred extends Renewal {
@@ -105,7 +105,7 @@ export class Renewals {
     const { expiry, access } = deferred;
     return {
       expiry: expiry && isLater(expiry, record.expiry) ? expiry : undefined,
-      access: access && isLater(access, record.attribute(access.name)) ? access : undefined,
+      access: access?.filter((each) => isLater(each, record.attribute(each.name))),
     };
   }
 
@@ -121,13 +121,33 @@ export class Renewals {
     return true;
   }
 
-  /** Defers a new value of an attribute that the record has. Returns false if it has to be written. */
-  access(record: StoredRecord, name: string, value: Value, wallMs: number): boolean {
-    const held = this.isOpen ? record.attribute(name) : undefined;
-    const stamp = held && this.#stampAfter(record, held.stamp, wallMs);
-    if (stamp === undefined) return false;
-    this.#defer(record, { ...this.of(record), access: { name, stamp, value } });
+  /** Defers new values of attributes that the record has. Returns false if they have to be written. */
+  access(
+    record: StoredRecord,
+    times: readonly Pick<Attribute, "name" | "value">[],
+    wallMs: number,
+  ): boolean {
+    if (!this.isOpen) return false;
+    const access: Attribute[] = [];
+    for (const { name, value } of times) {
+      const held = record.attribute(name);
+      const stamp = held && this.#stampAfter(record, held.stamp, wallMs);
+      if (stamp === undefined || value === undefined) return false;
+      access.push({ name, stamp, value });
+    }
+    const before = this.of(record);
+    for (const each of before?.access ?? []) if (!names(access, each.name)) access.push(each);
+    this.#defer(record, { ...before, access });
     return true;
+  }
+
+  /** Returns a function that takes back the renewals of this id since now, within this turn. */
+  checkpoint(id: string): () => void {
+    const before = this.#deferred.get(id);
+    return () => {
+      if (before === undefined) this.#deferred.delete(id);
+      else this.#deferred.set(id, before);
+    };
   }
 
   /**
@@ -147,7 +167,7 @@ export class Renewals {
     this.#deferred = new Map();
     for (const [id, deferred] of all) {
       const { expiry, access } = deferred;
-      const attributes = access === undefined ? [] : [access];
+      const attributes = access ?? [];
       const delta = { id, life: undefined, floor: undefined, attributes, expiry };
       if (!this.#merge(delta, deferred, wallMs)) continue;
       this.#counters.renewalsSent += 1;
@@ -180,22 +200,28 @@ export class Renewals {
   }
 
   /**
-   * Returns the stamp for a renewal. If the replaced stamp is recent, only its tag grows, by the
-   * time elapsed. So renewals of several nodes keep their order, and any write that has seen the
-   * replaced one has a later time. Returns undefined if the tag would overflow, or if the session
-   * is in its first visit, which returning.ts detects by stamps.
+   * Returns the stamp for a renewal, or undefined if there is none. A session has none in its first
+   * visit, which returning.ts detects by stamps.
    */
   #stampAfter({ life }: StoredRecord, replaced: Stamp, wallMs: number): Stamp | undefined {
-    const own = this.#parts.tag;
-    // Writes do not count this far within a millisecond, so none of them has the same stamp.
-    const time = stampTimeOf(wallMs - limits.renewalBackdatedMs) + stampsPerMs / 2 - 1;
-    if (Math.max(time, replaced.time) <= life.stamp.time + visitTime) return undefined;
-    if (time > replaced.time) return { time, tag: own };
-    const sinceMs = Math.max(0, Math.floor(wallMs) - stampWallMs(replaced.time));
-    const writers = limits.renewalWritersMax;
-    const tag = replaced.tag + sinceMs * writers + (own % writers) + 1;
-    return tag <= tagMax ? { time: replaced.time, tag } : undefined;
+    const stamp = backdatedStamp(replaced, this.#parts.tag, wallMs);
+    return stamp && stamp.time > life.stamp.time + visitTime ? stamp : undefined;
   }
+}
+
+/**
+ * Returns a stamp in the past that is later than the replaced one. If that is recent, only its tag
+ * grows, by the time elapsed. So such stamps of several nodes keep their order, and any write that
+ * has seen the replaced one has a later time. Returns undefined if the tag would overflow.
+ */
+export function backdatedStamp(replaced: Stamp, own: number, wallMs: number): Stamp | undefined {
+  // Writes do not count this far within a millisecond, so none of them has the same stamp.
+  const time = stampTimeOf(wallMs - limits.renewalBackdatedMs) + stampsPerMs / 2 - 1;
+  if (time > replaced.time) return { time, tag: own };
+  const sinceMs = Math.max(0, Math.floor(wallMs) - stampWallMs(replaced.time));
+  const writers = limits.renewalWritersMax;
+  const tag = replaced.tag + sinceMs * writers + (own % writers) + 1;
+  return tag <= tagMax ? { time: replaced.time, tag } : undefined;
 }
 
 function isOfLife({ begun }: Deferred, { life }: StoredRecord): boolean {

@@ -8,6 +8,7 @@ import {
   hasLife,
   isMinorEnd,
   isNote,
+  latestTime,
   ownerName,
   type SessionDelta,
   type SessionState,
@@ -28,6 +29,7 @@ import {
   unknownFingerprint,
 } from "./digest/stubs.ts";
 import { type CapacityBounds, StoreCapacity, type StoreMemory } from "./eviction/capacity.ts";
+import { Retained } from "./eviction/retained.ts";
 import { countEviction, type Segment } from "./eviction/segments.ts";
 import { ExpiryQueue } from "./expiry/expiry-queue.ts";
 import { currentSlot, isPast, slotOf } from "./expiry/expiry-wheel.ts";
@@ -59,8 +61,6 @@ export interface StoreBacking {
   };
   /** Whether the record has changes that may not be stored, and should not be evicted. */
   isPinned(record: StoredRecord): boolean;
-  /** Whether the command that runs may still read the record. */
-  isRetained(record: StoredRecord): boolean;
   /** The record is about to leave, and no stub of it will be kept. */
   leaving(record: StoredRecord): void;
   freed(row: number): void;
@@ -94,6 +94,7 @@ export class Store {
   readonly #capacity: StoreCapacity;
   readonly #expiryQueue: ExpiryQueue;
   readonly journal = new Journal();
+  readonly retained = new Retained();
   readonly #hooks: StoreHooks;
   readonly #expiredTimes = new RecentMap<number>(limits.shortLivesMax);
   /** Without an observer, reporting changes costs nothing. */
@@ -102,6 +103,7 @@ export class Store {
   #hasEvicted = false;
   #logoutDroppedMs = 0;
   #changedTime = Number.POSITIVE_INFINITY;
+  #forgottenTime = 0;
 
   constructor(options: StoreOptions, codec: DeltaCodec, counters: Counters, hooks: StoreHooks) {
     this.#hooks = hooks;
@@ -115,7 +117,7 @@ export class Store {
       read: (row) => this.records.read(row),
       evicted: (record, from) => this.#evicted(record, from),
       isPinned: (record) => this.backing?.isPinned(record) === true,
-      isRetained: (record) => this.backing?.isRetained(record) === true,
+      isRetained: (record) => this.retained.has(record.id),
       dropTombstone: () => this.#dropTombstone(),
     });
   }
@@ -162,6 +164,11 @@ export class Store {
   /** The time of the latest logout whose tombstone found no room here, or 0. */
   get logoutDroppedMs(): number {
     return this.#logoutDroppedMs;
+  }
+
+  /** The latest stamp time in any record that has left this store, and that peers may still have. */
+  get forgottenTime(): number {
+    return this.#forgottenTime;
   }
 
   /** The record of a session, dead or alive. This counts as a use; see `StoreCapacity.used`. */
@@ -278,7 +285,10 @@ export class Store {
     const forgetAt = this.#forgetAtMs(record, delta);
     let wasStub = false;
     if (held === undefined) {
-      if (!changed || isPast(forgetAt, wallMs)) return undefined;
+      if (!changed || isPast(forgetAt, wallMs)) {
+        this.#forgottenTime = Math.max(this.#forgottenTime, latestTime(delta));
+        return undefined;
+      }
       wasStub = this.stubs.drop(record.idHash);
       record.gaveUp = wasStub || this.stubs.isIncomplete;
     }
@@ -373,15 +383,16 @@ export class Store {
    */
   restamp(correction: Correction, wallMs: number): { records: number; latestTime: number } {
     let records = 0;
-    let latestTime = 0;
+    let latest = 0;
     for (const record of this.records.all()) {
       if (latestOf(record) > correction.keptTime) {
         records += 1;
         this.#restamp(record, correction, wallMs);
       }
-      latestTime = Math.max(latestTime, latestOf(record));
+      latest = Math.max(latest, latestOf(record));
     }
-    return { records, latestTime };
+    this.#forgottenTime = Math.min(this.#forgottenTime, stampTimeOf(wallMs));
+    return { records, latestTime: latest };
   }
 
   #restamp(record: StoredRecord, correction: Correction, wallMs: number): void {
@@ -550,6 +561,7 @@ export class Store {
   }
 
   #evicted(record: StoredRecord, from: Segment): void {
+    this.retained.evicted(record.id);
     this.#hasEvicted ||= this.backing === undefined;
     if (this.backing !== undefined) this.#counters.backing.evicted += 1;
     else if (!isNote(record.id)) countEviction(this.#counters.store, from);
@@ -565,6 +577,7 @@ export class Store {
   }
 
   #unlink(record: StoredRecord): void {
+    this.#forgottenTime = Math.max(this.#forgottenTime, latestOf(record));
     record.detach();
     this.backing?.leaving(record);
     this.trie.toggle(record.leaf, record.fingerprint);

@@ -2,6 +2,8 @@ export const limits = {
   /** The longest command of the Redis protocol, with all its arguments. */
   redisCommandBytesMax: 12_582_912,
   redisArgumentsMax: 262_144,
+  /** The longest reply that is not sent in slices. It fits the buffer that all clients share. */
+  redisReplyBytesMax: 15_728_640,
   /**
    * The buffer of an incomplete command has at most this much spare room, to fit a client's quota.
    */
@@ -9,6 +11,13 @@ export const limits = {
   /** A command with more keys or items than the first number runs in pieces of the second. */
   redisAtOnceMax: 256,
   redisPieceItems: 128,
+  /**
+   * What runs in one go may have one key or written item for so many bytes of the memory for indexes.
+   * Each may change a record, which takes twice that of the heap until the end of the turn.
+   */
+  redisAtOnceItemBytes: 576,
+  /** So many are allowed with any memory. */
+  redisArgumentsFreeMax: 16_384,
   /** One slice of a long command writes so many items or bytes, or reads so many pages or ids. */
   redisSliceItems: 2_048,
   redisSliceBytes: 1_048_576,
@@ -19,6 +28,20 @@ export const limits = {
   /** The overhead of an item and of a page in an index. */
   redisIndexItemBytes: 200,
   redisIndexPageBytes: 400,
+  /** The overhead of a part in a packed index, and of an item in a page that parts share. */
+  redisIndexPartBytes: 320,
+  redisIndexMarkBytes: 48,
+  /** Packed items lie outside the heap, and so many of their bytes are charged as one. */
+  redisPackedFactor: 3,
+  /** The overhead of a member in the result of SINTER, SUNION or SDIFF. */
+  redisResultItemBytes: 32,
+  /** Up to so many members are looked up in another set one by one. More need its index. */
+  redisLookUpsMax: 8_192,
+  /** A command that only reads keeps so many pages unpacked. */
+  redisPagesKeptMax: 512,
+  /** A range is removed in rounds of so many members or bytes. */
+  redisRemovalItems: 65_536,
+  redisRemovalBytes: 8_388_608,
   /** A write drops an index that no command has used for this long. */
   redisIndexIdleMs: 600_000,
   /** At most this often, using an index marks its pages as used for eviction. */
@@ -55,6 +78,8 @@ export const limits = {
   /** All memory of Lua, in whole pages of 64 KiB; its module needs 16 MiB at least. */
   scriptMemoryBytesMax: 33_554_432,
   scriptReplyBytesMax: 8_388_608,
+  /** Lua's memory cannot hold a reply with more elements. */
+  scriptElementsMax: 1_048_576,
   scriptReplyDepthMax: 128,
   /** The text of one script, and how many scripts and bytes of them a node keeps. */
   scriptBytesMax: 262_144,
@@ -66,8 +91,14 @@ export const limits = {
   /** The bytes of the commands between MULTI and EXEC, and the overhead of each. */
   redisQueueBytesMax: 7_340_032,
   redisQueuedCommandBytes: 256,
+  /** The longest pattern. It has room for the longest key with every byte escaped. */
+  redisPatternBytesMax: 32_768,
+  /** The overhead of a subscription or a watched key. */
+  redisNameBytes: 256,
   /** How many keys KEYS shows before it refers to SCAN. */
   redisKeysMax: 250_000,
+  /** The bytes of the keys that KEYS collects from a backing store. */
+  redisKeysBytesMax: 33_554_432,
   /** How many scans may be unfinished, and how many used cursors stay valid. */
   redisCursorsMax: 8_192,
   redisUsedCursorsMax: 1_024,
@@ -77,8 +108,12 @@ export const limits = {
   /** A page of a large collection takes no new item once it has so many, or so many bytes. */
   redisPageItemsMax: 32,
   redisPageBytesMax: 32_768,
-  /** How often one command waits for evicted pages. */
+  /** A list is one value, so its items and their headers have to fit one record. */
+  redisListItemsMax: 1_024,
+  redisListBytesMax: 786_432,
+  /** How often one command waits for evicted pages, and for indexes. */
   redisPageFetchesMax: 32,
+  redisIndexWaitsMax: 8,
   /** SCAN examines up to this many records, or COUNT if that is more, to fill one reply. */
   redisScanMin: 1_000,
   /** Garbage is collected in steps of so many records, after a flush at the shorter interval. */
@@ -96,6 +131,8 @@ export const limits = {
   redisReadSetMax: 64,
   /** All connections together remember this many missing sessions. */
   redisMissesMax: 16_384,
+  /** A longer key is not taken for that of a known session library. */
+  redisLibraryKeyCharsMax: 1_024,
   /** A random id has at least this many characters, and changes of character class. */
   redisRandomIdCharsMin: 20,
   redisRandomIdMixesMin: 3,

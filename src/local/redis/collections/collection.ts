@@ -1,5 +1,6 @@
 import type { Held } from "../../../core/commands/key-commands.ts";
 import { limits as commandsLimits } from "../../../core/commands/limits.ts";
+import type { Retention } from "../../../core/store/eviction/retained.ts";
 import { attributeBytes } from "../../../core/store/stored-record.ts";
 import { limits as protocolLimits } from "../../../protocol/limits.ts";
 import { type Attribute, type Value, valueBytesOf } from "../../../session/record.ts";
@@ -25,7 +26,9 @@ import {
 import { emptyText } from "../keyspace/stored-value.ts";
 import { limits } from "../limits.ts";
 import type { ReadSet } from "../sessions/read-set.ts";
-import type { IndexedItems } from "./indexed-items.ts";
+import type { Index, Order, Snapshot } from "./collection-index.ts";
+import type { Source } from "./loans.ts";
+import { PackedIndex } from "./packed-index.ts";
 import {
   chainOf,
   childOf,
@@ -38,6 +41,7 @@ import {
   ownerIdValue,
   PageMissing,
 } from "./pages.ts";
+import { scanParts } from "./part-scan.ts";
 import { SortedItems } from "./sorted-items.ts";
 
 /** After this many lookups in one record, unpacking all of it is faster. */
@@ -61,7 +65,8 @@ class Page {
 
   stored(name: string): Attribute | undefined {
     const stored = this.#stored;
-    if (name === this.held?.access?.name) return this.held.access;
+    const deferred = this.held?.access?.find((each) => each.name === name);
+    if (deferred !== undefined) return deferred;
     if (this.#isUnpacked || stored.has(name)) return stored.get(name);
     this.#isUnpacked = stored.size === lookupsMax;
     if (!this.#isUnpacked) stored.set(name, this.held?.record.attribute(name));
@@ -129,7 +134,10 @@ export class Collection {
   readonly existed: boolean;
   /** Whether the command can wait for an index; see indexes.ts. */
   readonly #mayWait: boolean;
+  /** The index from which its items were last taken. */
+  source: Source | undefined;
   #hasAdded = false;
+  #hasRemoved = false;
   #refusal: Refusal | undefined;
 
   constructor(
@@ -154,6 +162,8 @@ export class Collection {
 
   /** `item` is a field or member as a byte string. */
   get(item: string): Value | undefined {
+    const isUnchanged = !this.#hasAdded && !this.#hasRemoved;
+    if (isUnchanged && this.#pages.size > limits.redisPagesKeptMax) this.#pages.clear();
     const name = nameOfItem(this.#kind, item);
     const packed = this.#holders(name)[0]?.get(name);
     return packed === undefined ? undefined : unpackItem(this.#kind, name, packed)[1];
@@ -164,12 +174,23 @@ export class Collection {
     return this.#index(false)?.size ?? this.#attributesOfItems().length;
   }
 
-  all(): Item[] {
+  all(): Snapshot<Item> {
     return this.#index(true)?.items() ?? this.#ownItems();
   }
 
+  /** Returns all items at once if their index fits the heap, and otherwise the next slice. */
+  scan(cursor: number): { items: Snapshot<Item>; cursor: number } {
+    const { held } = this.#top;
+    if (held === undefined || !this.#hasPages()) return { items: this.#ownItems(), cursor: 0 };
+    const need = { hasContent: true, mayWait: this.#mayWait, isScan: true };
+    const index = cursor === 0 ? this.#keyspace.indexes.present(held, this.#kind, need) : undefined;
+    if (index !== undefined && !(index instanceof PackedIndex))
+      return { items: this.all(), cursor };
+    return scanParts(this.#keys, held, this.#kind, cursor);
+  }
+
   /** The result is valid in this turn only. */
-  sorted(): SortedItems {
+  sorted(): Order {
     return this.#index(true)?.order ?? new SortedItems(this.#ownItems());
   }
 
@@ -195,12 +216,14 @@ export class Collection {
     const name = nameOfItem(this.#kind, item);
     const holders = this.#holders(name);
     for (const page of holders) page.set(name, undefined);
+    this.#hasRemoved ||= holders.length > 0;
     return holders.length > 0;
   }
 
-  /** Writes all changes or none. For `isNew`, see `StringWrite`. */
-  commit(readSet: ReadSet, isNew: boolean): Refusal | undefined {
+  /** Writes all changes or none. For `isNew`, see `StringWrite`. A transaction may use the new pages again. */
+  commit(readSet: ReadSet, isNew: boolean, retention?: Retention): Refusal | undefined {
     if (this.#refusal !== undefined || !(this.existed || this.#hasAdded)) return this.#refusal;
+    retention?.add(this.#pages.keys());
     const outcome = this.#keyspace.change(this.#slot, this.#kind, changesOf(this.#top), {
       begins: !this.existed,
       isNew,
@@ -218,11 +241,13 @@ export class Collection {
   }
 
   /** Returns undefined for a collection without pages, whose one record is cheap to read. */
-  #index(hasContent: boolean): IndexedItems | undefined {
+  #index(hasContent: boolean): Index | undefined {
     const { held } = this.#top;
     if (held === undefined || !this.#hasPages()) return undefined;
     const need = { hasContent, mayWait: this.#mayWait };
-    return this.#keyspace.indexes.complete(held, this.#kind, need);
+    const index = this.#keyspace.indexes.complete(held, this.#kind, need);
+    this.source = index;
+    return index;
   }
 
   #attributesOfItems(): Attribute[] {
@@ -281,7 +306,7 @@ export class Collection {
     const known = this.#pages.get(id);
     if (known !== undefined) return known;
     const held = this.#keys.lookUp(id, true);
-    if (!held?.isVisible) throw new PageMissing(id);
+    if (!held?.isVisible) throw new PageMissing([id]);
     return this.#add(id, held);
   }
 

@@ -4,10 +4,12 @@ import {
   type Call,
   type Command,
   commit,
-  listOfItems,
+  manyItems,
+  oneItem,
   type Run,
   type RunOn,
   reading,
+  readsItem,
   readsItems,
   readsKey,
   refuseCount,
@@ -61,17 +63,22 @@ const getAll: RunOn = (call, fields) => {
   const { reply } = call;
   const all = fields.all();
   reply.map(all.length);
-  replyEach(call, all, ({ name, value }) => {
-    reply.bulk(name);
-    reply.value(value);
-  });
+  replyEach(
+    call,
+    all,
+    ({ name, value }) => {
+      reply.bulk(name);
+      reply.value(value);
+    },
+    fields.source,
+  );
 };
 
 function eachField(show: (call: Call, field: Item) => void): Run {
   return reading("hash", (call, fields) => {
     const all = fields.all();
     call.reply.array(all.length);
-    replyEach(call, all, (field) => show(call, field));
+    replyEach(call, all, (field) => show(call, field), fields.source);
   });
 }
 
@@ -79,18 +86,18 @@ function length({ reply }: Call, value: Value = ""): void {
   reply.integer(rawOf(value).length);
 }
 
-const writesFields = { ...writesKey, list: listOfPairs, isWholeSave };
+const writesFields = { ...writesKey, list: listOfPairs, items: () => [2, 2] as const, isWholeSave };
 
 export const hashCommands: readonly Command[] = [
   { name: "hset", arity: -4, ...writesFields, lease: "forCount", run: set(true) },
   { name: "hmset", arity: -4, ...writesFields, run: set(false) },
-  { name: "hsetnx", arity: 4, ...updatesKey, run: writing("hash", setIfNew) },
-  { name: "hget", arity: 3, ...readsKey, run: onItem("hash", replyValue) },
-  { name: "hmget", arity: -3, ...readsKey, list: listOfItems(), run: onItems("hash", replyValue) },
+  { name: "hsetnx", arity: 4, ...updatesKey, items: oneItem, run: writing("hash", setIfNew) },
+  { name: "hget", arity: 3, ...readsItem, run: onItem("hash", replyValue) },
+  { name: "hmget", arity: -3, ...readsKey, ...manyItems(), run: onItems("hash", replyValue) },
   { name: "hgetall", arity: 2, ...readsItems, run: reading("hash", getAll) },
   removalCommand("hdel", "hash"),
-  { name: "hexists", arity: 3, ...readsKey, run: onItem("hash", replyExists) },
-  { name: "hstrlen", arity: 3, ...readsKey, run: onItem("hash", length) },
+  { name: "hexists", arity: 3, ...readsItem, run: onItem("hash", replyExists) },
+  { name: "hstrlen", arity: 3, ...readsItem, run: onItem("hash", length) },
   { name: "hlen", arity: 2, ...readsKey, index: "count", run: countItems("hash") },
   {
     name: "hkeys",
@@ -104,5 +111,5 @@ export const hashCommands: readonly Command[] = [
     ...readsItems,
     run: eachField(({ reply }, { value }) => reply.value(value)),
   },
-  { name: "hscan", arity: -3, ...readsItems, run: scanItems("hash") },
+  { name: "hscan", arity: -3, ...readsKey, index: "count", run: scanItems("hash") },
 ];

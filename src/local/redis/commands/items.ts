@@ -1,12 +1,13 @@
 /** Hashes, sets and sorted sets share these commands. */
 
 import type { Value } from "../../../session/record.ts";
+import type { Collection } from "../collections/collection.ts";
 import { commitCounted } from "../execution/claims.ts";
 import {
   argumentsFrom,
   type Call,
   type Command,
-  listOfItems,
+  manyItems,
   type Run,
   reading,
   removesKey,
@@ -25,7 +26,7 @@ export function removalCommand(name: string, kind: CollectionKind): Command {
     const removed = argumentsFrom(call, 2).filter((item) => items.remove(item));
     commitCounted(call, items, removed.length);
   });
-  return { name, arity: -3, ...removesKey, lease: "forCount", list: listOfItems(kind), run };
+  return { name, arity: -3, ...removesKey, lease: "forCount", ...manyItems(kind), run };
 }
 
 export function countItems(kind: CollectionKind): Run {
@@ -38,9 +39,9 @@ export function onItem(kind: CollectionKind, show: (call: Call, value?: Value) =
 
 export function onItems(kind: CollectionKind, show: (call: Call, value?: Value) => void): Run {
   return reading(kind, (call, items) => {
-    const values = argumentsFrom(call, 2).map((item) => items.get(item));
-    call.reply.array(values.length);
-    for (const value of values) show(call, value);
+    const { args, reply } = call;
+    reply.array(args.count - 2);
+    for (let at = 2; at < args.count && !reply.isOver; at++) show(call, items.get(args.raw(at)));
   });
 }
 
@@ -48,20 +49,25 @@ export function replyExists({ reply }: Call, value?: Value): void {
   reply.integer(value === undefined ? 0 : 1);
 }
 
-/** All items come in one reply, as Redis does with small collections. */
 export function scanItems(kind: CollectionKind): Run {
   return reading(kind, (call, items) => {
     const scan = readScan(call, 2);
-    if (scan !== undefined) runSlices(call, replyMatching(call, kind, items.all(), scan.glob));
+    if (scan === undefined) return;
+    runSlices(call, replyMatching(call, kind, items.scan(scan.cursor), scan.glob), items.source);
   });
 }
 
-function* replyMatching(call: Call, kind: CollectionKind, all: Item[], glob: Glob): Slices {
+function* replyMatching(
+  call: Call,
+  kind: CollectionKind,
+  { items, cursor }: ReturnType<Collection["scan"]>,
+  glob: Glob,
+): Slices {
   const { reply } = call;
   const shown: Item[] = [];
-  yield* eachOf(call, all, (item) => glob.matches(item.name) && shown.push(item));
+  yield* eachOf(call, items, (item) => glob.matches(item.name) && shown.push(item));
   reply.array(2);
-  reply.bulk("0");
+  reply.bulk(String(cursor));
   reply.array(kind === "set" ? shown.length : 2 * shown.length);
   yield* eachOf(call, shown, ({ name, value, score }) => {
     reply.bulk(name);

@@ -214,6 +214,7 @@ function getAndDelete(call: Call, found: Entry | undefined): void {
 function getMany(call: Call): void {
   call.reply.array(call.keys.length);
   for (const key of call.keys) {
+    if (call.reply.isOver) return;
     const found = read(call, key);
     replyValue(call, found && stringOf(found));
   }
@@ -263,5 +264,5 @@ export const stringCommands: readonly Command[] = [
   { name: "msetnx", arity: -3, ...writesPairs, lease: "always", run: setMany(true) },
   { name: "strlen", arity: 2, ...readsKey, run: getLength },
   { name: "getrange", arity: 4, ...readsKey, run: getRange },
-  { name: "append", arity: 3, ...updatesKey, onlyReads: appendsNothing, run: append },
+  { name: "append", arity: 3, ...updatesKey, skipsLease: appendsNothing, run: append },
 ];

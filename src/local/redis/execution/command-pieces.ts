@@ -98,13 +98,14 @@ function rangeFrom(first: number, count: number): number[] {
 export function* runPieces(
   call: Pick<Call, "client" | "reply" | "runner">,
   pieces: Pieces,
+  isQueued = false,
 ): Slices {
   const { client, reply } = call;
   const [single, elements] = [reply.fork(), reply.fork()];
   let type = "";
   let sum = 0;
   for (const piece of pieces) {
-    if (piece !== undefined) call.runner.runPiece(piece, client, single);
+    if (piece !== undefined) call.runner.runPiece(piece, client, single, isQueued);
     // A client is blocked while its piece waits, so the next slice finds the reply.
     yield elements.position;
     if (piece === undefined) continue;
@@ -121,6 +122,9 @@ export function* runPieces(
     }
     type = written.toString("latin1", 0, 1);
     if (type !== "+") sum += Number(line);
+    if (elements.position + written.length > limits.redisReplyBytesMax) {
+      return reply.refuse("replyTooLarge");
+    }
     elements.append(written.subarray(lineEnd + 2));
     single.clear();
   }

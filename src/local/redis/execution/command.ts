@@ -5,8 +5,8 @@ import { keyOfBytes } from "../keyspace/key-ids.ts";
 import type { Keyspace } from "../keyspace/keyspace.ts";
 import type { CollectionKind, Entry } from "../keyspace/record-layout.ts";
 import type { ScanCursors } from "../keyspace/scan-cursors.ts";
+import { limits } from "../limits.ts";
 import type { ScriptCache } from "../lua/script-cache.ts";
-import type { ScriptKeys } from "../lua/script-keys.ts";
 import type { Channels } from "../pubsub/channels.ts";
 import type { KeyEvents } from "../pubsub/key-events.ts";
 import type { Activity } from "../reporting/activity.ts";
@@ -45,6 +45,8 @@ export interface Call {
   readonly restarts: number;
   /** The pages that earlier attempts have missed. */
   missedPages: readonly string[];
+  /** How often it has waited for an index. */
+  indexWaits: number;
   /** When it first had to wait; see waits.ts. */
   startMs: number | undefined;
 }
@@ -52,15 +54,25 @@ export interface Call {
 /** Ends a wait. `write` writes the reply, and is called once the connection has room for it. */
 export type Finish = (write: () => void) => void;
 
+/** The methods of `ScriptKeys` that the runner calls for each command of a script. */
+export interface ScriptGuard {
+  declares(id: string): boolean;
+  readonly hasWritten: boolean;
+  vet(call: Call): Call;
+  admit(ids: readonly string[], hasEffect: boolean): boolean;
+}
+
 /** The methods of `CommandRunner` that commands use. */
 export interface Runner {
   find(args: Arguments): Command | undefined;
   /** Runs a command of a transaction, whose records are loaded already. */
   runQueued(args: Arguments, client: ClientState): void;
-  /** Runs a command of a script, or throws `LeaseNeeded` if the script has to restart. */
-  runScripted(args: Arguments, client: ClientState, keys: ScriptKeys): void;
-  /** Runs a piece of a long command like any command, so it may block the client. */
-  runPiece(piece: Piece, client: ClientState, reply: ReplyWriter): void;
+  /** Runs a command of a script, or throws an obstacle if the script has to restart. */
+  runScripted(script: Call, args: Arguments, client: ClientState, keys: ScriptGuard): void;
+  /** Returns why a command of the transaction would be refused in the node's present state. */
+  refusalOfQueued(exec: Call): Refusal | undefined;
+  /** Runs a piece of a long command like any command, so it may block the client unless queued. */
+  runPiece(piece: Piece, client: ClientState, reply: ReplyWriter, isQueued: boolean): void;
   suspend(call: Call, wait: (finish: Finish) => void): void;
 }
 
@@ -84,16 +96,20 @@ export interface Command {
    */
   readonly access: "none" | "read" | "write" | "remove" | "publish";
   /**
-   * `always`: it reads and writes in one step. `forCount`: it needs a lease if its count is not 0; see
-   * claims.ts. `endsSharing`: the records of later commands are hard to predict; see shared-lease.ts.
+   * `always`: it reads and writes in one step. `forCount`: it finds out whether it needs a lease; see
+   * claims.ts and lua/trial.ts. `endsSharing`: the records of later commands are hard to predict; see shared-lease.ts.
    */
   readonly lease?: "always" | "forCount" | "endsSharing";
   /** It needs a lease if this argument or a later one is a condition, such as NX. */
   readonly conditionsAt?: number;
   /** By default all scripts may run it, and read-only scripts if it neither writes nor publishes. */
-  readonly inScripts?: "never" | "unlessReadOnly";
-  /** It uses the index of a large collection, for the size only or for the items. */
+  readonly inScripts?: "never";
+  /** It uses all pages of a large collection. With `items` its index must hold them all at once. */
   readonly index?: "count" | "items";
+  /** Where it names fields or members, whose pages a transaction loads first; see whole.ts. */
+  readonly items?: (args: Arguments) => readonly [first: number, step: number];
+  /** Its second key takes over the pages of its first. */
+  readonly movesKey?: true;
   /** Its subcommands in lower case, for `import --check`. */
   readonly subcommands?: readonly string[];
   /** The positions of its keys. A negative `last` counts from the end. */
@@ -102,6 +118,8 @@ export interface Command {
   readonly keyCountAt?: number;
   /** Returns its list of keys or items if it may run in pieces. */
   readonly list?: (args: Arguments) => ArgumentList | undefined;
+  /** Its reply shows the TTL of its key. */
+  readonly showsTtl?: true;
   /** It concerns all keys, which a joining node does not know. */
   readonly isAboutAll?: true;
   /** A RESP2 client may send it while it has subscriptions. */
@@ -111,8 +129,8 @@ export interface Command {
   readonly needsNoPassword?: true;
   /** Does slow work beforehand, for which a lease might be too short. It writes no reply. */
   readonly prepare?: (args: Arguments) => void;
-  /** Whether a conditional command would write nothing now, and so needs no lease. */
-  readonly onlyReads?: (call: Call) => boolean;
+  /** Whether a conditional command may start without a lease, as when it would write nothing. */
+  readonly skipsLease?: (call: Call) => boolean;
   /** Whether it needs no stored value, and so may run while the backing store is down. */
   readonly isWholeSave?: (call: Call, isLeased: boolean) => boolean;
   readonly run: (call: Call) => void;
@@ -154,14 +172,40 @@ export const allKeys = [1, -1, 1] as const;
 /** Common combinations of the fields of `Command`. */
 export const readsKey = { access: "read", keys: oneKey } as const;
 export const readsItems = { ...readsKey, index: "items" } as const;
+export const oneItem = ({ count }: Arguments) => [2, count] as const;
+export const readsItem = { ...readsKey, items: oneItem } as const;
 export const writesKey = { access: "write", keys: oneKey } as const;
 export const updatesKey = { ...writesKey, lease: "always" } as const;
 export const removesKey = { access: "remove", keys: oneKey } as const;
 export const controlsClient = { access: "none", inScripts: "never" } as const;
 export const listOfKeys = (): ArgumentList => ({ first: 1, step: 1 });
 
-export function listOfItems(writtenTo?: CollectionKind): () => ArgumentList {
-  return () => ({ first: 2, step: 1, ...(writtenTo && { writtenTo }) });
+/** All arguments after the key are fields or members. */
+export function manyItems(writtenTo?: CollectionKind): Pick<Command, "list" | "items"> {
+  const list = { first: 2, step: 1, ...(writtenTo && { writtenTo }) };
+  return { list: () => list, items: () => [2, 1] };
+}
+
+/**
+ * Whether the command may wait for an index. If not, it builds that in one go. The bound ends the
+ * waits of a command whose indexes push each other out of their cache.
+ */
+export function mayWait({ isQueued, indexWaits, ids }: Call): boolean {
+  return !isQueued && indexWaits < Math.min(ids.length + 2, limits.redisIndexWaitsMax);
+}
+
+/** Whether it has more keys, or writes more items, than the heap allows in one turn. */
+export function isTooMany({ command, args, keys, ids, keyspace }: Call): boolean {
+  if (args.count + ids.length <= limits.redisArgumentsFreeMax) return false;
+  const [first, step] = (isWrite(command) && command.items?.(args)) || [args.count, 1];
+  const count = Math.max(keys.length || ids.length, (args.count - first) / step);
+  return count * limits.redisAtOnceItemBytes > keyspace.indexes.bytesMax;
+}
+
+/** Keeps these records in memory until the client's command has run. */
+export function retain({ client, service }: Call, ids: Iterable<string>): void {
+  client.retention ??= service.keys.retain();
+  client.retention.add(ids);
 }
 
 /** A command with a wrong key count has no keys here, and reports the error when it runs. */
@@ -223,15 +267,33 @@ function on(kind: CollectionKind, isRead: boolean, run: RunOn): Run {
     if (exists && slot.kind !== kind) return reply.refuse("wrongType");
     if (!exists && isRead) client.readSet.missed(slot.key);
     else if (isRead) client.readSet.succession.found(slot.key);
-    run(call, new Collection(keyspace, slot, kind, exists, !call.isQueued));
+    run(call, new Collection(keyspace, slot, kind, exists, mayWait(call)));
   };
 }
 
 /** Writes the changes of a collection. Returns false if it has replied with a refusal. */
 export function commit({ client, reply }: Call, items: Collection, isNew = false): boolean {
-  const refusal = items.commit(client.readSet, isNew);
+  const refusal = items.commit(client.readSet, isNew, client.retention);
   if (refusal !== undefined) reply.refuse(refusal);
   return refusal === undefined;
+}
+
+/** Returns false if it has refused the command, because one of these patterns is too long. */
+export function checkPatterns({ args, reply }: Call, first: number, end = first + 1): boolean {
+  for (let at = first; at < end; at++) {
+    if (args.bytesOf(at) <= limits.redisPatternBytesMax) continue;
+    reply.refuse("patternTooLong");
+    return false;
+  }
+  return true;
+}
+
+/** Subscriptions and watched keys may each take as much heap as the indexes. It refuses more. */
+export function hasRoomForNames(call: Call, usedBytes: number, names: readonly string[]): boolean {
+  const bytes = names.reduce((sum, name) => sum + name.length + limits.redisNameBytes, usedBytes);
+  const hasRoom = bytes <= call.keyspace.indexes.bytesMax;
+  if (!hasRoom) call.reply.refuse("namesTooMany");
+  return hasRoom;
 }
 
 export function refuseCount({ args, reply }: Pick<Call, "args" | "reply">): void {

@@ -35,7 +35,25 @@ export const refusals = {
     "stay; pass every key in KEYS",
   keyInvalid: `ERR the key exceeds the limit of ${protocolLimits.redisKeyBytesMax} bytes`,
   pageMissing: "ERR a part of this key was evicted; try again, or delete the key",
+  keysDoNotFit:
+    "OOM the keys of this command do not fit in the memory of this node together; " +
+    "raise sessions.bytesMax, or use smaller keys",
+  keyTooLarge:
+    "ERR this key is too large to be read whole with the memory of this node; " +
+    "use SSCAN, HSCAN or ZSCAN, or split the key",
+  patternTooLong: `ERR the pattern exceeds the limit of ${limits.redisPatternBytesMax} bytes`,
+  namesTooMany:
+    "ERR this node has no memory for further subscriptions or watched keys; " +
+    "end some, or give the sidecar more memory",
+  itemsTooMany:
+    "ERR too many keys or items for one atomic step with the memory of this node; " +
+    "send fewer at once",
+  replyTooLarge: `ERR the reply exceeds the limit of ${limits.redisReplyBytesMax} bytes; read less at once`,
   tooLarge: `ERR the value with its name and header exceeds the limit of ${protocolLimits.sessionBytesMax} bytes`,
+  listTooLong:
+    `ERR the list would exceed the limit of ${limits.redisListItemsMax} items or ` +
+    `${limits.redisListBytesMax} bytes; shorten it with LTRIM, or keep it on Redis`,
+  listIsQueue: "ERR this key names a job queue, and sessioncast cannot pop jobs; keep it on Redis",
   messageTooLarge: `ERR the message with its channel exceeds the limit of ${protocolLimits.messageBytesMax} bytes`,
   channelsTooMany: `ERR the channel names exceed the limit of ${limits.redisCountedChannelsBytesMax} bytes`,
   cursorUnknown: "ERR this scan is too old; start again with cursor 0",

@@ -8,30 +8,34 @@ import type { KeyService, SessionService } from "../../service.ts";
 import type { Indexes } from "../collections/indexes.ts";
 import { chainOf, linksOf, ownerIdName, ownerIdValue } from "../collections/pages.ts";
 import type { Refusal } from "../execution/refusals.ts";
+import { accessNamesOf } from "../sessions/access-times.ts";
 import type { DroppedWrites } from "../sessions/dropped-writes.ts";
+import { isKeyRing } from "../sessions/list-uses.ts";
 import { isLockLike, isRenewedLock } from "../sessions/lock-keys.ts";
 import { isPartialSpringSave, type LogoutRules } from "../sessions/logout-rules.ts";
 import type { ReadSet } from "../sessions/read-set.ts";
 import { isProbableSession } from "../sessions/session-signs.ts";
-import { accessField, isSpringRenewal } from "../sessions/spring-access.ts";
 import { hasStanding, mayBeMarked } from "../sessions/succession.ts";
 import type { Flushes } from "./flushes.ts";
 import type { GarbageCollector } from "./garbage-collector.ts";
 import { bytesOfKey, idOf, isPlain, parseId, treePrefix } from "./key-ids.ts";
+import { listValue } from "./list-value.ts";
 import {
   attributesOf,
   type Change,
   type CollectionKind,
   databaseMark,
   type Entry,
+  isCollection,
   isMarked,
   keyName,
+  kindNames,
   kindOf,
   lockMark,
   type Slot,
   stringName,
 } from "./record-layout.ts";
-import { emptyText, storedValue } from "./stored-value.ts";
+import { emptyText, headerBytesOf, rawOf, storedValue } from "./stored-value.ts";
 
 /** All databases of a server share these. */
 export interface KeyspaceParts {
@@ -86,10 +90,10 @@ export class Keyspace {
     this.#parts = parts;
   }
 
-  /** Returns a view of this database over other records. */
-  over(keys: KeyService): Keyspace {
-    const { service } = this.#parts;
-    return new Keyspace(this.database, { ...this.#parts, service: { ...service, keys } });
+  /** Returns a view of this database over other records, or with other ways to write them. */
+  over(keys: KeyService, destroy = this.#parts.service.destroy): Keyspace {
+    const service = { ...this.#parts.service, keys, destroy };
+    return new Keyspace(this.database, { ...this.#parts, service });
   }
 
   /** The view of this database that scripts use. */
@@ -121,6 +125,11 @@ export class Keyspace {
       : this.#slot(key, key, isUse);
   }
 
+  /** Looks up a record of any database by its id, which then stands for the key. */
+  slotAt(id: string): Slot {
+    return this.#slot(id, id, false, parseId(id)?.database);
+  }
+
   belongsToSessions(key: string): boolean {
     return this.#parts.rules.belongsToSessions(key);
   }
@@ -136,7 +145,7 @@ export class Keyspace {
 
   exists(slot: Slot): slot is Entry {
     if (slot.kind === undefined || slot.held === undefined) return false;
-    return slot.kind === "string" || this.indexes.hasItems(this.keys, slot.held, slot.kind);
+    return !isCollection(slot.kind) || this.indexes.hasItems(this.keys, slot.held, slot.kind);
   }
 
   find(key: string): Entry | undefined {
@@ -155,6 +164,8 @@ export class Keyspace {
     for (let left = record.count; left > 0; left--) {
       record.next();
       if (record.valueBytes < 0 || !record.isNamed(stringName)) continue;
+      // A list has an array here.
+      if (headerBytesOf(record.bytes[record.valueAt] as number) === 0) return undefined;
       readSet.read(key, record.lifeTime, record.floorTime);
       return record;
     }
@@ -189,14 +200,36 @@ export class Keyspace {
       ? !isBlank && readSet.succession.begins(key, this.keys)
       : held?.record.has(heirMark.name);
     if (isHeir) attributes.push(heirMark);
+    // A lock that is taken over gets a new life, which the release of the old one cannot end.
+    const isTakenOver = !begins && held?.record.has(lockMark.name) && this.isSessionLock(key);
     const stamp = this.keys.edit(slot.id, held, {
-      begins,
+      begins: begins || isTakenOver === true,
       keeps: isBlank ? "concurrent" : "none",
       attributes: this.#withMark(slot, attributes),
       expiresAtMs: write.expiresAtMs ?? (begins ? 0 : undefined),
       mayRenew: true,
     });
     readSet.wrote(key, stamp.time);
+    return undefined;
+  }
+
+  /** Creates a list, or replaces its items and keeps its TTL. It is no session, so no logout rule applies. */
+  setList(slot: Slot, items: readonly Value[]): Refusal | undefined {
+    const begins = !this.exists(slot);
+    const refusal = begins ? refusalOf(slot.key) : undefined;
+    if (refusal !== undefined) return refusal;
+    this.#destroyChain(slot);
+    const attributes = [
+      { name: kindNames.list, value: emptyText },
+      { name: stringName, value: listValue(items) },
+    ];
+    this.keys.edit(slot.id, slot.held, {
+      begins,
+      keeps: "none",
+      attributes: this.#withMark(slot, attributes),
+      expiresAtMs: begins ? 0 : undefined,
+      ...(isKeyRing(slot.key, rawOf(items[0] ?? "")) && { isUnlimited: true }),
+    });
     return undefined;
   }
 
@@ -218,8 +251,7 @@ export class Keyspace {
         attributes: changes,
         expiresAtMs: undefined,
         mayRenew: !hasPages,
-        accessName:
-          kind === "hash" && held && isSpringRenewal(held, changes) ? accessField : undefined,
+        accessNames: kind === "hash" && held ? accessNamesOf(held, changes, this.keys) : undefined,
       });
       return undefined;
     }
@@ -319,8 +351,8 @@ export class Keyspace {
     return kind !== undefined && held !== undefined && isProbableSession(key, held.record, rules);
   }
 
-  #slot(key: string, id: string, isUse: boolean): Slot {
-    const flushTime = this.#parts.flushes.timeOf(this.database);
+  #slot(key: string, id: string, isUse: boolean, database = this.database): Slot {
+    const flushTime = this.#parts.flushes.timeOf(database);
     const held = this.keys.lookUp(id, isUse);
     const isThere = held?.isVisible === true && held.record.life.stamp.time >= flushTime;
     return { key, id, held, kind: isThere ? kindOf(held.record) : undefined };
@@ -365,7 +397,8 @@ export class Keyspace {
     // A guess must not displace real logouts. A renewed key keeps its tombstone for the day anyway.
     const isMinor = !rules.isSession(slot.key);
     const isConfirmed = !isLocal || !rules.isProtected(slot.key);
-    service.destroy(slot.id, { isConfirmed, isMinor, isRenamed });
+    const mayYield = isRevivable(slot) && !this.#isSession(slot) && !this.isSessionLock(slot.key);
+    service.destroy(slot.id, { isConfirmed, isMinor, isRenamed, mayYield });
   }
 
   #destroyChain({ held, kind }: Slot): void {
@@ -376,6 +409,12 @@ export class Keyspace {
 
 function isTombstone(held: Held | undefined): held is Held {
   return held?.record.place === "tombstones";
+}
+
+/** Whether a plain write to the key has all that is needed to create it again. */
+function isRevivable({ kind, held }: Slot): boolean {
+  if (kind !== "hash" || held === undefined) return kind === "string";
+  return linksOf(held.record).length === 0 && !held.record.has(keyName);
 }
 
 function contentOf(held: Held): Change[] {
