@@ -26,9 +26,9 @@ import {
 import { emptyText } from "../keyspace/stored-value.ts";
 import { limits } from "../limits.ts";
 import type { ReadSet } from "../sessions/read-set.ts";
-import type { Index, Order, Snapshot } from "./collection-index.ts";
+import type { Index, Order, Snapshot } from "./item-lookup.ts";
 import type { Source } from "./loans.ts";
-import { PackedIndex } from "./packed-index.ts";
+import { PackedIndex } from "./packed-lookup.ts";
 import {
   chainOf,
   childOf,

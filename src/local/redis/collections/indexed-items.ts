@@ -5,7 +5,7 @@ import type { KeyService } from "../../service.ts";
 import { type CollectionKind, type Item, isItem, itemOf } from "../keyspace/record-layout.ts";
 import { emptyText } from "../keyspace/stored-value.ts";
 import { limits } from "../limits.ts";
-import { type Index, stampSumModulus } from "./collection-index.ts";
+import { type Index, stampSumModulus } from "./item-lookup.ts";
 import { childrenOf } from "./pages.ts";
 import { SortedItems } from "./sorted-items.ts";
 

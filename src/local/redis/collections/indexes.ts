@@ -3,10 +3,10 @@ import type { KeyService, SessionService } from "../../service.ts";
 import { pagePrefix } from "../keyspace/key-ids.ts";
 import { type CollectionKind, holdsItems } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
-import type { Index } from "./collection-index.ts";
 import { IndexedItems } from "./indexed-items.ts";
+import type { Index } from "./item-lookup.ts";
 import { Loans } from "./loans.ts";
-import { PackedIndex } from "./packed-index.ts";
+import { PackedIndex } from "./packed-lookup.ts";
 import { PageMissing, walkPages } from "./pages.ts";
 
 /** A command needs an index that is being built. It has written nothing. */

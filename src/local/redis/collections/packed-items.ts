@@ -1,6 +1,6 @@
 import type { CollectionKind, Item } from "../keyspace/record-layout.ts";
 import { emptyText } from "../keyspace/stored-value.ts";
-import type { Order, Snapshot } from "./collection-index.ts";
+import type { Order, Snapshot } from "./item-lookup.ts";
 import { compareItems, countLeading } from "./sorted-items.ts";
 
 const offsetBytes = 4;

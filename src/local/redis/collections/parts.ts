@@ -9,7 +9,7 @@ import { compareStamps } from "../../../session/stamp.ts";
 import type { KeyService } from "../../service.ts";
 import { treePrefix } from "../keyspace/key-ids.ts";
 import { type CollectionKind, isItem } from "../keyspace/record-layout.ts";
-import { stampSumModulus } from "./collection-index.ts";
+import { stampSumModulus } from "./item-lookup.ts";
 import { chainOf, childOf, digitsOf, linksOf, pagesPrefixOf } from "./pages.ts";
 
 const partDigits = 3;

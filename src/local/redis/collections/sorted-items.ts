@@ -1,6 +1,6 @@
 import type { Item } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
-import type { Order } from "./collection-index.ts";
+import type { Order } from "./item-lookup.ts";
 
 /**
  * The members of a sorted set, by score and then by name. They are kept in sorted blocks, so a

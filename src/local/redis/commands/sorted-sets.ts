@@ -2,7 +2,7 @@
 
 import type { Value } from "../../../session/record.ts";
 import type { Collection } from "../collections/collection.ts";
-import type { Order, Snapshot } from "../collections/collection-index.ts";
+import type { Order, Snapshot } from "../collections/item-lookup.ts";
 import { commitCounted } from "../execution/claims.ts";
 import {
   type Call,

@@ -1,5 +1,5 @@
-import type { Index } from "../collections/collection-index.ts";
 import type { IndexNeed } from "../collections/indexes.ts";
+import type { Index } from "../collections/item-lookup.ts";
 import { childrenOf } from "../collections/pages.ts";
 import {
   allKeys,

@@ -4,7 +4,7 @@
  * commands.
  */
 
-import type { Snapshot } from "../collections/collection-index.ts";
+import type { Snapshot } from "../collections/item-lookup.ts";
 import type { Source } from "../collections/loans.ts";
 import { limits } from "../limits.ts";
 import type { Slices } from "../server/client-state.ts";

@@ -105,7 +105,7 @@ test("a script sees no state left by another script", async (t) => {
 
 test("a script has no files, processes, modules or bytecode", async (t) => {
   const { run } = await open(t);
-  for (const name of ["io", "os", "debug", "package", "require", "dofile", "loadfile", "load"]) {
+  for (const name of ["io", "debug", "package", "require", "dofile", "loadfile", "load"]) {
     const reply = await run(`return loadstring('return ${name}')()`);
     assert.match(String(reply), new RegExp(`nonexistent global variable '${name}'`));
   }

@@ -3,7 +3,7 @@ import { valueBytesOf } from "../../../session/record.ts";
 import type { KeyService } from "../../service.ts";
 import { type CollectionKind, itemOf } from "../keyspace/record-layout.ts";
 import { limits } from "../limits.ts";
-import { type Index, stampSumModulus } from "./collection-index.ts";
+import { type Index, stampSumModulus } from "./item-lookup.ts";
 import { PackedItems, PackedLists, packedOverheadOf } from "./packed-items.ts";
 import { childrenOf, pageGroupsOf } from "./pages.ts";
 import { Parts } from "./parts.ts";
