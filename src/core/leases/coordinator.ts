@@ -122,7 +122,7 @@ export class Coordinator {
       const entry = known ?? table.add(from, wanted);
       entry.askedMs = Math.max(entry.askedMs, acquire.sentMs);
       entry.expiresMs = nowMs + protocolLimits.leaseMs;
-      entry.grantDueMs = nowMs;
+      entry.grantDueMs = Number.NEGATIVE_INFINITY;
     }
   }
 
@@ -212,17 +212,22 @@ export class Coordinator {
     }
   }
 
-  /** A grant is repeated until the lease comes back, which also repairs a lost release. */
+  /**
+   * A grant is repeated until the lease comes back, which repairs a lost release. That is urgent only
+   * while another lease waits, since a holder that has lost its grant asks again.
+   */
   #grant({ number: term, table, followers }: Term, nowMs: number): void {
     const due = new Map<BootId, GrantedLease[]>();
-    for (const entry of table.heads()) {
-      if (nowMs >= entry.grantDueMs) {
+    const heads = table.heads();
+    const slackMs = heads.length < table.size ? 0 : limits.leaseRetryMsMax;
+    for (const entry of heads) {
+      if (nowMs >= entry.grantDueMs + slackMs) {
         entry.grantDueMs = this.#nextGrantMs(entry.holder, entry.grants++, nowMs);
         const leases = due.get(entry.holder) ?? [];
         leases.push(entry);
         due.set(entry.holder, leases);
       }
-      this.dueMs = Math.min(this.dueMs, entry.grantDueMs);
+      this.dueMs = Math.min(this.dueMs, entry.grantDueMs + slackMs);
     }
     for (const [holder, all] of due) {
       const missedUntilMs = followers.get(holder)?.missedUntilMs ?? Number.POSITIVE_INFINITY;

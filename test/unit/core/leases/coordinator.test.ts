@@ -28,3 +28,27 @@ test("a term ends only on a termless request that is newer than the member's oth
   coordinator.onConsent(member, { tag: Tag.consent, term: 1, isGiven: true }, 0);
   assert.deepEqual([termsAfter(1, 7), termsAfter(0, 6), termsAfter(0, 8)], [1, 1, 2]);
 });
+
+test("a grant is repeated soon only if it is asked for again, or another lease waits for it", () => {
+  const peer = { boot: member, phase: "ready", state: "up" } as Peer;
+  const peers = { get: () => peer } as unknown as PeerTable;
+  let grants = 0;
+  const coordinator = new Coordinator(
+    { ...newBudget(), boot: self, nodesMin: 1, peers, counters: new Counters() },
+    (_, { tag }) => (grants += Number(tag === Tag.grant)),
+  );
+  const grantsAt = (nowMs: number, ...tickets: number[]) => {
+    const wanted = tickets.map((ticket) => ({ ticket, slots: [7] }));
+    const acquire = { tag: Tag.acquire, term: 1, sentMs: nowMs, isPartial: false, released: [] };
+    coordinator.onAcquire(member, { ...acquire, wanted }, nowMs);
+    coordinator.tick({ coordinator: self, peers: [peer], untilMs: 1_000 }, nowMs);
+    return grants;
+  };
+  grantsAt(0);
+  for (const boot of [self, member]) {
+    coordinator.onConsent(boot, { tag: Tag.consent, term: 1, isGiven: true }, 0);
+  }
+  assert.deepEqual([grantsAt(0, 1), grantsAt(50), grantsAt(51, 1)], [1, 1, 2]);
+  assert.equal(grantsAt(200), 3, "a lost release is repaired even if nobody waits");
+  assert.deepEqual([grantsAt(230), grantsAt(231, 2)], [3, 4]);
+});
