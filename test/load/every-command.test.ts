@@ -252,6 +252,15 @@ function* atLimits(command: Command, bytesMax: number, countMax: number) {
   }
 }
 
+test("a transaction of many short writes ends", { timeout }, async (t) => {
+  const send = await started(t);
+  const writes = list(2_200, (at) => ["SADD", `set:${at}`, ...list(250, String)]);
+  const fitting = Math.floor(indexBytesMax / limits.redisAtOnceItemBytes / 250);
+  for (const count of [fitting, writes.length]) {
+    await send(`${count} writes`, [["MULTI"], ...writes.slice(0, count), ["EXEC"]]);
+  }
+});
+
 test("every command ends with arguments at each limit", { timeout }, async (t) => {
   const send = await started(t);
   for (const command of allCommands.filter(isChosen)) {

@@ -16,8 +16,8 @@ export const limits = {
    * Each may change a record, which takes twice that of the heap until the end of the turn.
    */
   redisAtOnceItemBytes: 576,
-  /** So many are allowed with any memory. */
-  redisArgumentsFreeMax: 16_384,
+  /** So many keys or items are allowed with any memory. */
+  redisAtOnceFreeMax: 16_384,
   /** One slice of a long command writes so many items or bytes, or reads so many pages or ids. */
   redisSliceItems: 2_048,
   redisSliceBytes: 1_048_576,

@@ -21,9 +21,9 @@ import {
   type Call,
   type Command,
   type Finish,
+  fitsOneStep,
   hasEffect,
   isConditional,
-  isTooMany,
   isWrite,
   keysOf,
   type Piece,
@@ -31,6 +31,8 @@ import {
   refuseCount,
   retain,
   type ScriptGuard,
+  sizeOf,
+  writtenItems,
 } from "./command.ts";
 import { piecesOf, runPieces } from "./command-pieces.ts";
 import { findCommand } from "./command-table.ts";
@@ -114,10 +116,10 @@ export class CommandRunner implements Runner {
     }
     command.prepare?.(args);
     if (transaction !== undefined && command.isNotQueued !== true) {
-      const isLong = args.count > limits.redisAtOnceMax;
-      this.#queue(transaction, args, isLong && isTooMany(this.#call(command, args, client, true)));
+      this.#queue(transaction, command, args, client);
       return;
     }
+    if (transaction === undefined) client.stepItems = 0;
     const pieces = piecesOf(command, args, this.#databases.get(client.database));
     if (pieces !== undefined) {
       client.slices = runPieces({ client, reply: this.#reply, runner: this }, pieces);
@@ -170,7 +172,8 @@ export class CommandRunner implements Runner {
     }
     const { scripted } = this.#databases.get(client.database);
     const call = keys.vet(this.#call(command, args, client, true, this.#reply, scripted));
-    if (isTooMany(call)) {
+    const stepItems = client.stepItems + sizeOf(call);
+    if (!fitsOneStep(stepItems, scripted)) {
       this.#reply.refuse("itemsTooMany");
       return;
     }
@@ -186,6 +189,7 @@ export class CommandRunner implements Runner {
     const obstacle = this.#runBounded(call, limits.scriptMemoryBytesMax);
     if (obstacle !== undefined && mayRestart) throw obstacle;
     if (obstacle !== undefined) this.#refuseAtOnce(call, obstacle);
+    else if (isWrite(command)) client.stepItems = stepItems;
   }
 
   /**
@@ -236,7 +240,7 @@ export class CommandRunner implements Runner {
   }
 
   #dispatch(call: Call): void {
-    if (isTooMany(call)) this.#refuseAfterWait(call, "itemsTooMany");
+    if (!fitsOneStep(sizeOf(call), call.keyspace)) this.#refuseAfterWait(call, "itemsTooMany");
     else if (!this.#needsLease(call) && this.#hasDoubt(call)) this.suspend(call, "doubt");
     else this.#start(call);
     this.#endRetention(call.client);
@@ -508,7 +512,9 @@ export class CommandRunner implements Runner {
     return [...ids];
   }
 
-  #queue(transaction: Transaction, args: Arguments, hasTooMany: boolean): void {
+  #queue(transaction: Transaction, command: Command, args: Arguments, client: ClientState): void {
+    client.stepItems += writtenItems(command, args);
+    const hasTooMany = !fitsOneStep(client.stepItems, this.#databases.get(client.database));
     const bytes = transaction.bytes + args.bytes + limits.redisQueuedCommandBytes;
     if (hasTooMany || bytes > limits.redisQueueBytesMax) {
       transaction.isBroken = true;

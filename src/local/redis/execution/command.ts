@@ -194,12 +194,21 @@ export function mayWait({ isQueued, indexWaits, ids }: Call): boolean {
   return !isQueued && indexWaits < Math.min(ids.length + 2, limits.redisIndexWaitsMax);
 }
 
-/** Whether it has more keys, or writes more items, than the heap allows in one turn. */
-export function isTooMany({ command, args, keys, ids, keyspace }: Call): boolean {
-  if (args.count + ids.length <= limits.redisArgumentsFreeMax) return false;
+/** Counts the fields or members that it writes. */
+export function writtenItems(command: Command, args: Arguments): number {
   const [first, step] = (isWrite(command) && command.items?.(args)) || [args.count, 1];
-  const count = Math.max(keys.length || ids.length, (args.count - first) / step);
-  return count * limits.redisAtOnceItemBytes > keyspace.indexes.bytesMax;
+  return (args.count - first) / step;
+}
+
+/** Whether the heap allows so many keys or written items in one turn. */
+export function fitsOneStep(count: number, { indexes }: Keyspace): boolean {
+  if (count <= limits.redisAtOnceFreeMax) return true;
+  return count * limits.redisAtOnceItemBytes <= indexes.bytesMax;
+}
+
+/** Counts its keys or its written items, whichever are more. */
+export function sizeOf({ command, args, keys, ids }: Call): number {
+  return Math.max(keys.length || ids.length, writtenItems(command, args));
 }
 
 /** Keeps these records in memory until the client's command has run. */

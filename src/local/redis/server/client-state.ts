@@ -43,6 +43,8 @@ export interface ClientState extends Subscriber {
   database: number;
   isResp3: boolean;
   transaction: Transaction | undefined;
+  /** The keys and items that its transaction or script writes. They keep heap until the turn ends. */
+  stepItems: number;
   /** WAIT counts the peers that hold these writes. The first write after a WAIT starts anew. */
   writes: { readonly since: Mark; wasAwaited: boolean } | undefined;
   /** The watched keys by id. */

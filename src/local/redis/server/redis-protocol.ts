@@ -48,6 +48,7 @@ export class RedisProtocol implements Protocol, ClientState {
   database = 0;
   isResp3 = false;
   transaction: Transaction | undefined;
+  stepItems = 0;
   writes: ClientState["writes"];
   readonly watched = new Map<string, Watch>();
   watchedBytes = 0;

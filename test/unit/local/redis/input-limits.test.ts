@@ -27,11 +27,33 @@ test("subscriptions and watched keys have a bound, and free their memory", async
 });
 
 test("too many items for one step abort a transaction, but may run in pieces", async (t) => {
-  useLimits({ redisArgumentsFreeMax: 0 });
+  useLimits({ redisAtOnceFreeMax: 0 });
   const { one } = virtualRedis(t, { indexBytesMax: 299 * limits.redisAtOnceItemBytes });
   await one("MULTI");
   assert.equal(await one("SADD", "s", ...names(300)), `-${refusals.itemsTooMany}`);
   assert.equal(await one("EXEC"), `-${refusals.transactionAborted}`);
   assert.equal(await one("MSETNX", ...names(600)), `-${refusals.itemsTooMany}`);
   assert.equal(await one("SADD", "s", ...names(300)), ":300");
+});
+
+test("the items of all commands of a transaction count together", async (t) => {
+  useLimits({ redisAtOnceFreeMax: 0 });
+  const { one } = virtualRedis(t, { indexBytesMax: 299 * limits.redisAtOnceItemBytes });
+  const lastReplyOf = async (commands: number) => {
+    await one("MULTI");
+    for (let at = 1; at < commands; at++) await one("SADD", `s${at}`, ...names(100));
+    return one("SADD", "s", ...names(100));
+  };
+  assert.equal(await lastReplyOf(3), `-${refusals.itemsTooMany}`);
+  assert.equal(await one("EXEC"), `-${refusals.transactionAborted}`);
+  assert.equal(await lastReplyOf(2), "+QUEUED");
+});
+
+test("the items of all commands of a script count together", async (t) => {
+  useLimits({ redisAtOnceFreeMax: 0 });
+  const { one } = virtualRedis(t, { indexBytesMax: 299 * limits.redisAtOnceItemBytes });
+  const script = "for _, key in ipairs(KEYS) do redis.call('sadd', key, unpack(ARGV)) end return 1";
+  const run = (...keys: string[]) => one("EVAL", script, `${keys.length}`, ...keys, ...names(100));
+  assert.match(String(await run("a", "b", "c")), /too many keys or items/);
+  assert.equal(await run("d", "e"), ":1");
 });
