@@ -13,6 +13,7 @@ import {
 } from "../local/redis/server/redis-server.ts";
 import type { SessionService } from "../local/service.ts";
 import { observedBySeveral } from "../local/shared-observer.ts";
+import type { InheritedSockets } from "../local/socket/inherited-sockets.ts";
 import { limits as socketLimits } from "../local/socket/limits.ts";
 import type { SocketAccess } from "../local/socket/socket-access.ts";
 import { daemonSocketPath } from "../local/socket/socket-path.ts";
@@ -44,6 +45,7 @@ export async function openLocalSockets(
     readonly service: SessionService;
     readonly trackedMax?: number | undefined;
     readonly indexBytesMax?: number | undefined;
+    readonly inherited?: InheritedSockets | undefined;
     readonly log: Log;
   },
 ): Promise<LocalSocketPaths> {
@@ -54,7 +56,9 @@ export async function openLocalSockets(
     options.log.warn("insecure_directory", { text });
   }
   try {
-    return await open(sockets, options);
+    const paths = await open(sockets, options);
+    options.inherited?.refuseUnused();
+    return paths;
   } catch (error) {
     await closeLocalSockets(sockets);
     throw error;
@@ -63,12 +67,13 @@ export async function openLocalSockets(
 
 async function open(
   sockets: LocalSockets,
-  { local, service, trackedMax, indexBytesMax, log }: Parameters<typeof openLocalSockets>[1],
+  options: Parameters<typeof openLocalSockets>[1],
 ): Promise<LocalSocketPaths> {
+  const { local, service, trackedMax, indexBytesMax, inherited, log } = options;
   const port = redisPortOf(local);
   const hasRedis = local.redisSocket !== "" || port !== undefined;
   const shared = hasRedis ? observedBySeveral(service) : () => service;
-  const common = { log: (...line: Parameters<Log["warn"]>) => log.warn(...line) };
+  const common = { inherited, log: (...line: Parameters<Log["warn"]>) => log.warn(...line) };
   // The native server and the Redis server each get half of the limits.
   const sharers = hasRedis ? 2 : 1;
   const allFiles = openFilesMax() - limits.filesReserved;
@@ -142,7 +147,12 @@ export async function closeLocalSockets({ apps, stats, redis }: LocalSockets): P
   await Promise.all([apps?.close(), stats?.close(), redis?.close()]);
 }
 
-export function watchSockets(warnings: Warnings, sockets: LocalSockets): void {
+export function watchSockets(
+  warnings: Warnings,
+  sockets: LocalSockets,
+  inherited: InheritedSockets | undefined,
+): void {
+  warnings.watch(() => (inherited === undefined ? [] : mismatchWarnings(inherited)));
   warnings.watch(() => lostSocketWarnings(sockets));
   warnings.watch(() => clientWarnings(sockets));
   const refusals = new RefusalWarnings();
@@ -161,6 +171,23 @@ function lostSocketWarnings({ apps, stats, redis }: LocalSockets): Warning[] {
     warnings.push({ code: "socket_lost", text, about: [path] });
   }
   return warnings;
+}
+
+/** Warns if a supervisor holds other sockets than the configuration names. */
+function mismatchWarnings({ missing, unused }: InheritedSockets): Warning[] {
+  const faults = [
+    ...missing.map(
+      (address) =>
+        `systemd does not hold ${address}, so its clients fail during a restart: ` +
+        `add ListenStream=${address} to sessioncast.socket, and restart that unit`,
+    ),
+    ...unused.map(
+      (address) =>
+        `systemd holds ${address}, which no setting names, so its clients are refused: ` +
+        "set local.redisSocket or local.redisPort, or remove it from sessioncast.socket",
+    ),
+  ];
+  return faults.length === 0 ? [] : [{ code: "sockets_differ", text: faults.join("; ") }];
 }
 
 /** Warns while a server refuses new clients because it has too many. */

@@ -8,6 +8,7 @@ import type { Classifier } from "../core/store/eviction/eviction-class.ts";
 import { EvictedKeys } from "../local/evicted-keys.ts";
 import { classifier } from "../local/eviction-classes.ts";
 import type { Removal } from "../local/protocol/requests.ts";
+import type { InheritedSockets } from "../local/socket/inherited-sockets.ts";
 import { Driver, type DriverOptions } from "../net/driver.ts";
 import type { ChosenInterface } from "../net/interface-choice.ts";
 import { systemLookup } from "../net/seed-resolver.ts";
@@ -54,18 +55,21 @@ export interface Sidecar extends LocalSocketPaths {
   close(lingers?: boolean): Promise<void>;
 }
 
-/**
- * Connects the components of a node and runs them. The local socket is opened first, so that a
- * sidecar that finds it in use stops before it has contacted the cluster.
- */
-export async function startSidecar(options: {
+export interface SidecarOptions {
   readonly configuration: Configuration;
   readonly credentialsDirectory: string | undefined;
   readonly log: Log;
   /** Additional health checks for the surrounding process. */
   readonly conditions?: readonly Condition[];
-}): Promise<Sidecar> {
-  const { configuration, credentialsDirectory, log, conditions = [] } = options;
+  readonly inherited?: InheritedSockets | undefined;
+}
+
+/**
+ * Connects the components of a node and runs them. The local socket is opened first, so that a
+ * sidecar that finds it in use stops before it has contacted the cluster.
+ */
+export async function startSidecar(options: SidecarOptions): Promise<Sidecar> {
+  const { configuration, credentialsDirectory, log, inherited, conditions = [] } = options;
   const node = resolveNodeName(configuration.node, hostname());
   const { gossip, cluster, local, sessions, backing } = configuration;
   const chosen = chooseUplink(gossip);
@@ -112,7 +116,7 @@ export async function startSidecar(options: {
     preload: new Preload(driver, node, sessions.tombstonesMax).ask,
     logRemoval: (removal) => logRemoval(log, removal),
   });
-  const paths = await openLocalSockets(sockets, { ...budget, local, service, log });
+  const paths = await openLocalSockets(sockets, { ...budget, local, service, inherited, log });
   disk?.open();
   await link?.start(driver);
   await driver.open().catch(async (error) => {
@@ -122,7 +126,7 @@ export async function startSidecar(options: {
     throw error;
   });
   warnings.watch(() => [...budget.warnings, ...ofNetwork, ...faultWarnings(configuration)]);
-  watchSockets(warnings, sockets);
+  watchSockets(warnings, sockets, inherited);
   warnings.watch(() => disk?.look() ?? []);
   watchConditions(warnings, driver, node, configuration, settled);
   for (const condition of conditions) warnings.watch(condition);

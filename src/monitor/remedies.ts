@@ -48,17 +48,28 @@ export function remedyOf(error: CodedError): string | undefined {
   if (isServiceDown(error)) {
     return "journalctl --unit sessioncast shows why the service stopped; then run systemctl start sessioncast";
   }
+  if (isHeldWithoutAnswer(error)) {
+    return "systemd holds the socket, but the service is starting, failing or busy: see journalctl --unit sessioncast";
+  }
   return remediesByConnectError.get(codeOf(error.cause)) ?? missingSocketRemedy();
 }
 
-/** Where the manual installs the systemd unit. */
+/** Where the manual installs the systemd units. */
 const unitFile = "/etc/systemd/system/sessioncast.service";
+const socketUnitFile = "/etc/systemd/system/sessioncast.socket";
 
 /** Whether the systemd service is installed, and nobody listens on a default socket path. */
 export function isServiceDown({ cause }: Error): boolean {
   if (!(cause instanceof Error && "address" in cause)) return false;
   const isAbsent = codeOf(cause) === "ENOENT" || codeOf(cause) === "ECONNREFUSED";
   return isAbsent && socketCandidates().includes(String(cause.address)) && existsSync(unitFile);
+}
+
+/** Whether the socket unit is installed, and a connection to a default path got no greeting. */
+export function isHeldWithoutAnswer({ message, cause }: Error): boolean {
+  const wasConnected = [undefined, "EPIPE", "ECONNRESET"].includes(codeOf(cause));
+  const isDefault = socketCandidates().some((path) => message.endsWith(` at ${path}`));
+  return wasConnected && isDefault && existsSync(socketUnitFile);
 }
 
 /** Returns advice for a missing socket, and points to a default socket if one exists. */

@@ -60,7 +60,7 @@ function namesOf(command: CommandWords): readonly string[] {
 
 /** Users may expect these commands, whose work other programs do. */
 const missingCommands: Readonly<Record<string, string>> = {
-  stop: "Run systemctl stop sessioncast, or press Ctrl-C where the sidecar runs",
+  stop: "Run systemctl stop sessioncast.socket sessioncast, or press Ctrl-C where the sidecar runs",
   restart: "Run systemctl restart sessioncast, on one host at a time",
   reload: "Run sessioncast keys reload; other changes need a restart",
   logs: "The log is on standard error: journalctl --unit sessioncast",

@@ -36,6 +36,7 @@ export function contentsOf(node: string, nodeLicense: Buffer, prefix: string): E
     { path: "lib/node", content: readFileSync(node), isExecutable: true },
     ...copied.map((path) => ({ path: join(packageFolder, path), content: read(path) })),
     { path: "sessioncast.service", content: unitFor(prefix) },
+    { path: "sessioncast.socket", content: read("config/sessioncast.socket") },
     { path: "manual", linkTo: `${packageFolder}/config/manual` },
     { path: "licenses/sessioncast.txt", content: read("LICENSE") },
     { path: "licenses/node.txt", content: nodeLicense },

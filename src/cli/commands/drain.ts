@@ -22,7 +22,7 @@ export const drainCommand: Command<typeof options> = {
   describe: "Wait until this node can stop without losing sessions",
   builder: (yargs) =>
     yargs
-      .example("$0 drain && systemctl stop sessioncast", "before you remove a host")
+      .example("$0 drain && systemctl stop sessioncast.socket", "before you remove a host")
       .example("$0 drain --timeout 0", "check whether it is safe to stop now"),
   handler: async ({ socket, timeout }) => {
     print(await drain(socket, readDuration(timeout)));

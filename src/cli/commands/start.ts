@@ -14,8 +14,15 @@ export const startCommand: Command<typeof configurationOptions> = {
       .example("$0 start --config /etc/sessioncast.json", "start with a configuration file"),
   handler: async (argv) => {
     checkPlatform();
-    const loaded = await loadFromArguments(argv);
-    const { runSidecar } = await import("../process/run-sidecar.ts");
-    await runSidecar(loaded);
+    const { InheritedSockets } = await import("../../local/socket/inherited-sockets.ts");
+    const inherited = InheritedSockets.ofProcess();
+    try {
+      const loaded = await loadFromArguments(argv);
+      const { runSidecar } = await import("../process/run-sidecar.ts");
+      await runSidecar(loaded, inherited);
+    } catch (error) {
+      inherited.refuseAfterFailure();
+      throw error;
+    }
   },
 };

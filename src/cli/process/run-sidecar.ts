@@ -7,6 +7,7 @@ import { createLog, formatLine } from "../../daemon/log/log.ts";
 import { LogOutput } from "../../daemon/log/log-output.ts";
 import type { Sidecar } from "../../daemon/sidecar.ts";
 import { readVersion } from "../../daemon/version.ts";
+import type { InheritedSockets } from "../../local/socket/inherited-sockets.ts";
 import { commandName, count } from "../output/format.ts";
 import { printIfPossible } from "../output/output.ts";
 import { formatPairs } from "../output/table.ts";
@@ -15,12 +16,14 @@ import { formatPairs } from "../output/table.ts";
  * Runs until SIGTERM or SIGINT, and then leaves the cluster, so that peers need not detect a failure.
  * A second signal exits at once. SIGHUP reloads the keys.
  */
-export function runSidecar(loaded: LoadedConfiguration): Promise<void> {
+export function runSidecar(
+  loaded: LoadedConfiguration,
+  inherited: InheritedSockets,
+): Promise<void> {
   // The handlers are installed first, so that a signal during startup leaves no socket file behind.
   const stopped = nextSignal(loaded.configuration.gossip.keyFile !== "");
-  return serveUntil(stopped, loaded, (sidecar) => {
-    printIfPossible(describeStart(loaded, sidecar));
-  });
+  const onStart = (sidecar: Sidecar) => printIfPossible(describeStart(loaded, sidecar));
+  return serveUntil(stopped, loaded, onStart, inherited);
 }
 
 /** Runs a sidecar until `stopped` resolves with the reason for stopping. */
@@ -28,6 +31,7 @@ export async function serveUntil(
   stopped: Promise<string>,
   { configuration, credentialsDirectory }: LoadedConfiguration,
   onStart: (sidecar: Sidecar) => void,
+  inherited?: InheritedSockets,
 ): Promise<void> {
   const output = openLogOutput();
   const log = createLog({
@@ -40,6 +44,7 @@ export async function serveUntil(
     configuration,
     credentialsDirectory,
     log,
+    inherited,
     conditions: [() => output.warnings],
   });
   reloadOnSignal(starting);

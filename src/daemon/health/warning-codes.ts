@@ -37,6 +37,7 @@ const critical = [
 const lesser = [
   "commands_refused",
   "writes_dropped",
+  "sockets_differ",
   "disk_unread",
   "disk_damaged",
   "backing_too_old",

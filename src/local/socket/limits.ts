@@ -20,6 +20,10 @@ export const limits = {
   localShortStayMsMax: 5_000,
   /** Connections that may wait to be accepted, if net.core.somaxconn allows as many. */
   localAcceptQueueMax: 4_096,
+  /** How many sockets are taken from a supervisor. The configuration can name five. */
+  inheritedSocketsMax: 64,
+  /** How long a sidecar that cannot start closes the connections to its inherited sockets. */
+  inheritedRefusalMs: 2_000,
   /** How long a refused connection stays open, so that its client can read why. */
   localRefusalLingerMs: 1_000,
   /** How long a server that closes waits for replies that wait for peers. */

@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import { OperatorError } from "../../base/operator-error.ts";
+import { type InheritedSockets, listenOn } from "./inherited-sockets.ts";
 import { limits } from "./limits.ts";
 
 export interface PortAddress {
@@ -25,18 +26,23 @@ export class LoopbackPort {
     key: string,
     onConnection: (socket: Socket) => void,
     onAcceptFailed: (code: string) => void,
+    inherited?: InheritedSockets,
   ): Promise<LoopbackPort> {
     const opened = new LoopbackPort();
-    for (const address of host === "localhost" ? ["127.0.0.1", "::1"] : [host]) {
+    const hosts = host === "localhost" ? ["127.0.0.1", "::1"] : [host];
+    const held = inherited?.takePort(hosts, port) ?? [];
+    for (const [at, address] of hosts.entries()) {
       // A client that has ended its side still gets the replies that are due.
       const server = createServer({ allowHalfOpen: true, noDelay: true }, onConnection);
       try {
-        server.listen({ host: address, port, backlog: limits.localPortAcceptQueueMax });
-        await once(server, "listening");
+        const backlog = limits.localPortAcceptQueueMax;
+        if (held[at] !== undefined) await listenOn(server, held[at]);
+        else await once(server.listen({ host: address, port, backlog }), "listening");
       } catch (cause) {
         const { code = "unknown" } = cause as NodeJS.ErrnoException;
         if (opened.#servers.length > 0 && withoutIpv6.has(code)) continue;
         await opened.close();
+        if (cause instanceof OperatorError) throw cause;
         throw notTaken({ host: address, port }, key, code, cause);
       }
       server.on("error", ({ code = "unknown" }: NodeJS.ErrnoException) => onAcceptFailed(code));

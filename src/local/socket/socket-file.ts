@@ -89,7 +89,7 @@ function requireMode(path: string, { mode }: Stats, access: SocketAccess): void 
   );
 }
 
-function octal(mode: number): string {
+export function octal(mode: number): string {
   return mode.toString(8).padStart(4, "0");
 }
 
@@ -162,7 +162,11 @@ function busy(path: string, owner: string, { key }: SocketAccess, cause?: unknow
   return new OperatorError(
     "E_SOCKET_BUSY",
     `${owner} already serves ${path}`,
-    `Stop it, or set ${key} to another path`,
+    // The variable is still there only if the sockets were meant for another process.
+    process.env.LISTEN_FDS === undefined
+      ? `Stop it, or set ${key} to another path`
+      : "If systemd holds it, run sessioncast start directly, or with exec in a wrapper script: " +
+          "LISTEN_PID names another process",
     { cause },
   );
 }

@@ -4,8 +4,10 @@ import type { OutputBuffer } from "../protocol/output-buffer.ts";
 import { BusyPoll } from "./busy-poll.ts";
 import { Connection, type ConnectionContext, type LogFields, type Protocol } from "./connection.ts";
 import { Connections } from "./connections.ts";
+import { InheritedListener } from "./inherited-listener.ts";
+import type { InheritedSockets } from "./inherited-sockets.ts";
 import { limits } from "./limits.ts";
-import { Listener } from "./listener.ts";
+import { Listener, type ListenerOptions } from "./listener.ts";
 import { ReplyBurst } from "./reply-burst.ts";
 import { ownerAndGroup, type SocketAccess } from "./socket-access.ts";
 import type { SocketCounters } from "./socket-counters.ts";
@@ -14,6 +16,8 @@ import { TurnQueue } from "./turn-queue.ts";
 export interface SocketOptions {
   /** The path of the Unix socket. Its directory is made if it is missing. */
   readonly path: string;
+  /** If one of these has the path, it is used in place of a new socket. */
+  readonly inherited?: InheritedSockets | undefined;
   /** The users who may use the socket. Default: the sidecar's user and group. */
   readonly access?: SocketAccess;
   /** Called for connections that the server ends. Fields never hold session ids or values. */
@@ -38,7 +42,7 @@ export abstract class SocketServer<Counters extends SocketCounters> {
   readonly connections: Connections;
   readonly #options: SocketOptions;
   readonly #context: ConnectionContext;
-  #listener: Listener | undefined;
+  #listener: Listener | InheritedListener | undefined;
   #closing: Promise<void> | undefined;
 
   constructor(options: SocketOptions, counters: Counters, output: OutputBuffer) {
@@ -71,13 +75,17 @@ export abstract class SocketServer<Counters extends SocketCounters> {
 
   /** Rejects with an OperatorError if the path cannot be taken. */
   async listen(): Promise<this> {
-    this.#listener = await Listener.open({
+    const options: ListenerOptions = {
       path: this.path,
       access: this.#options.access ?? ownerAndGroup,
       lookMs: this.#options.socketLookMs ?? limits.localSocketLookMs,
       onConnection: (socket) => this.accept(socket),
       log: this.#context.log,
-    });
+    };
+    const inherited = this.#options.inherited?.takePath(this.path);
+    this.#listener = await (inherited
+      ? InheritedListener.open(options, inherited)
+      : Listener.open(options));
     return this;
   }
 

@@ -147,6 +147,7 @@ describe("a bundle", { skip, concurrency: true }, () => {
     }
     const original = text(inCheckout("config/sessioncast.service"));
     assert.equal(unit.replaceAll(`${prefix}/bin/`, ""), original);
+    assert.equal(text(prefix, "sessioncast.socket"), text(inCheckout("config/sessioncast.socket")));
   });
 
   test("runs an app beside a sidecar", async () => {

@@ -2,7 +2,15 @@ import { strict as assert } from "node:assert";
 import { type ChildProcess, type SpawnSyncReturns, spawn, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -42,7 +50,9 @@ const withoutSetpriv =
 
 test("systemd finds nothing wrong with the unit", { skip: withoutAnalyze }, () => {
   withUnit((path) => {
-    const { stdout, stderr } = run("systemd-analyze", "verify", path);
+    const socketUnit = path.replace(/service$/, "socket");
+    copyFileSync(new URL("../../../../config/sessioncast.socket", import.meta.url), socketUnit);
+    const { stdout, stderr } = run("systemd-analyze", "verify", path, socketUnit);
     // It also says what is wrong with units that this one refers to, and they are the host's.
     const own = (stdout + stderr).split("\n").filter((line) => line.includes("sessioncast"));
     assert.deepEqual(own, []);
@@ -210,6 +220,7 @@ function withoutSystemd(): string | false {
 function renamed(name: string, port: number): string {
   const variables = [`SESSIONCAST_CLUSTER=${name}`, `SESSIONCAST_GOSSIP_PORT=${port}`];
   return unitOfCheckout
+    .replaceAll("=sessioncast.socket", `=${name}.socket`)
     .replaceAll("/run/sessioncast/", `/run/${name}/`)
     .replace("RuntimeDirectory=sessioncast", `RuntimeDirectory=${name}`)
     .replace(/^User=.*\nGroup=.*$/m, "DynamicUser=yes")

@@ -1,5 +1,5 @@
 import { strict as assert } from "node:assert";
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -10,6 +10,7 @@ import { fileURLToPath } from "node:url";
 import { type Client, connect } from "../../../src/client/connect.ts";
 import { createKeyFile } from "../../../src/keys/key-file.ts";
 import { freeUdpPort } from "./free-port.ts";
+import type { HeldSockets } from "./held-sockets.ts";
 
 export const binPath = fileURLToPath(new URL("../../../../bin/sessioncast.js", import.meta.url));
 
@@ -133,6 +134,8 @@ export class SidecarProcess {
   printed = "";
   /** The program that the next start runs, which may be that of another release. */
   bin = binPath;
+  /** The sockets that each start inherits. */
+  held: HeldSockets | undefined;
   readonly #cluster: ProcessCluster;
   readonly #environment: Record<string, string>;
   readonly #prefix: readonly string[];
@@ -169,12 +172,18 @@ export class SidecarProcess {
     return this;
   }
 
+  /** Resolves with the exit code of a sidecar that is expected not to start. */
+  async failToStart(): Promise<number | null> {
+    const [code] = await once(this.#spawn(), "close");
+    return code as number | null;
+  }
+
   #spawn(): ChildProcess {
     const { name, port } = this.#cluster;
     // The runner has a bundle of this checkout's program, which starts sooner.
     const bin = (this.bin === binPath && process.env.SIDECAR_BUNDLE) || this.bin;
     const [program = "", ...argv] = [...this.#prefix, process.execPath, bin, "start"];
-    const child = spawn(program, argv, {
+    const options: SpawnOptions = {
       stdio: ["ignore", "pipe", "pipe"],
       env: {
         PATH: process.env.PATH ?? "",
@@ -184,7 +193,8 @@ export class SidecarProcess {
         SESSIONCAST_SOCKET: this.socket,
         ...this.#environment,
       },
-    });
+    };
+    const child = this.held?.spawn([program, ...argv], options) ?? spawn(program, argv, options);
     this.#child = child;
     child.stdout?.setEncoding("utf8").on("data", (text: string) => {
       this.printed += text;

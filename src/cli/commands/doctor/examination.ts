@@ -3,7 +3,7 @@ import type { LoadedConfiguration } from "../../../configuration/configuration.t
 import { describeBacking } from "../../../monitor/backing-figures.ts";
 import { isUp, presentPeers } from "../../../monitor/present-peers.ts";
 import { askReport, type Problem, problemOf, problemOfError } from "../../../monitor/problems.ts";
-import { isServiceDown } from "../../../monitor/remedies.ts";
+import { isHeldWithoutAnswer, isServiceDown } from "../../../monitor/remedies.ts";
 import { type Fields, numberOf, recordOf } from "../../../monitor/report-fields.ts";
 import { count, printable } from "../../output/format.ts";
 import { formatHeading } from "../../output/overview.ts";
@@ -63,6 +63,8 @@ export async function examine(
   }
   const unchecked = { state: "unknown", problems, remarks: [] };
   if (absence === undefined || loaded === undefined) return unchecked;
+  // A check would take the socket that systemd holds for that of another sidecar.
+  if (isHeldWithoutAnswer(absence)) return unchecked;
   const own = loaded.entries.filter(({ origin }) => origin !== "default").map(({ key }) => key);
   // The service has its own settings, so findings about the defaults would mislead.
   if (own.length === 0 && isServiceDown(absence)) return unchecked;

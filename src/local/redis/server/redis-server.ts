@@ -59,7 +59,7 @@ export class RedisServer extends SocketServer<RedisCounters> {
   }
 
   override async listen(): Promise<this> {
-    const { port, log } = this.#options;
+    const { port, log, inherited } = this.#options;
     if (this.path !== "") await super.listen();
     if (port === undefined) return this;
     try {
@@ -68,6 +68,7 @@ export class RedisServer extends SocketServer<RedisCounters> {
         "local.redisPort",
         (socket) => this.acceptOnPort(socket),
         (code) => log?.("accept_failed", { port: port.port, code }),
+        inherited,
       );
     } catch (error) {
       await this.close();
