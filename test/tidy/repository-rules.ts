@@ -11,6 +11,7 @@ const topLevelFiles = [
   "README.md",
   "README.zh-CN.md",
   "CHANGELOG.md",
+  "CONTRIBUTING.md",
   "LICENSE",
   "SECURITY.md",
 ];
