@@ -93,9 +93,14 @@ export function uplinkWarnings(gossip: Gossip, sockets: Sockets): Warning[] {
 function bufferWarnings({ receiveBufferBytes: asked }: Gossip, { transport }: Sockets): Warning[] {
   const granted = transport?.receiveBufferBytes ?? asked;
   if (granted >= asked) return [];
+  // The limit of macOS and the BSDs includes the kernel's bookkeeping.
+  const setting =
+    process.platform === "linux"
+      ? `net.core.rmem_max=${asked}`
+      : `kern.ipc.maxsockbuf=${2 * asked}`;
   const text =
     `the kernel granted ${granted} of ${asked} bytes of receive buffer, so bursts may be lost; ` +
-    `raise it with: sysctl -w net.core.rmem_max=${asked}`;
+    `raise it with: sysctl -w ${setting}`;
   return [{ code: "receive_buffer_small", text }];
 }
 

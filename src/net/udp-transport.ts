@@ -263,7 +263,6 @@ function bind(options: TransportOptions, { port, address, shared }: Place): Prom
     type: family === 6 ? "udp6" : "udp4",
     ipv6Only: family === 6,
     reuseAddr: shared,
-    recvBufferSize: options.receiveBufferBytes,
     // Addresses are numeric already. The default would ask the resolver for each datagram.
     lookup: (host, _options, callback) => callback(null, host, family),
   };
@@ -283,9 +282,23 @@ function bind(options: TransportOptions, { port, address, shared }: Place): Prom
     socket.once("error", refuse);
     socket.bind({ port, address, exclusive: true }, () => {
       socket.off("error", refuse);
+      askForBuffer(socket, options.receiveBufferBytes);
       resolve(socket);
     });
   });
+}
+
+/** Linux grants what it can. macOS and the BSDs refuse too large a size, so it is halved. */
+function askForBuffer(socket: Socket, wantedBytes: number): void {
+  let bytes = wantedBytes;
+  do {
+    try {
+      socket.setRecvBufferSize(bytes);
+      return;
+    } catch {
+      bytes = Math.floor(bytes / 2);
+    }
+  } while (bytes > grantedBytes(socket));
 }
 
 function configure(unicast: Socket, group: Socket, options: TransportOptions): GroupMembership {

@@ -46,6 +46,10 @@ async function main(): Promise<void> {
   mkdirSync(out, { recursive: true });
   await write(archive, entries, values.fast ? 1 : 6);
   print(archive);
+  if (runtime.needsLibatomic) {
+    const remedy = "Install libatomic1 (Debian, Ubuntu) or libatomic (Red Hat) on each server";
+    printError(`sessioncast: Node ${runtime.version} does not start without libatomic. ${remedy}`);
+  }
 }
 
 /** The archive gets its name only when it is complete. */

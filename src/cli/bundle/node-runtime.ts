@@ -12,10 +12,13 @@ export interface NodeRuntime {
   readonly arch: string;
   /** The options with which this Node was compiled. */
   readonly build: Readonly<Record<string, unknown>>;
+  /** Official builds of Node 25 and later load this library, which small images of Linux lack. */
+  readonly needsLibatomic: boolean;
 }
 
 const probe = `JSON.stringify({ path: process.execPath, version: process.versions.node,
-  platform: process.platform, arch: process.arch, build: process.config.variables })`;
+  platform: process.platform, arch: process.arch, build: process.config.variables,
+  needsLibatomic: process.report.getReport().sharedObjects.some((path) => /libatomic/.test(path)) })`;
 
 const useOfficialBuild =
   "Unpack a build from nodejs.org and run npm run bundle -- --node DIRECTORY/bin/node";

@@ -14,7 +14,7 @@ export interface ProcessMemory {
   readonly heapBytes: number;
   /** The memory of the container or machine. The system kills the process when that is full. */
   readonly totalBytes: number;
-  /** The memory that is currently free on the machine. */
+  /** The memory that is currently free on the machine, or all of it if that is unknown. */
   readonly freeBytes: number;
 }
 
@@ -31,11 +31,13 @@ export interface MemoryBudget {
   readonly hasHeadroom: boolean;
 }
 
-export function processMemory(): ProcessMemory {
+export function processMemory(platform: NodeJS.Platform = process.platform): ProcessMemory {
   const constrained = process.constrainedMemory() || Number.POSITIVE_INFINITY;
   const { heap_size_limit: heapBytes } = getHeapStatistics();
   const totalBytes = Math.min(constrained, totalmem());
-  return { heapBytes, totalBytes, freeBytes: Math.min(totalBytes, freemem()) };
+  // Only Linux counts the caches that it would give up. macOS keeps almost no memory free.
+  const freeBytes = platform === "linux" ? Math.min(totalBytes, freemem()) : totalBytes;
+  return { heapBytes, totalBytes, freeBytes };
 }
 
 /** Limits a store to the available memory, and returns the budget with any warnings. */

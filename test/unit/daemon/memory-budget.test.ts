@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { schema } from "../../../src/configuration/configuration-schema.ts";
-import { memoryBudget, memoryWarnings } from "../../../src/daemon/memory/memory-budget.ts";
+import {
+  memoryBudget,
+  memoryWarnings,
+  processMemory,
+} from "../../../src/daemon/memory/memory-budget.ts";
 import { limits } from "../../support/limits.ts";
 
 const mebi = 1_048_576;
@@ -79,4 +83,9 @@ test("only a container with spare memory allows more garbage than V8's default",
   assert.equal(given(259, 256).room.hasHeadroom, false);
   assert.equal(given(112, 4_096).room.hasHeadroom, false);
   assert.equal(given(259, 512).room.hasHeadroom, true);
+});
+
+test("what macOS reports as free is not held against sessions.bytesMax", () => {
+  const { freeBytes, totalBytes } = processMemory("darwin");
+  assert.equal(freeBytes, totalBytes);
 });

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { createSocket } from "node:dgram";
+import { createSocket, Socket } from "node:dgram";
 import { once } from "node:events";
 import { test } from "node:test";
 import { openTransport, type TransportOptions } from "../../../src/net/udp-transport.ts";
@@ -83,4 +83,24 @@ test("all hosts are heard if the OS rejects the source filter", async (t) => {
   const heard = new Promise<string>((resolve) => waiting.push(resolve));
   transport.multicast(Buffer.from("this host is"));
   assert.equal(await heard, "this host is");
+});
+
+test("a receive buffer that the system refuses is halved, but not below the default", async (t) => {
+  let bytes = 0;
+  let bytesMax = 0;
+  t.mock.method(Socket.prototype, "getRecvBufferSize", () =>
+    process.platform === "linux" ? 2 * bytes : bytes,
+  );
+  t.mock.method(Socket.prototype, "setRecvBufferSize", (asked: number) => {
+    if (asked > bytesMax) throw new Error("ENOBUFS");
+    bytes = asked;
+  });
+  const granted: number[] = [];
+  for (bytesMax of [5_000_000, 1_500_000, 70_000]) {
+    bytes = 70_000;
+    const transport = await openTransport({ ...onLoopback, receiveBufferBytes: 2 ** 22 }, () => {});
+    granted.push(transport.receiveBufferBytes);
+    await transport.close();
+  }
+  assert.deepEqual(granted, [2 ** 22, 2 ** 20, 70_000]);
 });
