@@ -1,6 +1,13 @@
 import yargs, { type Argv, type InferredOptionTypes } from "yargs";
 import { readVersion } from "../daemon/version.ts";
-import { type Command, type CommandWords, nameOfCommand, UsageError } from "./arguments/command.ts";
+import {
+  type Command,
+  type CommandWords,
+  type GroupedCommand,
+  nameOfCommand,
+  UsageError,
+} from "./arguments/command.ts";
+import { formatCommandOverview } from "./arguments/command-overview.ts";
 import {
   commandIn,
   prepareArguments,
@@ -32,14 +39,15 @@ import { statsCommand } from "./commands/stats.ts";
 import { waitCommand } from "./commands/wait.ts";
 import { watchCommand } from "./commands/watch.ts";
 import { whyCommand } from "./commands/why/why.ts";
-import { handleOutputErrors } from "./output/output.ts";
+import { handleOutputErrors, print } from "./output/output.ts";
 import { reportCrashes, reportError } from "./output/report-error.ts";
+import { terminalColumns } from "./output/terminal.ts";
 
 /** Runs one command. The exit code is 0 on success, 1 on failure and 2 for a usage error. */
 export async function main(argv: readonly string[]): Promise<void> {
   handleOutputErrors();
   reportCrashes();
-  const commands: CommandWords[] = [];
+  const commands: GroupedCommand[] = [];
   const parser = createParser(commands);
   const command = commandIn(argv, commands);
   parser.fail((message, error) => {
@@ -49,64 +57,63 @@ export async function main(argv: readonly string[]): Promise<void> {
       : error;
   });
   try {
-    await parser.parseAsync(prepareArguments(argv, commands));
+    const words = prepareArguments(argv, commands);
+    if (words[0] === "--help") print(formatCommandOverview(commands, terminalColumns()));
+    else await parser.parseAsync(words);
   } catch (error) {
     process.exitCode = reportError(error, command && nameOfCommand(command));
   }
 }
 
-const columnsMax = 100;
-
 /** Returns the parser, and appends the definition of each command to `commands`. */
-export function createParser(commands: CommandWords[]) {
+export function createParser(commands: GroupedCommand[]) {
   const parser = yargs()
     .scriptName("sessioncast")
-    .usage("$0 <command>\n\nReplicates sessions between app servers, with no central store.")
     .version(readVersion())
     .alias({ help: "h", version: "v" })
     .locale("en")
-    .wrap(Math.min(columnsMax, process.stdout.columns ?? columnsMax))
+    .wrap(terminalColumns())
     .demandCommand(1)
     .strict()
     .middleware(unescapeArguments, true)
     .check(refuseRepeated)
-    .exitProcess(false)
-    .epilogue("sessioncast <command> --help shows the options and examples of a command.");
+    .exitProcess(false);
   const add = <Flags extends CommandWords["options"], Positionals>(
+    group: string,
     command: Command<Flags, Positionals>,
   ) => {
-    commands.push(command);
+    commands.push({ ...command, group });
     const builder = (inner: Argv) =>
       command.builder(inner).options(command.options) as Argv<
         InferredOptionTypes<Flags> & Positionals
       >;
     parser.command({ ...command, builder });
   };
-  add(startCommand);
-  add(runCommand);
-  add(waitCommand);
-  add(drainCommand);
-  add(healthCommand);
-  add(doctorCommand);
-  add(statsCommand);
-  add(metricsCommand);
-  add(exporterCommand);
-  add(peersCommand);
-  add(getCommand);
-  add(setCommand);
-  add(destroyCommand);
-  add(rotateCommand);
-  add(listCommand);
-  add(logoutCommand);
-  add(whyCommand);
-  add(watchCommand);
-  add(exportCommand);
-  add(importCommand);
-  add(preloadCommand);
-  add(keygenCommand);
-  add(keysCommand);
-  add(configCommand);
-  add(demoCommand);
+  add("Run a node", startCommand);
+  add("Run a node", runCommand);
+  add("Run a node", waitCommand);
+  add("Run a node", drainCommand);
+  add("Run a node", configCommand);
+  add("Run a node", demoCommand);
+  add("Monitor", doctorCommand);
+  add("Monitor", healthCommand);
+  add("Monitor", statsCommand);
+  add("Monitor", peersCommand);
+  add("Monitor", metricsCommand);
+  add("Monitor", exporterCommand);
+  add("Inspect sessions", whyCommand);
+  add("Inspect sessions", getCommand);
+  add("Inspect sessions", listCommand);
+  add("Inspect sessions", watchCommand);
+  add("Change sessions", setCommand);
+  add("Change sessions", destroyCommand);
+  add("Change sessions", logoutCommand);
+  add("Change sessions", rotateCommand);
+  add("Move data", exportCommand);
+  add("Move data", importCommand);
+  add("Move data", preloadCommand);
+  add("Manage encryption keys", keygenCommand);
+  add("Manage encryption keys", keysCommand);
   return parser;
 }
 

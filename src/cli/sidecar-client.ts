@@ -25,7 +25,7 @@ export function readStats(socket: string | undefined): Promise<Fields> {
 
 const pageMax = 1_000;
 
-type ListedSession = SessionList["sessions"][number];
+type ListedSession = SessionList["sessions"][number] & { readonly owner?: string | undefined };
 
 export interface Listing {
   readonly sessions: readonly ListedSession[];
@@ -35,7 +35,7 @@ export interface Listing {
 
 /** Reads page by page, because the user may ask for more sessions than one reply can hold. */
 export async function listSessions(
-  client: Client,
+  client: Pick<Client, "list">,
   filter: ListOptions,
   limit: number,
 ): Promise<Listing> {
@@ -48,6 +48,21 @@ export async function listSessions(
     cursor = page.cursor;
   } while (cursor !== undefined && sessions.length < limit);
   return { sessions, more: cursor !== undefined };
+}
+
+/** Lists owners too, if the sidecar can. A `get` of each session would count as a visit. */
+export async function listWithOwners(
+  client: Client,
+  socket: string | undefined,
+  filter: ListOptions,
+  limit: number,
+): Promise<Listing> {
+  const { askPage } = await import("../client/operator-reports.ts");
+  const list = (options: ListOptions) => askPage(socket, options);
+  return listSessions({ list }, filter, limit).catch((error: Error & { code?: string }) => {
+    if (error.code !== "SESSIONCAST_PROTOCOL") throw error;
+    return listSessions(client, filter, limit);
+  });
 }
 
 /**

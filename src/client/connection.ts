@@ -10,6 +10,7 @@ import { MsgpackWriter } from "../local/protocol/msgpack-writer.ts";
 import { decodeReplyHead, decodeReportReply } from "../local/protocol/reply-codec.ts";
 import { encodeHello, encodeTrack } from "../local/protocol/request-encoder.ts";
 import { commonVersion, localVersions, versionMismatch } from "../local/protocol/versions.ts";
+import { connectFailure } from "../local/socket/connect-failure.ts";
 import { clientSocketPath } from "../local/socket/socket-path.ts";
 import { limits as protocolLimits } from "../protocol/limits.ts";
 import {
@@ -214,7 +215,7 @@ export class Connection {
     this.#endReconnecting();
     if (this.#options.path === undefined) testSidecars().listeners.add(this.#followTestSidecar);
     const path = this.#options.path ?? clientSocketPath();
-    const noAnswer = () => unavailable(`no sidecar answers at ${path}`);
+    const noAnswer = () => unavailable(connectFailure(path));
     // After the app has blocked the process, what the sidecar has done meanwhile is read first.
     const judge = (stage: Link["stage"]) =>
       void (link.stage === stage && this.#fail(link, noAnswer));
@@ -294,8 +295,7 @@ export class Connection {
 
   #breakMessage(link: Link, cause?: NodeJS.ErrnoException): string {
     if (link.stage === "ready") return "the connection to the sidecar broke";
-    if (cause?.code === "EACCES") return `this user may not use the socket ${link.path}`;
-    return `no sidecar answers at ${link.path}`;
+    return connectFailure(link.path, cause?.code);
   }
 
   #receive(link: Link, bytes: number): void {

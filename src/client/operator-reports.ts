@@ -1,10 +1,17 @@
 /** Requests of the command line, for which apps have no use. */
 import type { MsgpackReader } from "../local/protocol/msgpack-reader.ts";
-import { decodeNilReply } from "../local/protocol/reply-codec.ts";
-import { encodeLogRemoval, encodePreload, encodeWhy } from "../local/protocol/request-encoder.ts";
+import { decodeListReply, decodeNilReply } from "../local/protocol/reply-codec.ts";
+import {
+  encodeList,
+  encodeLogRemoval,
+  encodePreload,
+  encodeWhy,
+} from "../local/protocol/request-encoder.ts";
 import type { Removal } from "../local/protocol/requests.ts";
 import { decodeReport } from "./client.ts";
 import { Connection, type Encode } from "./connection.ts";
+import type { ListOptions } from "./options.ts";
+import { listRequest } from "./request-arguments.ts";
 
 type Report = Record<string, unknown>;
 
@@ -26,6 +33,17 @@ export function askPreload(socket: string | undefined, job: number, mayLoad: boo
 export function askToLog(socket: string | undefined, removal: Removal): Promise<void> {
   const encode: Encode = (writer, requestId) => encodeLogRemoval(writer, requestId, removal);
   return ask(socket, encode, decodeNilReply);
+}
+
+/** A page of `list` with the owners. Sidecars up to 0.3.0 refuse that. */
+export async function askPage(socket: string | undefined, options: ListOptions) {
+  const query = { ...listRequest(options), withOwners: true };
+  const encode: Encode = (writer, requestId) => encodeList(writer, requestId, query);
+  const page = await ask(socket, encode, (reader) => decodeListReply(reader, true));
+  const sessions = page.sessions.map(({ id, expiresAtMs, owner }) => {
+    return { id, expiresAt: expiresAtMs || undefined, owner };
+  });
+  return page.cursor === "" ? { sessions } : { sessions, cursor: page.cursor };
 }
 
 async function ask<T>(

@@ -75,7 +75,11 @@ export class StoredLists {
       const sessions = page.records
         .filter(({ record }) => record.id.startsWith(prefix))
         .filter(({ record }) => owner === undefined || record.attribute(ownerName)?.value === owner)
-        .map(({ record, expiresAtMs }) => ({ id: record.id, expiresAtMs }));
+        .map(({ record, expiresAtMs }) => ({
+          id: record.id,
+          expiresAtMs,
+          owner: record.attribute(ownerName)?.value,
+        }));
       cut({ sessions, cursor: page.cursor });
     });
   }

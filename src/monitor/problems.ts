@@ -1,6 +1,7 @@
 import { OperatorError } from "../base/operator-error.ts";
 import type { Client } from "../client/connect.ts";
 import { type Severity, severityOf } from "../daemon/health/warning-codes.ts";
+import { withoutAdvice } from "../local/socket/connect-failure.ts";
 import { isSessioncastError, remedyOf } from "./remedies.ts";
 import { type Fields, textsOf } from "./report-fields.ts";
 
@@ -44,6 +45,6 @@ export function problemOfError(error: unknown): Problem {
   if (error instanceof OperatorError) return problemOf({ code: error.code, text: error.message });
   if (!isSessioncastError(error)) throw error;
   const remedy = remedyOf(error);
-  const text = remedy === undefined ? error.message : `${error.message}. ${remedy}`;
+  const text = remedy === undefined ? error.message : `${withoutAdvice(error.message)}. ${remedy}`;
   return problemOf({ code: error.code, text });
 }

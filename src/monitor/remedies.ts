@@ -18,7 +18,7 @@ export function isSessioncastError(error: unknown): error is CodedError {
   );
 }
 
-/** Advice for command-line users. The client's errors have none, since apps need other advice. */
+/** Advice for command-line users. It replaces what the client advises apps. */
 const remedies: ReadonlyMap<string, string> = new Map([
   ["SESSIONCAST_TIMEOUT", "Try again; if it keeps failing, check the sidecar's log"],
   ["SESSIONCAST_FORBIDDEN", "Name the socket that apps use with --socket (local.socket)"],

@@ -45,7 +45,13 @@ const allowedImports: Readonly<Record<string, Allowed>> = {
     builtins: "any",
   },
   client: {
-    folders: [...pureFolders, "files", "local/protocol", "local/socket/socket-path.ts"],
+    folders: [
+      ...pureFolders,
+      "files",
+      "local/protocol",
+      "local/socket/socket-path.ts",
+      "local/socket/connect-failure.ts",
+    ],
     packages: ["lru-cache", "msgpackr"],
     builtins: "any",
   },

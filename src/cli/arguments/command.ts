@@ -4,6 +4,7 @@ import type { ArgumentsCamelCase, Argv, InferredOptionTypes, Options } from "yar
 export interface CommandWords {
   /** The name and the positional arguments, such as `get <id>`. */
   readonly command: string;
+  readonly describe: string;
   /** The names that other programs use for this command. */
   readonly synonyms?: readonly string[];
   readonly options: Readonly<Record<string, Options>>;
@@ -11,11 +12,15 @@ export interface CommandWords {
   readonly wrapsProgram?: boolean;
 }
 
+/** A command with the title under which the help lists it. */
+export interface GroupedCommand extends CommandWords {
+  readonly group: string;
+}
+
 /** The handler gets the values of `Flags`, which are its options, and those of `Positionals`. */
 export interface Command<Flags extends CommandWords["options"], Positionals = object>
   extends CommandWords {
   readonly options: Flags;
-  readonly describe: string;
   /** Adds the positional arguments and the examples. */
   readonly builder: (yargs: Argv) => Argv;
   readonly handler: (

@@ -12,7 +12,7 @@ export const configurationOptions = {
   peers: stringOption("Comma-separated hosts of the other nodes; required without multicast"),
   group: stringOption("Multicast group address"),
   port: stringOption("UDP port for replication"),
-  interface: stringOption('Network interface: "loopback", "auto", a name or a local address'),
+  interface: stringOption('Network interface: "loopback", "auto", a name or an address'),
   "key-file": stringOption("Key file that encrypts cluster traffic; see sessioncast keygen"),
   "insecure-plaintext": {
     type: "boolean",

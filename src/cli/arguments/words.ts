@@ -7,6 +7,7 @@ import { type CommandWords, nameOfCommand, takesPositionals, UsageError } from "
 /**
  * Prepares the arguments for yargs: replaces a synonym with the command's name, and escapes the words
  * that start with a dash but are not options. Throws a UsageError for an unknown command or option.
+ * A request for the overview of all commands becomes `--help` alone.
  */
 export function prepareArguments(
   argv: readonly string[],
@@ -17,24 +18,33 @@ export function prepareArguments(
   if (first === "version") return ["--version"];
   const command = commandIn(argv, commands);
   if (command === undefined) {
-    if (argv.some((word) => optionName(word, {}) !== undefined)) return [...argv];
+    if (argv.includes("--help") || argv.includes("-h")) return ["--help"];
+    if (argv.includes("--version") || argv.includes("-v")) return ["--version"];
     throw noCommand(
-      argv.find((word) => !isDashed(word)),
+      argv.find((word, at) => !isDashed(word) && !isValue(argv, at, commands)),
       commands,
     );
   }
-  const divider = endOfOptions(argv, command);
+  const at = indexOfCommand(argv, commands);
+  const before = argv.slice(0, at);
+  const isOption = (word: string, index: number) =>
+    optionName(word, command.options) !== undefined || isValue(argv, index, [command]);
+  // yargs knows the options of a command only after its name, and would take that for a value.
+  if (at > 0 && before.every(isOption)) {
+    return prepareArguments([nameOfCommand(command), ...before, ...argv.slice(at + 1)], commands);
+  }
+  const divider = endOfOptions(argv, command, at);
   const words = argv.slice(0, divider);
-  words[words.findIndex((word) => isCalled(command, word))] = nameOfCommand(command);
+  if (at < divider) words[at] = nameOfCommand(command);
   const afterDivider = argv.slice(argv[divider] === "--" ? divider + 1 : divider).map(escapeWord);
   return [...escapeDashedWords(words, command), ...afterDivider];
 }
 
 /** Returns the index of `--`, or that of the wrapped program's name. */
-function endOfOptions(argv: readonly string[], command: CommandWords): number {
+function endOfOptions(argv: readonly string[], command: CommandWords, nameAt: number): number {
   const divider = argv.includes("--") ? argv.indexOf("--") : argv.length;
   if (!command.wrapsProgram) return divider;
-  let at = argv.findIndex((word) => isCalled(command, word)) + 1;
+  let at = nameAt + 1;
   while (at < divider && isDashed(argv[at] ?? "")) {
     at += takesNext(argv[at] ?? "", command.options) ? 2 : 1;
   }
@@ -46,8 +56,23 @@ export function commandIn(
   argv: readonly string[],
   commands: readonly CommandWords[],
 ): CommandWords | undefined {
-  const found = argv.map((word) => commands.find((command) => isCalled(command, word)));
-  return found.find((command) => command !== undefined);
+  const word = argv[indexOfCommand(argv, commands)] ?? "";
+  return commands.find((command) => isCalled(command, word));
+}
+
+/** An option's value may be spelled like a command, as in `--cluster list config`. */
+function indexOfCommand(argv: readonly string[], commands: readonly CommandWords[]): number {
+  return argv.findIndex((word, at) => {
+    const command = commands.find((each) => isCalled(each, word));
+    if (command === undefined) return false;
+    // An option may take a value in one command and none in another.
+    const isOwn = optionName(argv[at - 1] ?? "", command.options) !== undefined;
+    return !isValue(argv, at, isOwn ? [command] : commands);
+  });
+}
+
+function isValue(argv: readonly string[], at: number, commands: readonly CommandWords[]): boolean {
+  return commands.some(({ options }) => takesNext(argv[at - 1] ?? "", options));
 }
 
 function isCalled(command: CommandWords, word: string): boolean {

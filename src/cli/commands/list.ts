@@ -6,12 +6,12 @@ import {
   socketOption,
   stringOption,
 } from "../arguments/shared-options.ts";
-import { count } from "../output/format.ts";
+import { count, printable } from "../output/format.ts";
 import { print, printJson } from "../output/output.ts";
 import { formatEnd } from "../output/session-output.ts";
 import { idField, shownId } from "../output/short-id.ts";
 import { formatTable } from "../output/table.ts";
-import { type Listing, listSessions, withClient } from "../sidecar-client.ts";
+import { type Listing, listWithOwners, withClient } from "../sidecar-client.ts";
 
 const limitDefault = 50;
 
@@ -38,7 +38,12 @@ export const listCommand: Command<typeof options> = {
   handler: async (argv) => {
     const limit = readPositiveInteger("limit", argv.limit);
     const { listing, total } = await withClient(argv.socket, async (client) => ({
-      listing: await listSessions(client, { prefix: argv.prefix, owner: argv.owner }, limit),
+      listing: await listWithOwners(
+        client,
+        argv.socket,
+        { prefix: argv.prefix, owner: argv.owner },
+        limit,
+      ),
       total: await client.count(),
     }));
     if (argv.json) printJson({ ...listingJson(listing, argv.full), total });
@@ -55,11 +60,14 @@ function listingJson({ sessions, more }: Listing, isFull: boolean): object {
 
 function printListing(listing: Listing & { readonly total: number; readonly isFull: boolean }) {
   const nowMs = Date.now();
-  const rows = listing.sessions.map(({ id, expiresAt }) => [
+  const rows = listing.sessions.map(({ id, expiresAt, owner }) => [
     shownId(id, listing.isFull),
     formatEnd(expiresAt, nowMs),
+    printable(owner ?? ""),
   ]);
-  if (rows.length > 0) print(formatTable([{ title: "session" }, { title: "ends" }], rows));
+  const hasOwners = listing.sessions.some(({ owner }) => owner !== undefined);
+  const columns = ["session", "ends", ...(hasOwners ? ["owner"] : [])].map((title) => ({ title }));
+  if (rows.length > 0) print(formatTable(columns, rows));
   const more = listing.more ? "; --limit shows more" : "";
   print(`${rows.length} shown of ${count(listing.total, "session")} held${more}`);
 }

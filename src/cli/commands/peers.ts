@@ -5,6 +5,7 @@ import { jsonOption, socketOption } from "../arguments/shared-options.ts";
 import { formatCounters } from "../output/counters.ts";
 import { print, printJson } from "../output/output.ts";
 import { formatPeers, peerTroubles } from "../output/peer-table.ts";
+import { terminalColumns } from "../output/terminal.ts";
 import { readStats } from "../sidecar-client.ts";
 
 const options = {
@@ -13,6 +14,7 @@ const options = {
   all: { type: "boolean", default: false, describe: "Show every field of each peer" },
 } as const;
 
+/** A row cannot be wrapped, so a narrower terminal would only cut the names of the peers. */
 const columnsMax = 100;
 
 export const peersCommand: Command<typeof options> = {
@@ -32,7 +34,7 @@ export const peersCommand: Command<typeof options> = {
     else if (all) print(formatCounters({ peers: listOf(stats.peers) }));
     else {
       print(formatPeers(peers, { digest: stats.digest, columnsMax, addresses: true }));
-      for (const line of peerTroubles(peers, columnsMax)) print(line);
+      for (const line of peerTroubles(peers, terminalColumns())) print(line);
     }
   },
 };

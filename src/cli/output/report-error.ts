@@ -1,6 +1,7 @@
 import { codeOf } from "../../base/error-code.ts";
 import { traceOf } from "../../base/error-trace.ts";
 import { OperatorError } from "../../base/operator-error.ts";
+import { withoutAdvice } from "../../local/socket/connect-failure.ts";
 import { isSessioncastError, remedyOf } from "../../monitor/remedies.ts";
 import { UsageError } from "../arguments/command.ts";
 import { printable } from "./format.ts";
@@ -21,8 +22,8 @@ export function reportError(error: unknown, command?: string): number {
     return 1;
   }
   if (isSessioncastError(error)) {
-    const remedy = remedyOf(error);
-    printError(`sessioncast: ${sentences(error.message, remedy)} (${error.code})`);
+    const text = sentences(withoutAdvice(error.message), remedyOf(error));
+    printError(`sessioncast: ${text} (${error.code})`);
     return 1;
   }
   printError(`sessioncast: this is a bug in sessioncast (E_UNEXPECTED)\n${traceOf(error)}`);

@@ -1,5 +1,6 @@
 import { codeOf } from "../../base/error-code.ts";
 import { OperatorError } from "../../base/operator-error.ts";
+import { withoutAdvice } from "../../local/socket/connect-failure.ts";
 import { numberOf, recordOf } from "../../monitor/report-fields.ts";
 import { count, formatDuration, printable } from "../output/format.ts";
 import { isTransient } from "../output/report-error.ts";
@@ -32,7 +33,7 @@ async function whyNotReady(socket: string | undefined): Promise<string | undefin
     const held = count(numberOf(recordOf(sessions).count), "session");
     return `the sidecar is ${state} and has ${held} so far`;
   } catch (error) {
-    if (isTransient(error)) return error.message;
+    if (isTransient(error)) return withoutAdvice(error.message);
     throw error;
   }
 }

@@ -80,10 +80,18 @@ export interface ListQuery {
   readonly limit: number;
   /** The cursor of the page before; empty: from the start. */
   readonly cursor: string;
+  /** Whether each session is listed with its owner. */
+  readonly withOwners?: boolean;
+}
+
+export interface ListedSession {
+  readonly id: string;
+  readonly expiresAtMs: number;
+  readonly owner?: Value | undefined;
 }
 
 export interface ListPage {
-  readonly sessions: readonly { readonly id: string; readonly expiresAtMs: number }[];
+  readonly sessions: readonly ListedSession[];
   /** Empty: this was the last page. */
   readonly cursor: string;
 }

@@ -42,6 +42,7 @@ import type {
   DestroyedAll,
   Ending,
   Lifetime,
+  ListedSession,
   ListPage,
   ListQuery,
   NamedValue,
@@ -391,7 +392,7 @@ export class Sessions {
    */
   list(query: ListQuery, { wallMs }: Now): ListPage {
     const { limit } = query;
-    const sessions: { id: string; expiresAtMs: number }[] = [];
+    const sessions: ListedSession[] = [];
     let scanned = 0;
     let last = "";
     for (const id of this.#store.live.ids(query.prefix, query.cursor, query.owner)) {
@@ -402,7 +403,10 @@ export class Sessions {
       last = id;
       const record = this.#store.peek(id);
       if (record === undefined || !isVisible(record, wallMs)) continue;
-      sessions.push({ id, expiresAtMs: this.#expiresAtMs(record) });
+      const listed = { id, expiresAtMs: this.#expiresAtMs(record) };
+      sessions.push(
+        query.withOwners ? { ...listed, owner: record.attribute(ownerName)?.value } : listed,
+      );
     }
     return { sessions, cursor: "" };
   }

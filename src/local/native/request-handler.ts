@@ -359,7 +359,8 @@ export class RequestHandler {
 
   #list({ requestId, query }: ListRequest, caller: Caller): void {
     const { backing } = this.#service;
-    const write = (page: ListPage) => encodeListReply(this.#writer, requestId, page);
+    const write = (page: ListPage) =>
+      encodeListReply(this.#writer, requestId, page, query.withOwners);
     if (backing === undefined) write(this.#service.list(query));
     else this.#storedLists.list(backing, query, this.#afterScan(requestId, caller, write));
   }

@@ -35,6 +35,7 @@ export const Verb = {
   extendLock: 24,
   preload: 25,
   logRemoval: 26,
+  listWithOwners: 27,
 } as const;
 
 export type Verb = (typeof Verb)[keyof typeof Verb];

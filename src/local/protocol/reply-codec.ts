@@ -1,11 +1,13 @@
 import { isUtf8 } from "node:buffer";
 import type {
   DestroyedAll,
+  ListedSession,
   ListPage,
   PackedView,
   WriteOutcome,
 } from "../../core/commands/commands.ts";
 import { limits as protocolLimits } from "../../protocol/limits.ts";
+import type { Value } from "../../session/record.ts";
 import type { Stamp } from "../../session/stamp.ts";
 import { frameHeaderBytes } from "./framing.ts";
 import { limits } from "./limits.ts";
@@ -133,17 +135,29 @@ export function encodeDestroyAllReply(
   writer.endFrame(body);
 }
 
-export function encodeListReply(writer: MsgpackWriter, requestId: number, page: ListPage): void {
+export function encodeListReply(
+  writer: MsgpackWriter,
+  requestId: number,
+  page: ListPage,
+  withOwners = false,
+): void {
   const body = begin(writer, requestId);
   writer.arrayHeader(2);
   writer.arrayHeader(page.sessions.length);
   for (const session of page.sessions) {
-    writer.arrayHeader(2);
+    writer.arrayHeader(withOwners ? 3 : 2);
     writer.text(session.id);
     writer.number(session.expiresAtMs);
+    if (withOwners) writeOwner(writer, session.owner);
   }
   writer.text(page.cursor);
   writer.endFrame(body);
+}
+
+function writeOwner(writer: MsgpackWriter, owner: Value | undefined): void {
+  const bytes = Buffer.from(owner ?? "", "latin1");
+  if (bytes.length > 0 && isText(bytes, 0, bytes.length)) writer.copyText(bytes, 0, bytes.length);
+  else writer.nil();
 }
 
 export function encodeCountReply(writer: MsgpackWriter, requestId: number, count: number): void {
@@ -261,13 +275,15 @@ export function decodeDestroyAllReply(reader: MsgpackReader): AllDestroyed {
   return { count, stamp: stamp.time === 0 ? undefined : stamp, complete };
 }
 
-export function decodeListReply(reader: MsgpackReader): ListPage {
+/** Here an owner is text, and not the bytes of it. */
+export function decodeListReply(reader: MsgpackReader, withOwners = false): ListPage {
   if (reader.arrayHeader() !== 2) malformed(reader);
-  const sessions: { id: string; expiresAtMs: number }[] = [];
+  const sessions: ListedSession[] = [];
   const count = reader.arrayHeader();
   for (let index = 0; index < count && !reader.failed; index++) {
-    if (reader.arrayHeader() !== 2) malformed(reader);
-    sessions.push({ id: reader.text(), expiresAtMs: reader.number() });
+    if (reader.arrayHeader() !== (withOwners ? 3 : 2)) malformed(reader);
+    const listed = { id: reader.text(), expiresAtMs: reader.number() };
+    sessions.push(withOwners && !reader.nil() ? { ...listed, owner: reader.text() } : listed);
   }
   return { sessions, cursor: reader.text() };
 }

@@ -61,8 +61,9 @@ function decodeArguments(
       if (!isWrite(count, 2)) break;
       return withOptions(reader, count > 2, decodeRotate(reader, requestId));
     case Verb.list:
+    case Verb.listWithOwners:
       if (count !== 3 && count !== 4) break;
-      return decodeList(reader, requestId, count === 4);
+      return decodeList(reader, requestId, count === 4, verb === Verb.listWithOwners);
     case Verb.destroyAll:
       if (!isWrite(count, 2)) break;
       return decodeDestroyAll(reader, requestId, count > 2);
@@ -250,6 +251,7 @@ function decodeList(
   reader: MsgpackReader,
   requestId: number,
   hasOwner: boolean,
+  withOwners: boolean,
 ): Request | BadRequest {
   const prefix = reader.text();
   const prefixFits = reader.textBytes <= protocolLimits.sessionIdBytesMax;
@@ -260,7 +262,8 @@ function decodeList(
   if (!prefixFits || !limitFits || !cursorFits) return bad(requestId, "listInvalid", reader);
   const owner = hasOwner ? reader.textValue() : undefined;
   if (hasOwner && !isOwner(reader)) return bad(requestId, "ownerInvalid", reader);
-  return { requestId, verb: Verb.list, query: { prefix, owner, limit, cursor } };
+  const query = { prefix, owner, limit, cursor, ...(withOwners && { withOwners }) };
+  return { requestId, verb: Verb.list, query };
 }
 
 function decodeLogRemoval(reader: MsgpackReader, requestId: number): Request | BadRequest {

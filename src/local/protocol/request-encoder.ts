@@ -125,7 +125,8 @@ export function encodeList(
   query: Omit<ListQuery, "owner"> & { readonly owner: string | undefined },
 ): void {
   const { prefix, limit, cursor, owner } = query;
-  const body = begin(writer, requestId, Verb.list, owner === undefined ? 3 : 4);
+  const verb = query.withOwners ? Verb.listWithOwners : Verb.list;
+  const body = begin(writer, requestId, verb, owner === undefined ? 3 : 4);
   writer.text(prefix);
   writer.number(limit);
   writer.text(cursor);

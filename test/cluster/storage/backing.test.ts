@@ -3,6 +3,7 @@ import { strict as assert } from "node:assert";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { askPage } from "../../../src/client/operator-reports.ts";
 import { addKey, retireKey, useKey } from "../../../src/keys/key-file-edit.ts";
 import { withoutLongTests } from "../../support/long-tests.ts";
 import { backedSite, patiently } from "../../support/processes/backed-site.ts";
@@ -73,6 +74,8 @@ test("new sidecars serve everything that earlier ones stored", { skip }, async (
     owned.sessions.map(({ id }) => id),
     ["user-1"],
   );
+  const withOwner = await askPage(node.socket, { owner: "owner-1" });
+  assert.equal(withOwner.sessions[0]?.owner, "owner-1");
   const ids = ["user-0", "user-1", "user-3", "user-4", "moved"];
   assert.deepEqual(await Promise.all(ids.map((id) => has(other, id))), [
     true,

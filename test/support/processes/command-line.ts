@@ -16,7 +16,7 @@ export function runCommand(
   prefix: readonly string[] = [],
 ): Promise<Ending> {
   const inherited = Object.entries(process.env).filter(
-    ([name]) => !name.startsWith("SESSIONCAST_"),
+    ([name]) => !name.startsWith("SESSIONCAST_") && name !== "COLUMNS",
   );
   const env = { ...Object.fromEntries(inherited), ...settings };
   return new Promise((resolve) => {

@@ -18,8 +18,17 @@ describe("help", together, () => {
     const { code, stdout, stderr } = await run(["--help"]);
     assert.equal(code, 0);
     assert.equal(stderr, "");
-    for (const verb of verbs) assert.match(stdout, new RegExp(`^ {2}sessioncast ${verb}\\b`, "m"));
+    for (const verb of verbs) assert.match(stdout, new RegExp(`^ {2}${verb}\\b`, "m"));
+    assert.match(stdout, /^Inspect sessions:\n {2}why <id> +Show /m);
   });
+
+  for (const words of [["--help"], ["list", "--help"], ["doctor", "--socket", "/nowhere/x.sock"]]) {
+    test(`${words.join(" ")} fits a narrow terminal`, async () => {
+      const { stdout } = await run(words, { COLUMNS: "44" });
+      assert.match(stdout, /sessioncast/);
+      for (const line of stdout.split("\n")) assert.ok(line.length <= 44, line);
+    });
+  }
 
   for (const verb of verbs) {
     test(`${verb} has examples and stays within 100 columns`, async () => {
@@ -53,6 +62,7 @@ describe("wrong usage exits with 2 and one line that says why", together, () => 
     [[], /name a command: the commands are start, .*sessioncast --help/],
     [["--bogus"], /name a command/],
     [["bogus-command"], /no command bogus-command: the commands are start, run/],
+    [["--cluster", "list"], /name a command/],
     [["statz"], /no command statz\. Did you mean stats\? See sessioncast --help/],
     [["delet", "a"], /Did you mean destroy\?/],
     [["gte", "a"], /Did you mean get\?/],
@@ -120,6 +130,12 @@ describe("config", together, () => {
     assert.match(stdout, /^sessions\.idleMs +1800000 \(30m\) +default$/m);
   });
 
+  test("options may come before the command, with values that are spelled like commands", async () => {
+    const { stdout } = await run(["--cluster", "list", "--node", "config", "--json", "config"]);
+    const { cluster, node } = JSON.parse(stdout);
+    assert.deepEqual([cluster.value, node.value], ["list", "config"]);
+  });
+
   test("a string that looks like a number keeps its zeros", async () => {
     const { stdout } = await run(["config", "--json", "--node", "007", "--cluster", "1e3"]);
     const parsed = JSON.parse(stdout);
@@ -164,6 +180,7 @@ describe("without a sidecar", together, () => {
       assert.equal(code, 1);
       assert.equal(stdout, "");
       assert.match(stderr, /^sessioncast: .*sessioncast start.*\(SESSIONCAST_UNAVAILABLE\)\n$/);
+      assert.doesNotMatch(stderr, /SESSIONCAST_SOCKET/, "the advice for apps is left out");
     });
   }
 });

@@ -70,7 +70,8 @@ test("a socket permission error is not reported as a missing sidecar", async (t)
   const error = await connect({ socket: path, timeoutMs: 1_000 }).catch((reason) => reason);
   if (isRoot) process.seteuid?.(0);
   assert.ok(unavailable(error), String(error));
-  assert.equal(error.message, `this user may not use the socket ${path}`);
+  const remedy = "Add the user to the group of the socket and its directory";
+  assert.equal(error.message, `this user may not use the socket ${path}. ${remedy}`);
   const written = t.mock.method(process.stderr, "write", () => true);
   assert.equal(reportError(error), 1);
   written.mock.restore();

@@ -35,6 +35,7 @@ const argumentsOf: Record<keyof typeof Verb, unknown[]> = {
   reloadKeys: [],
   preload: [1, true],
   logRemoval: [true, 1, true],
+  listWithOwners: ["", 1, ""],
   why: ["s-1"],
   exportState: [0],
   importState: [0, false, Buffer.from("sealed")],

@@ -9,6 +9,7 @@ import { count, printable } from "../../output/format.ts";
 import { formatHeading } from "../../output/overview.ts";
 import { isTransient } from "../../output/report-error.ts";
 import { wrap } from "../../output/table.ts";
+import { terminalColumns } from "../../output/terminal.ts";
 import { readStats } from "../../sidecar-client.ts";
 
 export interface Examination {
@@ -112,8 +113,6 @@ function unconfirmedRemarks({ consistency }: Fields): string[] {
   return [`Since startup, ${unconfirmed} of ${all} returned before every peer had confirmed.`];
 }
 
-const columnsMax = 100;
-
 export function formatExamination(found: Examination): string {
   const { problems, remarks, node } = found;
   const warnings = problems.map(({ text }) => text);
@@ -121,5 +120,5 @@ export function formatExamination(found: Examination): string {
   const listed = problems.map(({ text, code }, at) => `${at + 1}. ${text} (${code})`);
   const gap = listed.length === 0 || remarks.length === 0 ? [] : [""];
   const lines = [...heading, ...listed, ...gap, ...remarks].map(printable);
-  return lines.flatMap((line) => wrap(line, columnsMax)).join("\n");
+  return lines.flatMap((line) => wrap(line, terminalColumns())).join("\n");
 }

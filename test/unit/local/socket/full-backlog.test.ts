@@ -64,7 +64,9 @@ test("the wait for a sidecar that is slow to accept ends at the client's timeout
   const path = socketPathFor(t);
   await startBusySidecar(t, path);
   await fill(t, path);
-  const failure = { code: "SESSIONCAST_UNAVAILABLE", message: `no sidecar answers at ${path}` };
+  const remedy = "It is stopped or has too much to do: look at its process and its log";
+  const message = `no sidecar answers at ${path}. ${remedy}`;
+  const failure = { code: "SESSIONCAST_UNAVAILABLE", message };
   const started = performance.now();
   await assert.rejects(connect({ socket: path, timeoutMs: 60 }), failure);
   assert.ok(performance.now() - started >= 50, "it was tried more than once");
