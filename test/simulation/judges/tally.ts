@@ -45,7 +45,7 @@ const bounds = {
     reads: { judgedMin: 200, excusedMax: 0.05 },
     commands: { judgedMin: 100, excusedMax: 0.25 },
     renewals: none,
-    races: none,
+    races: { judgedMin: 0, excusedMax: 1 },
   },
 } satisfies Record<string, Record<(typeof judgedNames)[number], Bound>>;
 

@@ -55,9 +55,7 @@ export class Apps {
       this.#plain.addReader();
     }
     for (let count = 0; count < options.competitors; count++) this.#conditional.addApp();
-    // In the small caches before a backing store, its keys would evict those of other commands.
-    const hasRaces = options.impairment === null && shell.backing === undefined;
-    if (options.competitors > 0 && hasRaces) new RacedKeys(this, seed).addApp();
+    if (options.competitors > 0 && options.impairment === null) new RacedKeys(this, seed).addApp();
   }
 
   get nowMs(): number {

@@ -94,6 +94,8 @@ export class RacedKeys {
     });
     if (request === undefined) return void done();
     const command = () => {
+      // The sockets refuse a write for which the backlog has no room.
+      if (request.life.service.backing?.refuses(false)) return;
       ran = { ...execute(race, action, token, request), atMs: apps.nowMs };
       race.isExcused ||= !isPlain(action) && ran.saw === undefined && hasJustForgotten(request);
     };
@@ -107,9 +109,10 @@ export class RacedKeys {
   }
 
   #judge({ id, steps, beganMs, isExcused }: Race): void {
-    const { reach, nodes, faults, tally } = this.#apps;
+    const { reach, nodes, faults, tally, rolledBackMs } = this.#apps;
     const troubledMs = Math.max(
       faults.lostMs,
+      rolledBackMs,
       ...nodes.flatMap(({ inbox, timeMovedMs }) => [inbox.troubledMs, timeMovedMs]),
     );
     if (isExcused || reach.wasAnyCut(beganMs) || troubledMs >= beganMs - meetMs) {

@@ -61,17 +61,18 @@ export class Request {
     this.#whenRead(() => resolveThenRun(service, this.#connection, [id], need, run));
   }
 
+  /** As on the Redis socket, the keys are retained during the wait, or loading one could evict another. */
   conditional(ids: readonly string[], command: () => void): void {
-    this.#whenRead(() =>
+    this.#whenRead(() => {
+      const retention = this.#service.keys.retain();
+      retention.add(ids);
       runAtomically(this.#service, this.#connection, ids, (lease) => {
-        if (typeof lease === "string") return this.#reply("refused");
-        const retention = this.#service.keys.retain();
-        retention.add(ids);
-        this.#service.conditionally("values", command);
+        if (typeof lease !== "string") this.#service.conditionally("values", command);
         retention.release();
-        lease.release((isCertain) => this.#reply(isCertain ? "done" : "uncertain"));
-      }),
-    );
+        if (typeof lease === "string") this.#reply("refused");
+        else lease.release((isCertain) => this.#reply(isCertain ? "done" : "uncertain"));
+      });
+    });
   }
 
   get(id: string): string | undefined {
