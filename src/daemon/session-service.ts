@@ -121,6 +121,7 @@ export function keyService(
   const { replica } = driver;
   const { keyCommands, store, backing } = replica;
   const written = wakingAfterWrites(driver);
+  const mayBeBehind = () => replica.state !== "ready" || keyCommands.mayBeBehind;
   return {
     nowMs: () => keyCommands.machineMs(clock.now()),
     lookUp: (id, isUse) => written(keyCommands.lookUp(id, isUse, clock.now())),
@@ -149,9 +150,10 @@ export function keyService(
     },
     droppedTombstoneTime: (id) => store.droppedTombstoneTime(id),
     retain: () => store.retained.begin(),
+    holdsAll: () => backing === undefined && !store.isIncomplete && !mayBeBehind(),
     isRoomy: () => store.roomy,
     isCache: backing !== undefined,
-    mayBeBehind: () => replica.state !== "ready" || keyCommands.mayBeBehind,
+    mayBeBehind,
   };
 }
 

@@ -192,6 +192,8 @@ export interface KeyService {
   droppedTombstoneTime(id: string): number | undefined;
   /** Begins a set of records that are evicted last until it is released. */
   retain(): Retention;
+  /** Whether memory has every record of the cluster, except for writes that are on their way. */
+  holdsAll(): boolean;
   /** Whether the store is far from evicting records. */
   isRoomy(): boolean;
   /** Whether there is a backing store, so that this is true of every id that was not read. */

@@ -23,6 +23,9 @@ interface Paged {
   readonly kind: CollectionKind;
 }
 
+/** A command needs an index of a key, or as a script only that no page is missing. */
+type KeyNeed = NonNullable<Command["index"]> | "pages";
+
 /** Lists the commands of the client's transaction. */
 export function* queuedOf({
   client,
@@ -49,12 +52,13 @@ export function prepareTransaction(call: Call): void {
   }
   if (found.size === 0) return;
   const paths = new Paths(keyspace.keys);
-  const indexed = new Map<Paged, boolean>();
+  const needs = new Map<Paged, KeyNeed>();
   for (const { command, args, ids } of queuedOf(call)) {
     const used = new Set(ids.flatMap((id) => found.get(id) ?? []));
     for (const paged of used) {
       if (command.index !== undefined || command.keyCountAt !== undefined) {
-        indexed.set(paged, command.index === "items" || indexed.get(paged) === true);
+        const before = needs.get(paged) ?? "pages";
+        needs.set(paged, before === "items" ? before : (command.index ?? before));
       } else if (command.movesKey) paths.addChain(paged.held);
       else paths.add(paged.held, namesOf(command, args, paged.kind));
     }
@@ -63,7 +67,7 @@ export function prepareTransaction(call: Call): void {
   }
   retain(call, paths.ids);
   if (paths.missing.length > 0) throw new PageMissing(paths.missing);
-  for (const [paged, hasContent] of indexed) requireAll(call, paged, hasContent);
+  for (const [paged, need] of needs) requireAll(call, paged, need);
 }
 
 /** The same for a script whose first write is `write`. */
@@ -73,7 +77,7 @@ export function prepareScript(script: Call, write: Call): void {
   const deleted = new Set(deletesKeys(write.command) ? write.ids : []);
   for (const id of new Set(script.ids)) {
     const paged = deleted.has(id) ? undefined : pagedAt(script.keyspace, id);
-    if (paged !== undefined) requireAll(script, paged, false);
+    if (paged !== undefined) requireAll(script, paged, "pages");
   }
 }
 
@@ -97,10 +101,12 @@ function requireKeys(call: Call): void {
   if (lost.length > 0) throw new PageMissing(lost);
 }
 
-function requireAll(call: Call, { held, kind }: Paged, hasContent: boolean): void {
+function requireAll(call: Call, { held, kind }: Paged, need: KeyNeed): void {
   const { keys, indexes } = call.keyspace;
   retain(call, pageGroupsOf(keys, held));
-  indexes.complete(held, kind, { hasContent, mayWait: mayWait(call) });
+  // The search for a missing page reads the whole key, whereas most scripts use a few items.
+  if (need === "pages" && keys.holdsAll()) return;
+  indexes.complete(held, kind, { hasContent: need === "items", mayWait: mayWait(call) });
 }
 
 function pagedAt(keyspace: Keyspace, id: string): Paged | undefined {

@@ -92,6 +92,17 @@ test("a script loads the pages of its keys, and its own writes do not evict them
   assert.deepEqual(itemsOf(await one("EXEC")), [":1"]);
 });
 
+test("a script builds no index on a node that holds all records", async (t) => {
+  const { one, sides } = virtualRedis(t);
+  const script = "return redis.call('sadd', KEYS[1], ARGV[1])";
+  await one("SADD", "s", ...members(60));
+  assert.equal(await one("EVAL", script, 1, "s", "new"), ":1");
+  await one("MULTI");
+  await one("EVAL", script, 1, "s", "newer");
+  assert.deepEqual(itemsOf(await one("EXEC")), [":1"]);
+  assert.equal(sides[0].server.counters.indexesBuilt, 0);
+});
+
 test("a script may use its key again after it has deleted or flushed it", async (t) => {
   useLimits({ backingMissesMax: 4 });
   const { one } = backed(t);
