@@ -9,6 +9,7 @@ import {
 } from "../../session/record.ts";
 import { laterStamp, type Stamp, stampWallMs, tagMax, zeroStamp } from "../../session/stamp.ts";
 import { backdatedStamp } from "../renewals/renewals.ts";
+import { writerTags } from "../store/eviction/returning.ts";
 import { latestOf, type Store } from "../store/store.ts";
 import type { StoredRecord } from "../store/stored-record.ts";
 
@@ -62,23 +63,34 @@ export class Backdating {
   }
 
   /**
-   * Clients compare the latest stamp of a session, so a patch has to change that. `isShown`: its
-   * client gets the stamp, and peers find the writer by the tag.
+   * The next time after a backdated stamp, with this node's own tag. It is for readers that find the
+   * writer by the tag, or that notice a write only by its time.
    */
-  ofPatch(newest: Stamp, isShown: boolean): Stamp {
+  asOwn(backdated: Stamp): Stamp {
     const { time, tag } = this.#present;
-    const stamp = this.#after(newest);
-    return isShown ? { time: Math.min(stamp.time + 1, time), tag } : stamp;
+    return { time: Math.min(backdated.time + 1, time), tag };
+  }
+
+  /** Clients compare the latest stamp of a session, and may ask for a read that includes it. */
+  ofPatch(newest: Stamp): Stamp {
+    return this.asOwn(this.#after(newest));
   }
 
   #after(replaced: Stamp): Stamp {
     const present = this.#present;
     // Other parts rely on the order of the stamps that have this node's tag.
-    const tag = present.tag ^ 1;
+    const tag = present.tag ^ writerTags;
     const aheadMs = this.#wallMs + protocolLimits.clockDriftMsMax;
-    const stamp = backdatedStamp(replaced, tag, aheadMs) ?? { time: replaced.time + 1, tag };
+    const early = backdatedStamp(replaced, tag, aheadMs);
+    const stamp = (early && withWriter(early, tag)) ?? { time: replaced.time + 1, tag };
     return stamp.time < present.time ? stamp : present;
   }
+}
+
+/** Raises a tag until it shows this writer, or a second write of one request would look like a return. */
+function withWriter(stamp: Stamp, writer: number): Stamp | undefined {
+  const tag = stamp.tag + ((writer - stamp.tag) & (writerTags - 1));
+  return tag <= tagMax ? { time: stamp.time, tag } : undefined;
 }
 
 /**

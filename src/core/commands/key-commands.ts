@@ -43,6 +43,8 @@ export interface Edit extends RecordEdit {
   readonly isUnlimited?: true;
   /** Whether its stamp is read as a time, and so must not be backdated under a lease. */
   readonly isTimed?: true;
+  /** Whether readers notice a change only by the times of the attributes' stamps. */
+  readonly movesTimes?: true;
 }
 
 /**
@@ -128,7 +130,7 @@ export class KeyCommands {
     }
     let delta: SessionDelta = { id, life, floor, attributes, expiry };
     const early = !edit.isTimed && this.#sessions.backdating(id, stamp, wallMs, edit.begins);
-    if (early) delta = backdated(delta, stamp, early, record);
+    if (early) delta = backdated(delta, stamp, early, record, edit);
     this.#sessions.write(delta, wallMs, since, record, effect);
     return stamp;
   }
@@ -181,15 +183,16 @@ function backdated(
   present: Stamp,
   early: Backdating,
   held: StoredRecord | undefined,
+  { movesTimes }: Edit,
 ): SessionDelta {
   const isOfThisTurn = held !== undefined && held.life.stamp.time >= (held.dirtySince ?? Infinity);
   const whole = delta.floor === present ? early.ofWhole : undefined;
   const floor = whole ?? delta.floor;
-  const attributes = delta.attributes.map((each) =>
-    each.stamp === present
-      ? { ...each, stamp: whole ?? early.ofAttribute(each.name, floor) }
-      : each,
-  );
+  const attributes = delta.attributes.map((each) => {
+    if (each.stamp !== present) return each;
+    const stamp = whole ?? early.ofAttribute(each.name, floor);
+    return { ...each, stamp: movesTimes ? early.asOwn(stamp) : stamp };
+  });
   // A concurrent create of a collection says that there is no TTL, which must not undo the first.
   const isFirstTtl = isOfThisTurn && held.floor.tag === 0 && delta.attributes.length === 0;
   const expiry = delta.expiry && { ...delta.expiry, stamp: isFirstTtl ? present : early.ofExpiry };

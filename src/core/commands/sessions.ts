@@ -246,7 +246,7 @@ export class Sessions {
     }
     const present = this.stamp(wallMs);
     const early = this.backdating(id, present, wallMs);
-    const stamp = early?.ofPatch(record.newest, ifStamp !== undefined) ?? present;
+    const stamp = early?.ofPatch(record.newest) ?? present;
     const attributes: Attribute[] = stamped(set, stamp);
     for (const name of unset) {
       // The stores for Node pass a session's standing on to its successor by removing the mark.

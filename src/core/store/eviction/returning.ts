@@ -10,6 +10,9 @@ import { type Stamp, stampsPerMs } from "../../../session/stamp.ts";
 /** A write so much later than the create is of another visit. */
 export const visitTime: number = limits.oneVisitMs * stampsPerMs;
 
+/** Two tags are of one node if they are equal modulo this, since a backdated stamp changes the rest. */
+export const writerTags = 4_096;
+
 /**
  * The stamps of a session that has just got a new id show one visit. So it gets this removed
  * attribute, which no client sees, if its user had returned under the old id.
@@ -26,5 +29,6 @@ export function hasReturned({ life, expiry, attributes }: SessionDelta | Session
 }
 
 export function isOfLaterVisit({ time, tag }: Stamp, begun: Stamp): boolean {
-  return time >= begun.time + visitTime || (time > begun.time && tag !== begun.tag);
+  if (time >= begun.time + visitTime) return true;
+  return time > begun.time && (tag - begun.tag) % writerTags !== 0;
 }

@@ -268,6 +268,8 @@ export class Collection {
         keeps: "all",
         attributes,
         expiresAtMs: undefined,
+        // WATCH adds up the times in the pages, also on a node of 0.3.0.
+        movesTimes: true,
       });
     } else if (id.startsWith(reservedPrefix)) {
       const edit = { begins: true, keeps: "all", attributes, expiresAtMs: 0 } as const;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { idOf } from "../../../support/generators/session-id.ts";
-import { limits } from "../../../support/limits.ts";
+import { limits, useLimits } from "../../../support/limits.ts";
 import { sortedItems, virtualRedis } from "../../../support/redis/virtual-redis.ts";
 
 const scripts: Readonly<Record<string, string>> = {
@@ -144,4 +144,52 @@ test("a conditional command does not send the recent writes to other fields agai
   const before = stream.datagramsSent;
   await run(leased, "key", "HINCRBY k count 1");
   assert.equal(stream.datagramsSent, before + 1);
+});
+
+test("WATCH notices each conditional write to a page of a large key", async (t) => {
+  useLimits({ attributesPerSessionMax: 8 });
+  const { leased, plain, run } = site(t);
+  const watcher = plain.connect();
+  await run(plain, "key", `HSET k${Array.from({ length: 20 }, (_, at) => ` f${at} 0`).join("")}`);
+  await run(plain, "key", "HMSET k f19 1");
+  for (const command of ["HINCRBY k f19 1", "HINCRBY k f19 1", "HDEL k f19"]) {
+    await watcher("WATCH", "key");
+    await run(leased, "key", command);
+    await watcher("MULTI");
+    assert.equal(await watcher("EXEC"), null, command);
+  }
+});
+
+test("a read may name the stamp of an atomic patch that was overwritten since", (t) => {
+  const { cluster, leased, plain } = site(t);
+  const { service } = leased;
+  const patch = (value: string) => service.patch("seat", [{ name: "n", value }], [], undefined);
+  service.create("seat", [], { idleMs: 0, absoluteMs: 0 });
+  cluster.advance(1_000);
+  const { stamp = assert.fail() } = service.conditionally("values", () => patch("1"));
+  patch("2");
+  cluster.advance(10);
+  const doubts: unknown[] = [];
+  for (const side of [leased, plain]) side.service.resolve(["seat"], stamp, (d) => doubts.push(d));
+  cluster.advance(5_000);
+  assert.deepEqual(doubts, [undefined, undefined]);
+});
+
+test("a conditional write in a session's first request does not count as a return", async (t) => {
+  const { cluster, leased, plain, run } = site(t);
+  const last = "MULTI; HSET k lock 0; HINCRBY k writes 1; EXPIRE k 3600; EXEC";
+  for (const [at, [side, pauseMs, hasReturned]] of (
+    [
+      [leased, 0, false],
+      [leased, 220, false],
+      [plain, 0, true],
+      [leased, 500, true],
+    ] as const
+  ).entries()) {
+    const key = session + idOf(at);
+    await run(leased, key, "HINCRBY k lock 1; HMSET k pid 7 lock 1; EXPIRE k 3600");
+    cluster.advance(pauseMs);
+    await run(side, key, last);
+    assert.equal(plain.node.replica.store.peek(key)?.hasReturned, hasReturned, `case ${at}`);
+  }
 });
